@@ -11,8 +11,20 @@ pub struct Mutant {
     pub caught_by: &'static str,
 }
 
-/// All of them.
-pub const ALL: &[Mutant] = &[
+/// All of them, by the direction of the simulated world that shows them (docs/simulation.md).
+pub const DIRECTIONS: [(&str, &[Mutant]); 9] = [
+    ("core", CORE),
+    ("nodes", NODES),
+    ("clients", CLIENTS),
+    ("losses", LOSSES),
+    ("machines", MACHINES),
+    ("clocks", CLOCKS),
+    ("damage", DAMAGE),
+    ("work", WORK),
+    ("upgrades", UPGRADES),
+];
+
+const CORE: &[Mutant] = &[
     Mutant { name: "vote not synced", caught_by: "R1, R7 or R8" },
     Mutant { name: "entry not synced", caught_by: "R4" },
     Mutant { name: "messages before the sync", caught_by: "R4 or R8" },
@@ -41,7 +53,6 @@ pub const ALL: &[Mutant] = &[
     Mutant { name: "stale read after losing leadership", caught_by: "A1" },
     Mutant { name: "follower answers for the leader", caught_by: "A1" },
     Mutant { name: "role of a raft that stands still", caught_by: "A1" },
-    Mutant { name: "ready views are built once", caught_by: "A1" },
     Mutant { name: "refusal without a body", caught_by: "A2" },
     Mutant { name: "requests go round between masters", caught_by: "A2, an assertion" },
     Mutant { name: "known node gets a new id", caught_by: "A3, G2 or L1" },
@@ -65,6 +76,15 @@ pub const ALL: &[Mutant] = &[
     Mutant { name: "rollback of a move forgets peers", caught_by: "G3" },
     Mutant { name: "lost answer to a step of a move read as no", caught_by: "T3 or T4" },
     Mutant { name: "doubts of the leader before are forgotten", caught_by: "T3 or T4" },
+    Mutant { name: "a replica that its node reports no more counts as live", caught_by: "T4" },
+    Mutant { name: "a report waits as long as a question", caught_by: "L1" },
+    Mutant { name: "a repeated report is not compared again", caught_by: "T4" },
+    Mutant { name: "what has changed is checked late", caught_by: "T4" },
+    Mutant { name: "rights are not asked for", caught_by: "A5" },
+    Mutant { name: "the leader takes a follower for the caller", caught_by: "A5" },
+];
+
+const NODES: &[Mutant] = &[
     Mutant { name: "no leader is said at once", caught_by: "T3" },
     Mutant { name: "partitions under way are not listed", caught_by: "T3" },
     Mutant { name: "a disk that is not known is listed", caught_by: "T3" },
@@ -72,27 +92,57 @@ pub const ALL: &[Mutant] = &[
     Mutant { name: "a node takes any id", caught_by: "T3" },
     Mutant { name: "a replica is added where most are down", caught_by: "T3" },
     Mutant { name: "a discard is taken back without replicas", caught_by: "T4" },
+    Mutant { name: "a split leaves no inodes to spare", caught_by: "G9" },
+    Mutant { name: "a new replica is the first host", caught_by: "G10" },
+    Mutant { name: "a part of the reports lifts a limit", caught_by: "T5" },
+    Mutant { name: "the next leader forgets who is over his limit", caught_by: "T5" },
+];
+
+const CLIENTS: &[Mutant] = &[
+    Mutant { name: "ready views are built once", caught_by: "A1" },
+    Mutant { name: "taking a deletion back deletes", caught_by: "A1" },
+    Mutant { name: "a name that is taken is an internal error", caught_by: "A2" },
+    Mutant { name: "a reply waits as long as the nodes take", caught_by: "A7" },
+    Mutant { name: "the key of a deleted user stays", caught_by: "G6" },
+];
+
+const LOSSES: &[Mutant] = &[
     Mutant { name: "a dead host stays the source of repairs", caught_by: "T4" },
     Mutant { name: "a new member does not count", caught_by: "T4" },
-    Mutant { name: "a replica that its node reports no more counts as live", caught_by: "T4" },
-    Mutant { name: "a report waits as long as a question", caught_by: "L1" },
-    Mutant { name: "a task that panics is not missed", caught_by: "L1" },
-    Mutant { name: "v3.5.3's unfinished deletion is forgotten", caught_by: "T4" },
-    Mutant { name: "an old replica that has left is awaited", caught_by: "T4" },
     Mutant { name: "a replica goes on counting a member that left", caught_by: "T4" },
-    Mutant { name: "a report of ports brings old members back", caught_by: "G3" },
-    Mutant { name: "a jump of the clock ends a delay", caught_by: "G7" },
+    Mutant { name: "a master is removed while another is down", caught_by: "L1" },
+];
+
+const MACHINES: &[Mutant] = &[
+    Mutant { name: "a task that panics is not missed", caught_by: "L1" },
     Mutant { name: "idle connections keep their places", caught_by: "L1" },
-    Mutant { name: "a repeated report is not compared again", caught_by: "T4" },
-    Mutant { name: "what has changed is checked late", caught_by: "T4" },
     Mutant { name: "a body keeps its room", caught_by: "L1" },
     Mutant { name: "bodies take any room", caught_by: "L2" },
     Mutant { name: "a report stays in memory", caught_by: "L2" },
-    Mutant { name: "raft shares a thread with requests", caught_by: "L1" },
+    Mutant { name: "a master that stands still says that it leads", caught_by: "L3" },
+];
+
+const CLOCKS: &[Mutant] = &[
+    Mutant { name: "a jump of the clock ends a delay", caught_by: "G7" },
+    Mutant { name: "rounds go by the wall clock", caught_by: "L1" },
+];
+
+const DAMAGE: &[Mutant] = &[
     Mutant { name: "masters do not compare their states", caught_by: "R12" },
     Mutant { name: "a damaged store is trusted", caught_by: "R12" },
-    Mutant { name: "rights are not asked for", caught_by: "A5" },
-    Mutant { name: "the leader takes a follower for the caller", caught_by: "A5" },
+];
+
+const WORK: &[Mutant] = &[
+    Mutant { name: "raft shares a thread with requests", caught_by: "L1" },
+    Mutant { name: "each reported replica has its volume checked", caught_by: "L1" },
+];
+
+const UPGRADES: &[Mutant] = &[
+    Mutant { name: "v3.5.3's unfinished deletion is forgotten", caught_by: "T4" },
+    Mutant { name: "an old replica that has left is awaited", caught_by: "T4" },
+    Mutant { name: "a report of ports brings old members back", caught_by: "G3" },
+    Mutant { name: "what an older release wrote counts as damage", caught_by: "L1" },
+    Mutant { name: "messages of an older release are ignored", caught_by: "L1" },
 ];
 
 /// Whether this process runs with the planted bug: the variable `MUTANT` names it.
@@ -100,7 +150,8 @@ pub const ALL: &[Mutant] = &[
 pub fn on(name: &str) -> bool {
     static CHOSEN: OnceLock<Option<String>> = OnceLock::new();
     let Some(chosen) = CHOSEN.get_or_init(|| std::env::var("MUTANT").ok()) else { return false };
-    assert!(ALL.iter().any(|mutant| mutant.name == name), "{name:?} is not in the list");
+    let mut all = DIRECTIONS.iter().flat_map(|(_, mutants)| *mutants);
+    assert!(all.any(|mutant| mutant.name == name), "{name:?} is not in the list");
     chosen == name
 }
 

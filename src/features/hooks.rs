@@ -1,7 +1,6 @@
 //! What the core asks of the features: their work on the leader, and what nodes tell them.
 
-use super::{answers, balance, flash, flow_limits, lifecycle, quotas, versions};
-use crate::ids::VolumeId;
+use super::{answers, balance, flash, flow_limits, lifecycle, versions};
 use crate::limits;
 use crate::master::leadership::Round;
 use crate::master::Master;
@@ -11,7 +10,6 @@ use crate::plan::partition::Found;
 use crate::state::State;
 use crate::view::volume::FlowUse;
 use crate::wire::prometheus::Page;
-use crate::wire::reply::Fault;
 use crate::wire::report::Response;
 
 /// What the leader does all the time for the features.
@@ -58,14 +56,6 @@ pub async fn answered(master: &Master, addr: &str, response: Response) {
         }
         other => tracing::debug!(node = addr, ?other, "unexpected answer of a node ignored"),
     }
-}
-
-/// Meta nodes reported another use of the quotas of a volume.
-///
-/// # Errors
-/// The change could not be committed.
-pub async fn quotas_reported(master: &Master, volume: VolumeId) -> Result<(), Fault> {
-    quotas::run::reported(master, volume).await
 }
 
 /// Puts what needs care onto the page. `silent`: masters that the leader does not hear.

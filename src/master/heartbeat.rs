@@ -24,7 +24,7 @@ use crate::observe::ALWAYS;
 use crate::plan::cluster::Moment;
 use crate::plan::meta_partition::Split;
 use crate::plan::reports::{self, Change, Repeats};
-use crate::plan::usage_limits;
+use crate::plan::{data_partition, usage_limits};
 use crate::state::State;
 use crate::wire::opcode::Opcode;
 use crate::wire::packet::Packet;
@@ -292,6 +292,16 @@ pub async fn task_answered(master: &Master, task: Incoming, repeats: Repeats) {
         Response::LoadDataPartition(answer) => return data_partition_loaded(master, addr, &answer),
         other => return hooks::answered(master, addr, other).await,
     };
+    if mutant!("each reported replica has its volume checked") {
+        let reports = &mut master.live().reports;
+        for partition in moment.state.data_partitions_on(addr) {
+            data_partition::check_volume(
+                &moment,
+                reports,
+                &moment.state.volumes[&partition.vol_id],
+            );
+        }
+    }
     note_changed(master, &moment, &changes);
     master.moves.wake();
     for change in changes {
@@ -395,7 +405,6 @@ async fn carry_out(master: &Master, change: Change) -> Result<(), Fault> {
         Change::Split { volume, partition, end } => {
             split(master, volume, Split { partition, end, needs_leader: false }).await
         }
-        Change::Quotas { volume, .. } => hooks::quotas_reported(master, volume).await,
         Change::DataNodeZone { addr, zone } => move_data_node(master, &addr, &zone).await,
         Change::MetaNodeZone { addr, zone } => move_meta_node(master, &addr, &zone).await,
         Change::ZoneRefused { addr, zone } => {
@@ -403,7 +412,7 @@ async fn carry_out(master: &Master, change: Change) -> Result<(), Fault> {
             Ok(())
         }
         // Views are built from the reports when they are due.
-        Change::Uids { .. } | Change::DataPartition(_) | Change::MetaPartition(_) => Ok(()),
+        Change::DataPartition(_) | Change::MetaPartition(_) => Ok(()),
     }
 }
 

@@ -24,6 +24,7 @@ use crate::master::moves::carry_out_moves;
 use crate::master::moves::disks::look_at_disks;
 use crate::master::moves::repairing::clear_repairing_flags;
 use crate::master::moves::replica_meta::{remove_forgotten_members, repair_replica_meta};
+use crate::master::usage_limits::record_all_limits;
 use crate::model::ClusterValue;
 use crate::mutants::mutant;
 use crate::raft::Role;
@@ -182,6 +183,7 @@ const ROUNDS: &[Round] = &[
     Round::new("meta partition loads", limits::META_LOAD_INTERVAL, |m, term| {
         Box::pin(load_meta_partitions(m, term))
     }),
+    Round::new("usage limits", limits::CHECK_INTERVAL, |m, _| Box::pin(record_all_limits(m))),
     Round::new("statistics", limits::STATISTICS_INTERVAL, |m, _| Box::pin(refresh_statistics(m))),
 ];
 
@@ -233,7 +235,11 @@ impl LeaderTasks {
                     if m.standstill().is_none() && !rests {
                         (round.run)(&m, term).await;
                     }
+                    let wall = m.env.wall();
                     m.env.clock.sleep_until(began + round.every).await;
+                    while mutant!("rounds go by the wall clock") && m.env.wall() < wall {
+                        m.env.sleep(round.every).await;
+                    }
                     // Pauses even after a round that took longer than the period.
                     m.env.sleep(Duration::from_millis(10)).await;
                 }

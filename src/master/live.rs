@@ -7,6 +7,7 @@ use crate::env::Mono;
 use crate::features::memory::Memory;
 use crate::go::List;
 use crate::ids::{PartitionId, VolumeId};
+use crate::limits::work;
 use crate::model::{PartitionKey, PartitionKind};
 use crate::plan::changed::{Changed, Checked};
 use crate::plan::liveness::Liveness;
@@ -76,12 +77,19 @@ pub struct Remembered {
 }
 
 /// The memory of a master while it is held. To change it is to count.
-pub struct Held<'a>(pub(super) MutexGuard<'a, Remembered>);
+pub struct Held<'a> {
+    memory: MutexGuard<'a, Remembered>,
+    _counted: work::Locked,
+}
 
-impl Held<'_> {
+impl<'a> Held<'a> {
+    pub(super) fn new(memory: MutexGuard<'a, Remembered>) -> Self {
+        Self { memory, _counted: work::lock() }
+    }
+
     /// A number that grows with every change.
     pub fn changes(&self) -> u64 {
-        self.0.changes
+        self.memory.changes
     }
 }
 
@@ -89,14 +97,14 @@ impl Deref for Held<'_> {
     type Target = Live;
 
     fn deref(&self) -> &Live {
-        &self.0.live
+        &self.memory.live
     }
 }
 
 impl DerefMut for Held<'_> {
     fn deref_mut(&mut self) -> &mut Live {
-        self.0.changes += 1;
-        &mut self.0.live
+        self.memory.changes += 1;
+        &mut self.memory.live
     }
 }
 

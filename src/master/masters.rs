@@ -3,6 +3,7 @@
 use super::Master;
 use crate::ids::MasterId;
 use crate::limits;
+use crate::mutants::mutant;
 use crate::raft::{Change, MemberStatus, MembershipError, ProposeError, Refusal};
 use crate::wire::reply::Fault;
 use std::collections::BTreeMap;
@@ -43,7 +44,7 @@ pub async fn add_master(master: &Master, id: MasterId, addr: &str) -> Result<(),
 /// As [`add_master`]. Without `force` also when the other live masters would be no
 /// quorum: then nothing could be committed any more, not even a new member.
 pub async fn remove_master(master: &Master, id: MasterId, force: bool) -> Result<(), Fault> {
-    if !force {
+    if !force && !mutant!("a master is removed while another is down") {
         leaves_a_quorum(master, id).await?;
     }
     match change_masters(master, Change::Remove { id }).await {

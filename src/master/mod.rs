@@ -9,7 +9,8 @@
 //! * `moves.rs`: moving replicas from node to node.
 //! * `adoption.rs`: comparing the records of a backup with the nodes.
 //! * `caller.rs`, `audit.rs`, `setting_history.rs`: who changed what; `rights.rs`: who may.
-//! * `heartbeat.rs`, `checks.rs`, `cleanup.rs`, `fault_domains.rs`: background tasks of the leader.
+//! * `heartbeat.rs`, `checks.rs`, `cleanup.rs`, `fault_domains.rs`, `usage_limits.rs`: background
+//!   tasks of the leader.
 //! * `cached.rs`: client views kept as ready replies.
 //!
 //! An operation is a function that takes the [`Master`]. The methods of `Master` are what all
@@ -49,6 +50,7 @@ pub mod senders;
 pub mod setting_history;
 pub mod settings;
 mod standstill;
+pub mod usage_limits;
 pub mod users;
 pub mod volume;
 
@@ -134,7 +136,7 @@ impl Master {
 
     /// What this leader knows besides the state. Held briefly, never across an await.
     pub fn live(&self) -> Held<'_> {
-        Held(self.live.lock())
+        Held::new(self.live.lock())
     }
 
     /// Raft, for status and membership.

@@ -4,6 +4,7 @@
 use super::Master;
 use crate::env::{Mono, Wall};
 use crate::limits;
+use crate::mutants::mutant;
 use crate::observe::ALWAYS;
 use std::sync::Arc;
 use tokio::sync::watch;
@@ -11,6 +12,9 @@ use tokio::sync::watch;
 impl Master {
     /// What has stood still for longer than an election time-out, if anything has.
     pub fn standstill(&self) -> Option<String> {
+        if mutant!("a master that stands still says that it leads") {
+            return None;
+        }
         let hanging = self.disks.hanging(self.env.now(), self.raft.election_timeout());
         hanging.map(|disk| disk.to_string()).or_else(|| {
             self.raft

@@ -12,6 +12,7 @@ use super::Master;
 use crate::env::Purpose;
 use crate::go;
 use crate::model::{AccessKey, Key, User, UserType, Volume, VolumeUsers};
+use crate::mutants::mutant;
 use crate::state::Txn;
 use crate::wire::reply::{fault, quoted, Fault};
 use sha1::{Digest, Sha1};
@@ -350,7 +351,9 @@ pub async fn delete_user(master: &Master, id: &str) -> Result<(), Fault> {
                 return Err(root_stays(id));
             }
             let key = access_key(txn, &user.access_key).ok_or(fault::ACCESS_KEY_NOT_EXISTS)?;
-            txn.remove(&*key);
+            if !mutant!("the key of a deleted user stays") {
+                txn.remove(&*key);
+            }
             txn.remove(&user);
             for (volume, users) in &state.volume_users {
                 if users.user_ids.iter().any(|u| u == id) {

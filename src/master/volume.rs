@@ -61,7 +61,7 @@ pub async fn create_volume(master: &Master, new: NewVolume) -> Result<usize, Fau
         );
         let refused = wrapped(&format!("{inner} "), &e);
         // By this code the object node knows that the bucket exists.
-        if e == fault::DUPLICATE_VOL {
+        if e == fault::DUPLICATE_VOL && !mutant!("a name that is taken is an internal error") {
             refused.with_code(e.code)
         } else {
             refused

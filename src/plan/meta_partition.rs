@@ -166,7 +166,11 @@ pub fn split_due(cluster: &Cluster<'_>, volume: &Volume) -> Option<Split> {
     let largest = reported.max_inode_id();
     let split = |step: u64, needs_leader| Split {
         partition: last.partition_id,
-        end: largest.saturating_add(step),
+        end: largest.saturating_add(if mutant!("a split leaves no inodes to spare") {
+            1
+        } else {
+            step
+        }),
         needs_leader,
     };
     let seen = assess(cluster, last, volume.forbidden, true);

@@ -48,6 +48,9 @@ pub trait Partition: Sized + 'static {
         if !self.has_host(&peer.addr) {
             let (hosts, peers) = self.members_mut();
             hosts.push(peer.addr.clone());
+            if mutant!("a new replica is the first host") {
+                hosts.rotate_right(1);
+            }
             peers.retain(|old| old.addr != peer.addr);
             peers.push(peer.clone());
         }

@@ -1,30 +1,43 @@
 //! What directories and users hold, as meta partition leaders report, and if that is too much.
 
-use super::reports::Reports;
+use super::reports::{MetaUsage, Reports};
 use crate::ids::VolumeId;
 use crate::model::{Quota, QuotaLimited, QuotaUsed, UidLimit, Volume};
+use crate::mutants::mutant;
 use crate::state::State;
 use std::collections::BTreeMap;
 
+/// What the leaders of a volume's meta partitions have reported, and whether that is all of them.
+fn usage<'a>(state: &State, reports: &'a Reports, volume: VolumeId) -> (Vec<&'a MetaUsage>, bool) {
+    let (mut told, mut is_all) = (Vec::new(), true);
+    for partition in state.meta_partitions_of_volume(volume) {
+        let reported = reports.meta_partition(partition.partition_id);
+        is_all &= reported.is_some_and(|it| it.leader_at().or(it.created_at).is_some());
+        told.extend(reported.map(|it| &it.more));
+    }
+    (told, is_all || mutant!("a part of the reports lifts a limit"))
+}
+
 /// The quotas of a volume with their current use. One without a report keeps the use in its record.
+/// That is also the least while a partition has not reported to this leader.
 pub fn quotas(state: &State, reports: &Reports, volume: VolumeId) -> Vec<Quota> {
-    let mut used: BTreeMap<u32, QuotaUsed> = BTreeMap::new();
     if state.quotas_of_volume(volume).next().is_none() {
         return Vec::new();
     }
-    for reported in state
-        .meta_partitions_of_volume(volume)
-        .filter_map(|mp| reports.meta_partition(mp.partition_id))
-    {
-        for quota in &reported.more.quotas {
-            let sum = used.entry(quota.quota_id).or_default();
-            sum.files = sum.files.saturating_add(quota.used_info.used_files);
-            sum.bytes = sum.bytes.saturating_add(quota.used_info.used_bytes);
-        }
+    let (told, is_all) = usage(state, reports, volume);
+    let mut used: BTreeMap<u32, QuotaUsed> = BTreeMap::new();
+    for quota in told.iter().flat_map(|usage| &usage.quotas) {
+        let sum = used.entry(quota.quota_id).or_default();
+        sum.files = sum.files.saturating_add(quota.used_info.used_files);
+        sum.bytes = sum.bytes.saturating_add(quota.used_info.used_bytes);
     }
-    let now = |quota: &Quota| match used.get(&quota.quota_id) {
-        None => quota.clone(),
-        Some(used) => Quota { used: used.clone(), limited: limited(quota, used), ..quota.clone() },
+    let mut now = |quota: &Quota| {
+        let Some(mut used) = used.remove(&quota.quota_id) else { return quota.clone() };
+        if !is_all {
+            used.files = used.files.max(quota.used.files);
+            used.bytes = used.bytes.max(quota.used.bytes);
+        }
+        Quota { limited: limited(quota, &used), used, ..quota.clone() }
     };
     state.quotas_of_volume(volume).map(|quota| now(quota)).collect()
 }
@@ -39,25 +52,20 @@ fn limited(quota: &Quota, used: &QuotaUsed) -> QuotaLimited {
 }
 
 /// The users of a volume with what they hold now: those with a limit, then the others that were
-/// reported, by id.
+/// reported, by id. While a partition has not reported to this leader, the record has the least.
 pub fn users(state: &State, reports: &Reports, volume: &Volume) -> Vec<UidLimit> {
+    let (told, is_all) = usage(state, reports, volume.id);
     let mut used: BTreeMap<u32, u64> = BTreeMap::new();
-    for reported in state
-        .meta_partitions_of_volume(volume.id)
-        .filter_map(|mp| reports.meta_partition(mp.partition_id))
-    {
-        for user in &reported.more.uids {
-            let sum = used.entry(user.uid).or_default();
-            *sum = sum.saturating_add(user.size);
-        }
+    for user in told.iter().flat_map(|usage| &usage.uids) {
+        let sum = used.entry(user.uid).or_default();
+        *sum = sum.saturating_add(user.size);
     }
     let mut all: Vec<UidLimit> =
         state.uid_spaces.get(&volume.id).map(|space| space.limits.to_vec()).unwrap_or_default();
     for limit in &mut all {
-        if let Some(used) = used.remove(&limit.uid) {
-            limit.used_size = used;
-            limit.limited = limit.enabled && used > limit.limit_size;
-        }
+        let least = if is_all { 0 } else { limit.used_size };
+        limit.used_size = used.remove(&limit.uid).unwrap_or_default().max(least);
+        limit.limited = limit.enabled && limit.used_size > limit.limit_size;
     }
     let unlimited = |(uid, used_size)| UidLimit {
         vol_name: volume.name.clone(),
@@ -72,6 +80,38 @@ pub fn users(state: &State, reports: &Reports, volume: &Volume) -> Vec<UidLimit>
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::model::{MetaPartition, UidSpace};
+    use crate::plan::world::{meta_addr, meta_heartbeat, meta_report, World};
+    use crate::wire::report::{QuotaReportInfo, QuotaUsedInfo, UidReportSpaceInfo};
+
+    #[test]
+    fn a_new_leader_lifts_a_limit_only_when_all_partitions_have_reported() {
+        let mut world = World::one_zone(3);
+        let volume = world.volume(1);
+        let partitions =
+            [world.meta_partition(&volume, 3, 0, 100), world.meta_partition(&volume, 4, 101, 200)];
+        let used = QuotaUsed { bytes: 120, ..QuotaUsed::default() };
+        let quota = Quota { volume: volume.id, max_bytes: 100, ..Quota::default() };
+        world.put(Quota { limited: limited(&quota, &used), used, ..quota });
+        let user =
+            UidLimit { enabled: true, limit_size: 100, used_size: 120, ..UidLimit::default() };
+        world.put(UidSpace { volume: volume.id, limits: vec![user].into(), ..UidSpace::default() });
+        world.new_leader();
+        let report = |partition: &MetaPartition| {
+            let mut report = meta_report(partition, true, 5);
+            let used_info = QuotaUsedInfo { used_files: 0, used_bytes: 10 };
+            report.quota_report_infos.push(QuotaReportInfo { quota_id: 0, used_info });
+            report.uid_info.push(UidReportSpaceInfo { size: 10, ..Default::default() });
+            report
+        };
+        let reports = partitions.each_ref().map(report);
+        for (heard, is_limited) in [(0, true), (1, true), (2, false)] {
+            world.hear_meta(&meta_addr(1, 1), meta_heartbeat(64, 1, &reports[..heard]));
+            let (state, reports) = (&world.state, &world.reports);
+            assert_eq!(quotas(state, reports, volume.id)[0].limited.bytes, is_limited, "{heard}");
+            assert_eq!(users(state, reports, &volume)[0].limited, is_limited, "{heard}");
+        }
+    }
 
     #[test]
     fn a_quota_is_reached_when_more_than_its_maximum_is_used() {

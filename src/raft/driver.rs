@@ -21,6 +21,7 @@ use crate::env::storage::Pair;
 use crate::env::{Batch, Env, Mono, Store, Wall};
 use crate::ids::MasterId;
 use crate::limits;
+use crate::mutants::mutant;
 use raft::eraftpb::{HardState, MessageType};
 use raft::{Config, RawNode, ReadOnlyOption, StateRole};
 use std::collections::{BTreeMap, VecDeque};
@@ -413,6 +414,9 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
         let Some(mut message) = envelope.message.take() else { return };
         if (envelope.to, envelope.to_incarnation) != (self.options.id.0, self.identity.incarnation)
         {
+            return;
+        }
+        if mutant!("messages of an older release are ignored") && envelope.digest.is_none() {
             return;
         }
         if self.membership.knows(from, envelope.from_incarnation) {

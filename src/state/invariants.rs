@@ -215,6 +215,16 @@ pub fn users_equal_recount(state: &State) -> Result<(), Violation> {
     })
 }
 
+/// G6: an access key opens only the user that has it now.
+pub fn keys_belong_to_users(state: &State) -> Result<(), Violation> {
+    state.access_keys.values().try_for_each(|key| {
+        let user = state.users.get(&key.user_id);
+        check("G6", user.is_some_and(|user| user.access_key == key.access_key), || {
+            format!("an access key that user {} has no more is still stored", key.user_id)
+        })
+    })
+}
+
 /// G6: every index and the digest are what a recount from scratch gives.
 pub fn indexes_equal_recount(state: &State) -> Result<(), Violation> {
     state.recount().map_err(|what| Violation { invariant: "G6", what })
@@ -224,6 +234,7 @@ pub fn indexes_equal_recount(state: &State) -> Result<(), Violation> {
 mod tests {
     use super::*;
     use crate::ids::{Index, NodeId, PartitionId, VolumeId};
+    use crate::model::AccessKey;
     use crate::model::{
         DataNode, DataPartition, MediaType, MetaNode, MetaPartition, NodeSet, Quota, StorageClass,
         User, UserPolicy, Volume, VolumeUsers,
@@ -421,6 +432,17 @@ mod tests {
         );
         assert_breaks(users_equal_recount, "G6", "{\"w\": {\"o\"}}", |txn| {
             txn.put(owner(&["v", "w"]))
+        });
+    }
+
+    #[test]
+    fn a_key_without_its_user_is_found() {
+        assert_breaks(keys_belong_to_users, "G6", "has no more", |txn| {
+            txn.put(AccessKey {
+                access_key: "k".into(),
+                user_id: "gone".into(),
+                ..Default::default()
+            })
         });
     }
 

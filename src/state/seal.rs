@@ -3,6 +3,7 @@
 
 use super::{digest, State};
 use crate::model::key;
+use crate::mutants::mutant;
 
 impl State {
     /// What is stored beside the records under [`key::SEAL`].
@@ -26,7 +27,8 @@ impl State {
         let outdated = stored
             .split_once(':')
             .and_then(|(index, _)| index.parse().ok())
-            .is_some_and(|index: u64| index < self.applied.0);
+            .is_some_and(|index: u64| index < self.applied.0)
+            && !mutant!("what an older release wrote counts as damage");
         // The first seals were of the records alone.
         if outdated || stored == self.seal() || stored == self.seal_of(self.digest) {
             return Ok(());

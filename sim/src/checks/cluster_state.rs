@@ -10,12 +10,13 @@ use cfs_master::state::State;
 use std::collections::BTreeSet;
 
 /// The invariants checked for a simulated cluster. The indexes of G6 are recounted less often.
-const HERE: [Invariant; 5] = [
+const HERE: [Invariant; 6] = [
     invariants::counters_cover_ids,
     invariants::references_hold,
     invariants::hosts_are_distinct,
     invariants::meta_ranges_leave_no_gap,
     invariants::users_equal_recount,
+    invariants::keys_belong_to_users,
 ];
 
 /// Partitions of which a client had a replica removed: masters do not remember such moves for ever.

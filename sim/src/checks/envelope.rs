@@ -24,6 +24,7 @@ const PLAIN: [StatusCode; 8] = [
 
 /// Routes whose good reply has a form of its own.
 const OTHER_FORM: [&str; 5] = ["/", "/metrics", "/openapi.json", "/api/cluster", "/api/user"];
+const DUPLICATE_VOL: i64 = 14;
 const BACKUP: &str = "/backup";
 
 /// Is the good reply of this path no envelope? Some routes answer in text too.
@@ -53,6 +54,14 @@ pub fn check(target: &str, answer: &Answer) -> Result<(), Violation> {
     }
     if has_another_form(path) {
         return Ok(());
+    }
+    // By its code an object node knows that the bucket exists.
+    let hides_code = |reply: &Value| {
+        reply["msg"].as_str().is_some_and(|msg| msg.contains("duplicate vol"))
+            && reply["code"] != DUPLICATE_VOL
+    };
+    if value.as_ref().is_some_and(hides_code) {
+        return Err(Violation::new("A2", format!("{target} has a wrong code: {}", text())));
     }
     let keys = value
         .as_ref()

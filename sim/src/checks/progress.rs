@@ -19,6 +19,8 @@ pub const AGREEMENT_WITHIN: Duration = Duration::from_secs(180);
 
 /// The same where replicas are being moved: an attempt that failed is repeated after five minutes.
 pub const MOVES_WITHIN: Duration = Duration::from_secs(900);
+/// Until meta nodes know of a limit: a heartbeat names it, the next reports its use, the third stops.
+pub const LIMITS_WITHIN: Duration = Duration::from_secs(30);
 /// Agreement to `/fsck` and `/health` saying what is so: a volume at rest is checked once a minute.
 pub const DIAGNOSIS_WITHIN: Duration = Duration::from_secs(90);
 

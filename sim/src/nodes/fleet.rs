@@ -1,5 +1,6 @@
 //! The shared state of all stand-in nodes, and the functions by which tests control them.
 
+use super::files::Files;
 use super::serve::Server;
 use bytes::Bytes;
 use cfs_master::env::Env;
@@ -187,6 +188,7 @@ pub(super) struct Node {
 #[derive(Default)]
 pub(super) struct State {
     pub nodes: Vec<Node>,
+    pub files: Files,
     /// As in [`FleetOptions`].
     pub repairs: bool,
     /// The leaders that partitions were told to have.
@@ -448,6 +450,11 @@ impl Fleet {
     /// The masters' record of a data partition names this host first: it repairs the others.
     pub fn repairs_others(&self, pid: u64, first: &str) {
         self.lock().first_hosts.insert(pid, first.to_owned());
+    }
+
+    /// Has this node all data of a partition? `None`: it has no replica.
+    pub fn is_complete(&self, addr: &str, pid: u64) -> Option<bool> {
+        Some(self.lock().node(addr)?.view.parts.get(&pid)?.lacking == 0)
     }
 
     /// Forbidden requests of masters, oldest first.

@@ -97,6 +97,9 @@ pub(super) fn handle(
             let now = state.now;
             state.node(addr).into_iter().for_each(|node| node.heard = now);
             state.repair(addr);
+            if kind == Kind::Meta && !state.is_late {
+                state.files.obey(addr, request);
+            }
             post(Post::Heartbeat)
         }
         Opcode::CREATE_DATA_PARTITION => {
@@ -143,6 +146,9 @@ pub(super) fn handle(
                 // A v3.5.3 meta node loses the running partition's directory then.
                 let what = format!("meta partition {pid} created where it is already");
                 state.breaches.push(Breach { node: addr.to_owned(), what });
+            }
+            if state.members(kind, pid, own_id).is_none() {
+                state.files.begin(pid, part.start, part.end);
             }
             keep(state, addr, pid, part);
             ok("")

@@ -153,7 +153,7 @@ impl Fleet {
             Kind::Meta => ("PersistenceMetaPartitions", ""),
         };
         let items = |name: &str| own[name].as_array().cloned().unwrap_or_default();
-        let listed: Vec<u64> = items(list).iter().filter_map(Value::as_u64).collect();
+        let listed: BTreeSet<u64> = items(list).iter().filter_map(Value::as_u64).collect();
         let places: BTreeMap<u64, String> = items(on_disks)
             .iter()
             .filter_map(|place| {

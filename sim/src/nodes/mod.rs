@@ -6,6 +6,7 @@
 //! own, `cfs-dev` and the HTTP chapters run them all in one process on loopback. In place of raft
 //! groups of partitions they share memory: the leader and the members of each.
 
+mod files;
 mod fleet;
 mod group;
 mod handle;
@@ -16,6 +17,7 @@ pub mod packets;
 mod report;
 mod serve;
 
+pub use files::{Order, LIMITED_VOLUME, UID};
 pub use fleet::{
     Breach, Deletion, Fleet, FleetOptions, Kind, LogEntry, Mishap, NodeView, Part, Shape,
 };

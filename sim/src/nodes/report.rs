@@ -1,7 +1,9 @@
 //! Makes the heartbeat response of a node.
 
 use super::fleet::{Kind, Node, Part, State};
+use cfs_master::go::List;
 use cfs_master::wire::peer::Peer;
+use cfs_master::wire::report::{QuotaReportInfo, UidReportSpaceInfo};
 use serde::ser::SerializeMap;
 use serde::{Serialize, Serializer};
 use serde_json::{json, Map, Value};
@@ -9,6 +11,8 @@ use serde_json::{json, Map, Value};
 const GIB: u64 = 1 << 30;
 /// Capacity of a data node, and of each of its two disks together.
 const DATA_NODE_BYTES: u64 = 4_096 * GIB;
+/// A node with more replicas has larger disks.
+const REPLICAS_OF_A_NODE: u64 = 1_000;
 const DISKS: [&str; 2] = ["/disk1", "/disk2"];
 
 /// What a node reports of a partition.
@@ -64,8 +68,8 @@ pub(super) struct MetaPartition<'a> {
     tx_rb_den_cnt: u64,
     free_list_len: u64,
     forbid_write_op_of_proto_ver0: bool,
-    uid_info: (),
-    quota_report_infos: (),
+    uid_info: List<UidReportSpaceInfo>,
+    quota_report_infos: List<QuotaReportInfo>,
     stat_by_storage_class: (),
     stat_by_migrate_storage_class: (),
     local_peers: &'a [Peer],
@@ -139,7 +143,7 @@ fn leads(state: &State, node: &Node, pid: u64) -> bool {
 
 fn data(node: &Node) -> Value {
     let count = node.view.parts.len() as u64;
-    let (total, used) = (DATA_NODE_BYTES, count * GIB);
+    let (total, used) = (DATA_NODE_BYTES * (1 + count / REPLICAS_OF_A_NODE), count * GIB);
     let disk = |path: &str| {
         json!({
             "Status": 2, "DiskPath": path, "Total": total / 2, "Used": 0, "Available": total / 2, "IOUtil": 0.0,
@@ -193,13 +197,16 @@ fn meta_partition<'a>(
     node: &Node,
     (pid, part): (&u64, &'a Part),
 ) -> MetaPartition<'a> {
+    let (uid_info, quota_report_infos) = state.files.usage(&part.vol);
+    let cursor = state.files.cursor(*pid);
     MetaPartition {
         partition_id: *pid,
         start: part.start,
         end: part.end,
-        status: 2,
+        // Read-only when no inode number is left.
+        status: if cursor >= Some(part.end) { 1 } else { 2 },
         size: 100,
-        max_inode_id: part.start.max(1),
+        max_inode_id: cursor.unwrap_or(part.start.max(1)),
         is_leader: leads(state, node, *pid),
         vol_name: &part.vol,
         inode_cnt: 1,
@@ -209,8 +216,8 @@ fn meta_partition<'a>(
         tx_rb_den_cnt: 0,
         free_list_len: 0,
         forbid_write_op_of_proto_ver0: false,
-        uid_info: (),
-        quota_report_infos: (),
+        uid_info,
+        quota_report_infos,
         stat_by_storage_class: (),
         stat_by_migrate_storage_class: (),
         local_peers: &part.peers,

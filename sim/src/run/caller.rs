@@ -20,17 +20,21 @@ const CONNECT_WITHIN: Duration = Duration::from_secs(3);
 
 /// All operations of all clients, in the order in which they began.
 #[derive(Clone, Default)]
-pub struct History(Arc<Mutex<Vec<Event>>>, Arc<Mutex<Option<Violation>>>);
+pub struct History {
+    events: Arc<Mutex<Vec<Event>>>,
+    found: Arc<Mutex<Option<Violation>>>,
+    unanswered: Arc<Mutex<Vec<String>>>,
+}
 
 impl History {
     pub fn begin(&self, event: Event) -> usize {
-        let mut events = self.0.lock().expect("lock");
+        let mut events = self.events.lock().expect("lock");
         events.push(event);
         events.len() - 1
     }
 
     pub fn end(&self, number: usize, at: Duration, outcome: Outcome) -> Event {
-        let mut events = self.0.lock().expect("lock");
+        let mut events = self.events.lock().expect("lock");
         events[number].ended = Some(at);
         events[number].outcome = outcome;
         events[number].clone()
@@ -38,12 +42,17 @@ impl History {
 
     /// The first malformed reply, if there was one (A2).
     pub fn found(&self) -> Option<Violation> {
-        self.1.lock().expect("lock").clone()
+        self.found.lock().expect("lock").clone()
+    }
+
+    /// Requests for which a caller has waited [`ANSWER_WITHIN`] in vain, since the last call.
+    pub fn take_unanswered(&self) -> Vec<String> {
+        std::mem::take(&mut self.unanswered.lock().expect("lock"))
     }
 
     /// Has a client asked since then that another master leads?
     pub fn asked_for_a_leader(&self, since: Duration) -> bool {
-        let events = self.0.lock().expect("lock");
+        let events = self.events.lock().expect("lock");
         let is_asked = |event: &Event| match &event.op {
             Op::Any(request) => request.path == "/master/changeleader",
             _ => false,
@@ -52,7 +61,7 @@ impl History {
     }
 
     pub fn all(&self) -> Vec<Event> {
-        self.0.lock().expect("lock").clone()
+        self.events.lock().expect("lock").clone()
     }
 }
 
@@ -146,10 +155,13 @@ impl Caller {
             answer_by,
         )
         .await;
+        if self.env.now().since(now) >= ANSWER_WITHIN {
+            self.history.unanswered.lock().expect("lock").push(target.to_owned());
+        }
         if let Some(Err(violation)) =
             answer.as_ref().ok().map(|answer| envelope::check(target, answer))
         {
-            self.history.1.lock().expect("lock").get_or_insert(violation);
+            self.history.found.lock().expect("lock").get_or_insert(violation);
         }
         answer
     }

@@ -36,6 +36,11 @@ impl Calm {
         *self = Self::default();
     }
 
+    /// The masters have had no fault since then, and had time to elect before.
+    pub fn has_lasted_since(&self, then: Duration) -> bool {
+        self.since.is_some_and(|since| since + SETTLED_AFTER <= then)
+    }
+
     /// Judges the ready leader, which last answered at `answered`.
     pub fn judge(
         &mut self,

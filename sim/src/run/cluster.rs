@@ -3,6 +3,7 @@
 use super::crash_point::{LOG_DIR, STATE_DIR};
 use super::fault::Loss;
 use super::options::Options;
+use super::released;
 use super::start;
 use crate::checks::Sample;
 use crate::nodes::{Fleet, FleetOptions, Helper, Shape};
@@ -53,6 +54,8 @@ struct Inner {
     /// Hosts that never start again.
     lost: Mutex<BTreeSet<HostId>>,
     retain_logs: u64,
+    /// Every other start of a master is of the last release.
+    mixed: bool,
     /// The last data node by position, and when it joins.
     late: (usize, Duration),
     /// The cluster has fault domains.
@@ -137,6 +140,7 @@ impl Cluster {
             damaged: Mutex::default(),
             lost: Mutex::default(),
             retain_logs: options.retain_logs,
+            mixed: options.mixed,
             late: (options.data_nodes.saturating_sub(1), options.joins),
             domains: options.zones == 3,
             config: options.config.clone(),
@@ -198,6 +202,8 @@ impl Cluster {
         self.inner.stops.lock().expect("lock").insert(n, stop);
         let (cluster, config) = (self.clone(), self.config(n));
         self.world().boot(host, move |env| async move {
+            let is_released = cluster.inner.mixed && incarnation % 2 == 1;
+            let env = if is_released { released::env(env) } else { env };
             let started = cluster.clone();
             let ready = move |master: Arc<Master>| {
                 started.inner.running.lock().expect("lock")[n] =

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 /// Opcodes that change what a node holds: create, delete, add and remove a member, both kinds of
 /// partition.
-const CHANGES: [u8; 8] = [0x60, 0x61, 0x67, 0x68, 0x40, 0x42, 0x46, 0x47];
+pub const CHANGES: [u8; 8] = [0x60, 0x61, 0x67, 0x68, 0x40, 0x42, 0x46, 0x47];
 /// Heartbeats of both kinds of node.
 const HEARTBEATS: [u8; 2] = [0x63, 0x41];
 

@@ -22,12 +22,16 @@ use super::prober::Prober;
 use super::reader;
 use super::report::{Report, Verdict};
 use super::routes;
+use super::tenant::Tenant;
 use super::together::{Pair, Together};
 use super::watch::Watch;
 use crate::checks::agreement::{self, Replicas};
 use crate::checks::repeat::{self, Registered};
-use crate::checks::{acknowledged, bounds, contents, linear, progress, reads, times, Violation};
+use crate::checks::{
+    acknowledged, bounds, contents, linear, patience, progress, reads, times, Violation,
+};
 use crate::http;
+use crate::nodes::LIMITED_VOLUME;
 use crate::world::disk::{Contents, Disk};
 use crate::world::entropy::Stream;
 use crate::world::trace::{self, What};
@@ -189,6 +193,7 @@ struct Run {
     /// A host that reads the cluster after healing, as a client does.
     visitor: HostId,
     prober: Prober,
+    tenant: Tenant,
     /// Volumes and users whose history was judged to the end.
     judged: u64,
     /// A number for what the masters keep in the end, but for times.
@@ -225,6 +230,7 @@ impl Run {
             observer,
             visitor,
             prober: Prober::default(),
+            tenant: Tenant::default(),
             judged: 0,
             outcome: 0,
         }
@@ -291,6 +297,10 @@ impl Run {
         drop(madsim::task::spawn(async move { operator.make_room().await }));
         self.start_clients();
         self.prober.start(&self.cluster);
+        if self.options.files {
+            self.cluster.fleet().let_files_be_made();
+            self.tenant.start(&self.cluster, self.options.zones);
+        }
         intruder::start(&self.cluster, self.observer.watch(), self.options.seed);
         if !self.options.inherits {
             // A replayed report makes a dead node look alive.
@@ -319,20 +329,37 @@ impl Run {
                 .look(&self.cluster, self.operator.distrusted())
                 .map_err(Verdict::Safety)?;
             if self.world().now().as_millis() % 1_000 < LOOK_EVERY.as_millis() {
-                self.observer.look_at_bounds(&self.cluster).map_err(Verdict::Safety)?;
+                self.each_second().map_err(Verdict::Safety)?;
                 // In a storm other faults may be at work.
                 if self.options.profile == Profile::Survivable {
-                    let lately = self.world().now().saturating_sub(ANSWER_WITHIN);
-                    if self.history.asked_for_a_leader(lately) {
-                        self.injector.let_lead_another();
-                    }
-                    let answered = self.prober.answered_at();
-                    self.injector.judge_leader(answered).map_err(Verdict::Progress)?;
+                    self.judge_service().map_err(Verdict::Progress)?;
                 }
                 self.world().tidy();
             }
         }
         Ok(())
+    }
+
+    fn each_second(&mut self) -> Result<(), Violation> {
+        self.observer.look_at_bounds(&self.cluster)?;
+        if self.world().now() < self.options.length {
+            self.observer.look_at_inodes(self.cluster.fleet().make_files())?;
+        }
+        self.tenant.look(self.cluster.fleet())
+    }
+
+    /// L1, L3, A7: the masters that can serve do so, and in time.
+    fn judge_service(&mut self) -> Result<(), Violation> {
+        let lately = self.world().now().saturating_sub(ANSWER_WITHIN);
+        if self.history.asked_for_a_leader(lately) {
+            self.injector.let_lead_another();
+        }
+        self.injector.judge_leader(self.prober.answered_at())?;
+        let unanswered = self.history.take_unanswered();
+        if self.injector.is_calm_since(lately) && self.options.work.is_zero() {
+            unanswered.iter().try_for_each(|target| patience::unanswered(target))?;
+        }
+        self.observer.look_at_claims(&self.cluster)
     }
 
     fn start_clients(&self) {
@@ -427,6 +454,11 @@ impl Run {
         })
         .map_err(Verdict::Safety)?;
         self.is_diagnosed(&env).await?;
+        if self.options.files && self.lost_nodes().is_empty() {
+            self.tenant_is_told(true).await?;
+            self.tenant.delete_files(self.cluster.fleet());
+            self.tenant_is_told(false).await?;
+        }
         let judged = (self.world().now() - healed).max(COMMITS_JUDGED_OVER);
         let rate = (self.observer.logs.commit() - committed) / judged.as_secs();
         let volumes =
@@ -461,6 +493,23 @@ impl Run {
             ))),
             None => Ok(()),
         }
+    }
+
+    /// T5: all meta nodes stop the tenant, or let him write again.
+    async fn tenant_is_told(&mut self, stops: bool) -> Result<(), Verdict> {
+        let all = |run: &Run| run.tenant.stopped.nodes_told(stops) == run.options.meta_nodes;
+        if self.wait(self.world().now(), progress::LIMITS_WITHIN, all).await?.is_some() {
+            return Ok(());
+        }
+        let what = if stops {
+            "is over his limits and may write"
+        } else {
+            "holds nothing and may not write"
+        };
+        Err(Verdict::Progress(Violation::new(
+            "T5",
+            format!("the tenant of {LIMITED_VOLUME} {what}"),
+        )))
     }
 
     /// A6: the answers for operators name what is wrong with partitions.
@@ -551,7 +600,12 @@ impl Run {
                 .iter()
                 .all(|disk| applied(disk).is_some() && applied(disk) == applied(&disks[0]))
             {
-                let store = |disk: &Disk| disk.read(Path::new(STATE_DIR)).unwrap_or_default();
+                let store = |disk: &Disk| {
+                    let mut pairs = disk.read(Path::new(STATE_DIR)).unwrap_or_default();
+                    // The last release writes no seal.
+                    pairs.retain(|(key, _)| !self.options.mixed || key != key::SEAL.as_bytes());
+                    pairs
+                };
                 let first = store(&disks[0]);
                 self.outcome = times::outcome(&first);
                 if let Some(file) = std::env::var_os("SIM_RECORDS") {

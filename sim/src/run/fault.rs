@@ -13,7 +13,7 @@
 //! | FP1 crashes | kill, crash at a step, crash in a move, panic |
 //! | FP2 whole cluster, crash loop, disks | kill all, crash loop, lost disk |
 //! | FP3 pauses | pause, pause node |
-//! | FP4 rolling restart | rolling restart (there is no earlier version to mix with yet) |
+//! | FP4 rolling restart | rolling restart, in some runs into another version |
 //! | FC1 clocks | drift, jump |
 //! | FD1 disks that fail | failing sync, full disk, hanging disk, slow disk; a crash loses what is not synced |
 //! | FD2 silent damage, interrupted snapshots | bad value, lost record, crash at a snapshot step |

@@ -16,8 +16,10 @@ use ::http::Method;
 use bytes::Bytes;
 use cfs_master::env::storage::Pair;
 use cfs_master::env::{Batch, Durability, Env};
+use cfs_master::ids::PartitionId;
 use cfs_master::import;
-use cfs_master::model::Record;
+use cfs_master::model::{Counter, CounterValue, DataPartition, Record};
+use cfs_master::state::State;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -27,6 +29,8 @@ use std::time::Duration;
 /// Its volumes, by their names with one, two and three replicas of their data. Any request of the
 /// clients may concern them.
 const VOLUMES: [&str; 4] = ["open-1", "open-2", "open-3", "open-4"];
+/// The further volume of a large run.
+const LARGE_VOLUME: &str = "open-large";
 /// So many partitions in a thousand were being decommissioned.
 const DECOMMISSIONED_PER_MILLE: u64 = 400;
 /// Where the store of the former master lies.
@@ -85,12 +89,17 @@ async fn make(world: World, options: Options) -> Inherited {
     let cluster = Cluster::new(world.clone(), &options);
     cluster.start_all();
     let env = world.enter(world.add_host("visitor", IpAddr::from([10, 0, 9, 200]))).await;
-    for volume in VOLUMES {
+    let large = (options.large > 0).then_some(LARGE_VOLUME);
+    for volume in VOLUMES.into_iter().chain(large) {
         let create = Op::Create { volume: volume.into() };
         while !is_done(&env, &request::target(&create, options.zones)).await {
             assert!(world.now() < PREPARED_WITHIN, "{volume} cannot be made");
             world.sleep(AGAIN).await;
         }
+    }
+    if large.is_some() {
+        let room = format!("/admin/setNodeInfo?maxDpCntLimit={}", 2 * options.large);
+        assert!(is_done(&env, &room).await, "{room} is refused");
     }
     let state = loop {
         world.sleep(AGAIN).await;
@@ -105,15 +114,39 @@ async fn make(world: World, options: Options) -> Inherited {
     let mut records: BTreeMap<Vec<u8>, Vec<u8>> =
         stored.into_iter().filter(|(key, _)| !key.starts_with(b"~")).collect();
     let mut nodes = cluster.fleet().dump();
+    if large.is_some() {
+        records.extend(enlarge(&state, &mut nodes, options.large));
+    }
     let mut stream = Stream::new(options.seed, &["inherited"]);
     for partition in state.data_partitions.values() {
-        if stream.chance(DECOMMISSIONED_PER_MILLE) {
+        // Moves make a run long, and a large one costs too much then.
+        if large.is_none() && stream.chance(DECOMMISSIONED_PER_MILLE) {
             let mut partition = (**partition).clone();
             decommissioned::begin(&mut stream, &mut partition, &mut nodes);
             records.insert(partition.key().into_bytes(), partition.encode());
         }
     }
     Inherited { records: records.into_iter().collect(), nodes }
+}
+
+/// Gives the large volume so many more data partitions, on the hosts of those that it has. Returns
+/// the records.
+fn enlarge(state: &State, nodes: &mut [NodeView], count: usize) -> Vec<Pair> {
+    let volume = state.volume_by_name(LARGE_VOLUME).expect("it was made");
+    let models: Vec<_> = state.data_partitions_of_volume(volume.id).collect();
+    let counter = Counter::DataPartition;
+    let mut ids = CounterValue { counter, last: state.counter(counter) };
+    let mut records = Vec::new();
+    for model in models.into_iter().cycle().take(count) {
+        ids.last += 1;
+        let partition = DataPartition { partition_id: PartitionId(ids.last), ..(**model).clone() };
+        records.push((partition.key().into_bytes(), partition.encode()));
+        for node in nodes.iter_mut().filter(|node| model.has_host(&node.addr)) {
+            node.parts.insert(ids.last, node.parts[&model.partition_id.0].clone());
+        }
+    }
+    records.push((ids.key().into_bytes(), ids.encode()));
+    records
 }
 
 async fn is_done(env: &Env, target: &str) -> bool {

@@ -114,6 +114,7 @@ impl Injector {
 
     /// Carries out the whole schedule.
     pub async fn carry_out(self: &Arc<Self>, schedule: &[Planned]) {
+        self.calm.lock().expect("lock").begin(self.cluster.world().now());
         let mut edges: Vec<(Duration, usize, Edge)> = Vec::new();
         for (n, planned) in schedule.iter().enumerate() {
             edges.push((planned.at, n, Edge::Begin));
@@ -183,6 +184,11 @@ impl Injector {
             lone.judge(now, leader)?;
         }
         calm.judge(now, leader, answered)
+    }
+
+    /// See [`Calm::has_lasted_since`].
+    pub fn is_calm_since(&self, then: Duration) -> bool {
+        self.calm.lock().expect("lock").has_lasted_since(then)
     }
 
     /// Faults begun, by class and name.

@@ -50,6 +50,8 @@ pub mod options;
 mod prober;
 #[cfg(madsim)]
 mod reader;
+#[cfg(madsim)]
+mod released;
 pub mod report;
 mod request;
 pub mod routes;
@@ -64,7 +66,10 @@ mod steps;
 mod stopping;
 #[cfg(madsim)]
 mod takeovers;
+#[cfg(madsim)]
+mod tenant;
 pub mod together;
+mod variants;
 #[cfg(madsim)]
 mod watch;
 pub mod workload;

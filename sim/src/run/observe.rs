@@ -6,6 +6,7 @@ use super::log_view;
 use super::operator::Distrusted;
 use super::takeovers::Takeovers;
 use super::watch::Watch;
+use crate::checks::claims::Claims;
 use crate::checks::cluster_state::TakenOff;
 use crate::checks::delays::Delays;
 use crate::checks::digests::Digests;
@@ -14,12 +15,13 @@ use crate::checks::leaders::Leaders;
 use crate::checks::log::Logs;
 use crate::checks::promises::Promises;
 use crate::checks::transitions::{self, Shape};
-use crate::checks::{bounds, cluster_state, intrusion, replies, Violation};
+use crate::checks::{bounds, cluster_state, first_host, inodes, intrusion, replies, Violation};
 use crate::nodes::Kind;
 use crate::world::memory::Seen;
-use cfs_master::ids::MasterId;
+use cfs_master::ids::{MasterId, PartitionId};
 use cfs_master::limits;
 use cfs_master::model::{DataPartition, MetaPartition, PartitionKind, Volume};
+use cfs_master::plan::rules::Rules;
 use cfs_master::raft::Membership;
 use cfs_master::state::State;
 use imbl::ordmap::DiffItem;
@@ -37,6 +39,8 @@ const WALK_EVERY: Duration = Duration::from_secs(3);
 const CONNECTIONS_MAX: u64 = 2_000;
 /// Memory of a master, besides that of request bodies.
 const MEMORY_MIB_MAX: u64 = 64;
+/// More of it for each data partition, with its reports and its place in a snapshot.
+const PARTITION_BYTES_MAX: usize = 8 << 10;
 
 /// The checks of what masters show, over the whole run.
 pub struct Observer {
@@ -47,6 +51,9 @@ pub struct Observer {
     pub takeovers: Takeovers,
     promises: Promises,
     delays: Delays,
+    claims: Claims,
+    /// A client has made the inode ranges so short that nodes outrun any master.
+    has_short_ranges: bool,
     watch: Watch,
     /// The newest state that any master has shown.
     newest: Seen<State>,
@@ -75,6 +82,8 @@ impl Observer {
             takeovers: Takeovers::default(),
             promises: Promises::default(),
             delays: Delays::default(),
+            claims: Claims::default(),
+            has_short_ranges: false,
             watch,
             newest: Seen::default(),
             looked: BTreeMap::new(),
@@ -185,11 +194,16 @@ impl Observer {
         }
         let newest = Seen::new(state.clone(), cluster.world().memory(cluster.masters()[n]));
         let last = std::mem::replace(&mut self.newest, newest);
-        for (id, partition) in written(&last.data_partitions, &state.data_partitions) {
-            if let Some(first) = partition.hosts.first() {
+        for (id, old, new) in changes(&last.data_partitions, &state.data_partitions) {
+            if let Some(first) = new.and_then(|new| new.hosts.first()) {
                 cluster.fleet().repairs_others(id.0, first);
             }
+            if let Some((old, new)) = old.zip(new) {
+                first_host::check(old, new, |host| cluster.fleet().is_complete(host, id.0))?;
+            }
         }
+        self.has_short_ranges |=
+            state.settings.meta_partition_inode_id_step < Rules::default().inode_step;
         for (_, record) in written(&last.audited, &state.audited) {
             intrusion::committed(record)?;
         }
@@ -231,6 +245,22 @@ impl Observer {
         self.logs.observe(&views, quorum.saturating_sub(lost))
     }
 
+    /// Judges the last inode number of each meta partition.
+    pub fn look_at_inodes(&self, cursors: BTreeMap<u64, u64>) -> Result<(), Violation> {
+        cursors.into_iter().filter(|_| !self.has_short_ranges).try_for_each(|(id, last)| {
+            let partition = self.newest.meta_partitions.get(&PartitionId(id));
+            partition.map_or(Ok(()), |partition| inodes::check(partition, last))
+        })
+    }
+
+    /// Judges who says that it leads.
+    pub fn look_at_claims(&mut self, cluster: &Cluster) -> Result<(), Violation> {
+        let says_so =
+            |id: &usize| cluster.master(id - 1).is_some_and(|it| it.ready_term().is_some());
+        let leaders: Vec<usize> = (1..=cluster.masters().len()).filter(says_so).collect();
+        self.claims.observe(cluster.world().now(), &leaders)
+    }
+
     /// Checks the sizes of queues and maps from time to time.
     pub fn look_at_bounds(&mut self, cluster: &Cluster) -> Result<(), Violation> {
         self.watch.tasks_arrived(cluster);
@@ -255,7 +285,8 @@ impl Observer {
             )?;
             let held = cluster.world().memory(cluster.masters()[n]).bytes() >> 20;
             self.memory = self.memory.max(held);
-            let most = MEMORY_MIB_MAX + (limits::http_bodies_bytes_max() >> 20) as u64;
+            let records = self.newest.data_partitions.len() * PARTITION_BYTES_MAX;
+            let most = MEMORY_MIB_MAX + ((records + limits::http_bodies_bytes_max()) >> 20) as u64;
             bounds::check(&named("memory, MiB"), held, most)?;
         }
         Ok(())

@@ -5,6 +5,7 @@ use super::draw;
 use super::fault::{Fault, Loss, Planned, Target};
 use super::keys;
 use super::moving;
+use super::variants;
 use super::workload::{self, Step};
 use crate::world::entropy::Stream;
 use cfs_master::limits::NAMES;
@@ -59,6 +60,12 @@ pub struct Options {
     pub joins: Duration,
     /// The masters begin with the store that a master of v3.5.3 left.
     pub inherits: bool,
+    /// That store has a volume with so many data partitions too.
+    pub large: usize,
+    /// Masters begin as those of the last release, and each start is of the other version.
+    pub mixed: bool,
+    /// Clients make files, and one of them holds more than his limits allow.
+    pub files: bool,
     /// Time that masters need for each record that they go through, as if there were thousands.
     pub work: Duration,
     /// Clients repeat a request at the next master when one does not answer.
@@ -99,6 +106,12 @@ const LONG_STRETCH: u32 = 8;
 impl Options {
     /// What the seed says.
     pub fn draw(seed: u64, profile: Profile) -> Self {
+        let mut options = Self::plain(seed, profile);
+        variants::add(&mut options);
+        options
+    }
+
+    fn plain(seed: u64, profile: Profile) -> Self {
         let mut shape = Stream::new(seed, &["options", "shape"]);
         let mut work = Stream::new(seed, &["options", "work"]);
         // Only long runs reach the end of what masters keep for ten minutes. Everything else is
@@ -146,7 +159,7 @@ impl Options {
         faults.extend(starts_at_the_worst(seed, &faults));
         faults.sort_by_key(|planned| planned.at);
         // A single master shows each takeover of its own work in a third of the time.
-        let is_one = Stream::new(seed, &["options", "masters"]).chance(333);
+        let is_one = Stream::new(seed, &["options", "masters"]).chance(500);
         if is_one {
             let of_one =
                 |planned: Planned| planned.fault.of_one().map(|fault| Planned { fault, ..planned });
@@ -220,6 +233,7 @@ impl Options {
             },
             faults,
             steps,
+            ..Self::empty()
         }
     }
 
@@ -237,7 +251,7 @@ impl Options {
             joins: Duration::ZERO,
             faults: Vec::new(),
             config: Map::new(),
-            ..Self::draw(1, Profile::Survivable)
+            ..Self::plain(1, Profile::Survivable)
         }
     }
 
@@ -256,6 +270,9 @@ impl Options {
             length: Duration::ZERO,
             joins: Duration::ZERO,
             inherits: false,
+            large: 0,
+            mixed: false,
+            files: false,
             insist: false,
             work: Duration::ZERO,
             config: Map::new(),

@@ -3,6 +3,7 @@
 use super::crash_point::{self, CrashPoint};
 use super::options::Options;
 use super::together::Pair;
+use super::variants;
 use crate::checks::Violation;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -96,7 +97,7 @@ pub struct Report {
 
 impl Report {
     /// Every count by its name: `fault/CLASS/NAME`, `pair/CLASS+CLASS`, `takeover/PHASE`,
-    /// `called/PATH`, `done/PATH`, `pass/STEP`, `crash/STEP`, `mark/NAME`.
+    /// `called/PATH`, `done/PATH`, `pass/STEP`, `crash/STEP`, `mark/NAME`, `direction/NAME`.
     pub fn counts(&self) -> Vec<(String, u64)> {
         let faults = self
             .faults
@@ -116,6 +117,8 @@ impl Report {
             crash_point::ALL.iter().map(count).collect::<Vec<_>>()
         };
         let marks = self.marks.iter().map(|(mark, count)| (format!("mark/{mark}"), *count));
+        let directions = variants::directions(&self.options)
+            .map(|(name, is_open)| (format!("direction/{name}"), u64::from(is_open)));
         let writes = [
             ("writes".to_owned(), self.writes as u64),
             ("unknown".to_owned(), self.unknown as u64),
@@ -127,6 +130,7 @@ impl Report {
             .chain(step("pass", &self.steps))
             .chain(step("crash", &self.crashes))
             .chain(marks)
+            .chain(directions)
             .chain(writes)
             .collect()
     }

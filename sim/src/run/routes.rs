@@ -10,7 +10,7 @@ use crate::nodes::Kind;
 use crate::world::entropy::Stream;
 use ::http::Method;
 use bytes::Bytes;
-use cfs_master::api::route::{Input, Route, Type};
+use cfs_master::api::route::{Effect, Input, Route, Type};
 use cfs_master::api::table::{find, routes};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -88,7 +88,15 @@ fn drawn() -> impl Iterator<Item = &'static Route> {
 
 /// Any request.
 pub fn draw(stream: &mut Stream) -> Request {
-    let mut all: Vec<&Route> = drawn().collect();
+    draw_among(stream, drawn().collect())
+}
+
+/// Any request for a change.
+pub fn draw_change(stream: &mut Stream) -> Request {
+    draw_among(stream, drawn().filter(|route| route.effect == Effect::Change).collect())
+}
+
+fn draw_among(stream: &mut Stream, mut all: Vec<&Route>) -> Request {
     // A seed means the same wherever a route is declared.
     all.sort_by_key(|route| route.path);
     let route = *stream.pick(&all);

@@ -50,7 +50,7 @@ pub fn write(options: &Options) -> String {
     out
 }
 
-fn header(options: &Options) -> [(&'static str, String); 16] {
+fn header(options: &Options) -> [(&'static str, String); 19] {
     [
         ("seed", options.seed.to_string()),
         ("profile", options.profile.word().to_owned()),
@@ -65,6 +65,9 @@ fn header(options: &Options) -> [(&'static str, String); 16] {
         ("length", secs(options.length)),
         ("joins", secs(options.joins)),
         ("inherits", options.inherits.to_string()),
+        ("large", options.large.to_string()),
+        ("mixed", options.mixed.to_string()),
+        ("files", options.files.to_string()),
         ("insist", options.insist.to_string()),
         ("work-micros", options.work.as_micros().to_string()),
         ("writes-min", options.writes_min.to_string()),
@@ -112,6 +115,9 @@ fn take(options: &mut Options, line: &str) -> Result<(), String> {
         "length" => options.length = time(rest)?,
         "joins" => options.joins = time(rest)?,
         "inherits" => options.inherits = rest == "true",
+        "large" => options.large = number(rest)?,
+        "mixed" => options.mixed = rest == "true",
+        "files" => options.files = rest == "true",
         "insist" => options.insist = rest == "true",
         "work-micros" => options.work = Duration::from_micros(number(rest)?),
         "writes-min" => options.writes_min = number(rest)?,

@@ -289,6 +289,11 @@ fn sequence(stream: &mut Stream, client: usize, volume: String) -> Vec<Op> {
             let shared = format!("shared-{}", stream.below(3));
             vec![
                 Op::Create { volume: shared.clone() },
+                // By mistake a deletion is taken back that nobody asked for.
+                other(format!(
+                    "/vol/delete?name={shared}&authKey={}&delete=false",
+                    request::AUTH_KEY
+                )),
                 Op::Get { volume: shared.clone() },
                 Op::Grow { volume: shared },
                 Op::GetUser { user: format!("user{client}x1") },

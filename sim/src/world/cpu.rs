@@ -1,5 +1,6 @@
 //! Threads of hosts, and the time that work keeps them busy. A thread runs one task at a time: that
-//! of a host's program, or that of work which the program gave a thread of its own.
+//! of a host's program, or that of work which the program gave a thread of its own. A task that takes
+//! the lock of the leader's memory keeps its thread busy until the holders before it are done.
 
 use super::timers::Timers;
 use super::HostId;
@@ -27,12 +28,14 @@ pub struct Cpu {
     price: AtomicU64,
     threads: AtomicU64,
     busy: Mutex<BTreeMap<(HostId, Thread), Duration>>,
+    /// Until when the lock of each host is held.
+    locked: Mutex<BTreeMap<HostId, Duration>>,
 }
 
 impl Cpu {
     pub fn new(timers: Arc<Timers>) -> Self {
         let (price, threads) = (AtomicU64::new(0), AtomicU64::new(0));
-        Self { timers, price, threads, busy: Mutex::default() }
+        Self { timers, price, threads, busy: Mutex::default(), locked: Mutex::default() }
     }
 
     /// Sets the time that a task takes for each record that it goes through.
@@ -66,7 +69,14 @@ impl Cpu {
         work::take();
         let done = task(context);
         RUNS.set(before);
-        let lasts = Duration::from_nanos(price * work::take());
+        let (records, under_the_lock) = work::take();
+        let mut lasts = Duration::from_nanos(price * records);
+        if let Some(records) = under_the_lock {
+            let mut locked = self.locked.lock().expect("lock");
+            let free_at = locked.entry(host).or_default();
+            lasts += free_at.saturating_sub(now);
+            *free_at = now.max(*free_at) + Duration::from_nanos(price * records);
+        }
         if !lasts.is_zero() {
             tracing::trace!(host = host.0, thread, ?lasts, "a thread is busy");
             self.busy.lock().expect("lock").insert(place, now + lasts);
@@ -79,6 +89,23 @@ impl Cpu {
 mod tests {
     use super::*;
     use std::task::Waker;
+
+    #[test]
+    fn a_thread_waits_for_the_lock_that_another_one_holds() {
+        let cpu = Cpu::new(Arc::new(Timers::new(|| Duration::ZERO)));
+        cpu.set_price(Duration::from_millis(1));
+        let mut context = Context::from_waker(Waker::noop());
+        let mut run = |host, thread, records: u64| {
+            cpu.run((HostId(host), thread), &mut context, |_| {
+                let _locked = work::lock();
+                (0..records).for_each(|_| work::touch());
+                Poll::Ready(())
+            })
+        };
+        assert!(run(1, 0, 100).is_ready());
+        assert!(run(1, 1, 0).is_ready() && run(1, 1, 0).is_pending());
+        assert!(run(2, 1, 0).is_ready() && run(2, 1, 0).is_ready(), "another host");
+    }
 
     #[test]
     fn a_busy_thread_lets_no_other_task_go_on() {

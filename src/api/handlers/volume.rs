@@ -6,6 +6,7 @@ mod shared;
 mod update;
 
 use crate::master;
+use crate::mutants::mutant;
 pub(super) use update::{auth_key, is_auth_key, wrong_key};
 
 use super::look;
@@ -499,7 +500,7 @@ pub async fn delete(ctx: Ctx) -> Result<Reply, Fault> {
             why
         }
     };
-    if !delete {
+    if !delete && !mutant!("taking a deletion back deletes") {
         master::marking::undelete_volume(&ctx.master, ctx.route.path, name, is_key)
             .await
             .map_err(explained)?;

@@ -1,10 +1,9 @@
 //! Directory quotas: limits on the files and bytes below directories.
 
 use crate::features::quotas::rules::{clash, Clash};
-use crate::ids::VolumeId;
+use crate::master::usage_limits::record_limits;
 use crate::master::Master;
 use crate::model::{Counter, Key, Quota, QuotaPath};
-use crate::plan::usage_limits;
 use crate::wire::reply::{fault, Fault};
 use std::sync::Arc;
 
@@ -81,7 +80,7 @@ pub async fn update(
     id: u32,
     maximum: QuotaMaximum,
 ) -> Result<(), Fault> {
-    master
+    let volume = master
         .commit(actor, |_, txn| {
             let record = txn.volume_by_name(volume).ok_or(fault::VOL_NOT_EXISTS)?;
             if !record.enable_quota {
@@ -94,7 +93,7 @@ pub async fn update(
                 max_bytes: maximum.bytes,
                 ..(*quota).clone()
             });
-            Ok(())
+            Ok(record.id)
         })
         .await?;
     record_limits(master, volume).await
@@ -111,44 +110,6 @@ pub async fn delete(master: &Master, actor: &str, volume: &str, id: u32) -> Resu
             let key = Key::Quota(record.id, id).to_string();
             txn.read::<Quota>(&key).ok_or_else(no_quota)?;
             txn.delete::<Quota>(&key);
-            Ok(())
-        })
-        .await
-}
-
-async fn record_limits(master: &Master, volume: &str) -> Result<(), Fault> {
-    match master.state().volume_by_name(volume).map(|v| v.id) {
-        Some(id) => reported(master, id).await,
-        None => Ok(()),
-    }
-}
-
-/// Records which limits are reached, so that a new leader knows before meta nodes report.
-pub(crate) async fn reported(master: &Master, volume: VolumeId) -> Result<(), Fault> {
-    let state = master.state();
-    let now = usage_limits::quotas(&state, &master.live().reports, volume);
-    let changed: Vec<Quota> = now
-        .into_iter()
-        .filter(|q| {
-            state.quotas.get(&(volume, q.quota_id)).is_none_or(|old| old.limited != q.limited)
-        })
-        .collect();
-    if changed.is_empty() {
-        return Ok(());
-    }
-    master
-        .commit("quotas reported", |_, txn| {
-            for quota in &changed {
-                if let Some(present) =
-                    txn.read::<Quota>(&Key::Quota(volume, quota.quota_id).to_string())
-                {
-                    txn.put(Quota {
-                        limited: quota.limited.clone(),
-                        used: quota.used.clone(),
-                        ..(*present).clone()
-                    });
-                }
-            }
             Ok(())
         })
         .await

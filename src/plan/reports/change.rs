@@ -33,10 +33,6 @@ pub enum Change {
     MetaEnd { volume: VolumeId, partition: PartitionId, end: u64, leader: Option<Arc<str>> },
     /// The node of a volume's last meta partition is over its memory threshold: split at this end.
     Split { volume: VolumeId, partition: PartitionId, end: u64 },
-    /// The leader of a meta partition reported other uid usage than before.
-    Uids { volume: VolumeId, partition: PartitionId },
-    /// The leader of a meta partition reported other directory quota usage than before.
-    Quotas { volume: VolumeId, partition: PartitionId },
     /// Something changed that client views show of a data partition.
     DataPartition(PartitionId),
     /// Something changed that client views show of a meta partition.

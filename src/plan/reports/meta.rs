@@ -123,15 +123,8 @@ fn take_replica(
         }
         let partition = reports.meta_partition_mut(id);
         if report.is_leader {
-            let usage = &mut partition.more;
-            if *usage.uids != *report.uid_info {
-                usage.uids = report.uid_info.to_vec();
-                changes.push(Change::Uids { volume, partition: id });
-            }
-            if *usage.quotas != *report.quota_report_infos {
-                usage.quotas = report.quota_report_infos.to_vec();
-                changes.push(Change::Quotas { volume, partition: id });
-            }
+            partition.more.uids = report.uid_info.to_vec();
+            partition.more.quotas = report.quota_report_infos.to_vec();
         }
         let replica = partition.heard(addr, report.is_leader, MetaContents::default(), now);
         if update(replica, report, &record.peers, now) {

@@ -294,26 +294,19 @@ fn a_full_node_splits_the_last_partitions_that_lie_on_it() {
 }
 
 #[test]
-fn only_the_leader_speaks_of_uids_and_quotas_and_only_news_is_passed_on() {
+fn only_the_leader_speaks_of_uids_and_quotas() {
     let mut world = World::one_zone(3);
     let volume = world.volume(1);
     let partition = world.meta_partition(&volume, 3, 0, 100);
     let mut report = meta_report(&partition, false, 5);
     report.uid_info = vec![UidReportSpaceInfo { uid: 7, size: 70, ..Default::default() }].into();
     report.quota_report_infos = vec![QuotaReportInfo::default()].into();
-    let speaks = |changes: &[Change]| {
-        changes.iter().filter(|c| matches!(c, Change::Uids { .. } | Change::Quotas { .. })).count()
-    };
-    assert_eq!(
-        speaks(&world.hear_meta(&meta_addr(1, 1), meta_heartbeat(64, 1, &[report.clone()]))),
-        0
-    );
-    report.is_leader = true;
-    assert_eq!(
-        speaks(&world.hear_meta(&meta_addr(1, 1), meta_heartbeat(64, 1, &[report.clone()]))),
-        2
-    );
-    assert_eq!(speaks(&world.hear_meta(&meta_addr(1, 1), meta_heartbeat(64, 1, &[report]))), 0);
+    for (leads, told) in [(false, 0), (true, 1)] {
+        report.is_leader = leads;
+        world.hear_meta(&meta_addr(1, 1), meta_heartbeat(64, 1, &[report.clone()]));
+        let usage = &world.reports.meta_partition(PartitionId(3)).unwrap().more;
+        assert_eq!((usage.uids.len(), usage.quotas.len()), (told, told));
+    }
     assert_eq!(world.reports.meta_partition(PartitionId(3)).unwrap().more.uids[0].size, 70);
 }
 

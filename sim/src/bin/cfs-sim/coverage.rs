@@ -21,6 +21,10 @@ pub fn print(lines: &[Line]) {
     }
     let sums = sums(lines);
     let share = |seeds: u64| 100.0 * seeds as f64 / lines.len() as f64;
+    let directions = sums.iter().filter_map(|(name, seeds)| {
+        Some(format!("{} {:.0} %", name.strip_prefix("direction/")?, share(*seeds)))
+    });
+    println!("directions that were open: {}", directions.collect::<Vec<_>>().join(", "));
     println!("fault classes (share of the {} seeds; times begun):", lines.len());
     for class in CLASSES {
         let prefix = format!("fault/{class}/");

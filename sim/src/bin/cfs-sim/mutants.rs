@@ -3,7 +3,7 @@
 use crate::again;
 use crate::sweep::spread;
 use crate::worker::{self, Line};
-use cfs_master::mutants::{Mutant, ALL};
+use cfs_master::mutants::{Mutant, DIRECTIONS};
 use cfs_sim::run::options::Profile;
 
 /// Seeds that a planted bug may survive.
@@ -71,8 +71,15 @@ pub fn run(limit: Option<&str>, only: Option<&str>) -> u8 {
         return 2;
     }
     let seeds_max = limit.map_or(SEEDS_MAX, crate::number);
-    let hunted: Vec<&Mutant> =
-        ALL.iter().filter(|mutant| only.is_none_or(|only| only == mutant.name)).collect();
+    let all = DIRECTIONS.iter().flat_map(|(of, mutants)| mutants.iter().map(move |it| (*of, it)));
+    let hunted: Vec<&Mutant> = all
+        .filter(|(of, mutant)| only.is_none_or(|only| [*of, mutant.name].contains(&only)))
+        .map(|(_, mutant)| mutant)
+        .collect();
+    if hunted.is_empty() {
+        eprintln!("no planted bug or direction has this name: src/mutants.rs lists them");
+        return 2;
+    }
     let (mut places, mut by_scenario) = (Vec::new(), 0);
     for mutant in &hunted {
         match hunt(mutant, seeds_max) {
