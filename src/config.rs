@@ -787,6 +787,7 @@ mod tests {
             (json!({"masterServiceKey": "*"}), "m.json: key \"masterServiceKey\": expected base64 text"),
             (json!({"tlsListen": 443}), "m.json: key \"tlsCert\": expected the file of this master's certificate, because of the other keys of TLS"),
             (json!({"tlsCert": "c"}), "m.json: key \"tlsKey\": expected the file of the key that belongs to tlsCert"),
+            (json!({"tlsOnly": true, "peers": "1:a:1,2:b:1"}), "m.json: key \"tlsMasters\": expected on or only, because with tlsOnly followers need TLS to reach the leader"),
             (json!({"tlsMasters": "yes"}), "m.json: key \"tlsMasters\": expected off, on or only, found \"yes\""),
             (json!({"tlsMasters": "on"}), "m.json: key \"tlsCa\": expected the certificate that masters believe each other by"),
             (json!({"peers": "1:a:1,1:b:2"}), "m.json: key \"peers\": expected each id once, found 1 again"),

@@ -74,6 +74,8 @@ pub const RIGHTS_MAX: usize = 1_000;
 pub const UNENTITLED_CALLERS_MAX: usize = 1_000;
 /// Requests that one caller has under way; further ones wait.
 pub const CALLER_REQUESTS_MAX: usize = 256;
+/// So many of them wait, each with a connection; further ones are refused.
+pub const CALLER_WAITING_MAX: usize = 1_024;
 /// They wait this long at most, and are refused then.
 pub const CALLER_WAITS_MAX: Duration = Duration::from_secs(10);
 /// A snapshot that is received, bytes.

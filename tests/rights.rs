@@ -4,10 +4,13 @@
 mod bench;
 
 use bench::{Bench, Sent};
-use cfs_master::api::route::Route;
+use cfs_master::api::route::{Effect, Route};
 use cfs_master::api::table::routes;
+use cfs_master::model::{Counter, Volume};
 use http::Method;
+use md5::{Digest, Md5};
 use serde_json::{json, Value};
+use std::time::{Duration, Instant};
 
 /// Code of `no permission`.
 const REFUSED: i64 = 57;
@@ -45,6 +48,11 @@ async fn data(bench: &Bench, path: &str, params: &[(&str, &str)], token: Option<
 async fn is_refused(bench: &Bench, route: &Route, volume: &str, token: Option<&str>) -> bool {
     let mut asked = sent(route.path, &[("name", volume)], token);
     asked.method = route.methods[0].clone();
+    if let Some(member) = route.volume_in_body {
+        // A parameter that the handler does not read gives no right.
+        asked.params[0].1 = OWN.to_owned();
+        asked.body = Some(json!({member: volume}).to_string());
+    }
     let answer = bench.ask(&asked).await;
     let is_json = answer.content_type == "application/json";
     let reply = if is_json { answer.json() } else { Value::Null };
@@ -154,5 +162,101 @@ async fn the_audit_record_has_each_change_and_no_secret() {
     for secret in [secret, "Pa55word", "SK000000", "cafecafe"] {
         assert!(!said.contains(secret), "{secret} is shown: {said}");
     }
+    bench.running.stop().await;
+}
+
+async fn token(bench: &Bench, role: &str, volume: &str) -> String {
+    let grant = [("token", role), ("role", role), ("volume", volume)];
+    data(bench, "/right/grant", &grant, None).await.as_str().unwrap().to_owned()
+}
+
+fn auth_key(volume: &Volume) -> String {
+    format!("{:x}", Md5::digest(&volume.owner))
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn no_read_shows_a_secret_key_to_readers_or_nodes() {
+    let bench = Bench::start(171, json!({})).await;
+    let others = [token(&bench, "reader", "").await, token(&bench, "node", "").await];
+    let admin = token(&bench, "admin", "").await;
+    let before = bench.running.master.state();
+    data(&bench, "/protection/set", &[("mode", "enforce")], Some(&admin)).await;
+    let state = bench.running.master.state();
+    let [old_key, key] = [&before, &state].map(|state| &state.protection.as_ref().unwrap().key);
+    assert_ne!(old_key, key, "anybody could read the old one");
+    let volume = state.volume_by_name(OWN).unwrap();
+    let params = [("name", OWN), ("authKey", &auth_key(volume)), ("user", "root")];
+    let shown = data(&bench, "/client/vol", &params, Some(&admin)).await;
+    assert_eq!(shown["OSSSecure"]["SecretKey"], volume.oss_secret_key);
+    for route in routes().filter(|route| route.effect == Effect::Read) {
+        for token in &others {
+            let said = bench.ask(&sent(route.path, &params, Some(token))).await.body;
+            let said = String::from_utf8_lossy(&said);
+            for secret in [&volume.oss_secret_key, &state.users["root"].secret_key, key] {
+                assert!(!said.contains(secret), "{route:?} shows {secret} to {token}");
+            }
+        }
+    }
+    bench.running.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn where_tickets_are_asked_for_nobody_gives_himself_a_role() {
+    let config = json!({"authenticate": true, "masterServiceKey": "AAECAwQFBgcICQoLDA0ODw=="});
+    let bench = Bench::start(172, config).await;
+    let params = [("token", "eve"), ("role", "admin"), ("mode", "warn")];
+    for path in ["/right/grant", "/protection/set", "/backup", "/settings/undo", "/recover"] {
+        assert_eq!(bench.ask(&sent(path, &params, None)).await.json()["code"], 42, "{path}");
+    }
+    bench.running.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_role_of_an_owner_goes_with_his_volume() {
+    let bench = Bench::start(173, json!({})).await;
+    let master = &bench.running.master;
+    let made = master.commit("test", |state, txn| {
+        let model = Volume::clone(state.volume_by_name(OWN).unwrap());
+        let volume =
+            Volume { id: txn.alloc(Counter::Common).into(), name: "empty".into(), ..model };
+        txn.put(volume.clone());
+        Ok(volume)
+    });
+    let volume = made.await.unwrap();
+    token(&bench, "admin", "").await;
+    let owner = token(&bench, "owner", "empty").await;
+    data(
+        &bench,
+        "/vol/delete",
+        &[("name", "empty"), ("authKey", &auth_key(&volume))],
+        Some(&owner),
+    )
+    .await;
+    let end = Instant::now() + Duration::from_secs(120);
+    while master.state().volumes.contains_key(&volume.id) {
+        assert!(Instant::now() < end, "the volume stays");
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+    let left: Vec<String> = master.state().rights.values().map(|it| it.name.clone()).collect();
+    assert_eq!(left, ["admin"]);
+    bench.running.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_audit_record_has_what_commits_nothing_and_each_request_in_one_line() {
+    let bench = Bench::start(174, json!({})).await;
+    let id = bench.running.master.state().data_partitions.keys().next().unwrap().to_string();
+    data(&bench, "/dataPartition/load", &[("id", &id)], None).await;
+    let user = json!({"id": "ben", "type": 3, "description": "a line\n".repeat(100)});
+    let policy = json!({"user_id": "ben", "volume": OWN, "policy": ["perm:builtin:ReadOnly"]});
+    for (path, body) in [("/user/create", user), ("/user/updatePolicy", policy)] {
+        let asked = Sent { method: Method::POST, body: Some(body.to_string()), ..Sent::get(path) };
+        assert_eq!(bench.ask(&asked).await.json()["code"], 0, "{path}");
+    }
+    let all = bench.ask(&Sent::get("/audit")).await.body;
+    let all = String::from_utf8_lossy(&all);
+    assert!(all.lines().count() == 3 && all.contains("/dataPartition/load"), "{all}");
+    let of_volume = data(&bench, "/audit", &[("volume", OWN)], None).await;
+    assert_eq!(of_volume[0]["Route"], "/user/updatePolicy");
     bench.running.stop().await;
 }

@@ -248,17 +248,13 @@ impl Guard {
     }
 }
 
-/// The role that a request needs, and the volume that it names.
-pub fn needed(ctx: &Ctx) -> (Role, String) {
+/// The role that a request needs.
+pub fn needed(ctx: &Ctx) -> Role {
     let Route { role, unless, .. } = ctx.route;
-    let role = match unless {
+    match unless {
         Some(unless) if !unless.values.contains(&ctx.glimpse(unless.param).as_str()) => unless.role,
         _ => *role,
-    };
-    // A handler reads the one form or the other.
-    let name = ctx.glimpse("name");
-    let is_same = ctx.form.explicit.as_ref().is_ok_and(|form| form.get("name") == name);
-    (role, if is_same { name } else { String::new() })
+    }
 }
 
 #[cfg(test)]

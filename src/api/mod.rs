@@ -3,6 +3,7 @@
 //!
 //! Knows the master's operations. Must not know raft or the disk.
 
+mod audit;
 pub mod auth;
 mod bodies;
 mod body;

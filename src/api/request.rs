@@ -6,9 +6,11 @@ use super::reply::Reply;
 use super::route::Route;
 use super::service::Service;
 use crate::go::form::{unread, Forms, Source};
+use crate::go::json::{self, Object};
 use crate::limits;
 use crate::master::caller::Caller;
 use crate::master::Master;
+use crate::model::{Mode, Role};
 use crate::wire::reply::Fault;
 use bytes::Bytes;
 use http::request::Parts;
@@ -21,8 +23,10 @@ use std::sync::Arc;
 /// The most addresses that one request names.
 const ADDRS_MAX: usize = 1_000;
 
+const VOLUME_PARAMS: [&str; 4] = ["name", "volume", "vol", "volName"];
+
 /// What is kept of a request in the audit record.
-const ASKED_CHARS_MAX: usize = 500;
+pub const ASKED_CHARS_MAX: usize = 500;
 /// Parts of the names of parameters that nobody may read again.
 const SECRETS: [&str; 5] = ["key", "secret", "password", "ticket", "pwd"];
 /// Whole names of others: access key, secret key, and GraphQL, which may hold any of them.
@@ -125,6 +129,23 @@ impl Ctx {
         }
     }
 
+    /// The volume that the handler will act on, if the request names one beyond doubt.
+    pub fn volume(&self) -> Option<String> {
+        if let Some(member) = self.route.volume_in_body {
+            return Some(Object::new(&json::parse(&self.body).ok()?, "").ok()?.text(member));
+        }
+        let param = self.route.params().find(|input| VOLUME_PARAMS.contains(&input.name))?.name;
+        // A handler reads the one form or the other.
+        let name = self.glimpse(param);
+        (self.form.explicit.as_ref().ok()?.get(param) == name).then_some(name)
+    }
+
+    /// Whether the caller gets what needs this role: he has it, or rights are not enforced.
+    pub fn gets(&self, needed: Role, volume: &str) -> bool {
+        let state = self.master.state();
+        self.service.mode(&state) != Mode::Enforce || self.asker.may(&state, needed, volume)
+    }
+
     /// Names and values of what the request says, without its secrets.
     pub fn asked(&self) -> String {
         let mut said = String::new();
@@ -147,7 +168,8 @@ impl Ctx {
             said.extend([space, &name, "=", value]);
             if let Some((end, _)) = said.char_indices().nth(ASKED_CHARS_MAX) {
                 said.truncate(end);
-                return said + "…";
+                said.push('…');
+                break;
             }
         }
         // One request is one line.

@@ -51,6 +51,8 @@ pub struct Route {
     /// Its parameters: one list for each call of [`Route::reads`].
     reads: [&'static [Input]; 3],
     pub body: Option<JsonBody>,
+    /// The member of the body that names the volume, where no parameter does.
+    pub volume_in_body: Option<&'static str>,
     /// Every route has one.
     pub handler: Option<&'static dyn Handle>,
 }
@@ -88,7 +90,7 @@ pub enum Effect {
 /// The ticket that a route requires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Ticket {
-    /// Type of the message in the auth protocol.
+    /// Type of the message in the auth protocol; 0 for our own routes.
     pub message: u32,
     /// What the ticket's capabilities must name, without `:access`.
     pub resource: &'static str,
@@ -199,6 +201,7 @@ pub const fn route(
         waits_for_nodes: false,
         reads: [&[]; 3],
         body: None,
+        volume_in_body: None,
         handler: None,
     }
 }
@@ -227,6 +230,15 @@ static READ: Mutex<BTreeSet<(&str, &str)>> = Mutex::new(BTreeSet::new());
 impl Route {
     pub const fn ticket(self, message: u32, resource: &'static str) -> Self {
         Self { ticket: Some(Ticket { message, resource }), ..self }
+    }
+
+    /// A route of our own that needs a ticket. Without one it would be a way around those of v3.5.3.
+    pub const fn own_ticket(self, resource: &'static str) -> Self {
+        self.ticket(0, resource)
+    }
+
+    pub const fn volume_in_body(self, member: &'static str) -> Self {
+        Self { volume_in_body: Some(member), ..self }
     }
 
     /// The route needs `role`, unless this parameter has one of these values.

@@ -1,6 +1,7 @@
 //! What happens to a request between the router and its handler: rate limiter, choice of the
 //! answering master, authentication.
 
+use super::audit;
 use super::auth::AuthNodes;
 use super::bodies::{Bodies, Missing};
 use super::body::BodyError;
@@ -22,12 +23,11 @@ use super::waiting::Waiting;
 use crate::env::{Wall, Whom};
 use crate::go::form::{self, Source};
 use crate::limits;
-use crate::master::caller::{work_for, Caller, Request as Asks};
+use crate::master::caller::work_for;
 use crate::master::leadership::Leadership;
-use crate::master::Master;
+use crate::master::{self, Master};
 use crate::model::{Mode, Role};
 use crate::mutants::mutant;
-use crate::observe::AUDIT;
 use crate::state::State;
 use crate::wire::reply::{fault, Fault};
 use axum::body::{Body, HttpBody};
@@ -181,7 +181,7 @@ impl Service {
     ) -> Result<(Decision, Option<(String, Reply)>), Response> {
         let (leadership, own) = (self.master.leadership(), self.master.own_addr());
         let view = self.view_for(route, &leadership, &asked.head);
-        let view = view.filter(|_| self.may_read(&asked.head, peer));
+        let view = view.filter(|_| self.allows(&asked.head, peer, Role::Reader));
         let follower_cache = self.master.config.enable_follower_cache;
         let decision = decide(route, &leadership, &own, follower_cache, view.is_some());
         if decision != Decision::Handle || view.is_some() {
@@ -296,19 +296,21 @@ impl Service {
             head,
             body,
         };
-        ctx.caller = Arc::new(caller(&ctx, &state));
-        let by = ctx.caller.clone();
         let Ok(_place) = self.place(&ctx).await else {
-            let text = format!("too many requests under way from {}", by.text());
+            let text = format!("too many requests under way from {}", ctx.asker.text());
             return Reply::plain(StatusCode::TOO_MANY_REQUESTS, text).into_response(None);
         };
-        if let Err(refused) = self.authorize(&ctx, &state).await {
-            write_audit_line(&by, Some(&refused));
+        let allowed = self.authorize(&ctx, &state).await;
+        let ticket = allowed.as_ref().ok().and_then(Option::as_deref);
+        let by = Arc::new(audit::caller(&ctx, &state, ticket));
+        ctx.caller = by.clone();
+        if let Err(refused) = allowed {
+            audit::write_line(&by, Some(&refused));
             return refusal(&refused);
         }
         let (subject, began) = (timings::subject(&ctx), self.master.env.now());
         let answer = self.run(ctx).await;
-        write_audit_line(&by, answer.as_ref().err());
+        audit::write_line(&by, answer.as_ref().err());
         let took = self.master.env.now().since(began);
         self.timings.count(route.path, &subject, &self.master.state(), took, answer.is_ok());
         match answer {
@@ -319,25 +321,22 @@ impl Service {
 
     /// A place among the caller's requests under way. What nodes need to live always has one.
     async fn place(&self, ctx: &Ctx) -> Result<Option<Place>, ()> {
-        if ctx.route.asked_at_start || ctx.route.role == Role::Node {
+        let Route { asked_at_start, role, effect, .. } = *ctx.route;
+        if asked_at_start || (role == Role::Node && effect != Effect::Read) {
             return Ok(None);
         }
         let who = if ctx.asker.name.is_empty() { &ctx.asker.addr } else { &ctx.asker.name };
         self.shares.place(&self.master.env, who.clone()).await.map(Some).ok_or(())
     }
 
-    /// Whether the caller may read what followers hold ready.
-    fn may_read(&self, head: &Parts, peer: SocketAddr) -> bool {
+    /// Whether the caller gets what needs this role, where no handler answers him.
+    pub(super) fn allows(&self, head: &Parts, peer: SocketAddr, needed: Role) -> bool {
         let state = self.master.state();
         self.mode(&state) != Mode::Enforce
-            || Asker::of(&state, self.master.env.wall().secs(), head, peer).may(
-                &state,
-                Role::Reader,
-                "",
-            )
+            || Asker::of(&state, self.master.env.wall().secs(), head, peer).may(&state, needed, "")
     }
 
-    fn mode(&self, state: &State) -> Mode {
+    pub(super) fn mode(&self, state: &State) -> Mode {
         match &state.protection {
             Some(protection) if !self.master.config.protection_off => protection.mode(),
             _ => Mode::Off,
@@ -345,17 +344,20 @@ impl Service {
     }
 
     /// Checks the caller's role, or his ticket where the configuration and the route require one.
-    async fn authorize(&self, ctx: &Ctx, state: &State) -> Result<(), Fault> {
+    /// Returns the client of the ticket.
+    async fn authorize(&self, ctx: &Ctx, state: &State) -> Result<Option<String>, Fault> {
         let config = &self.master.config;
-        let mode = self.mode(state);
+        let (mode, role) = (self.mode(state), guard::needed(ctx));
+        let volume = (role == Role::Owner).then(|| ctx.volume()).flatten().unwrap_or_default();
+        // A token or a certificate stands in for a ticket in every mode.
+        let counts = mode != Mode::Off || !ctx.asker.name.is_empty();
+        if counts && ctx.asker.may(state, role, &volume) {
+            return Ok(None);
+        }
         if mode != Mode::Off {
-            let (role, volume) = guard::needed(ctx);
-            if ctx.asker.may(state, role, &volume) {
-                return Ok(());
-            }
             let has_ticket = !ctx.glimpse(TICKET).is_empty() && !config.auth_node_hosts.is_empty();
             if ctx.route.ticket.is_some() && has_ticket {
-                return self.check_ticket(ctx).await;
+                return self.check_ticket(ctx).await.map(Some);
             }
             let refused = self.guard.count(ctx, role, mode);
             if mode == Mode::Enforce && !mutant!("rights are not asked for") {
@@ -363,12 +365,12 @@ impl Service {
             }
         }
         match config.authenticate && !ctx.route.open {
-            true => self.check_ticket(ctx).await,
-            false => Ok(()),
+            true => self.check_ticket(ctx).await.map(Some),
+            false => Ok(None),
         }
     }
 
-    async fn check_ticket(&self, ctx: &Ctx) -> Result<(), Fault> {
+    async fn check_ticket(&self, ctx: &Ctx) -> Result<String, Fault> {
         let config = &self.master.config;
         let needed = ctx.route.ticket.ok_or(fault::INVALID_TICKET)?;
         let service_key = config.service_key.bytes();
@@ -450,36 +452,20 @@ impl Service {
     }
 }
 
-/// The caller, and what the audit record keeps of his request.
-fn caller(ctx: &Ctx, state: &State) -> Caller {
-    let is_asked_by_people =
-        || matches!(guard::needed(ctx).0, Role::Owner | Role::Operator | Role::Admin);
-    let is_audited = ctx.route.effect == Effect::Change && is_asked_by_people();
-    let name = ctx.glimpse("name");
-    let is_volume = ctx.route.path == NEW_VOLUME || state.volume_by_name(&name).is_some();
-    let request = is_audited.then(|| Asks {
-        route: ctx.route.path,
-        asked: ctx.asked(),
-        volume: if is_volume { name } else { String::new() },
-    });
-    Caller { addr: ctx.from(), name: ctx.asker.name.clone(), request, ..Caller::default() }
-}
-
-const NEW_VOLUME: &str = "/admin/createVol";
-
-/// A line of the audit file, in the form of v3.5.3.
-fn write_audit_line(caller: &Caller, refused: Option<&Fault>) {
-    if let Some(Asks { route, asked, .. }) = &caller.request {
-        let error = refused.map_or("nil".into(), Fault::text);
-        tracing::info!(target: AUDIT, "{} {route}, {asked}, ERR: {error}", caller.text());
-    }
-}
-
 /// Runs the handler. A panic ends only its request.
 async fn outcome(ctx: Ctx) -> Outcome {
     let handler = ctx.route.handler.expect("every route has a handler");
-    let path = ctx.route.path;
-    let answer = async move { work_for(ctx.caller.clone(), handler.call(ctx)).await };
+    let (path, is_audited) = (ctx.route.path, ctx.caller.request.is_some());
+    let (caller, master) = (ctx.caller.clone(), ctx.master.clone());
+    let work = std::pin::pin!(async move {
+        let reply = handler.call(ctx).await?;
+        if is_audited {
+            // Boxed: reads would carry its size.
+            Box::pin(master::audit::succeeded(&master)).await;
+        }
+        Ok(reply)
+    });
+    let answer = work_for(caller, work);
     let outcome = AssertUnwindSafe(answer).catch_unwind().await;
     outcome.unwrap_or_else(|panic| {
         let reason = panic_text(panic.as_ref());

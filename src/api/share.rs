@@ -20,10 +20,16 @@ pub struct Place {
 }
 
 impl Shares {
-    /// Waits for a place. `None`: the caller's other requests take too long.
+    /// Waits for a place. `None`: the caller's other requests take too long, or too many wait.
     pub async fn place(&self, env: &Env, caller: String) -> Option<Place> {
         let places = self.0.lock().entry(caller.clone()).or_insert_with(new).clone();
         let mut place = Place { permit: None, caller, shares: self.clone() };
+        // The table holds one, and so does this request.
+        if Arc::strong_count(&places) - 2
+            >= limits::CALLER_REQUESTS_MAX + limits::CALLER_WAITING_MAX
+        {
+            return None;
+        }
         place.permit = match places.clone().try_acquire_owned() {
             Ok(permit) => Some(permit),
             Err(_) => {
@@ -57,6 +63,20 @@ impl Drop for Place {
 mod tests {
     use super::*;
     use crate::env::tokio::production;
+    use futures::FutureExt;
+    use tokio::task::unconstrained;
+
+    #[tokio::test]
+    async fn a_caller_with_too_many_waiting_is_refused_at_once() {
+        let (env, shares) = (production(), Shares::default());
+        let ask = || Box::pin(unconstrained(shares.place(&env, "busy".into())));
+        let places: Vec<_> =
+            (0..limits::CALLER_REQUESTS_MAX).map(|_| ask().now_or_never()).collect();
+        assert!(places.iter().all(|place| matches!(place, Some(Some(_)))));
+        let mut waiting: Vec<_> = (0..limits::CALLER_WAITING_MAX).map(|_| ask()).collect();
+        assert!(waiting.iter_mut().all(|request| request.now_or_never().is_none()));
+        assert!(matches!(ask().now_or_never(), Some(None)));
+    }
 
     #[tokio::test]
     async fn a_busy_caller_waits_and_the_others_do_not() {

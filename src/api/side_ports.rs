@@ -10,12 +10,14 @@ use super::table::find;
 use crate::config::LogLevel;
 use crate::env::Wall;
 use crate::go::{self, GoTime};
+use crate::model::Role;
 use crate::observe::level;
 use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::response::Response;
 use axum::routing::any;
 use axum::{Extension, Router};
+use http::request::Parts;
 use http::StatusCode;
 use serde::Serialize;
 use std::sync::Arc;
@@ -29,12 +31,7 @@ pub fn router(service: Arc<Service>) -> Router {
         .route("/healthyz", any(live))
         .route("/livez", any(live))
         .route("/readyz", any(ready))
-        .route(
-            "/loglevel/set",
-            any(|request: Request<Body>| async move {
-                set_level(request.uri().query().unwrap_or_default())
-            }),
-        )
+        .route("/loglevel/set", any(log_level))
         .route(METRICS, any(metrics))
         .fallback(not_found)
         .with_state(service)
@@ -65,6 +62,18 @@ async fn metrics(
         Some(route) => service.answer(route, peer, request).await,
         None => not_found().await,
     }
+}
+
+async fn log_level(
+    State(service): State<Arc<Service>>,
+    Extension(Peer(peer)): Extension<Peer>,
+    head: Parts,
+) -> Response {
+    if !service.allows(&head, peer, Role::Operator) {
+        let text = "/loglevel/set needs the role operator";
+        return Reply::plain(StatusCode::FORBIDDEN, text).into_response(None);
+    }
+    set_level(head.uri.query().unwrap_or_default())
 }
 
 async fn not_found() -> Response {

@@ -67,7 +67,7 @@ pub fn path_of_limiter(name: &str) -> Option<&'static str> {
 pub fn resource_of(message: u32) -> Option<&'static str> {
     routes()
         .filter_map(|route| route.ticket)
-        .find(|ticket| ticket.message == message)
+        .find(|ticket| ticket.message == message && message != 0)
         .map(|ticket| ticket.resource)
 }
 

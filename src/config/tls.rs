@@ -48,6 +48,12 @@ pub(super) fn read(r: &Reader<'_>) -> Result<Option<Tls>, ConfigError> {
     if between && ca.is_none() {
         return Err(r.error("tlsCa", "the certificate that masters believe each other by"));
     }
+    if only && !between && r.text("peers").is_some_and(|peers| peers.contains(',')) {
+        return Err(r.error(
+            "tlsMasters",
+            "on or only, because with tlsOnly followers need TLS to reach the leader",
+        ));
+    }
     match (certificate, key) {
         (Some(certificate), Some(key)) => {
             Ok(Some(Tls { certificate, key, ca, listen, only, masters }))

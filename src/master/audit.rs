@@ -1,7 +1,7 @@
 //! Who changed what. Each request of a person that changes the cluster leaves one record, which is
 //! committed with the change itself.
 
-use super::caller::{caller, Caller};
+use super::caller::{caller, Caller, Request};
 use super::Master;
 use crate::limits;
 use crate::model::Audited;
@@ -54,9 +54,13 @@ pub(super) fn committed() {
     }
 }
 
-/// Leaves the caller's record of a change that is not in the records, such as one of the group of
-/// masters. The change is made already, so a failure is only logged.
-pub async fn record(master: &Master, actor: &str) {
+/// A request has succeeded. Leaves its record if it has committed nothing, as when it changes storage
+/// nodes or the group of masters. The change is made already, so a failure is only logged.
+pub async fn succeeded(master: &Master) {
+    let unnoted = caller().filter(|caller| caller.noted.get().is_none());
+    let request = unnoted.as_ref().and_then(|caller| caller.request.as_ref());
+    let is_due = |request: &&Request| !request.may_only_read && master.ready_term().is_some();
+    let Some(actor) = request.filter(is_due).map(|request| request.route) else { return };
     let noted = master.commit(actor, |state, txn| {
         note(&master.audit_numbers, state, txn, master.env.wall().secs());
         Ok(())

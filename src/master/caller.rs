@@ -30,6 +30,8 @@ pub struct Request {
     pub route: &'static str,
     pub asked: String,
     pub volume: String,
+    /// A good reply does not say that anything was done, as with GraphQL.
+    pub may_only_read: bool,
 }
 
 /// The caller; none for what the masters do by themselves.

@@ -123,8 +123,11 @@ async fn delete_volume_record(master: &Master, id: VolumeId) {
     let name = volume_name(master, id);
     let removed = master
         .commit("delete volume", |state, txn| {
-            if txn.volume(id).is_some_and(|v| volume::may_be_removed(&v)) {
+            if let Some(volume) = txn.volume(id).filter(|v| volume::may_be_removed(v)) {
                 txn.delete::<Volume>(&Key::Volume(id).to_string());
+                // The next volume of this name is somebody else's.
+                let owners = state.rights.values().filter(|right| right.volume == volume.name);
+                owners.for_each(|right| txn.remove(&**right));
                 if state.lc_configurations.contains_key(&name) {
                     txn.delete::<LcConfiguration>(&Key::LcConfiguration(name.clone()).to_string());
                 }

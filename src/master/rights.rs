@@ -61,7 +61,7 @@ pub async fn grant(master: &Master, actor: &str, grant: &Grant) -> Result<Option
                 return Err(Fault::param(format!("there is a token {}", quoted(name)))
                     .more("withdraw it first, or choose another name"));
             }
-            if !volume.is_empty() && state.volume_by_name(volume).is_none() {
+            if !volume.is_empty() && txn.volume_by_name(volume).is_none_or(|it| it.is_deleted()) {
                 return Err(
                     fault::VOL_NOT_EXISTS.more(format!("there is no volume {}", quoted(volume)))
                 );
@@ -141,7 +141,10 @@ pub async fn protect(master: &Master, actor: &str, mode: Mode) -> Result<(), Fau
     master
         .commit(actor, |state, txn| {
             let before = protection(txn, &key);
-            txn.put(Protection { mode: mode.text().to_owned(), ..before });
+            // Until now anybody could read the key in a backup.
+            let is_renewed = mode == Mode::Enforce && before.mode() != mode;
+            let key = if is_renewed { &key } else { &before.key }.clone();
+            txn.put(Protection { mode: mode.text().to_owned(), key, ..before });
             if mode == Mode::Enforce {
                 has_an_admin(state, txn, None, now)?;
             }

@@ -34,7 +34,7 @@ named! {
         Anyone = "anyone",
         /// Reads everything but the keys of users.
         Reader = "reader",
-        /// What storage nodes do: register, report, read the keys of users.
+        /// What storage nodes do: register, report, read the user of an access key.
         Node = "node",
         /// Reads, and changes one volume.
         Owner = "owner",

@@ -4,7 +4,7 @@ use crate::ask::{leader, started};
 use crate::http::{call, Request};
 use crate::masters::Masters;
 use cfs_master::env::tokio::production;
-use serde_json::{Map, Value};
+use serde_json::{json, Map, Value};
 use std::process::Command;
 use std::time::Duration;
 
@@ -22,7 +22,8 @@ fn ctl(addr: &str, token: &str, words: &[&str]) -> (bool, String) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn rights_are_enforced_behind_every_master_and_changes_have_a_name() {
-    let masters = Masters::new(NET, 3, Map::new()).unwrap();
+    let masters =
+        Masters::new(NET, 3, Map::from_iter([("prof".to_owned(), json!(17020))])).unwrap();
     let mut masters = started(masters).await;
     let first = leader(&masters).await;
     let follower = masters.addr(masters.ids().find(|i| *i != first).unwrap());
@@ -62,6 +63,11 @@ async fn rights_are_enforced_behind_every_master_and_changes_have_a_name() {
         let freeze = "/cluster/freeze?enable=true";
         assert_eq!(answer(freeze, "").await["body"]["code"], 57, "master {i}");
         assert_eq!(answer(freeze, &token).await["body"]["code"], 0, "master {i}");
+        for (token, status) in [("", 403), (&token, 200)] {
+            let (prof, asked) =
+                (format!("127.0.{NET}.{i}:17020"), request("/loglevel/set?level=info", token));
+            assert_eq!(call(&env, &prof, &asked, Duration::from_secs(20)).await["status"], status);
+        }
         assert_eq!(answer("/dataNode/get?addr=127.0.0.1:17310", "").await["body"]["code"], 12);
     }
     let said = ctl(&follower, &token, &["token", "withdraw", "anna"]).1;
@@ -71,6 +77,7 @@ async fn rights_are_enforced_behind_every_master_and_changes_have_a_name() {
     let audit = done("", &["whoami"]) + &done(&token, &["audit", "--who", "anna"]);
     assert!(audit.contains("token anna from 127.0."), "{audit}");
     assert!(audit.contains("/cluster/freeze enable=true"), "{audit}");
+    assert!(done(&token, &["audit", "--who", "10.9.8.7"]).contains("/cluster/freeze"));
 
     // Who lost all tokens says so in the configuration of the masters.
     masters.extra.insert("protectionOff".into(), Value::from("true"));

@@ -97,17 +97,25 @@ struct AccessReplyHead<'a> {
 }
 
 impl AuthNodes<'_> {
-    /// Checks that the client named in the form gets a ticket that allows the route.
+    /// Checks that the client named in the form gets a ticket that allows the route. Returns his id.
     ///
     /// # Errors
     /// Code 42 with the text of v3.5.3.
-    pub async fn check(&self, form: Result<Params, Fault>, needed: Needed) -> Result<(), Fault> {
+    pub async fn check(
+        &self,
+        form: Result<Params, Fault>,
+        needed: Needed,
+    ) -> Result<String, Fault> {
         self.check_form(form, needed)
             .await
             .map_err(|fault| fault.with_code(code::INVALID_CLIENT_ID_KEY))
     }
 
-    async fn check_form(&self, form: Result<Params, Fault>, needed: Needed) -> Result<(), Fault> {
+    async fn check_form(
+        &self,
+        form: Result<Params, Fault>,
+        needed: Needed,
+    ) -> Result<String, Fault> {
         let form = form?;
         let (client, key) = client_and_key(form.required("clientIDKey")?)?;
         let ticket = self.fetch(&client, &key).await;
@@ -119,7 +127,8 @@ impl AuthNodes<'_> {
         };
         let ticket =
             Ticket::open(&ticket, self.service_key, self.env.wall().secs()).map_err(refused)?;
-        ticket.allows_api(needed.resource).map_err(refused)
+        ticket.allows_api(needed.resource).map_err(refused)?;
+        Ok(client)
     }
 
     /// A ticket for the master's service. Each round asks every auth node until one replies.

@@ -3,7 +3,7 @@
 use super::schema::{Caller, Schema};
 use super::{clusters, request, users};
 use crate::api::reply::Reply;
-use crate::api::request::Ctx;
+use crate::api::request::{Ctx, ASKED_CHARS_MAX};
 use crate::api::route::*;
 use crate::go;
 use crate::go::json::Object;
@@ -80,6 +80,15 @@ async fn answer(ctx: &Ctx, schema: &Schema, caller: &Caller) -> Result<Value, St
     }
     let (query, variables) = read(&ctx.body)?;
     schema.answer(ctx, caller, request::read(&query, variables)?).await
+}
+
+/// The names of the mutations or queries, without their arguments, which may be secrets. `None`: the
+/// route is not one of GraphQL.
+pub fn fields(ctx: &Ctx) -> Option<String> {
+    ROUTES.iter().find(|route| route.path == ctx.route.path)?;
+    let asked = read(&ctx.body).and_then(|(query, variables)| request::read(&query, variables));
+    let names: Vec<String> = asked.into_iter().flat_map(|it| it.fields).map(|it| it.name).collect();
+    Some(names.join(" ").chars().take(ASKED_CHARS_MAX).collect())
 }
 
 /// The text of the request and its variables.

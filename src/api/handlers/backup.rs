@@ -8,9 +8,10 @@ use crate::view::adoption::AdoptionView;
 use crate::wire::reply::{fault, Fault};
 
 pub const ROUTES: &[Route] = &[
-    open("/backup", GET, Any, Read, Admin, "all records as one file, as this master has them")
+    route("/backup", GET, Any, Read, Admin, "all records as one file, as this master has them")
+        .own_ticket("master:backup")
         .to(&backup),
-    open(
+    route(
         "/adopt",
         GET_POST,
         Leader,
@@ -19,6 +20,7 @@ pub const ROUTES: &[Route] = &[
         "compare the records of a backup with the nodes",
     )
     .reads(&[may("yes", Bool), may("force", Bool), may("format", Text)])
+    .own_ticket("master:adopt")
     .to(&adoption),
 ];
 

@@ -80,7 +80,11 @@ pub async fn vol(ctx: Ctx) -> Result<Reply, Fault> {
     if !skip && !volume::is_auth_key(auth_key, &record.owner) {
         return Err(volume::wrong_key(name, auth_key));
     }
-    let reply = ctx.master.volume_reply(name)?;
+    let mut reply = ctx.master.volume_reply(name)?;
+    // With this key object nodes let anybody write to the volume.
+    if !ctx.gets(Owner, name) {
+        reply = String::from_utf8_lossy(&reply).replace(&record.oss_secret_key, "").into();
+    }
     if record.authenticate && !skip {
         let key = ctx.master.config.service_key.bytes();
         return auth::volume_reply(&ctx.master.env, key, ctx.form(), name, &reply).map(Reply::text);

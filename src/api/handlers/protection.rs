@@ -31,7 +31,7 @@ pub const ROUTES: &[Route] = &[
     )
     .reads(&[FORMAT])
     .to(&protection),
-    open(
+    route(
         "/protection/set",
         GET_POST,
         Leader,
@@ -40,11 +40,12 @@ pub const ROUTES: &[Route] = &[
         "ask for rights: off, warn or enforce",
     )
     .reads(&[must("mode", Text), may("force", Bool), FORMAT])
+    .own_ticket("master:protectionset")
     .to(&protect),
     open("/right/list", GET, Leader, Read, Operator, "all roles that are given")
         .reads(&[FORMAT])
         .to(&list),
-    open(
+    route(
         "/right/grant",
         GET_POST,
         Leader,
@@ -54,10 +55,12 @@ pub const ROUTES: &[Route] = &[
     )
     .reads(SHOWN)
     .reads(&[must("role", Text), may("volume", Text), may("days", U64), FORMAT])
+    .own_ticket("master:rightgrant")
     .to(&grant),
-    open("/right/revoke", GET_POST, Leader, Change, Admin, "take a role back")
+    route("/right/revoke", GET_POST, Leader, Change, Admin, "take a role back")
         .reads(SHOWN)
         .reads(&[FORMAT])
+        .own_ticket("master:rightrevoke")
         .to(&revoke),
     open("/audit", GET, Leader, Read, Operator, "who changed what, the newest last")
         .reads(&[may("since", Text), may("who", Text), may("volume", Text), FORMAT])
@@ -199,7 +202,11 @@ pub async fn audited(ctx: Ctx) -> Result<Reply, Fault> {
         .audited
         .values()
         .filter(|record| record.at >= since)
-        .filter(|record| who.is_none_or(|who| record.by.contains(who) || record.from == who))
+        .filter(|record| {
+            who.is_none_or(|who| {
+                record.by.contains(who) || record.from.split([',', ' ']).any(|addr| addr == who)
+            })
+        })
         .filter(|record| volume.is_none_or(|volume| record.volume == volume))
         .map(|record| AuditView::of(record))
         .collect();

@@ -47,7 +47,6 @@ pub async fn add(ctx: Ctx) -> Result<Reply, Fault> {
     let (id, addr) = member(&p)?;
     let added = master::masters::add_master(&ctx.master, id, addr).await;
     added.map_err(|e| Fault::internal(format!("action[addRaftNode] error: {e}")).more_of(&e))?;
-    master::audit::record(&ctx.master, ctx.route.path).await;
     Ok(Reply::text(format!("add  raft node id :{id}, addr:{addr} successfully \n")))
 }
 
@@ -59,7 +58,6 @@ pub async fn remove(ctx: Ctx) -> Result<Reply, Fault> {
     let removed = master::masters::remove_master(&ctx.master, id, force).await;
     removed
         .map_err(|e| Fault::internal(format!("action[removeRaftNode] error: {e}")).more_of(&e))?;
-    master::audit::record(&ctx.master, ctx.route.path).await;
     Ok(Reply::text(format!("remove  raft node id :{id},adr:{addr} successfully\n")))
 }
 

@@ -27,7 +27,7 @@ pub const ROUTES: &[Route] = &[
     )
     .reads(&[may("changed", Bool), may("format", Text)])
     .to(&settings),
-    open(
+    route(
         "/settings/undo",
         GET_POST,
         Leader,
@@ -36,6 +36,7 @@ pub const ROUTES: &[Route] = &[
         "give a setting its last value back",
     )
     .reads(&[must("number", U64), may("format", Text)])
+    .own_ticket("master:settingsundo")
     .to(&undo),
     open(
         "/admin/setClusterInfo",

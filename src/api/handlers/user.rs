@@ -40,11 +40,13 @@ pub const ROUTES: &[Route] = &[
             "UserPermUpdateParam",
             r#"{"user_id": "user1", "volume": "vol1", "policy": ["perm:builtin:ReadOnly"]}"#,
         )
+        .volume_in_body("volume")
         .to(&update_policy),
     route("/user/removePolicy", GET_POST, Leader, Change, Admin, "revoke them")
         .ticket(0xe0500, "master:userremotepolicy")
         .limiter("userremovepolicy")
         .body("UserPermRemoveParam", r#"{"user_id": "user1", "volume": "vol1"}"#)
+        .volume_in_body("volume")
         .to(&remove_policy),
     route("/user/deleteVolPolicy", GET_POST, Leader, Change, Admin, "drop a volume from all users")
         .ticket(0xe0600, "master:userdeletevolpolicy")
@@ -55,11 +57,11 @@ pub const ROUTES: &[Route] = &[
         .limiter("usergetakinfo")
         .reads(&[must("ak", Text)])
         .to(&of_access_key),
-    open("/user/info", GET, Leader, Read, Node, "user by id")
+    open("/user/info", GET, Leader, Read, Admin, "user by id")
         .limiter("usergetinfo")
         .reads(&[must("user", Text)])
         .to(&info),
-    open("/user/list", GET, Leader, Read, Node, "list users by substring")
+    open("/user/list", GET, Leader, Read, Admin, "list users by substring")
         .limiter("userlist")
         .reads(&[may("keywords", Text)])
         .to(&list),
@@ -73,6 +75,7 @@ pub const ROUTES: &[Route] = &[
                 r#""force": false}"#
             ),
         )
+        .volume_in_body("volume")
         .to(&transfer_volume),
     open("/vol/users", GET, Leader, Read, Reader, "users of a volume")
         .limiter("usersofvol")

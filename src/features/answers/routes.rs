@@ -57,7 +57,7 @@ pub const ROUTES: &[Route] = &[
     )
     .reads(&[may("volume", Text), FORMAT])
     .to(&fsck),
-    open(
+    route(
         "/prepareRestart",
         GET_POST,
         Leader,
@@ -67,6 +67,7 @@ pub const ROUTES: &[Route] = &[
     )
     .waits_for_nodes()
     .reads(&[must("addr", Text), FORMAT])
+    .own_ticket("master:preparerestart")
     .to(&prepare_restart),
     open(
         "/maintenance",

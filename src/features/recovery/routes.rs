@@ -10,7 +10,7 @@ use crate::model::PartitionKind;
 use crate::plan::liveness::Liveness;
 use crate::wire::reply::Fault;
 
-pub const ROUTES: &[Route] = &[open(
+pub const ROUTES: &[Route] = &[route(
     "/recover",
     GET_POST,
     Leader,
@@ -20,6 +20,7 @@ pub const ROUTES: &[Route] = &[open(
 )
 .waits_for_nodes()
 .reads(&[must("addr", Text), may("yes", Bool), may("format", Text)])
+.own_ticket("master:recover")
 .to(&recover)];
 
 /// `/recover`: `addr` names nodes that are lost for good, separated by commas. Only `yes=true` changes

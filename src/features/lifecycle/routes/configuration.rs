@@ -20,6 +20,7 @@ pub const ROUTES: &[Route] = &[
                 r#""StorageClass": "HDD"}]}]}"#
             ),
         )
+        .volume_in_body("VolName")
         .to(&set),
     open("/s3/getLifecycle", GET_POST, Leader, Read, Reader, "read them")
         .reads(&[must("name", Text)])

@@ -1,0 +1,39 @@
+//! What the audit record and the audit file keep of a request.
+
+use super::request::Ctx;
+use super::route::Effect;
+use super::{graphql, guard};
+use crate::master::caller::{Caller, Request};
+use crate::model::Role;
+use crate::observe::AUDIT;
+use crate::state::State;
+use crate::wire::reply::Fault;
+
+const NEW_VOLUME: &str = "/admin/createVol";
+
+/// The caller with his request. `ticket`: the client whose ticket he has shown.
+pub fn caller(ctx: &Ctx, state: &State, ticket: Option<&str>) -> Caller {
+    let is_audited = ctx.route.effect != Effect::Read
+        && matches!(guard::needed(ctx), Role::Owner | Role::Operator | Role::Admin);
+    let is_volume =
+        |name: &String| ctx.route.path == NEW_VOLUME || state.volume_by_name(name).is_some();
+    let request = is_audited.then(|| {
+        let fields = graphql::routes::fields(ctx);
+        Request {
+            route: ctx.route.path,
+            may_only_read: fields.is_some(),
+            asked: fields.unwrap_or_else(|| ctx.asked()),
+            volume: ctx.volume().filter(is_volume).unwrap_or_default(),
+        }
+    });
+    let name = ticket.map_or_else(|| ctx.asker.name.clone(), |client| format!("ticket {client}"));
+    Caller { addr: ctx.from(), name, request, ..Caller::default() }
+}
+
+/// A line of the audit file, in the form of v3.5.3.
+pub fn write_line(caller: &Caller, refused: Option<&Fault>) {
+    if let Some(Request { route, asked, .. }) = &caller.request {
+        let error = refused.map_or("nil".into(), Fault::text).replace(char::is_control, " ");
+        tracing::info!(target: AUDIT, "{} {route}, {asked}, ERR: {error}", caller.text());
+    }
+}
