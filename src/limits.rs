@@ -186,6 +186,8 @@ pub const PROXY_CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Period of the partition checks and of the views.
 pub const CHECK_INTERVAL: Duration = Duration::from_secs(5);
+/// Period of noting what needs care, for its age.
+pub const HEALTH_INTERVAL: Duration = Duration::from_secs(10);
 /// Period of loading every meta partition.
 pub const META_LOAD_INTERVAL: Duration = Duration::from_secs(10);
 /// A wall clock has jumped when it is off by more than this between two checks.

@@ -5,8 +5,6 @@ use crate::limits;
 use crate::master::leadership::Round;
 use crate::master::Master;
 use crate::model::Volume;
-use crate::plan::cluster::Cluster;
-use crate::plan::partition::Found;
 use crate::state::State;
 use crate::view::volume::FlowUse;
 use crate::wire::prometheus::Page;
@@ -22,6 +20,9 @@ pub const ROUNDS: &[Round] = &[
     }),
     Round::changing("leaders after a restart", limits::LEADERS_BACK_INTERVAL, |master, _| {
         Box::pin(answers::run::give_leaders_back(master))
+    }),
+    Round::new("health", limits::HEALTH_INTERVAL, |master, _| {
+        Box::pin(async { drop(answers::run::health(master)) })
     }),
     Round::new("flow limits", limits::FLOW_LIMITS_INTERVAL, |master, _| {
         Box::pin(async { flow_limits::run::tick(master) })
@@ -58,9 +59,9 @@ pub async fn answered(master: &Master, addr: &str, response: Response) {
     }
 }
 
-/// Puts what needs care onto the page. `silent`: masters that the leader does not hear.
-pub fn problems(page: &mut Page, cluster: &Cluster<'_>, found: &Found, silent: &[String]) {
-    answers::gauges::problems(page, cluster, found, silent);
+/// Puts what needs care onto the page.
+pub fn problems(page: &mut Page, master: &Master) {
+    answers::gauges::problems(page, &answers::run::health(master));
 }
 
 /// How much of its flow limits the clients of a volume use.

@@ -1,6 +1,7 @@
 //! What a leader knows for the features besides the state. Memory only, as all of
 //! [`Live`](crate::master::live::Live).
 
+use super::answers::rules::health::Onsets;
 use super::answers::rules::leaders::Relieved;
 use super::balance::rules::execution;
 use super::flash::rules::Fleet;
@@ -27,6 +28,8 @@ pub struct Memory {
     pub client_ids: Range<u64>,
     /// Lc nodes and their jobs.
     pub lifecycle: Jobs,
+    /// Since when each thing needs care.
+    pub onsets: Onsets,
     /// Nodes from which raft leaders were moved before a restart.
     pub relieved: Relieved,
     /// Snapshot versions that are being made or deleted.

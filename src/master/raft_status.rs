@@ -16,6 +16,7 @@ impl Master {
             votes: !m.member.learner,
             leads: *id == status.id && status.role.leads(),
             active: *id == status.id || m.progress.is_none_or(|progress| progress.active),
+            clock_ahead: m.clock_ahead,
             behind: m.progress.map_or(0, |p| status.last.0.saturating_sub(p.matched.0)),
         };
         status.members.iter().map(view).collect()

@@ -12,6 +12,8 @@ use std::collections::BTreeMap;
 pub struct Clocks {
     ahead: BTreeMap<MasterId, i64>,
     next_look: Mono,
+    /// What the last look found: by how many seconds each clock that differs is ahead.
+    pub found: BTreeMap<MasterId, i64>,
 }
 
 impl Clocks {
@@ -43,7 +45,8 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
             return;
         }
         self.clocks.next_look = now + limits::COMPLAINT_INTERVAL;
-        for (id, ahead) in self.clocks.differing() {
+        self.clocks.found = self.clocks.differing().into_iter().collect();
+        for (id, &ahead) in &self.clocks.found {
             let than = if ahead < 0 { "behind" } else { "ahead of" };
             tracing::warn!(target: ALWAYS, "the wall clock of master {id} is {} s {than} this one's: set the clocks", ahead.abs());
         }

@@ -44,7 +44,8 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
             })
         };
         let member = |(id, member): (&MasterId, &Member)| {
-            (*id, MemberStatus { member: member.clone(), progress: progress(id) })
+            let clock_ahead = self.clocks.found.get(id).copied();
+            (*id, MemberStatus { member: member.clone(), progress: progress(id), clock_ahead })
         };
         let status = Status {
             id: self.options.id,

@@ -69,6 +69,8 @@ pub struct MemberStatus {
     pub member: Member,
     /// How far its log agrees with the leader's; only the leader knows.
     pub progress: Option<Progress>,
+    /// Seconds by which its wall clock was ahead of this master's in the last minute, if they differed.
+    pub clock_ahead: Option<i64>,
 }
 
 /// Replication to a member as the leader sees it.

@@ -43,7 +43,7 @@ impl AdoptionView {
     pub fn text(&self, has_changed: bool) -> String {
         let mut text = match (self.ok, has_changed) {
             (true, _) => "OK: the records count, and the masters move and repair replicas\n",
-            (_, true) => "not done yet: ask again\n",
+            (_, true) => "not done yet: ask again; --force gives up nodes that do not come back\n",
             _ => "the records come from a backup: until they are compared with the nodes, nothing is moved, repaired or deleted\n",
         }
         .to_owned();

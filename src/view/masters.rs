@@ -14,4 +14,6 @@ pub struct MasterView {
     pub active: bool,
     /// Entries that its log lacks.
     pub behind: u64,
+    /// Seconds by which its clock is ahead of the leader's, if they differ.
+    pub clock_ahead: Option<i64>,
 }

@@ -2,7 +2,7 @@
 //! nothing of the kind.
 
 use crate::go::GoTime;
-use crate::model::{Ending, Move, PastMove, Phase, Task};
+use crate::model::{Ending, Move, PartitionKind, PastMove, Phase, Task};
 use crate::plan::cluster::Cluster;
 use crate::plan::moves::Wait;
 use serde::Serialize;
@@ -30,6 +30,9 @@ pub struct MoveView {
     /// When the phase began.
     pub since: GoTime,
     pub cancelled: bool,
+    /// How much a new data replica has of what the others have, 0 to 1, once it has reported.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub progress: Option<f64>,
     /// What it waits for now; empty: nothing, or not known here.
     pub waits_for: String,
     pub failures: u32,
@@ -93,6 +96,7 @@ impl MoveView {
             asked_at: GoTime::of_secs(mv.asked),
             since: GoTime::of_secs(mv.since),
             cancelled: mv.cancelled,
+            progress: progress(cluster, mv),
             waits_for: wait.map(|wait| wait.why.clone()).unwrap_or_default(),
             failures: mv.failures,
             error: mv.error.clone(),
@@ -108,9 +112,16 @@ impl MoveView {
             number: past.number,
             kind: past.kind.text().to_owned(),
             partition_id: past.partition.0,
+            progress: None,
             ending: Some(past.ending),
             ended_at: Some(GoTime::of_secs(past.ended)),
             ..Self::of(cluster, &past.last, None)
         }
     }
+}
+
+fn progress(cluster: &Cluster<'_>, mv: &Move) -> Option<f64> {
+    let reported = cluster.reports.data_partition(mv.partition);
+    let new = reported.filter(|_| mv.kind == PartitionKind::Data)?.replica(&mv.to.addr)?;
+    (!new.assumed).then(|| new.contents.repair_progress.clamp(0.0, 1.0))
 }

@@ -40,18 +40,16 @@ pub async fn page(ctx: Ctx) -> Result<Reply, Fault> {
     match master.leadership() {
         Leadership::Leader { .. } => {
             let (silent, moment) = (master.silent_masters(), master.moment());
-            let (reports, found) = {
-                let live = master.live();
-                let known = metrics::Known {
-                    cluster: moment.view(&live.reports),
-                    statistics: &live.statistics,
-                    features: &live.features,
-                    unlike: &live.unlike,
-                };
-                metrics::leader(&mut page, &known, &silent);
-                (live.reports.clone(), live.found.clone())
+            let live = master.live();
+            let known = metrics::Known {
+                cluster: moment.view(&live.reports),
+                statistics: &live.statistics,
+                features: &live.features,
+                unlike: &live.unlike,
             };
-            hooks::problems(&mut page, &moment.view(&reports), &found, &silent);
+            metrics::leader(&mut page, &known, &silent);
+            drop(live);
+            hooks::problems(&mut page, master);
         }
         Leadership::Follower { leader } => {
             let (state, now) = (master.state(), master.env.now());

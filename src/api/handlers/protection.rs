@@ -63,7 +63,13 @@ pub const ROUTES: &[Route] = &[
         .own_ticket("master:rightrevoke")
         .to(&revoke),
     open("/audit", GET, Leader, Read, Operator, "who changed what, the newest last")
-        .reads(&[may("since", Text), may("who", Text), may("volume", Text), FORMAT])
+        .reads(&[
+            may("since", Text),
+            may("who", Text),
+            may("volume", Text),
+            may("count", U32),
+            FORMAT,
+        ])
         .to(&audited),
 ];
 
@@ -183,7 +189,7 @@ pub async fn revoke(ctx: Ctx) -> Result<Reply, Fault> {
     ctx.answer(&said, format!("{said}\n"))
 }
 
-/// `/audit`: since a time ago, such as `24h`, of one caller, of one volume.
+/// `/audit`: since a time ago, such as `24h`, of one caller, of one volume; the last `count`.
 pub async fn audited(ctx: Ctx) -> Result<Reply, Fault> {
     let p = ctx.form()?;
     let since = match p.optional("since") {
@@ -198,7 +204,8 @@ pub async fn audited(ctx: Ctx) -> Result<Reply, Fault> {
     };
     let (who, volume) = (p.optional("who"), p.optional("volume"));
     let state = ctx.master.state();
-    let all: Vec<AuditView> = state
+    let count = p.valid_or("count", u32::MAX)? as usize;
+    let mut all: Vec<AuditView> = state
         .audited
         .values()
         .filter(|record| record.at >= since)
@@ -208,8 +215,11 @@ pub async fn audited(ctx: Ctx) -> Result<Reply, Fault> {
             })
         })
         .filter(|record| volume.is_none_or(|volume| record.volume == volume))
+        .rev()
+        .take(count)
         .map(|record| AuditView::of(record))
         .collect();
+    all.reverse();
     let text = match all.is_empty() {
         true => "no change\n".to_owned(),
         false => all.iter().map(AuditView::line).collect(),

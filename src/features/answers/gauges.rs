@@ -1,13 +1,11 @@
 //! What needs care, as gauges for alarms.
 
-use super::rules::health::{self, Severity};
-use crate::plan::cluster::Cluster;
-use crate::plan::partition::Found;
+use super::rules::health::{Health, Severity};
 use crate::wire::prometheus::Page;
 
 /// One for each code of `/health` that has something to say.
-pub fn problems(page: &mut Page, cluster: &Cluster<'_>, found: &Found, silent: &[String]) {
-    for problem in health::of(cluster, found, silent.to_vec()).problems {
+pub fn problems(page: &mut Page, health: &Health) {
+    for problem in &health.problems {
         let severity = match problem.severity {
             Severity::Error => "error",
             Severity::Warning => "warning",

@@ -6,6 +6,7 @@ use super::run;
 use super::views::{
     voters_without, BlockedView, FsckView, HealthView, Overview, RestartView, StopView, ZoneView,
 };
+use crate::api::handlers::look;
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
@@ -98,15 +99,8 @@ const QUIET_SECS_MAX: i64 = 30 * 86_400;
 
 /// `/health`.
 pub async fn health(ctx: Ctx) -> Result<Reply, Fault> {
-    let moment = ctx.master.moment();
-    let masters = ctx.master.members();
-    let (reports, found) = {
-        let live = ctx.master.live();
-        (live.reports.clone(), live.found.clone())
-    };
-    let cluster = moment.view(&reports);
-    let health = health::of(&cluster, &found, ctx.master.silent_masters());
-    let view = HealthView::of(&cluster, health, &masters);
+    let (health, masters) = (run::health(&ctx.master), ctx.master.members());
+    let view = look(&ctx, |cluster| HealthView::of(cluster, health, &masters));
     ctx.answer(&view, view.text())
 }
 

@@ -1,5 +1,6 @@
-//! Prepares a node for its restart.
+//! Watches the health of the cluster, and prepares a node for its restart.
 
+use super::rules::health::{self, Health, Masters};
 use super::rules::leaders::led_by;
 use crate::limits;
 use crate::master::heartbeat::send_heartbeat_now;
@@ -15,6 +16,20 @@ const WITHIN: Duration = Duration::from_secs(20);
 const AT_A_TIME: usize = 16;
 /// A node has reported its leaders again by then.
 const LOOKS_AGAIN_AFTER: Duration = Duration::from_secs(2);
+
+/// What needs care now, and since when.
+pub fn health(master: &Master) -> Health {
+    let moment = master.moment();
+    let (reports, found) = {
+        let live = master.live();
+        (live.reports.clone(), live.found.clone())
+    };
+    let clocks = master.members().into_iter().filter_map(|it| Some((it.addr, it.clock_ahead?)));
+    let others = Masters { silent: master.silent_masters(), clocks: clocks.collect() };
+    let mut health = health::of(&moment.view(&reports), &found, &others);
+    master.live().features.onsets.date(&mut health.problems, moment.now);
+    health
+}
 
 /// Asks other replicas to lead what this node leads, until it leads nothing or time is up. Returns
 /// how many partitions it led before, and leads now.

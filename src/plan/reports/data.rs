@@ -132,11 +132,12 @@ fn take_node(moment: &Moment, node: &mut DataNodeReport, response: DataNodeHeart
     let now = moment.now;
     node.heard_at = Some(now);
     node.heard_wall_secs = moment.wall_secs;
-    node.total = response.total;
+    // A node that starts reports no room until it has measured its disks.
+    let was_starting = std::mem::replace(&mut node.total, response.total) == 0;
     node.used = response.used;
     // Space that the master reserved stays so for a while: only a smaller value is taken at once.
     let settled = node.available_at.is_none_or(|at| now.saturating_sub(at) > NODE_TIMEOUT);
-    if settled || response.available < node.available {
+    if settled || was_starting || response.available < node.available {
         node.available = response.available;
         node.available_at = Some(now);
     }

@@ -73,7 +73,7 @@ pub fn run() -> u8 {
     let found = moment.state.volumes.values().map(checked).collect();
     let cluster = moment.view(&reports);
     part("/health while most nodes are silent");
-    black_box(health::of(&cluster, &found, Vec::new()));
+    black_box(health::of(&cluster, &found, &health::Masters::default()));
     part("/okToStop of a node");
     black_box(stops::blocked(&cluster, &[&addr(1)]));
     black_box(stops::others(&cluster, &[&addr(1)]));

@@ -9,7 +9,7 @@ use crate::plan::margin::Margins;
 use crate::plan::partition::{Found, Trouble, Troubled};
 use crate::plan::usable::{data_node_writable, meta_node_over_threshold};
 use serde::Serialize;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
 
@@ -47,7 +47,7 @@ pub struct Problem {
 }
 
 /// Every code, for requests that mute one.
-pub const CODES: [&str; 11] = [
+pub const CODES: [&str; 12] = [
     "PARTITION_NO_MAJORITY",
     "PARTITION_NO_LEADER",
     "PARTITION_SHORT",
@@ -57,6 +57,7 @@ pub const CODES: [&str; 11] = [
     "DISK_BROKEN",
     "NODE_FULL",
     "NODE_CLOCK",
+    "MASTER_CLOCK",
     "MOVE_WAITS",
     "NEW_LEADER",
 ];
@@ -109,29 +110,41 @@ impl Cases {
     }
 }
 
-/// The health of the cluster. `silent_masters`: by address.
-pub fn of(cluster: &Cluster<'_>, found: &Found, silent_masters: Vec<String>) -> Health {
+/// What is wrong with other masters, by address.
+#[derive(Default)]
+pub struct Masters {
+    pub silent: Vec<String>,
+    /// With the seconds by which the clock is ahead of the leader's.
+    pub clocks: Vec<(String, i64)>,
+}
+
+/// Since when this leader has seen each code without a break.
+#[derive(Default)]
+pub struct Onsets(BTreeMap<&'static str, Duration>);
+
+impl Onsets {
+    /// Notes the problems that there are now, and gives an age to those that have none of their own.
+    pub fn date(&mut self, problems: &mut [Problem], now: Duration) {
+        self.0.retain(|code, _| problems.iter().any(|problem| problem.code == *code));
+        for problem in problems {
+            let since = *self.0.entry(problem.code).or_insert(now);
+            problem.age_secs.get_or_insert(now.saturating_sub(since).as_secs());
+        }
+    }
+}
+
+/// The health of the cluster.
+pub fn of(cluster: &Cluster<'_>, found: &Found, others: &Masters) -> Health {
     let margins = |kind: PartitionKind| {
         let of_kind = found.iter().filter(|((of, _), _)| *of == kind);
         of_kind.fold(Margins::default(), |least, (_, found)| least.min(found.margins))
     };
-    let mut masters = Cases::default();
-    silent_masters.into_iter().for_each(|addr| masters.add(addr, None));
     let maintained = maintained(cluster);
     let mut problems: Vec<Problem> = partitions(cluster, found, &maintained)
         .into_iter()
         .chain(nodes(cluster, &maintained))
-        .chain([
-            masters.problem(
-                "MASTER_DOWN",
-                Severity::Warning,
-                "masters that do not answer the leader",
-                "start them, or replace them",
-            ),
-            moves(cluster),
-            new_leader(cluster),
-            restored(cluster),
-        ])
+        .chain(masters(others))
+        .chain([moves(cluster), new_leader(cluster), restored(cluster)])
         .flatten()
         .collect();
     let is_muted =
@@ -266,7 +279,10 @@ fn nodes(cluster: &Cluster<'_>, maintained: &Maintained<'_>) -> [Option<Problem>
                     | DecommissionStatus::RUNNING
             ));
         } else if report.heard_at.is_some() {
-            if !node.rd_only && !data_node_writable(node, report, Liveness::Active) {
+            if !node.rd_only
+                && report.total > 0
+                && !data_node_writable(node, report, Liveness::Active)
+            {
                 full.add(&node.addr, None);
             }
             let secs = report.start_time.saturating_sub(report.heard_wall_secs);
@@ -311,6 +327,26 @@ fn nodes(cluster: &Cluster<'_>, maintained: &Maintained<'_>) -> [Option<Problem>
             Severity::Warning,
             "storage nodes whose clock is ahead of the leader's",
             "set their time, for example with NTP",
+        ),
+    ]
+}
+
+fn masters(others: &Masters) -> [Option<Problem>; 2] {
+    let (mut silent, mut clocks) = (Cases::default(), Cases::default());
+    others.silent.iter().for_each(|addr| silent.add(addr, None));
+    others.clocks.iter().for_each(|(addr, by)| clocks.add(format!("{addr} by {by:+} s"), None));
+    [
+        silent.problem(
+            "MASTER_DOWN",
+            Severity::Warning,
+            "masters that do not answer the leader",
+            "start them, or replace them",
+        ),
+        clocks.problem(
+            "MASTER_CLOCK",
+            Severity::Warning,
+            "masters whose clock differs from the leader's",
+            "set the time of all masters, for example with NTP",
         ),
     ]
 }
@@ -364,7 +400,7 @@ fn restored(cluster: &Cluster<'_>) -> Option<Problem> {
 mod tests {
     use super::*;
     use crate::plan::data_partition::check_volume;
-    use crate::plan::world::{data_addr, World};
+    use crate::plan::world::{data_addr, data_heartbeat, World};
     use std::sync::Arc;
 
     fn codes(world: &mut World) -> Vec<(&'static str, usize, Option<u64>)> {
@@ -377,8 +413,31 @@ mod tests {
                 ((PartitionKind::Data, v.id), Arc::new(found))
             })
             .collect();
-        let health = of(&world.view(), &found, Vec::new());
+        let health = of(&world.view(), &found, &Masters::default());
         health.problems.iter().map(|p| (p.code, p.count, p.age_secs)).collect()
+    }
+
+    #[test]
+    fn a_data_node_that_has_not_measured_its_disks_is_not_full() {
+        let mut world = World::one_zone(3);
+        for (total, used, problems) in [(0, 0, 0), (1000, 0, 0), (1000, 1000, 1)] {
+            world.hear_data(&data_addr(1, 1), data_heartbeat(total, used, &[]));
+            assert_eq!(codes(&mut world).len(), problems, "{used} of {total}");
+        }
+    }
+
+    #[test]
+    fn a_problem_without_an_age_of_its_own_is_as_old_as_the_leader_has_seen_it() {
+        let (world, mut onsets) = (World::one_zone(3), Onsets::default());
+        let mut ages = |secs, differs: bool| {
+            let clocks = differs.then(|| ("a:1".to_owned(), -90)).into_iter().collect();
+            let mut health =
+                of(&world.view(), &Found::new(), &Masters { clocks, silent: Vec::new() });
+            onsets.date(&mut health.problems, Duration::from_secs(secs));
+            health.problems.iter().find(|it| it.code == "MASTER_CLOCK")?.age_secs
+        };
+        let seen = [ages(10, true), ages(70, true), ages(80, false), ages(90, true)];
+        assert_eq!(seen, [Some(0), Some(60), None, Some(0)]);
     }
 
     #[test]
