@@ -163,7 +163,7 @@ pub const WAITING_LOOK_INTERVAL: Duration = Duration::from_millis(500);
 pub const WAITING_PAUSE: Duration = Duration::from_millis(50);
 /// The largest body that is kept so that its request can be sent again, bytes.
 pub const WAITING_BODY_BYTES_MAX: u64 = 16 << 10;
-/// A request that waits for storage nodes is answered within this, even if it is not done.
+/// A change is answered within this, even if it is not done.
 pub const ANSWER_WITHIN: Duration = Duration::from_secs(25);
 /// Resolving a host name in a parameter.
 pub const RESOLVE_TIMEOUT: Duration = Duration::from_secs(5);

@@ -5,7 +5,6 @@ use super::reply::Reply;
 use super::request::Ctx;
 use crate::env::Mono;
 use crate::limits;
-use crate::mutants::mutant;
 use crate::wire::reply::Fault;
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -34,9 +33,7 @@ struct UnderWay {
 
 /// What identifies a request; `None` for a route whose requests are never joined.
 pub fn words(ctx: &Ctx) -> Option<Words> {
-    let is_joined =
-        ctx.route.waits_for_nodes && !mutant!("a reply waits as long as the nodes take");
-    is_joined.then(|| Words {
+    ctx.route.waits_for_nodes.then(|| Words {
         path: ctx.route.path,
         query: ctx.head.uri.query().unwrap_or_default().to_owned(),
         body: ctx.body.clone(),

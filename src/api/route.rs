@@ -46,8 +46,11 @@ pub struct Route {
     pub limiter: Option<&'static str>,
     /// Storage nodes call it at start and take a refusal as final, so it is never rate limited.
     pub asked_at_start: bool,
-    /// The handler waits for storage nodes, possibly longer than clients wait for a reply.
+    /// The handler waits for storage nodes, possibly longer than clients wait for a reply. The same
+    /// request joins the one under way.
     pub waits_for_nodes: bool,
+    /// No client of v3.5.3 repeats it after a time-out, so the reply may take as long as the work.
+    pub is_awaited: bool,
     /// Its parameters: one list for each call of [`Route::reads`].
     reads: [&'static [Input]; 3],
     pub body: Option<JsonBody>,
@@ -199,6 +202,7 @@ pub const fn route(
         limiter: None,
         asked_at_start: false,
         waits_for_nodes: false,
+        is_awaited: false,
         reads: [&[]; 3],
         body: None,
         volume_in_body: None,
@@ -261,6 +265,10 @@ impl Route {
 
     pub const fn waits_for_nodes(self) -> Self {
         Self { waits_for_nodes: true, ..self }
+    }
+
+    pub const fn awaited(self) -> Self {
+        Self { is_awaited: true, ..self }
     }
 
     /// Adds parameters. Routes share lists of them, so there may be three calls.

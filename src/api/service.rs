@@ -414,36 +414,44 @@ impl Service {
     /// Runs the request, or joins the same one under way, and returns the outcome.
     async fn run(&self, ctx: Ctx) -> Outcome {
         let stops = || Err(Fault::internal("the master stops"));
+        let route = ctx.route;
         let Some(words) = joined::words(&ctx) else {
             // A read may end with its client.
-            if ctx.route.effect == Effect::Read {
+            if route.effect == Effect::Read {
                 return outcome(ctx).await;
             }
             let (done, outcome) = oneshot::channel();
             // The client may have gone away.
             self.begin(ctx, move |outcome| drop(done.send(outcome)));
-            return outcome.await.unwrap_or_else(|_| stops());
+            let outcome =
+                self.in_time(route, outcome, "so look before you ask for it again").await?;
+            return outcome.unwrap_or_else(|_| stops());
         };
-        let now = self.master.env.now();
-        let (mut outcome, begins) = self.joined.join(&words, now);
+        let (mut outcome, begins) = self.joined.join(&words, self.master.env.now());
         if let Some(begins) = begins {
             self.begin(ctx, move |outcome| drop(begins.send_replace(Some(outcome))));
         }
-        let answer = match self
-            .master
-            .env
-            .until(now + limits::ANSWER_WITHIN, outcome.wait_for(Option::is_some))
-            .await
-        {
-            Ok(Ok(outcome)) => outcome.clone().unwrap_or_else(stops),
-            Ok(Err(_)) => stops(),
-            Err(_) => {
-                let secs = limits::ANSWER_WITHIN.as_secs();
-                return Err(Fault::internal(format!("not done after {secs} s; it goes on, and the same request will tell the outcome")));
-            }
-        };
+        let outcome = async { outcome.wait_for(Option::is_some).await.ok()?.clone() };
+        let outcome =
+            self.in_time(route, outcome, "and the same request will tell the outcome").await?;
         self.joined.answered(&words);
-        answer
+        outcome.unwrap_or_else(stops)
+    }
+
+    /// Waits for an outcome, but not until the client asks the next master for the same.
+    async fn in_time<T>(
+        &self,
+        route: &Route,
+        outcome: impl Future<Output = T>,
+        advice: &str,
+    ) -> Result<T, Fault> {
+        if route.is_awaited || mutant!("a reply waits as long as the nodes take") {
+            return Ok(outcome.await);
+        }
+        let (env, secs) = (&self.master.env, limits::ANSWER_WITHIN.as_secs());
+        let outcome = env.until(env.now() + limits::ANSWER_WITHIN, outcome).await;
+        outcome
+            .map_err(|_| Fault::internal(format!("not done after {secs} s; it goes on, {advice}")))
     }
 
     /// Runs the handler as its own task: a change goes on when its client disconnects.

@@ -16,9 +16,11 @@ use serde_json::{Map, Value};
 pub const ROUTES: &[Route] = &[
     open("/api/cluster", GET_POST, Leader, Change, Admin, "GraphQL")
         .body("graphql.httpPostBody", r#"{"query": "query { clusterView { name } }"}"#)
+        .awaited()
         .to(&cluster),
     open("/api/user", GET_POST, Leader, Change, Admin, "GraphQL")
         .body("graphql.httpPostBody", r#"{"query": "query { listUserInfo { user_id } }"}"#)
+        .awaited()
         .to(&user),
 ];
 

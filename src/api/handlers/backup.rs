@@ -21,6 +21,7 @@ pub const ROUTES: &[Route] = &[
     )
     .reads(&[may("yes", Bool), may("force", Bool), may("format", Text)])
     .own_ticket("master:adopt")
+    .awaited()
     .to(&adoption),
 ];
 

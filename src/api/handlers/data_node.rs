@@ -84,6 +84,7 @@ pub const ROUTES: &[Route] = &[
             may("weight", I64),
             may("plan", Bool),
         ])
+        .awaited()
         .to(&decommission),
     open("/dataNode/queryDecommissionProgress", GET_POST, Leader, Read, Reader, "its progress")
         .reads(&[must("addr", Text)])
@@ -99,6 +100,7 @@ pub const ROUTES: &[Route] = &[
             may("weight", I64),
             may("plan", Bool),
         ])
+        .awaited()
         .to(&migrate),
     route("/dataNode/pauseDecommission", GET_POST, Leader, Change, Operator, "pause")
         .ticket(0xd0400, "master:canceldecommissiondatannode")

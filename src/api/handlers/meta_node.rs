@@ -40,6 +40,7 @@ pub const ROUTES: &[Route] = &[
         .ticket(0xc0200, "master:decommissionmetanode")
         .limiter("decommissionmetanode")
         .reads(&[must("addr", Text), may("count", I32), may("plan", Bool)])
+        .awaited()
         .to(&decommission),
     route("/metaNode/migrate", GET_POST, Leader, Change, Operator, "migrate a meta node")
         .ticket(0xc0300, "master:migratemetanode")
@@ -50,6 +51,7 @@ pub const ROUTES: &[Route] = &[
             may("count", I32),
             may("plan", Bool),
         ])
+        .awaited()
         .to(&migrate),
     open(
         "/metaNode/migratePartition",

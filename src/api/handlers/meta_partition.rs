@@ -55,6 +55,7 @@ pub const ROUTES: &[Route] = &[
     )
     .limiter("adminbalancemetapartitionleader")
     .reads(&[may("zoneName", Text), may("nodesetId", Text)])
+    .awaited()
     .to(&balance_leader),
     open("/metaPartition/get", GET, Leader, Read, Reader, "details of one meta partition")
         .limiter("clientmetapartition")

@@ -28,6 +28,7 @@ pub const ROUTES: &[Route] = &[
         .to(&delete_balance_task),
     open("/metaNode/offline", GET_POST, Leader, Change, Operator, "plan to empty a meta node")
         .reads(&[must("addr", Text)])
+        .awaited()
         .to(&offline),
 ];
 

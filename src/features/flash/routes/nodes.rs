@@ -24,6 +24,7 @@ pub const ROUTES: &[Route] = &[
         .to(&set),
     open("/flashNode/remove", GET_POST, Leader, Change, Operator, "remove a flash node")
         .reads(&[must("addr", Text)])
+        .awaited()
         .to(&remove),
     open(
         "/flashNode/removeAllInactive",
