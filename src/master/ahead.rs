@@ -141,11 +141,9 @@ impl Line {
 
     /// The state with all changes under way.
     fn follow(&mut self) -> Option<&State> {
-        let state = self.state.as_mut()?;
-        for bytes in self.sent.drain(..) {
-            state.apply_bytes(Index(state.applied.0 + 1), &bytes);
-        }
-        Some(state)
+        let state = self.state.take()?;
+        let entries: Vec<_> = (state.applied.0 + 1..).map(Index).zip(self.sent.drain(..)).collect();
+        Some(self.state.insert(state.after(&entries)?.0))
     }
 
     /// Until no change is under way, they are prepared on committed ones, and may collide.

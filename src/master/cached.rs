@@ -245,6 +245,8 @@ fn envelope(data: &impl Serialize) -> Bytes {
     }
     go::json::to_vec(&Envelope { code: 0, msg: "success", data })
         .expect("views have string keys and finite numbers")
+        // It is kept: without the room that it grew into.
+        .into_boxed_slice()
         .into()
 }
 

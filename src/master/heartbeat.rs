@@ -4,6 +4,7 @@
 //! ports of peers are also in the records: the plan returns their changes, which are committed
 //! after the lock is released.
 
+use super::reported::record_reported;
 use super::Master;
 use crate::features::hooks;
 use crate::go::{duration, json, List};
@@ -14,10 +15,7 @@ use crate::master::cleanup::reported;
 use crate::master::loading::data_partition_loaded;
 use crate::master::register::{move_data_node, move_meta_node};
 use crate::master::volume::volume_name;
-use crate::model::{
-    DataNode, DataPartition, DecommissionDisk, Key, MetaNode, MetaPartition, PartitionKind, Quota,
-    ReplicaDisk, UidLimit, Volume,
-};
+use crate::model::{DataNode, MetaNode, PartitionKind, Quota, UidLimit, Volume};
 use crate::mutants::mutant;
 use crate::nodes::encode;
 use crate::observe::ALWAYS;
@@ -28,7 +26,6 @@ use crate::plan::{data_partition, usage_limits};
 use crate::state::State;
 use crate::wire::opcode::Opcode;
 use crate::wire::packet::Packet;
-use crate::wire::peer::Peer;
 use crate::wire::reply::Fault;
 use crate::wire::report::{Incoming, PostedHeartbeat, Response};
 use crate::wire::request::{
@@ -53,12 +50,13 @@ pub(crate) async fn heartbeat_round(master: &Arc<Master>) {
     let (data, meta): (Vec<_>, Vec<_>) =
         (state.data_nodes.values().collect(), state.meta_nodes.values().collect());
     let at_a_time = limits::heartbeats_at_a_time();
-    let groups = (data.len() + meta.len()).div_ceil(at_a_time) as u32;
+    let nodes = data.len() + meta.len();
     // A new leader knows no replica yet, and asks all nodes at once.
     let is_new = master.live().reports.age(master.env.now().0) < limits::HEARTBEAT_INTERVAL;
+    // Otherwise they are asked one after the other, so that no request waits behind many reports.
     let pause = || async {
-        if groups > 1 && !is_new {
-            master.env.sleep(limits::HEARTBEAT_INTERVAL / 2 / groups).await;
+        if nodes > at_a_time && !is_new {
+            master.env.sleep(limits::HEARTBEAT_INTERVAL / 2 / nodes as u32).await;
         }
     };
     for nodes in data.chunks(at_a_time) {
@@ -68,13 +66,15 @@ pub(crate) async fn heartbeat_round(master: &Arc<Master>) {
                 Some(replica) => ask_for_sign_of_life(master, node, replica),
                 None => send_data_heartbeat(master, &state, node, &heartbeat),
             }
+            pause().await;
         }
-        pause().await;
     }
     for nodes in meta.chunks(at_a_time) {
         let heartbeat = encode(&meta_heartbeat(master, &state));
-        nodes.iter().for_each(|node| send_meta_heartbeat(master, node, heartbeat.clone()));
-        pause().await;
+        for node in nodes {
+            send_meta_heartbeat(master, node, heartbeat.clone());
+            pause().await;
+        }
     }
 }
 
@@ -304,6 +304,7 @@ pub async fn task_answered(master: &Master, task: Incoming, repeats: Repeats) {
     }
     note_changed(master, &moment, &changes);
     master.moves.wake();
+    record_reported(master, addr, &changes).await;
     for change in changes {
         if let Err(why) = carry_out(master, change.clone()).await {
             tracing::warn!(node = addr, ?change, %why, "change that a node reported not recorded: will retry");
@@ -328,74 +329,10 @@ fn note_changed(master: &Master, moment: &Moment, changes: &[Change]) {
     }
 }
 
-/// The members with the ports that became known. Members may have joined and left since the report.
-fn with_ports_of(members: &[Peer], known: &[Peer]) -> Vec<Peer> {
-    if mutant!("a report of ports brings old members back") {
-        return known.to_vec();
-    }
-    let same = |member: &Peer, other: &&Peer| (member.id, &member.addr) == (other.id, &other.addr);
-    let now = |member| known.iter().find(|other| same(member, other)).unwrap_or(member);
-    members.iter().map(now).cloned().collect()
-}
-
 async fn carry_out(master: &Master, change: Change) -> Result<(), Fault> {
     match change {
         // The node may know better than the records of a backup.
         Change::MetaEnd { .. } | Change::Split { .. } if master.is_restored() => Ok(()),
-        Change::Disks { addr, all, bad } => {
-            master
-                .commit("disks reported", |_, txn| {
-                    if let Some(node) = txn.data_node_by_addr(&addr) {
-                        txn.put(DataNode {
-                            all_disks: all.clone(),
-                            bad_disks: bad.clone(),
-                            ..(*node).clone()
-                        });
-                    }
-                    Ok(())
-                })
-                .await
-        }
-        Change::DiskRecovered { addr, disk } => disk_recovered(master, &addr, &disk).await,
-        Change::ReplicaDisk { partition, addr, disk } => {
-            master
-                .commit("replica's disk reported", |_, txn| {
-                    let Some(record) = txn.data_partition(partition) else { return Ok(()) };
-                    if !record.has_host(&addr) {
-                        return Ok(());
-                    }
-                    let mut record = (*record).clone();
-                    match record.replicas.iter_mut().find(|r| r.addr == addr) {
-                        Some(replica) => replica.disk_path = disk.clone(),
-                        None => record.replicas.push(ReplicaDisk::new(&addr, &disk)),
-                    }
-                    txn.put(record);
-                    Ok(())
-                })
-                .await
-        }
-        Change::DataPeers { partition, peers } => {
-            master
-                .commit("ports reported", |_, txn| {
-                    if let Some(record) = txn.data_partition(partition) {
-                        let peers = with_ports_of(&record.peers, &peers);
-                        txn.put(DataPartition { peers, ..(*record).clone() });
-                    }
-                    Ok(())
-                })
-                .await
-        }
-        Change::MetaPeers { partition, peers } => {
-            master
-                .commit("ports reported", |_, txn| {
-                    if let Some(record) = txn.meta_partition(partition) {
-                        let peers = with_ports_of(&record.peers, &peers);
-                        txn.put(MetaPartition { peers, ..(*record).clone() });
-                    }
-                    Ok(())
-                })
-                .await
-        }
         Change::MetaEnd { volume, partition, end, leader } => {
             if let Some(leader) = leader {
                 tell_end(master, &leader, volume, partition, end);
@@ -411,24 +348,15 @@ async fn carry_out(master: &Master, change: Change) -> Result<(), Fault> {
             tracing::warn!(node = addr, zone, "heartbeat ignored: zone of another media type");
             Ok(())
         }
+        // They are recorded already.
+        Change::Disks { .. }
+        | Change::DiskRecovered { .. }
+        | Change::ReplicaDisk { .. }
+        | Change::DataPeers { .. }
+        | Change::MetaPeers { .. } => Ok(()),
         // Views are built from the reports when they are due.
         Change::DataPartition(_) | Change::MetaPartition(_) => Ok(()),
     }
-}
-
-async fn disk_recovered(master: &Master, addr: &str, disk: &str) -> Result<(), Fault> {
-    master
-        .commit("disk recovered", |_, txn| {
-            let key = Key::DecommissionDisk(addr.to_owned(), disk.to_owned()).to_string();
-            txn.delete::<DecommissionDisk>(&key);
-            if let Some(node) = txn.data_node_by_addr(addr) {
-                let left =
-                    node.decommissioned_disks.iter().filter(|d| *d != disk).cloned().collect();
-                txn.put(DataNode { decommissioned_disks: left, ..(*node).clone() });
-            }
-            Ok(())
-        })
-        .await
 }
 
 /// Tells the leader of a meta partition where its range ends (0x43).

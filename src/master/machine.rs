@@ -105,19 +105,18 @@ impl StateMachine for Machine {
     ) -> BoxFuture<'a, Result<Vec<Outcome>, StoreError>> {
         Box::pin(async move {
             let mut batch = Batch::default();
-            let mut outcomes = Vec::with_capacity(entries.len());
-            for entry in entries {
-                let writes = match entry.payload {
-                    Payload::Command(bytes) => {
-                        let (outcome, writes) = self.state.apply_bytes(entry.index, &bytes);
-                        outcomes.push(outcome);
-                        writes
-                    }
-                    Payload::Empty | Payload::Membership => self.state.skip(entry.index),
-                };
+            let last = entries.last().map_or(self.state.applied, |entry| entry.index);
+            let commands = entries.into_iter().filter_map(|entry| match entry.payload {
+                Payload::Command(bytes) => Some((entry.index, bytes)),
+                Payload::Empty | Payload::Membership => None,
+            });
+            let mut outcomes = Vec::new();
+            for (outcome, writes) in self.state.apply_all(&commands.collect::<Vec<_>>()) {
+                outcomes.push(outcome);
                 batch.ops.extend(writes.0.into_iter().map(to_op));
             }
-            let mut writes = Writes::default();
+            let mut writes =
+                if self.state.applied < last { self.state.skip(last) } else { Writes::default() };
             self.state.set_membership(membership.encode().into(), &mut writes);
             // A damaged state stays damaged until a snapshot replaces it.
             writes.put(

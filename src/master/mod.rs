@@ -45,6 +45,7 @@ pub mod moves;
 pub mod partitions;
 mod raft_status;
 pub mod register;
+mod reported;
 pub mod rights;
 pub mod senders;
 pub mod setting_history;

@@ -4,6 +4,7 @@
 use super::cluster::Moment;
 use super::liveness::Liveness;
 use super::reports::Reports;
+use super::rules::Rules;
 use crate::ids::VolumeId;
 use crate::model::PartitionKind;
 use crate::mutants::mutant;
@@ -30,6 +31,7 @@ pub struct Changed {
 /// What was there at the last look.
 struct Seen {
     state: Arc<State>,
+    rules: Rules,
     nodes: BTreeMap<(PartitionKind, String), Liveness>,
 }
 
@@ -43,12 +45,13 @@ impl Changed {
     pub fn look(&mut self, moment: &Moment, reports: &Reports) {
         let (state, now) = (&moment.state, moment.now);
         let nodes = liveness(moment, reports);
-        let before = self.seen.replace(Seen { state: state.clone(), nodes });
+        let before =
+            self.seen.replace(Seen { state: state.clone(), rules: moment.rules.clone(), nodes });
         let (Some(before), Some(seen)) = (before, &self.seen) else {
             self.all = now;
             return;
         };
-        if before.state.settings != state.settings {
+        if before.rules != moment.rules {
             self.all = now;
         }
         let mut volumes = Vec::new();
@@ -139,7 +142,7 @@ impl Checked {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{DataNode, Volume};
+    use crate::model::{ClusterValue, DataNode, Volume};
     use crate::plan::world::World;
 
     /// The volumes of a round now.
@@ -166,6 +169,15 @@ mod tests {
             round(&world, &mut changed, &mut checked);
         }
         (world, changed, checked)
+    }
+
+    #[test]
+    fn only_a_setting_that_checks_go_by_has_all_volumes_checked() {
+        let (mut world, mut changed, mut checked) = at_rest();
+        world.put(ClusterValue { meta_node_gogc: 50, ..ClusterValue::new("c", 0) });
+        assert!(round(&world, &mut changed, &mut checked).is_empty());
+        world.rules.frozen = true;
+        assert_eq!(round(&world, &mut changed, &mut checked), [1, 2]);
     }
 
     #[test]

@@ -26,15 +26,11 @@ pub enum Outcome {
 impl State {
     /// Applies the entry at `index`. The writes, the index among them, must be stored in one batch.
     pub fn apply(&mut self, index: Index, command: &Command) -> (Outcome, Writes) {
-        let outcome = match self.attempt(index, command) {
-            Ok((next, mut writes)) => {
-                *self = next;
-                self.pass(index, &mut writes);
-                return (Outcome::Done, writes);
-            }
-            Err(outcome) => outcome,
-        };
-        (outcome, self.skip(index))
+        let before = self.clone();
+        self.attempt(index, command).unwrap_or_else(|invalid| {
+            *self = before;
+            (invalid, self.skip(index))
+        })
     }
 
     /// Applies the entry at `index` in the form of the log. Bytes that are no command are an
@@ -47,6 +43,26 @@ impl State {
                 self.skip(index),
             ),
         }
+    }
+
+    /// The same for several entries. The parts of tables that they change are copied once for all.
+    pub fn apply_all(&mut self, entries: &[(Index, Bytes)]) -> Vec<(Outcome, Writes)> {
+        match self.clone().after(entries) {
+            Some((next, applied)) => {
+                *self = next;
+                applied
+            }
+            None => entries.iter().map(|(index, bytes)| self.apply_bytes(*index, bytes)).collect(),
+        }
+    }
+
+    /// The state after these entries, with what each did. `None`: one of them is invalid.
+    pub fn after(mut self, entries: &[(Index, Bytes)]) -> Option<(Self, Vec<(Outcome, Writes)>)> {
+        let apply = |(index, bytes): &(Index, Bytes)| {
+            self.attempt(*index, &Command::from_bytes(bytes).ok()?).ok()
+        };
+        let applied = entries.iter().map(apply).collect::<Option<_>>()?;
+        Some((self, applied))
     }
 
     /// Counts the entry at `index`, which is no command, as applied.
@@ -72,15 +88,15 @@ impl State {
         writes.put(key::APPLIED, index.to_string());
     }
 
-    fn attempt(&self, index: Index, command: &Command) -> Result<(State, Writes), Outcome> {
+    /// Fails for an invalid command, and leaves it half applied then.
+    fn attempt(&mut self, index: Index, command: &Command) -> Result<(Outcome, Writes), Outcome> {
         for expect in &command.expects {
             if self.revision(&expect.key).map(|revision| revision.0) != expect.revision
                 && !mutant!("expectations ignored")
             {
-                return Err(Outcome::Conflict { key: expect.key.clone() });
+                return Ok((Outcome::Conflict { key: expect.key.clone() }, self.skip(index)));
             }
         }
-        let mut next = self.clone();
         let mut writes = Writes::default();
         let mut seen = BTreeSet::new();
         // Deletes first: a node may change its id or address in one command.
@@ -93,8 +109,8 @@ impl State {
             }
             writable(&op.key).map_err(invalid)?;
             match &op.value {
-                Some(value) => next.put(&op.key, value, index).map_err(invalid)?,
-                None => next.delete(op.key.as_bytes()),
+                Some(value) => self.put(&op.key, value, index).map_err(invalid)?,
+                None => self.delete(op.key.as_bytes()),
             }
             store(&mut writes, &op.key, op.value.as_deref(), index);
         }
@@ -105,17 +121,18 @@ impl State {
                     reason: "not a counter".into(),
                 });
             };
-            if raise.to > next.counter(counter) {
+            if raise.to > self.counter(counter) {
                 let value = CounterValue { counter, last: raise.to }.encode();
                 let invalid = |reason: String| Outcome::Invalid { key: raise.key.clone(), reason };
-                next.put(&raise.key, &value.clone().into(), index).map_err(invalid)?;
+                self.put(&raise.key, &value.clone().into(), index).map_err(invalid)?;
                 if !mutant!("id counter not persisted") {
                     store(&mut writes, &raise.key, Some(&value), index);
                 }
             }
         }
-        next.retry_unreadable();
-        Ok((next, writes))
+        self.retry_unreadable();
+        self.pass(index, &mut writes);
+        Ok((Outcome::Done, writes))
     }
 
     fn put(&mut self, key: &str, value: &Bytes, index: Index) -> Result<(), String> {

@@ -63,6 +63,34 @@ fn volume(id: u64, name: &str) -> Volume {
     Volume::new(VolumeId(id), name, "owner", 1, StorageClass::REPLICA_SSD)
 }
 
+#[test]
+fn entries_do_together_what_they_do_one_by_one() {
+    let empty = State::new();
+    let new_volume = |id| {
+        let mut txn = Txn::new(&empty);
+        txn.volume(VolumeId(id));
+        txn.put(volume(id, "a"));
+        txn.finish("test", 0)
+    };
+    let mut half_valid = new_volume(2);
+    half_valid.ops.push(Op { key: "#vol#9".into(), value: Some("[".into()) });
+    // The second one is done, conflicts, or is invalid.
+    for (second, volumes) in [(new_volume(2), 3), (new_volume(1), 2), (half_valid, 2)] {
+        let commands = [new_volume(1), second, new_volume(3)];
+        let (mut together, mut apart) = (Master::default(), Master::default());
+        let entries: Vec<_> =
+            (1..).map(Index).zip(commands.iter().map(Command::to_bytes)).collect();
+        for ((outcome, writes), command) in
+            together.state.apply_all(&entries).into_iter().zip(&commands)
+        {
+            assert_eq!(outcome, apart.apply(command));
+            write(&mut together.store, writes);
+        }
+        assert_same(&together, &apart);
+        assert_eq!(together.state.volumes.len(), volumes);
+    }
+}
+
 fn imported() -> Master {
     let lines = include_str!("../../tests/vectors/records.jsonl").lines();
     let record = |line: &str| -> (Vec<u8>, Vec<u8>) {

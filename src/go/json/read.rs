@@ -328,6 +328,9 @@ impl<'de> Items<'_, 'de> {
 
     /// The key of a member; its value comes next.
     pub fn key(&mut self) -> Result<Cow<'de, str>, Error> {
+        if let Some(key) = self.expected_key() {
+            return Ok(Cow::Borrowed(key));
+        }
         let key = match self.reader.next_visible() {
             Some(b'"') => self.reader.text()?,
             Some(c) => return invalid(c, "looking for beginning of object key string"),
@@ -339,6 +342,15 @@ impl<'de> Items<'_, 'de> {
             None => return ends(),
         }
         Ok(self.spelled(&key).map_or(key, Cow::Borrowed))
+    }
+
+    /// Takes the struct's next key with its colon, if the text goes on just so, as Go writes it.
+    fn expected_key(&mut self) -> Option<&'static str> {
+        let (key, bytes) = (*self.keys.get(self.expected)?, self.reader.bytes);
+        let rest = bytes[self.reader.at..].strip_prefix(b"\"")?.strip_prefix(key.as_bytes())?;
+        self.reader.at = bytes.len() - rest.strip_prefix(b"\":")?.len();
+        self.expected += 1;
+        Some(key)
     }
 
     /// The struct's own spelling of a key.

@@ -255,7 +255,7 @@ impl Reports {
         let disk = self.text(disk);
         let partition = self.data_partition_mut(id);
         partition.remove_replica(host);
-        partition.replicas.push(Replica::created(addr, DataContents::created(disk), now));
+        partition.add(Replica::created(addr, DataContents::created(disk), now));
     }
 
     /// A meta partition was just created on `hosts`.
@@ -286,7 +286,7 @@ impl Reports {
         let partition = self.meta_partition_mut(id);
         partition.remove_replica(host);
         let contents = MetaContents { start, end, ..MetaContents::default() };
-        partition.replicas.push(Replica::created(addr, contents, now));
+        partition.add(Replica::created(addr, contents, now));
     }
 
     /// A data node still has its replica of a partition. False: nothing is known of that.

@@ -96,6 +96,12 @@ impl<P: Partition> PartitionReports<P> {
         Some(replica)
     }
 
+    /// One more replica, and no room for further ones: there are millions of these lists.
+    pub(super) fn add(&mut self, replica: Replica<P::Contents>) {
+        self.replicas.reserve_exact(1);
+        self.replicas.push(replica);
+    }
+
     /// When a replica was last known to lead.
     pub fn leader_at(&self) -> Option<Duration> {
         let leaders = self.replicas.iter().filter(|replica| replica.is_leader);
@@ -124,7 +130,7 @@ impl<P: Partition> PartitionReports<P> {
         }
         let known = self.replicas.iter().position(|r| r.addr == *addr);
         let at = known.unwrap_or_else(|| {
-            self.replicas.push(Replica::created(addr.clone(), contents, now));
+            self.add(Replica::created(addr.clone(), contents, now));
             self.replicas.len() - 1
         });
         &mut self.replicas[at]

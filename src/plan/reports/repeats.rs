@@ -101,6 +101,7 @@ impl Repeats {
         now: Duration,
     ) -> Vec<PartitionId> {
         let (mut told, mut known) = (read, Vec::with_capacity(self.same.len()));
+        told.reserve_exact(self.same.len());
         for same in self.same {
             let partition = same.partition;
             if same.is_linked() {

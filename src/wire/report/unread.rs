@@ -3,11 +3,10 @@
 //! the same is known before, so such a report is not even searched for its end.
 
 use crate::ids::PartitionId;
-use std::hash::{DefaultHasher, Hasher};
+use memchr::memmem::find;
 use std::ops::Range;
+use xxhash_rust::xxh3::xxh3_64;
 
-/// A heartbeat whose list begins later is read as a whole.
-const HEAD_BYTES_MAX: usize = 64 << 10;
 const NODE: &[u8] = br#","OperatorAddr":""#;
 const LIST: &[u8] = br#","PartitionReports":["#;
 const VOLUME: &[u8] = br#"{"VolName":""#;
@@ -48,10 +47,8 @@ pub struct Fingerprint {
 
 impl Fingerprint {
     fn of(text: &[u8]) -> Self {
-        let mut hasher = DefaultHasher::new();
-        hasher.write(text);
         // Bodies are shorter.
-        Self { bytes: text.len() as u32, hash: hasher.finish() }
+        Self { bytes: text.len() as u32, hash: xxh3_64(text) }
     }
 
     /// Where the report ends that begins here, if it is this one.
@@ -64,9 +61,8 @@ impl Fingerprint {
 impl<'a> PostedHeartbeat<'a> {
     /// `None` for any other body, and for one that another program wrote.
     pub fn of(body: &'a [u8]) -> Option<Self> {
-        let head = &body[..body.len().min(HEAD_BYTES_MAX)];
-        let list = find(head, LIST)? + LIST.len();
-        let node = find(&head[..list], NODE)? + NODE.len();
+        let list = find(body, LIST)? + LIST.len();
+        let node = find(&body[..list], NODE)? + NODE.len();
         let node = std::str::from_utf8(&body[node..text_end(body, node)?]).ok()?;
         Some(Self { body, node, list })
     }
@@ -104,10 +100,6 @@ impl Unread<'_> {
             self.reports.iter().map(|report| &self.body[report.at.clone()]).collect();
         [&self.body[..start], &reports.join(&b','), &self.body[end..]].concat()
     }
-}
-
-fn find(text: &[u8], wanted: &[u8]) -> Option<usize> {
-    text.windows(wanted.len()).position(|part| part == wanted)
 }
 
 /// Where the text ends that goes on here. One with an escape is left to the decoder.
@@ -153,6 +145,12 @@ mod tests {
 
     fn unread(body: &str) -> Option<Unread<'_>> {
         PostedHeartbeat::of(body.as_bytes())?.reports(|_| None)
+    }
+
+    #[test]
+    fn reports_are_found_behind_a_request_that_names_many_volumes() {
+        let body = BODY.replace(r#""x""#, &format!("{:?}", "v".repeat(1 << 20)));
+        assert_eq!(unread(&body).expect("a heartbeat").reports.len(), 3);
     }
 
     #[test]
