@@ -25,6 +25,7 @@
 //! * [`rebuild`]: makes the records anew from what the storage nodes hold.
 //! * [`restore`]: prepares the records of a backup for a new cluster.
 //! * [`start`]: starts a master from an [`env`] and a [`config`].
+//! * [`stand_ins`]: storage nodes without files, to try the masters with. No master uses them.
 //!
 //! Modules at any height may use [`observe`] (logs, and the resources of this process) and
 //! [`mutants`] (planted bugs, which prove that the simulation finds bugs; not in releases).
@@ -48,6 +49,7 @@ pub mod plan;
 pub mod raft;
 pub mod rebuild;
 pub mod restore;
+pub mod stand_ins;
 pub mod start;
 pub mod state;
 pub mod view;

@@ -3,6 +3,7 @@
 
 mod asking;
 mod ctl;
+mod dev;
 mod init;
 mod stores;
 
@@ -13,7 +14,6 @@ use clap::{CommandFactory, Parser};
 use ctl::Ctl;
 use init::Init;
 use std::io;
-use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
@@ -79,8 +79,8 @@ enum Command {
     Ctl(Ctl),
     /// Write the first configuration file of a master.
     Init(Init),
-    /// Run a whole cluster in one process on loopback, to try the masters with. It is the program
-    /// cfs-dev, with its arguments.
+    /// Run a whole cluster in one process on loopback, to try the masters with.
+    #[command(disable_help_flag = true)]
     Dev {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<String>,
@@ -106,7 +106,7 @@ fn main() -> ExitCode {
     let arguments = Arguments::parse();
     let file = match &arguments.command {
         Some(Command::Init(init)) => return ended(init.run()),
-        Some(Command::Dev { arguments }) => return ended(Err(try_out(arguments))),
+        Some(Command::Dev { arguments }) => return dev::main(arguments),
         Some(Command::Completion { shell }) => {
             let name = env!("CARGO_PKG_NAME");
             clap_complete::generate(*shell, &mut Arguments::command(), name, &mut io::stdout());
@@ -165,16 +165,6 @@ fn runtime() -> tokio::runtime::Runtime {
         .build()
         .expect("threads can be started")
 }
-
-/// Becomes `cfs-dev`, which lies beside this program or in the PATH. Returns why it cannot.
-fn try_out(arguments: &[String]) -> String {
-    let beside = std::env::current_exe().ok().map(|program| program.with_file_name(DEV));
-    let program = beside.filter(|program| program.exists()).unwrap_or_else(|| DEV.into());
-    let why = std::process::Command::new(program).args(arguments).exec();
-    format!("{DEV}: {why}. It comes from the same sources: cargo install --git URL cfs-sim --features production")
-}
-
-const DEV: &str = "cfs-dev";
 
 /// `cfs-master ctl`. Ends with 2 if there is no answer.
 fn ask(ctl: &Ctl) -> ExitCode {

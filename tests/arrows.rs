@@ -39,6 +39,8 @@ const ARROWS: &[(&str, &[&str])] = &[
     ),
     ("asking", &["api", "env"]),
     ("ctl", &["asking", "env"]),
+    ("stand_ins", &["ids", "limits", "go", "wire", "env", "api"]),
+    ("dev", &["config", "env", "observe", "start", "stand_ins"]),
     ("init", &["config"]),
     (
         "stores",

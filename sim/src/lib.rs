@@ -12,7 +12,7 @@
 
 pub mod checks;
 pub mod contract;
-pub mod http;
-pub mod nodes;
 pub mod run;
 pub mod world;
+
+pub use cfs_master::stand_ins::{self as nodes, http};

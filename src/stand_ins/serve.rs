@@ -2,15 +2,15 @@
 
 use super::fleet::{Fleet, Kind, Mishap, Part};
 use super::handle::{handle, response_path, Delivery, Outcome, Post};
+use super::http;
 use super::report::With;
 use super::{packets, report, LogEntry};
-use crate::http;
+use crate::env::{Batch, Durability, Env, Listener, Store, Stream, TaskHandle};
+use crate::wire::opcode::Opcode;
+use crate::wire::packet::Packet;
+use crate::wire::result_code::ResultCode;
 use ::http::Method;
 use bytes::Bytes;
-use cfs_master::env::{Batch, Durability, Env, Listener, Store, Stream, TaskHandle};
-use cfs_master::wire::opcode::Opcode;
-use cfs_master::wire::packet::Packet;
-use cfs_master::wire::result_code::ResultCode;
 use serde_json::{json, Value};
 use std::collections::BTreeMap;
 use std::io;
@@ -78,7 +78,7 @@ impl Fleet {
 
     /// Opens the node's store; a node that knows of nothing yet takes its partitions from there.
     async fn open(&self, env: &Env, dir: &Path, addr: &str) -> io::Result<Arc<dyn Store>> {
-        let failed = |error: cfs_master::env::StoreError| io::Error::other(error.to_string());
+        let failed = |error: crate::env::StoreError| io::Error::other(error.to_string());
         let store = env.storage.open(&dir.join(addr.replace(':', "_"))).await.map_err(failed)?;
         if let Some(kept) = store.get(STORE_KEY).map_err(failed)? {
             let parts: BTreeMap<u64, Part> =

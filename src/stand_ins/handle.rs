@@ -1,10 +1,10 @@
 //! What an admin operation does to a node's partitions, by opcode.
 
 use super::fleet::{Breach, Kind, Part, State};
+use crate::wire::opcode::Opcode;
+use crate::wire::peer::Peer;
+use crate::wire::result_code::ResultCode;
 use bytes::Bytes;
-use cfs_master::wire::opcode::Opcode;
-use cfs_master::wire::peer::Peer;
-use cfs_master::wire::result_code::ResultCode;
 use serde::Deserialize;
 use serde_json::{json, Value};
 
@@ -311,7 +311,7 @@ pub fn response_path(kind: Kind) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::nodes::{Fleet, FleetOptions, Shape};
+    use crate::stand_ins::{Fleet, FleetOptions, Shape};
 
     #[test]
     fn a_new_member_of_a_raft_group_learns_the_others_from_the_log() {

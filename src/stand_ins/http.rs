@@ -1,8 +1,8 @@
 //! A small HTTP client over the Network seam, for stand-in nodes and simulated clients.
 
+use crate::api::follower_views::VIEW_AGE_MS;
+use crate::env::{Elapsed, Env, Mono, Stream};
 use bytes::Bytes;
-use cfs_master::api::follower_views::VIEW_AGE_MS;
-use cfs_master::env::{Elapsed, Env, Mono, Stream};
 use http::{Method, Request, StatusCode};
 use http_body_util::{BodyExt, Full};
 use std::io;

@@ -1,7 +1,7 @@
 //! Reads and writes packets on a stream, as a node does.
 
-use cfs_master::env::Stream;
-use cfs_master::wire::packet::{decode_versions, versions_len, Header, Packet, HEADER_LEN};
+use crate::env::Stream;
+use crate::wire::packet::{decode_versions, versions_len, Header, Packet, HEADER_LEN};
 use std::io;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 

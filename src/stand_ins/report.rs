@@ -1,9 +1,9 @@
 //! Makes the heartbeat response of a node.
 
 use super::fleet::{Kind, Node, Part, State};
-use cfs_master::go::List;
-use cfs_master::wire::peer::Peer;
-use cfs_master::wire::report::{QuotaReportInfo, UidReportSpaceInfo};
+use crate::go::List;
+use crate::wire::peer::Peer;
+use crate::wire::report::{QuotaReportInfo, UidReportSpaceInfo};
 use serde::ser::SerializeMap;
 use serde::{Serialize, Serializer};
 use serde_json::{json, Map, Value};

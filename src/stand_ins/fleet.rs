@@ -2,9 +2,9 @@
 
 use super::files::Files;
 use super::serve::Server;
+use crate::env::Env;
+use crate::wire::peer::Peer;
 use bytes::Bytes;
-use cfs_master::env::Env;
-use cfs_master::wire::peer::Peer;
 use serde::{Deserialize, Serialize};
 use serde_json::{json, Map, Value};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};

@@ -2,15 +2,16 @@
 //! the partitions they are told to keep, and answer heartbeats, as v3.5.3 nodes do. They hold no
 //! files.
 //!
-//! Written against [`Env`](cfs_master::env::Env) only: the simulation runs each on a host of its
-//! own, `cfs-dev` and the HTTP chapters run them all in one process on loopback. In place of raft
-//! groups of partitions they share memory: the leader and the members of each.
+//! Written against [`Env`](crate::env::Env) only: the simulation runs each on a host of its
+//! own, `cfs-master dev` and the HTTP chapters run them all in one process on loopback. In place of
+//! raft groups of partitions they share memory: the leader and the members of each.
 
 mod files;
 mod fleet;
 mod group;
 mod handle;
 mod helpers;
+pub mod http;
 mod life;
 mod masters;
 pub mod packets;

@@ -1,5 +1,5 @@
-//! `ci/dev`: a whole cluster in one process on loopback, to try the master with. Three masters with
-//! RocksDB, stand-in data and meta nodes, one volume; prints where everything is and what can be
+//! `cfs-master dev`: a whole cluster in one process on loopback. Three masters with RocksDB,
+//! stand-in data and meta nodes, one volume; prints where everything is and what can be
 //! asked, and says when nodes come and go.
 
 mod masters;
@@ -9,8 +9,7 @@ use bytes::Bytes;
 use cfs_master::config::LogLevel;
 use cfs_master::env::{tokio::production, Env};
 use cfs_master::observe::log;
-use cfs_sim::http;
-use cfs_sim::nodes::{Fleet, FleetOptions, Shape};
+use cfs_master::stand_ins::{http, Fleet, FleetOptions, Shape};
 use masters::Masters;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -24,7 +23,7 @@ use tokio::signal::unix::{signal, SignalKind};
 use tokio::sync::mpsc;
 
 const USAGE: &str = "\
-cfs-dev [--dir DIR] [--net N]
+cfs-master dev [--dir DIR] [--net N]
   --dir DIR   keeps the data in DIR; without it everything lies in a temporary directory that is removed at the end
   --net N     addresses are 127.0.N.x (default 7)
 While it runs, lines on standard input are taken: `down ADDRESS`, `up ADDRESS` for storage nodes, `stop N`, `start N` for masters, `quit`.";
@@ -45,9 +44,9 @@ struct Arguments {
     net: u8,
 }
 
-fn arguments() -> Result<Arguments, String> {
+fn arguments(words: &[String]) -> Result<Arguments, String> {
     let mut arguments = Arguments { dir: None, net: 7 };
-    let mut words = std::env::args().skip(1);
+    let mut words = words.iter();
     while let Some(word) = words.next() {
         let mut value = || words.next().ok_or(format!("{word} needs a value"));
         match word.as_str() {
@@ -61,8 +60,9 @@ fn arguments() -> Result<Arguments, String> {
     Ok(arguments)
 }
 
-fn main() -> ExitCode {
-    let arguments = match arguments() {
+/// Runs until it is told to quit, or gets a signal.
+pub fn main(words: &[String]) -> ExitCode {
+    let arguments = match arguments(words) {
         Ok(arguments) => arguments,
         Err(why) => {
             eprintln!("{why}");
@@ -74,10 +74,7 @@ fn main() -> ExitCode {
         .dir
         .clone()
         .unwrap_or_else(|| std::env::temp_dir().join(format!("cfs-dev-{}", std::process::id())));
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        .enable_all()
-        .build()
-        .expect("threads can be started");
+    let runtime = crate::runtime();
     let outcome = runtime.block_on(run(&arguments, &dir));
     // Tasks that still hold a store end here.
     runtime.shutdown_timeout(Duration::from_secs(2));
@@ -89,7 +86,7 @@ fn main() -> ExitCode {
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
         Err(why) => {
-            eprintln!("cfs-dev: {why}");
+            eprintln!("cfs-master: {why}");
             ExitCode::FAILURE
         }
     }

@@ -34,9 +34,7 @@ impl Masters {
             "peers": peers.join(","), "walDir": at("wal"), "storeDir": at("store"), "clusterName": "dev",
             "metaNodeReservedMem": "67108864",
         });
-        Config::parse("cfs-dev", &text.to_string())
-            .map(|(config, _)| config)
-            .map_err(|e| e.to_string())
+        Config::parse("dev", &text.to_string()).map(|(config, _)| config).map_err(|e| e.to_string())
     }
 
     pub async fn start_all(&mut self) -> Result<(), String> {

@@ -1,8 +1,8 @@
 //! What clients do on meta nodes: they take inode numbers, and fill a directory that has limits.
 
 use super::fleet::{Fleet, Kind, State};
-use cfs_master::go::List;
-use cfs_master::wire::report::{QuotaReportInfo, QuotaUsedInfo, UidReportSpaceInfo};
+use crate::go::List;
+use crate::wire::report::{QuotaReportInfo, QuotaUsedInfo, UidReportSpaceInfo};
 use serde_json::Value;
 use std::collections::BTreeMap;
 

@@ -2,12 +2,12 @@
 //! in turn.
 
 use super::fleet::Fleet;
-use crate::http;
+use super::http;
+use crate::api::proxy::STOPPING;
+use crate::env::Env;
+use crate::limits::WAITING_FOR_LEADER;
 use ::http::{Method, StatusCode};
 use bytes::Bytes;
-use cfs_master::api::proxy::STOPPING;
-use cfs_master::env::Env;
-use cfs_master::limits::WAITING_FOR_LEADER;
 use serde_json::Value;
 use std::time::Duration;
 

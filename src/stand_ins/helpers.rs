@@ -1,13 +1,13 @@
 //! Stand-in lc nodes and flash nodes: they register, answer heartbeats, and finish each job after a
 //! while. They keep no state.
 
+use super::http;
 use super::{packets, Fleet};
-use crate::http;
+use crate::env::{Env, Listener};
+use crate::wire::opcode::Opcode;
+use crate::wire::result_code::ResultCode;
 use ::http::Method;
 use bytes::Bytes;
-use cfs_master::env::{Env, Listener};
-use cfs_master::wire::opcode::Opcode;
-use cfs_master::wire::result_code::ResultCode;
 use serde_json::{json, Value};
 use std::io;
 use std::sync::Arc;

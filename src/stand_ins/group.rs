@@ -2,7 +2,7 @@
 //! who leaves. Refuses what the groups of v3.5.3's nodes refuse.
 
 use super::fleet::{Breach, Kind, Part, State};
-use cfs_master::wire::peer::Peer;
+use crate::wire::peer::Peer;
 use std::collections::BTreeSet;
 
 /// A master knows by then that a node is silent.
@@ -143,8 +143,8 @@ impl State {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::nodes::{Fleet, FleetOptions, Shape};
-    use cfs_master::ids::NodeId;
+    use crate::ids::NodeId;
+    use crate::stand_ins::{Fleet, FleetOptions, Shape};
 
     const PID: u64 = 9;
 

@@ -2,9 +2,9 @@
 //! its own. It sets aside the replicas that the answer lacks, and deletes them after seven days.
 
 use super::fleet::{Breach, Deletion, Fleet, Kind, Part};
+use super::http;
 use super::masters::Failure;
-use crate::http;
-use cfs_master::env::Env;
+use crate::env::Env;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
