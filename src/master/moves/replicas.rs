@@ -94,6 +94,11 @@ async fn join(
     if let Some(outcome) = same_move(master, (PartitionKind::Data, id), adds, term).await {
         return outcome;
     }
+    // A decommission that has not begun is not waited for: the answer would depend on the moment.
+    let is_queued = |mv: &Move| mv.phase == Phase::Waiting && !mv.cancelled;
+    if master.state().moves.get(&(PartitionKind::Data, id)).is_some_and(|mv| is_queued(mv)) {
+        return Err(taken());
+    }
     let free = |state: &State| {
         let unmarked = state
             .data_partitions
