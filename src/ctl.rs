@@ -127,6 +127,9 @@ enum Question {
     Revoke {
         #[command(flatten)]
         whom: Whom,
+        /// Do it although storage nodes would be refused.
+        #[arg(long)]
+        force: bool,
     },
     /// Who changed what, the newest last.
     Audit {
@@ -356,7 +359,9 @@ pub async fn run(ctl: &Ctl) -> Result<ExitCode, String> {
             Question::Grant { whom, role } => {
                 format!("/right/grant?{}{}", whom.parameters(), role.parameters())
             }
-            Question::Revoke { whom } => format!("/right/revoke?{}", whom.parameters()),
+            Question::Revoke { whom, force } => {
+                format!("/right/revoke?{}force={force}&", whom.parameters())
+            }
             Question::Audit { since, who, volume } => {
                 let said = |name: &str, value: &Option<String>| match value {
                     Some(value) => format!("{name}={}&", encoded(value)),

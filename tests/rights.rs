@@ -88,6 +88,12 @@ async fn each_role_may_do_what_the_manual_says() {
     enforce.params.push(("format".into(), "json".into()));
     let cut_off = bench.ask(&enforce).await.json();
     assert!(cut_off["msg"].as_str().unwrap().contains(&node), "{cut_off}");
+    let here = ("address", "127.0.0.1");
+    data(&bench, "/right/grant", &[here, ("role", "node")], None).await;
+    assert_eq!(bench.ask(&enforce).await.json()["code"], 0);
+    let cut_off = bench.ask(&sent("/right/revoke", &[here], admin.as_deref())).await.json();
+    assert!(cut_off["msg"].as_str().unwrap().contains(&node), "{cut_off}");
+    data(&bench, "/right/revoke", &[here, ("force", "true")], admin.as_deref()).await;
     let mut asked = 0;
     for mode in ["off", "warn", "enforce"] {
         let set = [("mode", mode), ("force", "true")];

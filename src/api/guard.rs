@@ -155,9 +155,14 @@ impl Asker {
             || (Role::Node.covers(needed) && self.is_of_the_cluster(state))
     }
 
+    /// He asks from the machine that has this `ip:port`.
+    fn is_at(&self, addr: &str) -> bool {
+        addr.rsplit_once(':').is_some_and(|(ip, _)| ip == self.addr)
+    }
+
     /// A master, or the address of a registered node.
     fn is_of_the_cluster(&self, state: &State) -> bool {
-        let is_here = |addr: &str| addr.rsplit_once(':').is_some_and(|(ip, _)| ip == self.addr);
+        let is_here = |addr: &str| self.is_at(addr);
         self.addr == A_MASTER
             || state.data_nodes.values().any(|node| is_here(&node.addr))
             || state.meta_nodes.values().any(|node| is_here(&node.addr))
@@ -185,7 +190,7 @@ impl Asker {
 #[derive(Default)]
 pub struct Guard {
     unentitled: Mutex<BTreeMap<(&'static str, String), Unentitled>>,
-    /// Storage nodes without the right to report, who reported for them, and when.
+    /// Storage nodes that report from another address than their own, who reported for them, and when.
     reporters: Mutex<BTreeMap<String, (Arc<Asker>, Mono)>>,
 }
 
@@ -225,20 +230,19 @@ impl Guard {
         let is_registered =
             state.data_node_by_addr(node).is_some() || state.meta_node_by_addr(node).is_some();
         let mut reporters = self.reporters.lock();
-        if is_registered && !ctx.asker.may(&state, Role::Node, "") {
+        if is_registered && !ctx.asker.is_at(node) {
             reporters.insert(node.to_owned(), (ctx.asker.clone(), now));
         } else {
             reporters.remove(node);
         }
     }
 
-    /// Storage nodes that have no right to report now, and from where they do.
+    /// Storage nodes that have no right to report in this state, and from where they do.
     pub fn would_silence(&self, state: &State, now: Mono) -> Vec<String> {
         let mut reporters = self.reporters.lock();
-        reporters.retain(|_, (asker, at)| {
-            now.since(*at) < limits::COMPLAINT_INTERVAL && !asker.may(state, Role::Node, "")
-        });
-        reporters.iter().map(|(node, (asker, _))| format!("{node} from {}", asker.addr)).collect()
+        reporters.retain(|_, (_, at)| now.since(*at) < limits::COMPLAINT_INTERVAL);
+        let refused = reporters.iter().filter(|(_, (asker, _))| !asker.may(state, Role::Node, ""));
+        refused.map(|(node, (asker, _))| format!("{node} from {}", asker.addr)).collect()
     }
 
     /// Route, caller and number of the requests without the right to them.

@@ -5,8 +5,10 @@ use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::go::duration;
+use crate::ids::Index;
 use crate::master::rights::{self, Grant};
-use crate::model::{Mode, Proof, Role};
+use crate::model::{Key, Mode, Proof, Right, Role};
+use crate::state::{State, Txn};
 use crate::view::protection::{AskerView, AuditView, ProtectionView, RightView, UnentitledView};
 use crate::wire::reply::{quoted, Fault};
 
@@ -59,7 +61,7 @@ pub const ROUTES: &[Route] = &[
     .to(&grant),
     route("/right/revoke", GET_POST, Leader, Change, Admin, "take a role back")
         .reads(SHOWN)
-        .reads(&[FORMAT])
+        .reads(&[may("force", Bool), FORMAT])
         .own_ticket("master:rightrevoke")
         .to(&revoke),
     open("/audit", GET, Leader, Read, Operator, "who changed what, the newest last")
@@ -121,6 +123,19 @@ pub async fn protection(ctx: Ctx) -> Result<Reply, Fault> {
 /// Storage nodes that a refusal names.
 const SILENCED_NAMED_MAX: usize = 5;
 
+/// Refuses a state in which storage nodes have no right to report.
+fn silences_no_node(ctx: &Ctx, state: &State) -> Result<(), Fault> {
+    let silenced = ctx.service.guard.would_silence(state, ctx.master.env.now());
+    if silenced.is_empty() {
+        return Ok(());
+    }
+    let (count, first) =
+        (silenced.len(), silenced[..silenced.len().min(SILENCED_NAMED_MAX)].join(", "));
+    let text = format!("{count} storage nodes would be refused and count as silent: {first}");
+    Err(Fault::param(text)
+        .more("give the addresses from which they report the role node, or force it"))
+}
+
 /// `/protection/set`. To enforce rights, the caller must be an admin himself, and the storage nodes must
 /// have the right to report: silent ones take the whole cluster out of service.
 pub async fn protect(ctx: Ctx) -> Result<Reply, Fault> {
@@ -133,13 +148,8 @@ pub async fn protect(ctx: Ctx) -> Result<Reply, Fault> {
         return Err(Fault::param("you are no admin yourself, and could not take it back")
             .more("ask again with a token that has the role admin"));
     }
-    let silenced = ctx.service.guard.would_silence(&state, ctx.master.env.now());
-    if mode == Mode::Enforce && !force && !silenced.is_empty() {
-        let (count, first) =
-            (silenced.len(), silenced[..silenced.len().min(SILENCED_NAMED_MAX)].join(", "));
-        let text = format!("{count} storage nodes would be refused and count as silent: {first}");
-        return Err(Fault::param(text)
-            .more("give the addresses from which they report the role node, or force it"));
+    if mode == Mode::Enforce && !force {
+        silences_no_node(&ctx, &state)?;
     }
     rights::protect(&ctx.master, ctx.route.path, mode).await?;
     let said = format!("the mode is {} now", mode.text());
@@ -180,10 +190,17 @@ pub async fn grant(ctx: Ctx) -> Result<Reply, Fault> {
     ctx.answer(&said, format!("{said}\n"))
 }
 
-/// `/right/revoke`.
+/// `/right/revoke`. An address from which storage nodes report keeps its role, unless it is forced.
 pub async fn revoke(ctx: Ctx) -> Result<Reply, Fault> {
     let p = ctx.form()?;
     let (proof, name) = shown(&p)?;
+    let (state, force) = (ctx.master.state(), p.bool_val_or("force", false)?);
+    if proof == Proof::Address && !force && ctx.service.mode(&state) == Mode::Enforce {
+        let (mut txn, mut after) = (Txn::new(&state), State::clone(&state));
+        txn.delete::<Right>(&Key::Right(proof, name.to_owned()).to_string());
+        after.apply(Index(state.applied.0 + 1), &txn.finish("", 0));
+        silences_no_node(&ctx, &after)?;
+    }
     rights::revoke(&ctx.master, ctx.route.path, proof, name).await?;
     let said = format!("{} {name} has no role any more", proof.text());
     ctx.answer(&said, format!("{said}\n"))
