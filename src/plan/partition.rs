@@ -9,6 +9,7 @@ use super::reports::{
     DataContents, DataTimes, MetaContents, MetaUsage, PartitionReports, Replica, Reports,
 };
 use crate::ids::{PartitionId, VolumeId};
+use crate::limits::NODE_REPLY_TIMEOUT;
 use crate::model::{DataPartition, MetaPartition, PartitionKind, PartitionStatus};
 use crate::mutants::mutant;
 use crate::wire::peer::Peer;
@@ -167,8 +168,9 @@ pub(super) fn life_of<P: Partition>(
     let (heard, liveness) = reports.heard(P::KIND, addr, now);
     // Its node has been heard since, and did not report it any more.
     let is_gone = |replica: &Replica<P::Contents>| {
-        !replica.assumed
-            && heard > Some(replica.heard_at())
+        // A report that lacks a new replica may have been under way when it was made.
+        let grace = if replica.assumed { NODE_REPLY_TIMEOUT } else { Duration::ZERO };
+        heard > Some(replica.heard_at() + grace)
             && !mutant!("a replica that its node reports no more counts as live")
     };
     let report = replica.map(|r| {

@@ -181,6 +181,8 @@ pub(super) struct Node {
     pub down_since: i64,
     /// The other nodes do not hear of it, though its process runs.
     pub is_cut_off: bool,
+    /// It listens, and has not decided yet which of its replicas it keeps.
+    pub is_loading: bool,
     /// Wakes the task that writes the partitions to disk.
     pub changed: Arc<tokio::sync::Notify>,
 }
@@ -608,6 +610,7 @@ impl Node {
             heard: 0,
             down_since: 0,
             is_cut_off: false,
+            is_loading: false,
             changed: Arc::default(),
         }
     }

@@ -79,7 +79,7 @@ pub(super) fn handle(
     request: &Value,
 ) -> Outcome {
     let Some(node) = state.node(addr) else { return refuse(format!("no node {addr}")) };
-    let (kind, own_id) = (node.view.kind, node.view.id);
+    let (kind, own_id, is_loading) = (node.view.kind, node.view.id, node.is_loading);
     let number = |key: &str| request[key].as_u64();
     let text = |key: &str| request[key].as_str().unwrap_or_default().to_owned();
     // Requests write the key in either case, which Go ignores.
@@ -222,7 +222,7 @@ pub(super) fn handle(
         | Opcode::GET_ALL_WATERMARKS
         | Opcode::GET_MAX_EXTENT_ID_AND_PARTITION_SIZE
         | Opcode::NOTIFY_REPLICAS_TO_REPAIR
-            if !holds(state) =>
+            if is_loading || !holds(state) =>
         {
             refuse(format!("partition {pid} not exist"))
         }

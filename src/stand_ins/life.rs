@@ -42,6 +42,8 @@ pub fn registration(kind: Kind, addr: &str, zone: &str, media: &str) -> String {
 impl Fleet {
     /// The process of one node on a host of its own, until it is killed.
     pub async fn run(self: Arc<Self>, env: Env, addr: String) {
+        let loads = |is| self.lock().node(&addr).into_iter().for_each(|node| node.is_loading = is);
+        loads(true);
         loop {
             self.register(&env, &addr).await;
             self.up(&env, &addr).await.expect("a fresh host's address is free");
@@ -51,6 +53,7 @@ impl Fleet {
             self.down(&addr);
             env.sleep(SUPERVISOR_WAITS).await;
         }
+        loads(false);
         loop {
             env.sleep(COMPARE_EVERY).await;
             self.compare_ids(&env, &addr).await;

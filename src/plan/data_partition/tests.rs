@@ -188,6 +188,9 @@ fn a_created_partition_is_read_write_before_anyone_reports_it() {
         PartitionStatus::READ_ONLY,
         "it has no leader by now"
     );
+    world.pass(13);
+    world.hear_all();
+    assert_eq!(assessed(&world, &volume, &partition).live, 0, "no node has ever reported it");
 }
 
 #[test]
