@@ -39,6 +39,13 @@ pub trait Partition: Sized + 'static {
         self.reported(all)?.replica(addr)
     }
 
+    /// What the replicas on its hosts reported. The report of one that has left is forgotten a moment
+    /// after the record has changed.
+    fn on_hosts<'a>(&self, all: &'a Reports) -> impl Iterator<Item = &'a Replica<Self::Contents>> {
+        let replicas = self.reported(all).map_or(&[][..], |reported| &reported.replicas);
+        replicas.iter().filter(|replica| self.has_host(&replica.addr))
+    }
+
     /// A replica lies on this node.
     fn has_host(&self, addr: &str) -> bool {
         self.hosts().iter().any(|host| host == addr)
@@ -122,6 +129,14 @@ pub struct Assessment {
     /// The last meta partition of its volume lies on a full node, or holds more inodes than one
     /// partition should.
     pub wants_split: bool,
+}
+
+impl Assessment {
+    /// The replica on one of these hosts is unavailable.
+    pub fn has_unavailable(&self, hosts: &[String]) -> bool {
+        let mut bad = self.replicas.iter().filter(|r| r.status == PartitionStatus::UNAVAILABLE);
+        bad.any(|replica| hosts.iter().any(|host| **host == *replica.addr))
+    }
 }
 
 /// A replica as clients and checks see it.
@@ -245,14 +260,6 @@ fn count(lives: impl Iterator<Item = Life>) -> (usize, usize) {
     })
 }
 
-fn live_replicas<'a, P: Partition>(
-    cluster: &'a Cluster<'a>,
-    partition: &P,
-) -> impl Iterator<Item = &'a Replica<P::Contents>> {
-    let replicas = partition.reported(cluster.reports).map_or(&[][..], |p| &p.replicas);
-    replicas.iter().filter(|r| lives_on::<P>(cluster, r))
-}
-
 fn lives_on<P: Partition>(cluster: &Cluster<'_>, replica: &Replica<P::Contents>) -> bool {
     life_of::<P>(cluster, Some(replica), &replica.addr) == Life::Live
 }
@@ -261,7 +268,9 @@ fn lives_on<P: Partition>(cluster: &Cluster<'_>, replica: &Replica<P::Contents>)
 pub fn leader<P: Partition>(cluster: &Cluster<'_>, partition: &P) -> Option<Arc<str>> {
     // Only for these it has to be found out whether they live.
     let mut leaders = partition.reported(cluster.reports)?.replicas.iter().filter(|r| r.is_leader);
-    leaders.find(|r| lives_on::<P>(cluster, r)).map(|r| r.addr.clone())
+    leaders
+        .find(|r| partition.has_host(&r.addr) && lives_on::<P>(cluster, r))
+        .map(|r| r.addr.clone())
 }
 
 /// No replica has been leader for `dpNoLeaderReportIntervalSec` or `mpNoLeaderReportIntervalSec`.
@@ -278,7 +287,8 @@ pub fn lost_its_leader<P: Partition>(cluster: &Cluster<'_>, partition: &P) -> bo
 
 /// All live replicas report that they refuse writes of clients with protocol version 0.
 pub fn forbids_proto_0<P: Partition>(cluster: &Cluster<'_>, partition: &P) -> bool {
-    let mut live = live_replicas(cluster, partition).peekable();
+    let replicas = partition.on_hosts(cluster.reports);
+    let mut live = replicas.filter(|r| lives_on::<P>(cluster, r)).peekable();
     live.peek().is_some() && live.all(|r| r.forbids_proto_0)
 }
 

@@ -3,11 +3,12 @@
 use crate::go::{self, json::uint_keys, GoTime, List};
 use crate::ids::PartitionId;
 use crate::model::{
-    DataNode, DataPartition, DecommissionStatus, DecommissionType, PartitionKind, PartitionStatus,
-    RestoreReplica, Volume, VolumeType,
+    DataNode, DataPartition, DecommissionStatus, DecommissionType, PartitionKind, RestoreReplica,
+    Volume, VolumeType,
 };
 use crate::plan::cluster::Cluster;
 use crate::plan::data_partition::{assess, forbids_proto_0, lost_its_leader, Assessment};
+use crate::plan::partition::Partition;
 use crate::plan::reports::{DataPartitionReports, DataReplica as Reported};
 use crate::plan::volume::Facts;
 use crate::wire::peer::Peer;
@@ -268,15 +269,17 @@ impl DataPartitionInfo {
         let seen = assessment(cluster, partition);
         let reported = reported(cluster, partition.partition_id);
         let (zones, node_sets) = cluster.places(PartitionKind::Data, &partition.hosts);
-        let replicas = reported.replicas.iter().zip(&seen.replicas).map(|(replica, state)| {
-            let shown = DataReplica::of(cluster, partition, replica);
-            DataReplica {
-                status: state.status.0,
-                is_leader: state.is_leader,
-                read_only_reasons: state.read_only_reasons,
-                ..shown
-            }
-        });
+        let replicas = reported.replicas.iter().zip(&seen.replicas);
+        let replicas =
+            replicas.filter(|(r, _)| partition.has_host(&r.addr)).map(|(replica, state)| {
+                let shown = DataReplica::of(cluster, partition, replica);
+                DataReplica {
+                    status: state.status.0,
+                    is_leader: state.is_leader,
+                    read_only_reasons: state.read_only_reasons,
+                    ..shown
+                }
+            });
         Self {
             partition_id: partition.partition_id.0,
             partition_type: partition.partition_type,
@@ -368,8 +371,8 @@ impl BadReplicaMetaResponse {
     pub fn of(cluster: &Cluster<'_>) -> Self {
         let mut infos = Vec::new();
         for partition in cluster.state.data_partitions.values() {
-            let replicas = &reported(cluster, partition.partition_id).replicas;
-            for replica in replicas.iter().filter(|r| r.local_peers.differ_from(&partition.peers)) {
+            let replicas = partition.on_hosts(cluster.reports);
+            for replica in replicas.filter(|r| r.local_peers.differ_from(&partition.peers)) {
                 infos.push(BadReplicaMetaInfo {
                     partition_id: partition.partition_id.0,
                     replica: format!("{}_{}", replica.addr, replica.contents.disk),
@@ -408,7 +411,7 @@ impl DecommissionDataPartitionInfo {
             dst_node_set: partition.decommission_dst_node_set.0,
             term: partition.decommission_term,
             weight: partition.decommission_weight,
-            replicas: reported.replicas.iter().map(|r| r.addr.to_string()).collect(),
+            replicas: partition.on_hosts(cluster.reports).map(|r| r.addr.to_string()).collect(),
             error_message: partition.decommission_error_message.clone(),
             need_rollback_times: partition.decommission_need_rollback_times,
             decommission_type: decommission_type_text(partition.decommission_type),
@@ -491,7 +494,7 @@ impl DataPartitionDiagnosis {
         facts: &Facts,
     ) {
         let id = partition.partition_id.0;
-        let reported = reported(cluster, partition.partition_id);
+        let reported = || partition.on_hosts(cluster.reports);
         let seen = assess(cluster, partition, facts);
         let wanted = usize::from(volume.dp_replica_num);
         let hosts = partition.hosts.len();
@@ -503,29 +506,27 @@ impl DataPartitionDiagnosis {
             self.lack_replica.push(id);
         }
         let settled = status == DecommissionStatus::INITIAL || status == DecommissionStatus::FAIL;
-        if settled && hosts.max(reported.replicas.len()) > usize::from(partition.replica_num) {
+        if settled && hosts > usize::from(partition.replica_num) {
             self.excess_replica.push(id);
         }
         if status == DecommissionStatus::RUNNING
-            && reported.replicas.iter().any(|r| r.contents.is_missing_tiny_extent)
+            && reported().any(|r| r.contents.is_missing_tiny_extent)
         {
             self.missing_tiny_extent.push(id);
         }
-        if seen.replicas.iter().any(|r| r.status == PartitionStatus::UNAVAILABLE) {
+        if seen.has_unavailable(partition.hosts()) {
             self.bad_replica.push(id);
         }
         let moving =
             (DecommissionStatus::MARKED.0..=DecommissionStatus::RUNNING.0).contains(&status.0);
-        let Some(first) = reported.replicas.first().filter(|_| !moving) else { return };
-        if reported
-            .replicas
-            .iter()
+        let Some(first) = reported().next().filter(|_| !moving) else { return };
+        if reported()
             .any(|r| r.contents.used.abs_diff(first.contents.used) > USED_SIZE_DIFFERENCE_MAX)
         {
             self.used_size_differs.push(id);
         }
         // v3.5.3 subtracts without a sign: a smaller count is a huge difference.
-        if reported.replicas.iter().any(|r| {
+        if reported().any(|r| {
             r.contents.file_count.wrapping_sub(first.contents.file_count)
                 > FILE_COUNT_DIFFERENCE_MAX
         }) {

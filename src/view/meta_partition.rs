@@ -3,15 +3,14 @@
 use super::client;
 use crate::go::List;
 use crate::ids::PartitionId;
-use crate::model::{
-    DataPartition, Freeze, MetaNode, MetaPartition, PartitionKind, PartitionStatus, Volume,
-};
+use crate::model::{DataPartition, Freeze, MetaNode, MetaPartition, PartitionKind, Volume};
 use crate::plan::cluster::Cluster;
 use crate::plan::empty_partitions::is_empty;
 use crate::plan::meta_contents::Differences;
 use crate::plan::meta_partition::{
     assess, forbids_proto_0, last_of_volume, lost_its_leader, Assessment,
 };
+use crate::plan::partition::Partition;
 use crate::plan::reports::MetaPartitionReports;
 use crate::state::State;
 use crate::wire::peer::Peer;
@@ -217,19 +216,25 @@ impl MetaPartitionInfo {
         let seen = assessment(cluster, partition);
         let reported = reported(cluster, partition.partition_id);
         let (zones, node_sets) = cluster.places(PartitionKind::Meta, &partition.hosts);
+        let replicas = reported.replicas.iter().zip(&seen.replicas);
         let replicas =
-            reported.replicas.iter().zip(&seen.replicas).map(|(replica, state)| MetaReplicaInfo {
-                addr: replica.addr.to_string(),
-                node_id: cluster.state.meta_node_by_addr(&replica.addr).map_or(0, |node| node.id.0),
-                domain_addr: String::new(),
-                max_inode_id: replica.contents.max_inode_id,
-                report_time: cluster.wall_of(replica.heard_at()),
-                status: state.status.0,
-                is_leader: state.is_leader,
-                inode_count: replica.contents.inode_count,
-                max_inode: replica.contents.max_inode_id,
-                dentry_count: replica.contents.dentry_count,
-                read_only_reasons: state.read_only_reasons,
+            replicas.filter(|(r, _)| partition.has_host(&r.addr)).map(|(replica, state)| {
+                MetaReplicaInfo {
+                    addr: replica.addr.to_string(),
+                    node_id: cluster
+                        .state
+                        .meta_node_by_addr(&replica.addr)
+                        .map_or(0, |node| node.id.0),
+                    domain_addr: String::new(),
+                    max_inode_id: replica.contents.max_inode_id,
+                    report_time: cluster.wall_of(replica.heard_at()),
+                    status: state.status.0,
+                    is_leader: state.is_leader,
+                    inode_count: replica.contents.inode_count,
+                    max_inode: replica.contents.max_inode_id,
+                    dentry_count: replica.contents.dentry_count,
+                    read_only_reasons: state.read_only_reasons,
+                }
             });
         Self {
             partition_id: partition.partition_id.0,
@@ -297,10 +302,10 @@ impl Troubles {
             if partition.hosts.len() < wanted || seen.live < wanted {
                 found.lack_replica.push(id);
             }
-            if seen.replicas.iter().any(|r| r.status == PartitionStatus::UNAVAILABLE) {
+            if seen.has_unavailable(partition.hosts()) {
                 found.bad_replica.push(id);
             }
-            if partition.hosts.len().max(seen.replicas.len()) > wanted {
+            if partition.hosts.len() > wanted {
                 found.excess_replica.push(id);
             }
             let differences = unlike.get(&partition.partition_id).copied().unwrap_or_default();

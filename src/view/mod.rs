@@ -21,6 +21,8 @@ pub mod node;
 pub mod op_log;
 pub mod protection;
 pub mod settings;
+#[cfg(test)]
+mod tests;
 pub mod topology;
 pub mod tx_mask;
 pub mod volume;

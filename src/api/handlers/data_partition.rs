@@ -20,6 +20,7 @@ use crate::model::{
 };
 use crate::mutants::mutant;
 use crate::plan::moves::mark::DecommissionRequest;
+use crate::plan::partition::Partition;
 use crate::plan::volume::{used_bytes, writable_by_media};
 use crate::view::data_partition::{
     assessment, BadReplicaMetaResponse, DataPartitionDiagnosis, DataPartitionInfo,
@@ -422,9 +423,8 @@ pub async fn recover_replica_meta(ctx: Ctx) -> Result<Reply, Fault> {
     let partition = named(&ctx, &ctx.form()?)?;
     let id = partition.partition_id;
     let differing: Vec<String> = look(&ctx, |cluster| {
-        let replicas = cluster.reports.data_partition(id).map_or(&[][..], |dp| &dp.replicas);
-        replicas
-            .iter()
+        partition
+            .on_hosts(cluster.reports)
             .filter(|r| r.local_peers.differ_from(&partition.peers))
             .map(|r| r.addr.to_string())
             .collect()
