@@ -1,6 +1,9 @@
 //! The HTTP chapters in the simulated world: every layer of the program answers there as v3.5.3
 //! answered, hours of waiting included. `tests/chapters` replays them with real processes and names
 //! what may differ. One chapter: `CHAPTER=06 cargo sim --test chapters`.
+//!
+//! Each chapter is played with the seeds 1 to `CHAPTER_SEEDS`, by clients of different speeds. That
+//! finds a reply which depends on the moment, before it fails once in a while with real processes.
 #![cfg(madsim)]
 
 #[path = "../../tests/chapters/compare.rs"]
@@ -14,7 +17,7 @@ mod lab;
 #[path = "../../tests/chapters/play.rs"]
 mod play;
 
-use cfs_master::env::Env;
+use cfs_master::env::{Env, Purpose};
 use cfs_sim::run::start;
 use cfs_sim::world::{self, Crash, HostId, World};
 use lab::Place;
@@ -25,9 +28,13 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::ops::RangeInclusive;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 use tokio::sync::oneshot;
 
 const NET: u8 = 7;
+const SEEDS: u64 = 4;
+/// The slowest client waits up to this long before each request.
+const PAUSE_MAX_MS: u64 = 100;
 
 /// Masters, nodes and the client, each on a host of its own.
 struct Simulated {
@@ -39,15 +46,16 @@ struct Simulated {
     nodes: BTreeMap<String, Env>,
     /// Why masters ended.
     ended: Arc<Mutex<String>>,
+    seed: u64,
 }
 
 impl Simulated {
-    async fn new(world: World, masters: usize, config: Map<String, Value>) -> Self {
+    async fn new(world: World, seed: u64, masters: usize, config: Map<String, Value>) -> Self {
         let env = world.enter(world.add_host("client", Ipv4Addr::LOCALHOST.into())).await;
         let masters = (1..=masters)
             .map(|i| world.add_host(&format!("master {i}"), ip(&config::addr(NET, i))))
             .collect();
-        Self { world, env, masters, config, nodes: BTreeMap::new(), ended: Arc::default() }
+        Self { world, env, masters, config, nodes: BTreeMap::new(), ended: Arc::default(), seed }
     }
 }
 
@@ -99,21 +107,37 @@ impl Place for Simulated {
     fn printed(&self, _master: usize) -> String {
         self.ended.lock().expect("lock").clone()
     }
+
+    fn is_prompt(&self) -> bool {
+        self.seed == 1
+    }
+
+    async fn dawdle(&self) {
+        if self.is_prompt() {
+            return;
+        }
+        let longest = PAUSE_MAX_MS >> (self.seed % 4);
+        let pause = self.env.entropy.next_u64(Purpose::Request) % longest;
+        self.env.sleep(Duration::from_millis(pause)).await;
+    }
 }
 
 #[test]
 fn every_reply_is_as_v3_5_3_answered() {
-    let chapters = Mutex::new(Chapter::chosen(Path::new(concat!(
-        env!("CARGO_MANIFEST_DIR"),
-        "/../tests/vectors/http"
-    ))));
+    let seeds = std::env::var("CHAPTER_SEEDS")
+        .map_or(SEEDS, |text| text.parse().expect("CHAPTER_SEEDS is a number"));
+    let dir = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/vectors/http"));
+    let chapters: Vec<Arc<Chapter>> = Chapter::chosen(dir).into_iter().map(Arc::new).collect();
+    let runs = (1..=seeds).flat_map(|seed| chapters.iter().map(move |it| (seed, it.clone())));
+    let runs = Mutex::new(runs);
     let unexpected = Mutex::new(Vec::new());
     let replay = || loop {
-        let Some(chapter) = chapters.lock().expect("lock").pop() else { return };
-        let found = world::run(1, |world| async move {
-            let place = Simulated::new(world, chapter.masters(), chapter.config()).await;
+        let Some((seed, chapter)) = runs.lock().expect("lock").next() else { return };
+        let found = world::run(seed, move |world| async move {
+            let place = Simulated::new(world, seed, chapter.masters(), chapter.config()).await;
             chapter.replay(place, NET).await
         });
+        let found = found.iter().map(|what| format!("seed {seed}, {what}"));
         unexpected.lock().expect("lock").extend(found);
     };
     let threads = std::thread::available_parallelism().map_or(1, usize::from);

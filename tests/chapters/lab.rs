@@ -25,6 +25,12 @@ pub trait Place {
     /// `ip:port` of a master.
     fn master(&self, master: usize) -> String;
     fn printed(&self, master: usize) -> String;
+    /// Each request is sure to follow the last one at once.
+    fn is_prompt(&self) -> bool {
+        false
+    }
+    /// Passes the time that a busy machine takes before a request.
+    async fn dawdle(&self) {}
 }
 
 /// The running cluster of a chapter.
@@ -99,6 +105,7 @@ impl<P: Place> Lab<P> {
         let timeout = Duration::from_secs(step["timeout"].as_u64().unwrap_or(90));
         let request =
             Request { method: step["m"].as_str().unwrap_or("GET"), target: &target, headers, body };
+        self.place.dawdle().await;
         call(self.place.env(), &self.place.master(to), &request, timeout).await
     }
 

@@ -72,6 +72,8 @@ impl Chapter {
     /// Replays it on 127.0.NET.x. Prints differences that have a known reason, and returns the
     /// others.
     pub async fn replay<P: Place>(&self, place: P, net: u8) -> Vec<String> {
+        let is_prompt = place.is_prompt();
+        let holds = |reason: &&String| !(is_prompt && reason.starts_with("slow client"));
         let replies = match self.play(place, net).await {
             Ok(replies) => replies,
             Err(why) => return vec![format!("{}: {why}", self.name)],
@@ -96,7 +98,7 @@ impl Chapter {
                 }
             };
             different += 1;
-            match self.exceptions.get(step) {
+            match self.exceptions.get(step).filter(holds) {
                 Some(reason) => println!("  {}, {step}: {what} ({reason})", self.name),
                 None => unexpected.push(format!("{}, {step}: {what}", self.name)),
             }
