@@ -67,7 +67,7 @@ fn upkeep(c: &mut Criterion) {
         b.iter(|| leavers(black_box(&state), black_box(&running)))
     });
     group.bench_function("is a node empty", |b| {
-        b.iter(|| is_empty(black_box(&state), black_box(&node)))
+        b.iter(|| is_empty(black_box(&state), black_box(&node), false))
     });
     group.finish();
 }

@@ -101,6 +101,9 @@ pub const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(6);
 pub const DATA_NODE_REPORT_INTERVAL_MAX: Duration = Duration::from_secs(60);
 /// A node without a good heartbeat response for this long is inactive.
 pub const NODE_TIMEOUT: Duration = Duration::from_secs(18);
+/// An emptied data node that is silent for this long is removed, although it has not confirmed the
+/// deletion of its replicas. No request to it is still under way then.
+pub const NODE_GIVEN_UP_AFTER: Duration = Duration::from_secs(600);
 /// Period of a node's task queue: expire, then send what is due.
 pub const TASK_ROUND_INTERVAL: Duration = Duration::from_secs(2);
 /// A task is sent again when more than this many whole seconds passed since it was sent.

@@ -10,7 +10,7 @@ use crate::master::Master;
 use crate::model::{
     DataNode, DecommissionDisk, DecommissionStatus, DecommissionType, Key, PartitionKind,
 };
-use crate::plan::moves::disks::{holds_data, is_empty, standing, Tally};
+use crate::plan::moves::disks::{holds_data, is_empty, is_given_up, standing, Tally};
 use crate::state::{State, Txn};
 use crate::wire::reply::{fault, Fault};
 use std::collections::BTreeMap;
@@ -91,13 +91,14 @@ pub(crate) async fn look_at_nodes(master: &Master, term: Term) {
         if master.ready_term() != Some(term) {
             return;
         }
+        let given_up = is_given_up(&master.live().reports, &node.addr, master.env.now().0);
         let done = match node.decommission_status {
             DecommissionStatus::MARKED => start_node(master, &node).await,
             DecommissionStatus::RUNNING => {
                 node_stands(master, &node, node_standing(&state, &tally, &node)).await
             }
-            DecommissionStatus::SUCCESS if is_empty(&state, &node) => {
-                remove_node(master, &node).await
+            DecommissionStatus::SUCCESS if is_empty(&state, &node, given_up) => {
+                remove_node(master, &node, given_up).await
             }
             _ => Ok(()),
         };
@@ -229,11 +230,12 @@ async fn node_stands(
 }
 
 /// Removes a node that was emptied, with the records of its disks.
-async fn remove_node(master: &Master, node: &DataNode) -> Result<(), Fault> {
+async fn remove_node(master: &Master, node: &DataNode, given_up: bool) -> Result<(), Fault> {
     let removed = master
         .commit("remove data node", |state, txn| {
-            let Some(now) =
-                txn.data_node(node.id).filter(|now| **now == *node && is_empty(state, now))
+            let Some(now) = txn
+                .data_node(node.id)
+                .filter(|now| **now == *node && is_empty(state, now, given_up))
             else {
                 return Ok(false);
             };

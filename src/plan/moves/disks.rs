@@ -3,11 +3,15 @@
 //! Invariant: progress is counted from the partitions' records, never kept.
 
 use crate::ids::PartitionId;
+use crate::limits::NODE_GIVEN_UP_AFTER;
 use crate::model::{
     DataNode, DataPartition, DecommissionDisk, DecommissionStatus, DecommissionType, PartitionKind,
 };
+use crate::plan::liveness::Liveness;
+use crate::plan::reports::Reports;
 use crate::state::State;
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 /// Address of a data node, and path of one of its disks.
 pub type DiskKey = (String, String);
@@ -137,11 +141,19 @@ pub fn holds_data(state: &State, addr: &str) -> bool {
     state.data_partitions_on(addr).any(|dp| !dp.is_discard)
 }
 
-/// May the node's record be deleted? Not while the node holds data or takes part in a move.
-pub fn is_empty(state: &State, node: &DataNode) -> bool {
+/// Has this leader heard nothing of the data node for so long that nobody waits for it any more?
+pub fn is_given_up(reports: &Reports, addr: &str, now: Duration) -> bool {
+    let (heard, liveness) = reports.heard(PartitionKind::Data, addr, now);
+    let silence = now.saturating_sub(heard.unwrap_or(reports.since()));
+    liveness == Liveness::Inactive && silence >= NODE_GIVEN_UP_AFTER
+}
+
+/// May the node's record be deleted? Not while the node holds data or takes part in a move. One that
+/// is not `given_up` must have deleted its old replicas too.
+pub fn is_empty(state: &State, node: &DataNode, given_up: bool) -> bool {
     let addr = &node.addr;
     !holds_data(state, addr)
         && state.data_partitions_leaving(addr).next().is_none()
         && !state.moves.values().any(|mv| mv.from == *addr || mv.to.addr == *addr)
-        && !state.leftovers.values().any(|left| left.addr == *addr)
+        && (given_up || !state.leftovers.values().any(|left| left.addr == *addr))
 }

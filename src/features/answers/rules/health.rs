@@ -1,7 +1,7 @@
 //! What needs care, worst first, and how much may fail before something stands still.
 
 use crate::ids::PartitionId;
-use crate::model::{DecommissionStatus, PartitionKind, Phase, Quiet, QuietKind};
+use crate::model::{DataNode, DecommissionStatus, PartitionKind, Phase, Quiet, QuietKind};
 use crate::plan::cluster::Cluster;
 use crate::plan::liveness::Liveness;
 use crate::plan::maintenance::{maintained, quiet};
@@ -272,12 +272,7 @@ fn nodes(cluster: &Cluster<'_>, maintained: &Maintained<'_>) -> [Option<Problem>
         }
         if liveness == Liveness::Inactive {
             silent.add(&node.addr, age(report.heard_at));
-            leaving += usize::from(matches!(
-                node.decommission_status,
-                DecommissionStatus::MARKED
-                    | DecommissionStatus::PREPARE
-                    | DecommissionStatus::RUNNING
-            ));
+            leaving += usize::from(is_leaving(node));
         } else if report.heard_at.is_some() {
             if !node.rd_only
                 && report.total > 0
@@ -382,11 +377,21 @@ fn new_leader(cluster: &Cluster<'_>) -> Option<Problem> {
     )
 }
 
+/// The node is being emptied, or is empty and about to be removed.
+fn is_leaving(node: &DataNode) -> bool {
+    match node.decommission_status {
+        DecommissionStatus::MARKED | DecommissionStatus::PREPARE | DecommissionStatus::RUNNING => {
+            true
+        }
+        DecommissionStatus::SUCCESS => node.to_be_offline,
+        _ => false,
+    }
+}
+
 fn restored(cluster: &Cluster<'_>) -> Option<Problem> {
     let mut backup = Cases::default();
-    if let Some(restored) = &cluster.state.restored {
-        let age = u64::try_from(cluster.wall_secs.saturating_sub(restored.made)).ok();
-        backup.add("backup", age.filter(|_| restored.made > 0).map(Duration::from_secs));
+    if cluster.state.restored.is_some() {
+        backup.add("backup", None);
     }
     backup.problem(
         "RESTORED",

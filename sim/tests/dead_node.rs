@@ -1,0 +1,41 @@
+//! A data node that does not come back.
+#![cfg(madsim)]
+
+mod support;
+
+use cfs_master::limits::NODE_GIVEN_UP_AFTER;
+use cfs_sim::run::options::Options;
+use cfs_sim::run::Cluster;
+use cfs_sim::world::{self, Crash};
+use std::time::Duration;
+use support::{done, led, visitor};
+
+const MINUTE: Duration = Duration::from_secs(60);
+
+#[test]
+fn a_dead_data_node_leaves_the_cluster_after_its_decommission() {
+    world::run(1, |world| async move {
+        let cluster = Cluster::new(world.clone(), &Options::calm());
+        cluster.start_all();
+        let env = visitor(&world).await;
+        led(&cluster).await;
+        world.sleep(MINUTE).await;
+        done(&cluster, &env, "/admin/createVol?name=vol1&owner=alice&capacity=10").await;
+        world.sleep(MINUTE).await;
+
+        let node = cluster.nodes()[0].1.clone();
+        cluster.kill_node(0, Crash::Process);
+        world.sleep(MINUTE).await;
+        done(&cluster, &env, &format!("/dataNode/decommission?addr={node}")).await;
+        world.sleep(NODE_GIVEN_UP_AFTER - MINUTE * 2).await;
+        let (_, state) = led(&cluster).await;
+        assert_eq!(state.data_partition_count_on(&node), 0);
+        assert!(!state.leftovers.is_empty(), "it may still come back and delete its replicas");
+        assert!(state.data_node_by_addr(&node).is_some());
+
+        world.sleep(MINUTE * 2).await;
+        let (_, state) = led(&cluster).await;
+        assert!(state.data_node_by_addr(&node).is_none(), "it is still in the cluster");
+        assert!(state.leftovers.is_empty());
+    });
+}
