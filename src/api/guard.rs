@@ -44,6 +44,8 @@ pub struct Asker {
     /// The master that passed the request on says so. One that has not heard yet that rights are
     /// asked for cannot.
     pub is_vouched: bool,
+    /// He shows a token that is unknown, withdrawn or past its end.
+    has_void_token: bool,
     /// Of his token and his certificates.
     rights: Vec<Arc<Right>>,
     /// When he asked, unix seconds.
@@ -126,11 +128,12 @@ impl Asker {
             let (name, secret) = value.to_str().ok()?.strip_prefix("Bearer ")?.split_once('.')?;
             find(Proof::Token, name).filter(|right| right.hash == hash(secret))
         });
+        let has_void_token = token.is_none() && head.headers.contains_key(AUTHORIZATION);
         let certificates = seen.certified.iter().filter_map(|name| find(Proof::Certificate, name));
         let rights: Vec<Arc<Right>> = token.into_iter().chain(certificates).collect();
         let name = rights.first().map(|right| format!("{} {}", right.proof.text(), right.name));
         let Seen { addr, is_vouched, .. } = seen;
-        Self { addr, name: name.unwrap_or_default(), is_vouched, rights, at: now }
+        Self { addr, name: name.unwrap_or_default(), is_vouched, has_void_token, rights, at: now }
     }
 
     /// The rights of his address.
@@ -162,12 +165,11 @@ impl Asker {
 
     /// A master, or the address of a registered node.
     fn is_of_the_cluster(&self, state: &State) -> bool {
-        let is_here = |addr: &str| self.is_at(addr);
         self.addr == A_MASTER
-            || state.data_nodes.values().any(|node| is_here(&node.addr))
-            || state.meta_nodes.values().any(|node| is_here(&node.addr))
-            || state.lc_nodes.keys().any(|addr| is_here(addr))
-            || state.flash_nodes.values().any(|node| is_here(&node.addr))
+            || state.data_nodes.values().any(|node| self.is_at(&node.addr))
+            || state.meta_nodes.values().any(|node| self.is_at(&node.addr))
+            || state.lc_nodes.keys().any(|addr| self.is_at(addr))
+            || state.flash_nodes.values().any(|node| self.is_at(&node.addr))
     }
 
     /// What he may do, for people.
@@ -204,8 +206,11 @@ impl Guard {
     /// Counts a request that needs more than its caller may do, and logs it once a minute.
     pub fn count(&self, ctx: &Ctx, needed: Role, mode: Mode) -> Fault {
         let (route, caller) = (ctx.route.path, ctx.asker.text());
-        let why =
+        let mut why =
             format!("{route} needs the role {}, and {caller} does not have it", needed.text());
+        if ctx.asker.has_void_token {
+            why.push_str("; the token is wrong, withdrawn or past its end");
+        }
         let now = ctx.master.env.now();
         let mut all = self.unentitled.lock();
         let is_full = all.len() >= limits::UNENTITLED_CALLERS_MAX;
@@ -304,7 +309,7 @@ mod tests {
             Asker::of(&state, now, &head, PEER)
         };
         let anna = asker("Bearer anna.secret", 99);
-        assert!(anna.may(&state, Role::Admin, ""));
+        assert!(anna.may(&state, Role::Admin, "") && !anna.has_void_token);
         assert_eq!(anna.text(), "token anna from 10.0.0.5");
         for (said, now) in [
             ("Bearer anna.secret", 100),
@@ -316,6 +321,7 @@ mod tests {
             let nobody = asker(said, now);
             assert!(!nobody.may(&state, Role::Reader, ""), "{said} at {now}");
             assert!(nobody.may(&state, Role::Anyone, "") && nobody.name.is_empty());
+            assert!(nobody.has_void_token);
         }
     }
 
