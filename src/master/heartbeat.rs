@@ -349,11 +349,7 @@ async fn carry_out(master: &Master, change: Change) -> Result<(), Fault> {
             Ok(())
         }
         // They are recorded already.
-        Change::Disks { .. }
-        | Change::DiskRecovered { .. }
-        | Change::ReplicaDisk { .. }
-        | Change::DataPeers { .. }
-        | Change::MetaPeers { .. } => Ok(()),
+        Change::Record(_) => Ok(()),
         // Views are built from the reports when they are due.
         Change::DataPartition(_) | Change::MetaPartition(_) => Ok(()),
     }

@@ -5,19 +5,20 @@ use super::Master;
 use crate::limits;
 use crate::model::{DataNode, DataPartition, DecommissionDisk, Key, MetaPartition, ReplicaDisk};
 use crate::mutants::mutant;
-use crate::plan::reports::Change;
+use crate::plan::reports::{Change, Correction};
 use crate::state::Txn;
 use crate::wire::peer::Peer;
 
 /// Very many changes take several transactions. What fails comes again with the next heartbeat.
 pub(super) async fn record_reported(master: &Master, node: &str, changes: &[Change]) {
-    let is_of_views =
-        |it: &&Change| matches!(it, Change::DataPartition(_) | Change::MetaPartition(_));
-    let changes: Vec<&Change> = changes.iter().filter(|change| !is_of_views(change)).collect();
-    for changes in changes.chunks(limits::records_per_commit_max()) {
+    let corrections = changes.iter().filter_map(|change| match change {
+        Change::Record(correction) => Some(correction),
+        _ => None,
+    });
+    for some in corrections.collect::<Vec<_>>().chunks(limits::records_per_commit_max()) {
         let recorded = master.commit("node reported", |_, txn| {
-            for change in changes {
-                record(txn, change);
+            for correction in some {
+                record(txn, correction);
             }
             Ok(())
         });
@@ -27,21 +28,21 @@ pub(super) async fn record_reported(master: &Master, node: &str, changes: &[Chan
     }
 }
 
-/// `None`: the record is gone, or the change is of another kind.
-fn record(txn: &mut Txn<'_>, change: &Change) -> Option<()> {
-    match change {
-        Change::Disks { addr, all, bad } => {
+/// `None`: the record is gone.
+fn record(txn: &mut Txn<'_>, correction: &Correction) -> Option<()> {
+    match correction {
+        Correction::Disks { addr, all, bad } => {
             let node = txn.data_node_by_addr(addr)?;
             txn.put(DataNode { all_disks: all.clone(), bad_disks: bad.clone(), ..(*node).clone() });
         }
-        Change::DiskRecovered { addr, disk } => {
+        Correction::DiskRecovered { addr, disk } => {
             let key = Key::DecommissionDisk(addr.clone(), disk.clone()).to_string();
             txn.delete::<DecommissionDisk>(&key);
             let node = txn.data_node_by_addr(addr)?;
             let left = node.decommissioned_disks.iter().filter(|d| *d != disk).cloned().collect();
             txn.put(DataNode { decommissioned_disks: left, ..(*node).clone() });
         }
-        Change::ReplicaDisk { partition, addr, disk } => {
+        Correction::ReplicaDisk { partition, addr, disk } => {
             let record = txn.data_partition(*partition).filter(|it| it.has_host(addr))?;
             let mut record = (*record).clone();
             match record.replicas.iter_mut().find(|replica| replica.addr == *addr) {
@@ -50,21 +51,20 @@ fn record(txn: &mut Txn<'_>, change: &Change) -> Option<()> {
             }
             txn.put(record);
         }
-        Change::DataPeers { partition, peers } => {
+        Correction::DataPeers { partition, peers } => {
             let record = txn.data_partition(*partition)?;
             txn.put(DataPartition {
                 peers: with_ports_of(&record.peers, peers),
                 ..(*record).clone()
             });
         }
-        Change::MetaPeers { partition, peers } => {
+        Correction::MetaPeers { partition, peers } => {
             let record = txn.meta_partition(*partition)?;
             txn.put(MetaPartition {
                 peers: with_ports_of(&record.peers, peers),
                 ..(*record).clone()
             });
         }
-        _ => return None,
     }
     Some(())
 }

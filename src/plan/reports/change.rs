@@ -16,6 +16,22 @@ pub enum Change {
     /// A data node reports a zone whose media type is not its own: nothing of the heartbeat was
     /// taken. For the log.
     ZoneRefused { addr: String, zone: String },
+    /// A record is out of date. All of one heartbeat are committed together.
+    Record(Correction),
+    /// A replica of a meta partition has another end than the record: queue an update task (0x43)
+    /// to the leader's node.
+    MetaEnd { volume: VolumeId, partition: PartitionId, end: u64, leader: Option<Arc<str>> },
+    /// The node of a volume's last meta partition is over its memory threshold: split at this end.
+    Split { volume: VolumeId, partition: PartitionId, end: u64 },
+    /// Something changed that client views show of a data partition.
+    DataPartition(PartitionId),
+    /// Something changed that client views show of a meta partition.
+    MetaPartition(PartitionId),
+}
+
+/// What a heartbeat corrects in the records of its node and of partitions.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Correction {
     /// The disk lists differ from the record: commit the node with these, both sorted.
     Disks { addr: String, all: List<String>, bad: List<String> },
     /// A disk is no longer bad and its decommission was cancelled: delete that record, take it off
@@ -28,13 +44,4 @@ pub enum Change {
     DataPeers { partition: PartitionId, peers: Vec<Peer> },
     /// The same for a meta partition.
     MetaPeers { partition: PartitionId, peers: Vec<Peer> },
-    /// A replica of a meta partition has another end than the record: queue an update task (0x43)
-    /// to the leader's node.
-    MetaEnd { volume: VolumeId, partition: PartitionId, end: u64, leader: Option<Arc<str>> },
-    /// The node of a volume's last meta partition is over its memory threshold: split at this end.
-    Split { volume: VolumeId, partition: PartitionId, end: u64 },
-    /// Something changed that client views show of a data partition.
-    DataPartition(PartitionId),
-    /// Something changed that client views show of a meta partition.
-    MetaPartition(PartitionId),
 }

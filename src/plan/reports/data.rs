@@ -1,7 +1,7 @@
 //! Takes in the heartbeat of a data node. What follows from a bad disk is done by
 //! `src/master/moves/disks.rs`.
 
-use super::change::Change;
+use super::change::{Change, Correction};
 use super::data_partition::{DataContents, DataReplica};
 use super::node::{no_longer, DataNodeReport};
 use super::repeats::{Link, Repeats, Told};
@@ -122,10 +122,13 @@ fn disks(
             .get(&(node.addr.clone(), disk.clone()))
             .is_some_and(|d| d.decommission_status == DecommissionStatus::CANCEL);
         if cancelled {
-            changes.push(Change::DiskRecovered { addr: node.addr.clone(), disk: disk.clone() });
+            changes.push(Change::Record(Correction::DiskRecovered {
+                addr: node.addr.clone(),
+                disk: disk.clone(),
+            }));
         }
     }
-    changes.push(Change::Disks { addr: node.addr.clone(), all, bad });
+    changes.push(Change::Record(Correction::Disks { addr: node.addr.clone(), all, bad }));
 }
 
 fn take_node(moment: &Moment, node: &mut DataNodeReport, response: DataNodeHeartbeatResponse) {
@@ -173,16 +176,16 @@ fn take_replica<'a>(
         _ => reports.text(&report.disk_path),
     };
     if !report.disk_path.is_empty() && record.disk_on(addr) != Some(&*report.disk_path) {
-        changes.push(Change::ReplicaDisk {
+        changes.push(Change::Record(Correction::ReplicaDisk {
             partition: id,
             addr: addr.to_string(),
             disk: report.disk_path.clone(),
-        });
+        }));
     }
     if rules.different_ports {
         let node = |addr: &str| state.peer(PartitionKind::Data, addr);
         if let Some(peers) = with_ports(&record.peers, &report.local_peers, node) {
-            changes.push(Change::DataPeers { partition: id, peers });
+            changes.push(Change::Record(Correction::DataPeers { partition: id, peers }));
         }
     }
 

@@ -1,6 +1,6 @@
 //! Takes in the heartbeat of a meta node.
 
-use super::change::Change;
+use super::change::{Change, Correction};
 use super::data::with_ports;
 use super::meta_partition::{MetaContents, MetaReplica};
 use super::node::no_longer;
@@ -118,7 +118,7 @@ fn take_replica(
         if rules.different_ports {
             let node = |addr: &str| state.peer(PartitionKind::Meta, addr);
             if let Some(peers) = with_ports(&record.peers, &report.local_peers, node) {
-                changes.push(Change::MetaPeers { partition: id, peers });
+                changes.push(Change::Record(Correction::MetaPeers { partition: id, peers }));
             }
         }
         let partition = reports.meta_partition_mut(id);

@@ -19,7 +19,7 @@ mod repeats;
 #[cfg(test)]
 mod tests;
 
-pub use change::Change;
+pub use change::{Change, Correction};
 pub use data::apply_data_heartbeat;
 pub use data_partition::{DataContents, DataPartitionReports, DataReplica, DataTimes};
 pub use meta::apply_meta_heartbeat;

@@ -99,11 +99,11 @@ fn a_replica_on_another_disk_is_to_be_committed_until_the_record_says_so() {
     let addr = partition.hosts[0].clone();
     let mut report = data_report(&partition, false);
     report.disk_path = "/disk2".into();
-    let moved = Change::ReplicaDisk {
+    let moved = Change::Record(Correction::ReplicaDisk {
         partition: PartitionId(7),
         addr: addr.clone(),
         disk: "/disk2".into(),
-    };
+    });
     for _ in 0..2 {
         assert!(world
             .hear_data(&addr, data_heartbeat(1000, 0, &[report.clone()]))
@@ -165,7 +165,11 @@ fn disks_are_committed_sorted_and_only_when_they_differ() {
     let changes = world.hear_data(&addr, with(&["/b", "/a"], &["/b"]));
     assert_eq!(
         changes,
-        [Change::Disks { addr: addr.clone(), all: list(&["/a", "/b"]), bad: list(&["/b"]) }]
+        [Change::Record(Correction::Disks {
+            addr: addr.clone(),
+            all: list(&["/a", "/b"]),
+            bad: list(&["/b"])
+        })]
     );
     let mut node: DataNode = (**world.state.data_node_by_addr(&addr).unwrap()).clone();
     node.all_disks = list(&["/a", "/b"]);
@@ -193,9 +197,11 @@ fn a_disk_that_recovers_ends_its_cancelled_decommission() {
     let mut heartbeat = data_heartbeat(1000, 0, &[]);
     heartbeat.all_disks = list(&["/a", "/b", "/c"]);
     let changes = world.hear_data(&addr, heartbeat);
-    let recovered: Vec<_> =
-        changes.iter().filter(|c| matches!(c, Change::DiskRecovered { .. })).collect();
-    assert_eq!(recovered, [&Change::DiskRecovered { addr, disk: "/b".into() }]);
+    let recovered: Vec<_> = changes
+        .iter()
+        .filter(|c| matches!(c, Change::Record(Correction::DiskRecovered { .. })))
+        .collect();
+    assert_eq!(recovered, [&Change::Record(Correction::DiskRecovered { addr, disk: "/b".into() })]);
 }
 
 #[test]
@@ -241,8 +247,8 @@ fn missing_raft_ports_are_filled_from_the_report_or_from_the_node() {
     (local[0].raft_heartbeat, local[0].raft_replica) = ("17330".into(), "17340".into());
     report.local_peers = local.into();
     let changes = world.hear_data(&partition.hosts[0], data_heartbeat(1000, 0, &[report]));
-    let Some(Change::DataPeers { peers, .. }) =
-        changes.iter().find(|c| matches!(c, Change::DataPeers { .. }))
+    let Some(Change::Record(Correction::DataPeers { peers, .. })) =
+        changes.iter().find(|c| matches!(c, Change::Record(Correction::DataPeers { .. })))
     else {
         panic!("{changes:?}")
     };
