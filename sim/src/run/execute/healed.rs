@@ -1,0 +1,460 @@
+//! Judges a run after its faults have ended: all come back, agree, and finish what was begun.
+
+use super::{Run, LOOK_EVERY};
+use crate::checks::agreement::{self, Replicas};
+use crate::checks::repeat::{self, Registered};
+use crate::checks::{acknowledged, bounds, contents, linear, progress, reads, times, Violation};
+use crate::http;
+use crate::nodes::LIMITED_VOLUME;
+use crate::run::active;
+use crate::run::client::Client;
+use crate::run::cluster::master_addr;
+use crate::run::crash_point::STATE_DIR;
+use crate::run::diagnosis;
+use crate::run::history::{Event, Op};
+use crate::run::holdings;
+use crate::run::report::Verdict;
+use crate::run::routes;
+use crate::world::disk::{Contents, Disk};
+use crate::world::entropy::Stream;
+use crate::world::HostId;
+use ::http::Method;
+use bytes::Bytes;
+use cfs_master::env::Env;
+use cfs_master::ids::PartitionId;
+use cfs_master::model::{key, Counter, Move, Phase};
+use cfs_master::state::State;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Tries to read the stores until all masters have applied the same entries.
+const STORE_LOOKS: usize = 500;
+/// Interval of checking the progress after healing.
+const ASK_EVERY: Duration = Duration::from_millis(250);
+/// The limit after healing. Running moves, deletions and creations need fewer than six.
+const COMMITS_A_SECOND_MAX: u64 = 15;
+/// What is left to do after healing counts as done over this time at least.
+const COMMITS_JUDGED_OVER: Duration = Duration::from_secs(60);
+/// One more commit is allowed for this many volumes: a client may have set inode ranges so short
+/// that every volume is split every five seconds.
+const VOLUMES_A_COMMIT: u64 = 2;
+
+/// So many runs in a thousand end with a rest. Masters forget what they keep for ten minutes first.
+const RESTS_PER_MILLE: u64 = 20;
+const SETTLES_WITHIN: Duration = Duration::from_secs(750);
+const RESTS_FOR: Duration = Duration::from_secs(300);
+const RECORDS_MORE: u64 = 3;
+const CONNECTIONS_MORE: u64 = 20;
+const KIB_MORE: u64 = 2 << 10;
+
+impl Run {
+    pub(super) async fn after_healing(&mut self) -> Result<(), Verdict> {
+        let healed = self.world().now();
+        let committed = self.observer.logs.commit();
+        let env = self.world().enter(self.visitor).await;
+        let leader = self
+            .wait(healed, progress::LEADER_WITHIN, |run| run.cluster.ready_leader().is_some())
+            .await?;
+        progress::check("ready leader", progress::LEADER_WITHIN, leader, || self.roles())
+            .map_err(Verdict::Progress)?;
+
+        let user = |tries| Op::CreateUser { user: format!("after{tries}") };
+        let written = self.first_done(healed, progress::WRITE_WITHIN, &env, user).await?;
+        progress::check("acknowledged write", progress::WRITE_WITHIN, written, || {
+            self.last_answer()
+        })
+        .map_err(Verdict::Progress)?;
+
+        let (active, view) = self.nodes_active(healed, &env).await?;
+        progress::check("heartbeat of every node", progress::NODES_WITHIN, active, || view)
+            .map_err(Verdict::Progress)?;
+
+        // A master that asks a dead node to create a replica waits for it a while.
+        if !self.options.loss.is_some_and(|loss| loss.is_of_nodes()) {
+            let volume = |tries| Op::Create { volume: format!("after-{tries}") };
+            let made = self.first_done(healed, progress::VOLUME_WITHIN, &env, volume).await?;
+            progress::check("new volume", progress::VOLUME_WITHIN, made, || self.last_answer())
+                .map_err(Verdict::Progress)?;
+        }
+
+        self.all_back(healed).await?;
+        self.all_answer(&env).await?;
+        // Operations delayed before healing may still come.
+        while self.world().now() < healed + progress::STRAGGLERS_WITHIN
+            && self.cluster.fleet().is_late()
+        {
+            self.look_until(self.world().now() + ASK_EVERY).await?;
+        }
+        let moves = self.cluster.ready_leader().is_some_and(|(_, state)| !state.moves.is_empty());
+        let within = if moves { progress::MOVES_WITHIN } else { progress::AGREEMENT_WITHIN };
+        let agreed = self.wait(healed, within, Run::agrees).await?;
+        progress::check("agreement of nodes and metadata", within, agreed, || {
+            self.differences().unwrap_or_default().join("; ")
+        })
+        .map_err(Verdict::Safety)?;
+        self.is_diagnosed(&env).await?;
+        if self.options.files && self.lost_nodes().is_empty() {
+            self.tenant_is_told(true).await?;
+            self.tenant.delete_files(self.cluster.fleet());
+            self.tenant_is_told(false).await?;
+        }
+        let judged = (self.world().now() - healed).max(COMMITS_JUDGED_OVER);
+        let rate = (self.observer.logs.commit() - committed) / judged.as_secs();
+        let volumes =
+            self.cluster.ready_leader().map_or(0, |(_, state)| state.volumes.len() as u64);
+        let limit = COMMITS_A_SECOND_MAX + volumes / VOLUMES_A_COMMIT;
+        bounds::check("commits a second while no client asks for anything", rate, limit)
+            .map_err(Verdict::Safety)?;
+
+        if Stream::new(self.options.seed, &["rest"]).chance(RESTS_PER_MILLE) {
+            self.rest().await?;
+        }
+        self.stores_are_equal().await?;
+        self.register_again(&env).await?;
+        if let Some(violation) = self.villain.found().or(self.history.found()) {
+            return Err(Verdict::Safety(violation));
+        }
+        let (_, state) = self
+            .cluster
+            .ready_leader()
+            .ok_or_else(|| Verdict::Progress(Violation::new("L1", "the leader is gone again")))?;
+        let judged = state.volumes.values().filter(|volume| !routes::is_open(&volume.name));
+        let present =
+            judged.map(|volume| (volume.name.clone(), u64::from(volume.status.0))).collect();
+        let history = self.history.all();
+        acknowledged::check(&history, &present).map_err(Verdict::Safety)?;
+        reads::check(&history).map_err(Verdict::Safety)?;
+        self.judged = linear::check(&history).map_err(Verdict::Safety)? as u64;
+        match self.cluster.fleet().breaches().first() {
+            Some(breach) => Err(Verdict::Safety(Violation::new(
+                "T3",
+                format!("{}: {}", breach.node, breach.what),
+            ))),
+            None => Ok(()),
+        }
+    }
+
+    /// T5: all meta nodes stop the tenant, or let him write again.
+    async fn tenant_is_told(&mut self, stops: bool) -> Result<(), Verdict> {
+        let all = |run: &Run| run.tenant.stopped.nodes_told(stops) == run.options.meta_nodes;
+        if self.wait(self.world().now(), progress::LIMITS_WITHIN, all).await?.is_some() {
+            return Ok(());
+        }
+        let what = if stops {
+            "is over his limits and may write"
+        } else {
+            "holds nothing and may not write"
+        };
+        Err(Verdict::Progress(Violation::new(
+            "T5",
+            format!("the tenant of {LIMITED_VOLUME} {what}"),
+        )))
+    }
+
+    /// A6: the answers for operators name what is wrong with partitions.
+    async fn is_diagnosed(&mut self, env: &Env) -> Result<(), Verdict> {
+        let until = self.world().now() + progress::DIAGNOSIS_WITHIN;
+        loop {
+            let errors = diagnosis::errors(env, &self.cluster, &self.lost_nodes()).await;
+            if errors.is_empty() {
+                return Ok(());
+            }
+            if self.world().now() > until {
+                return Err(Verdict::Safety(Violation::new("A6", errors.join("; "))));
+            }
+            self.look_until(self.world().now() + Duration::from_secs(1)).await?;
+        }
+    }
+
+    /// L2: at rest nothing grows.
+    async fn rest(&mut self) -> Result<(), Verdict> {
+        self.look_until(self.world().now() + SETTLES_WITHIN).await?;
+        let before = self.levels();
+        self.look_until(self.world().now() + RESTS_FOR).await?;
+        for ((what, before, more), (_, after, _)) in before.into_iter().zip(self.levels()) {
+            bounds::at_rest(what, before, after, more).map_err(Verdict::Safety)?;
+        }
+        Ok(())
+    }
+
+    /// What masters hold in all, and by how much it may go up and down.
+    fn levels(&self) -> [(&'static str, u64, u64); 3] {
+        let masters = self.cluster.masters();
+        let sum = |level: &dyn Fn(HostId) -> u64| masters.iter().map(|host| level(*host)).sum();
+        let records = |host| {
+            let stored = self.world().disk(host).read(Path::new(STATE_DIR));
+            stored.map_or(0, |pairs| pairs.len() as u64)
+        };
+        [
+            ("records", sum(&records), RECORDS_MORE),
+            ("connections", sum(&|host| self.world().connections(host) as u64), CONNECTIONS_MORE),
+            ("KiB of memory", sum(&|host| self.world().memory(host).bytes() >> 10), KIB_MORE),
+        ]
+    }
+
+    /// Every master is in the group and has applied what the leader has.
+    async fn all_back(&mut self, healed: Duration) -> Result<(), Verdict> {
+        let together = |run: &Run| {
+            let left = run.cluster.left();
+            let samples: Vec<_> = left
+                .iter()
+                .filter_map(|n| run.cluster.sample(*n))
+                .map(|(sample, _)| (sample.applied, sample.role))
+                .collect();
+            samples.len() == left.len()
+                && run.operator.busy_with().is_none()
+                && samples
+                    .iter()
+                    .all(|(applied, role)| *applied == samples[0].0 && matches!(role, 'L' | 'F'))
+        };
+        let back = self.wait(healed, progress::AGREEMENT_WITHIN, together).await?;
+        progress::check("group of all masters", progress::AGREEMENT_WITHIN, back, || self.roles())
+            .map_err(Verdict::Progress)
+    }
+
+    /// Every master answers, whatever has failed in it.
+    async fn all_answer(&mut self, env: &Env) -> Result<(), Verdict> {
+        for n in self.cluster.left() {
+            let (by, server) = (env.now() + Duration::from_secs(10), master_addr(n));
+            let path = "/admin/getIp";
+            if let Err(error) =
+                http::call(env, &server, Method::GET, path, Bytes::new(), by, by).await
+            {
+                let text = format!("master {} does not answer: {error}", n + 1);
+                return Err(Verdict::Progress(Violation::new("L1", text)));
+            }
+        }
+        Ok(())
+    }
+
+    /// D2: two masters that have applied the same entries have equal stores, byte for byte.
+    async fn stores_are_equal(&mut self) -> Result<(), Verdict> {
+        for _ in 0..STORE_LOOKS {
+            let hosts = self.cluster.left().into_iter().map(|n| self.cluster.masters()[n]);
+            let disks: Vec<Arc<Disk>> = hosts.map(|host| self.world().disk(host)).collect();
+            let applied = |disk: &Disk| {
+                disk.value(Path::new(STATE_DIR), Contents::Current, key::APPLIED.as_bytes())
+            };
+            if disks
+                .iter()
+                .all(|disk| applied(disk).is_some() && applied(disk) == applied(&disks[0]))
+            {
+                let store = |disk: &Disk| {
+                    let mut pairs = disk.read(Path::new(STATE_DIR)).unwrap_or_default();
+                    // The last release writes no seal.
+                    pairs.retain(|(key, _)| !self.options.mixed || key != key::SEAL.as_bytes());
+                    pairs
+                };
+                let first = store(&disks[0]);
+                self.outcome = times::outcome(&first);
+                if let Some(file) = std::env::var_os("SIM_RECORDS") {
+                    std::fs::write(file, times::timeless(&first))
+                        .expect("SIM_RECORDS can be written");
+                }
+                for (n, disk) in disks.iter().enumerate().skip(1) {
+                    contents::check(
+                        ("master 1", &format!("master {}", n + 1)),
+                        &first,
+                        &store(disk),
+                    )
+                    .map_err(Verdict::Safety)?;
+                }
+                return Ok(());
+            }
+            self.look_until(self.world().now() + LOOK_EVERY).await?;
+        }
+        Err(Verdict::Progress(Violation::new("L1", "the masters never hold the same")))
+    }
+
+    /// A3: every node registers once more.
+    async fn register_again(&mut self, env: &Env) -> Result<(), Verdict> {
+        loop {
+            let before = self.registered();
+            for (host, addr) in self.cluster.nodes().to_vec() {
+                if !self.cluster.is_lost(host) {
+                    self.cluster.fleet().register(env, &addr).await;
+                }
+            }
+            self.look_until(self.world().now() + ASK_EVERY).await?;
+            let (Some(before), Some(after)) = (before, self.registered()) else {
+                let gone = Violation::new("L1", "the leader is gone again");
+                return Err(Verdict::Progress(gone));
+            };
+            // The last requests of clients make volumes, which take ids too.
+            let newest =
+                self.cluster.ready_leader().and_then(|(_, state)| Some(state.volumes.get_max()?.0));
+            if newest.is_none_or(|volume| volume.0 <= before.last_id) {
+                return repeat::check(&before, &after).map_err(Verdict::Safety);
+            }
+        }
+    }
+
+    fn registered(&self) -> Option<Registered> {
+        let (_, state) = self.cluster.ready_leader()?;
+        let data = state.data_nodes.values().map(|node| (node.addr.clone(), node.id.0));
+        let meta = state.meta_nodes.values().map(|node| (node.addr.clone(), node.id.0));
+        Some(Registered {
+            nodes: data.chain(meta).collect(),
+            last_id: state.counter(Counter::Common),
+        })
+    }
+
+    /// Waits for a condition. Returns how long after healing it became true; `None`: it did not in
+    /// time.
+    async fn wait(
+        &mut self,
+        healed: Duration,
+        within: Duration,
+        holds: impl Fn(&Run) -> bool,
+    ) -> Result<Option<Duration>, Verdict> {
+        while self.world().now() <= healed + within {
+            if holds(self) {
+                return Ok(Some(self.world().now() - healed));
+            }
+            self.look_until(self.world().now() + ASK_EVERY).await?;
+        }
+        Ok(None)
+    }
+
+    /// Asks for something again and again until it is done. Returns how long after healing that was.
+    async fn first_done(
+        &mut self,
+        healed: Duration,
+        within: Duration,
+        env: &Env,
+        op: impl Fn(usize) -> Op,
+    ) -> Result<Option<Duration>, Verdict> {
+        let world = self.world().clone();
+        let visitor = Client {
+            world,
+            host: self.visitor,
+            caller: self.caller(self.options.clients)(env.clone()),
+            insists: false,
+        };
+        let mut tries = 0;
+        while self.world().now() <= healed + within {
+            tries += 1;
+            // A master that was taken out of the group waits long for a leader.
+            let outside = self.operator.busy_with();
+            let left: Vec<usize> =
+                self.cluster.left().into_iter().filter(|n| Some(*n) != outside).collect();
+            let event = visitor.perform(left[tries % left.len()], op(tries)).await;
+            if event.is_done() {
+                return Ok(event.ended.map(|at| at - healed));
+            }
+            self.look_until(self.world().now() + ASK_EVERY).await?;
+        }
+        Ok(None)
+    }
+
+    /// Waits until every node is active. Returns the time since healing, and the nodes that were
+    /// inactive at the last look.
+    async fn nodes_active(
+        &mut self,
+        healed: Duration,
+        env: &Env,
+    ) -> Result<(Option<Duration>, String), Verdict> {
+        let mut pending = String::new();
+        let left = self.cluster.left();
+        for n in left.into_iter().cycle() {
+            if self.world().now() > healed + progress::NODES_WITHIN {
+                break;
+            }
+            let (by, server) = (env.now() + Duration::from_secs(10), master_addr(n));
+            match http::call(env, &server, Method::GET, "/admin/getCluster", Bytes::new(), by, by)
+                .await
+            {
+                Ok(answer) => {
+                    pending = active::missing(
+                        &answer.body,
+                        self.cluster.nodes().len(),
+                        &self.lost_nodes(),
+                    )
+                }
+                Err(error) => pending = format!("{server}: {error}"),
+            }
+            if pending.is_empty() {
+                return Ok((Some(self.world().now() - healed), pending));
+            }
+            self.look_until(self.world().now() + ASK_EVERY).await?;
+        }
+        Ok((None, pending))
+    }
+
+    /// Addresses of storage nodes that never come back.
+    fn lost_nodes(&self) -> Vec<String> {
+        let nodes = self.cluster.nodes().iter();
+        nodes
+            .filter(|(host, _)| self.cluster.is_lost(*host))
+            .map(|(_, addr)| addr.clone())
+            .collect()
+    }
+
+    /// The role of each master, for the report of a run without a leader.
+    fn roles(&self) -> String {
+        let role = |n: usize| match self.cluster.master(n) {
+            Some(master) => format!("master {}: {:?}", n + 1, master.raft().role()),
+            None => format!("master {} does not run", n + 1),
+        };
+        (0..self.options.masters).map(role).collect::<Vec<_>>().join(", ")
+    }
+
+    fn last_answer(&self) -> String {
+        self.history.all().last().map(Event::to_string).unwrap_or_default()
+    }
+
+    /// No work is pending, and metadata and nodes agree.
+    fn agrees(&self) -> bool {
+        self.differences().is_some_and(|found| found.is_empty())
+    }
+
+    /// The differences between metadata and nodes, and pending work; `None` without a leader.
+    fn differences(&self) -> Option<Vec<String>> {
+        let (_, state) = self.cluster.ready_leader()?;
+        let (lost, set_aside) = (self.lost_nodes(), self.cluster.fleet().set_aside_replicas());
+        // A partition that lacks a replica since it was discarded loses no other one.
+        let lacks = |id: PartitionId| set_aside.iter().any(|(_, other)| *other == id.0);
+        let may_wait = |mv: &Move| lacks(mv.partition) || holdings::misses(&state, mv, &lost);
+        let found = holdings::pending(&state, may_wait);
+        if !found.is_empty() {
+            return Some(found);
+        }
+        let [mut wanted, mut held] =
+            [holdings::of_metadata(&state), holdings::of_nodes(self.cluster.fleet())];
+        // Nodes that restart give discarded replicas up, the others keep them.
+        for replicas in [&mut wanted, &mut held] {
+            replicas.retain(|(kind, _, id), _| *kind != "data" || !is_discarded(&state, *id));
+        }
+        // Taken back, such a partition lacks the replicas that were given up, but never most.
+        for (addr, id) in set_aside.iter().cloned() {
+            let hosts = |replicas: &Replicas| {
+                replicas.keys().filter(|(kind, _, other)| (*kind, *other) == ("data", id)).count()
+            };
+            let place = ("data", addr, id);
+            if !held.contains_key(&place) && hosts(&held) * 2 > hosts(&wanted) {
+                wanted.remove(&place);
+            }
+        }
+        // What a lost node held is of no use, and a raft group without a majority changes no more.
+        if !lost.is_empty() {
+            let mut stuck = holdings::without_majority(self.cluster.fleet(), &wanted, &lost);
+            // So does one that cannot take a new member back.
+            let kept = state
+                .moves
+                .values()
+                .filter(|mv| mv.phase == Phase::Retracting && holdings::misses(&state, mv, &lost));
+            stuck.extend(kept.map(|mv| (holdings::word(mv.kind), mv.partition.0)));
+            for replicas in [&mut wanted, &mut held] {
+                replicas.retain(|(kind, addr, id), _| {
+                    !lost.contains(addr) && !stuck.contains(&(*kind, *id))
+                });
+            }
+        }
+        Some(agreement::differences(&wanted, &held))
+    }
+}
+
+fn is_discarded(state: &State, id: u64) -> bool {
+    state.data_partitions.get(&PartitionId(id)).is_some_and(|dp| dp.is_discard)
+}
