@@ -6,7 +6,7 @@ use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
 use crate::plan::life::Life;
 use crate::plan::margin::majority;
-use crate::plan::partition::{life, Partition};
+use crate::plan::partition::{lives, Partition};
 use std::collections::BTreeSet;
 
 /// How many further nodes are named that could stop too.
@@ -80,8 +80,8 @@ fn left<'a, P: Partition>(
         .map_or("", |mv| mv.to.addr.as_str());
     let stays = |host: &str| host != new && !stopping.contains(&host);
     let is_live = |life| life == Life::Live || mutant!("a node may stop although another is down");
-    let hosts = partition.hosts().iter().map(String::as_str);
-    hosts.filter(|host| stays(host) && is_live(life(cluster, partition, host))).collect()
+    let left = lives(cluster, partition).filter(|(host, life)| stays(host) && is_live(*life));
+    left.map(|(host, _)| host).collect()
 }
 
 /// Nodes that could stop together with these and each other, those of the same zones first.
