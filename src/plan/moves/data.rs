@@ -458,7 +458,8 @@ fn retracting(view: &View<'_>, dp: &DataPartition) -> Next {
             return wait(format!("{} cannot be removed again: {why}", mv.to.addr));
         }
     }
-    if let (true, Some(disk)) = (mv.joined_first && view.keeps_target(), dp.disk_on(&mv.to.addr)) {
+    let stays = mv.joined_first && view.keeps_target() && is_member(view, dp) == Some(true);
+    if let (true, Some(disk)) = (stays, dp.disk_on(&mv.to.addr)) {
         return Next::Change(MoveChange::Created { disk: disk.to_owned(), joined: true });
     }
     // One replica and a new member without one have no majority, so the member is removed by force.
@@ -476,6 +477,10 @@ fn retracting(view: &View<'_>, dp: &DataPartition) -> Next {
             vec![leader]
         }
         None if force => others,
+        // The answer to its joining was lost. Only a recorded host gets a replica.
+        None if stays_member(view, dp) && !dp.has_host(&mv.to.addr) => {
+            return Next::Change(MoveChange::Joined)
+        }
         // With its replica the new member gives the raft group the majority that it lacks. One that
         // waits to be complete never joined, and is created anew.
         None if stays_member(view, dp) => {

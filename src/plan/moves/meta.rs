@@ -301,10 +301,11 @@ fn retracting(view: &View<'_>, mp: &MetaPartition) -> Next {
             return wait(format!("{} cannot be removed again: {why}", mv.to.addr));
         }
     }
-    if view.keeps_target() {
+    let is_member = is_member(view, mp);
+    if view.keeps_target() && is_member == Some(true) {
         return Next::Change(MoveChange::Created { disk: String::new(), joined: false });
     }
-    match view.leader().filter(|_| !view.needs_target(Duration::ZERO) || is_no_member(view, mp)) {
+    match view.leader().filter(|_| !view.needs_target(Duration::ZERO) || is_member == Some(false)) {
         Some(leader) => {
             Next::Ask(Ask::RemoveMember { via: vec![leader], peer: mv.to.clone(), force: false })
         }
@@ -312,11 +313,10 @@ fn retracting(view: &View<'_>, mp: &MetaPartition) -> Next {
     }
 }
 
-/// The raft group never took the new member in, and no late request can bring it in any more.
-fn is_no_member(view: &View<'_>, mp: &MetaPartition) -> bool {
+/// Whether the raft group has the new member. `None` as long as a late request can change that.
+fn is_member(view: &View<'_>, mp: &MetaPartition) -> Option<bool> {
     let asked = view.memory.asked_at.unwrap_or_default();
-    view.is_settled()
-        && allowed::is_member(&view.cluster, mp, &view.mv.to.addr, asked) == Some(false)
+    allowed::is_member(&view.cluster, mp, &view.mv.to.addr, asked).filter(|_| view.is_settled())
 }
 
 /// An attempt failed and left nothing behind.

@@ -239,6 +239,7 @@ pub const LEGAL: &[(Phase, Phase)] = &[
     (Phase::Electing, Phase::Leaving),
     (Phase::Electing, Phase::Retracting),
     (Phase::Retracting, Phase::Waiting),
+    (Phase::Retracting, Phase::Creating),
     (Phase::Retracting, Phase::Repairing),
     (Phase::Retracting, Phase::Retracting),
 ];

@@ -436,6 +436,7 @@ impl<P: Staged> Stage<P> {
             Event::NewLeader => self.new_leader(),
             Event::Death => self.die(),
             Event::Hear => self.hear(),
+            Event::Outage(node) => self.outwait_late_requests(&[P::node(*node)].into()),
             Event::Pass(secs) => self.pass(*secs),
             Event::Jump(secs) => self.world.wall_ahead += secs,
             Event::Clean => self.clean(),
@@ -456,6 +457,8 @@ pub enum Event {
     /// The leader dies while its request is under way.
     Death,
     Hear,
+    /// This node is down for minutes.
+    Outage(u64),
     Pass(u64),
     /// The wall clock jumps.
     Jump(i64),
@@ -470,6 +473,7 @@ pub fn events() -> impl Strategy<Value = Vec<Event>> {
         1 => Just(Event::NewLeader),
         1 => Just(Event::Death),
         5 => Just(Event::Hear),
+        2 => (1u64..=4).prop_map(Event::Outage),
         3 => (1u64..40).prop_map(Event::Pass),
         1 => Just(Event::Pass(400)),
         1 => (-2_000i64..2_000).prop_map(Event::Jump),
