@@ -116,6 +116,10 @@ pub const TASK_SENDS_MAX: u8 = 5;
 pub const TASKS_PER_NODE_MAX: usize = 4_096;
 /// Idle connections kept for all nodes together, unless the process may have fewer connections.
 pub const POOLS_IDLE_MAX: usize = 16_384;
+/// Commands under way to all nodes together, unless the process may have fewer connections.
+pub const NODE_COMMANDS_MAX: usize = 16_384;
+/// A further command waits this long for its turn.
+pub const NODE_COMMAND_WAITS_MAX: Duration = Duration::from_secs(5);
 /// An idle connection is closed after this time.
 pub const POOL_IDLE_TIMEOUT: Duration = Duration::from_secs(90);
 /// Connecting to a node.
@@ -166,7 +170,7 @@ pub const WAITING_LOOK_INTERVAL: Duration = Duration::from_millis(500);
 pub const WAITING_PAUSE: Duration = Duration::from_millis(50);
 /// The largest body that is kept so that its request can be sent again, bytes.
 pub const WAITING_BODY_BYTES_MAX: u64 = 16 << 10;
-/// A change is answered within this, even if it is not done.
+/// A change is answered within this, even if it is not done. Its wait for a leader counts.
 pub const ANSWER_WITHIN: Duration = Duration::from_secs(25);
 /// Resolving a host name in a parameter.
 pub const RESOLVE_TIMEOUT: Duration = Duration::from_secs(5);

@@ -15,11 +15,14 @@ use http::header::{CONNECTION, TE, TRAILER, TRANSFER_ENCODING, UPGRADE};
 use http::{HeaderMap, HeaderName, HeaderValue, Request, StatusCode, Version};
 use std::future::Future;
 use std::net::IpAddr;
+use std::time::Duration;
 
 /// Marks a request that a master has passed on; its value is the master's address.
 pub const PASSED_ON_BY: HeaderName = HeaderName::from_static("x-cfs-passed-on-by");
 /// Marks the reply of a master that is not leader and has done nothing.
 const NOT_SERVED: HeaderName = HeaderName::from_static("x-cfs-not-served");
+/// Seconds that a request has waited at the master that passes it on.
+const WAITED: HeaderName = HeaderName::from_static("x-cfs-waited");
 const FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
 
 /// Headers that concern one connection only.
@@ -43,6 +46,19 @@ pub fn was_passed_on(headers: &HeaderMap) -> bool {
 pub fn passed_on_for(headers: &HeaderMap) -> Option<IpAddr> {
     let callers = headers.get(FORWARDED_FOR).filter(|_| was_passed_on(headers))?.to_str().ok()?;
     callers.rsplit(',').next()?.trim().parse().ok()
+}
+
+/// Tells the leader how long the client has waited already.
+pub fn say_waited(headers: &mut HeaderMap, time: Duration) {
+    if time.as_secs() > 0 {
+        headers.insert(WAITED, time.as_secs().into());
+    }
+}
+
+/// How long the client has waited at another master.
+pub fn waited(headers: &HeaderMap) -> Duration {
+    let secs = headers.get(WAITED).and_then(|secs| secs.to_str().ok()?.parse().ok());
+    Duration::from_secs(secs.unwrap_or_default())
 }
 
 /// Why a leader gave no answer.

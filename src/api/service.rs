@@ -20,7 +20,7 @@ use super::route::{Effect, Route, Served, TICKET};
 use super::share::{Place, Shares};
 use super::timings::{self, Timings};
 use super::waiting::Waiting;
-use crate::env::{Wall, Whom};
+use crate::env::{Mono, Wall, Whom};
 use crate::go::form::{self, Source};
 use crate::limits;
 use crate::master::caller::work_for;
@@ -117,7 +117,8 @@ impl Service {
             }
         }
         let (head, body) = request.into_parts();
-        let mut asked = Asked { head: Arc::new(head), body: Held::Stream(body) };
+        let since = self.master.env.now();
+        let mut asked = Asked { head: Arc::new(head), body: Held::Stream(body), since };
         if asked.is_small() {
             if let Err(response) = self.hold_body(route, &mut asked).await {
                 return response;
@@ -150,7 +151,9 @@ impl Service {
                         );
                         Ok(view.into_response(None))
                     }
-                    None => Ok(self.handle(route, peer, asked.head.clone(), asked.held()).await),
+                    None => {
+                        Ok(self.handle(route, peer, asked.head.clone(), asked.held(), since).await)
+                    }
                 },
             };
             match tried {
@@ -212,6 +215,7 @@ impl Service {
         if let Some(vouched) = guard::vouch(&self.master.state(), &asked.head, peer) {
             request.headers_mut().insert(guard::VOUCHED, vouched);
         }
+        proxy::say_waited(request.headers_mut(), self.master.env.now().since(asked.since));
         let given_up = self.has_a_successor(leader);
         match proxy::pass_on(&self.master.env, &self.client, &self.master.own_addr(), leader, peer.ip(), request, given_up).await {
             Ok(response) => Ok(response),
@@ -277,6 +281,7 @@ impl Service {
         peer: SocketAddr,
         head: Arc<Parts>,
         body: Bytes,
+        since: Mono,
     ) -> Response {
         let accept_encoding = head.headers.get(ACCEPT_ENCODING).cloned();
         let (state, now) = (self.master.state(), self.master.env.wall().secs());
@@ -309,7 +314,7 @@ impl Service {
             return refusal(&refused);
         }
         let (subject, began) = (timings::subject(&ctx), self.master.env.now());
-        let answer = self.run(ctx).await;
+        let answer = self.run(ctx, since).await;
         audit::write_line(&by, answer.as_ref().err());
         let took = self.master.env.now().since(began);
         self.timings.count(route.path, &subject, &self.master.state(), took, answer.is_ok());
@@ -412,9 +417,10 @@ impl Service {
     }
 
     /// Runs the request, or joins the same one under way, and returns the outcome.
-    async fn run(&self, ctx: Ctx) -> Outcome {
+    async fn run(&self, ctx: Ctx, since: Mono) -> Outcome {
         let stops = || Err(Fault::internal("the master stops"));
         let route = ctx.route;
+        let due = since + limits::ANSWER_WITHIN.saturating_sub(proxy::waited(&ctx.head.headers));
         let Some(words) = joined::words(&ctx) else {
             // A read may end with its client.
             if route.effect == Effect::Read {
@@ -424,7 +430,7 @@ impl Service {
             // The client may have gone away.
             self.begin(ctx, move |outcome| drop(done.send(outcome)));
             let outcome =
-                self.in_time(route, outcome, "so look before you ask for it again").await?;
+                self.in_time(route, due, outcome, "so look before you ask for it again").await?;
             return outcome.unwrap_or_else(|_| stops());
         };
         let (mut outcome, begins) = self.joined.join(&words, self.master.env.now());
@@ -433,7 +439,7 @@ impl Service {
         }
         let outcome = async { outcome.wait_for(Option::is_some).await.ok()?.clone() };
         let outcome =
-            self.in_time(route, outcome, "and the same request will tell the outcome").await?;
+            self.in_time(route, due, outcome, "and the same request will tell the outcome").await?;
         self.joined.answered(&words);
         outcome.unwrap_or_else(stops)
     }
@@ -442,6 +448,7 @@ impl Service {
     async fn in_time<T>(
         &self,
         route: &Route,
+        due: Mono,
         outcome: impl Future<Output = T>,
         advice: &str,
     ) -> Result<T, Fault> {
@@ -449,7 +456,7 @@ impl Service {
             return Ok(outcome.await);
         }
         let (env, secs) = (&self.master.env, limits::ANSWER_WITHIN.as_secs());
-        let outcome = env.until(env.now() + limits::ANSWER_WITHIN, outcome).await;
+        let outcome = env.until(due, outcome).await;
         outcome
             .map_err(|_| Fault::internal(format!("not done after {secs} s; it goes on, {advice}")))
     }
@@ -497,6 +504,7 @@ fn panic_text(panic: &(dyn Any + Send)) -> &str {
 struct Asked {
     head: Arc<Parts>,
     body: Held,
+    since: Mono,
 }
 
 enum Held {

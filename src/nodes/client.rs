@@ -27,6 +27,8 @@ pub struct Shared {
     ids: AtomicI64,
     /// Places for idle connections.
     idle: Arc<Semaphore>,
+    /// Places for commands under way: slow nodes must leave connections for clients and raft.
+    commands: Semaphore,
     /// Does this master lead? A process that was stopped in the midst of a command must not go on
     /// with it when another master leads.
     leads: Box<dyn Fn() -> bool + Send + Sync>,
@@ -34,16 +36,17 @@ pub struct Shared {
 
 impl Shared {
     /// Request ids begin above those of earlier runs, unless the wall clock went back. At most a
-    /// quarter of this process's connections are idle ones to nodes.
+    /// quarter of this process's connections are idle ones to nodes, and another quarter carry commands.
     pub fn new(
         env: &Env,
         started_unix_secs: i64,
         leads: impl Fn() -> bool + Send + Sync + 'static,
     ) -> Self {
-        let idle = (env.network.connections_max() / 4).min(limits::POOLS_IDLE_MAX);
+        let quarter = env.network.connections_max() / 4;
         Self {
             ids: AtomicI64::new(first_req_id(started_unix_secs)),
-            idle: Arc::new(Semaphore::new(idle)),
+            idle: Arc::new(Semaphore::new(quarter.min(limits::POOLS_IDLE_MAX))),
+            commands: Semaphore::new(quarter.min(limits::NODE_COMMANDS_MAX)),
             leads: Box::new(leads),
         }
     }
@@ -177,6 +180,11 @@ impl NodeClient {
 
     async fn call_with(&self, request: &Packet, id: &str) -> Result<Bytes, CallError> {
         let number = request.header.req_id;
+        let by = self.env.now() + limits::NODE_COMMAND_WAITS_MAX;
+        let Ok(_place) = self.env.until(by, self.shared.commands.acquire()).await else {
+            let reason = format!("task {id} is not sent: too many commands wait for their nodes");
+            return Err(CallError::NotSent { reason });
+        };
         let (_, outcome) = self
             .exchange(request, limits::NODE_REPLY_TIMEOUT, request.header.opcode.may_be_repeated())
             .await;
