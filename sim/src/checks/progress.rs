@@ -12,6 +12,8 @@ pub const VOLUME_WITHIN: Duration = Duration::from_secs(60);
 /// Healing to every storage node active: two heartbeats of 6 s, a round of the queue, and a resent
 /// task.
 pub const NODES_WITHIN: Duration = Duration::from_secs(30);
+/// So much more for a node that is still starting: it waits 33 s for a master that has lost power.
+pub const NODE_STARTS_LATER: Duration = Duration::from_secs(20);
 /// Delayed operations of nodes are done after this time.
 pub const STRAGGLERS_WITHIN: Duration = Duration::from_secs(60);
 /// Healing to the nodes holding what the metadata says: tasks run out after 100 s.

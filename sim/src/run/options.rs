@@ -349,12 +349,18 @@ fn clients_min(think_max: Duration, length: Duration) -> usize {
     (think_max * (STEPS_MIN / 2)).as_millis().div_ceil(length.as_millis()) as usize
 }
 
-/// [`WRITES_MIN`] for the part of `length` in which no leader sleeps.
+/// [`WRITES_MIN`] for the part of `length` in which no fault keeps all clients waiting.
 fn writes_min(faults: &[Planned], length: Duration) -> usize {
-    let sleeps =
-        |planned: &&Planned| matches!(planned.fault, Fault::AsleepAndCut { who: Target::Leader });
-    let asleep: Duration = faults.iter().filter(sleeps).map(|planned| planned.lasts).sum();
-    WRITES_MIN * length.saturating_sub(asleep).as_millis() as usize / length.as_millis() as usize
+    let holds_up = |planned: &&Planned| {
+        matches!(
+            planned.fault,
+            Fault::AsleepAndCut { who: Target::Leader }
+                | Fault::OneWay { who: Target::Leader, .. }
+                | Fault::Stall { .. }
+        )
+    };
+    let waited: Duration = faults.iter().filter(holds_up).map(|planned| planned.lasts).sum();
+    WRITES_MIN * length.saturating_sub(waited).as_millis() as usize / length.as_millis() as usize
 }
 
 /// A schedule of one family of faults. Without `overlap` each begins after the one before has

@@ -356,9 +356,16 @@ impl Run {
         env: &Env,
     ) -> Result<(Option<Duration>, String), Verdict> {
         let mut pending = String::new();
-        let left = self.cluster.left();
+        let (left, lost) = (self.cluster.left(), self.lost_nodes());
+        let mut started = healed;
         for n in left.into_iter().cycle() {
-            if self.world().now() > healed + progress::NODES_WITHIN {
+            let starts = |addr: &String| {
+                !lost.contains(addr) && self.cluster.fleet().down_for(addr).is_some()
+            };
+            if self.cluster.nodes().iter().any(|(_, addr)| starts(addr)) {
+                started = self.world().now().min(healed + progress::NODE_STARTS_LATER);
+            }
+            if self.world().now() > started + progress::NODES_WITHIN {
                 break;
             }
             let (by, server) = (env.now() + Duration::from_secs(10), master_addr(n));
@@ -366,16 +373,12 @@ impl Run {
                 .await
             {
                 Ok(answer) => {
-                    pending = active::missing(
-                        &answer.body,
-                        self.cluster.nodes().len(),
-                        &self.lost_nodes(),
-                    )
+                    pending = active::missing(&answer.body, self.cluster.nodes().len(), &lost)
                 }
                 Err(error) => pending = format!("{server}: {error}"),
             }
             if pending.is_empty() {
-                return Ok((Some(self.world().now() - healed), pending));
+                return Ok((Some(self.world().now() - started), pending));
             }
             self.look_until(self.world().now() + ASK_EVERY).await?;
         }
