@@ -67,10 +67,12 @@ impl Open<'_> {
         value.serialize(Encoder { out: self.out })
     }
 
-    fn field<T: Serialize + ?Sized>(&mut self, key: &str, value: &T) -> Result<(), Error> {
+    /// Names come from our source, and need no escapes.
+    fn field<T: Serialize + ?Sized>(&mut self, name: &'static str, value: &T) -> Result<(), Error> {
         self.comma();
-        write_str(self.out, key);
-        self.out.push(b':');
+        self.out.push(b'"');
+        self.out.extend_from_slice(name.as_bytes());
+        self.out.extend_from_slice(b"\":");
         value.serialize(Encoder { out: self.out })
     }
 
@@ -85,7 +87,7 @@ fn write_str(out: &mut Vec<u8>, text: &str) {
     let bytes = text.as_bytes();
     let mut copied = 0;
     for (at, &byte) in bytes.iter().enumerate() {
-        if is_plain(byte) {
+        if IS_PLAIN[usize::from(byte)] {
             continue;
         }
         let (taken, escape): (usize, &[u8]) = match byte {
@@ -116,10 +118,15 @@ fn write_str(out: &mut Vec<u8>, text: &str) {
     out.push(b'"');
 }
 
-/// A byte that stands for itself; 0xE2 may begin U+2028 and is looked at.
-const fn is_plain(byte: u8) -> bool {
-    !matches!(byte, 0..=0x1F | b'"' | b'\\' | b'<' | b'>' | b'&' | 0xE2)
-}
+/// Bytes that stand for themselves; 0xE2 may begin U+2028 and is looked at.
+static IS_PLAIN: [bool; 256] = {
+    let (mut table, mut byte) = ([false; 256], 0x20);
+    while byte < table.len() {
+        table[byte] = !matches!(byte as u8, b'"' | b'\\' | b'<' | b'>' | b'&' | 0xE2);
+        byte += 1;
+    }
+    table
+};
 
 macro_rules! numbers {
     ($($method:ident $write:ident $kind:ty;)*) => {$(

@@ -2,6 +2,7 @@
 //! fingerprint is kept then.
 
 use crate::wire::peer::Peer;
+use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// What a replica reported as its peers.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -65,12 +66,8 @@ fn fingerprint(peers: &[Peer]) -> u64 {
 }
 
 fn one(peer: &Peer) -> u64 {
-    const OFFSET: u64 = 0xcbf2_9ce4_8422_2325;
-    const PRIME: u64 = 0x0000_0100_0000_01b3;
-    let step = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(PRIME);
-    let hash = peer.id.0.to_le_bytes().into_iter().fold(OFFSET, step);
     // The low bytes add up to the number of peers, so up to 255 of them never give 0.
-    (peer.addr.bytes().fold(hash, step) << 8) | 1
+    (xxh3_64_with_seed(peer.addr.as_bytes(), peer.id.0) << 8) | 1
 }
 
 #[cfg(test)]
