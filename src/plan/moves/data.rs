@@ -458,9 +458,15 @@ fn retracting(view: &View<'_>, dp: &DataPartition) -> Next {
             return wait(format!("{} cannot be removed again: {why}", mv.to.addr));
         }
     }
-    let stays = mv.joined_first && view.keeps_target() && is_member(view, dp) == Some(true);
+    // One that joins when it is complete may have done so meanwhile, and given the group a leader.
+    let is_complete = view.replica(&mv.to.addr).is_some_and(DataReplica::is_repaired);
+    let has_joined = mv.joined_first || is_complete && view.leader().is_some();
+    let stays = has_joined && view.keeps_target() && is_member(view, dp) == Some(true);
     if let (true, Some(disk)) = (stays, dp.disk_on(&mv.to.addr)) {
-        return Next::Change(MoveChange::Created { disk: disk.to_owned(), joined: true });
+        return Next::Change(MoveChange::Created {
+            disk: disk.to_owned(),
+            joined: mv.joined_first,
+        });
     }
     // One replica and a new member without one have no majority, so the member is removed by force.
     // That is safe: the one replica has everything that was committed.

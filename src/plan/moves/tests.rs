@@ -617,6 +617,20 @@ fn a_new_member_that_the_raft_group_needs_is_repaired_after_all() {
 }
 
 #[test]
+fn a_large_replica_that_is_complete_after_all_stays_where_the_raft_group_needs_it() {
+    let mut stage = Stage::new(3).ask_for(Task::Replace, Phase::Leaving, &node(2), &node(4));
+    (0..3).for_each(|_| drop(stage.well()));
+    stage.mv.as_mut().expect("it is being repaired").joined_first = false;
+    stage.change(&MoveChange::Retract { why: Fault::internal("no leader"), doubtful: false });
+    stage.outwait_late_requests(&nodes(&[3]));
+    let next = stage.well();
+    assert!(matches!(next, Next::Change(MoveChange::Created { joined: false, .. })), "{next:?}");
+    stage.outwait_late_requests(&nodes(&[3]));
+    stage.well();
+    assert_eq!(stage.ending, Some(Ending::Done));
+}
+
+#[test]
 fn a_new_member_gives_the_majority_back_where_another_node_is_lost() {
     for (task, phase, from) in
         [(Task::Replace, Phase::Leaving, node(2)), (Task::Add, Phase::Joining, String::new())]
