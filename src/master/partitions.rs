@@ -259,7 +259,7 @@ pub async fn discard_meta_partitions(master: &Master, built: Vec<BuiltMetaPartit
 /// A node that did not answer is not chosen for a while: its disks may hang although its
 /// heartbeats come.
 fn remember_silence(master: &Master, host: &str, why: &CallError) {
-    if !matches!(why, CallError::Refused { .. }) {
+    if matches!(why, CallError::NotSent { .. } | CallError::Unknown { .. }) {
         master.live().reports.creation_unanswered(host, master.env.now().0);
     }
 }

@@ -80,6 +80,9 @@ pub enum CallError {
     /// The node cannot have executed the command.
     #[error("{reason}")]
     NotSent { reason: String },
+    /// Commands to other nodes took every place. This node was not asked.
+    #[error("task {task} is not sent: too many commands wait for their nodes")]
+    NoTurn { task: String },
     /// The node answered with another result than OK.
     #[error("{}", code.refusal_text(message.as_bytes()))]
     Refused { code: ResultCode, message: String },
@@ -182,8 +185,7 @@ impl NodeClient {
         let number = request.header.req_id;
         let by = self.env.now() + limits::NODE_COMMAND_WAITS_MAX;
         let Ok(_place) = self.env.until(by, self.shared.commands.acquire()).await else {
-            let reason = format!("task {id} is not sent: too many commands wait for their nodes");
-            return Err(CallError::NotSent { reason });
+            return Err(CallError::NoTurn { task: id.to_owned() });
         };
         let (_, outcome) = self
             .exchange(request, limits::NODE_REPLY_TIMEOUT, request.header.opcode.may_be_repeated())
