@@ -109,7 +109,7 @@ impl Service {
         if !route.methods.contains(request.method()) {
             return status_only(StatusCode::METHOD_NOT_ALLOWED);
         }
-        let passed_on = proxy::was_passed_on(request.headers());
+        let (since, passed_on) = (self.master.env.now(), proxy::was_passed_on(request.headers()));
         let mut patience = self.waiting.patience(&self.master, route, request.uri(), passed_on);
         if is_limited(route, &self.master.leadership()) {
             if let Err(refused) = self.pass_limiter(route).await {
@@ -117,7 +117,6 @@ impl Service {
             }
         }
         let (head, body) = request.into_parts();
-        let since = self.master.env.now();
         let mut asked = Asked { head: Arc::new(head), body: Held::Stream(body), since };
         if asked.is_small() {
             if let Err(response) = self.hold_body(route, &mut asked).await {
