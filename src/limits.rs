@@ -132,6 +132,8 @@ pub const NODE_ACK_TIMEOUT: Duration = Duration::from_secs(5);
 pub const NODE_REPLY_TIMEOUT: Duration = Duration::from_secs(30);
 /// The largest reply of a node that is read, bytes: far above anything that a node sends.
 pub const PACKET_BODY_BYTES_MAX: usize = 256 << 20;
+/// Room for so much of a packet or frame is made before it has arrived, bytes.
+pub const BODY_BYTES_TRUSTED: usize = 64 << 10;
 /// The largest argument of a packet that is read, bytes.
 pub const PACKET_ARG_BYTES_MAX: usize = 1 << 20;
 
@@ -195,7 +197,7 @@ pub const PROXY_CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 pub const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// Period of noting what needs care, for its age.
 pub const HEALTH_INTERVAL: Duration = Duration::from_secs(10);
-/// Period of loading every meta partition.
+/// Period of loading the meta partitions of volumes that have changed.
 pub const META_LOAD_INTERVAL: Duration = Duration::from_secs(10);
 /// A wall clock has jumped when it is off by more than this between two checks.
 pub const CLOCK_JUMP_MIN: Duration = Duration::from_secs(5);

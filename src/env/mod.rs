@@ -14,6 +14,7 @@ pub mod storage;
 pub mod tls;
 #[cfg(feature = "production")]
 pub mod tokio;
+mod until;
 pub mod vital;
 
 use ::tokio::io::{AsyncRead, AsyncWrite};
@@ -25,6 +26,7 @@ use std::pin::Pin;
 use std::sync::{Arc, OnceLock};
 use std::task::Poll;
 use std::time::Duration;
+pub use until::Until;
 
 pub use storage::{Batch, Durability, Op, Storage, Store, StoreError, View};
 
@@ -234,17 +236,8 @@ impl Env {
     }
 
     /// `future`, or [`Elapsed`] at `deadline`. The future is dropped then.
-    pub async fn until<T>(
-        &self,
-        deadline: Mono,
-        future: impl Future<Output = T>,
-    ) -> Result<T, Elapsed> {
-        let sleep = self.clock.sleep_until(deadline);
-        ::tokio::select! {
-            biased;
-            out = future => Ok(out),
-            () = sleep => Err(Elapsed),
-        }
+    pub fn until<F: Future>(&self, deadline: Mono, future: F) -> Until<'_, F> {
+        Until::new(&*self.clock, deadline, future)
     }
 
     /// Runs a future in the background.

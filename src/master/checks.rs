@@ -62,17 +62,18 @@ impl Troubles {
 
 /// What rounds check of volumes.
 #[derive(Clone, Copy)]
-enum Check {
+pub(super) enum Check {
     DataPartitions,
     MetaPartitions,
     Creation,
+    Loading,
 }
 
 /// Data partitions that are checked before a heartbeat may come in between.
 const CHECKED_AT_A_TIME: usize = 1_000;
 
 /// The volumes to check in this round.
-fn due(master: &Master, check: Check) -> Vec<VolumeId> {
+pub(super) fn due(master: &Master, check: Check) -> Vec<VolumeId> {
     let moment = master.moment();
     let mut live = master.live();
     let live = &mut *live;

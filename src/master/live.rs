@@ -31,8 +31,9 @@ pub struct Live {
     pub reports: Reports,
     /// Volumes that have changed lately.
     pub changed: Changed,
-    /// When their data partitions and meta partitions were checked, and whether they lack some.
-    pub checked: [Checked; 3],
+    /// When their data partitions and meta partitions were checked, whether they lack some, and when
+    /// their meta partitions were loaded.
+    pub checked: [Checked; 4],
     /// What these checks last found.
     pub found: Found,
     /// Carry weights and rotating indexes of host selection.

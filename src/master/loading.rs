@@ -1,5 +1,6 @@
 //! Loads partitions: asks every replica for its contents, to compare them.
 
+use super::checks::{due, Check};
 use super::Master;
 use crate::ids::{PartitionId, Term, VolumeId};
 use crate::model::PartitionKind;
@@ -13,6 +14,7 @@ use crate::wire::request::{LoadDataPartitionRequest, MetaPartitionRequest};
 use crate::wire::task::{status, Subject};
 use futures::future::join_all;
 use futures::stream::{self, StreamExt};
+use std::collections::BTreeSet;
 
 /// Partitions that are loaded at a time, so that a node that does not answer holds up few others.
 const LOADED_AT_A_TIME: usize = 8;
@@ -135,22 +137,24 @@ pub async fn count_dentries(master: &Master, volume: VolumeId) -> Result<u64, Fa
     counts.collect::<Result<Vec<_>, _>>().map(sum)
 }
 
-/// Loads all meta partitions, and forgets the results of deleted ones.
+/// Loads the meta partitions of volumes that are due and those whose replicas differed. Forgets the
+/// results of deleted ones.
 pub(crate) async fn load_meta_partitions(master: &Master, term: Term) {
-    let state = master.state();
+    let (volumes, state) = (due(master, Check::Loading), master.state());
+    let of_volumes = volumes.into_iter().flat_map(|id| state.meta_partitions_of_volume(id));
+    let mut ids: BTreeSet<PartitionId> = of_volumes.map(|mp| mp.partition_id).collect();
     {
         let mut live = master.live();
         live.loaded.retain(|id, _| state.meta_partitions.contains_key(id));
         live.unlike.retain(|id, _| state.meta_partitions.contains_key(id));
+        ids.extend(live.unlike.keys());
     }
     let load = |id| async move {
         if master.ready_term() == Some(term) {
             load_meta_partition(master, id).await;
         }
     };
-    stream::iter(state.meta_partitions.keys().copied())
-        .for_each_concurrent(LOADED_AT_A_TIME, load)
-        .await;
+    stream::iter(ids).for_each_concurrent(LOADED_AT_A_TIME, load).await;
 }
 
 fn read(host: &str, body: &[u8]) -> Option<MetaPartitionLoadResponse> {

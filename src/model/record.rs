@@ -136,6 +136,9 @@ macro_rules! record {
             pub extra: $crate::model::record::Extra,
         }
 
+        /// JSON has no NaN. With this, two states compare a record that they share by its address.
+        impl Eq for $Name {}
+
         impl $Name {
             /// What requests set, and replies show, as it is stored.
             pub const ATTRIBUTES: &'static [$crate::model::attribute::Attribute<Self>] = &[$($(

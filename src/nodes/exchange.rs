@@ -140,7 +140,7 @@ async fn read(stream: &mut dyn Io, into: &mut [u8]) -> Result<(), ExchangeError>
 
 /// Reads a body piece by piece, so that a wrong length in a header takes no memory.
 async fn read_body(stream: &mut dyn Io, len: usize) -> Result<Bytes, ExchangeError> {
-    let mut body = Vec::new();
+    let mut body = Vec::with_capacity(len.min(limits::BODY_BYTES_TRUSTED));
     let got =
         stream.take(len as u64).read_to_end(&mut body).await.map_err(ExchangeError::NoReply)?;
     if got < len {

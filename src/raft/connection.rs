@@ -72,8 +72,8 @@ pub async fn read_frame(
     env.until(deadline, stream.read_exact(&mut start)).await??;
     let header = FrameHeader::decode(&start).map_err(malformed)?;
     // Piece by piece, so that a wrong length in a header takes no memory.
-    let mut body = Vec::new();
     let len = header.body_len();
+    let mut body = Vec::with_capacity(len.min(limits::BODY_BYTES_TRUSTED));
     env.until(
         env.now() + limits::RAFT_FRAME_TIMEOUT,
         stream.take(len as u64).read_to_end(&mut body),

@@ -43,11 +43,20 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
                 snapshot: progress.state == ProgressState::Snapshot,
             })
         };
-        let member = |(id, member): (&MasterId, &Member)| {
-            let clock_ahead = self.clocks.found.get(id).copied();
-            (*id, MemberStatus { member: member.clone(), progress: progress(id), clock_ahead })
-        };
-        let status = Status {
+        let mut shown = self.shared.status.lock();
+        let shown = Arc::make_mut(&mut shown);
+        let mut members = std::mem::take(&mut shown.members);
+        if !members.iter().map(|(id, shown)| (id, &shown.member)).eq(&self.membership.members) {
+            let new = |(id, member): (&MasterId, &Member)| {
+                (*id, MemberStatus { member: member.clone(), progress: None, clock_ahead: None })
+            };
+            members = self.membership.members.iter().map(new).collect();
+        }
+        for (id, shown) in &mut members {
+            shown.progress = progress(id);
+            shown.clock_ahead = self.clocks.found.get(id).copied();
+        }
+        *shown = Status {
             id: self.options.id,
             incarnation: self.identity.incarnation,
             role,
@@ -57,8 +66,7 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
             last: Index(log.last_index()),
             proposals_waiting: self.waiters.len(),
             reads_waiting: self.reads.len(),
-            members: self.membership.members.iter().map(member).collect(),
+            members,
         };
-        *self.shared.status.lock() = Arc::new(status);
     }
 }

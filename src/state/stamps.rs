@@ -4,6 +4,7 @@ use super::digest;
 use crate::ids::{PartitionId, VolumeId};
 use crate::model::Key;
 use imbl::OrdMap;
+use std::sync::Arc;
 
 /// The stamp of one key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,7 +26,8 @@ impl Stamp {
 pub(super) struct Stamps {
     data_partitions: OrdMap<(VolumeId, PartitionId), Stamp>,
     meta_partitions: OrdMap<(VolumeId, PartitionId), Stamp>,
-    others: OrdMap<Vec<u8>, Stamp>,
+    /// A change copies a node of the map, and shares its keys.
+    others: OrdMap<Arc<[u8]>, Stamp>,
 }
 
 fn place(key: &[u8]) -> Option<Key> {
@@ -58,7 +60,7 @@ impl Stamps {
             (Some(Key::MetaPartition(volume, id)), None) => {
                 self.meta_partitions.remove(&(volume, id))
             }
-            (_, Some(stamp)) => self.others.insert(key.to_vec(), stamp),
+            (_, Some(stamp)) => self.others.insert(key.into(), stamp),
             (_, None) => self.others.remove(key),
         };
         let share = |stamp: Option<Stamp>| stamp.map_or(0, Stamp::share);
