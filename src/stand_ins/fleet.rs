@@ -1,6 +1,7 @@
 //! The shared state of all stand-in nodes, and the functions by which tests control them.
 
 use super::files::Files;
+use super::report::Said;
 use super::serve::Server;
 use crate::env::Env;
 use crate::wire::peer::Peer;
@@ -103,6 +104,10 @@ pub enum Mishap {
     Twice,
     /// Done and answered; what the node has to report by HTTP never comes.
     LoseReport,
+    /// Done and answered; then the node's process ends, and starts again at once.
+    Restart,
+    /// The same without the answer.
+    Crash,
 }
 
 /// Faults of the next operations, by opcode: which, and how many times more.
@@ -141,7 +146,7 @@ pub struct LogEntry {
     /// The task's request id.
     #[serde(skip)]
     pub uuid: String,
-    pub request: Value,
+    pub request: Arc<Value>,
 }
 
 /// A request that breaks a node of v3.5.3, and that no master may send.
@@ -170,6 +175,7 @@ pub(super) struct Node {
     pub bad_disks: Vec<Value>,
     pub over: Map<String, Value>,
     pub over_part: BTreeMap<u64, Map<String, Value>>,
+    pub said: BTreeMap<u64, Said>,
     pub answers: BTreeMap<u8, Bytes>,
     pub mishaps: Mishaps,
     /// Meta partitions of which a backup is kept.
@@ -185,6 +191,8 @@ pub(super) struct Node {
     pub is_loading: bool,
     /// Wakes the task that writes the partitions to disk.
     pub changed: Arc<tokio::sync::Notify>,
+    /// Ends its process ([`Mishap::Restart`], [`Mishap::Crash`]).
+    pub restarts: Arc<tokio::sync::Notify>,
 }
 
 #[derive(Default)]
@@ -603,6 +611,7 @@ impl Node {
             bad_disks: Vec::new(),
             over: Map::new(),
             over_part: BTreeMap::new(),
+            said: BTreeMap::new(),
             answers: BTreeMap::new(),
             mishaps: Mishaps::default(),
             backups: BTreeSet::new(),
@@ -612,6 +621,7 @@ impl Node {
             is_cut_off: false,
             is_loading: false,
             changed: Arc::default(),
+            restarts: Arc::default(),
         }
     }
 }

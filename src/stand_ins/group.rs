@@ -3,7 +3,6 @@
 
 use super::fleet::{Breach, Kind, Part, State};
 use crate::wire::peer::Peer;
-use std::collections::BTreeSet;
 
 /// A master knows by then that a node is silent.
 const NOTICED_AFTER: i64 = 30_000_000_000;
@@ -25,25 +24,27 @@ impl State {
     }
 
     /// Members whose nodes are up, can be reached, and have their replica.
-    fn live(&self, kind: Kind, pid: u64, members: &[Peer]) -> BTreeSet<u64> {
-        let holders = self.nodes.iter().filter(|node| {
-            let view = &node.view;
-            let takes_part = view.parts.get(&pid).is_some_and(Part::is_member);
-            view.kind == kind && view.up && !node.is_cut_off && takes_part
-        });
-        let holders: BTreeSet<u64> = holders.map(|node| node.view.id).collect();
-        members.iter().map(|peer| peer.id.0).filter(|id| holders.contains(id)).collect()
+    fn live<'a>(
+        &'a self,
+        kind: Kind,
+        pid: u64,
+        members: &'a [Peer],
+    ) -> impl Iterator<Item = u64> + 'a {
+        members.iter().map(|peer| peer.id.0).filter(move |id| {
+            self.nodes.iter().any(|node| {
+                let view = &node.view;
+                let is_up = view.id == *id && view.kind == kind && view.up && !node.is_cut_off;
+                is_up && view.parts.get(&pid).is_some_and(Part::is_member)
+            })
+        })
     }
 
     /// A partition's leader is its live member with the lowest id unless told otherwise; none
     /// without a majority.
     pub fn leader(&self, kind: Kind, pid: u64, members: &[Peer]) -> Option<u64> {
-        let live = self.live(kind, pid, members);
-        if live.len() * 2 <= members.len() {
-            return None;
-        }
-        let told = self.leaders.get(&(kind, pid)).copied().filter(|id| live.contains(id));
-        told.or_else(|| live.first().copied())
+        let (told, mut live) = (self.leaders.get(&(kind, pid)), 0);
+        let first = self.live(kind, pid, members).inspect(|_| live += 1);
+        first.min_by_key(|id| (Some(id) != told, *id)).filter(|_| live * 2 > members.len())
     }
 
     /// The members that a node's replica knows.
@@ -96,7 +97,7 @@ impl State {
         self.leader(kind, pid, &members).ok_or(NO_LEADER)?;
         let others: Vec<Peer> =
             members.iter().filter(|peer| peer.id != remove.id).cloned().collect();
-        let down = others.len() - self.live(kind, pid, &others).len();
+        let down = others.len() - self.live(kind, pid, &others).count();
         let (left, majority) = (members.len() - down, members.len() / 2 + 1);
         if left < majority + members.len() % 2 {
             return Err(format!("{down} other members are down, so {} stays", remove.addr));

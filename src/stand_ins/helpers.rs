@@ -109,7 +109,15 @@ impl Fleet {
             env.sleep(JOB).await;
         }
         task["Response"] = response;
-        let _ = self.ask(env, addr, Method::POST, helper.paths().1, task.to_string().into()).await;
+        let _ = self
+            .ask::<serde::de::IgnoredAny>(
+                env,
+                addr,
+                Method::POST,
+                helper.paths().1,
+                task.to_string().into(),
+            )
+            .await;
     }
 }
 

@@ -3,12 +3,13 @@
 use crate::api::follower_views::VIEW_AGE_MS;
 use crate::env::{Elapsed, Env, Mono, Stream};
 use bytes::Bytes;
+use futures::future::select;
 use http::{Method, Request, StatusCode};
 use http_body_util::{BodyExt, Full};
 use std::io;
 use std::mem::MaybeUninit;
 use std::net::SocketAddr;
-use std::pin::Pin;
+use std::pin::{pin, Pin};
 use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -52,9 +53,11 @@ pub async fn call(
     let no_answer = |error: hyper::Error| CallError::NoAnswer(error.to_string());
     let (mut sender, connection) =
         hyper::client::conn::http1::handshake(HyperIo(stream)).await.map_err(no_answer)?;
-    let driver = env.spawn("http client", async move {
+    let drives = async move {
+        // The exchange learns of its end.
         let _ = connection.await;
-    });
+        std::future::pending().await
+    };
     let request = Request::builder()
         .method(method)
         .uri(target)
@@ -74,8 +77,9 @@ pub async fn call(
         let body = reply.into_body().collect().await.map_err(no_answer)?.to_bytes();
         Ok(Answer { status, body, view_age })
     };
-    let answer = env.until(answer_by, exchange).await;
-    driver.abort();
+    let (exchange, drives) = (pin!(exchange), pin!(drives));
+    let answer = env.until(answer_by, select(exchange, drives)).await;
+    let answer = answer.map(|first| first.factor_first().0);
     answer.unwrap_or_else(|Elapsed| Err(CallError::NoAnswer("i/o timeout".into())))
 }
 

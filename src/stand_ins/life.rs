@@ -18,6 +18,8 @@ const FINAL_REFUSAL: &str = "DataNode mediaType not match";
 const TRIES: u32 = 3;
 /// A process that ended by itself is started again after this time, as by a supervisor.
 const SUPERVISOR_WAITS: Duration = Duration::from_secs(2);
+/// One that is restarted on purpose is back after this time.
+const RESTARTS_AFTER: Duration = Duration::from_millis(1);
 /// Between two looks at the ids of the other data nodes.
 const COMPARE_EVERY: Duration = Duration::from_secs(10);
 
@@ -42,21 +44,38 @@ pub fn registration(kind: Kind, addr: &str, zone: &str, media: &str) -> String {
 impl Fleet {
     /// The process of one node on a host of its own, until it is killed.
     pub async fn run(self: Arc<Self>, env: Env, addr: String) {
-        let loads = |is| self.lock().node(&addr).into_iter().for_each(|node| node.is_loading = is);
+        let Some(restarts) = self.lock().node(&addr).map(|node| node.restarts.clone()) else {
+            return;
+        };
+        loop {
+            self.start(&env, &addr).await;
+            let works = async {
+                loop {
+                    env.sleep(COMPARE_EVERY).await;
+                    self.compare_ids(&env, &addr).await;
+                }
+            };
+            tokio::select! {
+                biased;
+                () = restarts.notified() => self.down(&addr),
+                () = works => {}
+            }
+            env.sleep(RESTARTS_AFTER).await;
+        }
+    }
+
+    /// Starts the process until it has loaded its replicas.
+    async fn start(self: &Arc<Self>, env: &Env, addr: &str) {
+        let loads = |is| self.lock().node(addr).into_iter().for_each(|node| node.is_loading = is);
         loads(true);
         loop {
-            self.register(&env, &addr).await;
-            self.up(&env, &addr).await.expect("a fresh host's address is free");
-            if self.load(&env, &addr).await.is_ok() {
-                break;
+            self.register(env, addr).await;
+            self.up(env, addr).await.expect("a fresh host's address is free");
+            if self.load(env, addr).await.is_ok() {
+                return loads(false);
             }
-            self.down(&addr);
+            self.down(addr);
             env.sleep(SUPERVISOR_WAITS).await;
-        }
-        loads(false);
-        loop {
-            env.sleep(COMPARE_EVERY).await;
-            self.compare_ids(&env, &addr).await;
         }
     }
 

@@ -8,6 +8,7 @@ use crate::env::Env;
 use crate::limits::WAITING_FOR_LEADER;
 use ::http::{Method, StatusCode};
 use bytes::Bytes;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::time::Duration;
 
@@ -40,14 +41,14 @@ impl Failure {
 impl Fleet {
     /// Asks in the name of the node `who`. The first answer with status 200 that is JSON counts;
     /// after any other status the next master is asked at once.
-    pub(super) async fn ask(
+    pub(super) async fn ask<T: DeserializeOwned>(
         &self,
         env: &Env,
         who: &str,
         method: Method,
         target: &str,
         body: Bytes,
-    ) -> Result<Value, Failure> {
+    ) -> Result<T, Failure> {
         let known = self.lock().answered_last.get(who).copied();
         let mut failure = Failure::Unreachable;
         for n in known.into_iter().chain(0..self.masters.len()) {
@@ -80,7 +81,7 @@ impl Fleet {
 
     /// The data of a good reply. A refusal ends the question: no other master is asked.
     pub(super) async fn get(&self, env: &Env, who: &str, target: &str) -> Result<Value, Failure> {
-        let mut reply = self.ask(env, who, Method::GET, target, Bytes::new()).await?;
+        let mut reply: Value = self.ask(env, who, Method::GET, target, Bytes::new()).await?;
         match reply["code"].as_i64() {
             Some(0) => Ok(reply["data"].take()),
             _ => Err(Failure::Refused(reply["msg"].as_str().unwrap_or_default().to_owned())),

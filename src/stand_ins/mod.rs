@@ -17,6 +17,7 @@ mod masters;
 pub mod packets;
 mod report;
 mod serve;
+mod task;
 
 pub use files::{Order, LIMITED_VOLUME, UID};
 pub use fleet::{

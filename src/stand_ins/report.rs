@@ -1,12 +1,15 @@
 //! Makes the heartbeat response of a node.
 
+use super::files::LIMITED_VOLUME;
 use super::fleet::{Kind, Node, Part, State};
 use crate::go::List;
 use crate::wire::peer::Peer;
 use crate::wire::report::{QuotaReportInfo, UidReportSpaceInfo};
 use serde::ser::SerializeMap;
 use serde::{Serialize, Serializer};
+use serde_json::value::{to_raw_value, RawValue};
 use serde_json::{json, Map, Value};
+use std::collections::BTreeMap;
 
 const GIB: u64 = 1 << 30;
 /// Capacity of a data node, and of each of its two disks together.
@@ -18,17 +21,25 @@ const DISKS: [&str; 2] = ["/disk1", "/disk2"];
 /// What a node reports of a partition.
 #[derive(Serialize)]
 #[serde(untagged)]
-pub(super) enum Report<'a> {
+enum Report<'a> {
     Data(DataPartition<'a>),
     Meta(MetaPartition<'a>),
     /// With the members that [`super::Fleet::report`] has set.
     Changed(Value),
 }
 
+/// The last report of a replica, with what it was made from. Most reports repeat the last one.
+pub(super) struct Said {
+    part: Part,
+    leads: bool,
+    cursor: Option<u64>,
+    text: Box<RawValue>,
+}
+
 /// The report of a replica. There are many in each heartbeat, so it is serialized directly.
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
-pub(super) struct DataPartition<'a> {
+struct DataPartition<'a> {
     vol_name: &'a str,
     #[serde(rename = "PartitionID")]
     partition_id: u64,
@@ -50,7 +61,7 @@ pub(super) struct DataPartition<'a> {
 
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
-pub(super) struct MetaPartition<'a> {
+struct MetaPartition<'a> {
     #[serde(rename = "PartitionID")]
     partition_id: u64,
     start: u64,
@@ -78,10 +89,10 @@ pub(super) struct MetaPartition<'a> {
 
 /// An object with one member more, unless it has that already.
 #[derive(Clone, Debug)]
-pub(super) struct With<T> {
-    pub members: Map<String, Value>,
-    pub name: &'static str,
-    pub value: T,
+struct With<T> {
+    members: Map<String, Value>,
+    name: &'static str,
+    value: T,
 }
 
 impl<T: Serialize> Serialize for With<T> {
@@ -96,19 +107,32 @@ impl<T: Serialize> Serialize for With<T> {
 }
 
 /// The response of the node `addr` to a heartbeat, with the changes of [`super::Fleet::report`].
-pub(super) fn heartbeat<'a>(state: &'a State, addr: &str) -> Option<With<Vec<Report<'a>>>> {
+pub(super) fn heartbeat(state: &mut State, addr: &str) -> Option<Vec<u8>> {
+    let mut before = std::mem::take(&mut state.node(addr)?.said);
     let node = state.nodes.iter().find(|node| node.view.addr == addr)?;
+    let say = |(pid, part): (&u64, &Part)| {
+        let (leads, cursor) = (leads(state, node, *pid, part), state.files.cursor(*pid));
+        let is_plain = node.over_part.is_empty() && part.vol != LIMITED_VOLUME;
+        let holds = |said: &Said| (said.leads, said.cursor, &said.part) == (leads, cursor, part);
+        let said = before.remove(pid).filter(|said| is_plain && holds(said)).unwrap_or_else(|| {
+            let text = to_raw_value(&report(state, node, (pid, part))).expect("a report is JSON");
+            Said { part: part.clone(), leads, cursor, text }
+        });
+        (*pid, said)
+    };
+    let said: BTreeMap<u64, Said> = node.view.parts.iter().map(say).collect();
     let (head, name) = match node.view.kind {
         Kind::Data => (data(node), "PartitionReports"),
         Kind::Meta => (meta(node), "MetaPartitionReports"),
     };
     let Value::Object(mut members) = head else { return None };
     members.extend(node.over.clone());
-    Some(With {
-        members,
-        name,
-        value: node.view.parts.iter().map(|part| report(state, node, part)).collect(),
-    })
+    let value: Vec<&RawValue> = said.values().map(|said| &*said.text).collect();
+    let response = serde_json::to_vec(&With { members, name, value }).expect("an object is JSON");
+    if node.over_part.is_empty() {
+        state.node(addr)?.said = said;
+    }
+    Some(response)
 }
 
 /// Inodes that a node reports of a meta partition.
@@ -136,9 +160,8 @@ fn report<'a>(state: &State, node: &'a Node, part: (&u64, &'a Part)) -> Report<'
     Report::Changed(changed)
 }
 
-fn leads(state: &State, node: &Node, pid: u64) -> bool {
-    let peers = node.view.parts.get(&pid).map(|part| part.peers.as_slice()).unwrap_or_default();
-    state.leader(node.view.kind, pid, peers) == Some(node.view.id)
+fn leads(state: &State, node: &Node, pid: u64, part: &Part) -> bool {
+    state.leader(node.view.kind, pid, &part.peers) == Some(node.view.id)
 }
 
 fn data(node: &Node) -> Value {
@@ -172,7 +195,7 @@ fn data_partition<'a>(
         total: part.total,
         used: state.used_bytes(*pid),
         disk_path: &part.disk,
-        is_leader: leads(state, node, *pid),
+        is_leader: leads(state, node, *pid, part),
         extent_count: 64,
         need_compare: true,
         decommission_repair_progress: 1.0 / f64::from(1 + part.lacking),
@@ -207,7 +230,7 @@ fn meta_partition<'a>(
         status: if cursor >= Some(part.end) { 1 } else { 2 },
         size: 100,
         max_inode_id: cursor.unwrap_or(part.start.max(1)),
-        is_leader: leads(state, node, *pid),
+        is_leader: leads(state, node, *pid, part),
         vol_name: &part.vol,
         inode_cnt: 1,
         dentry_cnt: 0,

@@ -3,7 +3,7 @@
 use super::fleet::{Fleet, Kind, Mishap, Part};
 use super::handle::{handle, response_path, Delivery, Outcome, Post};
 use super::http;
-use super::report::With;
+use super::task::Task;
 use super::{packets, report, LogEntry};
 use crate::env::{Batch, Durability, Env, Listener, Store, Stream, TaskHandle};
 use crate::wire::opcode::Opcode;
@@ -11,7 +11,9 @@ use crate::wire::packet::Packet;
 use crate::wire::result_code::ResultCode;
 use ::http::Method;
 use bytes::Bytes;
-use serde_json::{json, Value};
+use serde::de::IgnoredAny;
+use serde::Deserialize;
+use serde_json::json;
 use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
@@ -25,10 +27,14 @@ const CALL_BACK_AGAIN: Duration = Duration::from_secs(3);
 const LOOK_AGAIN: Duration = Duration::from_millis(500);
 /// The code of "volume not exists", which ends a partition's creation.
 const VOL_NOT_EXISTS: i64 = 7;
-/// The member of a task that a node fills in.
-const RESPONSE: &str = "Response";
 /// The only key of a node's store.
 const STORE_KEY: &[u8] = b"node";
+
+/// A reply of which only the code matters.
+#[derive(Deserialize)]
+struct Code {
+    code: Option<i64>,
+}
 
 /// The running part of a node.
 pub(super) struct Server {
@@ -90,6 +96,11 @@ impl Fleet {
         Ok(store)
     }
 
+    /// Ends the node's process, unless that is still starting. It is back at once.
+    fn restart(&self, addr: &str) {
+        self.lock().node(addr).into_iter().for_each(|node| node.restarts.notify_waiters());
+    }
+
     /// Waits until the node has lost a partition and got it back, `patience` at most.
     async fn is_back(&self, env: &Env, addr: &str, pid: u64, patience: Duration) {
         let until = env.now() + patience;
@@ -106,26 +117,19 @@ impl Fleet {
     }
 
     /// Posts the task back with its response.
-    async fn respond(&self, env: &Env, addr: &str, task: Value, post: Post) {
-        let Value::Object(mut members) = task else { return };
-        members.remove(RESPONSE);
-        let (kind, body) = {
+    async fn respond(&self, env: &Env, addr: &str, task: Task, post: Post) {
+        let (kind, response) = {
             let mut state = self.lock();
             let Some(kind) = state.node(addr).map(|node| node.view.kind) else { return };
-            let body = match post {
-                Post::Heartbeat => serde_json::to_string(&With {
-                    members,
-                    name: RESPONSE,
-                    value: report::heartbeat(&state, addr),
-                }),
-                Post::Response(value) => {
-                    serde_json::to_string(&With { members, name: RESPONSE, value })
-                }
+            let response = match post {
+                Post::Heartbeat => report::heartbeat(&mut state, addr),
+                Post::Response(value) => Some(value.to_string().into_bytes()),
             };
-            (kind, body.expect("an object is JSON"))
+            (kind, response)
         };
+        let Some(body) = response.and_then(|response| task.answered(&response)) else { return };
         // A node of v3.5.3 does not send a lost report again.
-        let _ = self.ask(env, addr, Method::POST, response_path(kind), body.into()).await;
+        let _ = self.ask::<IgnoredAny>(env, addr, Method::POST, response_path(kind), body).await;
     }
 
     /// What a v3.5.3 meta node asks its master while it creates a partition. False: the volume does
@@ -133,12 +137,8 @@ impl Fleet {
     async fn call_back(&self, env: &Env, addr: &str, volume: &str) -> bool {
         let target = format!("/admin/getVol?{}", http::query(&[("name", volume)]));
         for _ in 0..CALL_BACKS_MAX {
-            match self
-                .ask(env, addr, Method::GET, &target, Bytes::new())
-                .await
-                .ok()
-                .and_then(|reply| reply["code"].as_i64())
-            {
+            let reply = self.ask::<Code>(env, addr, Method::GET, &target, Bytes::new()).await;
+            match reply.ok().and_then(|reply| reply.code) {
                 Some(0) => return true,
                 Some(VOL_NOT_EXISTS) => return false,
                 _ => env.sleep(CALL_BACK_AGAIN).await,
@@ -191,7 +191,7 @@ async fn keep(fleet: Arc<Fleet>, addr: String, store: Arc<dyn Store>) {
 async fn serve(fleet: &Arc<Fleet>, env: &Env, addr: &str, mut stream: Stream) -> io::Result<()> {
     loop {
         let packet = packets::read(&mut stream).await?;
-        let task: Value = serde_json::from_slice(&packet.data).unwrap_or_else(|_| json!({}));
+        let task = Task::of(&packet);
         let (opcode, pid) = (packet.header.opcode, packet.header.partition_id);
         let mishap = {
             let mut state = fleet.lock();
@@ -202,13 +202,13 @@ async fn serve(fleet: &Arc<Fleet>, env: &Env, addr: &str, mut stream: Stream) ->
                 op: opcode.0,
                 pid: pid.0,
                 req: packet.header.req_id,
-                id: task["ID"].clone(),
-                uuid: task["RequestID"].as_str().unwrap_or_default().to_owned(),
-                request: task["Request"].clone(),
+                id: task.id.clone(),
+                uuid: task.request_id.clone(),
+                request: task.request.clone(),
             });
-            state.next_mishap(addr, opcode.0, partition(&packet, &task))
+            state.next_mishap(addr, opcode.0, task.partition)
         };
-        tracing::debug!(node = addr, op = opcode.0, partition = partition(&packet, &task), ?mishap, request = %task["Request"], "a packet came");
+        tracing::debug!(node = addr, op = opcode.0, partition = task.partition, ?mishap, request = %task.request, "a packet came");
         let _late = matches!(
             mishap,
             Some(Mishap::AnswerLate(_) | Mishap::DoLate(_) | Mishap::DoOnceBack(_))
@@ -232,9 +232,7 @@ async fn serve(fleet: &Arc<Fleet>, env: &Env, addr: &str, mut stream: Stream) ->
                 continue;
             }
             Some(Mishap::DoLate(time)) => env.sleep(time).await,
-            Some(Mishap::DoOnceBack(time)) => {
-                fleet.is_back(env, addr, partition(&packet, &task), time).await
-            }
+            Some(Mishap::DoOnceBack(time)) => fleet.is_back(env, addr, task.partition, time).await,
             _ => {}
         }
         let delivery = match mishap {
@@ -248,6 +246,10 @@ async fn serve(fleet: &Arc<Fleet>, env: &Env, addr: &str, mut stream: Stream) ->
                 execute(fleet, env, addr, &packet, Delivery::Again, &task).await;
             }
             Some(Mishap::AnswerLate(time)) => env.sleep(time).await,
+            Some(Mishap::Crash) => {
+                fleet.restart(addr);
+                return Ok(());
+            }
             Some(Mishap::LoseReply) => {
                 stream.abort();
                 return Ok(());
@@ -259,14 +261,13 @@ async fn serve(fleet: &Arc<Fleet>, env: &Env, addr: &str, mut stream: Stream) ->
         if created && reply.header.result_code == ResultCode::OK {
             let mut state = fleet.lock();
             if let Some(kind) = state.node(addr).map(|node| node.view.kind) {
-                state
-                    .answered
-                    .entry((kind, partition(&packet, &task)))
-                    .or_default()
-                    .insert(addr.to_owned());
+                state.answered.entry((kind, task.partition)).or_default().insert(addr.to_owned());
             }
         }
         packets::write(&mut stream, &reply).await?;
+        if mishap == Some(Mishap::Restart) {
+            fleet.restart(addr);
+        }
     }
 }
 
@@ -279,36 +280,28 @@ fn deletes(opcode: Opcode) -> Option<Kind> {
     }
 }
 
-/// The partition that a packet is about.
-fn partition(packet: &Packet, task: &Value) -> u64 {
-    let of = |key: &str| task["Request"][key].as_u64();
-    of("PartitionId").or(of("PartitionID")).unwrap_or(packet.header.partition_id.0)
-}
-
 async fn execute(
     fleet: &Arc<Fleet>,
     env: &Env,
     addr: &str,
     packet: &Packet,
     delivery: Delivery,
-    task: &Value,
+    task: &Task,
 ) -> Packet {
     let (opcode, pid) = (packet.header.opcode, packet.header.partition_id);
     if opcode == Opcode::CREATE_META_PARTITION && fleet.options.meta_calls_back {
-        let volume = task["Request"]["VolName"].as_str().unwrap_or_default();
+        let volume = task.request["VolName"].as_str().unwrap_or_default();
         if !fleet.call_back(env, addr, volume).await {
             return packet.reply(ResultCode::ERR, Bytes::from_static(b"vol not exists"));
         }
     }
     if let Some(kind) = deletes(opcode) {
-        fleet.announce_deletion(addr, kind, partition(packet, task), true);
+        fleet.announce_deletion(addr, kind, task.partition, true);
     }
     let (outcome, answer) = {
         let mut state = fleet.lock();
         state.is_late = matches!(delivery, Delivery::Late | Delivery::Again);
-        // Packets that data nodes send to each other too carry no task.
-        let request = task.get("Request").unwrap_or(task);
-        let outcome: Outcome = handle(&mut state, addr, opcode, pid.0, delivery, request);
+        let outcome: Outcome = handle(&mut state, addr, opcode, pid.0, delivery, &task.request);
         let answer = state.node(addr).and_then(|node| node.answers.get(&opcode.0).cloned());
         (outcome, answer)
     };

@@ -2,6 +2,7 @@
 
 use super::Violation;
 use std::collections::BTreeMap;
+use xxhash_rust::xxh3::{xxh3_128_with_seed, xxh3_64};
 
 /// How often a task is sent at most.
 pub const SENDS_MAX: u32 = 5;
@@ -17,8 +18,8 @@ pub fn sent(master: usize, leads: bool) -> Result<(), Violation> {
 /// The tasks seen so far.
 #[derive(Default)]
 pub struct Tasks {
-    /// Packets by node and the task's request id.
-    received: BTreeMap<(String, String), u32>,
+    /// Packets by a hash of node and the task's request id.
+    received: BTreeMap<u128, u32>,
 }
 
 impl Tasks {
@@ -27,7 +28,8 @@ impl Tasks {
         if request.is_empty() {
             return Ok(());
         }
-        let count = self.received.entry((node.to_owned(), request.to_owned())).or_default();
+        let key = xxh3_128_with_seed(request.as_bytes(), xxh3_64(node.as_bytes()));
+        let count = self.received.entry(key).or_default();
         *count += 1;
         match *count <= SENDS_MAX {
             true => Ok(()),

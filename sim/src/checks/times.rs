@@ -23,17 +23,18 @@ pub fn outcome(store: &[Pair]) -> u64 {
 }
 
 fn without_times(text: &[u8]) -> String {
-    let mut said = String::new();
+    let mut said = String::with_capacity(text.len());
     let mut rest = text;
     while let Some(first) = rest.first() {
         let digits = rest.iter().take_while(|byte| byte.is_ascii_digit()).count();
-        let is_date = is_date(rest);
+        let is_date = digits > 0 && is_date(rest);
         let is_number =
             digits >= DIGITS_OF_IDS || DIGITS_OF_TIMES.contains(&digits) && *first == b'1';
         let length = if is_date { FORM.len() } else { digits.max(1) };
-        match is_date || is_number {
-            true => said.push('T'),
-            false => said.push_str(&rest[..length].escape_ascii().to_string()),
+        match *first {
+            _ if is_date || is_number => said.push('T'),
+            b' '..=b'~' => said.extend(rest[..length].iter().copied().map(char::from)),
+            other => said.extend(other.escape_ascii().map(char::from)),
         }
         rest = &rest[length..];
     }

@@ -5,6 +5,7 @@ use super::HostId;
 use cfs_master::env::{Clock, Mono, Wall};
 use std::future::Future;
 use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -15,7 +16,7 @@ pub const WALL_AT_START: i64 = 1_767_225_600 * 1_000_000_000;
 /// trust its own clock to this degree.
 pub const DRIFT_PPM_MAX: i64 = 200_000;
 
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 struct Setting {
     /// Parts per million that the host's clock gains on virtual time.
     drift_ppm: i64,
@@ -32,21 +33,25 @@ pub struct HostClock {
     timers: Arc<Timers>,
     wall_at_start: i64,
     setting: Mutex<Setting>,
+    /// Few clocks ever are, and the others are read without the lock.
+    is_set: AtomicBool,
 }
 
 impl HostClock {
     pub fn new(host: HostId, timers: Arc<Timers>, wall_at_start: i64) -> Self {
-        let setting = Setting {
-            drift_ppm: 0,
-            virtual_base: Duration::ZERO,
-            mono_base: Duration::ZERO,
-            wall_offset: 0,
-        };
-        Self { host, timers, wall_at_start, setting: Mutex::new(setting) }
+        Self { host, timers, wall_at_start, setting: Mutex::default(), is_set: false.into() }
     }
 
     fn setting(&self) -> Setting {
-        *self.setting.lock().expect("lock")
+        match self.is_set.load(Ordering::Relaxed) {
+            true => *self.setting.lock().expect("lock"),
+            false => Setting::default(),
+        }
+    }
+
+    fn set(&self, setting: Setting) {
+        *self.setting.lock().expect("lock") = setting;
+        self.is_set.store(true, Ordering::Relaxed);
     }
 
     fn mono_at(setting: Setting, now: Duration) -> Duration {
@@ -62,21 +67,18 @@ impl HostClock {
     /// From now on the clock gains `ppm` parts per million (negative: loses).
     pub fn set_drift(&self, ppm: i64) {
         assert!(ppm.abs() <= DRIFT_PPM_MAX, "drift of {ppm} ppm");
-        let now = self.timers.now();
-        let mut setting = self.setting.lock().expect("lock");
-        *setting = Setting {
-            drift_ppm: ppm,
-            virtual_base: now,
-            mono_base: Self::mono_at(*setting, now),
-            ..*setting
-        };
-        drop(setting);
-        self.timers.wake_all_of(self.host);
+        let (now, setting) = (self.timers.now(), self.setting());
+        if ppm != setting.drift_ppm {
+            let mono_base = Self::mono_at(setting, now);
+            self.set(Setting { drift_ppm: ppm, virtual_base: now, mono_base, ..setting });
+            self.timers.wake_all_of(self.host);
+        }
     }
 
     /// Moves the wall clock by `nanos`, forwards or backwards; the monotonic clock does not notice.
     pub fn jump(&self, nanos: i64) {
-        self.setting.lock().expect("lock").wall_offset += nanos;
+        let setting = self.setting();
+        self.set(Setting { wall_offset: setting.wall_offset + nanos, ..setting });
     }
 
     /// Sets the wall clock right and takes the drift away.
@@ -128,9 +130,11 @@ impl Future for HostSleep {
             if mono >= this.at.0 {
                 return Poll::Ready(());
             }
-            let left =
-                (this.at.0 - mono).as_nanos() * 1_000_000 / (1_000_000 + setting.drift_ppm) as u128;
-            this.sleep.reset(now.saturating_add(nanos(left + 1)));
+            let left = match (this.at.0 - mono, setting.drift_ppm) {
+                (left, 0) => left,
+                (left, ppm) => nanos(left.as_nanos() * 1_000_000 / (1_000_000 + ppm) as u128 + 1),
+            };
+            this.sleep.reset(now.saturating_add(left));
             if Pin::new(&mut this.sleep).poll(cx).is_pending() {
                 return Poll::Pending;
             }
@@ -141,7 +145,7 @@ impl Future for HostSleep {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::sync::atomic::{AtomicU64, Ordering};
+    use std::sync::atomic::AtomicU64;
 
     #[test]
     fn a_fast_clock_gains_and_a_jump_leaves_monotonic_time_alone() {

@@ -10,13 +10,45 @@ use cfs_master::env::storage::Pair;
 use cfs_master::env::{Batch, BoxFuture, Durability, Op, Storage, Store, StoreError, View};
 use imbl::OrdMap;
 use std::collections::{BTreeMap, VecDeque};
+use std::ffi::OsString;
 use std::ops::Bound;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-type Map = OrdMap<Vec<u8>, Arc<[u8]>>;
+type Map = OrdMap<Arc<[u8]>, Arc<[u8]>>;
+
+/// An operation of a batch. Both maps of a store share its bytes.
+#[derive(Clone)]
+enum Change {
+    Put(Arc<[u8]>, Arc<[u8]>),
+    Delete(Vec<u8>),
+    DeleteRange(Vec<u8>, Vec<u8>),
+}
+
+impl Change {
+    fn of(op: &Op) -> Self {
+        match op {
+            Op::Put { key, value } => Self::Put(key[..].into(), value[..].into()),
+            Op::Delete { key } => Self::Delete(key.clone()),
+            Op::DeleteRange { from, to } => Self::DeleteRange(from.clone(), to.clone()),
+        }
+    }
+
+    fn apply(self, map: &mut Map) {
+        match self {
+            Self::Put(key, value) => drop(map.insert(key, value)),
+            Self::Delete(key) => drop(map.remove(&key[..])),
+            Self::DeleteRange(from, to) if from < to => {
+                let range = (Bound::Included(&from[..]), Bound::Excluded(&to[..]));
+                let keys: Vec<_> = map.range::<_, [u8]>(range).map(|(k, _)| k.clone()).collect();
+                keys.iter().for_each(|key| drop(map.remove(key)));
+            }
+            Self::DeleteRange(..) => {}
+        }
+    }
+}
 
 /// The future of a dead program's operations: it never completes.
 async fn dead<T>() -> T {
@@ -29,7 +61,7 @@ struct Files {
     /// The pairs that survive a crash.
     durable: Map,
     /// Batches written after the last sync, oldest first, with their numbers.
-    buffered: VecDeque<(u64, Batch)>,
+    buffered: VecDeque<(u64, Vec<Change>)>,
     /// The pairs that reads see.
     current: Map,
     last: u64,
@@ -60,41 +92,13 @@ impl Files {
         }
     }
 
-    fn apply(map: &mut Map, batch: &Batch) {
-        for op in &batch.ops {
-            match op {
-                Op::Put { key, value } => {
-                    map.insert(key.clone(), value.as_slice().into());
-                }
-                Op::Delete { key } => {
-                    map.remove(key);
-                }
-                Op::DeleteRange { from, to } => {
-                    let range = (Bound::Included(from.as_slice()), Bound::Excluded(to.as_slice()));
-                    if from < to {
-                        let keys: Vec<Vec<u8>> =
-                            map.range::<_, [u8]>(range).map(|(k, _)| k.clone()).collect();
-                        for key in keys {
-                            map.remove(&key);
-                        }
-                    }
-                }
-            }
-        }
-    }
-
     /// Everything up to batch `last` becomes durable. Returns how many batches did.
     fn sync(&mut self, last: u64) -> usize {
         let before = self.buffered.len();
         self.changes += 1;
-        if self.last <= last {
-            self.durable = self.current.clone();
-            self.buffered.clear();
-        } else {
-            while self.buffered.front().is_some_and(|(number, _)| *number <= last) {
-                let (_, batch) = self.buffered.pop_front().expect("just seen");
-                Self::apply(&mut self.durable, &batch);
-            }
+        while self.buffered.front().is_some_and(|(number, _)| *number <= last) {
+            let (_, changes) = self.buffered.pop_front().expect("just seen");
+            changes.into_iter().for_each(|change| change.apply(&mut self.durable));
         }
         before - self.buffered.len()
     }
@@ -103,12 +107,12 @@ impl Files {
 /// The contents of a whole disk, to be put back later or elsewhere.
 #[derive(Clone, Default)]
 pub struct Image {
-    stores: BTreeMap<PathBuf, Map>,
+    stores: BTreeMap<OsString, Map>,
 }
 
 #[derive(Default)]
 struct State {
-    stores: BTreeMap<PathBuf, Files>,
+    stores: BTreeMap<OsString, Files>,
     openings: u64,
     /// How often another disk was put in.
     replaced: u64,
@@ -154,7 +158,8 @@ impl Disk {
             files.opened = None;
             files.failed = false;
             files.sync_ends = Duration::ZERO;
-            self.shared.event(Some(self.host), What::Lost { store: name(dir), batches: lost });
+            self.shared
+                .event(Some(self.host), What::Lost { store: name(dir.as_ref()), batches: lost });
         }
     }
 
@@ -180,6 +185,13 @@ impl Disk {
     fn hangs_for(&self) -> Duration {
         let until = self.state.lock().expect("lock").hangs_until;
         until.saturating_sub(self.shared.timers.now())
+    }
+
+    /// How long it will not answer, or will take over the syncs that it has begun.
+    pub fn busy_for(&self) -> Duration {
+        let state = self.state.lock().expect("lock");
+        let until = state.stores.values().map(|files| files.sync_ends);
+        until.fold(state.hangs_until, Duration::max).saturating_sub(self.shared.timers.now())
     }
 
     /// The contents that survive a crash.
@@ -214,8 +226,8 @@ impl Disk {
         let state = self.state.lock().expect("lock");
         state
             .stores
-            .get(dir)
-            .map(|files| files.current.iter().map(|(k, v)| (k.clone(), v.to_vec())).collect())
+            .get(dir.as_os_str())
+            .map(|files| files.current.iter().map(|(k, v)| (k.to_vec(), v.to_vec())).collect())
     }
 
     /// Part of a store from outside: the pairs of keys in `from..to`.
@@ -227,24 +239,24 @@ impl Disk {
         to: &[u8],
     ) -> Vec<(Vec<u8>, Arc<[u8]>)> {
         let state = self.state.lock().expect("lock");
-        let Some(files) = state.stores.get(dir) else { return Vec::new() };
+        let Some(files) = state.stores.get(dir.as_os_str()) else { return Vec::new() };
         let bounds = (Bound::Included(from), Bound::Excluded(to));
         files
             .of(contents)
             .range::<_, [u8]>(bounds)
-            .map(|(key, value)| (key.clone(), value.clone()))
+            .map(|(key, value)| (key.to_vec(), value.clone()))
             .collect()
     }
 
     /// One value of a store from outside.
     pub fn value(&self, dir: &Path, contents: Contents, key: &[u8]) -> Option<Arc<[u8]>> {
-        self.state.lock().expect("lock").stores.get(dir)?.of(contents).get(key).cloned()
+        self.state.lock().expect("lock").stores.get(dir.as_os_str())?.of(contents).get(key).cloned()
     }
 
     /// A number that changes with every change of a store.
     pub fn version(&self, dir: &Path) -> (u64, u64) {
         let state = self.state.lock().expect("lock");
-        let changes = state.stores.get(dir).map_or(0, |files| files.changes);
+        let changes = state.stores.get(dir.as_os_str()).map_or(0, |files| files.changes);
         (state.replaced, changes)
     }
 
@@ -252,13 +264,13 @@ impl Disk {
     /// there. Only while no program runs.
     pub fn corrupt(&self, dir: &Path, key: &[u8], value: Option<&[u8]>) -> bool {
         let mut state = self.state.lock().expect("lock");
-        let Some(files) = state.stores.get_mut(dir) else { return false };
+        let Some(files) = state.stores.get_mut(dir.as_os_str()) else { return false };
         assert!(files.opened.is_none(), "the disk is in use");
         let found = files.durable.contains_key(key);
         if found {
             files.changes += 1;
             match value {
-                Some(value) => files.durable.insert(key.to_vec(), value.into()),
+                Some(value) => files.durable.insert(key.into(), value.into()),
                 None => files.durable.remove(key),
             };
             files.current = files.durable.clone();
@@ -293,7 +305,7 @@ impl DiskOf {
         let mut state = self.disk.state.lock().expect("lock");
         state.openings += 1;
         let opening = state.openings;
-        let files = state.stores.entry(dir.to_path_buf()).or_default();
+        let files = state.stores.entry(dir.into()).or_default();
         if files.opened.is_some() {
             return Err(StoreError {
                 path: dir.display().to_string(),
@@ -357,7 +369,7 @@ impl OpenStore {
     /// The files, or an error when a disk error was reported before.
     fn with<T>(&self, f: impl FnOnce(&mut Files) -> T) -> Result<T, StoreError> {
         let mut state = self.disk.state.lock().expect("lock");
-        match state.stores.get_mut(&self.dir) {
+        match state.stores.get_mut(self.dir.as_os_str()) {
             Some(files) if files.opened == Some(self.opening) => match files.failed {
                 true => Err(self.error("an earlier disk error")),
                 false => Ok(memory::apart(|| f(files))),
@@ -414,8 +426,9 @@ impl OpenStore {
         self.with(|files| {
             files.changes += 1;
             files.last += 1;
-            Files::apply(&mut files.current, batch);
-            files.buffered.push_back((files.last, batch.clone()));
+            let changes: Vec<Change> = batch.ops.iter().map(Change::of).collect();
+            changes.iter().for_each(|change| change.clone().apply(&mut files.current));
+            files.buffered.push_back((files.last, changes));
             files.last
         })
     }
@@ -496,7 +509,10 @@ impl Store for OpenStore {
         Box::pin(async move {
             let stall = self.pass(Point::InstallBegin).await?;
             self.spin(stall).await?;
-            let map: Map = pairs.into_iter().map(|(k, v)| (k, Arc::<[u8]>::from(v))).collect();
+            let map: Map = pairs
+                .into_iter()
+                .map(|(k, v)| (Arc::<[u8]>::from(k), Arc::<[u8]>::from(v)))
+                .collect();
             self.with(|files| {
                 files.changes += 1;
                 files.buffered.clear();
@@ -516,7 +532,7 @@ impl Store for OpenStore {
 impl Drop for OpenStore {
     fn drop(&mut self) {
         let mut state = self.disk.state.lock().expect("lock");
-        if let Some(files) = state.stores.get_mut(&self.dir) {
+        if let Some(files) = state.stores.get_mut(self.dir.as_os_str()) {
             if files.opened == Some(self.opening) {
                 files.opened = None;
                 files.failed = false;
@@ -546,5 +562,5 @@ fn scan(map: &Map, from: Bound<&[u8]>, to: &[u8], limit: usize) -> Vec<Pair> {
     if empty {
         return Vec::new();
     }
-    map.range::<_, [u8]>((from, until)).take(limit).map(|(k, v)| (k.clone(), v.to_vec())).collect()
+    map.range::<_, [u8]>((from, until)).take(limit).map(|(k, v)| (k.to_vec(), v.to_vec())).collect()
 }

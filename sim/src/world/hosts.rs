@@ -276,6 +276,10 @@ impl World {
         }
     }
 
+    pub fn is_paused(&self, host: HostId) -> bool {
+        self.hosts()[usize::from(host.0)].paused
+    }
+
     /// Lets a paused program go on.
     pub fn resume(&self, host: HostId) {
         let mut hosts = self.hosts();

@@ -8,12 +8,12 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll};
 
-static ALLOCATED: OnceLock<fn() -> usize> = OnceLock::new();
+static ALLOCATED: OnceLock<fn() -> isize> = OnceLock::new();
 
 thread_local!(static OF_THE_WORLD: Cell<i64> = const { Cell::new(0) });
 
-/// Says how many bytes this process has allocated. Without it no memory is counted.
-pub fn count_by(allocated: fn() -> usize) {
+/// Says how many bytes the calling thread has allocated. Without it no memory is counted.
+pub fn count_by(allocated: fn() -> isize) {
     ALLOCATED.get_or_init(|| allocated);
 }
 

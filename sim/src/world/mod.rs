@@ -28,6 +28,7 @@ pub use run::run;
 use clock::{ClockOf, HostClock};
 use entropy::Stream;
 use probe::Probe;
+use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, OnceLock};
 use timers::Timers;
@@ -45,7 +46,7 @@ pub struct Shared {
     pub probe: Probe,
     /// The wall clocks of all hosts at virtual time zero, Unix nanoseconds.
     wall_at_start: i64,
-    streams: Mutex<BTreeMap<(&'static str, HostId, HostId), Stream>>,
+    streams: Mutex<FxHashMap<(&'static str, HostId, HostId), Stream>>,
     clocks: Mutex<BTreeMap<HostId, Arc<HostClock>>>,
     crash: OnceLock<Box<dyn Fn(HostId) + Send + Sync>>,
 }

@@ -5,11 +5,11 @@ use super::clock::WALL_AT_START;
 use super::hosts::World;
 use super::timers::Timers;
 use madsim::runtime::{Handle, Runtime};
-use madsim::time::{Sleep, TimeHandle};
+use madsim::time::TimeHandle;
 use std::future::{poll_fn, Future};
-use std::pin::Pin;
+use std::pin::pin;
 use std::sync::Arc;
-use std::task::Poll;
+use std::task::{Context, Poll};
 use std::time::Duration;
 
 /// Runs `f` in the world of `seed`. A panic inside comes out again.
@@ -42,25 +42,22 @@ where
     }
 }
 
-/// Keeps one madsim timer armed for what is due next.
+/// Lets madsim's timers ring the alarm of the world's.
 async fn drive(timers: Arc<Timers>, time: TimeHandle) {
-    let mut armed: Option<(Duration, Pin<Box<Sleep>>)> = None;
-    poll_fn(|cx| loop {
-        let Some(next) = timers.turn(cx.waker()) else { return Poll::<()>::Pending };
-        if let Some((at, _)) = &armed {
-            if *at == next {
-                return Poll::Pending;
-            }
-        }
-        let start = time.now_instant() - time.elapsed();
-        let mut sleep = Box::pin(time.sleep(Duration::ZERO));
+    let driver = poll_fn(|cx| Poll::Ready(cx.waker().clone())).await;
+    let start = time.now_instant() - time.elapsed();
+    timers.ring_with(move |at| {
+        let mut sleep = pin!(time.sleep(Duration::ZERO));
         // madsim sleeps for a millisecond at least unless it is told again.
-        sleep.as_mut().reset(start + next);
-        let fired = sleep.as_mut().poll(cx).is_ready();
-        armed = Some((next, sleep));
-        if !fired {
-            return Poll::Pending;
+        sleep.as_mut().reset(start + at);
+        // Its timer outlives the wait.
+        if sleep.poll(&mut Context::from_waker(&driver)).is_ready() {
+            driver.wake_by_ref();
         }
+    });
+    poll_fn(|_| {
+        timers.turn();
+        Poll::Pending
     })
     .await
 }

@@ -1,6 +1,6 @@
 //! Virtual time as the world sees it: one queue of what is due when. A wait that is dropped leaves
-//! the queue, and a callback needs no task of its own; madsim's timers can do neither, so only one
-//! of them is ever armed (`run.rs`).
+//! the queue, and a callback needs no task of its own; madsim's timers can do neither, so they only
+//! ring the alarm for what is due next (`run.rs`).
 
 use super::memory;
 use super::HostId;
@@ -19,9 +19,29 @@ enum Action {
 
 #[derive(Default)]
 struct Queue {
-    due: BTreeMap<(Duration, u64), Action>,
+    due: BTreeMap<Key, Action>,
     last: u64,
-    driver: Option<Waker>,
+    /// Times for which the alarm is set, the earliest last.
+    alarms: Vec<Duration>,
+    set_alarm: Option<Box<dyn Fn(Duration) + Send>>,
+}
+
+/// Nanoseconds of virtual time, and the order of those that are due together.
+type Key = (u64, u64);
+
+fn nanos(time: Duration) -> u64 {
+    u64::try_from(time.as_nanos()).unwrap_or(u64::MAX)
+}
+
+impl Queue {
+    /// Sees to it that the alarm rings at this time or before.
+    fn ring_by(&mut self, at: Duration) {
+        let Some(set_alarm) = &self.set_alarm else { return };
+        if self.alarms.last().is_none_or(|next| at < *next) {
+            self.alarms.push(at);
+            set_alarm(at);
+        }
+    }
 }
 
 /// The queue and the clock it goes by.
@@ -57,22 +77,19 @@ impl Timers {
         self.sleep_until(self.now() + time)
     }
 
-    fn insert(&self, at: Duration, action: Action) -> (Duration, u64) {
+    fn insert(&self, at: Duration, action: Action) -> Key {
         let mut queue = self.queue.lock().expect("lock");
         queue.last += 1;
-        let key = (at, queue.last);
-        memory::apart(|| queue.due.insert(key, action));
-        let first = queue.due.first_key_value().map(|(k, _)| *k) == Some(key);
-        let driver = if first { queue.driver.take() } else { None };
-        drop(queue);
-        if let Some(driver) = driver {
-            driver.wake();
-        }
+        let key = (nanos(at), queue.last);
+        memory::apart(|| {
+            queue.due.insert(key, action);
+            queue.ring_by(at);
+        });
         key
     }
 
     /// Lets a wait that is in the queue wake this task. False: it is there no more.
-    fn renew(&self, key: (Duration, u64), task: &Waker) -> bool {
+    fn renew(&self, key: Key, task: &Waker) -> bool {
         match self.queue.lock().expect("lock").due.get_mut(&key) {
             Some(Action::Wake { waker, .. }) => {
                 waker.clone_from(task);
@@ -82,7 +99,7 @@ impl Timers {
         }
     }
 
-    fn remove(&self, key: (Duration, u64)) {
+    fn remove(&self, key: Key) {
         memory::apart(|| self.queue.lock().expect("lock").due.remove(&key));
     }
 
@@ -102,26 +119,32 @@ impl Timers {
         wakers.into_iter().for_each(Waker::wake);
     }
 
-    /// Runs all actions that are due, registers the driver's waker, and returns the time of the
-    /// next one.
-    pub fn turn(&self, driver: &Waker) -> Option<Duration> {
+    /// `set_alarm` has [`Self::turn`] called at a time.
+    pub fn ring_with(&self, set_alarm: impl Fn(Duration) + Send + 'static) {
+        self.queue.lock().expect("lock").set_alarm = Some(Box::new(set_alarm));
+    }
+
+    /// Runs all actions that are due, and sets the alarm for the next one.
+    pub fn turn(&self) {
+        let now = self.now();
         loop {
-            let now = self.now();
             let mut queue = self.queue.lock().expect("lock");
-            match queue.due.first_key_value().map(|(k, _)| *k) {
-                Some(key) if key.0 <= now => {
-                    let action = queue.due.remove(&key);
-                    drop(queue);
-                    match action {
-                        Some(Action::Wake { waker, .. }) => waker.wake(),
-                        Some(Action::Call(f)) => f(),
-                        None => {}
-                    }
+            let Some(first) = queue.due.first_entry().filter(|first| first.key().0 <= nanos(now))
+            else {
+                while queue.alarms.last().is_some_and(|at| *at <= now) {
+                    queue.alarms.pop();
                 }
-                next => {
-                    queue.driver = Some(driver.clone());
-                    return next.map(|(at, _)| at);
+                if let Some(((next, _), _)) = queue.due.first_key_value() {
+                    let next = Duration::from_nanos(*next);
+                    queue.ring_by(next);
                 }
+                return;
+            };
+            let action = first.remove();
+            drop(queue);
+            match action {
+                Action::Wake { waker, .. } => waker.wake(),
+                Action::Call(f) => f(),
             }
         }
     }
@@ -132,7 +155,7 @@ pub struct Sleep {
     timers: Arc<Timers>,
     owner: Option<HostId>,
     at: Duration,
-    entry: Option<(Duration, u64)>,
+    entry: Option<Key>,
 }
 
 impl Sleep {
@@ -154,7 +177,7 @@ impl Future for Sleep {
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
         let is_over = self.timers.now() >= self.at;
         if let Some(key) = self.entry {
-            if !is_over && key.0 == self.at && self.timers.renew(key, cx.waker()) {
+            if !is_over && key.0 == nanos(self.at) && self.timers.renew(key, cx.waker()) {
                 return Poll::Pending;
             }
             self.timers.remove(key);

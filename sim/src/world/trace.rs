@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 use std::fmt;
 use std::fs::File;
 use std::io::{BufWriter, Write};
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Mutex;
 use std::time::Duration;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -162,7 +162,11 @@ pub fn hash_bytes(hash: u64, bytes: &[u8]) -> u64 {
 }
 
 fn hash_addr(hash: u64, addr: &SocketAddr) -> u64 {
-    hash_bytes(hash, addr.to_string().as_bytes())
+    let hash = hash_word(hash, addr.port().into());
+    match addr.ip() {
+        IpAddr::V4(ip) => hash_word(hash, ip.to_bits().into()),
+        IpAddr::V6(ip) => hash_bytes(hash, &ip.octets()),
+    }
 }
 
 fn hash_event(hash: u64, event: &Event) -> u64 {

@@ -19,7 +19,8 @@ mod worker;
 /// A run allocates all the time, on one thread. What it holds is counted.
 #[cfg(madsim)]
 #[global_allocator]
-static ALLOCATOR: cap::Cap<mimalloc::MiMalloc> = cap::Cap::new(mimalloc::MiMalloc, usize::MAX);
+static ALLOCATOR: alloc_metrics::MetricAlloc<mimalloc::MiMalloc> =
+    alloc_metrics::MetricAlloc::new(mimalloc::MiMalloc);
 
 #[cfg(not(madsim))]
 fn main() {
@@ -29,7 +30,7 @@ fn main() {
 
 #[cfg(madsim)]
 fn main() -> std::process::ExitCode {
-    cfs_sim::world::memory::count_by(|| ALLOCATOR.allocated());
+    cfs_sim::world::memory::count_by(|| alloc_metrics::thread_metrics().allocated_bytes);
     std::process::ExitCode::from(run(&std::env::args().skip(1).collect::<Vec<_>>()))
 }
 
@@ -48,7 +49,7 @@ ci/sim scenario FILE       replays a scenario
 ci/sim show SEED [storm]   prints a seed as a scenario
 ci/sim sweep N [FROM]      N seeds on all cores, fresh ones without FROM; one in 20 replayed in a fresh process (112: another trace)
 ci/sim check N             the seed of the commit and 1 to N, as CI runs them; with SIM_MINUTES=M those that are done in M minutes
-ci/sim mutants [N [NAME]]  planted bugs, one, or those of a direction: how soon each is found, of N seeds at most (2,000)
+ci/sim mutants [N [NAME]]  planted bugs, one, those of a direction, or of all `directions`: how soon each is found, of N seeds at most (2,000)
 With RUST_LOG=cfs_master=info a replay shows the program's log lines too; SIM_TRACE=FILE writes every event to FILE.
 A seed is a number or any word, as a commit hash; without `storm` every fourth seed of a sweep is one.";
 

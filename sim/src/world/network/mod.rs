@@ -15,6 +15,7 @@ use super::trace::What;
 use super::{HostId, Shared};
 use link::{Link, RESEND_FIRST, RESEND_MAX, SYN_GIVES_UP, SYN_RETRIES_SECS};
 use pipe::{Pipe, Segment, BUFFER_BYTES};
+use rustc_hash::FxHashMap;
 pub use seam::NetOf;
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
@@ -66,11 +67,12 @@ struct State {
     /// Size of send buffers and windows, bytes.
     buffer: usize,
     capture: Option<Capture>,
-    hosts: BTreeMap<HostId, HostState>,
+    hosts: FxHashMap<HostId, HostState>,
     names: BTreeMap<String, Vec<IpAddr>>,
-    links: BTreeMap<(HostId, HostId), Link>,
+    links: FxHashMap<(HostId, HostId), Link>,
     bound: BTreeMap<SocketAddr, Bound>,
-    conns: BTreeMap<u64, Conn>,
+    /// In no order: [`State::ends`] has one.
+    conns: FxHashMap<u64, Box<Conn>>,
     last_conn: u64,
     last_token: u64,
 }
@@ -80,11 +82,11 @@ impl Default for State {
         Self {
             buffer: BUFFER_BYTES,
             capture: None,
-            hosts: BTreeMap::new(),
+            hosts: FxHashMap::default(),
             names: BTreeMap::new(),
-            links: BTreeMap::new(),
+            links: FxHashMap::default(),
             bound: BTreeMap::new(),
-            conns: BTreeMap::new(),
+            conns: FxHashMap::default(),
             last_conn: 0,
             last_token: 0,
         }
@@ -105,7 +107,8 @@ const CAPTURE_BYTES_MAX: usize = 64 << 10;
 struct HostState {
     ip: IpAddr,
     powered: bool,
-    next_port: u16,
+    /// Ports that it has given out.
+    ports: u64,
     /// Connections that its programs may have open.
     connections_max: usize,
 }
@@ -127,6 +130,17 @@ impl State {
         powered(from)
             && powered(to)
             && (from == to || !self.links.get(&(from, to)).is_some_and(|link| link.cut))
+    }
+
+    /// Connection and side of the ends that pass a test, oldest first.
+    fn ends(&self, test: impl Fn(&Conn, usize) -> bool) -> Vec<(u64, usize)> {
+        let all = self.conns.iter().flat_map(|(id, conn)| [0, 1].map(|side| (*id, side, conn)));
+        let mut ends: Vec<_> = all
+            .filter(|(_, side, conn)| test(conn, *side))
+            .map(|(id, side, _)| (id, side))
+            .collect();
+        ends.sort_unstable();
+        ends
     }
 
     fn host_of(&self, ip: IpAddr) -> Option<HostId> {
@@ -151,13 +165,15 @@ impl State {
 
     fn free_port(&mut self, host: HostId) -> Option<u16> {
         let ip = self.hosts.get(&host)?.ip;
-        for _ in EPHEMERAL_PORT_FIRST..=u16::MAX {
-            let state = self.hosts.get_mut(&host)?;
-            let port = state.next_port;
-            state.next_port = if port == u16::MAX { EPHEMERAL_PORT_FIRST } else { port + 1 };
+        let all = u64::from(u16::MAX - EPHEMERAL_PORT_FIRST) + 1;
+        for _ in 0..all {
+            let given = &mut self.hosts.get_mut(&host)?.ports;
+            let (port, is_new) = (EPHEMERAL_PORT_FIRST + (*given % all) as u16, *given < all);
+            *given += 1;
             let addr = SocketAddr::new(ip, port);
+            let has_it = |conn: &Conn| conn.ends.iter().any(|end| end.addr == addr);
             let used = self.bound.contains_key(&addr)
-                || self.conns.values().any(|c| c.ends.iter().any(|end| end.addr == addr));
+                || !is_new && self.conns.values().any(|conn| has_it(conn));
             if !used {
                 return Some(port);
             }
@@ -187,8 +203,8 @@ impl Net {
     pub fn add_host(&self, host: HostId, ip: IpAddr) {
         let mut state = self.lock();
         assert!(state.host_of(ip).is_none(), "{ip} is taken");
-        let (next_port, connections_max) = (EPHEMERAL_PORT_FIRST, usize::MAX);
-        state.hosts.insert(host, HostState { ip, powered: true, next_port, connections_max });
+        let connections_max = usize::MAX;
+        state.hosts.insert(host, HostState { ip, powered: true, ports: 0, connections_max });
     }
 
     /// A program of this host may have so many connections from now on.
@@ -218,23 +234,14 @@ impl Net {
             conn.pipes.iter_mut().for_each(|pipe| pipe.stalled = false);
         }
         self.release_acks(&mut state);
-        let ids: Vec<u64> = state.conns.keys().copied().collect();
-        for id in ids {
-            self.pump(&mut state, id, 0);
-            self.pump(&mut state, id, 1);
+        for (id, side) in state.ends(|_, _| true) {
+            self.pump(&mut state, id, side);
         }
     }
 
     /// Delivers the acknowledgements that a cut held back, where the link is open again.
     fn release_acks(&self, state: &mut State) {
-        let held: Vec<(u64, usize)> = state
-            .conns
-            .iter()
-            .flat_map(|(id, conn)| {
-                [(*id, 0), (*id, 1)].into_iter().filter(|(_, side)| conn.pipes[*side].ack_held > 0)
-            })
-            .collect();
-        for (id, side) in held {
+        for (id, side) in state.ends(|conn, side| conn.pipes[side].ack_held > 0) {
             let Some(conn) = state.conns.get(&id) else { continue };
             if state.open(conn.ends[1 - side].host, conn.ends[side].host) {
                 let pipe = &mut state.conns.get_mut(&id).expect("just seen").pipes[side];
@@ -251,13 +258,7 @@ impl Net {
         let mine: Vec<SocketAddr> =
             state.bound.iter().filter(|(_, b)| b.host == host).map(|(addr, _)| *addr).collect();
         let bound: Vec<Bound> = mine.iter().filter_map(|addr| state.bound.remove(addr)).collect();
-        let ends: Vec<(u64, usize)> = state
-            .conns
-            .iter()
-            .flat_map(|(id, conn)| {
-                [(*id, 0), (*id, 1)].into_iter().filter(|(_, side)| conn.ends[*side].host == host)
-            })
-            .collect();
+        let ends = state.ends(|conn, side| conn.ends[side].host == host);
         if power {
             state.hosts.get_mut(&host).expect("a host").powered = false;
         }
@@ -297,6 +298,9 @@ impl Net {
         let (from, to) = (conn.ends[side].host, conn.ends[1 - side].host);
         if conn.ends[side].gone || conn.ends[side].reset || conn.pipes[side].stalled {
             return;
+        }
+        if conn.pipes[side].out.is_empty() && !conn.pipes[side].shut {
+            return self.schedule(state, id, side);
         }
         let (link, buffer, port) = (state.link(from, to), state.buffer, conn.ends[1].addr.port());
         loop {
@@ -394,7 +398,10 @@ impl Net {
                 true => pipe.unacked = pipe.unacked.saturating_sub(segment.bytes.len()),
                 false => pipe.ack_held += segment.bytes.len(),
             }
-            pipe.inbox.extend(&segment.bytes);
+            match pipe.inbox.is_empty() {
+                true => pipe.inbox = segment.bytes.into(),
+                false => pipe.inbox.extend(&segment.bytes),
+            }
             pipe.eof |= segment.fin;
         }
         pipe.wake();
@@ -454,16 +461,9 @@ impl Net {
     /// Resets every connection between two hosts, now, at both ends.
     pub fn reset_between(&self, a: HostId, b: HostId) {
         let mut state = self.lock();
-        let ids: Vec<u64> = state
-            .conns
-            .iter()
-            .filter(|(_, conn)| {
-                let (x, y) = (conn.ends[0].host, conn.ends[1].host);
-                (x, y) == (a, b) || (x, y) == (b, a)
-            })
-            .map(|(id, _)| *id)
-            .collect();
-        for id in ids {
+        let joins =
+            |conn: &Conn, side: usize| (conn.ends[side].host, conn.ends[1 - side].host) == (a, b);
+        for (id, _) in state.ends(joins) {
             self.reset_both(&mut state, id);
         }
     }
@@ -591,7 +591,7 @@ impl Net {
         let id = state.last_conn;
         let end = |host, addr| End { host, addr, state: EndState::Open, reset: false, gone: false };
         let ends = [end(from, SocketAddr::new(ip, port)), end(to_host, to)];
-        state.conns.insert(id, Conn { ends, pipes: Default::default() });
+        state.conns.insert(id, Box::new(Conn { ends, pipes: Default::default() }));
         let queue = state.bound.get_mut(&to).ok_or_else(refused)?;
         // Streams that wait in a backlog belong to the kernel: always alive.
         queue.backlog.push_back(SimStream::new(

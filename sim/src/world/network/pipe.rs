@@ -65,7 +65,7 @@ impl Flight {
 #[derive(Debug, Default)]
 pub struct Pipe {
     /// Written, not yet on the way.
-    pub out: VecDeque<u8>,
+    pub out: Vec<u8>,
     /// The writer has shut down; the end follows the last byte of `out`.
     pub shut: bool,
     pub fin_sent: bool,
@@ -100,11 +100,14 @@ impl Pipe {
         let n = self.out.len().min(window).min(SEGMENT_BYTES_MAX);
         if n > 0 {
             self.sent += n as u64;
-            // Pieces, not bytes: this is done for all that is ever sent.
-            let (front, back) = self.out.as_slices();
-            let of_front = n.min(front.len());
-            let bytes = [&front[..of_front], &back[..n - of_front]].concat();
-            drop(self.out.drain(..n));
+            let bytes = match n == self.out.len() {
+                true => std::mem::take(&mut self.out),
+                false => {
+                    let front = self.out[..n].to_vec();
+                    self.out.drain(..n);
+                    front
+                }
+            };
             return Some((bytes, false));
         }
         if self.shut && !self.fin_sent && self.out.is_empty() {

@@ -132,7 +132,7 @@ impl SimStream {
             &mut state.conns.get_mut(&self.id).expect("seen above").pipes[self.side],
         );
         let n = bytes.len().min(pipe.room(buffer)).min(chop);
-        pipe.out.extend(&bytes[..n]);
+        pipe.out.extend_from_slice(&bytes[..n]);
         pipe.unacked += n;
         let hash = hash_bytes(0, &bytes[..n]);
         self.net.shared.event(Some(host), What::Send { connection: self.id, bytes: n, hash });
