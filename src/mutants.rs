@@ -104,6 +104,8 @@ const CLIENTS: &[Mutant] = &[
     Mutant { name: "a name that is taken is an internal error", caught_by: "A2" },
     Mutant { name: "a reply waits as long as the nodes take", caught_by: "A7" },
     Mutant { name: "the key of a deleted user stays", caught_by: "G6" },
+    Mutant { name: "a repeated request begins anew", caught_by: "A7" },
+    Mutant { name: "a setting is put into an old record", caught_by: "A8" },
 ];
 
 const LOSSES: &[Mutant] = &[
@@ -111,6 +113,8 @@ const LOSSES: &[Mutant] = &[
     Mutant { name: "a new member does not count", caught_by: "T4" },
     Mutant { name: "a replica goes on counting a member that left", caught_by: "T4" },
     Mutant { name: "a master is removed while another is down", caught_by: "L1" },
+    Mutant { name: "views wait for silent nodes", caught_by: "A1" },
+    Mutant { name: "a move is answered when it begins", caught_by: "A9" },
 ];
 
 const MACHINES: &[Mutant] = &[
@@ -135,6 +139,7 @@ const DAMAGE: &[Mutant] = &[
 const WORK: &[Mutant] = &[
     Mutant { name: "raft shares a thread with requests", caught_by: "L1" },
     Mutant { name: "each reported replica has its volume checked", caught_by: "L1" },
+    Mutant { name: "commits wait while a snapshot is read", caught_by: "L4" },
 ];
 
 const UPGRADES: &[Mutant] = &[

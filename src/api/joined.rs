@@ -5,6 +5,7 @@ use super::reply::Reply;
 use super::request::Ctx;
 use crate::env::Mono;
 use crate::limits;
+use crate::mutants::mutant;
 use crate::wire::reply::Fault;
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -53,7 +54,8 @@ impl Joined {
             request.outcome.borrow().is_none()
                 || now.since(request.began) < limits::outcome_kept_for()
         });
-        if let Some(request) = all.get(words) {
+        if let Some(request) = all.get(words).filter(|_| !mutant!("a repeated request begins anew"))
+        {
             return (request.outcome.clone(), None);
         }
         let (sender, outcome) = watch::channel(None);

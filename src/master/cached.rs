@@ -227,6 +227,7 @@ impl Master {
         let read = || Some(get(self.cached.lock().get_mut(&id)?)?.read(changed, now));
         match read() {
             Some((reply, false)) => Some(reply),
+            Some((reply, true)) if mutant!("views wait for silent nodes") => Some(reply),
             _ => {
                 build(&self.cached);
                 read().map(|(reply, _)| reply)

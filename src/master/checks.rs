@@ -11,6 +11,7 @@ use crate::master::partitions::{
 };
 use crate::master::volume::volume_name;
 use crate::model::{MediaType, MetaPartition, PartitionKind};
+use crate::mutants::mutant;
 use crate::plan::meta_partition::{self, Split};
 use crate::plan::partition::Findings;
 use crate::plan::volume::{self, Facts};
@@ -113,6 +114,9 @@ pub(crate) async fn check_data_partitions(master: &Master) {
         troubles.count(&record.name, leaderless, wrong);
         keep(master, (PartitionKind::Data, id), found, leaderless + wrong > 0);
         master.cached.refresh_data_partitions(master, id);
+        if let Some(term) = master.ready_term().filter(|_| mutant!("views wait for silent nodes")) {
+            create_missing_data_partitions(master, term).await;
+        }
         master.env.give_way().await;
     }
     troubles.log("data partitions");
@@ -179,6 +183,11 @@ pub(crate) async fn check_meta_partitions(master: &Master) {
         let is_due = split.is_some() || open.is_some();
         if is_due && !moment.state.volume_intents.contains_key(&id) {
             master.live().ranges_to_change.insert(id, (split, open));
+            if let Some(term) =
+                master.ready_term().filter(|_| mutant!("views wait for silent nodes"))
+            {
+                change_inode_ranges(master, term).await;
+            }
         }
         master.env.give_way().await;
     }

@@ -7,6 +7,7 @@
 use crate::env::storage::{each_piece, Pair};
 use crate::env::{Batch, BoxFuture, Durability, Op, Store, StoreError};
 use crate::ids::{Index, Term};
+use crate::limits::work;
 use crate::model::key;
 use crate::mutants::mutant;
 use crate::raft::{Entry, Membership, Payload, StateMachine};
@@ -146,6 +147,7 @@ impl StateMachine for Machine {
         Some(Box::pin(async move {
             let mut all = Vec::new();
             each_piece(&*view, |mut pairs| {
+                pairs.iter().for_each(|_| work::touch());
                 all.append(&mut pairs);
                 Ok::<(), StoreError>(())
             })?;

@@ -6,6 +6,7 @@ use super::{Entry, Membership, Payload, ProposeError, StateMachine, Stopped};
 use crate::env::storage::Pair;
 use crate::env::{Env, StoreError, TaskHandle};
 use crate::ids::Index;
+use crate::mutants::mutant;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
 use tokio::sync::{mpsc, oneshot};
@@ -76,7 +77,8 @@ pub async fn run<M: StateMachine>(
                 Some(membership) => {
                     let index = machine.applied();
                     let made = move |pairs| Done::Snapshot { index, membership, pairs };
-                    if let Some(snapshot) = machine.snapshot_beside() {
+                    let is_beside = !mutant!("commits wait while a snapshot is read");
+                    if let Some(snapshot) = machine.snapshot_beside().filter(|_| is_beside) {
                         let done = done.clone();
                         let read = async move {
                             // The driver may have ended.

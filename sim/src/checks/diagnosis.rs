@@ -32,11 +32,16 @@ pub fn wrong(truth: &Truth, fsck: &Value, health: &Value) -> Vec<String> {
             what => others.push(format!("{partition:?} {what}")),
         }
     }
+    let shown = fsck["Found"].as_array().map_or(0, Vec::len) as u64;
+    let is_cut_short = shown > 0 && fsck["Mismatches"].as_u64() > Some(shown);
     for (what, named, are) in
         [("live replicas", lacking, &truth.lacking), ("their number", uneven, &truth.uneven)]
     {
-        if named != *are {
-            wrong.push(format!("/fsck misses {what} of {named:?} and not of {are:?}"));
+        if let Some(partition) = named.difference(are).next() {
+            wrong.push(format!("/fsck misses {what} of {partition:?} without a reason"));
+        }
+        if let Some(partition) = are.difference(&named).next().filter(|_| !is_cut_short) {
+            wrong.push(format!("/fsck does not miss {what} of {partition:?}"));
         }
     }
     if truth.are_members_known && !others.is_empty() {
@@ -86,6 +91,12 @@ mod tests {
         let ill = Truth { lacking: seven.clone(), short: seven, ..well };
         assert_eq!(errors(&ill, said(&[lacks], &["PARTITION_SHORT"])), 0);
         assert_eq!(errors(&ill, said(&[], &[])), 2);
+        let mut many = ill.clone();
+        many.lacking.insert(("dp".to_owned(), 8));
+        let [mut fsck, health] = said(&[lacks], &["PARTITION_SHORT"]);
+        assert_eq!(errors(&many, [fsck.clone(), health.clone()]), 1);
+        fsck["Mismatches"] = json!(2);
+        assert_eq!(errors(&many, [fsck, health]), 0, "it shows the first ones");
         let [fsck, mut health] = said(&[lacks], &[]);
         health["Quiet"] = json!([{"What": "PARTITION_SHORT is muted"}]);
         assert_eq!(errors(&ill, [fsck, health]), 0);

@@ -1,5 +1,6 @@
 //! A7: what is asked for once happens once. Clients of v3.5.3 repeat a change at the next master after
-//! 30 s, so masters without a fault answer before that, however slow storage nodes are.
+//! 30 s, so masters without a fault answer before that, however slow storage nodes are. Where they
+//! answer that the work goes on, the same request begins none.
 
 use super::Violation;
 use cfs_master::api::route::Effect;
@@ -14,6 +15,15 @@ pub fn unanswered(target: &str) -> Result<(), Violation> {
     Err(Violation::new("A7", format!("{target} is not answered before its client repeats it")))
 }
 
+/// Judges a request that was repeated at one leader as it was told, and carried out so many times.
+pub fn repeated(target: &str, carried_out: usize) -> Result<(), Violation> {
+    if carried_out <= 1 {
+        return Ok(());
+    }
+    let text = format!("{target} was repeated to learn its outcome, and done {carried_out} times");
+    Err(Violation::new("A7", text))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -23,5 +33,7 @@ mod tests {
         assert!(unanswered("/metaPartition/create?name=a&count=3").is_err());
         assert!(unanswered("/admin/getVol?name=a").is_ok());
         assert!(unanswered("/metaNode/decommission?addr=a").is_ok());
+        assert!(repeated("/dataPartition/create", 1).is_ok());
+        assert!(repeated("/dataPartition/create", 2).is_err());
     }
 }

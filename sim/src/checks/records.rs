@@ -186,6 +186,19 @@ impl Records {
         (names, lines)
     }
 
+    /// Whether a partition lacked this host at some time between the two.
+    pub fn lacked(
+        &self,
+        kind: Kind,
+        id: u64,
+        host: &str,
+        (from, to): (Duration, Duration),
+    ) -> bool {
+        let versions = self.versions.get(&(kind, id.to_string())).into_iter().flatten();
+        let has_it = |it: &Version| text(&it.record["Hosts"]).split('_').any(|other| other == host);
+        versions.filter(|it| it.is_alive(from, to)).any(|it| !has_it(it))
+    }
+
     /// Judges what a reply shows.
     pub fn judge(&mut self, shown: &Shown<'_>) -> Result<(), Violation> {
         let Shown { kind, records, all_where, from, to } = shown;

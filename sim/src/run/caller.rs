@@ -5,6 +5,7 @@ use super::history::{Event, Op, Outcome, NO_CODE};
 use super::moving;
 use super::request;
 use super::routes::{self, Request, Sought};
+use crate::checks::successes::Command;
 use crate::checks::{envelope, Violation};
 use crate::http::{self, Answer, CallError};
 use crate::nodes::Kind;
@@ -24,6 +25,14 @@ pub struct History {
     events: Arc<Mutex<Vec<Event>>>,
     found: Arc<Mutex<Option<Violation>>>,
     unanswered: Arc<Mutex<Vec<String>>>,
+    successes: Arc<Mutex<Vec<Success>>>,
+}
+
+/// A command about a replica that was answered with success.
+pub struct Success {
+    pub command: Command,
+    pub begun: Duration,
+    pub ended: Duration,
 }
 
 impl History {
@@ -50,14 +59,16 @@ impl History {
         std::mem::take(&mut self.unanswered.lock().expect("lock"))
     }
 
+    /// Those since the last call.
+    pub fn take_successes(&self) -> Vec<Success> {
+        std::mem::take(&mut self.successes.lock().expect("lock"))
+    }
+
     /// Has a client asked since then that another master leads?
     pub fn asked_for_a_leader(&self, since: Duration) -> bool {
         let events = self.events.lock().expect("lock");
-        let is_asked = |event: &Event| match &event.op {
-            Op::Any(request) => request.path == "/master/changeleader",
-            _ => false,
-        };
-        events.iter().rev().take_while(|event| event.begun >= since).any(is_asked)
+        let lately = events.iter().rev().take_while(|event| event.begun >= since);
+        lately.map(|event| &event.op).any(Op::asks_for_a_leader)
     }
 
     pub fn all(&self) -> Vec<Event> {
@@ -99,12 +110,17 @@ impl Caller {
                 Err(_) => None,
             },
         };
+        let (begun, command) = (now(), target.as_deref().and_then(Command::of));
         let outcome = match target {
             Some(target) => {
                 request::outcome(&op, self.call(master, request::body(&op), &target).await)
             }
             None => Outcome::Refused { code: NO_CODE, text: "nothing to move was found".into() },
         };
+        if let (Some(command), Outcome::Done(_)) = (command, &outcome) {
+            let success = Success { command, begun, ended: now() };
+            self.history.successes.lock().expect("lock").push(success);
+        }
         self.history.end(number, now(), outcome)
     }
 

@@ -7,9 +7,10 @@ use std::time::Duration;
 /// After the end of a fault the masters may elect for so long.
 const SETTLED_AFTER: Duration = Duration::from_secs(15);
 
-/// A client that asks every few seconds is answered at least this often. Where work takes time, the
-/// view of a large cluster alone takes most of ten seconds.
-const ANSWERS_EVERY: Duration = Duration::from_secs(60);
+/// A client that asks every few seconds is answered at least this often.
+pub const ANSWERS_EVERY: Duration = Duration::from_secs(20);
+/// Where work takes time, the view of a large cluster alone takes most of ten seconds.
+pub const ANSWERS_EVERY_WHEN_BUSY: Duration = Duration::from_secs(60);
 
 /// The leader since the last fault of the masters.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -41,17 +42,18 @@ impl Calm {
         self.since.is_some_and(|since| since + SETTLED_AFTER <= then)
     }
 
-    /// Judges the ready leader, which last answered at `answered`.
+    /// Judges the ready leader, which last answered at `answered` and has to do so `every` so often.
     pub fn judge(
         &mut self,
         now: Duration,
         leader: Option<usize>,
         answered: Duration,
+        every: Duration,
     ) -> Result<(), Violation> {
         let Some(since) = self.since.filter(|since| now >= *since + SETTLED_AFTER) else {
             return Ok(());
         };
-        if now > answered.max(since + SETTLED_AFTER) + ANSWERS_EVERY {
+        if now > answered.max(since + SETTLED_AFTER) + every {
             let text = format!("the leader answers nothing since {answered:?}, without a fault");
             return Err(Violation::new("L1", text));
         }
@@ -76,7 +78,7 @@ mod tests {
     fn a_leader_may_change_only_with_a_fault() {
         let secs = Duration::from_secs;
         let mut calm = Calm::default();
-        let judge = |calm: &mut Calm, at, leader| calm.judge(secs(at), leader, secs(at));
+        let judge = |calm: &mut Calm, at, leader| calm.judge(secs(at), leader, secs(at), secs(20));
         assert!(judge(&mut calm, 5, None).is_ok(), "a fault may be at work");
         calm.begin(secs(10));
         assert!(judge(&mut calm, 20, None).is_ok(), "they elect");
@@ -92,7 +94,7 @@ mod tests {
         let secs = Duration::from_secs;
         let mut calm = Calm::default();
         calm.begin(secs(10));
-        assert!(calm.judge(secs(85), Some(1), secs(5)).is_ok());
-        assert!(calm.judge(secs(86), Some(1), secs(5)).is_err());
+        assert!(calm.judge(secs(45), Some(1), secs(5), secs(20)).is_ok());
+        assert!(calm.judge(secs(46), Some(1), secs(5), secs(20)).is_err());
     }
 }

@@ -2,6 +2,7 @@
 
 use super::crash_point::{LOG_DIR, STATE_DIR};
 use super::fault::Loss;
+use super::moving::one_of;
 use super::options::Options;
 use super::released;
 use super::start;
@@ -10,6 +11,7 @@ use crate::nodes::{Fleet, FleetOptions, Helper, Shape};
 use crate::world::trace::What;
 use crate::world::{Crash, HostId, World};
 use cfs_master::master::Master;
+use cfs_master::model::PartitionKind;
 use cfs_master::raft;
 use cfs_master::state::State;
 use serde_json::{json, Map, Value};
@@ -266,9 +268,22 @@ impl Cluster {
                 ends.to_vec()
             }
             Loss::Node { node } => self.lose_nodes(vec![node]),
+            Loss::InMove { number } => self.lose_nodes(vec![self.node_in_move(number)]),
             Loss::Zone { zone } => self.lose_nodes(self.nodes_of_zone(zone)),
         };
         self.inner.lost.lock().expect("lock").extend(lost);
+    }
+
+    /// See [`Loss::InMove`].
+    fn node_in_move(&self, number: u64) -> usize {
+        let host = self.ready_leader().and_then(|(_, state)| {
+            let of_data = state.moves.values().filter(|mv| mv.kind == PartitionKind::Data);
+            let last = of_data.max_by_key(|mv| mv.number)?;
+            one_of(&state.data_partitions.get(&last.partition)?.hosts, number).cloned()
+        });
+        let position = self.nodes().iter().position(|(_, addr)| Some(addr) == host.as_ref());
+        // The data nodes come first.
+        position.unwrap_or(number as usize % (self.inner.late.0 + 1))
     }
 
     fn lose_nodes(&self, nodes: Vec<usize>) -> Vec<HostId> {
@@ -386,6 +401,13 @@ impl Cluster {
         let n = self.leader()?;
         let master = self.master(n)?;
         master.raft().role().ready.then(|| (n, master.state()))
+    }
+
+    /// All masters run, and follow one leader that is ready.
+    pub fn has_all_in_office(&self) -> bool {
+        let Some((leader, _)) = self.ready_leader() else { return false };
+        let known = |n| self.master(n).and_then(|master| master.raft().role().leader);
+        (0..self.masters().len()).all(|n| known(n) == known(leader))
     }
 
     /// The published state of a running master.

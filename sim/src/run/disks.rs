@@ -49,11 +49,16 @@ pub fn damage_log(cluster: &Cluster, operator: &Operator, victim: usize, number:
 }
 
 /// Loses or changes a record of the state store, and nothing says so.
-pub fn damage_state(cluster: &Cluster, victim: usize, number: u64, lost: bool) {
+pub fn damage_state(cluster: &Cluster, victim: usize, number: u64, lost: bool, unsealed: bool) {
     let disk = cluster.world().disk(cluster.masters()[victim]);
     cluster.kill_master(victim, Crash::Power);
     let mut pairs = disk.read(Path::new(STATE_DIR)).unwrap_or_default();
     pairs.retain(|(key, value)| key != key::APPLIED.as_bytes() && !value.is_empty());
+    if unsealed {
+        // Masters compare their records, not their notes.
+        pairs.retain(|(key, _)| key.starts_with(b"#"));
+        disk.corrupt(Path::new(STATE_DIR), key::SEAL.as_bytes(), None);
+    }
     if let Some((key, mut value)) =
         (!pairs.is_empty()).then(|| pairs.swap_remove(number as usize % pairs.len()))
     {

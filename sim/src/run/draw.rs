@@ -154,7 +154,7 @@ fn of_disks(stream: &mut Stream, who: Target, power: bool) -> (Fault, Duration) 
     match stream.below(16) {
         14..=15 => {
             let (number, lost) = (stream.below(1_000), stream.chance(500));
-            (Fault::LostRecord { who, number, lost }, secs(stream, 2, 20))
+            (Fault::LostRecord { who, number, lost, unsealed: false }, secs(stream, 2, 20))
         }
         12..=13 => (Fault::DiskHangs { who }, secs(stream, 3, 60)),
         0 => (Fault::DiskFails { who }, secs(stream, 1, 6)),
@@ -250,7 +250,7 @@ pub fn of_nodes(stream: &mut Stream) -> (Fault, Duration) {
         }
         _ => {
             let late = secs(stream, 1, 45);
-            let mishap = match stream.below(9) {
+            let mishap = match stream.below(11) {
                 0 => Mishap::Refuse,
                 1 => Mishap::AnswerLate(late),
                 2 => Mishap::DoLate(late),
@@ -259,7 +259,9 @@ pub fn of_nodes(stream: &mut Stream) -> (Fault, Duration) {
                 5 => Mishap::LoseReport,
                 6 => Mishap::DoOnceBack(late),
                 7 => Mishap::AnswerOfAnother,
-                _ => Mishap::Twice,
+                8 => Mishap::Twice,
+                9 => Mishap::Restart,
+                _ => Mishap::Crash,
             };
             let times = stream.range(1, if mishap == Mishap::LoseReport { 10 } else { 4 }) as u32;
             // Changes are rare: most mishaps wait for the next change on any node.

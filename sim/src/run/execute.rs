@@ -4,6 +4,7 @@ mod healed;
 
 use super::about;
 use super::caller::{Caller, History, ANSWER_WITHIN};
+use super::calm::{ANSWERS_EVERY, ANSWERS_EVERY_WHEN_BUSY};
 use super::client::Client;
 use super::cluster::{master_addr, Cluster};
 use super::crash_point::CrashPoint;
@@ -17,6 +18,7 @@ use super::intruder;
 use super::observe::Observer;
 use super::operator::Operator;
 use super::options::{Options, Profile};
+use super::owner;
 use super::prober::Prober;
 use super::reader;
 use super::report::{Report, Verdict};
@@ -267,12 +269,20 @@ impl Run {
             self.tenant.start(&self.cluster, self.options.zones);
         }
         intruder::start(&self.cluster, self.observer.watch(), self.options.seed);
+        if owner::is_there(self.options.seed) {
+            owner::start(&self.cluster, self.observer.watch(), &self.options);
+        }
         if !self.options.inherits {
             // A replayed report makes a dead node look alive.
             let is_replay =
                 |planned: &Planned| matches!(planned.fault, Fault::ReplayReports { .. });
             let are_honest = !self.options.faults.iter().any(is_replay);
-            reader::start(&self.cluster, self.observer.watch(), self.options.seed, are_honest);
+            let injector = self.injector.clone();
+            // In a storm other faults may be at work.
+            let is_prompt =
+                self.options.profile == Profile::Survivable && self.options.work.is_zero();
+            let is_calm_since = move |then| is_prompt && injector.is_calm_since(then);
+            reader::start(&self.cluster, self.observer.watch(), are_honest, is_calm_since);
         }
         let (injector, schedule) = (self.injector.clone(), self.options.faults.clone());
         drop(madsim::task::spawn(async move { injector.carry_out(&schedule).await }));
@@ -307,6 +317,9 @@ impl Run {
 
     fn each_second(&mut self) -> Result<(), Violation> {
         self.observer.look_at_bounds(&self.cluster)?;
+        for success in self.history.take_successes() {
+            self.observer.watch().succeeded(&self.cluster, &success)?;
+        }
         if self.world().now() < self.options.length {
             self.observer.look_at_inodes(self.cluster.fleet().make_files())?;
         }
@@ -319,7 +332,9 @@ impl Run {
         if self.history.asked_for_a_leader(lately) {
             self.injector.let_lead_another();
         }
-        self.injector.judge_leader(self.prober.answered_at())?;
+        let every =
+            if self.options.work.is_zero() { ANSWERS_EVERY } else { ANSWERS_EVERY_WHEN_BUSY };
+        self.injector.judge_leader(self.prober.answered_at(), every)?;
         let unanswered = self.history.take_unanswered();
         if self.injector.is_calm_since(lately) && self.options.work.is_zero() {
             unanswered.iter().try_for_each(|target| patience::unanswered(target))?;

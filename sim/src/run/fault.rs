@@ -118,13 +118,15 @@ pub enum Loss {
     Link { from: usize, to: usize },
     /// A storage node, by position.
     Node { node: usize },
+    /// A host of the data partition whose move began last, or else any data node; the number chooses.
+    InMove { number: u64 },
     /// All storage nodes of a zone.
     Zone { zone: u64 },
 }
 
 impl Loss {
     pub fn is_of_nodes(&self) -> bool {
-        matches!(self, Loss::Node { .. } | Loss::Zone { .. })
+        matches!(self, Loss::Node { .. } | Loss::InMove { .. } | Loss::Zone { .. })
     }
 }
 
@@ -168,6 +170,9 @@ pub enum Fault {
         who: Target,
         number: u64,
         lost: bool,
+        /// The seal of the store goes too, so that only the other masters can tell.
+        #[serde(default)]
+        unsealed: bool,
     },
     /// A master is removed from the group and added again, `emptied` or as it is.
     Replace {

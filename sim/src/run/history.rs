@@ -87,6 +87,11 @@ impl Op {
         use Op::*;
         !matches!(self, Get { .. } | List | View { .. } | GetUser { .. } | Other { .. } | Any(_))
     }
+
+    /// It asks that another master leads.
+    pub fn asks_for_a_leader(&self) -> bool {
+        matches!(self, Op::Any(request) if request.path == "/master/changeleader")
+    }
 }
 
 /// Code of a refusal that has none: no connection, or a plain reply such as `no leader`.

@@ -100,7 +100,7 @@ pub fn pending(state: &State, may_wait: impl Fn(&Move) -> bool) -> Vec<String> {
 
 /// Does a move wait for nodes that never come back? There may be no place for its replica, or its
 /// raft group has no majority: with fewer than three replicas it never has one after a loss, and a new
-/// member that is taken back may have no replica.
+/// member that is taken back may have no replica, which only a data node can be asked for again.
 pub fn misses(state: &State, mv: &Move, lost: &[String]) -> bool {
     let partition = match mv.kind {
         PartitionKind::Data => {
@@ -110,7 +110,8 @@ pub fn misses(state: &State, mv: &Move, lost: &[String]) -> bool {
             state.meta_partitions.get(&mv.partition).map(|mp| (&mp.hosts, mp.replica_num))
         }
     };
-    let taken_back = (mv.phase == Phase::Retracting).then_some(&mv.to.addr);
+    let is_without = mv.kind == PartitionKind::Meta && mv.phase == Phase::Retracting;
+    let taken_back = is_without.then_some(&mv.to.addr);
     let has_majority = partition.is_some_and(|(hosts, replicas)| {
         let counts = |host: &&String| !lost.contains(host) && Some(*host) != taken_back;
         let live = hosts.iter().filter(counts).count();

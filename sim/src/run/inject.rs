@@ -169,8 +169,9 @@ impl Injector {
         calm.interrupt(self.cluster.world().now());
     }
 
-    /// Judges whether the masters that can lead have a leader, which last answered at `answered`.
-    pub fn judge_leader(&self, answered: Duration) -> Result<(), Violation> {
+    /// Judges whether the masters that can lead have a leader, which last answered at `answered` and
+    /// has to do so `every` so often.
+    pub fn judge_leader(&self, answered: Duration, every: Duration) -> Result<(), Violation> {
         let leader = self.cluster.ready_leader().map(|(leader, _)| leader);
         let (mut lone, mut calm) =
             (self.lone.lock().expect("lock"), self.calm.lock().expect("lock"));
@@ -183,7 +184,7 @@ impl Injector {
         if self.cluster.masters().len() > 1 {
             lone.judge(now, leader)?;
         }
-        calm.judge(now, leader, answered)
+        calm.judge(now, leader, answered, every)
     }
 
     /// See [`Calm::has_lasted_since`].
@@ -213,8 +214,9 @@ impl Injector {
             Fault::LostDisk { .. } | Fault::BadValue { .. } | Fault::Replace { .. } => {
                 self.cluster.damaged().is_none_or(|n| n == victim) && self.operator.take_on(victim)
             }
-            Fault::LostRecord { .. } => {
-                self.operator.busy_with().is_none() && self.cluster.damage(victim)
+            Fault::LostRecord { unsealed, .. } => {
+                let is_noticed = !unsealed || self.cluster.has_all_in_office();
+                is_noticed && self.operator.busy_with().is_none() && self.cluster.damage(victim)
             }
             _ => true,
         }
@@ -364,8 +366,8 @@ impl Injector {
             Fault::BadValue { number, .. } => {
                 disks::damage_log(cluster, &self.operator, victim, number)
             }
-            Fault::LostRecord { number, lost, .. } => {
-                disks::damage_state(cluster, victim, number, lost)
+            Fault::LostRecord { number, lost, unsealed, .. } => {
+                disks::damage_state(cluster, victim, number, lost, unsealed)
             }
             Fault::RollingRestart { millis, asked } => {
                 self.rolling_restart(Duration::from_millis(millis).min(lasts / 4), asked)

@@ -47,6 +47,8 @@ mod observe;
 mod operator;
 pub mod options;
 #[cfg(madsim)]
+mod owner;
+#[cfg(madsim)]
 mod prober;
 #[cfg(madsim)]
 mod reader;
@@ -69,10 +71,11 @@ mod takeovers;
 #[cfg(madsim)]
 mod tenant;
 pub mod together;
-mod variants;
+pub mod variants;
 #[cfg(madsim)]
 mod watch;
 pub mod workload;
+mod worst;
 
 #[cfg(madsim)]
 pub use cluster::{master_addr, Cluster};

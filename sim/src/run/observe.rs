@@ -11,6 +11,7 @@ use crate::checks::cluster_state::TakenOff;
 use crate::checks::delays::Delays;
 use crate::checks::digests::Digests;
 use crate::checks::ids::{Ids, Space};
+use crate::checks::lag::Lag;
 use crate::checks::leaders::Leaders;
 use crate::checks::log::Logs;
 use crate::checks::promises::Promises;
@@ -35,6 +36,8 @@ use std::time::Duration;
 const RECOUNT_EVERY: u32 = 50;
 /// Between two walks through a whole state.
 const WALK_EVERY: Duration = Duration::from_secs(3);
+/// A healthy disk syncs within this.
+const SYNC_MAX: Duration = Duration::from_millis(100);
 /// Connections of one master: a few for each node, client and peer, and more for hostile clients.
 const CONNECTIONS_MAX: u64 = 2_000;
 /// Memory of a master, besides that of request bodies.
@@ -52,6 +55,8 @@ pub struct Observer {
     promises: Promises,
     delays: Delays,
     claims: Claims,
+    /// By master and term.
+    lag: Option<((usize, u64), Lag)>,
     /// A client has made the inode ranges so short that nodes outrun any master.
     has_short_ranges: bool,
     watch: Watch,
@@ -61,6 +66,8 @@ pub struct Observer {
     /// indexes were recounted.
     looked: BTreeMap<usize, (Seen<State>, u32)>,
     glimpses: Glimpses,
+    /// Events of the world until the last look.
+    events: u64,
     /// When a whole state was last walked through, and its digest.
     walked: (Duration, u64),
     taken_off: TakenOff,
@@ -83,11 +90,13 @@ impl Observer {
             promises: Promises::default(),
             delays: Delays::default(),
             claims: Claims::default(),
+            lag: None,
             has_short_ranges: false,
             watch,
             newest: Seen::default(),
             looked: BTreeMap::new(),
             glimpses,
+            events: 0,
             walked: (Duration::ZERO, 0),
             taken_off: TakenOff::new(),
             logs_seen: BTreeMap::new(),
@@ -112,6 +121,12 @@ impl Observer {
         distrusted: Option<Distrusted>,
     ) -> Result<(), Violation> {
         self.watch.verdict()?;
+        // Whatever a master decides, it sends or writes something soon.
+        let (_, events) = cluster.world().trace_hash();
+        if std::mem::replace(&mut self.events, events) == events {
+            return Ok(());
+        }
+        self.look_at_lag(cluster)?;
         let mut row = Row::new();
         for n in 0..cluster.masters().len() {
             let sample = cluster.sample(n);
@@ -147,6 +162,22 @@ impl Observer {
         }
         self.glimpses.see(cluster.world().now(), row);
         self.look_at_logs(cluster, distrusted)
+    }
+
+    /// Judges a leader whose process runs and whose disk answers.
+    fn look_at_lag(&mut self, cluster: &Cluster) -> Result<(), Violation> {
+        let (world, last) = (cluster.world(), self.lag.take());
+        let Some((n, master)) = cluster.leader().and_then(|n| Some((n, cluster.master(n)?))) else {
+            return Ok(());
+        };
+        let (host, status) = (cluster.masters()[n], master.raft().status());
+        if !status.role.ready || world.is_paused(host) || world.disk(host).busy_for() > SYNC_MAX {
+            return Ok(());
+        }
+        let leadership = (n, status.role.term.0);
+        let last = last.filter(|(of, _)| *of == leadership);
+        let (_, lag) = self.lag.insert(last.unwrap_or((leadership, Lag::default())));
+        lag.observe(world.now(), status.commit.0, status.applied.0)
     }
 
     fn look_at_state(

@@ -7,6 +7,7 @@ use super::keys;
 use super::moving;
 use super::variants;
 use super::workload::{self, Step};
+use super::worst;
 use crate::world::entropy::Stream;
 use cfs_master::limits::NAMES;
 use serde_json::{Map, Value};
@@ -107,6 +108,7 @@ impl Options {
     /// What the seed says.
     pub fn draw(seed: u64, profile: Profile) -> Self {
         let mut options = Self::plain(seed, profile);
+        worst::add(&mut options);
         variants::add(&mut options);
         options
     }
@@ -226,8 +228,7 @@ impl Options {
                 0
             },
             loss: if profile == Profile::Survivable {
-                loss(seed, data_nodes, meta_nodes, zones)
-                    .filter(|loss| !is_one || loss.is_of_nodes())
+                loss(seed, is_one, (data_nodes, meta_nodes), zones)
             } else {
                 None
             },
@@ -311,13 +312,19 @@ fn starts_at_the_worst(seed: u64, faults: &[Planned]) -> Vec<Planned> {
     starts
 }
 
-/// In one run of five something never comes back. Enough nodes for a new volume stay.
-fn loss(seed: u64, data_nodes: usize, meta_nodes: usize, zones: usize) -> Option<Loss> {
+/// In four of 15 survivable runs, and so in one of five of a sweep, something never comes back. Enough
+/// nodes for a new volume stay. `is_one`: there is a single master.
+fn loss(
+    seed: u64,
+    is_one: bool,
+    (data_nodes, meta_nodes): (usize, usize),
+    zones: usize,
+) -> Option<Loss> {
     let mut stream = Stream::new(seed, &["options", "loss"]);
-    if !stream.chance(200) {
+    if !stream.chance(267) {
         return None;
     }
-    if stream.chance(600) {
+    if !is_one && stream.chance(700) {
         let who = stream.below(3) as usize;
         return Some(match stream.below(10) {
             0..=2 => Loss::Disk { who },
@@ -327,6 +334,9 @@ fn loss(seed: u64, data_nodes: usize, meta_nodes: usize, zones: usize) -> Option
     }
     if zones > 1 {
         return Some(Loss::Zone { zone: stream.below(zones as u64) });
+    }
+    if stream.chance(700) {
+        return Some(Loss::InMove { number: stream.below(1_000) });
     }
     let nodes = if meta_nodes > 3 { data_nodes + meta_nodes } else { data_nodes };
     Some(Loss::Node { node: stream.below(nodes as u64) as usize })

@@ -16,9 +16,11 @@ use std::time::Duration;
 
 const ASKS_EVERY: Duration = Duration::from_millis(700);
 const ANSWER_WITHIN: Duration = Duration::from_secs(30);
-/// Leaders keep the views of clients ready, and build them again in each round of checks. A disk
-/// that hangs delays the rounds.
-const READY_FOR: Duration = Duration::from_secs(60);
+/// Leaders keep the views of clients ready, and notice changes in each round of checks, however slow
+/// storage nodes are.
+const READY_FOR: Duration = Duration::from_secs(7);
+/// Faults of the masters delay the rounds, and so does work that takes time.
+const READY_FOR_IN_TROUBLE: Duration = Duration::from_secs(60);
 
 /// A read, and what its reply shows.
 struct Look {
@@ -30,15 +32,21 @@ struct Look {
     list: Option<&'static str>,
     /// The field that has the parameter's value in all records of the list.
     all_where: Option<&'static str>,
-    /// The reply may be so old.
-    age: Duration,
+    /// Leaders keep the reply ready.
+    is_ready: bool,
 }
 
-/// Reads until the run ends. `asks_to_stop`: it also asks which nodes may stop.
-pub fn start(cluster: &Cluster, watch: &Watch, seed: u64, asks_to_stop: bool) {
+/// Reads until the run ends. `asks_to_stop`: it also asks which nodes may stop. `is_calm_since`:
+/// nothing has held the masters up since then.
+pub fn start(
+    cluster: &Cluster,
+    watch: &Watch,
+    asks_to_stop: bool,
+    is_calm_since: impl Fn(Duration) -> bool + Send + Sync + 'static,
+) {
     let host = cluster.world().add_host("reader", IpAddr::from([10, 0, 9, 221]));
     let (watch, cluster) = (watch.clone(), cluster.clone());
-    let mut stream = Stream::new(seed, &["reader"]);
+    let mut stream = cluster.world().stream(&["reader"]);
     cluster.world().clone().boot(host, move |env| async move {
         loop {
             env.sleep(ASKS_EVERY).await;
@@ -48,7 +56,7 @@ pub fn start(cluster: &Cluster, watch: &Watch, seed: u64, asks_to_stop: bool) {
             let Some((_, state)) = cluster.ready_leader() else { continue };
             let master = stream.below(cluster.masters().len() as u64) as usize;
             if let Some(look) = draw(&mut stream, &state) {
-                look.read(&env, master, &cluster, &watch).await;
+                look.read(&env, master, (&cluster, &watch), &is_calm_since).await;
             }
         }
     });
@@ -62,7 +70,7 @@ fn draw(stream: &mut Stream, state: &State) -> Option<Look> {
         };
     }
     let look =
-        |path, of, kind| Look { path, of, kind, list: None, all_where: None, age: Duration::ZERO };
+        |path, of, kind| Look { path, of, kind, list: None, all_where: None, is_ready: false };
     Some(match stream.below(10) {
         0 => look("/admin/getVol", ("name", one!(volumes, name)), Kind::Volume),
         1 => {
@@ -84,20 +92,26 @@ fn draw(stream: &mut Stream, state: &State) -> Option<Look> {
         7 => Look {
             list: Some(""),
             all_where: Some("VolName"),
-            age: READY_FOR,
+            is_ready: true,
             ..look("/client/metaPartitions", ("name", one!(volumes, name)), Kind::MetaPartition)
         },
         _ => Look {
             list: Some("/DataPartitions"),
             all_where: Some("VolName"),
-            age: READY_FOR,
+            is_ready: true,
             ..look("/client/partitions", ("name", one!(volumes, name)), Kind::DataPartition)
         },
     })
 }
 
 impl Look {
-    async fn read(&self, env: &Env, master: usize, cluster: &Cluster, watch: &Watch) {
+    async fn read(
+        &self,
+        env: &Env,
+        master: usize,
+        (cluster, watch): (&Cluster, &Watch),
+        is_calm_since: &impl Fn(Duration) -> bool,
+    ) {
         let (begun, by) = (cluster.world().now(), env.now() + ANSWER_WITHIN);
         let target = format!("{}?{}", self.path, query(&[(self.of.0, &self.of.1)]));
         let server = master_addr(master);
@@ -112,7 +126,12 @@ impl Look {
             Some(list) => list.and_then(Value::as_array).into_iter().flatten().collect(),
         };
         let all_where = self.all_where.map(|field| (field, self.of.1.as_str()));
-        let from = begun.saturating_sub(self.age + answer.view_age);
+        let made = begun.saturating_sub(answer.view_age);
+        let from = match made.saturating_sub(READY_FOR) {
+            _ if !self.is_ready => made,
+            from if is_calm_since(from) => from,
+            _ => made.saturating_sub(READY_FOR_IN_TROUBLE),
+        };
         watch.reads(
             &target,
             &Shown { kind: self.kind, records, all_where, from, to: cluster.world().now() },

@@ -2,9 +2,9 @@
 //! unkind.
 
 use super::draw::CHANGES;
-use super::fault::{Fault, Planned};
+use super::fault::{Fault, Planned, Target};
 use super::history::Op;
-use super::options::{Options, BUFFER_BYTES, QUIET_START};
+use super::options::{Options, Profile, BUFFER_BYTES, QUIET_START};
 use super::routes;
 use super::workload::{self, Step};
 use crate::nodes::Mishap;
@@ -22,6 +22,9 @@ const ASKS_EVERY: Duration = Duration::from_secs(1);
 /// Besides changes: loading a meta partition, and taking the lead of either kind.
 const SLOW_TOO: [u8; 3] = [0x44, 0x48, 0x69];
 
+/// Masters find out within this that one of them has another state, and replace it.
+const NOTICED_WITHIN: Duration = Duration::from_secs(15);
+
 /// Draws them.
 pub fn add(options: &mut Options) {
     let mut stream = Stream::new(options.seed, &["options", "variants"]);
@@ -31,8 +34,21 @@ pub fn add(options: &mut Options) {
         0..=9 => upgrade(options, &mut stream),
         10..=17 => slow_down(options, &mut stream),
         18..=19 => enlarge(options),
+        20..=39 => unseal(options, &mut stream),
         _ => {}
     }
+}
+
+/// A long fault of the masters becomes damage that a follower cannot notice by itself. Until the others
+/// have, nothing keeps it from leading: so no other fault and no client asks for another leader.
+fn unseal(options: &mut Options, stream: &mut Stream) {
+    let is_long =
+        |planned: &&mut Planned| planned.fault.is_of_masters() && planned.lasts >= NOTICED_WITHIN;
+    let is_safe = options.profile == Profile::Survivable && options.masters > 1;
+    let Some(planned) = options.faults.iter_mut().find(is_long).filter(|_| is_safe) else { return };
+    let (who, number) = (Target::Follower(stream.below(2)), stream.below(1_000));
+    planned.fault = Fault::LostRecord { who, number, lost: stream.chance(500), unsealed: true };
+    options.steps.retain(|step| !step.op.asks_for_a_leader());
 }
 
 /// Every third fault of the masters becomes a rolling restart into the other version. So does damage

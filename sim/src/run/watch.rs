@@ -1,16 +1,19 @@
 //! Checks that see every step: what masters write to their state stores, and what they send to
 //! storage nodes.
 
+use super::caller::Success;
 use super::cluster::Cluster;
 use super::crash_point::STATE_DIR;
 use crate::checks::deletions;
 use crate::checks::durable::Writes;
-use crate::checks::records::{Records, Shown};
+use crate::checks::records::{self, Records, Shown};
 use crate::checks::tasks::{self, Tasks};
 use crate::checks::Violation;
-use crate::nodes::Deletion;
+use crate::nodes::{Deletion, Kind};
 use crate::world::probe::Seen;
 use crate::world::HostId;
+use cfs_master::ids::PartitionId;
+use cfs_master::plan::volume::may_be_removed;
 use cfs_master::state::State;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -23,6 +26,8 @@ struct Inner {
     records: Records,
     /// The newest state of any master that sent something to a storage node.
     acted_on: Option<Arc<State>>,
+    /// Until when a node that has deleted a replica counts as having it.
+    held_until: BTreeMap<(Kind, u64, String), Duration>,
     found: Option<Violation>,
 }
 
@@ -82,6 +87,35 @@ impl Watch {
         let newest = running.chain(inner.acted_on.clone()).max_by_key(|state| state.applied);
         let judged = newest.map_or(Ok(()), |state| deletions::check(&state, deletion));
         inner.note(judged);
+        // One that sets the replica of a discarded partition aside stays its host.
+        let until = if deletion.told { cluster.world().now() } else { Duration::MAX };
+        let place = (deletion.kind, deletion.partition, deletion.addr.to_owned());
+        inner.held_until.insert(place, until);
+    }
+
+    /// Judges a command about a replica that was answered with success.
+    pub fn succeeded(&self, cluster: &Cluster, success: &Success) -> Result<(), Violation> {
+        let Success { command, begun, ended } = success;
+        let (id, addr) = (command.partition, &command.addr);
+        let inner = self.0.lock().expect("lock");
+        let deleted = inner.held_until.get(&(command.kind, id, addr.clone()));
+        let held = cluster.fleet().is_complete(addr, id).is_some() || deleted >= Some(begun);
+        let Some(state) = &inner.acted_on else { return Ok(()) };
+        let (kind, volume) = match command.kind {
+            Kind::Data => (
+                records::Kind::DataPartition,
+                state.data_partitions.get(&PartitionId(id)).map(|it| it.vol_id),
+            ),
+            Kind::Meta => (
+                records::Kind::MetaPartition,
+                state.meta_partitions.get(&PartitionId(id)).map(|it| it.vol_id),
+            ),
+        };
+        // The hosts of a deleted volume lose their replicas, and stay in its records meanwhile.
+        if volume.and_then(|id| state.volumes.get(&id)).is_none_or(|it| may_be_removed(it)) {
+            return Ok(());
+        }
+        command.succeeded(held, inner.records.lacked(kind, id, addr, (*begun, *ended)))
     }
 
     /// Takes a verdict of another judge.

@@ -355,10 +355,12 @@ async fn set(
     name: &str,
     set: impl Fn(&mut Volume) -> Result<(), Fault> + Sync,
 ) -> Result<(), Fault> {
+    let is_old = mutant!("a setting is put into an old record");
+    let old = is_old.then(|| named(ctx, name)).transpose()?;
     ctx.master
         .commit(ctx.route.path, |_, txn| {
             let present = txn.volume_by_name(name).ok_or_else(|| unknown(name))?;
-            let mut changed = (*present).clone();
+            let mut changed = (**old.as_ref().unwrap_or(&present)).clone();
             set(&mut changed)?;
             txn.put(changed);
             Ok(())

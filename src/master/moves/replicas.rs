@@ -257,6 +257,7 @@ pub(crate) async fn wait_for_move(
     loop {
         let state = master.state();
         match state.moves.get(&key).filter(|mv| mv.number == number) {
+            Some(_) if mutant!("a move is answered when it begins") => return Ok(()),
             Some(mv) if mv.has_answered() => return Ok(()),
             // The move goes on after this answer, towards another node.
             Some(mv) if mv.kind == PartitionKind::Meta && mv.phase == Phase::Waiting => {

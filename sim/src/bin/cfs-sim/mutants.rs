@@ -4,13 +4,19 @@ use crate::again;
 use crate::sweep::spread;
 use crate::worker::{self, Line};
 use cfs_master::mutants::{Mutant, DIRECTIONS};
-use cfs_sim::run::options::Profile;
+use cfs_sim::run::options::{Options, Profile};
+use cfs_sim::run::variants::directions;
 
 /// Seeds that a planted bug may survive.
 const SEEDS_MAX: u64 = 2_000;
 /// Characters of a verdict that are printed.
 const VERDICT_SHOWN: usize = 120;
+/// Stands for all directions but the core.
+const UNKIND: &str = "directions";
 const SCENARIOS: &str = "sim/scenarios";
+
+/// A seed, and which directions are open in its run.
+type Seed = (u64, [(&'static str, bool); 8]);
 
 /// What a failed run says after the hash of its trace; the rest of a long verdict is in the replay.
 fn verdict(line: &Line) -> String {
@@ -22,25 +28,20 @@ fn verdict(line: &Line) -> String {
     verdict.chars().take(VERDICT_SHOWN).collect()
 }
 
-/// The place of the first seed that finds the bug, and what it says.
-fn hunt(mutant: &Mutant, seeds_max: u64) -> Option<(u64, String)> {
-    let seeds: Vec<u64> = (1..=seeds_max).collect();
-    let (mut tried, mut found) = (0, None);
+/// A seed that finds the bug, and what it says. Those in which its direction is open are tried first:
+/// a sweep from seed 1 finds the bug with that seed at the latest.
+fn hunt(direction: &str, mutant: &Mutant, all: &[Seed]) -> Option<(u64, String)> {
+    let mut seeds: Vec<_> = all.iter().collect();
+    seeds.sort_by_key(|(_, open)| open.contains(&(direction, false)));
+    let seeds: Vec<u64> = seeds.into_iter().map(|(seed, _)| *seed).collect();
+    let mut found = None;
     spread(&seeds, "mixed", &[("MUTANT", mutant.name)], |line| {
-        tried += 1;
-        if line.code == 0 {
-            return true;
+        if line.code != 0 {
+            let again = again(line.seed, line.profile);
+            let how = format!("{} (MUTANT={:?} {again})", verdict(&line), mutant.name);
+            found = Some((line.seed, how));
         }
-        found = Some((
-            tried,
-            format!(
-                "{} (MUTANT={:?} {})",
-                verdict(&line),
-                mutant.name,
-                again(line.seed, line.profile)
-            ),
-        ));
-        false
+        found.is_none()
     });
     found
 }
@@ -72,17 +73,21 @@ pub fn run(limit: Option<&str>, only: Option<&str>) -> u8 {
     }
     let seeds_max = limit.map_or(SEEDS_MAX, crate::number);
     let all = DIRECTIONS.iter().flat_map(|(of, mutants)| mutants.iter().map(move |it| (*of, it)));
-    let hunted: Vec<&Mutant> = all
-        .filter(|(of, mutant)| only.is_none_or(|only| [*of, mutant.name].contains(&only)))
-        .map(|(_, mutant)| mutant)
+    let hunted: Vec<(&str, &Mutant)> = all
+        .filter(|(of, mutant)| match only {
+            Some(UNKIND) => *of != "core",
+            only => only.is_none_or(|only| [*of, mutant.name].contains(&only)),
+        })
         .collect();
     if hunted.is_empty() {
         eprintln!("no planted bug or direction has this name: src/mutants.rs lists them");
         return 2;
     }
+    let seed = |seed| (seed, directions(&Options::draw(seed, worker::profile_of(seed))));
+    let seeds: Vec<Seed> = (1..=seeds_max).map(seed).collect();
     let (mut places, mut by_scenario) = (Vec::new(), 0);
-    for mutant in &hunted {
-        match hunt(mutant, seeds_max) {
+    for (direction, mutant) in &hunted {
+        match hunt(direction, mutant, &seeds) {
             Some((place, how)) => {
                 println!(
                     "{:<40} seed {place:>4}: {how}; expected {}",

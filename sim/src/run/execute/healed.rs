@@ -9,7 +9,7 @@ use crate::nodes::LIMITED_VOLUME;
 use crate::run::active;
 use crate::run::client::Client;
 use crate::run::cluster::master_addr;
-use crate::run::crash_point::STATE_DIR;
+use crate::run::crash_point::{LOG_DIR, STATE_DIR};
 use crate::run::diagnosis;
 use crate::run::history::{Event, Op};
 use crate::run::holdings;
@@ -186,10 +186,16 @@ impl Run {
             let stored = self.world().disk(host).read(Path::new(STATE_DIR));
             stored.map_or(0, |pairs| pairs.len() as u64)
         };
+        // They keep the newest entries of the log in memory, and deletions that wait add some.
+        let memory = |host| {
+            let log = self.world().disk(host).read(Path::new(LOG_DIR)).unwrap_or_default();
+            let log: usize = log.iter().map(|(_, entry)| entry.len()).sum();
+            self.world().memory(host).bytes().saturating_sub(log as u64) >> 10
+        };
         [
             ("records", sum(&records), RECORDS_MORE),
             ("connections", sum(&|host| self.world().connections(host) as u64), CONNECTIONS_MORE),
-            ("KiB of memory", sum(&|host| self.world().memory(host).bytes() >> 10), KIB_MORE),
+            ("KiB of memory", sum(&memory), KIB_MORE),
         ]
     }
 
