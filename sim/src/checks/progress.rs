@@ -23,7 +23,8 @@ pub const AGREEMENT_WITHIN: Duration = Duration::from_secs(180);
 pub const MOVES_WITHIN: Duration = Duration::from_secs(900);
 /// Until meta nodes know of a limit: a heartbeat names it, the next reports its use, the third stops.
 pub const LIMITS_WITHIN: Duration = Duration::from_secs(30);
-/// Agreement to `/fsck` and `/health` saying what is so: a volume at rest is checked once a minute.
+/// Agreement, or the end of a later move, to `/fsck` and `/health` saying what is so: a volume at
+/// rest is checked once a minute.
 pub const DIAGNOSIS_WITHIN: Duration = Duration::from_secs(90);
 
 /// Judges how long after healing something happened; `None`: it did not.

@@ -154,8 +154,15 @@ impl Run {
 
     /// A6: the answers for operators name what is wrong with partitions.
     async fn is_diagnosed(&mut self, env: &Env) -> Result<(), Verdict> {
-        let until = self.world().now() + progress::DIAGNOSIS_WITHIN;
+        let last_move = |run: &Run| Some(run.cluster.ready_leader()?.1.past_moves.get_max()?.0);
+        let (begun, mut moved) = (self.world().now(), last_move(self));
+        let mut until = begun + progress::DIAGNOSIS_WITHIN;
         loop {
+            // A decommission may go on with further partitions, whose reports come later.
+            if std::mem::replace(&mut moved, last_move(self)) != moved {
+                let changed = self.world().now().min(begun + progress::MOVES_WITHIN);
+                until = changed + progress::DIAGNOSIS_WITHIN;
+            }
             let errors = diagnosis::errors(env, &self.cluster, &self.lost_nodes()).await;
             if errors.is_empty() {
                 return Ok(());
