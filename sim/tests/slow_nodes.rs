@@ -52,7 +52,14 @@ fn commands_to_slow_nodes_leave_connections_for_clients() {
                 assert!(world.now() - asked < SEC, "a read waits for the nodes");
             }
         };
-        join(join_all((0..30).map(|volume| create(&env, leader, volume))), reads).await;
+        // One after the other: together with the questions of meta nodes they would be more than the
+        // 50 connections that this master serves.
+        let (world, env) = (&world, &env);
+        let creates = (0..30).map(|volume| async move {
+            world.sleep(SEC / 20 * volume as u32).await;
+            create(env, leader, volume).await
+        });
+        join(join_all(creates), reads).await;
     });
 }
 
