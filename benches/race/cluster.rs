@@ -1,9 +1,12 @@
 //! Three masters and their nodes: filled, at rest, and without its leader.
 
+use crate::client::ANSWER_WITHIN;
 use crate::cpu::cpu_seconds;
+use crate::figure::{Figure, Number, LEADER_CPU, RATE};
+use crate::load::Server;
 use crate::masters::Masters;
-use crate::nodes;
-use crate::{Figure, Size};
+use crate::nodes::Nodes;
+use crate::Size;
 use ::http::Method;
 use bytes::Bytes;
 use cfs_master::env::Env;
@@ -25,21 +28,23 @@ const FILLED_AT_A_TIME: usize = 8;
 const REGISTERED_AT_A_TIME: usize = 16;
 /// Tokens, and as many addresses.
 const RIGHTS: usize = 50;
-const READY_WITHIN: Duration = Duration::from_secs(120);
+const READY_WITHIN: Duration = Duration::from_secs(300);
 const LOOK_AGAIN: Duration = Duration::from_millis(50);
-const ANSWER_WITHIN: Duration = Duration::from_secs(120);
 /// All nodes have reported the new partitions by then.
 const SETTLES_FOR: Duration = Duration::from_secs(10);
 /// Masters look closer at what is new.
 const CALMS_DOWN_FOR: Duration = Duration::from_secs(35);
 const RESTS_FOR: Duration = Duration::from_secs(30);
+/// Nodes may be silent for so long, and count as active.
+const SILENT_FOR: Duration = Duration::from_secs(6);
 
 pub struct Cluster {
-    pub env: Env,
+    env: Env,
     /// The third number of all addresses.
     pub net: u8,
     /// Of one who may read.
-    pub token: String,
+    token: String,
+    nodes: Nodes,
     masters: Masters,
     leader: usize,
     last_volume: String,
@@ -66,15 +71,60 @@ impl Cluster {
             masters.start(i).map_err(|e| format!("master {i}: {e}"))?;
         }
         let (token, last_volume) = (String::new(), String::new());
-        let mut cluster = Self { env, net, token, masters, leader: 1, last_volume };
+        let mut cluster = Self {
+            nodes: Nodes::new(env.clone(), net),
+            env,
+            net,
+            token,
+            masters,
+            leader: 1,
+            last_volume,
+        };
         cluster.find_leader().await?;
         Ok(cluster)
     }
 
     /// The leader's address and process.
-    pub fn leader(&self) -> Result<(String, u32), String> {
+    fn leader(&self) -> Result<(String, u32), String> {
         let process = self.masters.running.get(&self.leader).and_then(|process| process.id());
         Ok((self.masters.addr(self.leader), process.ok_or("the leader has ended")?))
+    }
+
+    /// The leader, to ask it.
+    pub fn server(&self) -> Result<Server, String> {
+        let (addr, leader) = self.leader()?;
+        let all = self.masters.running.values().filter_map(|process| process.id());
+        let processes = [leader].into_iter().chain(all.filter(|id| *id != leader)).collect();
+        Ok(Server { addr, processes, net: self.net, token: self.token.clone() })
+    }
+
+    /// A number of the leader's `/get/raftStatus`.
+    async fn status(&self, pointer: &str) -> Option<u64> {
+        let status = get(&self.env, &self.masters.addr(self.leader), "/get/raftStatus").await;
+        status.ok()?.pointer(pointer)?.as_u64()
+    }
+
+    pub async fn term(&self) -> Result<u64, String> {
+        self.status("/Term").await.ok_or_else(|| "the leader tells no term".into())
+    }
+
+    /// Waits until a number of the status is so far beyond what is committed now.
+    async fn reaches(&self, pointer: &str, beyond: u64) {
+        let goal = self.status("/Commit").await.map(|commit| commit + beyond);
+        let until = Instant::now() + READY_WITHIN;
+        while self.status(pointer).await < goal && Instant::now() < until {
+            self.env.sleep(LOOK_AGAIN).await;
+        }
+    }
+
+    /// Waits until the leader has committed more than its log keeps.
+    pub async fn forgets_its_log(&self) {
+        self.reaches("/Commit", 3 * LOGS_KEPT).await;
+    }
+
+    /// Waits until a master has all that is committed now, and some more.
+    pub async fn catches_up(&self, master: usize) {
+        self.reaches(&format!("/Replicas/{master}/Match"), 100).await;
     }
 
     /// With what the leader printed.
@@ -88,11 +138,10 @@ impl Cluster {
         while Instant::now() < until {
             for i in self.masters.running.keys().copied().collect::<Vec<_>>() {
                 let addr = self.masters.addr(i);
-                let Ok(view) = get(&self.env, &addr, "/admin/getCluster").await else { continue };
-                let leader = view["LeaderAddr"].as_str().unwrap_or_default();
-                let known = self.masters.running.keys().find(|i| self.masters.addr(**i) == leader);
-                if let Some(leader) = known {
-                    self.leader = *leader;
+                let Ok(view) = get(&self.env, &addr, "/get/raftStatus").await else { continue };
+                let leader = view["Leader"].as_u64().unwrap_or_default() as usize;
+                if self.masters.running.contains_key(&leader) {
+                    self.leader = leader;
                     return Ok(());
                 }
             }
@@ -104,11 +153,11 @@ impl Cluster {
     /// Starts the nodes and makes the volumes.
     pub async fn fill(&mut self, size: &Size) -> Result<Figure, String> {
         let (leader, pid) = self.leader()?;
-        let (env, net, leader) = (&self.env, self.net, leader.as_str());
+        let (env, leader) = (&self.env, leader.as_str());
         let data = (0..size.nodes).map(|n| (Kind::Data, n));
         let meta = (0..size.nodes.div_ceil(3)).map(|n| (Kind::Meta, n));
         stream::iter(data.chain(meta))
-            .map(|(kind, n)| nodes::start(env, kind, n, net, leader))
+            .map(|(kind, n)| self.nodes.start(kind, n, leader))
             .buffer_unordered(REGISTERED_AT_A_TIME)
             .try_collect::<()>()
             .await?;
@@ -135,17 +184,14 @@ impl Cluster {
             Ok::<_, String>(())
         };
         let filling = stream::iter(0..size.volumes).map(fill).buffer_unordered(FILLED_AT_A_TIME);
-        filling.try_collect::<()>().await.map_err(|why| self.explain(&why))?;
+        filling.try_collect::<()>().await?;
         let (took, busy) = (begun.elapsed().as_secs_f64(), cpu_seconds(pid) - busy);
         let speed = size.partitions as f64 / took;
         self.last_volume = format!("vol{}", size.volumes - 1);
         self.settle().await;
         self.whole_view().await?;
-        Ok(Figure {
-            name: "partitions created".into(),
-            said: format!("{speed:.0}/s, {busy:.1} CPU seconds"),
-            speed,
-        })
+        let cpu = Number(busy / size.partitions as f64 * 1e6, LEADER_CPU);
+        Ok(Figure::new("partitions created", &[Number(speed, RATE), cpu]))
     }
 
     /// Gives rights to many, and enforces them.
@@ -166,18 +212,26 @@ impl Cluster {
     }
 
     /// What the leader needs while nobody asks.
-    pub async fn rest(&self) -> Result<[Figure; 2], String> {
-        let (_, pid) = self.leader()?;
+    pub async fn rest(&self) -> Result<[Figure; 3], String> {
+        let processes = self.server()?.processes;
+        let leader = processes[0];
+        let cores = |lasts: Duration| async move {
+            let before = cpu_seconds(leader);
+            self.env.sleep(lasts).await;
+            [Number((cpu_seconds(leader) - before) / lasts.as_secs_f64(), "cores")]
+        };
         self.env.sleep(CALMS_DOWN_FOR).await;
-        let busy = cpu_seconds(pid);
-        self.env.sleep(RESTS_FOR).await;
-        let (cores, memory) =
-            ((cpu_seconds(pid) - busy) / RESTS_FOR.as_secs_f64(), memory_mib(pid));
-        let figure =
-            |name: &str, said, need: f64| Figure { name: name.into(), said, speed: 1.0 / need };
+        let with_reports = cores(RESTS_FOR).await;
+        self.nodes.hush(true);
+        let without = cores(SILENT_FOR).await;
+        self.nodes.hush(false);
+        let memory = processes.iter().zip(["MiB", "MiB a follower", "MiB the other"]);
+        let memory: Vec<_> = memory.map(|(id, unit)| Number(memory_mib(*id), unit)).collect();
+        self.settle().await;
         Ok([
-            figure("leader at rest", format!("{cores:.3} cores"), cores),
-            figure("memory of the leader", format!("{memory:.0} MiB"), memory),
+            Figure::new("leader at rest", &with_reports),
+            Figure::new("leader at rest without reports", &without),
+            Figure::new("memory of the leader", &memory),
         ])
     }
 
@@ -196,7 +250,7 @@ impl Cluster {
             }
             self.env.sleep(LOOK_AGAIN).await;
         }
-        Err(self.explain("a volume's view is not complete"))
+        Err("a volume's view is not complete".into())
     }
 
     /// Kills a master that does not lead.
@@ -232,11 +286,7 @@ impl Cluster {
         }
         self.find_leader().await?;
         let started = begun.elapsed().as_secs_f64();
-        let figure = |name: &str, secs: f64| Figure {
-            name: name.into(),
-            said: format!("{secs:.1} s"),
-            speed: 1.0 / secs,
-        };
+        let figure = |name: &str, secs: f64| Figure::new(name, &[Number(secs, "s")]);
         Ok([
             figure("next leader after kill -9", led),
             figure("a volume's whole view after it", seen),
@@ -245,6 +295,7 @@ impl Cluster {
     }
 
     pub async fn stop(mut self) {
+        self.nodes.hush(true);
         for i in self.masters.ids() {
             self.masters.kill(i).await;
         }

@@ -1,24 +1,26 @@
 //! The rows of the race: what is asked, by how many connections.
 
-use crate::cluster::Cluster;
+use crate::client::{head, Client, ANSWER_WITHIN};
 use crate::cpu::cpu_seconds;
-use crate::nodes;
-use crate::{Figure, Size};
-use bytes::Bytes;
-use cfs_master::env::Stream;
-use cfs_sim::http::HyperIo;
+use crate::figure::{Figure, Number, LEADER_CPU, RATE};
+use crate::{nodes, Size};
 use cfs_sim::nodes::Kind;
-use futures::future::join_all;
-use http::header::AUTHORIZATION;
-use http::{Request, StatusCode};
-use http_body_util::{BodyExt, Full};
-use serde_json::json;
+use futures::stream::{FuturesUnordered, TryStreamExt};
+use std::cell::Cell;
 use std::fmt;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::future::Future;
 use std::time::{Duration, Instant};
 
-const ASKS_FOR: Duration = Duration::from_secs(5);
-const CONNECT_WITHIN: Duration = Duration::from_secs(5);
+/// Who is asked.
+pub struct Server {
+    pub addr: String,
+    /// Its own process, then those of the other masters.
+    pub processes: Vec<u32>,
+    /// The third number of all addresses.
+    pub net: u8,
+    /// Of one who may read.
+    pub token: String,
+}
 
 pub struct Row {
     path: &'static str,
@@ -37,7 +39,11 @@ const fn answer(path: &'static str, query: &'static str) -> Row {
     Row { every: Duration::from_millis(100), ..row(path, query, 1) }
 }
 
+pub const FLOOR: Row = row(NO_MASTER, "", 32);
+
 pub const ROWS: &[Row] = &[
+    // It reads nothing, and asks no other master.
+    row("/admin/getIp", "", 32),
     row("/admin/getVol", "name=vol1", 32),
     row("/client/partitions", "name=vol1", 64),
     row("/dataPartition/get", "id=7", 32),
@@ -54,11 +60,6 @@ pub const ROWS: &[Row] = &[
 
 /// What the Go master does not have, while rights are enforced.
 pub const OURS: &[Row] = &[
-    // In turn, because a machine is not always as fast.
-    row(BY_ADDRESS, "name=vol1", 32),
-    row(WITH_TOKEN, "name=vol1", 32),
-    row(BY_ADDRESS, "name=vol1", 32),
-    row(WITH_TOKEN, "name=vol1", 32),
     row(BY_ADDRESS, "name=vol1", 32),
     row(WITH_TOKEN, "name=vol1", 32),
     answer("/health", "format=json"),
@@ -71,7 +72,7 @@ pub const OURS: &[Row] = &[
 /// Measured at the same time: many that now and then look at one thing, and changes meanwhile.
 pub const TOGETHER: [Row; 2] = [
     Row { every: Duration::from_secs(1), ..row(ONE_THING, "", 200) },
-    Row { every: Duration::from_millis(10), ..row(NEW_RECORDS, "", 2) },
+    Row { every: Duration::from_millis(20), ..row(ONE_RECORD, "", 2) },
 ];
 
 /// Enough changes that a master which was away meanwhile needs a snapshot, and changes while it gets
@@ -79,6 +80,7 @@ pub const TOGETHER: [Row; 2] = [
 pub const AWAY: Row = row(ONE_RECORD, "", 64);
 pub const BACK: Row = Row { every: Duration::from_millis(10), ..row(ONE_RECORD, "", 1) };
 
+const NO_MASTER: &str = "an HTTP server without a master";
 const BY_ADDRESS: &str = "/admin/getVol from an address with rights";
 const WITH_TOKEN: &str = "/admin/getVol with a token";
 const STOP: &str = "/okToStop";
@@ -97,7 +99,7 @@ impl fmt::Display for Row {
 
 impl Row {
     /// The request with this number.
-    fn request(&self, number: u64, cluster: &Cluster, size: &Size) -> Request<Full<Bytes>> {
+    fn request(&self, number: u64, server: &Server, size: &Size) -> String {
         let one_of = |count: usize| number as usize / 4 % count;
         let (target, body) = match (self.path, number % 4) {
             (ONE_THING, 0) => (format!("/admin/getVol?name=vol{}", one_of(size.volumes)), None),
@@ -108,98 +110,96 @@ impl Row {
                 (format!("/dataPartition/get?id={}", 1 + one_of(size.partitions)), None)
             }
             (ONE_THING, _) => {
-                let addr = nodes::addr(Kind::Data, one_of(size.nodes), cluster.net);
+                let addr = nodes::addr(Kind::Data, one_of(size.nodes), server.net);
                 (format!("/dataNode/get?addr={addr}"), None)
             }
             (ONE_RECORD, _) => (format!("{ONE_RECORD}?batchCount={}", number % 1_000 + 1), None),
             (NEW_RECORDS, _) => {
                 let id = format!("user{number}x{}", self.connections);
-                let user = json!({"id": id, "pwd": "password", "type": 3});
-                (NEW_RECORDS.to_owned(), Some(user.to_string()))
+                (
+                    NEW_RECORDS.to_owned(),
+                    Some(format!(r#"{{"id":"{id}","pwd":"password","type":3}}"#)),
+                )
             }
             (STOP, _) => {
-                let addr = nodes::addr(Kind::Data, one_of(size.nodes), cluster.net);
+                let addr = nodes::addr(Kind::Data, one_of(size.nodes), server.net);
                 (format!("{STOP}?format=json&addr={addr}"), None)
             }
-            (BY_ADDRESS | WITH_TOKEN, _) => (format!("/admin/getVol?{}", self.query), None),
+            (BY_ADDRESS | WITH_TOKEN | NO_MASTER, _) => {
+                (format!("/admin/getVol?{}", self.query), None)
+            }
             (path, _) => (format!("{path}?{}", self.query), None),
         };
-        let request = Request::builder()
-            .method(if body.is_some() { "POST" } else { "GET" })
-            .uri(target)
-            .header("Host", "master");
-        let request = match self.path {
-            WITH_TOKEN => request.header(AUTHORIZATION, format!("Bearer {}", cluster.token)),
-            _ => request,
+        let headers = match self.path {
+            WITH_TOKEN => format!("Authorization: Bearer {}\r\n", server.token),
+            _ => String::new(),
         };
-        request.body(Full::new(body.unwrap_or_default().into())).expect("a whole request")
+        let body = body.unwrap_or_default();
+        head(&target, &headers, body.len()) + &body
     }
 }
 
-/// Asks the leader as often as it answers, or as often as the row says.
-pub async fn ask(cluster: &Cluster, size: &Size, row: &Row) -> Result<Figure, String> {
-    let (leader, pid) = cluster.leader()?;
-    let connect = || async {
-        let addr = leader.parse().map_err(|_| format!("{leader} is no address"))?;
-        let by = cluster.env.now() + CONNECT_WITHIN;
-        cluster.env.network.connect(addr, by).await.map_err(|e| e.to_string())
-    };
-    let streams: Vec<Stream> = join_all((0..row.connections).map(|_| connect()))
-        .await
-        .into_iter()
-        .collect::<Result<_, String>>()?;
-    let (begun, busy, number) = (Instant::now(), cpu_seconds(pid), AtomicU64::new(0));
-    let next = &|| row.request(number.fetch_add(1, Ordering::Relaxed), cluster, size);
+/// Asks as often as the server answers, or as often as the row says, until `end`.
+pub async fn ask(
+    server: &Server,
+    size: &Size,
+    row: &Row,
+    end: impl Future<Output = ()>,
+) -> Result<Figure, String> {
+    let cpu = || server.processes.iter().map(|process| cpu_seconds(*process)).collect::<Vec<_>>();
+    let (begun, before, number, goes_on) = (Instant::now(), cpu(), Cell::new(0), Cell::new(true));
+    let next =
+        &|| goes_on.get().then(|| row.request(number.replace(number.get() + 1), server, size));
     let apart = row.every / row.connections as u32;
-    let asking = (0..).zip(streams).map(|(n, stream)| async move {
+    let asking = (0..row.connections as u32).map(|n| async move {
         tokio::time::sleep(apart * n).await;
-        repeat(stream, row, next, begun + ASKS_FOR).await
+        repeat(server, row, next).await.map_err(|why| format!("{row}: {why}"))
     });
-    let times: Result<Vec<Vec<Duration>>, String> = join_all(asking).await.into_iter().collect();
-    let (took, busy) = (begun.elapsed(), cpu_seconds(pid) - busy);
-    let mut times: Vec<Duration> = times?.into_iter().flatten().collect();
+    let mut asking = std::pin::pin!(asking.collect::<FuturesUnordered<_>>().try_concat());
+    let mut times: Vec<Duration> = tokio::select! {
+        failed = &mut asking => failed?,
+        () = end => {
+            goes_on.set(false);
+            let ended = tokio::time::timeout(ANSWER_WITHIN, asking).await;
+            ended.map_err(|_| format!("{row}: no answer"))??
+        }
+    };
+    let (took, answers) = (begun.elapsed().as_secs_f64(), times.len().max(1) as f64);
+    let cpu: Vec<f64> =
+        cpu().iter().zip(before).map(|(now, was)| (now - was) / answers * 1e6).collect();
     times.sort_unstable();
-    let answers = times.len().max(1);
-    let at = |percent: usize| times.get(times.len() * percent / 100).copied().unwrap_or_default();
-    let [median, slowest] = [50, 99].map(|percent| at(percent).as_secs_f64() * 1e3);
-    let (speed, cpu) = (answers as f64 / took.as_secs_f64(), busy / answers as f64 * 1e6);
-    let longest = times.last().copied().unwrap_or_default().as_secs_f64() * 1e3;
-    let name = row.to_string();
-    Ok(match row.every.is_zero() {
-        true => Figure {
-            name,
-            said: format!(
-                "{speed:.0}/s, {cpu:.0} us of CPU, median {median:.1} ms, 99 % {slowest:.1} ms"
-            ),
-            speed,
-        },
-        false => Figure {
-            name,
-            said: format!("99 % {slowest:.0} ms and all {longest:.0} ms, median {median:.1} ms"),
-            speed: 1.0 / slowest,
-        },
-    })
+    let at = |percent: usize| {
+        let time = times.get(times.len().saturating_sub(1) * percent / 100);
+        time.copied().unwrap_or_default().as_secs_f64() * 1e3
+    };
+    let (median, most) = (Number(at(50), "ms for half"), Number(at(99), "ms for 99 %"));
+    let longest = Number(at(100), "ms for all");
+    let mut numbers = match row.every.is_zero() {
+        true => vec![Number(answers / took, RATE), median, most, Number(cpu[0], LEADER_CPU)],
+        false if row.connections == 1 => vec![longest, most, median],
+        false => vec![most, longest, median],
+    };
+    if row.every.is_zero() {
+        numbers.extend(cpu[1..].iter().zip(FOLLOWERS).map(|(cpu, unit)| Number(*cpu, unit)));
+    }
+    Ok(Figure { name: row.to_string(), numbers })
 }
+
+const FOLLOWERS: [&str; 2] = ["us of a follower's", "us of the other's"];
 
 /// Asks on one connection, one request after the other. Returns how long each took.
 async fn repeat(
-    stream: Stream,
+    server: &Server,
     row: &Row,
-    next: &impl Fn() -> Request<Full<Bytes>>,
-    until: Instant,
+    next: &impl Fn() -> Option<String>,
 ) -> Result<Vec<Duration>, String> {
-    let (mut sender, connection) =
-        hyper::client::conn::http1::handshake(HyperIo(stream)).await.map_err(|e| e.to_string())?;
-    let driver = tokio::spawn(connection);
+    let mut client = Client::connect(&server.addr).await.map_err(|e| e.to_string())?;
     let mut times = Vec::new();
-    while Instant::now() < until {
-        let (begun, request) = (Instant::now(), next());
-        sender.ready().await.map_err(|e| format!("{row}: {e}"))?;
-        let reply = sender.send_request(request).await.map_err(|e| format!("{row}: {e}"))?;
-        let status = reply.status();
-        let body = reply.into_body().collect().await.map_err(|e| format!("{row}: {e}"))?.to_bytes();
-        if status != StatusCode::OK || !body.starts_with(br#"{"code":0,"#) {
-            return Err(format!("{row}: {status} {}", String::from_utf8_lossy(&body)));
+    while let Some(request) = next() {
+        let begun = Instant::now();
+        let reply = client.ask(&[request.as_bytes()]).await.map_err(|e| e.to_string())?;
+        if !reply.starts_with(br#"{"code":0,"#) {
+            return Err(String::from_utf8_lossy(reply).into_owned());
         }
         times.push(begun.elapsed());
         // Even the shortest sleep lasts a millisecond.
@@ -207,6 +207,5 @@ async fn repeat(
             tokio::time::sleep(row.every.saturating_sub(begun.elapsed())).await;
         }
     }
-    driver.abort();
     Ok(times)
 }

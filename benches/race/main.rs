@@ -1,11 +1,14 @@
 //! A race: three master processes with RocksDB, stand-in nodes and clients on loopback. Prints how
-//! many requests a second the leader answers, its CPU time for each, and how long they take.
+//! many requests a second the leader answers, the masters' CPU time for each, and how long they take.
 //!
 //! `GO_MASTER=PROGRAM` lets the Go master of v3.5.3 do the same in turn.
 
+mod client;
 mod cluster;
 #[path = "../support/cpu.rs"]
 mod cpu;
+mod figure;
+mod floor;
 mod load;
 #[path = "../../tests/support/masters.rs"]
 mod masters;
@@ -14,10 +17,13 @@ mod nodes;
 use cfs_master::env::tokio::production;
 use clap::Parser;
 use cluster::Cluster;
-use load::{Row, AWAY, BACK, OURS, ROWS, TOGETHER};
+use figure::{Figure, Number};
+use load::{Row, Server, AWAY, BACK, FLOOR, OURS, ROWS, TOGETHER};
 use serde_json::{json, Map};
-use std::fmt;
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
+use tokio::time::sleep;
 
 /// What the masters of the race have to carry.
 #[derive(Parser)]
@@ -36,61 +42,55 @@ pub struct Size {
     /// Only rows whose name has this in it
     #[arg(long, default_value = "")]
     only: String,
+    /// Minutes for which callers go on at the end, while changes of leader are counted
+    #[arg(long, default_value_t = 0)]
+    hold: u64,
+    /// Be the server without a master
+    #[arg(long, hide = true)]
+    floor: Option<SocketAddr>,
     /// Cargo says this to each benchmark
     #[arg(long, hide = true)]
     bench: bool,
 }
 
-/// What was measured, in words and as one number.
-pub struct Figure {
-    pub name: String,
-    pub said: String,
-    /// So many times more is so many times better.
-    pub speed: f64,
-}
+const ASKS_FOR: Duration = Duration::from_secs(5);
+/// So that every node reports meanwhile.
+const WATCHES_FOR: Duration = Duration::from_secs(30);
 
-impl Figure {
-    /// The first of what was measured.
-    fn figure(&self) -> &str {
-        self.said.split(',').next().unwrap_or_default()
-    }
-}
-
-impl fmt::Display for Figure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.name, self.said)
-    }
-}
-
-#[tokio::main(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), String> {
     let size = Size::parse();
-    let ours = run("cfs-master", &size, 62, None).await?;
-    let mut all = json!({"cfs-master": speeds(&ours)});
-    let in_short = |figure: &Figure| format!("* {}: {}", figure.name, figure.figure());
-    let mut short: Vec<String> = ours.iter().map(in_short).collect();
-    if let Some(go) = std::env::var_os("GO_MASTER").map(PathBuf::from) {
-        let theirs = run("Go master", &size, 63, Some(&go)).await?;
-        for (short, our) in short.iter_mut().zip(&ours) {
-            if let Some(their) = theirs.iter().find(|their| their.name == our.name) {
-                *short += &format!(" (Go master: {})", their.figure());
-            }
-        }
-        all["Go master"] = speeds(&theirs);
+    if let Some(addr) = size.floor {
+        return floor::serve(addr).await.map_err(|e| e.to_string());
     }
-    println!("\n{all}\n\nin short:\n{}", short.join("\n"));
+    if size.volumes < 2 || size.nodes < 9 || size.partitions < 10 * size.volumes {
+        return Err("a race needs 9 nodes, 2 volumes and 10 partitions for each volume".into());
+    }
+    let ours = run("cfs-master", &size, 62, None).await?;
+    let mut all = json!({"cfs-master": ours.iter().map(Figure::json).collect::<Map<_, _>>()});
+    let mut theirs = Vec::new();
+    if let Some(go) = std::env::var_os("GO_MASTER").map(PathBuf::from) {
+        theirs = run("Go master", &size, 63, Some(&go)).await?;
+        all["Go master"] = theirs.iter().map(Figure::json).collect::<Map<_, _>>().into();
+    }
+    println!("\n{all}\n\nin short:");
+    for our in &ours {
+        println!("* {}", our.in_short(theirs.iter().find(|their| their.name == our.name)));
+    }
     Ok(())
 }
 
-fn speeds(figures: &[Figure]) -> serde_json::Value {
-    figures
-        .iter()
-        .map(|figure| (figure.name.clone(), json!(figure.speed)))
-        .collect::<Map<_, _>>()
-        .into()
+/// The figures so far. Each is printed when it comes.
+#[derive(Default)]
+struct Figures(Vec<Figure>);
+
+impl Figures {
+    fn note(&mut self, figures: impl IntoIterator<Item = Figure>) {
+        self.0.extend(figures.into_iter().inspect(|figure| println!("{figure}")));
+    }
 }
 
-/// Measures everything with one program, on addresses of its own: the nodes of the first one stay.
+/// Measures everything with one program, on addresses of its own.
 async fn run(
     name: &str,
     size: &Size,
@@ -102,38 +102,69 @@ async fn run(
         size.nodes, size.volumes, size.partitions
     );
     let mut cluster = Cluster::start(production(), net, program, size.reports).await?;
-    let mut figures = Vec::new();
-    let mut note = |figure: Figure| {
-        println!("{figure}");
-        figures.push(figure);
-    };
-    note(cluster.fill(size).await?);
-    cluster.rest().await?.into_iter().for_each(&mut note);
+    let figures = measure(&mut cluster, size, program.is_none()).await;
+    let figures = figures.map_err(|why| cluster.explain(&why));
+    cluster.stop().await;
+    figures
+}
+
+async fn measure(cluster: &mut Cluster, size: &Size, is_ours: bool) -> Result<Vec<Figure>, String> {
+    let mut figures = Figures::default();
     let is_asked_for = |row: &&Row| row.to_string().contains(&size.only);
-    for row in ROWS.iter().filter(is_asked_for) {
-        note(load::ask(&cluster, size, row).await.map_err(|why| cluster.explain(&why))?);
+    figures.note([cluster.fill(size).await?]);
+    if "leader at rest".contains(&size.only) {
+        figures.note(cluster.rest().await?);
     }
-    if program.is_none() {
+    if is_ours && is_asked_for(&&FLOOR) {
+        let addr = format!("127.0.{}.9:17010", cluster.net);
+        let process = floor::start(&addr).await.map_err(|e| format!("{addr}: {e}"))?;
+        let server =
+            Server { addr, processes: process.id().into_iter().collect(), ..cluster.server()? };
+        figures.note([load::ask(&server, size, &FLOOR, sleep(ASKS_FOR)).await?]);
+    }
+    for row in ROWS.iter().filter(is_asked_for) {
+        figures.note([load::ask(&cluster.server()?, size, row, sleep(ASKS_FOR)).await?]);
+    }
+    if is_asked_for(&&TOGETHER[0]) {
+        figures.note(together(cluster, size, WATCHES_FOR).await?);
+    }
+    if "changes while a master gets a snapshot".contains(&size.only) {
+        figures.note([with_a_snapshot(cluster, size).await?]);
+    }
+    if is_ours && size.hold > 0 {
+        let (before, lasts) = (cluster.term().await?, Duration::from_secs(60 * size.hold));
+        let [reads, changes] = together(cluster, size, lasts).await?;
+        let terms = Number((cluster.term().await? - before) as f64, "new terms");
+        let numbers = [terms, reads.numbers[0], changes.numbers[0]];
+        figures
+            .note([Figure::new(&format!("{} minutes of reads and changes", size.hold), &numbers)]);
+    }
+    if is_ours {
         cluster.protect().await?;
         for row in OURS.iter().filter(is_asked_for) {
-            note(load::ask(&cluster, size, row).await.map_err(|why| cluster.explain(&why))?);
+            figures.note([load::ask(&cluster.server()?, size, row, sleep(ASKS_FOR)).await?]);
         }
     }
-    if TOGETHER[0].to_string().contains(&size.only) {
-        let [many, changes] = TOGETHER.each_ref().map(|row| load::ask(&cluster, size, row));
-        let (many, changes) =
-            tokio::try_join!(many, changes).map_err(|why| cluster.explain(&why))?;
-        note(many);
-        note(Figure { name: "changes meanwhile".into(), ..changes });
-        let follower = cluster.stop_follower().await;
-        load::ask(&cluster, size, &AWAY).await.map_err(|why| cluster.explain(&why))?;
-        cluster.start_master(follower)?;
-        let changes = load::ask(&cluster, size, &BACK).await;
-        let changes = changes.map_err(|why| cluster.explain(&why))?;
-        note(Figure { name: "changes while a master gets a snapshot".into(), ..changes });
-        cluster.settle().await;
-    }
-    cluster.fail_over().await?.into_iter().for_each(&mut note);
-    cluster.stop().await;
-    Ok(figures)
+    figures.note(cluster.fail_over().await?);
+    Ok(figures.0)
+}
+
+/// Many that look at one thing each, and changes meanwhile.
+async fn together(cluster: &Cluster, size: &Size, lasts: Duration) -> Result<[Figure; 2], String> {
+    let server = cluster.server()?;
+    let [many, changes] =
+        TOGETHER.each_ref().map(|row| load::ask(&server, size, row, sleep(lasts)));
+    let (many, changes) = tokio::try_join!(many, changes)?;
+    Ok([many, Figure { name: "changes meanwhile".into(), ..changes }])
+}
+
+/// Changes from the start of a master that was away until it has caught up.
+async fn with_a_snapshot(cluster: &mut Cluster, size: &Size) -> Result<Figure, String> {
+    let follower = cluster.stop_follower().await;
+    let server = cluster.server()?;
+    load::ask(&server, size, &AWAY, cluster.forgets_its_log()).await?;
+    cluster.start_master(follower)?;
+    let changes = load::ask(&server, size, &BACK, cluster.catches_up(follower)).await?;
+    cluster.settle().await;
+    Ok(Figure { name: "changes while a master gets a snapshot".into(), ..changes })
 }

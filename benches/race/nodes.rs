@@ -1,6 +1,7 @@
 //! Stand-in nodes that cost next to nothing: what one reports of a replica is written once, when
 //! the replica is made.
 
+use crate::client::{head, Client};
 use cfs_master::env::{Env, Stream};
 use cfs_master::go::json::to_vec;
 use cfs_master::go::List;
@@ -9,32 +10,61 @@ use cfs_master::wire::opcode::Opcode;
 use cfs_master::wire::peer::Peer;
 use cfs_master::wire::report::{DataPartitionReport, MetaPartitionReport};
 use cfs_master::wire::result_code::ResultCode;
-use cfs_sim::http;
 use cfs_sim::nodes::{packets, registration, response_path, Kind};
 use serde::Deserialize;
-use serde_json::{json, Map, Value};
-use std::collections::BTreeMap;
+use serde_json::json;
+use serde_json::value::RawValue;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
+use tokio::runtime::{Builder, Runtime};
 
 const GIB: u64 = 1 << 30;
 const DATA_NODE_BYTES: u64 = 4 << 50;
 const DISK: &str = "/disk1";
-const ANSWER_WITHIN: Duration = Duration::from_secs(30);
+
+/// All nodes of a cluster. They have a thread of their own, so that no caller waits for them.
+pub struct Nodes {
+    env: Env,
+    net: u8,
+    thread: Option<Runtime>,
+    is_hushed: Arc<AtomicBool>,
+}
 
 struct Node {
     kind: Kind,
     addr: String,
     reports: Mutex<Reports>,
+    is_hushed: Arc<AtomicBool>,
 }
 
 #[derive(Default)]
 struct Reports {
-    /// What it says of each replica.
-    replicas: BTreeMap<u64, String>,
-    /// Its whole answer to a heartbeat, until it gets another replica.
-    whole: Option<Arc<str>>,
+    replicas: BTreeSet<PartitionId>,
+    /// What it says of them, with commas between.
+    list: Arc<String>,
+}
+
+/// What a node reads of a task.
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Task {
+    request: Request,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+struct Request {
+    master_addr: String,
+    #[serde(alias = "PartitionID")]
+    partition_id: PartitionId,
+    #[serde(alias = "VolumeId")]
+    vol_name: String,
+    members: List<Peer>,
+    partition_size: u64,
+    start: u64,
+    end: u64,
 }
 
 /// `ip:port` of a node.
@@ -46,54 +76,66 @@ pub fn addr(kind: Kind, number: usize, net: u8) -> String {
     format!("127.{}.{net}.{}:{port}", class + number / 250, 1 + number % 250)
 }
 
-/// Starts one node and registers it with a master.
-///
-/// # Errors
-/// The address is taken, or the master refuses.
-pub async fn start(
-    env: &Env,
-    kind: Kind,
-    number: usize,
-    net: u8,
-    master: &str,
-) -> Result<(), String> {
-    let addr = addr(kind, number, net);
-    let at = addr.parse().map_err(|e| format!("{addr}: {e}"))?;
-    let mut listener = env.network.listen(at).await.map_err(|e| format!("{addr}: {e}"))?;
-    let node = Arc::new(Node { kind, addr: addr.clone(), reports: Mutex::default() });
-    let serving = env.clone();
-    drop(env.spawn("stand-in node", async move {
-        while let Ok((stream, _)) = listener.accept().await {
-            let (node, env) = (node.clone(), serving.clone());
-            // An error does not matter: the master opens another connection.
-            drop(serving.spawn("stand-in connection", async move {
-                let _ = node.serve(&env, stream).await;
-            }));
-        }
-    }));
-    let target = registration(kind, &addr, "default", "1");
-    crate::cluster::get(env, master, &target).await.map(drop)
+impl Nodes {
+    pub fn new(env: Env, net: u8) -> Self {
+        let thread = Builder::new_multi_thread().worker_threads(1).enable_all().build();
+        Self { env, net, thread: Some(thread.expect("a thread")), is_hushed: Arc::default() }
+    }
+
+    /// Starts one node and registers it with a master.
+    ///
+    /// # Errors
+    /// The address is taken, or the master refuses.
+    pub async fn start(&self, kind: Kind, number: usize, master: &str) -> Result<(), String> {
+        let (env, addr) = (self.env.clone(), addr(kind, number, self.net));
+        let at = addr.parse().map_err(|e| format!("{addr}: {e}"))?;
+        let is_hushed = self.is_hushed.clone();
+        let node =
+            Arc::new(Node { kind, addr: addr.clone(), reports: Mutex::default(), is_hushed });
+        let listens = self.thread.as_ref().expect("it runs").spawn(async move {
+            let mut listener = env.network.listen(at).await?;
+            tokio::spawn(async move {
+                while let Ok((stream, _)) = listener.accept().await {
+                    // An error does not matter: the master opens another connection.
+                    tokio::spawn(node.clone().serve(stream));
+                }
+            });
+            io::Result::Ok(())
+        });
+        listens.await.expect("it does not panic").map_err(|e| format!("{addr}: {e}"))?;
+        let target = registration(kind, &addr, "default", "1");
+        crate::cluster::get(&self.env, master, &target).await.map(drop)
+    }
+
+    /// Nodes that are hushed take heartbeats, and post no reports.
+    pub fn hush(&self, is_hushed: bool) {
+        self.is_hushed.store(is_hushed, Ordering::Relaxed);
+    }
+}
+
+impl Drop for Nodes {
+    fn drop(&mut self) {
+        self.thread.take().expect("it runs").shutdown_background();
+    }
 }
 
 impl Node {
-    async fn serve(self: Arc<Self>, env: &Env, mut stream: Stream) -> io::Result<()> {
+    async fn serve(self: Arc<Self>, mut stream: Stream) -> io::Result<()> {
         loop {
             let packet = packets::read(&mut stream).await?;
-            let task: Map<String, Value> = serde_json::from_slice(&packet.data).unwrap_or_default();
-            let request = task.get("Request").unwrap_or(&Value::Null);
             let said = match packet.header.opcode {
                 Opcode::CREATE_DATA_PARTITION | Opcode::CREATE_META_PARTITION => {
-                    self.keep(request);
+                    self.keep(serde_json::from_slice::<Task>(&packet.data)?.request);
                     DISK
                 }
                 Opcode::DATA_NODE_HEARTBEAT | Opcode::META_NODE_HEARTBEAT => {
-                    let (node, posting) = (self.clone(), env.clone());
-                    drop(env.spawn(
-                        "stand-in report",
-                        async move { node.report(&posting, task).await },
-                    ));
+                    if !self.is_hushed.load(Ordering::Relaxed) {
+                        // If it fails, the next heartbeat says it again.
+                        tokio::spawn(self.clone().report(packet.data.clone()));
+                    }
                     ""
                 }
+                Opcode::LOAD_META_PARTITION => "{}",
                 _ => "",
             };
             packets::write(&mut stream, &packet.reply(ResultCode::OK, said.into())).await?;
@@ -101,19 +143,15 @@ impl Node {
     }
 
     /// A new replica. The first member of its raft group leads.
-    fn keep(&self, request: &Value) {
-        let id = request["PartitionId"].as_u64().or(request["PartitionID"].as_u64());
-        let leads = request["Members"][0]["addr"] == *self.addr;
-        let id = PartitionId(id.unwrap_or_default());
-        let text = |key: &str| request[key].as_str().unwrap_or_default().to_owned();
-        let number = |key: &str| request[key].as_u64().unwrap_or_default();
-        let local_peers = List::<Peer>::deserialize(&request["Members"]).unwrap_or_default();
+    fn keep(&self, request: Request) {
+        let Request { partition_id: id, vol_name, members: local_peers, start, end, .. } = request;
+        let leads = local_peers.first().is_some_and(|first| first.addr == self.addr);
         let report = match self.kind {
             Kind::Data => to_vec(&DataPartitionReport {
-                vol_name: text("VolumeId"),
+                vol_name,
                 partition_id: id,
                 partition_status: 2,
-                total: number("PartitionSize"),
+                total: request.partition_size,
                 used: GIB,
                 disk_path: DISK.into(),
                 is_leader: leads,
@@ -125,12 +163,12 @@ impl Node {
             }),
             Kind::Meta => to_vec(&MetaPartitionReport {
                 partition_id: id,
-                start: number("Start"),
-                end: number("End"),
+                start,
+                end,
                 status: 2,
-                max_inode_id: number("Start"),
+                max_inode_id: start,
                 is_leader: leads,
-                vol_name: text("VolName"),
+                vol_name,
                 inode_cnt: 1,
                 local_peers,
                 ..MetaPartitionReport::default()
@@ -138,33 +176,39 @@ impl Node {
         };
         let report = String::from_utf8(report.expect("finite numbers")).expect("JSON is text");
         let mut reports = self.reports.lock().expect("lock");
-        reports.replicas.insert(id.0, report);
-        reports.whole = None;
+        if reports.replicas.insert(id) {
+            let list = Arc::make_mut(&mut reports.list);
+            list.extend([if list.is_empty() { "" } else { "," }, &report]);
+        }
     }
 
     /// Answers a heartbeat, as nodes do, at the master's HTTP service.
-    async fn report(&self, env: &Env, mut task: Map<String, Value>) {
-        let master = task["Request"]["MasterAddr"].as_str().unwrap_or_default().to_owned();
+    async fn report(self: Arc<Self>, task: bytes::Bytes) -> io::Result<()> {
+        let mut task: BTreeMap<&str, &RawValue> = serde_json::from_slice(&task)?;
+        // Only a data node repeats the request.
+        let request = if self.kind == Kind::Data {
+            task.get("Request").copied()
+        } else {
+            task.remove("Request")
+        };
+        let request: Request = serde_json::from_str(request.map_or("{}", RawValue::get))?;
         task.remove("Response");
-        let head = Value::Object(task).to_string();
-        let head = head.strip_suffix('}').expect("an object");
-        let body = format!("{head},\"Response\":{}}}", self.response());
-        let path = response_path(self.kind);
-        let by = env.now() + ANSWER_WITHIN;
-        // The next heartbeat says it again.
-        let _ = http::call(env, &master, ::http::Method::POST, path, body.into(), by, by).await;
+        let task = serde_json::to_string(&task)?;
+        let (response, list) = self.response();
+        let before =
+            format!(r#"{},"Response":{response}"#, task.strip_suffix('}').expect("an object"));
+        let after = "]}}";
+        let head = head(response_path(self.kind), "", before.len() + list.len() + after.len());
+        let before = head + &before;
+        let pieces = [before.as_bytes(), list.as_bytes(), after.as_bytes()];
+        Client::connect(&request.master_addr).await?.ask(&pieces).await.map(drop)
     }
 
-    fn response(&self) -> Arc<str> {
-        let mut reports = self.reports.lock().expect("lock");
-        if let Some(response) = &reports.whole {
-            return response.clone();
-        }
+    /// Its response up to the reports of replicas, and these.
+    fn response(&self) -> (String, Arc<String>) {
+        let reports = self.reports.lock().expect("lock");
         let count = reports.replicas.len() as u64;
-        let (used, list) = (
-            count * GIB,
-            reports.replicas.values().map(String::as_str).collect::<Vec<_>>().join(","),
-        );
+        let used = count * GIB;
         let (head, name) = match self.kind {
             Kind::Data => {
                 let disk = json!({
@@ -190,8 +234,6 @@ impl Node {
         };
         let head = head.to_string();
         let head = head.strip_suffix('}').expect("an object");
-        let response: Arc<str> = format!("{head},\"{name}\":[{list}]}}").into();
-        reports.whole = Some(response.clone());
-        response
+        (format!(r#"{head},"{name}":["#), reports.list.clone())
     }
 }

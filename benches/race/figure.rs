@@ -1,0 +1,63 @@
+//! What was measured, for people and for programs.
+
+use serde_json::{json, Map, Value};
+use std::fmt;
+
+/// A row of the race.
+pub struct Figure {
+    pub name: String,
+    /// The first is what counts.
+    pub numbers: Vec<Number>,
+}
+
+/// A number and its unit.
+#[derive(Clone, Copy)]
+pub struct Number(pub f64, pub &'static str);
+
+/// Of this more is better, and of all other units less.
+pub const RATE: &str = "a second";
+pub const LEADER_CPU: &str = "us of the leader's CPU";
+
+impl Figure {
+    pub fn new(name: &str, numbers: &[Number]) -> Self {
+        Self { name: name.into(), numbers: numbers.into() }
+    }
+
+    /// What counts, and with another master's figure how many times better it is.
+    pub fn in_short(&self, other: Option<&Self>) -> String {
+        let Self { name, numbers } = self;
+        let Some(other) = other else { return format!("{name}: {}", numbers[0]) };
+        let in_cpu = self.times(other, LEADER_CPU).map(|times| format!(", in CPU {times:.1}"));
+        let times = self.times(other, numbers[0].1).unwrap_or_default();
+        let (ours, theirs, in_cpu) = (numbers[0], other.numbers[0], in_cpu.unwrap_or_default());
+        format!("{name}: {ours} (Go master: {theirs}; ratio {times:.1}{in_cpu})")
+    }
+
+    fn times(&self, other: &Self, unit: &str) -> Option<f64> {
+        let of = |figure: &Self| figure.numbers.iter().find(|it| it.1 == unit).map(|it| it.0);
+        let (ours, theirs) = (of(self)?, of(other)?);
+        Some(if unit == RATE { ours / theirs } else { theirs / ours })
+    }
+
+    /// The numbers by their units.
+    pub fn json(&self) -> (String, Value) {
+        let numbers = self.numbers.iter().map(|Number(value, unit)| ((*unit).into(), json!(value)));
+        (self.name.clone(), numbers.collect::<Map<_, _>>().into())
+    }
+}
+
+impl fmt::Display for Number {
+    /// With two digits or more.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self(value, unit) = self;
+        let decimals = [10.0, 1.0, 0.1].iter().filter(|least| value < least).count();
+        write!(f, "{value:.decimals$} {unit}")
+    }
+}
+
+impl fmt::Display for Figure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let numbers: Vec<String> = self.numbers.iter().map(Number::to_string).collect();
+        write!(f, "{}: {}", self.name, numbers.join(", "))
+    }
+}
