@@ -97,6 +97,8 @@ pub const CONFLICT_RETRIES_MAX: usize = 64;
 
 /// Period of heartbeat tasks to every kind of node.
 pub const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(6);
+/// A new leader asks for the reports of so many data partitions in one round of heartbeats.
+pub const FIRST_REPORTS_A_ROUND: usize = 150_000;
 /// The longest `dataNodeReportInterval`.
 pub const DATA_NODE_REPORT_INTERVAL_MAX: Duration = Duration::from_secs(60);
 /// A node without a good heartbeat response for this long is inactive.
@@ -142,8 +144,16 @@ pub const PACKET_ARG_BYTES_MAX: usize = 1 << 20;
 /// A ready view of a volume that has changed is shown for so long; afterwards clients that ask get a
 /// new one.
 pub const READY_VIEW_KEPT_FOR: Duration = Duration::from_millis(500);
+/// Reads that follow others at once wait so long at most, to share a round of raft's heartbeats.
+pub const READS_GATHERED_FOR: Duration = Duration::from_millis(1);
+/// So many do not wait for more.
+pub const READS_GATHERED_MAX: usize = 16;
 /// A reply of a read is kept for so long while nothing changes that it shows.
 pub const REPLY_KEPT_FOR: Duration = Duration::from_millis(200);
+/// What is kept ready may lack reports for so many times as long as it took to make.
+pub const BUILDS_APART: u32 = 20;
+/// Of a volume with more data partitions, `/admin/getVol` shows how many took writes at the last check.
+pub const PARTITIONS_COUNTED_MAX: usize = 1_000;
 /// All kept replies together, bytes.
 pub const REPLIES_KEPT_BYTES_MAX: usize = 64 << 20;
 /// The body of a report, bytes: heartbeat responses of a full data node are many MiB.

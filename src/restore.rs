@@ -148,7 +148,7 @@ mod tests {
         let partition = DataPartition {
             partition_id: id,
             vol_id: VolumeId(1),
-            hosts: vec!["a:1".into()],
+            hosts: vec!["a:1".into()].into(),
             decommission_status: DecommissionStatus::RUNNING,
             decommission_src_addr: "a:1".into(),
             ..DataPartition::default()

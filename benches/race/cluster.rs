@@ -56,12 +56,12 @@ impl Cluster {
         env: Env,
         net: u8,
         program: Option<&Path>,
-        reports: u64,
+        size: &Size,
     ) -> Result<Self, String> {
         let keys = Map::from_iter([
             ("legacyDataMediaType".to_owned(), json!(1)),
             ("retainLogs".to_owned(), json!(LOGS_KEPT.to_string())),
-            ("dataNodeReportInterval".to_owned(), json!(reports)),
+            ("dataNodeReportInterval".to_owned(), json!(size.reports)),
         ]);
         let mut masters = Masters::new(net, MASTERS, keys).map_err(|e| e.to_string())?;
         if let Some(program) = program {
@@ -72,7 +72,7 @@ impl Cluster {
         }
         let (token, last_volume) = (String::new(), String::new());
         let mut cluster = Self {
-            nodes: Nodes::new(env.clone(), net),
+            nodes: Nodes::new(env.clone(), net, size.written),
             env,
             net,
             token,
@@ -253,9 +253,13 @@ impl Cluster {
         Err("a volume's view is not complete".into())
     }
 
+    fn follower(&self) -> usize {
+        self.masters.ids().find(|i| *i != self.leader).expect("there are three")
+    }
+
     /// Kills a master that does not lead.
     pub async fn stop_follower(&mut self) -> usize {
-        let follower = self.masters.ids().find(|i| *i != self.leader).expect("there are three");
+        let follower = self.follower();
         self.masters.kill(follower).await;
         follower
     }
@@ -269,8 +273,24 @@ impl Cluster {
         self.masters.start(i).map_err(|e| format!("master {i}: {e}"))
     }
 
-    /// Kills the leader with signal 9, and then all masters.
-    pub async fn fail_over(&mut self) -> Result<[Figure; 3], String> {
+    /// Kills a master and starts it again. Returns the seconds until it answers.
+    async fn restart(&mut self, i: usize) -> Result<f64, String> {
+        self.masters.kill(i).await;
+        let begun = Instant::now();
+        self.start_master(i)?;
+        while let Err(why) = get(&self.env, &self.masters.addr(i), "/admin/getIp").await {
+            if begun.elapsed() > READY_WITHIN {
+                return Err(why);
+            }
+            self.env.sleep(LOOK_AGAIN).await;
+        }
+        Ok(begun.elapsed().as_secs_f64())
+    }
+
+    /// Kills with signal 9: a follower, the leader, and then all masters.
+    pub async fn fail_over(&mut self) -> Result<[Figure; 4], String> {
+        let loaded = self.restart(self.follower()).await?;
+        self.settle().await;
         self.masters.kill(self.leader).await;
         let begun = Instant::now();
         self.find_leader().await?;
@@ -288,6 +308,7 @@ impl Cluster {
         let started = begun.elapsed().as_secs_f64();
         let figure = |name: &str, secs: f64| Figure::new(name, &[Number(secs, "s")]);
         Ok([
+            figure("start of one master", loaded),
             figure("next leader after kill -9", led),
             figure("a volume's whole view after it", seen),
             figure("leader after a start of all masters", started),

@@ -70,8 +70,9 @@ pub const OURS: &[Row] = &[
 ];
 
 /// Measured at the same time: many that now and then look at one thing, and changes meanwhile.
-pub const TOGETHER: [Row; 2] = [
-    Row { every: Duration::from_secs(1), ..row(ONE_THING, "", 200) },
+pub const TOGETHER: [Row; 3] = [
+    Row { every: Duration::from_secs(1), ..row(ONE_THING, "", 150) },
+    Row { every: Duration::from_secs(1), ..row(ONE_NODE, "", 50) },
     Row { every: Duration::from_millis(20), ..row(ONE_RECORD, "", 2) },
 ];
 
@@ -84,8 +85,10 @@ const NO_MASTER: &str = "an HTTP server without a master";
 const BY_ADDRESS: &str = "/admin/getVol from an address with rights";
 const WITH_TOKEN: &str = "/admin/getVol with a token";
 const STOP: &str = "/okToStop";
-/// Each request reads one volume, partition or node.
-const ONE_THING: &str = "one volume, partition or node";
+/// Each request reads another one.
+const ONE_THING: &str = "one volume or partition";
+/// The reply has all its replicas.
+const ONE_NODE: &str = "one data node meanwhile";
 /// Each request changes the same record.
 const ONE_RECORD: &str = "/admin/setNodeInfo";
 /// Each request makes records of its own.
@@ -100,17 +103,17 @@ impl fmt::Display for Row {
 impl Row {
     /// The request with this number.
     fn request(&self, number: u64, server: &Server, size: &Size) -> String {
-        let one_of = |count: usize| number as usize / 4 % count;
-        let (target, body) = match (self.path, number % 4) {
+        let one_of = |count: usize| number as usize / 3 % count;
+        let (target, body) = match (self.path, number % 3) {
             (ONE_THING, 0) => (format!("/admin/getVol?name=vol{}", one_of(size.volumes)), None),
             (ONE_THING, 1) => {
                 (format!("/client/partitions?name=vol{}", one_of(size.volumes)), None)
             }
-            (ONE_THING, 2) => {
+            (ONE_THING, _) => {
                 (format!("/dataPartition/get?id={}", 1 + one_of(size.partitions)), None)
             }
-            (ONE_THING, _) => {
-                let addr = nodes::addr(Kind::Data, one_of(size.nodes), server.net);
+            (ONE_NODE, _) => {
+                let addr = nodes::addr(Kind::Data, number as usize % size.nodes, server.net);
                 (format!("/dataNode/get?addr={addr}"), None)
             }
             (ONE_RECORD, _) => (format!("{ONE_RECORD}?batchCount={}", number % 1_000 + 1), None),

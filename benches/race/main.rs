@@ -39,6 +39,9 @@ pub struct Size {
     /// Seconds between two reports of a data node
     #[arg(long, default_value_t = 6)]
     reports: u64,
+    /// Data partitions of a hundred that take writes: each report says something else of them
+    #[arg(long, default_value_t = 0, value_name = "PERCENT")]
+    written: usize,
     /// Only rows whose name has this in it
     #[arg(long, default_value = "")]
     only: String,
@@ -101,7 +104,7 @@ async fn run(
         "\n{name}: {} data nodes, {} volumes, {} data partitions",
         size.nodes, size.volumes, size.partitions
     );
-    let mut cluster = Cluster::start(production(), net, program, size.reports).await?;
+    let mut cluster = Cluster::start(production(), net, program, size).await?;
     let figures = measure(&mut cluster, size, program.is_none()).await;
     let figures = figures.map_err(|why| cluster.explain(&why));
     cluster.stop().await;
@@ -133,7 +136,7 @@ async fn measure(cluster: &mut Cluster, size: &Size, is_ours: bool) -> Result<Ve
     }
     if is_ours && size.hold > 0 {
         let (before, lasts) = (cluster.term().await?, Duration::from_secs(60 * size.hold));
-        let [reads, changes] = together(cluster, size, lasts).await?;
+        let [reads, _, changes] = together(cluster, size, lasts).await?;
         let terms = Number((cluster.term().await? - before) as f64, "new terms");
         let numbers = [terms, reads.numbers[0], changes.numbers[0]];
         figures
@@ -150,12 +153,12 @@ async fn measure(cluster: &mut Cluster, size: &Size, is_ours: bool) -> Result<Ve
 }
 
 /// Many that look at one thing each, and changes meanwhile.
-async fn together(cluster: &Cluster, size: &Size, lasts: Duration) -> Result<[Figure; 2], String> {
+async fn together(cluster: &Cluster, size: &Size, lasts: Duration) -> Result<[Figure; 3], String> {
     let server = cluster.server()?;
-    let [many, changes] =
+    let [many, nodes, changes] =
         TOGETHER.each_ref().map(|row| load::ask(&server, size, row, sleep(lasts)));
-    let (many, changes) = tokio::try_join!(many, changes)?;
-    Ok([many, Figure { name: "changes meanwhile".into(), ..changes }])
+    let (many, nodes, changes) = tokio::try_join!(many, nodes, changes)?;
+    Ok([many, nodes, Figure { name: "changes meanwhile".into(), ..changes }])
 }
 
 /// Changes from the start of a master that was away until it has caught up.

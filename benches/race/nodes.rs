@@ -28,6 +28,7 @@ const DISK: &str = "/disk1";
 pub struct Nodes {
     env: Env,
     net: u8,
+    written: usize,
     thread: Option<Runtime>,
     is_hushed: Arc<AtomicBool>,
 }
@@ -35,6 +36,8 @@ pub struct Nodes {
 struct Node {
     kind: Kind,
     addr: String,
+    /// Replicas of a hundred that take writes.
+    written: usize,
     reports: Mutex<Reports>,
     is_hushed: Arc<AtomicBool>,
 }
@@ -43,7 +46,19 @@ struct Node {
 struct Reports {
     replicas: BTreeSet<PartitionId>,
     /// What it says of them, with commas between.
-    list: Arc<String>,
+    list: Arc<Vec<u8>>,
+    /// Where the list has the last digit of the bytes in a replica that takes writes.
+    digits: Vec<usize>,
+}
+
+impl Reports {
+    /// Clients write: those replicas have another size.
+    fn change(&mut self) {
+        for at in &self.digits {
+            let digit = &mut Arc::make_mut(&mut self.list)[*at];
+            *digit = if *digit == b'9' { b'0' } else { *digit + 1 };
+        }
+    }
 }
 
 /// What a node reads of a task.
@@ -77,9 +92,15 @@ pub fn addr(kind: Kind, number: usize, net: u8) -> String {
 }
 
 impl Nodes {
-    pub fn new(env: Env, net: u8) -> Self {
+    pub fn new(env: Env, net: u8, written: usize) -> Self {
         let thread = Builder::new_multi_thread().worker_threads(1).enable_all().build();
-        Self { env, net, thread: Some(thread.expect("a thread")), is_hushed: Arc::default() }
+        Self {
+            env,
+            net,
+            written,
+            thread: Some(thread.expect("a thread")),
+            is_hushed: Arc::default(),
+        }
     }
 
     /// Starts one node and registers it with a master.
@@ -90,8 +111,13 @@ impl Nodes {
         let (env, addr) = (self.env.clone(), addr(kind, number, self.net));
         let at = addr.parse().map_err(|e| format!("{addr}: {e}"))?;
         let is_hushed = self.is_hushed.clone();
-        let node =
-            Arc::new(Node { kind, addr: addr.clone(), reports: Mutex::default(), is_hushed });
+        let node = Arc::new(Node {
+            kind,
+            addr: addr.clone(),
+            written: self.written,
+            reports: Mutex::default(),
+            is_hushed,
+        });
         let listens = self.thread.as_ref().expect("it runs").spawn(async move {
             let mut listener = env.network.listen(at).await?;
             tokio::spawn(async move {
@@ -178,7 +204,11 @@ impl Node {
         let mut reports = self.reports.lock().expect("lock");
         if reports.replicas.insert(id) {
             let list = Arc::make_mut(&mut reports.list);
-            list.extend([if list.is_empty() { "" } else { "," }, &report]);
+            list.extend((!list.is_empty()).then_some(b','));
+            let used = format!(r#""Used":{GIB}"#);
+            let digit = report.find(&used).map(|at| list.len() + at + used.len() - 1);
+            list.extend(report.bytes());
+            reports.digits.extend(digit.filter(|_| id.0 as usize % 100 < self.written));
         }
     }
 
@@ -200,13 +230,14 @@ impl Node {
         let after = "]}}";
         let head = head(response_path(self.kind), "", before.len() + list.len() + after.len());
         let before = head + &before;
-        let pieces = [before.as_bytes(), list.as_bytes(), after.as_bytes()];
+        let pieces = [before.as_bytes(), &list[..], after.as_bytes()];
         Client::connect(&request.master_addr).await?.ask(&pieces).await.map(drop)
     }
 
     /// Its response up to the reports of replicas, and these.
-    fn response(&self) -> (String, Arc<String>) {
-        let reports = self.reports.lock().expect("lock");
+    fn response(&self) -> (String, Arc<Vec<u8>>) {
+        let mut reports = self.reports.lock().expect("lock");
+        reports.change();
         let count = reports.replicas.len() as u64;
         let used = count * GIB;
         let (head, name) = match self.kind {

@@ -97,7 +97,7 @@ async fn run(world: World, seed: u64) {
     let cluster = cluster(&world, seed, 6).await;
     let (leader, state) = cluster.ready_leader().expect("a master leads");
     let fleet = cluster.fleet().clone();
-    let hosts = state.meta_partitions.values().next().expect("the volume has some").hosts.clone();
+    let hosts = state.meta_partitions.values().next().expect("the volume has some").hosts.to_vec();
     let id = state.meta_partitions.values().next().expect("the volume has some").partition_id;
     let free = state
         .meta_nodes

@@ -152,3 +152,43 @@ fn a_leader_whose_process_has_ended_is_not_waited_for() {
         assert!(took < SEC, "masters that only miss a leader wait for 2 s; this took {took:?}");
     });
 }
+
+#[test]
+fn the_next_leader_shows_clients_the_last_views_until_nodes_report() {
+    world::run(1, |world| async move {
+        let cluster = Cluster::new(world.clone(), &Options::calm());
+        cluster.start_all();
+        let env = visitor(&world).await;
+        world.sleep(SEC * 30).await;
+        done(&cluster, &env, "/admin/createVol?name=vol1&owner=owner1&capacity=10").await;
+        world.sleep(SEC * 60).await;
+        let targets = [
+            "/client/partitions?name=vol1",
+            "/client/metaPartitions?name=vol1",
+            "/client/vol?name=vol1&authKey=4ef5ba0c918c537fadba2ada54e3dd68",
+        ];
+        let views = || async {
+            let (leader, mut all) = (master_addr(led(&cluster).await.0), Vec::new());
+            for target in targets {
+                let by = env.now() + SEC * 5;
+                let view = http::call(&env, &leader, Method::GET, target, Bytes::new(), by, by);
+                all.push(view.await.expect("answers"));
+            }
+            all
+        };
+        let lacks_a_leader = |body: &[u8]| String::from_utf8_lossy(body).contains(r#"Addr":"""#);
+        let before = views().await;
+        assert!(before.iter().all(|view| view.view_age.is_zero() && !lacks_a_leader(&view.body)));
+
+        cluster.nodes().iter().for_each(|(host, _)| world.pause(*host));
+        cluster.kill_master(led(&cluster).await.0, Crash::Process);
+        for (view, before) in views().await.iter().zip(&before) {
+            assert_eq!(view.body, before.body);
+            assert!(!view.view_age.is_zero() && view.view_age < SEC * 10, "{:?}", view.view_age);
+        }
+        // The nodes count as down by then.
+        world.sleep(SEC * 25).await;
+        let after = views().await;
+        assert!(after.iter().all(|view| view.view_age.is_zero() && lacks_a_leader(&view.body)));
+    });
+}

@@ -1,8 +1,7 @@
-//! What a follower answers to `/client/partitions`: the leader's replies, one per volume. It fetches
-//! those that have changed about every 5 s. A leader of v3.5.3 pushes its views instead.
+//! How a follower gets the leader's views of partitions: it fetches those that have changed about
+//! every 5 s. A leader of v3.5.3 pushes its views instead.
 //!
-//! Invariant: a view older than [`limits::FOLLOWER_VIEW_AGE_MAX`] is never served, and each answer
-//! says how old it is.
+//! Invariant: an answer from such a view says how old it is.
 
 use super::client::Client;
 use super::guard;
@@ -14,7 +13,7 @@ use crate::limits;
 use crate::master::cached::ChangedViews;
 use crate::master::leadership::Leadership;
 use crate::master::Master;
-use crate::model::Volume;
+use crate::model::{PartitionKind, Volume};
 use crate::view::data_partition::DataPartitionsView;
 use crate::wire::gzip::Ready;
 use crate::wire::reply::{code, fault, Fault};
@@ -22,7 +21,6 @@ use axum::body::Body;
 use bytes::Bytes;
 use http::header::HOST;
 use http::{HeaderName, HeaderValue, Request, StatusCode};
-use parking_lot::{Mutex, MutexGuard};
 use serde::de::DeserializeOwned;
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -35,17 +33,6 @@ pub const CHANGED: &str = "/client/changedPartitions";
 /// The age of the view, milliseconds since the leader gave it.
 pub const VIEW_AGE_MS: HeaderName = HeaderName::from_static("x-cfs-view-age-ms");
 
-/// The views that this master holds as a follower.
-#[derive(Default)]
-pub struct FollowerViews(Mutex<BTreeMap<VolumeId, View>>);
-
-struct View {
-    reply: Ready,
-    refreshed: Mono,
-    /// That of the leader that gave it.
-    term: u64,
-}
-
 /// What the leader answers at [`CHANGED`].
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "PascalCase")]
@@ -57,6 +44,8 @@ struct Changed {
     is_all: bool,
     /// The data of `/client/partitions` by volume.
     views: BTreeMap<VolumeId, Box<RawValue>>,
+    /// The same of `/client/metaPartitions`.
+    meta_views: BTreeMap<VolumeId, Box<RawValue>>,
 }
 
 /// The leader's answer, which copies the views that are ready.
@@ -64,15 +53,20 @@ pub fn encode(term: u64, changed: &ChangedViews) -> Bytes {
     const BEFORE: &[u8] = br#"{"code":0,"msg":"success","data":"#;
     let ChangedViews { replies, until, is_all } = changed;
     let mut body = BEFORE.to_vec();
-    body.extend(format!(r#"{{"Term":{term},"Until":{until},"IsAll":{is_all},"Views":{{"#).bytes());
-    let views = replies.iter().filter_map(|(volume, reply)| {
-        Some((volume, reply.plain.strip_prefix(BEFORE)?.strip_suffix(b"}")?))
-    });
-    for (n, (volume, view)) in views.enumerate() {
-        body.extend(format!(r#"{}"{volume}":"#, if n == 0 { "" } else { "," }).bytes());
-        body.extend(view);
+    body.extend(format!(r#"{{"Term":{term},"Until":{until},"IsAll":{is_all}"#).bytes());
+    for (kind, name) in [(PartitionKind::Data, "Views"), (PartitionKind::Meta, "MetaViews")] {
+        body.extend(format!(r#","{name}":{{"#).bytes());
+        let of_kind = replies.iter().filter(|((of, _), _)| *of == kind);
+        let views = of_kind.filter_map(|((_, volume), reply)| {
+            Some((volume, reply.plain.strip_prefix(BEFORE)?.strip_suffix(b"}")?))
+        });
+        for (n, (volume, view)) in views.enumerate() {
+            body.extend(format!(r#"{}"{volume}":"#, if n == 0 { "" } else { "," }).bytes());
+            body.extend(view);
+        }
+        body.push(b'}');
     }
-    body.extend(b"}}}");
+    body.extend(b"}}");
     body.into()
 }
 
@@ -85,38 +79,33 @@ struct Received<T> {
     data: Option<T>,
 }
 
-impl FollowerViews {
-    /// The reply for a volume, if there is a ready view.
-    pub fn reply(&self, volume: VolumeId, as_gzip: bool, now: Mono) -> Option<Reply> {
-        let (ready, age) = {
-            let views = self.lock();
-            let view = views.get(&volume)?;
-            (view.reply.clone(), now.since(view.refreshed))
-        };
-        if age > limits::FOLLOWER_VIEW_AGE_MAX {
-            return None;
-        }
-        let age_ms = u64::try_from(age.as_millis()).unwrap_or(u64::MAX);
-        Some(Reply::ready(&ready, as_gzip).with_header(VIEW_AGE_MS, HeaderValue::from(age_ms)))
-    }
+/// A follower's reply to `/client/partitions`, if it has a view of the volume.
+pub fn reply(master: &Master, volume: VolumeId, as_gzip: bool) -> Option<Reply> {
+    let (ready, given) = master.followed.get((PartitionKind::Data, volume), master.env.now())?;
+    Some(with_age(master, Reply::ready(&ready, as_gzip), Some(given)))
+}
 
-    /// Takes in what the leader was asked for at this time. With the last changes all views of its term
-    /// are as new.
-    fn take(&self, changed: Changed, asked: Mono) -> Result<(), Fault> {
-        let Changed { term, is_all, views: new, .. } = changed;
-        let mut views = self.lock();
-        for (volume, view) in new {
-            let reply = Ready::new(success(&view).ok_or(fault::MARSHAL_DATA)?);
-            views.insert(volume, View { reply, refreshed: asked, term });
-        }
-        let of_this_term = views.values_mut().filter(|view| is_all && view.term == term);
-        of_this_term.for_each(|view| view.refreshed = asked);
-        Ok(())
-    }
+/// The reply with its age, if it is made from a view that a leader gave at this time.
+pub fn with_age(master: &Master, reply: Reply, given: Option<Mono>) -> Reply {
+    let Some(given) = given else { return reply };
+    let age_ms = u64::try_from(master.env.now().since(given).as_millis()).unwrap_or(u64::MAX);
+    reply.with_header(VIEW_AGE_MS, HeaderValue::from(age_ms))
+}
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<VolumeId, View>> {
-        self.0.lock()
+/// Takes in what the leader was asked for at this time.
+fn take(master: &Master, changed: Changed, asked: Mono) -> Result<(), Fault> {
+    let Changed { term, is_all, views, meta_views, .. } = changed;
+    for (kind, views) in [(PartitionKind::Data, views), (PartitionKind::Meta, meta_views)] {
+        for (volume, view) in views {
+            // It is kept: without the room that it grew into.
+            let reply = Bytes::copy_from_slice(&success(&view).ok_or(fault::MARSHAL_DATA)?);
+            master.followed.put((kind, volume), Ready::new(reply), term, asked);
+        }
     }
+    if is_all {
+        master.followed.confirm(term, asked);
+    }
+    Ok(())
 }
 
 /// The view in a reply of a leader of v3.5.3.
@@ -142,29 +131,29 @@ fn data_of<T: Default + DeserializeOwned>(reply: &[u8]) -> Result<T, Fault> {
 }
 
 /// Fetches what has changed again and again while this master is a follower. Runs until it is aborted.
-pub async fn keep_fresh(master: Arc<Master>, views: Arc<FollowerViews>, client: Arc<Client>) {
+pub async fn keep_fresh(master: Arc<Master>, client: Arc<Client>) {
     master.env.sleep(FIRST_ROUND_AFTER).await;
     // Term and number of the last change.
     let mut last = (0, 0);
     loop {
         let began = master.env.now();
         match master.leadership() {
-            Leadership::Leader { .. } => {
-                views.lock().clear();
+            Leadership::Leader { ready, .. } => {
+                if ready && !master.live().reports.presumes(began.0) {
+                    master.followed.retain(began, |_| false);
+                }
                 last = (0, 0);
             }
             Leadership::Follower { leader: Some(leader) } => {
-                if let Err(why) = fetch(&master, &views, &client, &leader, &mut last).await {
+                if let Err(why) = fetch(&master, &client, &leader, &mut last).await {
                     tracing::debug!(leader, why, "leader gave no views");
                 }
             }
             Leadership::Follower { leader: None } => {}
         }
         let (state, wall) = (master.state(), master.env.wall().0);
-        views.lock().retain(|id, view| {
-            state.volumes.get(id).is_some_and(|volume| is_shown(volume, wall))
-                && began.since(view.refreshed) <= limits::FOLLOWER_VIEW_AGE_MAX
-        });
+        let stays = |id| state.volumes.get(&id).is_some_and(|volume| is_shown(volume, wall));
+        master.followed.retain(began, stays);
         master.env.clock.sleep_until(began + limits::CHECK_INTERVAL).await;
     }
 }
@@ -173,7 +162,6 @@ const FIRST_ROUND_AFTER: Duration = Duration::from_secs(1);
 
 async fn fetch(
     master: &Master,
-    views: &FollowerViews,
     client: &Client,
     leader: &str,
     last: &mut (u64, u64),
@@ -198,7 +186,7 @@ async fn fetch(
         let changed: Changed = data_of(&body).map_err(|fault| fault.to_string())?;
         let is_all = changed.is_all;
         *last = (changed.term, changed.until);
-        views.take(changed, asked).map_err(|fault| fault.to_string())?;
+        take(master, changed, asked).map_err(|fault| fault.to_string())?;
         if is_all {
             return Ok(());
         }
@@ -213,36 +201,6 @@ fn is_shown(volume: &Volume, wall_nanos: i64) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    fn at(secs: u64) -> Mono {
-        Mono(Duration::from_secs(secs))
-    }
-
-    #[test]
-    fn a_view_is_served_until_it_is_too_old() {
-        const VOLUME: VolumeId = VolumeId(7);
-        let views = FollowerViews::default();
-        let changed = |term: u64, is_all: bool, view: Option<&str>| {
-            let view = view.map(|text| (VOLUME, RawValue::from_string(text.to_owned()).unwrap()));
-            Changed { term, until: 9, is_all, views: view.into_iter().collect() }
-        };
-        let age = |now: u64| {
-            let reply = views.reply(VOLUME, true, at(now))?.into_response(None);
-            assert_eq!(reply.headers()["x-cfs-content-encoding"], "gzip");
-            Some(reply.headers()[VIEW_AGE_MS].to_str().unwrap().to_owned())
-        };
-        assert_eq!(age(0), None);
-        let view = r#"{"DataPartitions":[],"VolReadOnly":true}"#;
-        views.take(changed(5, false, Some(view)), at(1)).unwrap();
-        assert_eq!((age(301).as_deref(), age(302)), (Some("300000"), None));
-        let whole = format!(r#"{{"code":0,"msg":"success","data":{view}}}"#);
-        assert_eq!(views.lock()[&VOLUME].reply.plain, whole);
-        views.take(changed(5, false, None), at(302)).unwrap();
-        views.take(changed(6, true, None), at(302)).unwrap();
-        assert_eq!(age(304), None, "another leader knows nothing of it");
-        views.take(changed(5, true, None), at(302)).unwrap();
-        assert_eq!(age(304).as_deref(), Some("2000"));
-    }
 
     #[test]
     fn what_is_no_view_is_refused_with_the_text_of_v3_5_3() {

@@ -6,64 +6,65 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::Notify;
 
-/// The idle connections of a listener.
+/// The connections of a listener.
 #[derive(Clone, Default)]
-pub struct IdleConnections(Arc<Mutex<ByAge>>);
+pub struct IdleConnections(Arc<Mutex<BTreeMap<u64, Arc<State>>>>);
 
-/// How to close each idle connection, by the start of its idle time and its number.
-type ByAge = BTreeMap<(Mono, u64), Arc<Notify>>;
+/// Each connection has its own, so that no request waits for a lock of all.
+struct State {
+    /// Since when it is idle.
+    since: Mutex<Option<Mono>>,
+    close: Notify,
+}
 
 /// One connection, idle or not.
 pub struct Connection {
     all: IdleConnections,
     number: u64,
-    since: Mutex<Option<Mono>>,
-    /// Notified when the connection must close.
-    pub close: Arc<Notify>,
+    state: Arc<State>,
 }
 
 impl IdleConnections {
     /// Adds a connection. It is idle until its first request.
     pub fn connection(&self, number: u64, now: Mono) -> Connection {
-        let connection = Connection {
-            all: self.clone(),
-            number,
-            since: Mutex::default(),
-            close: Arc::default(),
-        };
-        connection.rests(now);
-        connection
+        let state = Arc::new(State { since: Mutex::new(Some(now)), close: Notify::new() });
+        self.0.lock().insert(number, state.clone());
+        Connection { all: self.clone(), number, state }
     }
 
     /// Closes the longest idle connection; false when there is none.
     pub fn close_one(&self) -> bool {
-        let longest = self.0.lock().pop_first();
-        longest.inspect(|(_, close)| close.notify_one()).is_some()
+        let mut all = self.0.lock();
+        let idle = all.iter().filter_map(|(number, it)| Some(((*it.since.lock())?, *number)));
+        let longest = idle.min().and_then(|(_, number)| all.remove(&number));
+        longest.inspect(|it| it.close.notify_one()).is_some()
     }
 }
 
 impl Connection {
     /// A request has arrived: the connection is busy.
     pub fn works(&self) {
-        if let Some(since) = self.since.lock().take() {
-            self.all.0.lock().remove(&(since, self.number));
-        }
+        *self.state.since.lock() = None;
     }
 
     pub fn has_request(&self) -> bool {
-        self.since.lock().is_none()
+        self.state.since.lock().is_none()
     }
 
     /// The reply is ready: the connection is idle again.
     pub fn rests(&self, now: Mono) {
-        *self.since.lock() = Some(now);
-        self.all.0.lock().insert((now, self.number), self.close.clone());
+        *self.state.since.lock() = Some(now);
+    }
+
+    /// Returns when the connection must close.
+    pub async fn must_close(&self) {
+        self.state.close.notified().await;
     }
 }
 
 impl Drop for Connection {
     fn drop(&mut self) {
-        self.works();
+        self.all.0.lock().remove(&self.number);
     }
 }
 

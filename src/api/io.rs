@@ -16,7 +16,9 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 /// Bytes read at a time.
-const READ_BYTES: usize = 16 << 10;
+const READ_BYTES: usize = 8 << 10;
+/// The same in the midst of a long body.
+const BODY_READ_BYTES: usize = 128 << 10;
 
 type Sleep = Pin<Box<dyn Future<Output = ()> + Send + Sync>>;
 
@@ -41,7 +43,12 @@ pub struct HyperIo {
     /// Bytes read from the stream. Hyper has taken those before `taken`.
     held: Vec<u8>,
     taken: usize,
+    /// The last read was a long one.
+    has_more: bool,
     read: ReadBound,
+    /// Since when a read waits.
+    waits_since: Option<Mono>,
+    /// It rings at the deadline of the read, or before: one timer serves many requests.
     read_alarm: Option<(Mono, Sleep)>,
     /// A write that gets no byte through for this long fails.
     write_stall: Duration,
@@ -72,7 +79,9 @@ impl HyperIo {
             env,
             held: Vec::new(),
             taken: 0,
+            has_more: false,
             read,
+            waits_since: None,
             read_alarm: None,
             write_stall,
             write_alarm: None,
@@ -83,20 +92,48 @@ impl HyperIo {
     fn poll_read_bound(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let deadline = match &self.read {
             ReadBound::Request(expected, _) => expected.get(),
-            ReadBound::Stall(stall) => Some(
-                self.read_alarm.as_ref().map_or_else(|| self.env.now() + *stall, |(at, _)| *at),
-            ),
+            ReadBound::Stall(stall) => {
+                Some(*self.waits_since.get_or_insert_with(|| self.env.now()) + *stall)
+            }
         };
-        let Some(deadline) = deadline else {
+        let Some(deadline) = deadline else { return Poll::Pending };
+        loop {
+            self.read_alarm.take_if(|(at, _)| *at > deadline);
+            let set = || (deadline, self.env.clock.sleep_until(deadline));
+            let (at, sleep) = self.read_alarm.get_or_insert_with(set);
+            ready!(sleep.as_mut().poll(cx));
+            if *at == deadline {
+                return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
+            }
             self.read_alarm = None;
-            return Poll::Pending;
-        };
-        if self.read_alarm.as_ref().is_none_or(|(at, _)| *at != deadline) {
-            self.read_alarm = Some((deadline, self.env.clock.sleep_until(deadline)));
         }
-        let Some((_, sleep)) = &mut self.read_alarm else { return Poll::Pending };
-        ready!(sleep.as_mut().poll(cx));
-        Poll::Ready(Err(io::ErrorKind::TimedOut.into()))
+    }
+
+    /// Reads up to `BYTES` for hyper. Not inlined: the room for them is on the stack.
+    #[inline(never)]
+    fn poll_piece<const BYTES: usize>(
+        &mut self,
+        cx: &mut Context<'_>,
+        buf: &mut ReadBufCursor<'_>,
+    ) -> Poll<io::Result<()>> {
+        let mut scratch = [const { MaybeUninit::uninit() }; BYTES];
+        let mut read = ReadBuf::uninit(&mut scratch[..BYTES.min(buf.remaining())]);
+        match Pin::new(&mut self.stream).poll_read(cx, &mut read) {
+            Poll::Pending => return self.poll_read_bound(cx),
+            Poll::Ready(done) => done?,
+        }
+        let bytes = read.filled();
+        (self.waits_since, self.has_more) = (None, bytes.len() >= READ_BYTES);
+        match &mut self.read {
+            ReadBound::Request(expected, line)
+                if expected.get().is_some() || *line != RequestLine::Past =>
+            {
+                line.pass(bytes, expected.get().is_some(), &mut self.held);
+                self.hand_out(buf);
+            }
+            _ => buf.put_slice(bytes),
+        }
+        Poll::Ready(Ok(()))
     }
 
     fn poll_write_bound<T>(
@@ -134,20 +171,10 @@ impl hyper::rt::Read for HyperIo {
     ) -> Poll<io::Result<()>> {
         let this = self.get_mut();
         if this.held.is_empty() {
-            let mut scratch = [const { MaybeUninit::uninit() }; READ_BYTES];
-            let mut read = ReadBuf::uninit(&mut scratch);
-            match Pin::new(&mut this.stream).poll_read(cx, &mut read) {
-                Poll::Pending => return this.poll_read_bound(cx),
-                Poll::Ready(done) => done?,
-            }
-            this.read_alarm = None;
-            let bytes = read.filled();
-            match &mut this.read {
-                ReadBound::Request(expected, line) => {
-                    line.pass(bytes, expected.get().is_some(), &mut this.held)
-                }
-                ReadBound::Stall(_) => this.held.extend_from_slice(bytes),
-            }
+            return match this.has_more {
+                true => this.poll_piece::<BODY_READ_BYTES>(cx, &mut buf),
+                false => this.poll_piece::<READ_BYTES>(cx, &mut buf),
+            };
         }
         this.hand_out(&mut buf);
         Poll::Ready(Ok(()))

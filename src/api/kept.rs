@@ -1,48 +1,59 @@
 //! Replies of reads that many clients repeat. One is kept as long as nothing changes that it shows:
-//! the replicated state and the leader's memory.
+//! the replicated state and the leader's memory. Nodes report all the time, so a reply that took long
+//! to make outlasts their reports for a moment. It never outlasts a change that somebody asked for.
 
 use super::reply::Reply;
 use super::request::Ctx;
 use crate::env::Mono;
 use crate::ids::Index;
 use crate::limits;
-use crate::master::Master;
 use crate::wire::reply::Fault;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 /// The kept replies, by path and query.
 #[derive(Default)]
-pub struct Kept(Mutex<Replies>);
+pub struct Kept {
+    replies: Mutex<Replies>,
+    /// Requests for a change that have ended.
+    asked: AtomicU64,
+}
 
 #[derive(Default)]
 struct Replies {
     of: Basis,
     since: Mono,
     bytes: usize,
-    by_target: BTreeMap<(&'static str, String), Reply>,
+    by_target: BTreeMap<Target, Made>,
 }
 
-/// What all kept replies show: a state, and a leader's memory after so many changes.
+type Target = (&'static str, String);
+
+struct Made {
+    reply: Reply,
+    /// It shows the leader's memory after so many changes.
+    changes: u64,
+    /// Until then later ones need not show.
+    lasts: Mono,
+}
+
+/// What all kept replies show: a state, and so many requests for a change.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Basis {
     applied: Index,
-    changes: u64,
+    asked: u64,
 }
 
 impl Basis {
-    fn now(master: &Master) -> Self {
-        Self { applied: master.state().applied, changes: master.live().changes() }
-    }
-
     /// Requests that run side by side may have looked in either order.
     fn is_before(self, other: Self) -> bool {
-        self != other && self.applied <= other.applied && self.changes <= other.changes
+        self != other && self.applied <= other.applied && self.asked <= other.asked
     }
 }
 
 /// The reply to a read. `make` must read all that it shows by itself: parameters, the state and the
-/// leader's memory. What follows from the time may be [`limits::REPLY_KEPT_FOR`] old.
+/// leader's memory. What follows from time and reports may be [`limits::REPLY_KEPT_FOR`] old.
 ///
 /// # Errors
 /// Those of `make`, which are not kept.
@@ -50,31 +61,41 @@ pub fn kept(ctx: &Ctx, make: impl FnOnce() -> Result<Reply, Fault>) -> Result<Re
     if !ctx.body.is_empty() {
         return make();
     }
+    let (master, kept) = (&ctx.master, &ctx.service.kept);
     let target = (ctx.route.path, ctx.head.uri.query().unwrap_or_default().to_owned());
-    let (basis, now) = (Basis::now(&ctx.master), ctx.master.env.now());
-    if let Some(reply) = ctx.service.kept.get(basis, now, &target) {
+    let basis =
+        Basis { applied: master.state().applied, asked: kept.asked.load(Ordering::Acquire) };
+    let (changes, now) = (master.live_changes(), master.env.now());
+    if let Some(reply) = kept.get(basis, changes, now, &target) {
         return Ok(reply);
     }
     let reply = make()?;
-    ctx.service.kept.put(basis, target, &reply);
+    let lasts = now + master.env.now().since(now) * limits::BUILDS_APART;
+    kept.put(basis, target, Made { reply: reply.clone(), changes, lasts });
     Ok(reply)
 }
 
 impl Kept {
-    fn get(&self, basis: Basis, now: Mono, target: &(&'static str, String)) -> Option<Reply> {
-        let mut replies = self.0.lock();
+    /// A request for a change has ended, and is about to be answered.
+    pub fn outdate(&self) {
+        self.asked.fetch_add(1, Ordering::Release);
+    }
+
+    fn get(&self, basis: Basis, changes: u64, now: Mono, target: &Target) -> Option<Reply> {
+        let mut replies = self.replies.lock();
         if replies.of.is_before(basis) || now.since(replies.since) > limits::REPLY_KEPT_FOR {
             *replies = Replies { of: basis, since: now, ..Replies::default() };
         }
-        replies.by_target.get(target).filter(|_| replies.of == basis).cloned()
+        let made = replies.by_target.get(target).filter(|_| replies.of == basis)?;
+        (made.changes == changes || now < made.lasts).then(|| made.reply.clone())
     }
 
-    fn put(&self, basis: Basis, target: (&'static str, String), reply: &Reply) {
-        let mut replies = self.0.lock();
-        let bytes = replies.bytes + target.1.len() + reply.size();
+    fn put(&self, basis: Basis, target: Target, made: Made) {
+        let mut replies = self.replies.lock();
+        let bytes = replies.bytes + target.1.len() + made.reply.size();
         if replies.of == basis && bytes <= limits::REPLIES_KEPT_BYTES_MAX {
             replies.bytes = bytes;
-            replies.by_target.insert(target, reply.clone());
+            replies.by_target.insert(target, made);
         }
     }
 }
@@ -87,23 +108,27 @@ mod tests {
     #[test]
     fn a_reply_is_kept_until_something_changes_or_time_has_passed() {
         let kept = Kept::default();
-        let basis = |applied, changes| Basis { applied: Index(applied), changes };
+        let basis = |applied, asked| Basis { applied: Index(applied), asked };
+        let at = |millis| Mono(Duration::from_millis(millis));
         let target = || ("/admin/getVol", "name=a".to_owned());
-        let get = |basis, millis| {
-            kept.get(basis, Mono(Duration::from_millis(millis)), &target()).is_some()
-        };
-        let put = |basis| kept.put(basis, target(), &Reply::text("a"));
-        assert!(!get(basis(1, 1), 1_000));
+        let get =
+            |basis, changes, millis| kept.get(basis, changes, at(millis), &target()).is_some();
+        let made = || Made { reply: Reply::text("a"), changes: 1, lasts: at(1_150) };
+        let put = |basis| kept.put(basis, target(), made());
+        assert!(!get(basis(1, 1), 1, 1_000));
         put(basis(1, 1));
-        assert!(get(basis(1, 1), 1_100));
-        assert!(!get(basis(2, 1), 1_100), "a change was applied");
+        assert!(get(basis(1, 1), 1, 1_100));
+        assert!(!get(basis(2, 1), 1, 1_100), "a change was applied");
         put(basis(1, 1));
-        assert!(!get(basis(2, 1), 1_100), "it was made before that");
+        assert!(!get(basis(2, 1), 1, 1_100), "it was made before that");
         put(basis(2, 1));
-        assert!(!get(basis(1, 1), 1_100), "it looked before the change");
-        assert!(get(basis(2, 1), 1_100));
-        assert!(!get(basis(2, 2), 1_100), "a node reported");
+        assert!(!get(basis(1, 1), 1, 1_100), "it looked before the change");
+        assert!(get(basis(2, 1), 1, 1_100));
+        assert!(!get(basis(2, 2), 1, 1_100), "somebody changed the leader's memory");
         put(basis(2, 2));
-        assert!(!get(basis(2, 2), 1_400), "a node may be silent for too long by now");
+        assert!(get(basis(2, 2), 2, 1_149), "a node reported, and it took long to make");
+        assert!(!get(basis(2, 2), 2, 1_150));
+        assert!(get(basis(2, 2), 1, 1_300));
+        assert!(!get(basis(2, 2), 1, 1_400), "a node may be silent for too long by now");
     }
 }

@@ -18,6 +18,7 @@ mod io;
 mod joined;
 pub(crate) mod kept;
 pub mod limiter;
+mod long_reads;
 pub mod openapi;
 pub mod params;
 pub mod posts;
@@ -33,5 +34,6 @@ mod side_ports;
 pub mod table;
 mod timings;
 mod waiting;
+mod workers;
 
 pub use server::{serve, Ports, Server};

@@ -178,7 +178,10 @@ impl Ctx {
 
     /// The caller's address, and whom he asks for when he says that he is a proxy.
     pub fn from(&self) -> String {
-        let addr = &self.asker.addr;
+        let (addr, has) = (&self.asker.addr, |name| self.head.headers.contains_key(name));
+        if !self.asker.is_vouched && !has("x-forwarded-for") && !has("x-real-ip") {
+            return addr.clone();
+        }
         match self.said_addr().parse::<IpAddr>() {
             Ok(said) if said.to_string() != *addr => format!("{said}, as {addr} says"),
             _ => addr.clone(),

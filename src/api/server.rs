@@ -220,7 +220,7 @@ impl Acceptor {
                 biased;
                 ended = connection.as_mut() => ended,
                 // A request that has come meanwhile is answered.
-                () = place.close.notified() => if place.has_request() {
+                () = place.must_close() => if place.has_request() {
                     connection.as_mut().graceful_shutdown();
                     connection.await
                 } else {

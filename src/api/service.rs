@@ -7,11 +7,12 @@ use super::bodies::{Bodies, Missing};
 use super::body::BodyError;
 use super::client::Client;
 use super::decide::{decide, is_limited, Decision};
-use super::follower_views::{self, FollowerViews};
+use super::follower_views;
 use super::guard::{self, Asker, Guard};
 use super::joined::{self, Joined, Outcome};
 use super::kept::Kept;
 use super::limiter::{Limiter, Verdict};
+use super::long_reads::LongReads;
 use super::params::Params;
 use super::proxy::{self, Unanswered};
 use super::reply::{refusal, Reply, ACCEPT_ENCODING};
@@ -20,6 +21,7 @@ use super::route::{Effect, Route, Served, TICKET};
 use super::share::{Place, Shares};
 use super::timings::{self, Timings};
 use super::waiting::Waiting;
+use super::workers::Workers;
 use crate::env::{Mono, Wall, Whom};
 use crate::go::form::{self, Source};
 use crate::limits;
@@ -48,7 +50,6 @@ use tokio::sync::oneshot;
 pub struct Service {
     pub master: Arc<Master>,
     pub limiter: Limiter,
-    pub views: Arc<FollowerViews>,
     pub timings: Timings,
     pub waiting: Waiting,
     pub guard: Guard,
@@ -56,6 +57,8 @@ pub struct Service {
     pub(super) kept: Kept,
     joined: Joined,
     bodies: Bodies,
+    long_reports: Workers,
+    long_reads: LongReads,
     /// When this service began.
     pub started: Wall,
     client: Arc<Client>,
@@ -71,9 +74,10 @@ impl Service {
         let auth_nodes = Client::new(master.env.toward(Whom::AuthNodes), 0);
         let started = master.env.wall();
         Arc::new(Self {
+            long_reports: Workers::start(&master.env, "reports"),
+            long_reads: LongReads::start(&master.env),
             master,
             limiter: Limiter::default(),
-            views: Arc::default(),
             timings: Timings::default(),
             waiting: Waiting::default(),
             guard: Guard::default(),
@@ -89,11 +93,10 @@ impl Service {
 
     /// The background task of the service. Runs until it is aborted.
     pub fn background(&self) -> impl Future<Output = ()> + Send + 'static {
-        let (master, views, client) =
-            (self.master.clone(), self.views.clone(), self.client.clone());
+        let (master, client) = (self.master.clone(), self.client.clone());
         async move {
             if master.config.enable_follower_cache {
-                follower_views::keep_fresh(master, views, client).await;
+                follower_views::keep_fresh(master, client).await;
             }
         }
     }
@@ -138,7 +141,10 @@ impl Service {
                 {
                     Err(NotServed::no_leader())
                 }
-                Decision::Proxy(leader) => self.pass_on(route, &leader, peer, &mut asked).await,
+                // What is rare is boxed: each request would carry its size.
+                Decision::Proxy(leader) => {
+                    Box::pin(self.pass_on(route, &leader, peer, &mut asked)).await
+                }
                 Decision::Handle => match view {
                     Some((volume, view)) => {
                         self.timings.count(
@@ -157,7 +163,8 @@ impl Service {
             };
             match tried {
                 Ok(response) => return response,
-                Err(NotServed(_)) if asked.can_be_repeated() && patience.wait().await => {}
+                Err(NotServed(_)) if asked.can_be_repeated() && Box::pin(patience.wait()).await => {
+                }
                 Err(_) if *self.waiting.stopping().borrow() => {
                     return proxy::not_served(proxy::STOPPING.to_owned())
                 }
@@ -255,7 +262,7 @@ impl Service {
         let as_gzip = request.headers.get(ACCEPT_ENCODING).is_some_and(|value| value == "gzip");
         let volume = params.name().ok()?;
         let id = self.master.state().volume_by_name(volume)?.id;
-        Some((volume.to_owned(), self.views.reply(id, as_gzip, self.master.env.now())?))
+        Some((volume.to_owned(), follower_views::reply(&self.master, id, as_gzip)?))
     }
 
     async fn pass_limiter(&self, route: &Route) -> Result<(), Reply> {
@@ -384,13 +391,14 @@ impl Service {
             hosts: &config.auth_node_hosts,
             service_key,
         };
-        nodes.check(ctx.form(), needed).await
+        Box::pin(nodes.check(ctx.form(), needed)).await
     }
 
     /// Reads the whole body, and keeps it with the request.
     async fn hold_body(&self, route: &Route, asked: &mut Asked) -> Result<(), Response> {
         asked.body = match std::mem::replace(&mut asked.body, Held::Gone) {
-            Held::Stream(body) => Held::Whole(self.read_body(route, body).await?),
+            Held::Stream(body) if body.is_end_stream() => Held::Whole(Bytes::new()),
+            Held::Stream(body) => Held::Whole(Box::pin(self.read_body(route, body)).await?),
             held => held,
         };
         Ok(())
@@ -423,7 +431,11 @@ impl Service {
         let Some(words) = joined::words(&ctx) else {
             // A read may end with its client.
             if route.effect == Effect::Read {
-                return outcome(ctx).await;
+                return self
+                    .long_reads
+                    .run(route.path, || outcome(ctx))
+                    .await
+                    .unwrap_or_else(stops);
             }
             let (done, outcome) = oneshot::channel();
             // The client may have gone away.
@@ -462,7 +474,19 @@ impl Service {
 
     /// Runs the handler as its own task: a change goes on when its client disconnects.
     fn begin(&self, ctx: Ctx, done: impl FnOnce(Outcome) + Send + 'static) {
-        self.master.env.spawn("handler", async move { done(outcome(ctx).await) });
+        let (effect, service) = (ctx.route.effect, ctx.service.clone());
+        let is_long = effect == Effect::Report && ctx.body.len() > limits::http_body_bytes_free();
+        let work = Box::pin(async move {
+            let outcome = outcome(ctx).await;
+            if effect == Effect::Change {
+                service.kept.outdate();
+            }
+            done(outcome);
+        });
+        match is_long {
+            true => self.long_reports.run(work),
+            false => drop(self.master.env.tasks.spawn("handler", work)),
+        }
     }
 }
 

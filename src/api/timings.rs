@@ -3,12 +3,13 @@
 
 use super::request::Ctx;
 use super::table::routes;
-use crate::state::State;
+use crate::state::{ByText, State};
 use crate::wire::prometheus::{Labels, Page};
 use parking_lot::RwLock;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Upper bound of the histogram's one bucket, microseconds.
@@ -88,8 +89,8 @@ const GET_VOLUME: &str = "/admin/getVol";
 
 /// Counters by name.
 pub struct Timings {
-    names: BTreeMap<&'static str, String>,
-    series: BTreeMap<String, Series>,
+    by_path: ByText<Arc<Series>>,
+    series: BTreeMap<String, Arc<Series>>,
     failures_to_get_a_volume: AtomicU64,
 }
 
@@ -109,15 +110,12 @@ struct Timing {
 
 impl Default for Timings {
     fn default() -> Self {
-        let names: BTreeMap<_, _> = routes().map(|route| (route.path, name(route.path))).collect();
-        let series = |(path, name): (&&'static str, &String)| {
-            (name.clone(), Series { label: label(path), by_subject: RwLock::default() })
-        };
-        Self {
-            series: names.iter().map(series).collect(),
-            names,
-            failures_to_get_a_volume: AtomicU64::new(0),
+        let (mut by_path, mut series) = (ByText::default(), BTreeMap::new());
+        for path in routes().map(|route| route.path) {
+            let new = || Arc::new(Series { label: label(path), by_subject: RwLock::default() });
+            by_path.insert(path.into(), series.entry(name(path)).or_insert_with(new).clone());
         }
+        Self { by_path, series, failures_to_get_a_volume: AtomicU64::new(0) }
     }
 }
 
@@ -168,7 +166,7 @@ impl Timings {
             self.failures_to_get_a_volume.fetch_add(1, Ordering::Relaxed);
             return;
         }
-        let Some(series) = self.names.get(path).and_then(|name| self.series.get(name)) else {
+        let Some(series) = self.by_path.get(path) else {
             return;
         };
         let known = series.by_subject.read();

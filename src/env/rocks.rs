@@ -16,8 +16,8 @@ pub use stopped::StoppedStore;
 use super::storage::Pair;
 use super::{Batch, BoxFuture, Durability, Op, Storage, Store, StoreError, View};
 use rocksdb::{
-    DBCompressionType, DBRecoveryMode, Direction, ErrorKind, IteratorMode, LogLevel, Options,
-    ReadOptions, WriteBatch, WriteOptions, DB,
+    BlockBasedOptions, DBCompressionType, DBRecoveryMode, Direction, ErrorKind, IteratorMode,
+    LogLevel, Options, ReadOptions, WriteBatch, WriteOptions, DB,
 };
 use std::fs;
 use std::ops::Bound;
@@ -29,6 +29,12 @@ use tokio::sync::oneshot;
 
 /// In-memory table of a store before it becomes a file, bytes.
 const WRITE_BUFFER_BYTES: usize = 16 << 20;
+/// A block of a table file, bytes. Stores are read as a whole, not key by key.
+const BLOCK_BYTES: usize = 64 << 10;
+/// New table files before they are merged with all the old ones.
+const TABLES_UNMERGED_MAX: i32 = 8;
+/// Long files go to the disk in such pieces, bytes: all at once, they would hold up the raft log's sync.
+const WRITTEN_BACK_BYTES: u64 = 1 << 20;
 /// Table files that a store keeps open.
 const TABLES_OPEN_MAX: i32 = 64;
 /// RocksDB's own text logs kept in the directory.
@@ -96,6 +102,13 @@ impl RocksStore {
         options.create_if_missing(true);
         options.set_compression_type(DBCompressionType::None);
         options.set_write_buffer_size(WRITE_BUFFER_BYTES);
+        options.set_level_zero_file_num_compaction_trigger(TABLES_UNMERGED_MAX);
+        options.set_bytes_per_sync(WRITTEN_BACK_BYTES);
+        options.set_wal_bytes_per_sync(WRITTEN_BACK_BYTES);
+        let mut tables = BlockBasedOptions::default();
+        tables.set_block_size(BLOCK_BYTES);
+        tables.disable_cache();
+        options.set_block_based_table_factory(&tables);
         options.set_keep_log_file_num(TEXT_LOGS_KEPT);
         // Calls return their errors. On a full disk, a log line that does not fit would abort the
         // process: Debian builds the library with debug assertions.

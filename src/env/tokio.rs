@@ -9,6 +9,7 @@ use super::{
 };
 use rustix::net::sockopt::set_ipv6_v6only;
 use rustix::process::{getrlimit, Resource};
+use std::cell::RefCell;
 use std::future::Future;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -22,11 +23,16 @@ use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::runtime::Builder;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
+use tokio::time::timeout;
 
 /// Connections that the kernel holds for a listener before it accepts them.
 const LISTEN_BACKLOG: u32 = 1_024;
 /// A sleep is cut to this: no timer of ours waits longer, and `Instant` overflows beyond.
 const SLEEP_MAX: Duration = Duration::from_secs(10 * 365 * 24 * 3_600);
+/// A thread that runs apart ends so long after its last task.
+const TASKS_COUNTED_EVERY: Duration = Duration::from_secs(2);
+/// Random numbers that are asked of the operating system at a time.
+const DRAWN_AT_A_TIME: usize = 32;
 
 /// The real world: tokio, TCP, RocksDB, the operating system's randomness.
 pub fn production() -> Env {
@@ -100,7 +106,13 @@ impl Tasks for TokioTasks {
         let runtime = runtime.expect("a runtime can be made");
         let task = runtime.spawn(future);
         let mut alive = self.alive.subscribe();
-        let run = move || runtime.block_on(async { while alive.changed().await.is_ok() {} });
+        let tasks = runtime.metrics();
+        let run = move || {
+            runtime.block_on(async {
+                let is_needed = || tasks.num_alive_tasks() > 0;
+                while is_needed() && timeout(TASKS_COUNTED_EVERY, alive.changed()).await.is_err() {}
+            });
+        };
         thread::Builder::new().name(name.into()).spawn(run).expect("a thread can be started");
         handle(name, task)
     }
@@ -290,8 +302,15 @@ struct OsEntropy;
 
 impl Entropy for OsEntropy {
     fn next_u64(&self, _purpose: Purpose) -> u64 {
-        // It fails only on systems without a random device, where no key could be safe.
-        getrandom::u64().expect("the operating system gives random numbers")
+        thread_local!(static DRAWN: RefCell<Vec<[u8; 8]>> = const { RefCell::new(Vec::new()) });
+        DRAWN.with_borrow_mut(|drawn| {
+            if drawn.is_empty() {
+                drawn.resize(DRAWN_AT_A_TIME, [0; 8]);
+                // It fails only on systems without a random device, where no key could be safe.
+                getrandom::fill(drawn.as_flattened_mut()).expect("the system gives random numbers");
+            }
+            u64::from_ne_bytes(drawn.pop().expect("it was filled"))
+        })
     }
 }
 
@@ -363,6 +382,15 @@ mod tests {
             connected.unwrap();
             assert_eq!(listener.accept().await.unwrap().1.ip(), ip);
         }
+    }
+
+    #[tokio::test]
+    async fn a_thread_ends_after_its_last_task() {
+        thread_local!(static LIVES: RefCell<Option<watch::Sender<()>>> = const { RefCell::new(None) });
+        let (env, (lives, mut thread)) = (production(), watch::channel(()));
+        env.apart("test", async move { LIVES.set(Some(lives)) }).await;
+        let ended = timeout(30 * TASKS_COUNTED_EVERY, thread.changed()).await;
+        assert!(matches!(ended, Ok(Err(_))));
     }
 
     #[tokio::test]

@@ -48,7 +48,7 @@ limits! {
     peer_queue_max: usize = 512, small: 8;
     /// A snapshot's pairs in one frame, bytes, unless a single one is larger.
     snapshot_frame_bytes: usize = 1 << 20, small: 4 << 10;
-    /// Nodes that get a heartbeat of the same moment. With more of them, they get it one by one.
+    /// Nodes that get a heartbeat at the same time. With more of them, they get it one by one.
     heartbeats_at_a_time: usize = 50, small: 1;
     /// Tasks picked in one round. Heartbeats and urgent tasks count too, but are never left out.
     tasks_per_round_max: usize = 30, small: 1;

@@ -5,7 +5,7 @@ use crate::limits;
 use crate::master::heartbeat::send_heartbeat_now;
 use crate::master::leaders::ask_to_lead;
 use crate::master::register::adopt_node;
-use crate::model::{DataPartition, Key, MetaPartition, PartitionKind, Restored};
+use crate::model::{DataPartition, Few, Key, MetaPartition, PartitionKind, Restored};
 use crate::plan::adoption::{plan, Group, Plan, Step};
 use crate::state::{State, Txn};
 use crate::wire::peer::Peer;
@@ -57,7 +57,7 @@ pub async fn end(master: &Master) -> Result<(), Fault> {
 }
 
 fn take(state: &State, txn: &mut Txn<'_>, step: &Step) -> Result<(), Fault> {
-    let members = |kind, group: &Group| -> Vec<Peer> {
+    let members = |kind, group: &Group| -> Few<Peer> {
         let recorded =
             |member: &Peer| state.peer(kind, &member.addr).filter(|it| it.id == member.id);
         group.members.iter().map(|it| recorded(it).unwrap_or_else(|| it.clone())).collect()
@@ -83,7 +83,7 @@ fn take(state: &State, txn: &mut Txn<'_>, step: &Step) -> Result<(), Fault> {
         Step::New { of: (kind, id), volume, group } => {
             let volume = txn.volume(*volume).ok_or(fault::VOL_NOT_EXISTS)?;
             let peers = members(*kind, group);
-            let hosts = hosts(&[], &peers);
+            let (hosts, peers) = (hosts(&Few::default(), &peers).to_vec(), peers.to_vec());
             match kind {
                 PartitionKind::Data => {
                     let first = state.data_node_by_addr(&hosts[0]);
@@ -101,7 +101,7 @@ fn take(state: &State, txn: &mut Txn<'_>, step: &Step) -> Result<(), Fault> {
 }
 
 /// The hosts that stay, in their order, then the new ones.
-fn hosts(before: &[String], members: &[Peer]) -> Vec<String> {
+fn hosts(before: &Few<String>, members: &Few<Peer>) -> Few<String> {
     let is_member = |host: &&String| members.iter().any(|member| member.addr == **host);
     let new = members.iter().map(|member| &member.addr).filter(|addr| !before.contains(addr));
     before.iter().filter(is_member).chain(new).cloned().collect()

@@ -2,18 +2,23 @@
 //! walks all partitions of the volume. Rebuilt by the rounds of checks, and for a client that asks
 //! after the volume has changed.
 
+use super::followed::Of;
 use super::Master;
+use crate::env::Mono;
 use crate::go;
 use crate::ids::VolumeId;
 use crate::limits;
+use crate::model::PartitionKind;
 use crate::mutants::mutant;
-use crate::plan::cluster::Moment;
-use crate::view::client;
+use crate::plan::cluster::{Cluster, Moment};
+use crate::view::data_partition::DataPartitionsView;
+use crate::view::{client, inherited};
 use crate::wire::gzip::Ready;
 use crate::wire::reply::{fault, Fault};
 use bytes::Bytes;
 use parking_lot::Mutex;
-use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -22,21 +27,24 @@ use std::time::Duration;
 #[derive(Default)]
 struct Views {
     /// The volume's own view, and that of its meta partitions.
-    volume: Option<View<(Bytes, Bytes)>>,
-    data_partitions: Option<View<DataPartitions>>,
+    volume: Option<View<(Bytes, Partitions)>>,
+    data_partitions: Option<View<Partitions>>,
 }
 
+/// The ready reply about the partitions of one kind.
 #[derive(Clone)]
-struct DataPartitions {
-    reply: Ready,
+pub struct Partitions {
+    pub reply: Ready,
+    /// It has something from the view that the last leader gave at this time.
+    pub inherited: Option<Mono>,
     /// Counts the changes of all volumes' views: this one was last.
     change: u64,
 }
 
-/// Views of data partitions that have changed, for followers.
+/// Views of partitions that have changed, for followers.
 pub struct ChangedViews {
     /// Whole replies, in the order of their changes.
-    pub replies: Vec<(VolumeId, Ready)>,
+    pub replies: Vec<(Of, Ready)>,
     /// The last change among them.
     pub until: u64,
     /// There were no more.
@@ -54,7 +62,7 @@ impl<T: Clone> View<T> {
     /// The reply, and whether the caller is to build a new one first. `changed`: when the volume was
     /// last seen to change.
     fn read(&mut self, changed: Duration, now: Duration) -> (T, bool) {
-        let rest = limits::READY_VIEW_KEPT_FOR.max(self.took * BUILDS_APART);
+        let rest = limits::READY_VIEW_KEPT_FOR.max(self.took * limits::BUILDS_APART);
         let is_due = changed >= self.built_at && now.saturating_sub(self.built_at) >= rest;
         if is_due {
             // The others that ask meanwhile get the old one.
@@ -65,16 +73,13 @@ impl<T: Clone> View<T> {
 }
 
 /// Views that a follower's request looks at before others may go on.
-const VIEWS_AT_A_TIME: usize = 100;
-
-/// Time between two builds for clients, as a multiple of what one takes.
-const BUILDS_APART: u32 = 20;
+const VIEWS_AT_A_TIME: usize = 10;
 
 /// Ready replies by volume.
 #[derive(Default)]
 pub struct Cached {
     views: Mutex<BTreeMap<VolumeId, Views>>,
-    /// The last change of a view of data partitions. It never goes back.
+    /// The last change of a view of partitions. It never goes back.
     changes: AtomicU64,
 }
 
@@ -90,17 +95,16 @@ impl Cached {
     }
 
     fn changed(&self, since: u64) -> ChangedViews {
-        let mut changed: Vec<(VolumeId, DataPartitions)> = {
-            let views = self.lock();
-            let all =
-                views.iter().filter_map(|(id, of)| Some((id, &of.data_partitions.as_ref()?.reply)));
-            all.filter(|(_, view)| view.change > since)
-                .map(|(id, view)| (*id, view.clone()))
-                .collect()
-        };
+        let mut changed: Vec<(Of, Partitions)> = Vec::new();
+        for (id, views) in self.lock().iter() {
+            let data = views.data_partitions.iter().map(|it| (PartitionKind::Data, &it.reply));
+            let meta = views.volume.iter().map(|it| (PartitionKind::Meta, &it.reply.1));
+            let new = data.chain(meta).filter(|(_, view)| view.change > since);
+            changed.extend(new.map(|(kind, view)| ((kind, *id), view.clone())));
+        }
         changed.sort_unstable_by_key(|(_, view)| view.change);
         let mut bytes = 0;
-        let has_room = |(_, view): &&(VolumeId, DataPartitions)| {
+        let has_room = |(_, view): &&(Of, Partitions)| {
             let is_first = bytes == 0;
             bytes += view.reply.plain.len();
             is_first || bytes <= limits::CHANGED_VIEWS_BYTES_MAX
@@ -121,21 +125,31 @@ impl Cached {
     pub fn refresh_volume(&self, master: &Master, id: VolumeId) {
         let moment = master.moment();
         let Some(volume) = moment.state.volumes.get(&id) else { return self.forget_volume(id) };
-        let reports = master.live().reports.clone();
+        let reports = master.reports();
         let cluster = moment.view(&reports);
-        let (view, partitions) =
-            (client::volume(&cluster, volume), client::meta_partitions(&cluster, volume));
-        let reply = (envelope(&view), envelope(&partitions));
-        let view = View { reply, built_at: moment.now, took: since(master, &moment) };
-        self.lock().entry(id).or_default().volume = Some(view);
+        let mut partitions = client::meta_partitions(&cluster, volume);
+        let inherited = inherit(master, &cluster, (PartitionKind::Meta, id), |old| {
+            inherited::meta_partitions(&cluster, &mut partitions, old)
+        });
+        let (plain, whole) = (envelope(&partitions), envelope(&client::volume(volume, partitions)));
+        let (built_at, took) = (moment.now, since(master, &moment));
+        let mut views = self.lock();
+        let there = &mut views.entry(id).or_default().volume;
+        let partitions = self.after(there.take().map(|view| view.reply.1), plain, inherited);
+        *there = Some(View { reply: (whole, partitions), built_at, took });
     }
 
     /// Rebuilds the view of the data partitions. A hot volume without any keeps its last view.
     pub fn refresh_data_partitions(&self, master: &Master, id: VolumeId) {
         let moment = master.moment();
         let Some(volume) = moment.state.volumes.get(&id) else { return self.forget_volume(id) };
-        let reports = master.live().reports.clone();
-        let Some(view) = client::data_partitions(&moment.view(&reports), volume) else { return };
+        let reports = master.reports();
+        let cluster = moment.view(&reports);
+        let Some(mut view) = client::data_partitions(&cluster, volume) else { return };
+        let inherited =
+            inherit(master, &cluster, (PartitionKind::Data, id), |old: DataPartitionsView| {
+                inherited::data_partitions(&cluster, &mut view.data_partitions, old.data_partitions)
+            });
         let plain = envelope(&view);
         let (built_at, took) = (moment.now, since(master, &moment));
         let mut views = self.lock();
@@ -143,16 +157,40 @@ impl Cached {
         if there.is_some() && mutant!("ready views are built once") {
             return;
         }
-        // An unchanged view keeps its gzip.
-        let reply = match there.take() {
-            Some(View { reply, .. }) if reply.reply.plain == plain => reply,
-            _ => DataPartitions {
-                reply: Ready::new(plain),
-                change: self.changes.fetch_add(1, Ordering::Relaxed) + 1,
-            },
-        };
+        let reply = self.after(there.take().map(|view| view.reply), plain, inherited);
         *there = Some(View { reply, built_at, took });
     }
+
+    /// The reply that follows another. An unchanged one keeps its gzip and its number.
+    fn after(&self, last: Option<Partitions>, plain: Bytes, inherited: Option<Mono>) -> Partitions {
+        match last {
+            Some(last) if last.reply.plain == plain => Partitions { inherited, ..last },
+            _ => {
+                let change = self.changes.fetch_add(1, Ordering::Relaxed) + 1;
+                Partitions { reply: Ready::new(plain), inherited, change }
+            }
+        }
+    }
+}
+
+/// Lets a new leader `take` from the view that it had as a follower. Returns when that was given, if
+/// anything was taken.
+fn inherit<T: DeserializeOwned>(
+    master: &Master,
+    cluster: &Cluster<'_>,
+    of: Of,
+    take: impl FnOnce(T) -> bool,
+) -> Option<Mono> {
+    #[derive(Deserialize)]
+    struct Envelope<T> {
+        data: T,
+    }
+    if !cluster.reports.presumes(cluster.now) {
+        return None;
+    }
+    let (old, given) = master.followed.get(of, Mono(cluster.now))?;
+    let old: Envelope<T> = go::json::from_slice(&old.plain).ok()?;
+    take(old.data).then_some(given)
 }
 
 fn since(master: &Master, moment: &Moment) -> Duration {
@@ -160,23 +198,11 @@ fn since(master: &Master, moment: &Moment) -> Duration {
 }
 
 impl Master {
-    /// The ready reply of `/client/vol`.
+    /// The ready replies of `/client/vol` and `/client/metaPartitions`.
     ///
     /// # Errors
     /// [`fault::VOL_NOT_EXISTS`].
-    pub fn volume_reply(&self, name: &str) -> Result<Bytes, Fault> {
-        self.volume_replies(name).map(|(volume, _)| volume)
-    }
-
-    /// The ready reply of `/client/metaPartitions`.
-    ///
-    /// # Errors
-    /// [`fault::VOL_NOT_EXISTS`].
-    pub fn meta_partitions_reply(&self, name: &str) -> Result<Bytes, Fault> {
-        self.volume_replies(name).map(|(_, meta_partitions)| meta_partitions)
-    }
-
-    fn volume_replies(&self, name: &str) -> Result<(Bytes, Bytes), Fault> {
+    pub fn volume_replies(&self, name: &str) -> Result<(Bytes, Partitions), Fault> {
         let id = self.volume_id(name)?;
         self.ready(id, |views| views.volume.as_mut(), |cached| cached.refresh_volume(self, id))
             .ok_or(fault::VOL_NOT_EXISTS)
@@ -187,12 +213,11 @@ impl Master {
     /// # Errors
     /// [`fault::VOL_NOT_EXISTS`]; [`fault::NO_AVAIL_DATA_PARTITION`] for a hot volume without data
     /// partitions.
-    pub fn data_partitions_reply(&self, name: &str) -> Result<Ready, Fault> {
-        let view = self.data_partitions_view(self.volume_id(name)?);
-        view.map(|view| view.reply).ok_or(fault::NO_AVAIL_DATA_PARTITION)
+    pub fn data_partitions_reply(&self, name: &str) -> Result<Partitions, Fault> {
+        self.data_partitions_view(self.volume_id(name)?).ok_or(fault::NO_AVAIL_DATA_PARTITION)
     }
 
-    fn data_partitions_view(&self, id: VolumeId) -> Option<DataPartitions> {
+    fn data_partitions_view(&self, id: VolumeId) -> Option<Partitions> {
         self.ready(
             id,
             |views| views.data_partitions.as_mut(),
@@ -200,7 +225,7 @@ impl Master {
         )
     }
 
-    /// The ready replies of `/client/partitions` that have changed after `since`: all, or the first
+    /// The ready replies about partitions that have changed after `since`: all, or the first
     /// [`limits::CHANGED_VIEWS_BYTES_MAX`] of them.
     pub async fn changed_views(&self, since: u64) -> ChangedViews {
         for (n, id) in self.state().volumes.keys().enumerate() {
@@ -259,13 +284,14 @@ mod tests {
     fn followers_get_each_change_once_and_the_oldest_first() {
         let cached = Cached::default();
         let put = |id: u64, change: u64, bytes: usize| {
-            let reply = DataPartitions { reply: Ready::new(vec![0; bytes].into()), change };
+            let reply =
+                Partitions { reply: Ready::new(vec![0; bytes].into()), inherited: None, change };
             let view = View { reply, built_at: Duration::ZERO, took: Duration::ZERO };
             cached.lock().entry(VolumeId(id)).or_default().data_partitions = Some(view);
         };
         let ask = |since: u64| {
             let ChangedViews { replies, until, is_all } = cached.changed(since);
-            (replies.into_iter().map(|(id, _)| id.0).collect::<Vec<_>>(), until, is_all)
+            (replies.into_iter().map(|((_, id), _)| id.0).collect::<Vec<_>>(), until, is_all)
         };
         assert_eq!(ask(0), (vec![], 0, true));
         put(1, 3, limits::CHANGED_VIEWS_BYTES_MAX);

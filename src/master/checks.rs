@@ -7,7 +7,7 @@ use crate::ids::{PartitionId, Term, VolumeId};
 use crate::limits;
 use crate::master::heartbeat::tell_end;
 use crate::master::partitions::{
-    build_meta_partition, commit_meta_partitions, create_data_partition,
+    build_meta_partition, commit_meta_partitions, create_data_partitions,
 };
 use crate::master::volume::volume_name;
 use crate::model::{MediaType, MetaPartition, PartitionKind};
@@ -71,7 +71,7 @@ pub(super) enum Check {
 }
 
 /// Data partitions that are checked before a heartbeat may come in between.
-const CHECKED_AT_A_TIME: usize = 1_000;
+const CHECKED_AT_A_TIME: usize = 100;
 
 /// The volumes to check in this round.
 pub(super) fn due(master: &Master, check: Check) -> Vec<VolumeId> {
@@ -100,7 +100,7 @@ pub(crate) async fn check_data_partitions(master: &Master) {
     for id in due(master, Check::DataPartitions) {
         let moment = master.moment();
         let Some(record) = moment.state.volumes.get(&id) else { continue };
-        let known = master.live().reports.clone();
+        let known = master.reports();
         let facts = Facts::of(&moment.view(&known), record);
         drop(known);
         let (mut found, mut rest) =
@@ -114,12 +114,17 @@ pub(crate) async fn check_data_partitions(master: &Master) {
         troubles.count(&record.name, leaderless, wrong);
         keep(master, (PartitionKind::Data, id), found, leaderless + wrong > 0);
         master.cached.refresh_data_partitions(master, id);
-        if let Some(term) = master.ready_term().filter(|_| mutant!("views wait for silent nodes")) {
+        if let Some(term) = waits_for_nodes(master) {
             create_missing_data_partitions(master, term).await;
         }
         master.env.give_way().await;
     }
     troubles.log("data partitions");
+}
+
+/// A planted bug.
+fn waits_for_nodes(master: &Master) -> Option<Term> {
+    mutant!("views wait for silent nodes").then(|| master.ready_term())?
 }
 
 /// Creates data partitions for volumes with too few writable ones.
@@ -156,7 +161,7 @@ async fn create_wanted(master: &Master, id: VolumeId, media: MediaType, count: u
         if master.ready_term() != Some(term) {
             return;
         }
-        if let Err(why) = create_data_partition(master, id, media).await {
+        if let Some(why) = create_data_partitions(master, id, media, 1).await.failed {
             tracing::warn!(volume = volume_name(master, id), %why, "data partition not created: will retry");
             return;
         }
@@ -183,9 +188,7 @@ pub(crate) async fn check_meta_partitions(master: &Master) {
         let is_due = split.is_some() || open.is_some();
         if is_due && !moment.state.volume_intents.contains_key(&id) {
             master.live().ranges_to_change.insert(id, (split, open));
-            if let Some(term) =
-                master.ready_term().filter(|_| mutant!("views wait for silent nodes"))
-            {
+            if let Some(term) = waits_for_nodes(master) {
                 change_inode_ranges(master, term).await;
             }
         }
@@ -274,6 +277,6 @@ pub(crate) async fn refresh_statistics(master: &Master) {
     };
     if reports.age(moment.now) >= limits::STATISTICS_INTERVAL {
         let now = statistics::refresh(&moment.view(&reports), &last);
-        master.live().statistics = now;
+        master.live().statistics = now.into();
     }
 }

@@ -46,8 +46,8 @@ async fn delete_partitions_of(master: &Master, id: VolumeId, term: Term) {
             return delete_volume_record(master, id).await;
         }
         let mut batch = Vec::new();
-        batch.extend(meta.iter().map(|p| (PartitionKind::Meta, p.partition_id, p.hosts.clone())));
-        batch.extend(data.iter().map(|p| (PartitionKind::Data, p.partition_id, p.hosts.clone())));
+        batch.extend(meta.iter().map(|p| (PartitionKind::Meta, p.partition_id, p.hosts.to_vec())));
+        batch.extend(data.iter().map(|p| (PartitionKind::Data, p.partition_id, p.hosts.to_vec())));
         let left = join_all(
             batch
                 .iter()
@@ -61,8 +61,8 @@ async fn delete_partitions_of(master: &Master, id: VolumeId, term: Term) {
             .commit("delete partitions", |now, txn| {
                 for ((kind, pid, asked), silent) in batch.iter().zip(&left) {
                     let hosts = match kind {
-                        PartitionKind::Meta => txn.meta_partition(*pid).map(|mp| mp.hosts.clone()),
-                        PartitionKind::Data => txn.data_partition(*pid).map(|dp| dp.hosts.clone()),
+                        PartitionKind::Meta => txn.meta_partition(*pid).map(|mp| mp.hosts.to_vec()),
+                        PartitionKind::Data => txn.data_partition(*pid).map(|dp| dp.hosts.to_vec()),
                     };
                     match kind {
                         PartitionKind::Meta => {
@@ -94,12 +94,8 @@ async fn delete_partitions_of(master: &Master, id: VolumeId, term: Term) {
             return;
         }
         let mut live = master.live();
-        for (kind, pid, _) in &batch {
-            match kind {
-                PartitionKind::Meta => live.reports.forget_meta_partition(*pid),
-                PartitionKind::Data => live.reports.forget_data_partition(*pid),
-            }
-        }
+        meta.iter().for_each(|it| live.reports.forget_meta_partition(it.partition_id));
+        data.iter().for_each(|it| live.reports.forget_data_partition(it));
     }
 }
 

@@ -80,7 +80,7 @@ pub(crate) async fn check_fault_domains(master: &Master) {
     let moment = master.moment();
     let found = {
         let mut live = master.live();
-        if live.reports.age(moment.now) < moment.rules.presumption() {
+        if live.reports.presumes(moment.now) {
             return;
         }
         let found = domain::upkeep(&moment.view(&live.reports));

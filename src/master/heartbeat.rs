@@ -8,7 +8,7 @@ use super::reported::record_reported;
 use super::Master;
 use crate::features::hooks;
 use crate::go::{duration, json, List};
-use crate::ids::{PartitionId, VolumeId};
+use crate::ids::{NodeId, PartitionId, VolumeId};
 use crate::limits;
 use crate::master::checks::split;
 use crate::master::cleanup::reported;
@@ -35,7 +35,7 @@ use crate::wire::request::{
 use crate::wire::task::{status, Subject};
 use bytes::Bytes;
 use serde_json::value::RawValue;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// One round: every node gets a heartbeat task, unless the last one is still in its queue.
@@ -47,34 +47,39 @@ pub(crate) async fn heartbeat_round(master: &Arc<Master>) {
         stores || state.lc_nodes.contains_key(addr) || state.flash_node_by_addr(addr).is_some()
     });
     hooks::send_heartbeats(master, &state).await;
-    let (data, meta): (Vec<_>, Vec<_>) =
-        (state.data_nodes.values().collect(), state.meta_nodes.values().collect());
-    let at_a_time = limits::heartbeats_at_a_time();
-    let nodes = data.len() + meta.len();
-    // A new leader knows no replica yet, and asks all nodes at once.
-    let is_new = master.live().reports.age(master.env.now().0) < limits::HEARTBEAT_INTERVAL;
-    // Otherwise they are asked one after the other, so that no request waits behind many reports.
+    let nodes = state.data_nodes.len() + state.meta_nodes.len();
+    let (age, last_asked) = {
+        let reports = &master.live().reports;
+        (reports.age(master.env.now().0), reports.last_asked())
+    };
+    // A new leader knows no replica yet, and asks all nodes at once if they are not too many.
+    let is_urgent = age < limits::HEARTBEAT_INTERVAL && last_asked.is_zero();
+    // Otherwise they are asked one after the other, so that no report waits behind many others.
     let pause = || async {
-        if nodes > at_a_time && !is_new {
+        if nodes > limits::heartbeats_at_a_time() && !is_urgent {
             master.env.sleep(limits::HEARTBEAT_INTERVAL / 2 / nodes as u32).await;
         }
     };
-    for nodes in data.chunks(at_a_time) {
-        let heartbeat = data_heartbeat(master, &state);
-        for node in nodes {
-            match between_reports(master, node) {
-                Some(replica) => ask_for_sign_of_life(master, node, replica),
-                None => send_data_heartbeat(master, &state, node, &heartbeat),
+    let rounds = 1 + last_asked.as_secs() / limits::HEARTBEAT_INTERVAL.as_secs();
+    let is_due = |id: NodeId| age >= limits::HEARTBEAT_INTERVAL * (id.0 % rounds) as u32;
+    let (common, mut encoded) = (data_heartbeat(master, &state), BTreeMap::new());
+    for node in state.data_nodes.values() {
+        match between_reports(master, node) {
+            Some(replica) => ask_for_sign_of_life(master, node, replica),
+            None if is_due(node.id) => {
+                let alike = (node.effective_zone_name(), &node.decommissioned_disks);
+                let request =
+                    encoded.entry(alike).or_insert_with(|| for_node(&state, node, &common));
+                send_data_heartbeat(master, node, request.clone());
             }
-            pause().await;
+            None => {}
         }
+        pause().await;
     }
-    for nodes in meta.chunks(at_a_time) {
-        let heartbeat = encode(&meta_heartbeat(master, &state));
-        for node in nodes {
-            send_meta_heartbeat(master, node, heartbeat.clone());
-            pause().await;
-        }
+    let request = encode(&meta_heartbeat(master, &state));
+    for node in state.meta_nodes.values() {
+        send_meta_heartbeat(master, node, request.clone());
+        pause().await;
     }
 }
 
@@ -111,7 +116,8 @@ pub(crate) fn send_heartbeat_now(master: &Master, kind: PartitionKind, addr: &st
     match kind {
         PartitionKind::Data => {
             if let Some(node) = state.data_node_by_addr(addr) {
-                send_data_heartbeat(master, &state, node, &data_heartbeat(master, &state));
+                let request = for_node(&state, node, &data_heartbeat(master, &state));
+                send_data_heartbeat(master, node, request);
             }
         }
         PartitionKind::Meta => {
@@ -122,7 +128,8 @@ pub(crate) fn send_heartbeat_now(master: &Master, kind: PartitionKind, addr: &st
     }
 }
 
-fn send_data_heartbeat(master: &Master, state: &State, node: &DataNode, common: &HeartBeatRequest) {
+/// The heartbeat with what concerns a node's disks and its zone.
+fn for_node(state: &State, node: &DataNode, common: &HeartBeatRequest) -> Arc<RawValue> {
     let mut request = common.clone();
     request.decommission_disks = node.decommissioned_disks.clone();
     if let Some(zone) = state.zones.get(node.effective_zone_name()) {
@@ -131,7 +138,11 @@ fn send_data_heartbeat(master: &Master, state: &State, node: &DataNode, common: 
         request.qos_flow_read_limit = zone.qos_flow_r_limit;
         request.qos_flow_write_limit = zone.qos_flow_w_limit;
     }
-    master.enqueue(&node.addr, Opcode::DATA_NODE_HEARTBEAT, Subject::Node, request);
+    encode(&request)
+}
+
+fn send_data_heartbeat(master: &Master, node: &DataNode, request: Arc<RawValue>) {
+    master.enqueue_encoded(&node.addr, Opcode::DATA_NODE_HEARTBEAT, Subject::Node, request);
 }
 
 fn send_meta_heartbeat(master: &Master, node: &MetaNode, request: Arc<RawValue>) {
@@ -238,8 +249,7 @@ pub fn read(master: &Master, body: &[u8]) -> Result<(Incoming, Repeats), json::E
 
 fn without_repeats(master: &Master, body: &[u8]) -> Option<(Incoming, Repeats)> {
     let heartbeat = PostedHeartbeat::of(body)?;
-    let (moment, last) = (master.moment(), master.live().reports.last_of(heartbeat.node));
-    let (heartbeat, repeats) = Repeats::of(&moment, &last, heartbeat)?;
+    let (heartbeat, repeats) = Repeats::of(&master.moment().view(&master.reports()), heartbeat)?;
     let task = Incoming::decode(&heartbeat.rest()).ok()?;
     (task.operator_addr == heartbeat.node).then_some((task, repeats))
 }

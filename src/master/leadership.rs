@@ -19,6 +19,7 @@ use crate::master::deletion::delete_volumes;
 use crate::master::empty_partitions::clean_round;
 use crate::master::fault_domains::{check_fault_domains, found_fault_domains};
 use crate::master::heartbeat::heartbeat_round;
+use crate::master::live::Live;
 use crate::master::loading::load_meta_partitions;
 use crate::master::moves::carry_out_moves;
 use crate::master::moves::disks::look_at_disks;
@@ -208,7 +209,10 @@ impl Drop for Lasting {
 impl LeaderTasks {
     async fn begin(master: &Arc<Master>, role: &Role) -> Option<Self> {
         tracing::info!(term = role.term.0, "this master has become leader");
-        master.live().begin_term(master.env.now());
+        let before =
+            std::mem::replace(&mut *master.live(), Live::new(&master.state(), master.env.now()));
+        // No request waits until millions of old reports are freed.
+        master.env.tasks.spawn_apart("old reports", Box::pin(async move { drop(before) }));
         master.cached.clear();
         if let Err(why) = master.found_cluster().await {
             tracing::warn!(term = role.term.0, %why, "this leader cannot write the first records of the cluster: will retry");

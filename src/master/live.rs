@@ -7,7 +7,7 @@ use crate::env::Mono;
 use crate::features::memory::Memory;
 use crate::go::List;
 use crate::ids::{PartitionId, VolumeId};
-use crate::limits::work;
+use crate::limits::{self, work};
 use crate::model::{PartitionKey, PartitionKind};
 use crate::plan::changed::{Changed, Checked};
 use crate::plan::liveness::Liveness;
@@ -18,10 +18,13 @@ use crate::plan::partition::Found;
 use crate::plan::placement::Selectors;
 use crate::plan::reports::Reports;
 use crate::plan::statistics::Statistics;
+use crate::state::State;
 use crate::wire::report::MetaPartitionLoadResponse;
-use parking_lot::MutexGuard;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Deref, DerefMut};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Memory of one term as leader.
@@ -61,7 +64,7 @@ pub struct Live {
     /// When the remaining delay of a deletion was last recorded, or first seen by this leader.
     pub deletions: BTreeMap<VolumeId, Mono>,
     /// The numbers of the last statistics round.
-    pub statistics: Statistics,
+    pub statistics: Arc<Statistics>,
     /// What the replicas of meta partitions answered when they were last loaded.
     pub loaded: BTreeMap<PartitionId, List<MetaPartitionLoadResponse>>,
     /// Meta partitions whose replicas were found to differ.
@@ -73,47 +76,50 @@ pub struct Live {
 /// The memory of a master, and how often it was changed.
 #[derive(Default)]
 pub struct Remembered {
-    live: Live,
-    changes: u64,
+    live: Mutex<Live>,
+    changes: AtomicU64,
 }
 
-/// The memory of a master while it is held. To change it is to count.
-pub struct Held<'a> {
-    memory: MutexGuard<'a, Remembered>,
-    _counted: work::Locked,
-}
-
-impl<'a> Held<'a> {
-    pub(super) fn new(memory: MutexGuard<'a, Remembered>) -> Self {
-        Self { memory, _counted: work::lock() }
+impl Remembered {
+    pub fn hold(&self) -> Held<'_> {
+        Held { live: self.live.lock(), changes: &self.changes, _counted: work::lock() }
     }
 
     /// A number that grows with every change.
     pub fn changes(&self) -> u64 {
-        self.memory.changes
+        self.changes.load(Ordering::Relaxed)
     }
+}
+
+/// The memory of a master while it is held. To change it is to count.
+pub struct Held<'a> {
+    live: MutexGuard<'a, Live>,
+    changes: &'a AtomicU64,
+    _counted: work::Locked,
 }
 
 impl Deref for Held<'_> {
     type Target = Live;
 
     fn deref(&self) -> &Live {
-        &self.memory.live
+        &self.live
     }
 }
 
 impl DerefMut for Held<'_> {
     fn deref_mut(&mut self) -> &mut Live {
-        self.memory.changes += 1;
-        &mut self.memory.live
+        self.changes.fetch_add(1, Ordering::Relaxed);
+        &mut self.live
     }
 }
 
 impl Live {
-    /// Forgets what was known in an earlier term.
-    pub fn begin_term(&mut self, now: Mono) {
-        *self =
-            Self { reports: Reports::new(now.0), features: Memory::new(now.0), ..Self::default() };
+    /// The memory at the beginning of a term. The first reports of a large cluster take several
+    /// rounds: all at once, they would keep the leader from hearing that nodes live.
+    pub fn new(state: &State, now: Mono) -> Self {
+        let rounds = state.data_partitions.len() / limits::FIRST_REPORTS_A_ROUND;
+        let reports = Reports::new(now.0).asked_within(limits::HEARTBEAT_INTERVAL * rounds as u32);
+        Self { reports, features: Memory::new(now.0), ..Self::default() }
     }
 
     /// Is the host known to be down? Unknown is not down.

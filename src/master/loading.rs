@@ -63,11 +63,12 @@ pub(crate) fn data_partition_loaded(
         );
         return;
     }
-    if !master.state().data_partitions.contains_key(&answer.partition_id) {
-        return;
-    }
+    let state = master.state();
+    let Some(record) = state.data_partitions.get(&answer.partition_id) else { return };
     let files = u32::try_from(answer.partition_snapshot.len()).unwrap_or(u32::MAX);
-    master.live().reports.data_partition_mut(answer.partition_id).loaded(addr, answer.used, files);
+    let reports = &mut master.live().reports;
+    reports.data_partition_mut(answer.partition_id).loaded(addr, answer.used, files);
+    reports.count_use(record);
 }
 
 /// Asks all replicas of a meta partition at the same time and keeps what they answer.

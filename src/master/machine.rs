@@ -13,6 +13,7 @@ use crate::mutants::mutant;
 use crate::raft::{Entry, Membership, Payload, StateMachine};
 use crate::state::{digest_of_stored, LoadError, Outcome, State, Writes};
 use parking_lot::RwLock;
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
 
@@ -30,7 +31,8 @@ impl Published {
     }
 
     fn set(&self, state: State) {
-        *self.state.write() = Arc::new(state);
+        // The old one is freed without the lock.
+        let _old = std::mem::replace(&mut *self.state.write(), Arc::new(state));
     }
 
     /// A snapshot is replacing the state right now.
@@ -105,7 +107,8 @@ impl StateMachine for Machine {
         membership: &'a Membership,
     ) -> BoxFuture<'a, Result<Vec<Outcome>, StoreError>> {
         Box::pin(async move {
-            let mut batch = Batch::default();
+            // Of the writes to one key, such as the applied index, the store gets the last.
+            let mut newest = BTreeMap::new();
             let last = entries.last().map_or(self.state.applied, |entry| entry.index);
             let commands = entries.into_iter().filter_map(|entry| match entry.payload {
                 Payload::Command(bytes) => Some((entry.index, bytes)),
@@ -114,7 +117,7 @@ impl StateMachine for Machine {
             let mut outcomes = Vec::new();
             for (outcome, writes) in self.state.apply_all(&commands.collect::<Vec<_>>()) {
                 outcomes.push(outcome);
-                batch.ops.extend(writes.0.into_iter().map(to_op));
+                newest.extend(writes.0);
             }
             let mut writes =
                 if self.state.applied < last { self.state.skip(last) } else { Writes::default() };
@@ -124,7 +127,8 @@ impl StateMachine for Machine {
                 key::SEAL,
                 if self.damage.is_none() { self.state.seal() } else { "damaged".into() },
             );
-            batch.ops.extend(writes.0.into_iter().map(to_op));
+            newest.extend(writes.0);
+            let mut batch = Batch { ops: newest.into_iter().map(to_op).collect() };
             if mutant!("applied index in another batch") {
                 let is_index =
                     |op: &Op| matches!(op, Op::Put { key, .. } if key == key::APPLIED.as_bytes());

@@ -11,7 +11,7 @@
 //! * `caller.rs`, `audit.rs`, `setting_history.rs`: who changed what; `rights.rs`: who may.
 //! * `heartbeat.rs`, `checks.rs`, `cleanup.rs`, `fault_domains.rs`, `usage_limits.rs`: background
 //!   tasks of the leader.
-//! * `cached.rs`: client views kept as ready replies.
+//! * `cached.rs`: client views kept as ready replies; `followed.rs`: those that a follower has.
 //!
 //! An operation is a function that takes the [`Master`]. The methods of `Master` are what all
 //! operations need.
@@ -31,6 +31,7 @@ mod creating;
 pub mod deletion;
 pub mod empty_partitions;
 pub mod fault_domains;
+pub mod followed;
 pub mod heartbeat;
 pub mod inode_ranges;
 pub mod leaders;
@@ -59,13 +60,13 @@ use crate::config::Config;
 use crate::env::disks::Disks;
 use crate::env::{Env, Mono};
 use crate::ids::Term;
+use crate::plan::reports::Reports;
 use crate::raft::Raft;
 use crate::state::{Outcome, State};
 use crate::wire::reply::{fault, Fault};
 use leadership::Leadership;
 use live::{Held, Remembered};
 use machine::Published;
-use parking_lot::Mutex;
 use senders::Senders;
 use std::sync::Arc;
 use tokio::sync::watch;
@@ -77,13 +78,14 @@ pub struct Master {
     raft: Raft<Outcome>,
     published: Published,
     disks: Disks,
-    live: Mutex<Remembered>,
+    live: Remembered,
     proposers: commit::Proposers,
     ahead: ahead::Ahead,
     audit_numbers: audit::Numbers,
     pub(crate) senders: Senders,
     leadership: watch::Sender<Leadership>,
     pub cached: cached::Cached,
+    pub followed: followed::Followed,
     pub clients: clients::Clients,
     pub moves: moves::Moves,
 }
@@ -108,13 +110,14 @@ impl Master {
             raft,
             published,
             disks,
-            live: Mutex::default(),
+            live: Remembered::default(),
             proposers: commit::Proposers::default(),
             ahead: ahead::Ahead::default(),
             audit_numbers: audit::Numbers::default(),
             senders,
             leadership: watch::Sender::new(Leadership::default()),
             cached: cached::Cached::default(),
+            followed: followed::Followed::default(),
             clients: clients::Clients::default(),
             moves: moves::Moves::default(),
         })
@@ -137,7 +140,17 @@ impl Master {
 
     /// What this leader knows besides the state. Held briefly, never across an await.
     pub fn live(&self) -> Held<'_> {
-        Held::new(self.live.lock())
+        self.live.hold()
+    }
+
+    /// How often that was changed.
+    pub fn live_changes(&self) -> u64 {
+        self.live.changes()
+    }
+
+    /// What nodes have reported by now. Whoever reads it holds up nobody.
+    pub fn reports(&self) -> Reports {
+        self.live().reports.clone()
     }
 
     /// Raft, for status and membership.

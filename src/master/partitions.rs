@@ -35,44 +35,77 @@ pub struct BuiltMetaPartition {
     _creation: Creation<PartitionKey>,
 }
 
-/// Creates one data partition of a volume.
+/// Data partitions of one volume that are created at a time.
+pub const CREATIONS_AT_A_TIME: usize = 16;
+
+/// How many partitions were created, and why another one was not.
+pub struct Created {
+    pub count: usize,
+    pub failed: Option<Fault>,
+}
+
+/// Creates data partitions of a volume: `count`, or [`CREATIONS_AT_A_TIME`] if that is less. One commit
+/// has all their intents.
 ///
-/// # Errors
-/// No hosts, a host that did not create its replica, the volume gone meanwhile, nothing
-/// committed. What a failure left on hosts is removed.
-pub async fn create_data_partition(
+/// One fails without hosts, when a host does not create its replica, when the volume is gone
+/// meanwhile, or when nothing is committed. What a failure left on hosts is removed.
+pub async fn create_data_partitions(
     master: &Master,
     volume: VolumeId,
     media: MediaType,
-) -> Result<PartitionId, Fault> {
-    let name =
-        master.state().volumes.get(&volume).map(|v| v.name.clone()).ok_or(fault::VOL_NOT_EXISTS)?;
-    build_data_partition(master, volume, media).await.map_err(|e| {
+    count: usize,
+) -> Created {
+    let Some(name) = master.state().volumes.get(&volume).map(|v| v.name.clone()) else {
+        return Created { count: 0, failed: Some(fault::VOL_NOT_EXISTS) };
+    };
+    let built = build_data_partitions(master, volume, media, count.min(CREATIONS_AT_A_TIME)).await;
+    let Created { count, failed } =
+        built.unwrap_or_else(|why| Created { count: 0, failed: Some(why) });
+    let failed = failed.map(|e| {
         let (cluster, media) = (&master.config.cluster_name, media.text());
         Fault::internal(format!("action[createDataPartition],clusterID[{cluster}] vol[{name}] mediaType({media}) Err:{e} ")).more_of(&e)
-    })
+    });
+    Created { count, failed }
+}
+
+async fn build_data_partitions(
+    master: &Master,
+    volume: VolumeId,
+    media: MediaType,
+    count: usize,
+) -> Result<Created, Fault> {
+    let term = master.ready_term().ok_or(fault::NO_LEADER)?;
+    prepare_groups(master, volume).await?;
+    let moment = master.moment();
+    let record = moment.state.volumes.get(&volume).ok_or(fault::VOL_NOT_EXISTS)?;
+    let (mut all, mut failed) = (Vec::new(), Vec::new());
+    for _ in 0..count {
+        let demand = |live: &Live| Demand::data(&moment.view(&live.reports), record, media);
+        let Ok(mut chosen) = choose(master, &moment, demand).map_err(|why| failed.push(why)) else {
+            continue;
+        };
+        if mutant!("same host twice") && chosen.hosts.len() > 1 {
+            chosen.hosts[1] = chosen.hosts[0].clone();
+            chosen.peers[1] = chosen.peers[0].clone();
+        }
+        all.push(chosen);
+    }
+    let intents = commit_intents(master, PartitionKind::Data, record, &all, term).await?;
+    let builds = all.iter().zip(intents).map(|(chosen, intent)| {
+        build_data_partition(master, &moment.state, record, media, chosen, intent)
+    });
+    failed.extend(join_all(builds).await.into_iter().filter_map(Result::err));
+    Ok(Created { count: count - failed.len(), failed: failed.into_iter().next() })
 }
 
 async fn build_data_partition(
     master: &Master,
-    volume: VolumeId,
+    state: &State,
+    record: &Volume,
     media: MediaType,
-) -> Result<PartitionId, Fault> {
-    let term = master.ready_term().ok_or(fault::NO_LEADER)?;
-    prepare_groups(master, volume).await?;
-    let moment = master.moment();
-    let state = &moment.state;
-    let record = state.volumes.get(&volume).cloned().ok_or(fault::VOL_NOT_EXISTS)?;
-    let mut chosen =
-        choose(master, &moment, |live| Demand::data(&moment.view(&live.reports), &record, media))?;
-    if mutant!("same host twice") && chosen.hosts.len() > 1 {
-        chosen.hosts[1] = chosen.hosts[0].clone();
-        chosen.peers[1] = chosen.peers[0].clone();
-    }
-    let (id, _creation) =
-        commit_intent(master, PartitionKind::Data, &record, &chosen, term, Counter::DataPartition)
-            .await?;
-
+    chosen: &Chosen,
+    (id, _creation): Intended,
+) -> Result<(), Fault> {
     let request = CreateDataPartitionRequest {
         partition_id: id,
         partition_size: record.data_partition_size as i64,
@@ -111,13 +144,13 @@ async fn build_data_partition(
     }
     let replicas = disks.iter().map(|(host, disk)| ReplicaDisk::new(host, disk)).collect();
     let partition =
-        DataPartition::new(id, &record, chosen.hosts.clone(), chosen.peers.clone(), media);
+        DataPartition::new(id, record, chosen.hosts.clone(), chosen.peers.clone(), media);
     let partition = DataPartition { replicas, ..partition };
     let intent = Key::CreateIntent(PartitionKind::Data, id).to_string();
     let committed = master
         .commit("create data partition", |_, txn| {
             // A volume that is marked or deleted meanwhile must not get one more.
-            let alive = txn.volume(volume).is_some_and(|v| v.status == VolumeStatus::NORMAL);
+            let alive = txn.volume(record.id).is_some_and(|v| v.status == VolumeStatus::NORMAL);
             if txn.read::<CreateIntent>(&intent).is_none() || !alive {
                 return Err(fault::VOL_NOT_EXISTS);
             }
@@ -133,14 +166,14 @@ async fn build_data_partition(
     let replicas: Vec<(&str, &str)> =
         disks.iter().map(|(host, disk)| (host.as_str(), disk.as_str())).collect();
     master.live().reports.assume_data_partition_created(id, &replicas, master.env.now().0);
-    Ok(id)
+    Ok(())
 }
 
 /// Creates the replicas of one meta partition on its hosts; the caller commits it with
 /// [`commit_meta_partitions`].
 ///
 /// # Errors
-/// As [`create_data_partition`].
+/// As a partition of [`create_data_partitions`] fails.
 pub async fn build_meta_partition(
     master: &Master,
     volume: VolumeId,
@@ -153,9 +186,9 @@ pub async fn build_meta_partition(
     let record = moment.state.volumes.get(&volume).cloned().ok_or(fault::VOL_NOT_EXISTS)?;
     let chosen =
         choose(master, &moment, |live| Demand::meta(&moment.view(&live.reports), &record))?;
+    let one = std::slice::from_ref(&chosen);
     let (id, creation) =
-        commit_intent(master, PartitionKind::Meta, &record, &chosen, term, Counter::MetaPartition)
-            .await?;
+        commit_intents(master, PartitionKind::Meta, &record, one, term).await?.remove(0);
     let request = CreateMetaPartitionRequest {
         vol_name: record.name.clone(),
         start: range.start,
@@ -276,35 +309,44 @@ fn choose(
     placement::choose(&moment.view(&live.reports), &mut live.selectors, &demand, &mut random)
 }
 
-/// Commits the intent to create a partition. Each try may take another id, and is a creation of
-/// its own.
-async fn commit_intent(
+/// A partition whose intent is committed.
+type Intended = (PartitionId, Creation<PartitionKey>);
+
+/// Commits the intents to create partitions on these hosts. Each try may take other ids, and is a
+/// creation of its own.
+async fn commit_intents(
     master: &Master,
     kind: PartitionKind,
     volume: &Volume,
-    chosen: &Chosen,
+    all: &[Chosen],
     term: Term,
-    counter: Counter,
-) -> Result<(PartitionId, Creation<PartitionKey>), Fault> {
+) -> Result<Vec<Intended>, Fault> {
     let (wall, creations) = (master.env.wall().secs(), master.live().creating.clone());
+    let counter = match kind {
+        PartitionKind::Data => Counter::DataPartition,
+        PartitionKind::Meta => Counter::MetaPartition,
+    };
     master
         .commit("intend partition", |state, txn| {
             // A node that left meanwhile must not be given a replica.
             let known = |p: &Peer| state.peer(kind, &p.addr).is_some_and(|node| node.id == p.id);
-            if !chosen.peers.iter().all(known) {
+            if !all.iter().flat_map(|chosen| &chosen.peers).all(known) {
                 return Err(Fault::internal("a chosen node left the cluster"));
             }
-            let id = PartitionId(txn.alloc(counter));
-            txn.put(CreateIntent {
-                kind,
-                id,
-                volume: volume.id,
-                hosts: chosen.hosts.clone(),
-                term,
-                created: wall,
-                ..Default::default()
-            });
-            Ok((id, creations.begin((kind, id))))
+            let intend = |chosen: &Chosen| {
+                let id = PartitionId(txn.alloc(counter));
+                txn.put(CreateIntent {
+                    kind,
+                    id,
+                    volume: volume.id,
+                    hosts: chosen.hosts.clone(),
+                    term,
+                    created: wall,
+                    ..Default::default()
+                });
+                (id, creations.begin((kind, id)))
+            };
+            Ok(all.iter().map(intend).collect())
         })
         .await
 }

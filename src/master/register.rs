@@ -4,7 +4,6 @@
 
 use super::Master;
 use crate::ids::{NodeId, NodeSetId};
-use crate::limits::NODE_TIMEOUT;
 use crate::master::heartbeat::send_heartbeat_now;
 use crate::model::topology::zone_or_default;
 use crate::model::{Counter, DataNode, MediaType, MetaNode, NodeSet, PartitionKind, Zone};
@@ -156,7 +155,7 @@ fn former_id(master: &Master, kind: PartitionKind, addr: &str) -> Result<Option<
     }
     let (moment, live) = (master.moment(), master.live());
     let id = adoption::former_id(&moment.view(&live.reports), kind, addr);
-    if id.is_none() && live.reports.age(moment.now) < NODE_TIMEOUT {
+    if id.is_none() && live.reports.presumes(moment.now) {
         return Err(Fault::internal("the masters were restored and have not heard all nodes yet")
             .more("try again in 20 s"));
     }

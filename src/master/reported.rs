@@ -3,7 +3,9 @@
 
 use super::Master;
 use crate::limits;
-use crate::model::{DataNode, DataPartition, DecommissionDisk, Key, MetaPartition, ReplicaDisk};
+use crate::model::{
+    DataNode, DataPartition, DecommissionDisk, Few, Key, MetaPartition, ReplicaDisk,
+};
 use crate::mutants::mutant;
 use crate::plan::reports::{Change, Correction};
 use crate::state::Txn;
@@ -45,10 +47,10 @@ fn record(txn: &mut Txn<'_>, correction: &Correction) -> Option<()> {
         Correction::ReplicaDisk { partition, addr, disk } => {
             let record = txn.data_partition(*partition).filter(|it| it.has_host(addr))?;
             let mut record = (*record).clone();
-            match record.replicas.iter_mut().find(|replica| replica.addr == *addr) {
+            record.replicas.edit(|all| match all.iter_mut().find(|it| it.addr == *addr) {
                 Some(replica) => replica.disk_path.clone_from(disk),
-                None => record.replicas.push(ReplicaDisk::new(addr, disk)),
-            }
+                None => all.push(ReplicaDisk::new(addr, disk)),
+            });
             txn.put(record);
         }
         Correction::DataPeers { partition, peers } => {
@@ -70,9 +72,9 @@ fn record(txn: &mut Txn<'_>, correction: &Correction) -> Option<()> {
 }
 
 /// The members with the ports that became known. Members may have joined and left since the report.
-fn with_ports_of(members: &[Peer], known: &[Peer]) -> Vec<Peer> {
+fn with_ports_of(members: &Few<Peer>, known: &[Peer]) -> Few<Peer> {
     if mutant!("a report of ports brings old members back") {
-        return known.to_vec();
+        return known.to_vec().into();
     }
     let same = |member: &Peer, other: &&Peer| (member.id, &member.addr) == (other.id, &other.addr);
     let now = |member| known.iter().find(|other| same(member, other)).unwrap_or(member);

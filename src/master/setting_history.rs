@@ -11,43 +11,28 @@ use std::collections::BTreeMap;
 
 /// The settings of a cluster record by name, as they are stored.
 pub fn settings(cluster: &ClusterValue) -> BTreeMap<String, String> {
-    let stored = cluster.encode();
-    members(&stored).into_iter().map(|(name, value)| (name, value.get().to_owned())).collect()
-}
-
-fn members(record: &[u8]) -> BTreeMap<String, &RawValue> {
-    serde_json::from_slice(record).expect("a record is an object")
-}
-
-/// The settings that differ: name, value before, value after. One that is missing is empty.
-fn differences<'a>(before: &'a [u8], after: &'a [u8]) -> Vec<(String, &'a str, &'a str)> {
-    let mut after = members(after);
-    let mut all = Vec::new();
-    for (name, old) in members(before) {
-        let new = after.remove(&name).map_or("", RawValue::get);
-        all.extend((old.get() != new).then_some((name, old.get(), new)));
-    }
-    all.extend(after.into_iter().map(|(name, new)| (name, "", new.get())));
-    all
+    let stored: BTreeMap<String, Box<RawValue>> =
+        serde_json::from_slice(&cluster.encode()).expect("a record is an object");
+    stored.into_iter().map(|(name, value)| (name, value.get().to_owned())).collect()
 }
 
 /// Notes in a transaction which settings it changes.
 pub(super) fn note(state: &State, txn: &mut Txn<'_>, route: &str, wall_secs: i64) {
-    let Some(cluster) = state.cluster.as_ref().filter(|it| txn.has_written(&it.key())) else {
+    if !state.cluster.as_ref().is_some_and(|it| txn.has_written(&it.key())) {
         return;
-    };
+    }
     let Some(after) = txn.cluster() else { return };
     // The first change of a v3.5.3 master's record also stores the defaults that it lacks.
-    let (before, after) = (cluster.effective().encode(), after.effective().encode());
-    let changed = differences(&before, &after);
+    let mut changed = state.settings.differences(&after.effective());
+    changed.sort();
     let last = state.setting_changes.get_max().map_or(0, |(number, _)| *number);
     let added = changed.len();
     for ((setting, before, after), number) in changed.into_iter().zip(last + 1..) {
         let change = SettingChange {
             number,
-            setting,
-            before: before.to_owned(),
-            after: after.to_owned(),
+            setting: setting.to_owned(),
+            before,
+            after,
             at: wall_secs,
             route: route.to_owned(),
             by: caller_text(),

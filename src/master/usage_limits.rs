@@ -27,7 +27,7 @@ pub(crate) async fn record_all_limits(master: &Master) {
 /// # Errors
 /// Those of [`Master::commit`].
 pub async fn record_limits(master: &Master, id: VolumeId) -> Result<(), Fault> {
-    let reports = master.live().reports.clone();
+    let reports = master.reports();
     master
         .commit("limits reached", |state, txn| {
             let Some(volume) = state.volumes.get(&id) else { return Ok(()) };

@@ -10,17 +10,15 @@ use crate::env::Purpose;
 use crate::ids::VolumeId;
 use crate::limits;
 use crate::master::partitions::{
-    build_meta_partition, commit_meta_partitions, create_data_partition, discard_meta_partitions,
+    build_meta_partition, commit_meta_partitions, create_data_partitions, discard_meta_partitions,
+    CREATIONS_AT_A_TIME,
 };
 use crate::model::{Counter, Key, VersionList, Volume, VolumeIntent, VolumeStatus};
 use crate::mutants::mutant;
 use crate::plan::meta_partition::initial_ranges;
 use crate::plan::zone_check;
 use crate::wire::reply::{fault, Fault};
-use futures::stream::{self, StreamExt};
 
-/// Data partitions of one volume that are created at a time.
-pub const CREATIONS_AT_A_TIME: usize = 16;
 /// Rounds in which missing data partitions of a new volume are tried.
 const INITIAL_ROUNDS: usize = 3;
 
@@ -84,7 +82,7 @@ pub async fn create_volume(master: &Master, new: NewVolume) -> Result<usize, Fau
     if !mutant!("volume acknowledged before it is complete") {
         give_to_owner(master, &record).await?;
     }
-    Ok(master.state().data_partitions_of_volume(id).count())
+    Ok(master.state().data_partition_count_of(id))
 }
 
 async fn commit_volume(
@@ -174,18 +172,10 @@ async fn create_initial_data_partitions(
         let media = class.media_type();
         let (mut created, mut last) = (0, None);
         for _ in 0..INITIAL_ROUNDS {
-            let results = stream::iter(created..wanted)
-                .map(|_| create_data_partition(master, volume.id, media));
-            let mut results = results.buffer_unordered(CREATIONS_AT_A_TIME);
-            let mut failed = false;
-            while let Some(result) = results.next().await {
-                match result {
-                    Ok(_) => created += 1,
-                    Err(why) => (failed, last) = (true, Some(why)),
-                }
-            }
-            if !failed {
-                break;
+            for tried in (created..wanted).step_by(CREATIONS_AT_A_TIME) {
+                let some = create_data_partitions(master, volume.id, media, wanted - tried).await;
+                created += some.count;
+                last = some.failed.or(last);
             }
         }
         if created < limits::DATA_PARTITIONS_INITIAL_MIN as usize {

@@ -3,13 +3,17 @@
 use super::codes::{
     DecommissionStatus, DecommissionType, MediaType, PartitionStatus, RestoreReplica,
 };
+use super::few::Few;
 use super::hosts::Joined;
 use super::key::Key;
 use super::record::{record, JsonRecord};
 use super::volume::Volume;
+use crate::go::json;
 use crate::ids::{NodeSetId, PartitionId, VolumeId};
 use crate::wire::peer::Peer;
 use std::collections::BTreeMap;
+use std::hash::{Hash, Hasher};
+use std::sync::LazyLock;
 
 record! {
     /// A data partition: extents of a volume on a few data nodes.
@@ -17,15 +21,15 @@ record! {
         partition_id: PartitionId = "PartitionID";
         replica_num: u8 = "ReplicaNum";
         /// Addresses; the first is the preferred leader.
-        hosts: Vec<String> = "Hosts" as Joined;
+        hosts: Few<String> = "Hosts" as Joined;
         /// In order of selection, not that of `hosts`.
-        peers: Vec<Peer> = "Peers";
+        peers: Few<Peer> = "Peers";
         /// As of the last write. The current status follows from the nodes' reports.
         status: PartitionStatus = "Status";
         vol_id: VolumeId = "VolID";
         vol_name: String = "VolName";
         offline_peer_id: u64 = "OfflinePeerID";
-        replicas: Vec<ReplicaDisk> = "Replicas";
+        replicas: Few<ReplicaDisk> = "Replicas";
         is_recover: bool = "IsRecover";
         partition_type: i64 = "PartitionType";
         rd_only: bool = "RdOnly";
@@ -90,6 +94,33 @@ impl JsonRecord for DataPartition {
     fn place(&self) -> Key {
         Key::DataPartition(self.vol_id, self.partition_id)
     }
+
+    /// Most of the text is the same in all partitions that never moved, and is not read.
+    fn read(text: &str) -> Result<Self, json::Error> {
+        let short = || {
+            let (before, end) = text.split_at(text.rfind(',')?);
+            end.strip_prefix(AFTER_USUAL)?.strip_suffix('}')?.parse::<u32>().ok()?;
+            let before = before.strip_suffix(&*USUAL)?;
+            json::from_str(&[before, end].concat()).ok().map(never_moved)
+        };
+        short().map_or_else(|| json::from_str(text), Ok)
+    }
+}
+
+const AFTER_USUAL: &str = r#","MediaType":"#;
+
+/// The fields from `IsRecover` to `RestoreReplica` of a new partition.
+static USUAL: LazyLock<String> = LazyLock::new(|| {
+    let text = json::to_string(&never_moved(DataPartition::default())).expect("finite numbers");
+    let at = |field: &str| text.find(field).expect("every field is written");
+    text[at(r#","IsRecover":"#)..at(AFTER_USUAL)].to_owned()
+});
+
+fn never_moved(mut partition: DataPartition) -> DataPartition {
+    partition.recover_start_time = NEVER;
+    partition.recover_update_time = NEVER;
+    partition.decommission_retry_time = NEVER;
+    partition
 }
 
 impl DataPartition {
@@ -101,20 +132,17 @@ impl DataPartition {
         peers: Vec<Peer>,
         media_type: MediaType,
     ) -> Self {
-        Self {
+        never_moved(Self {
             partition_id,
             replica_num: volume.dp_replica_num,
-            hosts,
-            peers,
+            hosts: hosts.into(),
+            peers: peers.into(),
             status: PartitionStatus::READ_WRITE,
             vol_id: volume.id,
             vol_name: volume.name.clone(),
-            recover_start_time: NEVER,
-            recover_update_time: NEVER,
-            decommission_retry_time: NEVER,
             media_type,
             ..Self::default()
-        }
+        })
     }
 
     /// The media type of the disks; unspecified means the cluster's legacy media type.
@@ -168,9 +196,39 @@ impl DataPartition {
     }
 }
 
+impl Hash for ReplicaDisk {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        (&self.addr, &self.disk_path).hash(state);
+    }
+}
+
 impl ReplicaDisk {
     /// A replica on a disk.
     pub fn new(addr: impl Into<String>, disk_path: impl Into<String>) -> Self {
         Self { addr: addr.into(), disk_path: disk_path.into(), ..Self::default() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::Record;
+
+    #[test]
+    fn a_text_means_the_same_with_its_usual_part_left_unread() {
+        let new =
+            DataPartition::new(PartitionId(7), &Volume::default(), vec![], vec![], MediaType::HDD);
+        let text = String::from_utf8(new.encode()).unwrap();
+        assert!(text.contains(&*USUAL));
+        for text in [
+            text.clone(),
+            text.replace(r#""RdOnly":false"#, r#""RdOnly":true"#),
+            text.replace(r#""MediaType":2"#, r#""MediaType":2,"New":1"#),
+            text.replace(r#""MediaType":2"#, r#""MediaType":"x""#),
+            format!(r#"{{"New":{text}}}"#),
+        ] {
+            let shown = |read: Result<DataPartition, json::Error>| format!("{read:?}");
+            assert_eq!(shown(DataPartition::read(&text)), shown(json::from_str(&text)), "{text}");
+        }
     }
 }

@@ -1,21 +1,22 @@
 //! The hosts of a partition as records hold them: one text, addresses joined with `_`.
 
+use super::Few;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 /// The text form of a list of addresses.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Joined(String);
 
-impl From<&Vec<String>> for Joined {
-    fn from(hosts: &Vec<String>) -> Self {
+impl From<&Few<String>> for Joined {
+    fn from(hosts: &Few<String>) -> Self {
         Self(hosts.join("_"))
     }
 }
 
-impl From<Joined> for Vec<String> {
+impl From<Joined> for Few<String> {
     fn from(joined: Joined) -> Self {
         if joined.0.is_empty() {
-            Vec::new()
+            Few::default()
         } else {
             joined.0.split('_').map(str::to_owned).collect()
         }

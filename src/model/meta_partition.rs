@@ -1,6 +1,7 @@
 //! The meta partition record `#mp#<volume>#<id>`.
 
 use super::codes::{Freeze, PartitionStatus};
+use super::few::Few;
 use super::hosts::Joined;
 use super::key::Key;
 use super::record::{record, JsonRecord};
@@ -23,10 +24,10 @@ record! {
         status: PartitionStatus = "Status";
         vol_name: String = "VolName";
         /// Addresses.
-        hosts: Vec<String> = "Hosts" as Joined;
+        hosts: Few<String> = "Hosts" as Joined;
         offline_peer_id: u64 = "OfflinePeerID";
         /// In order of selection, not that of `hosts`.
-        peers: Vec<Peer> = "Peers";
+        peers: Few<Peer> = "Peers";
         is_recover: bool = "IsRecover";
         freeze: Freeze = "Freeze";
         /// Unix seconds.
@@ -58,8 +59,8 @@ impl MetaPartition {
             replica_num: volume.replica_num,
             status: PartitionStatus::READ_WRITE,
             vol_name: volume.name.clone(),
-            hosts,
-            peers,
+            hosts: hosts.into(),
+            peers: peers.into(),
             ..Self::default()
         }
     }

@@ -12,6 +12,7 @@ pub mod cluster;
 pub mod codes;
 pub mod counter;
 pub mod data_partition;
+mod few;
 pub mod flash;
 mod hosts;
 pub mod key;
@@ -38,6 +39,7 @@ pub use codes::{
 };
 pub use counter::{Counter, CounterValue};
 pub use data_partition::{DataPartition, DecommissionStatusRecord, ReplicaDisk, NEVER};
+pub use few::Few;
 pub use flash::{FlashGroup, FlashNode, FlashTask, FlashTaskConfig, FlashTaskStatistics};
 pub use key::{Key, PartitionKey, PartitionKind};
 pub use lifecycle::{

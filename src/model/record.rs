@@ -45,6 +45,11 @@ pub trait JsonRecord:
     /// Where the record lives.
     fn place(&self) -> Key;
 
+    /// Reads the value.
+    fn read(text: &str) -> Result<Self, go::json::Error> {
+        go::json::from_str(text)
+    }
+
     /// Takes from the key what the value does not repeat.
     fn adopt(&mut self, _key: &Key) {}
 }
@@ -56,7 +61,7 @@ impl<T: JsonRecord> Record for T {
 
     fn decode(key: &Key, value: &[u8]) -> Result<Self, Unreadable> {
         let text = std::str::from_utf8(value).map_err(|error| Unreadable(error.to_string()))?;
-        let mut record: T = go::json::from_str(text).map_err(|error| {
+        let mut record = T::read(text).map_err(|error| {
             // A wrong syntax has the words of serde_json, by which it is found in logs.
             let syntax = serde_json::from_str::<IgnoredAny>(text).err();
             Unreadable(syntax.unwrap_or(error).to_string())
@@ -107,6 +112,11 @@ impl Extra {
     }
 }
 
+/// A field as it is stored.
+pub(super) fn text(field: &impl Serialize) -> String {
+    go::json::to_string(field).expect("records have string keys and finite numbers")
+}
+
 /// A test for `unless`: the field has the value that a missing one has.
 pub(super) fn is_unset<T: Default + PartialEq>(field: &T) -> bool {
     *field == T::default()
@@ -149,6 +159,21 @@ macro_rules! record {
                     place: $crate::model::attribute::Place::$Kind(|record| &mut record.$field $(, $range)?),
                 },
             )?)*];
+
+            /// The fields in which `other` differs: name, text here, text there. One that is not
+            /// written is empty.
+            #[inline]
+            pub fn differences(&self, other: &Self) -> Vec<(&'static str, String, String)> {
+                let mut all = Vec::new();
+                $( if self.$field != other.$field {
+                    let text = |it: &Self| match true $( && !($empty)(&it.$field) )? {
+                        true => $crate::model::record::text($crate::model::record::record!(@form it.$field $(, $Form)?)),
+                        false => String::new(),
+                    };
+                    all.push(($name, text(self), text(other)));
+                } )*
+                all
+            }
 
             /// Puts the defaults in place of zeros.
             pub fn fill_in(&mut self) {

@@ -138,7 +138,7 @@ async fn read(stream: &mut dyn Io, into: &mut [u8]) -> Result<(), ExchangeError>
     stream.read_exact(into).await.map(drop).map_err(ExchangeError::NoReply)
 }
 
-/// Reads a body piece by piece, so that a wrong length in a header takes no memory.
+/// Reads a body piece by piece, so that a wrong length in a header takes little memory.
 async fn read_body(stream: &mut dyn Io, len: usize) -> Result<Bytes, ExchangeError> {
     let mut body = Vec::with_capacity(len.min(limits::BODY_BYTES_TRUSTED));
     let got =

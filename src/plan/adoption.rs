@@ -6,7 +6,7 @@ use super::liveness::Liveness;
 use super::partition::{leader, live_hosts, Partition};
 use super::strays::{strays, Stray};
 use crate::ids::{NodeId, PartitionId, VolumeId};
-use crate::limits::{INODE_MAX, NODE_TIMEOUT};
+use crate::limits::INODE_MAX;
 use crate::model::{MetaPartition, PartitionKey, PartitionKind, Volume};
 use crate::state::State;
 use crate::wire::peer::Peer;
@@ -111,7 +111,7 @@ pub fn former_id(cluster: &Cluster<'_>, kind: PartitionKind, addr: &str) -> Opti
 /// Compares the records with what the nodes report.
 pub fn plan(cluster: &Cluster<'_>) -> Plan {
     let (state, groups) = (cluster.state, groups(cluster));
-    let is_early = cluster.reports.age(cluster.now) < NODE_TIMEOUT;
+    let is_early = cluster.reports.presumes(cluster.now);
     let mut plan = Plan {
         open: unheard(cluster, &groups),
         to_lead: if is_early { Vec::new() } else { unled(cluster, &groups) },
@@ -151,7 +151,7 @@ fn is_recorded(state: &State, (kind, id): PartitionKey, group: &Group) -> Option
         };
         let hosts =
             partition.hosts().iter().all(|host| group.members.iter().any(|m| m.addr == *host));
-        set(partition.peers()) == set(&group.members)
+        set(&partition.peers().to_vec()) == set(&group.members)
             && hosts
             && partition.hosts().len() == group.members.len()
     }
@@ -248,7 +248,7 @@ mod tests {
         let mut mp = world.meta_partition(&volume, 1, 0, INODE_MAX);
         let peer =
             |world: &World, i| world.state.data_node_by_addr(&data_addr(1, i)).unwrap().peer();
-        dp.peers = vec![peer(&world, 1), peer(&world, 2), peer(&world, 4)];
+        dp.peers = vec![peer(&world, 1), peer(&world, 2), peer(&world, 4)].into();
         let other = DataPartition { partition_id: PartitionId(9), ..dp.clone() };
         for (i, leads) in [(1, false), (2, false), (3, false), (4, true)] {
             let mut reports: Vec<DataPartitionReport> = Vec::new();

@@ -1,12 +1,13 @@
 //! Which volumes are checked in a round: those that may have changed lately, and each of the others
-//! once a minute.
+//! once a minute, or more rarely in a large cluster.
 
 use super::cluster::Moment;
 use super::liveness::Liveness;
 use super::reports::Reports;
 use super::rules::Rules;
 use crate::ids::VolumeId;
-use crate::model::PartitionKind;
+use crate::limits::CHECK_INTERVAL;
+use crate::model::{PartitionKind, Volume};
 use crate::mutants::mutant;
 use crate::state::State;
 use imbl::ordmap::DiffItem;
@@ -16,8 +17,10 @@ use std::time::Duration;
 
 /// A volume is checked for so long after a change: silence counts after less.
 const CHECKED_AFTER_CHANGE: Duration = Duration::from_secs(30);
-/// Each volume is checked at least so often.
+/// Each volume is checked at least so often, or as often as [`CHECKED_A_SECOND`] allows.
 const CHECKED_EVERY: Duration = Duration::from_secs(60);
+/// Data partitions at rest that are checked in a second.
+const CHECKED_A_SECOND: usize = 1_000;
 
 /// When something last changed that checks look at, by volume.
 #[derive(Default)]
@@ -103,7 +106,7 @@ fn liveness(moment: &Moment, reports: &Reports) -> BTreeMap<(PartitionKind, Stri
 }
 
 /// The records that were added, changed or removed.
-fn changes<'a, K: 'a, V: 'a>(
+pub(super) fn changes<'a, K: 'a, V: 'a>(
     diff: impl Iterator<Item = DiffItem<'a, 'a, K, Arc<V>>>,
 ) -> impl Iterator<Item = &'a V> {
     diff.map(|item| match item {
@@ -121,17 +124,19 @@ impl Checked {
     pub fn due(&mut self, moment: &Moment, changed: &Changed) -> Vec<VolumeId> {
         let (volumes, now) = (&moment.state.volumes, moment.now);
         self.0.retain(|id, _| volumes.contains_key(id));
-        let is_due = |volume: &VolumeId| {
-            let last = self.0.get(volume).copied();
-            let is_time = last.is_none_or(|last| now.saturating_sub(last) >= CHECKED_EVERY);
+        let secs = moment.state.data_partitions.len() / CHECKED_A_SECOND;
+        let every = CHECKED_EVERY.max(Duration::from_secs(secs as u64));
+        let rounds = every.as_secs() / CHECK_INTERVAL.as_secs();
+        let is_due = |volume: &&Arc<Volume>| {
+            let last = self.0.get(&volume.id).copied();
+            let is_time = last.is_none_or(|last| now.saturating_sub(last) >= every);
             // Its data partitions become read-only as soon as it is full.
-            let fills = volumes.get(volume).is_some_and(|v| v.dp_read_only_when_vol_full);
-            is_time || fills || changed.lately(*volume, now)
+            is_time || volume.dp_read_only_when_vol_full || changed.lately(volume.id, now)
         };
-        let due: Vec<VolumeId> = volumes.keys().copied().filter(is_due).collect();
+        let due: Vec<VolumeId> = volumes.values().filter(is_due).map(|it| it.id).collect();
         for volume in &due {
             // Those that were checked together are not all due together again.
-            let spread = CHECKED_EVERY.mul_f64((volume.0 % 12) as f64 / 12.0);
+            let spread = CHECK_INTERVAL * (volume.0 % rounds) as u32;
             let first = !self.0.contains_key(volume);
             self.0.insert(*volume, if first { now.saturating_sub(spread) } else { now });
         }
@@ -142,7 +147,7 @@ impl Checked {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{ClusterValue, DataNode, Volume};
+    use crate::model::{ClusterValue, DataNode};
     use crate::plan::world::World;
 
     /// The volumes of a round now.
@@ -158,7 +163,7 @@ mod tests {
         for id in [1, 2] {
             let volume = world.volume(id);
             let mut partition = world.data_partition(&volume, id);
-            partition.hosts = vec![crate::plan::world::data_addr(1, id)];
+            partition.hosts = vec![crate::plan::world::data_addr(1, id)].into();
             world.put(partition);
         }
         let (mut changed, mut checked) = (Changed::default(), Checked::default());

@@ -94,7 +94,7 @@ pub fn missing_hosts<'a>(cluster: &Cluster<'_>, partition: &'a DataPartition) ->
             cluster.now.saturating_sub(replica.heard_at())
                 > cluster.rules.missing_data_replica_after
         }
-        None => cluster.reports.age(cluster.now) >= cluster.rules.presumption(),
+        None => !cluster.reports.presumes(cluster.now),
     };
     partition.hosts.iter().map(String::as_str).filter(silent).collect()
 }
@@ -114,11 +114,19 @@ pub fn check<'a>(
     partitions: impl Iterator<Item = &'a Arc<DataPartition>>,
     found: &mut Findings,
 ) {
-    for partition in partitions.filter(|partition| !partition.is_discard) {
-        let cluster = &moment.view(reports);
-        let seen = assess(cluster, partition, facts);
-        let missing = missing_hosts(cluster, partition);
-        found.add(moment, reports, &**partition, seen, &missing);
+    for partition in partitions {
+        if !partition.is_discard {
+            let cluster = &moment.view(reports);
+            let seen = assess(cluster, partition, facts);
+            let missing = missing_hosts(cluster, partition);
+            if seen.status == PartitionStatus::READ_WRITE {
+                let media = partition.effective_media_type(moment.rules.legacy_media_type);
+                *found.writable.entry(media).or_default() += 1;
+            }
+            found.add(moment, reports, &**partition, seen, &missing);
+        }
+        // A replica may have left.
+        reports.count_use(partition);
     }
 }
 

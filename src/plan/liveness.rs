@@ -12,7 +12,7 @@ use std::time::Duration;
 pub enum Liveness {
     /// Silent for [`NODE_TIMEOUT`], or registered under this leader and never heard.
     Inactive,
-    /// Not heard yet by a leader younger than [`NODE_TIMEOUT`].
+    /// Not heard yet by a leader that asked all nodes less than [`NODE_TIMEOUT`] ago.
     Unknown,
     /// Heard within [`NODE_TIMEOUT`].
     Active,
@@ -20,7 +20,7 @@ pub enum Liveness {
 
 impl Liveness {
     /// `heard`: time of the last good heartbeat. `fresh`: the node registered under this leader.
-    /// `since`: when this master became leader.
+    /// `since`: when this leader has asked all nodes.
     pub fn of(heard: Option<Duration>, fresh: bool, since: Duration, now: Duration) -> Self {
         match heard {
             Some(at) if now.saturating_sub(at) <= NODE_TIMEOUT => Self::Active,

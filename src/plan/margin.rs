@@ -100,7 +100,7 @@ mod tests {
         let volume = world.volume(1);
         let mut partition = world.data_partition(&volume, 1);
         let mut on = |hosts: [(u64, u64); 3], live| {
-            partition.hosts = hosts.map(|(set, node)| data_addr(set, node)).to_vec();
+            partition.hosts = hosts.map(|(set, node)| data_addr(set, node)).to_vec().into();
             partition.peers.truncate(3);
             let Margins { nodes, zones } = Margins::of(&world.view(), &partition, live);
             [nodes.working, nodes.whole, zones.working, zones.whole]

@@ -10,10 +10,11 @@ use super::reports::{
 };
 use crate::ids::{PartitionId, VolumeId};
 use crate::limits::NODE_REPLY_TIMEOUT;
-use crate::model::{DataPartition, MetaPartition, PartitionKind, PartitionStatus};
+use crate::model::{DataPartition, Few, MediaType, MetaPartition, PartitionKind, PartitionStatus};
 use crate::mutants::mutant;
 use crate::wire::peer::Peer;
 use imbl::OrdMap;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -27,10 +28,10 @@ pub trait Partition: Sized + 'static {
 
     fn id(&self) -> PartitionId;
     fn replica_num(&self) -> u8;
-    fn hosts(&self) -> &[String];
-    fn peers(&self) -> &[Peer];
+    fn hosts(&self) -> &Few<String>;
+    fn peers(&self) -> &Few<Peer>;
     /// Hosts and peers, to change them.
-    fn members_mut(&mut self) -> (&mut Vec<String>, &mut Vec<Peer>);
+    fn members_mut(&mut self) -> (&mut Few<String>, &mut Few<Peer>);
     fn reported<'a>(&self, reports: &'a Reports) -> Option<&'a PartitionReports<Self>>;
     fn reported_mut<'a>(&self, reports: &'a mut Reports) -> &'a mut PartitionReports<Self>;
 
@@ -57,7 +58,7 @@ pub trait Partition: Sized + 'static {
             let (hosts, peers) = self.members_mut();
             hosts.push(peer.addr.clone());
             if mutant!("a new replica is the first host") {
-                hosts.rotate_right(1);
+                hosts.edit(|hosts| hosts.rotate_right(1));
             }
             peers.retain(|old| old.addr != peer.addr);
             peers.push(peer.clone());
@@ -88,15 +89,15 @@ macro_rules! partition {
                 self.replica_num
             }
 
-            fn hosts(&self) -> &[String] {
+            fn hosts(&self) -> &Few<String> {
                 &self.hosts
             }
 
-            fn peers(&self) -> &[Peer] {
+            fn peers(&self) -> &Few<Peer> {
                 &self.peers
             }
 
-            fn members_mut(&mut self) -> (&mut Vec<String>, &mut Vec<Peer>) {
+            fn members_mut(&mut self) -> (&mut Few<String>, &mut Few<Peer>) {
                 (&mut self.hosts, &mut self.peers)
             }
 
@@ -133,7 +134,7 @@ pub struct Assessment {
 
 impl Assessment {
     /// The replica on one of these hosts is unavailable.
-    pub fn has_unavailable(&self, hosts: &[String]) -> bool {
+    pub fn has_unavailable(&self, hosts: &Few<String>) -> bool {
         let mut bad = self.replicas.iter().filter(|r| r.status == PartitionStatus::UNAVAILABLE);
         bad.any(|replica| hosts.iter().any(|host| **host == *replica.addr))
     }
@@ -277,7 +278,8 @@ pub fn leader<P: Partition>(cluster: &Cluster<'_>, partition: &P) -> Option<Arc<
 pub fn lost_its_leader<P: Partition>(cluster: &Cluster<'_>, partition: &P) -> bool {
     let Cluster { reports, rules, now, .. } = *cluster;
     let reported = partition.reported(reports);
-    let last = reported.and_then(|p| p.leader_at().or(p.created_at)).unwrap_or(reports.since());
+    let all_asked = reports.since() + reports.last_asked();
+    let last = reported.and_then(|p| p.leader_at().or(p.created_at)).unwrap_or(all_asked);
     let after = match P::KIND {
         PartitionKind::Data => rules.data_leader_lost_after,
         PartitionKind::Meta => rules.meta_leader_lost_after,
@@ -349,6 +351,8 @@ pub struct Findings {
     pub troubled: Vec<Troubled>,
     /// How many partitions were checked.
     pub checked: usize,
+    /// How many data partitions take writes, by medium.
+    pub writable: BTreeMap<MediaType, usize>,
     /// All partitions of which record, raft group and nodes do not agree, and perhaps some more.
     pub doubtful: Vec<PartitionId>,
 }

@@ -1,7 +1,6 @@
 //! The settings that decisions depend on: those of the configuration file and those of the cluster
 //! record, in one value.
 
-use crate::limits::NODE_TIMEOUT;
 use crate::model::{ClusterValue, MediaType};
 use std::time::Duration;
 
@@ -108,10 +107,5 @@ impl Rules {
             meta_replica_timeout: secs(cluster.effective_meta_partition_timeout_sec()),
             ..self
         }
-    }
-
-    /// How long a new leader trusts the records about nodes that have not reported yet.
-    pub const fn presumption(&self) -> Duration {
-        NODE_TIMEOUT
     }
 }

@@ -87,14 +87,20 @@ fn is_full(volume: &Volume, used: u64) -> bool {
 /// Bytes in data partitions by medium (`StatByDpMediaType`).
 pub fn used_by_media(cluster: &Cluster<'_>, volume: &Volume) -> BTreeMap<MediaType, u64> {
     let mut used: BTreeMap<MediaType, u64> = BTreeMap::new();
-    for partition in cluster.state.data_partitions_of_volume(volume.id) {
-        let bytes = cluster.reports.data_partition(partition.partition_id).map_or(0, |p| p.used());
-        let sum = used
-            .entry(partition.effective_media_type(cluster.rules.legacy_media_type))
-            .or_default();
-        *sum = sum.saturating_add(bytes);
+    for (media, _) in cluster.state.counts_of_volume(volume.id) {
+        let sum = used.entry(media.or_legacy(cluster.rules.legacy_media_type)).or_default();
+        *sum = sum.saturating_add(cluster.reports.used(volume.id, media));
     }
     used
+}
+
+/// Data partitions by medium.
+pub fn count_by_media(cluster: &Cluster<'_>, volume: &Volume) -> BTreeMap<MediaType, usize> {
+    let mut all = BTreeMap::new();
+    for (media, counts) in cluster.state.counts_of_volume(volume.id) {
+        *all.entry(media.or_legacy(cluster.rules.legacy_media_type)).or_default() += counts.all;
+    }
+    all
 }
 
 /// Bytes that a volume holds: in its data partitions, or by its meta partitions where the data lie
@@ -164,17 +170,19 @@ fn sum_stats(
 
 /// Read-write data partitions of a volume by medium.
 pub fn writable_by_media(cluster: &Cluster<'_>, volume: &Volume) -> BTreeMap<MediaType, usize> {
-    let facts = Facts::of(cluster, volume);
     let mut counts = BTreeMap::new();
-    for partition in cluster.state.data_partitions_of_volume(volume.id).filter(|p| !p.is_discard) {
-        if data_partition::assess(cluster, partition, &facts).status == PartitionStatus::READ_WRITE
-        {
-            *counts
-                .entry(partition.effective_media_type(cluster.rules.legacy_media_type))
-                .or_default() += 1;
-        }
-    }
+    writable(cluster, volume).for_each(|media| *counts.entry(media).or_default() += 1);
     counts
+}
+
+/// The medium of each of them, the newest first.
+fn writable<'a>(cluster: &'a Cluster<'_>, volume: &Volume) -> impl Iterator<Item = MediaType> + 'a {
+    let facts = Facts::of(cluster, volume);
+    let all = cluster.state.data_partitions_of_volume(volume.id).rev().filter(|p| !p.is_discard);
+    all.filter(move |p| {
+        data_partition::assess(cluster, p, &facts).status == PartitionStatus::READ_WRITE
+    })
+    .map(|p| p.effective_media_type(cluster.rules.legacy_media_type))
 }
 
 // ---- automatic creation
@@ -192,14 +200,10 @@ pub fn wanted_data_partitions(
     let classes = volume.effective_allowed_storage_class(legacy);
     let media =
         classes.into_iter().filter(|class| class.is_replica()).map(StorageClass::media_type);
-    let count = |media: MediaType| {
-        cluster
-            .state
-            .data_partitions_of_volume(volume.id)
-            .filter(|p| p.effective_media_type(legacy) == media)
-            .count()
-    };
-    let settled = cluster.reports.age(cluster.now) >= AUTO_CREATE_AFTER;
+    let counts = count_by_media(cluster, volume);
+    let count = |media: MediaType| counts.get(&media).copied().unwrap_or(0);
+    let settled =
+        cluster.reports.age(cluster.now) >= cluster.reports.last_asked() + AUTO_CREATE_AFTER;
     let waited =
         settled && last.is_none_or(|last| cluster.now.saturating_sub(last) >= AUTO_CREATE_INTERVAL);
     let facts = Facts::of(cluster, volume);
@@ -209,13 +213,10 @@ pub fn wanted_data_partitions(
     let old_enough =
         cluster.wall_secs.saturating_sub(volume.create_time) >= AUTO_CREATE_AGE_SECS_MIN;
     let first = |media: MediaType| usize::from(old_enough && count(media) == 0);
-    let writable = writable_by_media(cluster, volume);
     let further = |media: MediaType| match regular {
         false => 0,
         true if cluster.rules.auto_create && facts.is_full(media) => 0,
-        true if cluster.rules.auto_create => {
-            missing_writable(volume, legacy, media, writable.get(&media).copied().unwrap_or(0))
-        }
+        true if cluster.rules.auto_create => missing_writable(cluster, volume, media),
         true if holds_its_capacity(cluster, volume) => 0,
         true => WRITABLE_WANTED.saturating_sub(count(media)),
     };
@@ -227,18 +228,15 @@ pub fn wanted_data_partitions(
 
 /// The data partitions of the volume are larger together than its capacity.
 fn holds_its_capacity(cluster: &Cluster<'_>, volume: &Volume) -> bool {
-    let count = cluster.state.data_partitions_of_volume(volume.id).count() as u64;
+    let count = cluster.state.data_partition_count_of(volume.id) as u64;
     volume.data_partition_size.saturating_mul(count) / GIB > volume.capacity
 }
 
-fn missing_writable(
-    volume: &Volume,
-    legacy: MediaType,
-    media: MediaType,
-    writable: usize,
-) -> usize {
-    let main = volume.effective_storage_class(legacy).media_type();
+fn missing_writable(cluster: &Cluster<'_>, volume: &Volume, media: MediaType) -> usize {
+    let main = volume.effective_storage_class(cluster.rules.legacy_media_type).media_type();
     let large = media == main && volume.capacity > LARGE_CAPACITY_GB;
+    let enough = if large { LARGE_WRITABLE_WANTED } else { WRITABLE_WANTED };
+    let writable = writable(cluster, volume).filter(|on| *on == media).take(enough).count();
     if large && writable < LARGE_WRITABLE_WANTED {
         // A tenth of the capacity in partitions of the default size.
         let tenth = volume.capacity / 10 / (crate::limits::DATA_PARTITION_SIZE_DEFAULT / GIB);

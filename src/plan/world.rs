@@ -296,7 +296,7 @@ pub fn data_report(partition: &DataPartition, is_leader: bool) -> DataPartitionR
         is_leader,
         extent_count: 64,
         need_compare: true,
-        local_peers: partition.peers.clone().into(),
+        local_peers: partition.peers.to_vec().into(),
         ..Default::default()
     }
 }
@@ -315,7 +315,7 @@ pub fn meta_report(
         status: 2,
         max_inode_id,
         is_leader,
-        local_peers: partition.peers.clone().into(),
+        local_peers: partition.peers.to_vec().into(),
         ..Default::default()
     }
 }

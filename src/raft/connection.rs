@@ -71,7 +71,7 @@ pub async fn read_frame(
     let mut start = [0; HEADER_LEN];
     env.until(deadline, stream.read_exact(&mut start)).await??;
     let header = FrameHeader::decode(&start).map_err(malformed)?;
-    // Piece by piece, so that a wrong length in a header takes no memory.
+    // Piece by piece, so that a wrong length in a header takes little memory.
     let len = header.body_len();
     let mut body = Vec::with_capacity(len.min(limits::BODY_BYTES_TRUSTED));
     env.until(

@@ -120,6 +120,7 @@ pub struct Driver<O> {
 enum Input<O> {
     Stop,
     Tick,
+    ReadsAreDue,
     Done(Option<Done>),
     Event(Event),
     Incoming(Incoming),
@@ -223,7 +224,8 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
         self.take_what_is_there()?;
         self.append_proposals();
         self.begin_change();
-        if let Some(round) = self.leads_ready().then(|| self.reads.begin_round()).flatten() {
+        let now = self.env.now();
+        if let Some(round) = self.leads_ready().then(|| self.reads.begin_round(now)).flatten() {
             self.node.read_index(round.to_be_bytes().to_vec());
         }
         self.settle();
@@ -231,12 +233,17 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
     }
 
     async fn next_input(&mut self) -> Input<O> {
+        let next_round = self.reads.next_round().filter(|_| self.leads_ready());
+        let wake = next_round.map_or(self.next_tick, |at| at.min(self.next_tick));
         let inputs = &mut self.inputs;
         let leaving = self.leaving.is_some();
         tokio::select! {
             biased;
             () = async { drop(inputs.stop.wait_for(|stop| *stop).await) }, if !leaving => Input::Stop,
-            () = self.env.clock.sleep_until(self.next_tick) => Input::Tick,
+            () = self.env.clock.sleep_until(wake) => match wake < self.next_tick {
+                true => Input::ReadsAreDue,
+                false => Input::Tick,
+            },
             done = inputs.done.recv() => Input::Done(done),
             Some(event) = inputs.events.recv() => Input::Event(event),
             Some(incoming) = inputs.inbox.recv() => Input::Incoming(incoming),
@@ -269,6 +276,7 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
         match input {
             Input::Stop => self.begin_to_leave()?,
             Input::Tick => self.tick()?,
+            Input::ReadsAreDue => {}
             Input::Done(Some(done)) => self.take_done(done)?,
             Input::Done(None) => {
                 return Err(Stopped::Failed("the state machine's task has ended".into()))

@@ -77,7 +77,7 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
                 self.give(Work::Sync);
             }
         }
-        if self.outgoing.expire(now) {
+        if self.outgoing.expire(&self.env) {
             self.node.mut_store().set_snapshot(None);
         }
         self.report_missing_leader(now);

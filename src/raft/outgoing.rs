@@ -1,7 +1,7 @@
 //! The snapshot for peers: made when the library wants one, kept a little longer than it is sent.
 
 use crate::env::storage::Pair;
-use crate::env::Mono;
+use crate::env::{Env, Mono};
 use crate::ids::MasterId;
 use crate::limits;
 use std::collections::BTreeSet;
@@ -24,10 +24,17 @@ struct Current {
     idle_since: Option<Mono>,
 }
 
+/// Frees millions of pairs on another thread than raft's. False: there are none.
+fn free(env: &Env, old: Option<Current>) -> bool {
+    old.map(|old| env.tasks.spawn_apart("old snapshot", Box::pin(async move { drop(old) })))
+        .is_some()
+}
+
 impl Outgoing {
     /// Keeps a new snapshot as of `index`.
-    pub fn set(&mut self, index: u64, pairs: Vec<Pair>, now: Mono) {
-        self.current = Some(Current { index, pairs: Arc::new(pairs), idle_since: Some(now) });
+    pub fn set(&mut self, env: &Env, index: u64, pairs: Vec<Pair>) {
+        let new = Current { index, pairs: Arc::new(pairs), idle_since: Some(env.now()) };
+        free(env, self.current.replace(new));
     }
 
     /// The contents to send to a peer, if they are those of `index`.
@@ -47,11 +54,12 @@ impl Outgoing {
     }
 
     /// Drops a snapshot that has not been sent for a while; true if it did.
-    pub fn expire(&mut self, now: Mono) -> bool {
+    pub fn expire(&mut self, env: &Env) -> bool {
+        let now = env.now();
         let idle = |current: &mut Current| {
             current.idle_since.is_some_and(|since| now.since(since) >= limits::SNAPSHOT_KEPT_FOR)
         };
-        self.current.take_if(idle).is_some()
+        free(env, self.current.take_if(idle))
     }
 
     /// Index of the current snapshot. Its receivers need the log from there on.

@@ -1,8 +1,13 @@
 //! Reads that wait for a confirmation of leadership. One round of heartbeats serves all reads that
 //! wait when it begins; later ones wait for the next round. Pure.
+//!
+//! A round costs as much as several reads. So one that follows another at once waits a moment, until it
+//! serves as many.
 
 use super::Refusal;
+use crate::env::Mono;
 use crate::ids::Index;
+use crate::limits::{READS_GATHERED_FOR, READS_GATHERED_MAX};
 use std::collections::BTreeMap;
 use tokio::sync::{oneshot, OwnedSemaphorePermit};
 
@@ -18,6 +23,8 @@ pub struct Reads {
     /// The round under way and its number.
     round: Option<(u64, Vec<Read>)>,
     last_round: u64,
+    /// The next round waits for so many reads, until then at most.
+    gathers: (usize, Mono),
     /// Confirmed reads by the index that must be applied first.
     confirmed: BTreeMap<u64, Vec<Read>>,
 }
@@ -27,12 +34,18 @@ impl Reads {
         self.waiting.push(read);
     }
 
-    /// Begins a round if reads wait and none is under way, and returns its number.
-    pub fn begin_round(&mut self) -> Option<u64> {
+    /// When the next round begins, even if no more reads come.
+    pub fn next_round(&self) -> Option<Mono> {
+        (self.round.is_none() && !self.waiting.is_empty()).then_some(self.gathers.1)
+    }
+
+    /// Begins a round if one is due, and returns its number.
+    pub fn begin_round(&mut self, now: Mono) -> Option<u64> {
         self.waiting.retain(|read| !read.reply.is_closed());
-        if self.round.is_some() || self.waiting.is_empty() {
+        if now < self.next_round()? && self.waiting.len() < self.gathers.0 {
             return None;
         }
+        self.gathers = (self.waiting.len().min(READS_GATHERED_MAX), now + READS_GATHERED_FOR);
         self.last_round += 1;
         self.round = Some((self.last_round, std::mem::take(&mut self.waiting)));
         Some(self.last_round)
@@ -72,6 +85,9 @@ impl Reads {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::time::Duration;
+
+    const NOW: Mono = Mono(Duration::ZERO);
 
     fn read(reads: &mut Reads) -> oneshot::Receiver<Result<Index, Refusal>> {
         let (reply, answer) = oneshot::channel();
@@ -83,27 +99,43 @@ mod tests {
     fn one_round_serves_all_that_wait_and_later_ones_wait_for_the_next() {
         let mut reads = Reads::default();
         let (mut first, mut second) = (read(&mut reads), read(&mut reads));
-        assert_eq!(reads.begin_round(), Some(1));
+        assert_eq!(reads.begin_round(NOW), Some(1));
         let mut third = read(&mut reads);
-        assert_eq!(reads.begin_round(), None);
+        assert_eq!(reads.begin_round(NOW), None);
         reads.confirm(1, 7);
         reads.applied(6);
         assert!(first.try_recv().is_err());
         reads.applied(8);
         assert_eq!([first.try_recv(), second.try_recv()], [Ok(Ok(Index(8))), Ok(Ok(Index(8)))]);
         assert!(third.try_recv().is_err());
-        assert_eq!(reads.begin_round(), Some(2));
+        assert_eq!(reads.begin_round(NOW + READS_GATHERED_FOR), Some(2));
+    }
+
+    #[test]
+    fn a_round_waits_a_moment_for_as_many_reads_as_the_last_one_had() {
+        let (mut reads, later) = (Reads::default(), NOW + READS_GATHERED_FOR);
+        let mut callers = Vec::new();
+        let mut begins = |more: usize, now: Mono| {
+            callers.extend((0..more).map(|_| read(&mut reads)));
+            let round = reads.begin_round(now).inspect(|round| reads.confirm(*round, 1));
+            assert_eq!(reads.next_round(), round.is_none().then_some(later));
+            round.is_some()
+        };
+        assert!(begins(3, NOW) && !begins(2, NOW) && begins(1, NOW));
+        assert!(begins(100, NOW) && begins(READS_GATHERED_MAX, NOW));
+        assert!(!begins(1, NOW) && begins(0, later));
+        assert!(begins(1, later), "a caller who is alone does not wait");
     }
 
     #[test]
     fn a_round_of_an_earlier_leadership_confirms_nothing() {
         let mut reads = Reads::default();
         let mut old = read(&mut reads);
-        reads.begin_round();
+        reads.begin_round(NOW);
         reads.fail(&Refusal::NotLeader { leader: None });
         assert!(matches!(old.try_recv(), Ok(Err(Refusal::NotLeader { .. }))));
         let mut new = read(&mut reads);
-        assert_eq!(reads.begin_round(), Some(2));
+        assert_eq!(reads.begin_round(NOW), Some(2));
         reads.confirm(1, 3);
         reads.applied(9);
         assert!(new.try_recv().is_err());
@@ -114,6 +146,6 @@ mod tests {
     fn reads_without_a_caller_begin_no_round() {
         let mut reads = Reads::default();
         drop(read(&mut reads));
-        assert_eq!(reads.begin_round(), None);
+        assert_eq!(reads.begin_round(NOW), None);
     }
 }

@@ -300,14 +300,15 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
         tracing::info!(to = to.0, index, pairs = pairs.len(), "a master is sent a snapshot");
         let (env, port) = (self.env.clone(), self.options.replica_port);
         let sending = Sending { to, arrived: false, events: self.events.clone() };
-        self.env.spawn("raft snapshot", async move {
+        let send = async move {
             let mut sending = sending;
             let sent = super::snapshot::send(&env, &addr, port, envelope, &pairs).await;
             if let Err(e) = &sent {
                 tracing::warn!(to = to.0, index, "snapshot did not arrive at the master: {e}");
             }
             sending.arrived = sent.is_ok();
-        });
+        };
+        self.env.tasks.spawn_apart("raft snapshot", Box::pin(send));
     }
 
     pub(super) fn snapshot_sent(&mut self, to: MasterId, arrived: bool) {
@@ -324,7 +325,7 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
         // The log may have begun anew since it was asked for.
         let Ok(term) = self.node.store().term(index) else { return };
         let meta = SnapshotMetadata { index, term, conf_state: Some(membership.conf_state()) };
-        self.outgoing.set(index, pairs, self.env.now());
+        self.outgoing.set(&self.env, index, pairs);
         self.node.mut_store().set_snapshot(Some(meta));
     }
 }

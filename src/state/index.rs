@@ -8,12 +8,23 @@ use super::State;
 use crate::ids::{NodeId, NodeSetId, PartitionId, VolumeId};
 use crate::limits::work::touch;
 use crate::model::{
-    DataNode, DataPartition, DecommissionStatus, FlashNode, MetaNode, MetaPartition, NodeSet,
-    PartitionKind, User, Volume,
+    DataNode, DataPartition, DecommissionStatus, Few, FlashNode, MediaType, MetaNode,
+    MetaPartition, NodeSet, PartitionKind, User, Volume,
 };
 use crate::wire::peer::Peer;
-use imbl::OrdSet;
+use imbl::{OrdMap, OrdSet};
 use std::sync::Arc;
+
+/// Data partitions by id.
+pub type DataPartitions = OrdMap<PartitionId, Arc<DataPartition>>;
+
+/// Sums over data partitions.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Counts {
+    pub all: usize,
+    /// Those with more or fewer hosts than they should have.
+    pub wrong_host_number: usize,
+}
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Indexes {
@@ -27,11 +38,12 @@ pub(super) struct Indexes {
     data_nodes_by_set: OrdSet<(NodeSetId, NodeId)>,
     meta_nodes_by_set: OrdSet<(NodeSetId, NodeId)>,
     flash_nodes_by_group: OrdSet<(u64, NodeId)>,
-    data_partitions_by_volume: OrdSet<(VolumeId, PartitionId)>,
+    data_partitions_by_volume: OrdMap<VolumeId, DataPartitions>,
+    counts: OrdMap<(VolumeId, MediaType), Counts>,
     /// With the first inode.
     meta_partitions_by_volume: OrdSet<(VolumeId, u64, PartitionId)>,
-    data_partitions_by_host: ByText<OrdSet<PartitionId>>,
-    meta_partitions_by_host: ByText<OrdSet<PartitionId>>,
+    data_partitions_by_host: ByText<DataPartitions>,
+    meta_partitions_by_host: ByText<OrdMap<PartitionId, Arc<MetaPartition>>>,
     /// With a decommission in the record, by source node; "" where a replica is being added.
     data_partitions_by_source: OrdSet<(Arc<str>, PartitionId)>,
 }
@@ -70,24 +82,26 @@ fn in_set<T: Ord + Clone>(index: &mut OrdSet<T>, item: T, present: bool) {
     }
 }
 
-fn in_hosts(
-    index: &mut ByText<OrdSet<PartitionId>>,
-    hosts: &[String],
+/// `partition`: none takes it out.
+fn in_hosts<P>(
+    index: &mut ByText<OrdMap<PartitionId, Arc<P>>>,
+    hosts: &Few<String>,
     id: PartitionId,
-    present: bool,
+    partition: Option<&Arc<P>>,
 ) {
-    for host in hosts {
-        match index.get_mut(host.as_str()) {
-            Some(ids) => {
-                in_set(ids, id, present);
-                if ids.is_empty() {
-                    index.remove(host.as_str());
+    for host in hosts.iter().map(String::as_str) {
+        match (index.get_mut(host), partition) {
+            (Some(held), Some(partition)) => drop(held.insert(id, partition.clone())),
+            (None, Some(partition)) => {
+                drop(index.insert(host.into(), OrdMap::unit(id, partition.clone())))
+            }
+            (Some(held), None) => {
+                held.remove(&id);
+                if held.is_empty() {
+                    index.remove(host);
                 }
             }
-            None if present => {
-                index.insert(host.as_str().into(), OrdSet::unit(id));
-            }
-            None => {}
+            (None, None) => {}
         }
     }
 }
@@ -102,22 +116,6 @@ impl Indexes {
 
     /// Updates the indexes for a record that was changed, added or removed.
     pub(super) fn change(&mut self, old: Option<&Any>, new: Option<&Any>) {
-        // Most writes of a partition change none of its index entries.
-        match (old, new) {
-            (Some(Any::DataPartition(old)), Some(Any::DataPartition(new)))
-                if old.hosts == new.hosts
-                    && old.vol_id == new.vol_id
-                    && source(old) == source(new) =>
-            {
-                return
-            }
-            (Some(Any::MetaPartition(old)), Some(Any::MetaPartition(new)))
-                if old.hosts == new.hosts && (old.vol_id, old.start) == (new.vol_id, new.start) =>
-            {
-                return
-            }
-            _ => {}
-        }
         if let Some(old) = old {
             self.note(old, false);
         }
@@ -150,16 +148,12 @@ impl Indexes {
                 in_set(&mut self.zones, zone.into(), is_zone);
             }
             Any::DataPartition(partition) => {
-                in_set(
-                    &mut self.data_partitions_by_volume,
-                    (partition.vol_id, partition.partition_id),
-                    present,
-                );
+                self.in_volume(partition, present);
                 in_hosts(
                     &mut self.data_partitions_by_host,
                     &partition.hosts,
                     partition.partition_id,
-                    present,
+                    present.then_some(partition),
                 );
                 if let Some(source) = source(partition) {
                     in_set(
@@ -179,10 +173,32 @@ impl Indexes {
                     &mut self.meta_partitions_by_host,
                     &partition.hosts,
                     partition.partition_id,
-                    present,
+                    present.then_some(partition),
                 );
             }
             _ => {}
+        }
+    }
+
+    fn in_volume(&mut self, partition: &Arc<DataPartition>, present: bool) {
+        let (volume, media) = (partition.vol_id, partition.media_type);
+        let all = self.data_partitions_by_volume.entry(volume).or_default();
+        let counts = self.counts.entry((volume, media)).or_default();
+        let is_wrong = usize::from(partition.hosts.len() != usize::from(partition.replica_num));
+        if present {
+            all.insert(partition.partition_id, partition.clone());
+            counts.all += 1;
+            counts.wrong_host_number += is_wrong;
+            return;
+        }
+        all.remove(&partition.partition_id);
+        counts.all -= 1;
+        counts.wrong_host_number -= is_wrong;
+        if counts.all == 0 {
+            self.counts.remove(&(volume, media));
+        }
+        if all.is_empty() {
+            self.data_partitions_by_volume.remove(&volume);
         }
     }
 }
@@ -240,11 +256,19 @@ impl State {
         &self,
         volume: VolumeId,
     ) -> impl DoubleEndedIterator<Item = &Arc<DataPartition>> {
-        let ids = self
-            .indexes
-            .data_partitions_by_volume
-            .range((volume, PartitionId(FIRST))..=(volume, PartitionId(LAST)));
-        ids.filter_map(|(_, id)| self.data_partitions.get(id)).inspect(|_| touch())
+        let of_volume = self.indexes.data_partitions_by_volume.get(&volume);
+        of_volume.into_iter().flat_map(OrdMap::values).inspect(|_| touch())
+    }
+
+    /// How many data partitions a volume has, by the medium in their records.
+    pub fn counts_of_volume(&self, id: VolumeId) -> impl Iterator<Item = (MediaType, Counts)> + '_ {
+        let counts = self.indexes.counts.range((id, MediaType(0))..=(id, MediaType(u32::MAX)));
+        counts.map(|((_, media), counts)| (*media, *counts))
+    }
+
+    /// The same for all media.
+    pub fn data_partition_count_of(&self, id: VolumeId) -> usize {
+        self.indexes.data_partitions_by_volume.get(&id).map_or(0, OrdMap::len)
     }
 
     /// Meta partitions of a volume, by first inode.
@@ -264,8 +288,12 @@ impl State {
         &self,
         addr: &str,
     ) -> impl DoubleEndedIterator<Item = &Arc<DataPartition>> {
-        let ids = self.indexes.data_partitions_by_host.get(addr).into_iter().flatten();
-        ids.filter_map(|id| self.data_partitions.get(id))
+        self.indexes.data_partitions_by_host.get(addr).into_iter().flat_map(OrdMap::values)
+    }
+
+    /// The same to keep. It costs little to tell what has changed since.
+    pub fn data_partitions_by_id_on(&self, addr: &str) -> DataPartitions {
+        self.indexes.data_partitions_by_host.get(addr).cloned().unwrap_or_default()
     }
 
     /// Meta partitions with a replica on this node.
@@ -273,8 +301,7 @@ impl State {
         &self,
         addr: &str,
     ) -> impl DoubleEndedIterator<Item = &Arc<MetaPartition>> {
-        let ids = self.indexes.meta_partitions_by_host.get(addr).into_iter().flatten();
-        ids.filter_map(|id| self.meta_partitions.get(id))
+        self.indexes.meta_partitions_by_host.get(addr).into_iter().flat_map(OrdMap::values)
     }
 
     /// Data partitions whose record holds a decommission from this node.
@@ -300,12 +327,12 @@ impl State {
 
     /// Number of data partitions with a replica on this node.
     pub fn data_partition_count_on(&self, addr: &str) -> usize {
-        self.indexes.data_partitions_by_host.get(addr).map_or(0, OrdSet::len)
+        self.indexes.data_partitions_by_host.get(addr).map_or(0, OrdMap::len)
     }
 
     /// Number of meta partitions with a replica on this node.
     pub fn meta_partition_count_on(&self, addr: &str) -> usize {
-        self.indexes.meta_partitions_by_host.get(addr).map_or(0, OrdSet::len)
+        self.indexes.meta_partitions_by_host.get(addr).map_or(0, OrdMap::len)
     }
 
     pub fn node_sets_of_zone(&self, zone: &str) -> impl DoubleEndedIterator<Item = &Arc<NodeSet>> {

@@ -5,7 +5,7 @@
 use super::State;
 use crate::ids::{NodeSetId, PartitionId, VolumeId};
 use crate::limits::INODE_MAX;
-use crate::model::{Counter, PartitionKind};
+use crate::model::{Counter, Few, PartitionKind};
 use crate::wire::peer::Peer;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -89,7 +89,7 @@ pub fn references_hold(state: &State) -> Result<(), Violation> {
         })?;
     }
     for partition in state.data_partitions.values() {
-        let hosts = if partition.is_discard { &[][..] } else { &partition.hosts[..] };
+        let hosts = if partition.is_discard { &Few::default() } else { &partition.hosts };
         let id = partition.partition_id;
         belongs(state, PartitionKind::Data, id, (partition.vol_id, &partition.vol_name), hosts)?;
     }
@@ -106,7 +106,7 @@ fn belongs(
     kind: PartitionKind,
     id: PartitionId,
     (volume, name): (VolumeId, &str),
-    hosts: &[String],
+    hosts: &Few<String>,
 ) -> Result<(), Violation> {
     let named = state.volumes.get(&volume).is_some_and(|volume| volume.name == name);
     let kind_text = if kind == PartitionKind::Data { "data" } else { "meta" };
@@ -384,16 +384,16 @@ mod tests {
     #[test]
     fn hosts_that_are_not_its_replicas_are_found() {
         assert_breaks(hosts_are_distinct, "G3", "has a host twice", |txn| {
-            edit_data(txn, |partition| partition.hosts[2] = "n2".into())
+            edit_data(txn, |partition| partition.hosts.edit(|hosts| hosts[2] = "n2".into()))
         });
         assert_breaks(hosts_are_distinct, "G3", "has 0 hosts", |txn| {
-            edit_data(txn, |partition| partition.hosts.clear())
+            edit_data(txn, |partition| partition.hosts.truncate(0))
         });
         assert_breaks(hosts_are_distinct, "G3", "has 3 hosts", |txn| {
             edit_data(txn, |partition| partition.replica_num = 1)
         });
         assert_breaks(hosts_are_distinct, "G3", "its peers are", |txn| {
-            edit_meta(txn, 1, |partition| drop(partition.peers.pop()))
+            edit_meta(txn, 1, |partition| partition.peers.edit(|peers| drop(peers.pop())))
         });
     }
 

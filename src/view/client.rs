@@ -11,13 +11,13 @@ use crate::plan::volume::{class_stats, Facts};
 use crate::plan::{data_partition, meta_partition};
 
 /// The view of a volume. Its data partitions are a view of their own.
-pub fn volume(cluster: &Cluster<'_>, volume: &Volume) -> VolView {
+pub fn volume(volume: &Volume, meta_partitions: Vec<MetaPartitionView>) -> VolView {
     VolView {
         name: volume.name.clone(),
         owner: volume.owner.clone(),
         status: volume.status.0,
         follower_read: volume.follower_read,
-        meta_partitions: meta_partitions(cluster, volume),
+        meta_partitions,
         domain_on: volume.domain_on,
         oss_secure: super::volume::OssSecure {
             access_key: volume.oss_access_key.clone(),
@@ -58,7 +58,7 @@ fn meta_partition_view(
         partition_id: p.partition_id.0,
         start: p.start,
         end: p.end,
-        members: p.hosts.clone(),
+        members: p.hosts.to_vec(),
         status: seen.status.0,
         ..Default::default()
     };

@@ -3,8 +3,8 @@
 use crate::go::{self, json::uint_keys, GoTime, List};
 use crate::ids::PartitionId;
 use crate::model::{
-    DataNode, DataPartition, DecommissionStatus, DecommissionType, PartitionKind, RestoreReplica,
-    Volume, VolumeType,
+    DataNode, DataPartition, DecommissionStatus, DecommissionType, Few, PartitionKind,
+    RestoreReplica, Volume, VolumeType,
 };
 use crate::plan::cluster::Cluster;
 use crate::plan::data_partition::{assess, forbids_proto_0, lost_its_leader, Assessment};
@@ -113,7 +113,7 @@ pub struct DataPartitionResponse {
     pub partition_id: u64,
     pub status: i8,
     pub replica_num: u8,
-    pub hosts: Vec<String>,
+    pub hosts: Few<String>,
     pub leader_addr: String,
     pub epoch: u64,
     pub is_recover: bool,
@@ -287,8 +287,8 @@ impl DataPartitionInfo {
             replica_num: partition.replica_num,
             status: seen.status.0,
             replicas: replicas.collect(),
-            hosts: partition.hosts.clone(),
-            peers: partition.peers.clone(),
+            hosts: partition.hosts.to_vec(),
+            peers: partition.peers.to_vec(),
             zones,
             node_sets,
             missing_nodes: reported
@@ -380,7 +380,7 @@ impl BadReplicaMetaResponse {
                         .local_peers
                         .list(&partition.peers)
                         .map_or(List::NIL, |peers| peers.to_vec().into()),
-                    expect_peer: partition.peers.clone(),
+                    expect_peer: partition.peers.to_vec(),
                 });
             }
         }

@@ -11,6 +11,7 @@ use crate::mutants::mutant;
 use crate::state::State;
 use serde::Serialize;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 /// Partitions of each kind that a cluster may get between a backup and its return.
 const NEW_SINCE_BACKUP_MAX: u64 = 100_000;
@@ -26,14 +27,11 @@ pub struct PartitionOnDisk {
 
 /// Data partitions that the node may hold, without the discarded ones if `ignore_discarded`.
 pub fn data_partitions(state: &State, addr: &str, ignore_discarded: bool) -> Vec<u64> {
-    let recorded = state.data_partitions_on(addr).map(|dp| dp.partition_id);
-    let discarded = |id: &PartitionId| {
-        ignore_discarded && state.data_partitions.get(id).is_some_and(|dp| dp.is_discard)
-    };
-    let ids: BTreeSet<_> = recorded
-        .chain(unsettled(state, PartitionKind::Data, addr))
-        .filter(|id| !discarded(id))
-        .collect();
+    let is_shown = |dp: &&Arc<DataPartition>| !(ignore_discarded && dp.is_discard);
+    let recorded = state.data_partitions_on(addr).filter(is_shown).map(|dp| dp.partition_id);
+    let unsettled = unsettled(state, PartitionKind::Data, addr)
+        .filter(|id| state.data_partitions.get(id).as_ref().is_none_or(is_shown));
+    let ids: BTreeSet<_> = recorded.chain(unsettled).collect();
     ids.into_iter().map(|id| id.0).collect()
 }
 
@@ -69,8 +67,9 @@ pub fn and_unknown(state: &State, kind: PartitionKind, mut held: Vec<u64>) -> Ve
 pub fn disks(state: &State, addr: &str, partitions: &[u64]) -> Vec<PartitionOnDisk> {
     let disk =
         |dp: &DataPartition| dp.disk_on(addr).filter(|disk| !disk.is_empty()).map(str::to_owned);
+    let record_of = records(state, addr);
     let on_disk = |id: &u64| {
-        let record = state.data_partitions.get(&PartitionId(*id))?;
+        let record = record_of(PartitionId(*id))?;
         let disk = match disk(record) {
             None if mutant!("a disk that is not known is listed") => String::new(),
             disk => disk?,
@@ -78,6 +77,18 @@ pub fn disks(state: &State, addr: &str, partitions: &[u64]) -> Vec<PartitionOnDi
         Some(PartitionOnDisk { partition_id: *id, disk })
     };
     partitions.iter().map(on_disk).collect::<Option<_>>().unwrap_or_default()
+}
+
+/// Finds the record of a data partition, first among the few of a node.
+pub(super) fn records<'a>(
+    state: &'a State,
+    addr: &str,
+) -> impl Fn(PartitionId) -> Option<&'a DataPartition> {
+    let own: Vec<_> = state.data_partitions_on(addr).map(|dp| (dp.partition_id, dp)).collect();
+    move |id| match own.binary_search_by_key(&id, |(id, _)| *id) {
+        Ok(at) => Some(&**own[at].1),
+        Err(_) => state.data_partitions.get(&id).map(|dp| &**dp),
+    }
 }
 
 /// Partitions that are being created on the node or moved to or from it, and those whose record
@@ -130,8 +141,8 @@ mod tests {
         DataPartition {
             partition_id: PartitionId(id),
             vol_id: VolumeId(1),
-            hosts: vec![NODE.into()],
-            replicas,
+            hosts: vec![NODE.into()].into(),
+            replicas: replicas.into(),
             ..DataPartition::default()
         }
     }
@@ -179,7 +190,7 @@ mod tests {
     fn no_node_compares_disks_with_a_list_that_lacks_one() {
         assert_eq!(told(&[pair(&partition(5, ""))]), (vec![5, 7, 8], 0));
         assert_eq!(
-            told(&[pair(&DataPartition { replicas: Vec::new(), ..partition(5, "") })]),
+            told(&[pair(&DataPartition { replicas: Default::default(), ..partition(5, "") })]),
             (vec![5, 7, 8], 0)
         );
     }

@@ -15,14 +15,14 @@ use crate::plan::reports::MetaPartitionReports;
 use crate::state::State;
 use crate::wire::peer::Peer;
 use crate::wire::report::{MetaPartitionLoadResponse, StatOfStorageClass};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 
 /// A meta partition as clients see it. Without a leader only id, range, status and members are
 /// filled.
-#[derive(Clone, Debug, Default, Serialize)]
-#[serde(rename_all = "PascalCase")]
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
+#[serde(default, rename_all = "PascalCase")]
 pub struct MetaPartitionView {
     #[serde(rename = "PartitionID")]
     pub partition_id: u64,
@@ -248,8 +248,8 @@ impl MetaPartitionInfo {
             replica_num: partition.replica_num,
             status: seen.status.0,
             is_recover: partition.is_recover,
-            hosts: partition.hosts.clone(),
-            peers: partition.peers.clone(),
+            hosts: partition.hosts.to_vec(),
+            peers: partition.peers.to_vec(),
             zones,
             node_sets,
             offline_peer_id: partition.offline_peer_id,

@@ -13,6 +13,7 @@ pub mod deletion;
 pub mod disk;
 pub mod domain;
 pub mod held;
+pub mod inherited;
 pub mod masters;
 pub mod meta_partition;
 pub mod metrics;

@@ -2,8 +2,8 @@
 
 use super::held::{self, PartitionOnDisk};
 use crate::go::{GoTime, List};
-use crate::ids::{NodeId, PartitionId};
-use crate::model::{DataNode, MetaNode, MetaPartition, PartitionKind};
+use crate::ids::NodeId;
+use crate::model::{DataNode, DataPartition, MetaNode, MetaPartition, PartitionKind};
 use crate::plan::cluster::Cluster;
 use crate::plan::reports::DataNodeReport;
 use crate::plan::usable;
@@ -311,7 +311,9 @@ impl DataNodeInfo {
         if report.strays.is_nil() {
             return List::NIL;
         }
-        let known = report.partitions.iter().filter_map(|id| partition_report(cluster, addr, *id));
+        let record_of = held::records(cluster.state, addr);
+        let known = report.partitions.iter();
+        let known = known.filter_map(|id| partition_report(cluster, addr, record_of(*id)?));
         known.chain(report.strays.iter().cloned()).collect::<Vec<_>>().into()
     }
 }
@@ -319,9 +321,9 @@ impl DataNodeInfo {
 fn partition_report(
     cluster: &Cluster<'_>,
     addr: &str,
-    id: PartitionId,
+    record: &DataPartition,
 ) -> Option<DataPartitionReport> {
-    let record = cluster.state.data_partitions.get(&id)?;
+    let id = record.partition_id;
     let replica = cluster.reports.data_partition(id)?.replica(addr)?;
     Some(DataPartitionReport {
         vol_name: record.vol_name.clone(),

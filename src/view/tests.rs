@@ -1,12 +1,13 @@
 //! What holds for the views of both kinds of partitions.
 
 use super::data_partition::{
-    DataPartitionDiagnosis, DataPartitionInfo, DecommissionDataPartitionInfo,
+    DataPartitionDiagnosis, DataPartitionInfo, DataPartitionResponse, DecommissionDataPartitionInfo,
 };
 use super::meta_partition::MetaPartitionInfo;
+use super::{client, inherited};
 use crate::go::List;
 use crate::plan::partition::{leader, Partition};
-use crate::plan::world::World;
+use crate::plan::world::{data_heartbeat, data_report, World};
 
 #[test]
 fn a_replica_that_has_left_is_not_shown_while_its_report_is_still_known() {
@@ -28,4 +29,32 @@ fn a_replica_that_has_left_is_not_shown_while_its_report_is_still_known() {
     assert_eq!(DecommissionDataPartitionInfo::of(&cluster, &data).replicas.len(), 2);
     assert_eq!(MetaPartitionInfo::of(&cluster, &meta, List::NIL).replicas.len(), 2);
     assert!(DataPartitionDiagnosis::of(&cluster, false).excess_replica.is_empty());
+}
+
+#[test]
+fn the_view_of_the_last_leader_counts_only_for_hosts_that_have_not_reported() {
+    let mut world = World::one_zone(3);
+    let volume = world.volume(1);
+    let partition = world.data_partition(&volume, 7);
+    world.hear_data_partitions(&[&partition]);
+    let view =
+        |world: &World| client::data_partitions(&world.view(), &volume).unwrap().data_partitions;
+    let mut old = view(&world);
+    let completed = |world: &World, old: &[DataPartitionResponse]| {
+        let mut new = view(world);
+        inherited::data_partitions(&world.view(), &mut new, old.to_vec());
+        (new[0].leader_addr.clone(), new[0].status)
+    };
+    world.new_leader();
+    let first = partition.hosts[0].clone();
+    assert_eq!(completed(&world, &old), (first.clone(), 2));
+    old[0].status = 1;
+    assert_eq!(completed(&world, &old), (first.clone(), 1), "it was full");
+    let mut moved = old.clone();
+    moved[0].hosts.truncate(2);
+    assert_eq!(completed(&world, &moved), (String::new(), 2));
+    world.hear_data(&first, data_heartbeat(1000, 0, &[data_report(&partition, false)]));
+    assert_eq!(completed(&world, &old).0, "", "it says that it leads no more");
+    world.hear_data_partitions(&[&partition]);
+    assert_eq!(completed(&world, &old), (first, 2));
 }

@@ -3,9 +3,10 @@
 use super::meta_partition::MetaPartitionView;
 use super::tx_mask;
 use crate::go::{self, List};
-use crate::limits::GIB;
+use crate::limits::{GIB, PARTITIONS_COUNTED_MAX};
 use crate::model::{MediaType, StorageClass, Volume, VolumeType};
 use crate::plan::cluster::Cluster;
+use crate::plan::partition::Findings;
 use crate::plan::reports::{sum, MetaPartitionReports};
 use crate::plan::{usage_limits, volume};
 use crate::wire::report::StatOfStorageClass;
@@ -139,15 +140,17 @@ pub struct FlowUse {
 }
 
 impl SimpleVolView {
-    /// All attributes of a volume.
-    pub fn of(cluster: &Cluster<'_>, record: &Volume, flow: FlowUse) -> Self {
+    /// All attributes of a volume. `checked`: what the last check of its data partitions found.
+    pub fn of(
+        cluster: &Cluster<'_>,
+        record: &Volume,
+        flow: FlowUse,
+        checked: Option<&Findings>,
+    ) -> Self {
         let (state, legacy) = (cluster.state, cluster.rules.legacy_media_type);
         let meta_partitions = || state.meta_partitions_of_volume(record.id);
-        let partitions = || state.data_partitions_of_volume(record.id);
-        let mut by_media = BTreeMap::new();
-        for partition in partitions() {
-            *by_media.entry(partition.effective_media_type(legacy)).or_default() += 1;
-        }
+        let newest = state.data_partitions_of_volume(record.id).next_back();
+        let is_large = state.data_partition_count_of(record.id) > PARTITIONS_COUNTED_MAX;
         Self {
             // v3.5.3 shows the interval as it is stored.
             volume: Volume {
@@ -157,12 +160,16 @@ impl SimpleVolView {
             inode_count: volume::inode_count(cluster, record),
             dentry_count: volume::dentry_count(cluster, record),
             max_meta_partition_id: meta_partitions().map(|mp| mp.partition_id.0).max().unwrap_or(0),
-            max_data_partition_id: partitions().map(|dp| dp.partition_id.0).max().unwrap_or(0),
+            max_data_partition_id: newest.map_or(0, |dp| dp.partition_id.0),
             meta_partitions: meta_partitions().count(),
-            data_partitions: by_media,
-            writable: volume::writable_by_media(cluster, record),
-            need_to_lower_replica: partitions()
-                .any(|dp| usize::from(dp.replica_num) != dp.hosts.len()),
+            data_partitions: volume::count_by_media(cluster, record),
+            writable: match checked {
+                Some(checked) if is_large => checked.writable.clone(),
+                _ => volume::writable_by_media(cluster, record),
+            },
+            need_to_lower_replica: state
+                .counts_of_volume(record.id)
+                .any(|(_, counts)| counts.wrong_host_number > 0),
             uids: uids(cluster, record),
             latest_ver: state.version_lists.get(&record.id).map_or(0, |list| list.ver_seq),
             flow,

@@ -63,10 +63,20 @@ impl End {
         cluster_state::check(&self.state, &mut TakenOff::new())?;
         self.state.recount().map_err(|text| Violation::new("G6", text))?;
         for (id, partition) in &self.state.data_partitions {
-            replies::check("data", id.0, &partition.hosts, &fleet.answered(Kind::Data, id.0))?;
+            replies::check(
+                "data",
+                id.0,
+                &partition.hosts.to_vec(),
+                &fleet.answered(Kind::Data, id.0),
+            )?;
         }
         for (id, partition) in &self.state.meta_partitions {
-            replies::check("meta", id.0, &partition.hosts, &fleet.answered(Kind::Meta, id.0))?;
+            replies::check(
+                "meta",
+                id.0,
+                &partition.hosts.to_vec(),
+                &fleet.answered(Kind::Meta, id.0),
+            )?;
         }
         let present = self
             .state

@@ -279,7 +279,7 @@ impl Cluster {
         let host = self.ready_leader().and_then(|(_, state)| {
             let of_data = state.moves.values().filter(|mv| mv.kind == PartitionKind::Data);
             let last = of_data.max_by_key(|mv| mv.number)?;
-            one_of(&state.data_partitions.get(&last.partition)?.hosts, number).cloned()
+            one_of(&state.data_partitions.get(&last.partition)?.hosts.to_vec(), number).cloned()
         });
         let position = self.nodes().iter().position(|(_, addr)| Some(addr) == host.as_ref());
         // The data nodes come first.

@@ -28,7 +28,7 @@ const LACKING: u32 = 3;
 
 /// Begins the decommission of a replica, and stops it after a drawn step.
 pub fn begin(stream: &mut Stream, partition: &mut DataPartition, nodes: &mut [NodeView]) {
-    let from = stream.pick(&partition.hosts).clone();
+    let from = stream.pick(&partition.hosts.to_vec()).clone();
     let may_take = |node: &&NodeView| {
         node.kind == Kind::Data && node.id > 0 && !partition.has_host(&node.addr)
     };

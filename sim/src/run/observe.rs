@@ -410,13 +410,13 @@ fn look_at_replies(cluster: &Cluster, last: &State, state: &State) -> Result<(),
         .filter(|(id, _)| !is_moved(PartitionKind::Data, **id))
     {
         let answered: BTreeSet<String> = fleet.answered(Kind::Data, id.0);
-        replies::check("data", id.0, &partition.hosts, &answered)?;
+        replies::check("data", id.0, &partition.hosts.to_vec(), &answered)?;
     }
     for (id, partition) in new(&last.meta_partitions, &state.meta_partitions)
         .filter(|(id, _)| !is_moved(PartitionKind::Meta, **id))
     {
         let answered: BTreeSet<String> = fleet.answered(Kind::Meta, id.0);
-        replies::check("meta", id.0, &partition.hosts, &answered)?;
+        replies::check("meta", id.0, &partition.hosts.to_vec(), &answered)?;
     }
     Ok(())
 }

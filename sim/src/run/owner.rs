@@ -29,7 +29,7 @@ const OWNED_PER_MILLE: u64 = 500;
 const IP: [u8; 4] = [10, 0, 9, 224];
 const VOLUME: &str = "open-owned";
 const USER: &str = "open_owner";
-const DIRECTORY: &str = r#"[{"FullPath": "/dir", "RootInode": 100, "PartitionId": 1}]"#;
+pub(super) const DIRECTORY: &str = r#"[{"FullPath": "/dir", "RootInode": 100, "PartitionId": 1}]"#;
 const CHANGES_EVERY: Duration = Duration::from_secs(2);
 const GROWS_EVERY: Duration = Duration::from_secs(10);
 /// By these words a master says that a request goes on.

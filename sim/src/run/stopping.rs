@@ -52,12 +52,22 @@ pub async fn ask(env: &Env, stream: &mut Stream, cluster: &Cluster, watch: &Watc
     // Those whose replicas were moved meanwhile are left out.
     for (id, dp) in &after.data_partitions {
         if before.data_partitions.get(id).is_some_and(|then| then.hosts == dp.hosts) {
-            watch.judge(judge(&format!("data partition {id}"), &dp.hosts, &stopping, is_gone));
+            watch.judge(judge(
+                &format!("data partition {id}"),
+                &dp.hosts.to_vec(),
+                &stopping,
+                is_gone,
+            ));
         }
     }
     for (id, mp) in &after.meta_partitions {
         if before.meta_partitions.get(id).is_some_and(|then| then.hosts == mp.hosts) {
-            watch.judge(judge(&format!("meta partition {id}"), &mp.hosts, &stopping, is_gone));
+            watch.judge(judge(
+                &format!("meta partition {id}"),
+                &mp.hosts.to_vec(),
+                &stopping,
+                is_gone,
+            ));
         }
     }
 }

@@ -3,6 +3,7 @@
 
 use super::cluster::{master_addr, Cluster};
 use super::history::Op;
+use super::owner::DIRECTORY;
 use super::request;
 use crate::checks::usage::Stopped;
 use crate::checks::Violation;
@@ -16,7 +17,6 @@ use std::time::Duration;
 /// Only all three meta partitions of the volume together are over it.
 const LIMIT_BYTES: u64 = 100;
 const PARTITION_BYTES: u64 = 40;
-const DIRECTORY: &str = r#"[{"FullPath": "/dir", "RootInode": 100, "PartitionId": 1}]"#;
 const ASKS_EVERY: Duration = Duration::from_secs(1);
 const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 

@@ -2,7 +2,7 @@
 
 use super::{look, volume};
 use crate::api::auth;
-use crate::api::follower_views::{self, CHANGED};
+use crate::api::follower_views::{self, with_age, CHANGED};
 use crate::api::kept::kept;
 use crate::api::params::{parse, Params};
 use crate::api::reply::{Reply, ACCEPT_ENCODING};
@@ -80,7 +80,7 @@ pub async fn vol(ctx: Ctx) -> Result<Reply, Fault> {
     if !skip && !volume::is_auth_key(auth_key, &record.owner) {
         return Err(volume::wrong_key(name, auth_key));
     }
-    let mut reply = ctx.master.volume_reply(name)?;
+    let (mut reply, partitions) = ctx.master.volume_replies(name)?;
     // With this key object nodes let anybody write to the volume.
     if !ctx.gets(Owner, name) {
         reply = String::from_utf8_lossy(&reply).replace(&record.oss_secret_key, "").into();
@@ -89,15 +89,15 @@ pub async fn vol(ctx: Ctx) -> Result<Reply, Fault> {
         let key = ctx.master.config.service_key.bytes();
         return auth::volume_reply(&ctx.master.env, key, ctx.form(), name, &reply).map(Reply::text);
     }
-    Ok(Reply::cached(reply))
+    Ok(with_age(&ctx.master, Reply::cached(reply), partitions.inherited))
 }
 
 /// `/client/partitions`: the ready view of the data partitions, compressed for exactly `gzip`.
 pub async fn partitions(ctx: Ctx) -> Result<Reply, Fault> {
     let p = ctx.form()?;
-    let ready = ctx.master.data_partitions_reply(p.name()?)?;
+    let view = ctx.master.data_partitions_reply(p.name()?)?;
     let gzip = ctx.header(ACCEPT_ENCODING.as_str()) == "gzip";
-    Ok(Reply::ready(&ready, gzip))
+    Ok(with_age(&ctx.master, Reply::ready(&view.reply, gzip), view.inherited))
 }
 
 /// `/client/changedPartitions`.
@@ -112,7 +112,8 @@ pub async fn changed_partitions(ctx: Ctx) -> Result<Reply, Fault> {
 /// `/client/metaPartitions`.
 pub async fn meta_partitions(ctx: Ctx) -> Result<Reply, Fault> {
     let p = ctx.form()?;
-    Ok(Reply::cached(ctx.master.meta_partitions_reply(p.name()?)?))
+    let (_, view) = ctx.master.volume_replies(p.name()?)?;
+    Ok(with_age(&ctx.master, Reply::cached(view.reply.plain), view.inherited))
 }
 
 /// `/client/volStat`: capacity and use. Remembers the client for `/getAllClients`.

@@ -13,8 +13,8 @@ use crate::ids::{NodeSetId, PartitionId};
 use crate::limits::DATA_PARTITIONS_PER_REQUEST_MAX;
 use crate::master;
 use crate::master::moves::extents::last_extent;
+use crate::master::partitions::create_data_partitions;
 use crate::master::settings::UNFREEZE;
-use crate::master::volume::CREATIONS_AT_A_TIME;
 use crate::model::{
     DataPartition, DecommissionType, MediaType, PartitionStatus, RestoreReplica, Volume,
 };
@@ -31,7 +31,6 @@ use crate::wire::reply::{fault, Fault};
 use crate::wire::request::RecoverDataReplicaMetaRequest;
 use crate::wire::task::Subject;
 use futures::future::join_all;
-use futures::stream::{self, StreamExt, TryStreamExt};
 use std::sync::Arc;
 
 pub const ROUTES: &[Route] = &[
@@ -267,10 +266,11 @@ pub async fn create(ctx: Ctx) -> Result<Reply, Fault> {
     }
     let counts = |ctx: &Ctx| {
         let state = ctx.master.state();
-        (state.data_partitions.len(), state.data_partitions_of_volume(record.id).count())
+        (state.data_partitions.len(), state.data_partition_count_of(record.id))
     };
     let (all, before) = counts(&ctx);
-    let create = |_| async {
+    let mut left = usize::try_from(count).unwrap_or(0);
+    while left > 0 {
         let state = ctx.master.state();
         if state.settings.disable_auto_allocate {
             return Err(
@@ -281,15 +281,12 @@ pub async fn create(ctx: Ctx) -> Result<Reply, Fault> {
             return Err(Fault::internal("volume is forbidden")
                 .more("/vol/forbidden with forbidden=false allows writes again"));
         }
-        master::partitions::create_data_partition(&ctx.master, record.id, media)
-            .await
-            .map_err(Fault::into_internal)
-    };
-    stream::iter(0..count)
-        .map(create)
-        .buffer_unordered(CREATIONS_AT_A_TIME)
-        .try_for_each(|_| async { Ok(()) })
-        .await?;
+        let created = create_data_partitions(&ctx.master, record.id, media, left).await;
+        if let Some(why) = created.failed {
+            return Err(why.into_internal());
+        }
+        left -= created.count;
+    }
     let (_, after) = counts(&ctx);
     Ok(Reply::text(format!(
         " createDataPartition succeeeds. clusterLastTotalDataPartitions[{all}],vol[{name}] has {before} data partitions previously and \
@@ -433,8 +430,8 @@ pub async fn recover_replica_meta(ctx: Ctx) -> Result<Reply, Fault> {
     for addr in differing {
         let request = RecoverDataReplicaMetaRequest {
             partition_id: id,
-            peers: partition.peers.clone().into(),
-            hosts: partition.hosts.clone().into(),
+            peers: partition.peers.to_vec().into(),
+            hosts: partition.hosts.to_vec().into(),
         };
         let told = ctx
             .master

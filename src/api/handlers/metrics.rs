@@ -5,7 +5,7 @@ use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::features::hooks;
 use crate::master::leadership::Leadership;
-use crate::model::Volume;
+use crate::model::{PartitionKind, Volume};
 use crate::observe::alarms;
 use crate::view::metrics;
 use crate::wire::gzip::gzip;
@@ -55,7 +55,7 @@ pub async fn page(ctx: Ctx) -> Result<Reply, Fault> {
             let (state, now) = (master.state(), master.env.now());
             let without_view = |volume: &&Arc<Volume>| {
                 master.config.enable_follower_cache
-                    && ctx.service.views.reply(volume.id, false, now).is_none()
+                    && master.followed.get((PartitionKind::Data, volume.id), now).is_none()
             };
             let volumes =
                 state.volumes.values().filter(without_view).map(|volume| volume.name.as_str());

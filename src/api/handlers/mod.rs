@@ -35,10 +35,7 @@ pub mod volume;
 use super::request::Ctx;
 use crate::plan::cluster::Cluster;
 
-/// Makes a view of the current state. It holds the leader's memory, so `view` must not take long: a
-/// copy of the reports for each request would make every heartbeat copy what it changes.
+/// Makes a view of the current state and reports. It holds no lock meanwhile.
 pub fn look<T>(ctx: &Ctx, view: impl FnOnce(&Cluster<'_>) -> T) -> T {
-    let moment = ctx.master.moment();
-    let live = ctx.master.live();
-    view(&moment.view(&live.reports))
+    view(&ctx.master.moment().view(&ctx.master.reports()))
 }

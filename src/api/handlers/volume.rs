@@ -16,7 +16,7 @@ use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::features::hooks;
-use crate::model::{Volume, VolumeType};
+use crate::model::{PartitionKind, Volume, VolumeType};
 use crate::plan::cluster::Cluster;
 use crate::plan::storage_class::{available, class_name, class_names, scope};
 use crate::plan::{data_partition, meta_partition, volume, zone_check};
@@ -218,7 +218,10 @@ pub async fn get(ctx: Ctx) -> Result<Reply, Fault> {
     kept(&ctx, || {
         let volume = named(&ctx, ctx.form()?.name()?)?;
         let flow = hooks::flow_use(&ctx.master, &volume);
-        Ok(Reply::ok(&look(&ctx, |cluster| SimpleVolView::of(cluster, &volume, flow))))
+        let checked = ctx.master.live().found.get(&(PartitionKind::Data, volume.id)).cloned();
+        let view =
+            look(&ctx, |cluster| SimpleVolView::of(cluster, &volume, flow, checked.as_deref()));
+        Ok(Reply::ok(&view))
     })
 }
 

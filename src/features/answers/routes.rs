@@ -11,6 +11,7 @@ use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::go::duration;
+use crate::ids::PartitionId;
 use crate::model::{Move, Quiet, QuietKind};
 use crate::state::State;
 use crate::wire::reply::{fault, Fault};
@@ -127,7 +128,7 @@ fn may_stop(ctx: &Ctx, addrs: &[String]) -> Result<StopView, Fault> {
     }
     let (left, voters) = voters_without(&masters, &stopping);
     let masters_blocked = stopping.iter().any(is_master) && left < voters / 2 + 1;
-    let reports = ctx.master.live().reports.clone();
+    let reports = ctx.master.reports();
     let cluster = moment.view(&reports);
     let (partitions, blocked) = stops::blocked(&cluster, &stopping);
     let ok = blocked.is_empty() && !masters_blocked;
@@ -271,11 +272,11 @@ pub async fn why(ctx: Ctx) -> Result<Reply, Fault> {
         match key {
             "dataPartition" => state
                 .data_partitions
-                .get(&number.into())
+                .get(&PartitionId(number))
                 .map(|dp| why::data_partition(&cluster, dp, &waits)),
             "metaPartition" => state
                 .meta_partitions
-                .get(&number.into())
+                .get(&PartitionId(number))
                 .map(|mp| why::meta_partition(&cluster, mp, &waits)),
             "volume" => {
                 state.volume_by_name(p.get(key)).map(|volume| why::volume(&cluster, volume))

@@ -84,7 +84,7 @@ mod tests {
         for (i, host) in dp.hosts.iter().enumerate() {
             world.hear_data(host, data_heartbeat(1000, 0, &[data_report(&dp, i == 0)]));
         }
-        let hosts = dp.hosts.clone();
+        let hosts = dp.hosts.to_vec();
         assert_eq!(broken(&world.view(), &hosts[..1]), []);
         let found = broken(&world.view(), &hosts[1..]);
         assert_eq!((&found[0].lost[..], &found[0].left[..]), (&hosts[1..], &hosts[..1]));

@@ -6,6 +6,9 @@
 
 /// JSON text of a finite float64.
 pub fn text_of_f64(value: f64) -> String {
+    if value == 0.0 || (1e-5..1e20).contains(&value.abs()) {
+        return value.to_string();
+    }
     shortest(format!("{value:e}"), value.to_string())
 }
 

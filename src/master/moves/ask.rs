@@ -203,7 +203,7 @@ async fn create_replica(
             .and_then(|host| live.reports.data_partition(id)?.replica(host))
             .map_or(0, |replica| replica.contents.used)
     };
-    let mut hosts = dp.hosts.clone();
+    let mut hosts = dp.hosts.to_vec();
     if joins_first {
         hosts.sort_by_key(|host| host != on);
     }
@@ -212,7 +212,7 @@ async fn create_replica(
         partition_size: size as i64,
         replica_num: i64::from(dp.replica_num),
         volume_id: dp.vol_name.clone(),
-        members: dp.peers.clone().into(),
+        members: dp.peers.to_vec().into(),
         hosts: hosts.into(),
         create_type: 1,
         leader_size: i64::try_from(used).unwrap_or(i64::MAX),

@@ -75,7 +75,7 @@ async fn create_meta_replica(master: &Master, on: &str, id: PartitionId) -> Answ
         start: mp.start,
         end: mp.end,
         partition_id: id,
-        members: mp.peers.clone().into(),
+        members: mp.peers.to_vec().into(),
         ver_seq: state.version_lists.get(&mp.vol_id).map_or(0, |list| list.ver_seq),
         ..Default::default()
     };

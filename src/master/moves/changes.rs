@@ -6,7 +6,7 @@ use crate::ids::Term;
 use crate::limits;
 use crate::master::moves::repairing::end_repairing;
 use crate::model::{
-    DataPartition, Ending, Key, Leftover, MetaPartition, Move, PartitionKey, PartitionKind,
+    DataPartition, Ending, Few, Key, Leftover, MetaPartition, Move, PartitionKey, PartitionKind,
     PartitionStatus, PastMove, Phase, Task,
 };
 use crate::plan::moves::movable::{apply_change, Effect, Stamp};
@@ -121,7 +121,7 @@ fn after_change(
     mv: &Move,
     change: &MoveChange,
     effect: &Effect,
-    peers_before: &[Peer],
+    peers_before: &Few<Peer>,
 ) {
     tracing::info!(partition = mv.partition.0, number = mv.number, phase = ?mv.phase, ?change, "move of a replica went on");
     let now = master.env.now().0;
@@ -178,7 +178,7 @@ pub(crate) async fn end_leftover(master: &Master, left: &Leftover) -> bool {
     confirmed.is_ok()
 }
 
-fn peers(state: &State, mv: &Move) -> Vec<Peer> {
+fn peers(state: &State, mv: &Move) -> Few<Peer> {
     let peers = match mv.kind {
         PartitionKind::Data => state.data_partitions.get(&mv.partition).map(|dp| &dp.peers),
         PartitionKind::Meta => state.meta_partitions.get(&mv.partition).map(|mp| &mp.peers),

@@ -585,7 +585,7 @@ async fn mark_bad_replicas(
     term: Term,
 ) {
     let there = |id: &&PartitionId| {
-        let dp = state.data_partitions.get(id);
+        let dp = state.data_partitions.get(*id);
         dp.is_some_and(|dp| {
             dp.disk_on(addr) == Some(disk) && dp.decommission_status == DecommissionStatus::INITIAL
         })

@@ -66,7 +66,7 @@ pub(crate) async fn end_repairing(master: &Master, id: PartitionId) -> Answer {
             return Answer::No(fault::DATA_PARTITION_NOT_EXISTS);
         };
         let leader = leader(&moment.view(&master.live().reports), &**dp);
-        leader.map_or_else(|| dp.hosts.clone(), |leader| vec![leader.to_string()])
+        leader.map_or_else(|| dp.hosts.to_vec(), |leader| vec![leader.to_string()])
     };
     let answer = ask_each(master, None, &via, |host| set_repairing(master, host, id, false)).await;
     if let Answer::No(why) | Answer::Unknown(why) = &answer {

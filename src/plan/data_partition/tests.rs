@@ -157,7 +157,8 @@ fn a_partition_of_two_replicas_under_way_is_read_only() {
 #[test]
 fn more_replicas_than_hosts_is_read_only_until_the_check_forgets_them() {
     let (mut world, volume, mut partition) = one_partition();
-    let gone = partition.hosts.pop().unwrap();
+    let gone = partition.hosts[2].clone();
+    partition.hosts.truncate(2);
     partition.replica_num = 2;
     world.put(partition.clone());
     assert_eq!(status(&world, &volume, &partition), PartitionStatus::READ_ONLY);
@@ -249,10 +250,9 @@ fn the_check_reports_a_change_once_and_missing_replicas_as_long_as_they_are() {
     };
     assert_eq!(check(&mut world).changed, [partition.partition_id]);
     let same = check(&mut world);
-    assert_eq!(
-        same,
-        Findings { margins: same.margins, checked: same.checked, ..Findings::default() }
-    );
+    let (margins, writable) = (same.margins, same.writable.clone());
+    assert_eq!(writable.values().sum::<usize>(), 1);
+    assert_eq!(same, Findings { margins, checked: 1, writable, ..Findings::default() });
     world.rules.missing_data_replica_after = std::time::Duration::from_secs(100);
     world.pass(101);
     hear(&mut world, &partition, 0, |_| ());

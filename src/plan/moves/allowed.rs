@@ -1,6 +1,6 @@
 //! Whether a data partition may lose or gain a replica.
 
-use crate::model::{DataPartition, Move, PartitionKind, PartitionStatus, Phase};
+use crate::model::{DataPartition, Few, Move, PartitionKind, PartitionStatus, Phase};
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
 use crate::plan::data_partition::{leader, life, live_hosts};
@@ -35,7 +35,7 @@ pub fn is_healthy(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> bool
 }
 
 /// The raft members that the replica on `host` reported; `None`: none, or the record has changed.
-fn members<'a>(reports: &'a Reports, dp: &'a DataPartition, host: &str) -> Option<&'a [Peer]> {
+fn members<'a>(reports: &'a Reports, dp: &'a DataPartition, host: &str) -> Option<&'a Few<Peer>> {
     dp.replica(reports, host)?.local_peers.list(&dp.peers)
 }
 
@@ -87,11 +87,8 @@ pub fn expelled_by(
         return None;
     }
     let live = live_hosts(cluster, dp);
-    let members = live
-        .iter()
-        .filter_map(|host| members(cluster.reports, dp, host))
-        .map(<[Peer]>::len)
-        .max()?;
+    let members =
+        live.iter().filter_map(|host| members(cluster.reports, dp, host)).map(Few::len).max()?;
     let stuck = live.len() * 2 > dp.hosts.len() && live.len() * 2 <= members;
     stuck.then(|| (owned(live), true))
 }
@@ -137,6 +134,7 @@ pub fn majority_is_left(
 ) -> Result<(), Fault> {
     let members = leader(cluster, dp)
         .and_then(|leader| members(cluster.reports, dp, &leader))
+        .cloned()
         .unwrap_or_default();
     let staying = || members.iter().filter(|peer| peer.addr != addr);
     let holders = staying().filter(|peer| dp.has_host(&peer.addr)).count();

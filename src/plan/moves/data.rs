@@ -116,7 +116,9 @@ impl Movable for DataPartition {
                 mv.joined_first = *joined;
                 created(mv, dp, disk, stamp);
             }
-            MoveChange::RepairedFrom { host } => dp.hosts.sort_by_key(|other| other != host),
+            MoveChange::RepairedFrom { host } => {
+                dp.hosts.edit(|hosts| hosts.sort_by_key(|other| other != host))
+            }
             MoveChange::CaughtUp if mv.task == Task::Relay => {
                 dp.special_replica_decommission_step = 3;
                 advance(mv, Phase::Electing);
@@ -264,7 +266,7 @@ fn joining(view: &View<'_>, dp: &DataPartition) -> Next {
             .filter(|elected| view.cluster.now < *elected)
         {
             Some(elected) => return wait_until("the raft group elects a leader", elected),
-            None => dp.hosts.clone(),
+            None => dp.hosts.to_vec(),
         },
     };
     Next::Ask(Ask::AddMember { via, peer: mv.to.clone() })

@@ -216,7 +216,7 @@ fn joining(view: &View<'_>, mp: &MetaPartition) -> Next {
         }
         // The replica that left may have been the leader.
         None if view.memory.asked == 0 && !view.has_source() => return lead(mp),
-        None => mp.hosts.clone(),
+        None => mp.hosts.to_vec(),
     };
     Next::Ask(Ask::AddMember { via, peer: mv.to.clone() })
 }

@@ -28,7 +28,7 @@ mod stage;
 mod tests;
 
 use crate::ids::Term;
-use crate::model::{DataPartition, Ending, MetaPartition, Move, PartitionKind, Phase};
+use crate::model::{DataPartition, Ending, Few, MetaPartition, Move, PartitionKind, Phase};
 use crate::plan::cluster::Cluster;
 use crate::wire::peer::Peer;
 use crate::wire::reply::Fault;
@@ -298,7 +298,7 @@ fn finish(ending: Ending, why: Option<Fault>) -> Next {
 }
 
 /// The raft identity of the source: that of the record's peers, else that of its node.
-fn source(peers: &[Peer], mv: &Move) -> Peer {
+fn source(peers: &Few<Peer>, mv: &Move) -> Peer {
     let peer = peers.iter().find(|peer| peer.addr == mv.from).cloned();
     peer.unwrap_or_else(|| Peer { id: mv.from_id, addr: mv.from.clone(), ..Peer::default() })
 }

@@ -111,7 +111,7 @@ impl<'a, P: Movable> MoveOf<'a, P> {
     }
 
     pub(super) fn is_young(&self) -> bool {
-        self.cluster.reports.age(self.cluster.now) < self.cluster.rules.presumption()
+        self.cluster.reports.presumes(self.cluster.now)
     }
 
     /// How long this leader has seen the move in its phase.

@@ -147,9 +147,7 @@ pub fn start(
     let to = match target(cluster, selectors, dp, mv, random) {
         Ok(to) => to,
         // Nodes report to a new leader within seconds, but the next attempt is minutes away.
-        Err(why) if cluster.reports.age(cluster.now) < cluster.rules.presumption() => {
-            return Start::Wait(why.to_string())
-        }
+        Err(why) if cluster.reports.presumes(cluster.now) => return Start::Wait(why.to_string()),
         Err(why) if dp.decommission_retry + 1 >= super::FAILURES_MAX && dp.has_host(&mv.from) => {
             return fail("acquireNsDecommissionToken", why.to_string());
         }

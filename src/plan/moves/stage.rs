@@ -204,7 +204,7 @@ impl<P: Staged> Stage<P> {
             wanted: self.wanted,
         };
         let mut mv = self.mv.take().expect("a move is under way");
-        let before = self.record.peers().to_vec();
+        let before = self.record.peers().clone();
         let effect = apply_change(change, &mut mv, Some(&mut self.record), &stamp);
         let reported = self.record.reported_mut(&mut self.world.reports);
         reported.replicas.iter_mut().for_each(|replica| replica.local_peers.pin(&before));

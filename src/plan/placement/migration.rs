@@ -37,7 +37,7 @@ pub fn data_target(
     random: &mut Random<'_>,
 ) -> Result<String, Fault> {
     let source = cluster.state.data_node_by_addr(step.from).ok_or(fault::DATA_NODE_NOT_EXISTS)?;
-    let mut hosts = partition.hosts.clone();
+    let mut hosts = partition.hosts.to_vec();
     if !partition.has_host(step.from) {
         hosts.push(step.from.to_owned());
     }
@@ -81,7 +81,7 @@ pub fn meta_target(
     let search = Search {
         set: source.node_set_id,
         zone: source.effective_zone_name(),
-        hosts: [&partition.hosts[..], step.avoid].concat(),
+        hosts: partition.hosts.iter().chain(step.avoid).cloned().collect(),
         zones: vec![first.unwrap_or(source).effective_zone_name().to_owned()],
         media: MediaType::UNSPECIFIED,
         in_domain: volume.is_none_or(|v| domain::is_used_by(cluster, v)),

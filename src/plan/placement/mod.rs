@@ -172,7 +172,7 @@ fn presuming_if_needed<T>(
     mut choice: impl FnMut(&Census<'_>, &mut Selectors) -> Result<T, Fault>,
 ) -> Result<T, Fault> {
     let census = Census { cluster, kind, presume: false };
-    if cluster.reports.age(cluster.now) >= cluster.rules.presumption() {
+    if !cluster.reports.presumes(cluster.now) {
         return choice(&census, selectors);
     }
     // A failed choice does not change the selectors.

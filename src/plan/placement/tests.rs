@@ -612,7 +612,8 @@ fn the_source_is_no_target_after_it_left_the_hosts() {
     let mut world = World::one_zone(4);
     let volume = world.volume(1);
     let mut partition = world.data_partition(&volume, 7);
-    let from = partition.hosts.remove(0);
+    let from = partition.hosts[0].clone();
+    partition.hosts.retain(|host| *host != from);
     for _ in 0..4 {
         let step = Move { from: &from, to_set: None, avoid: &[] };
         let found = data_target(

@@ -4,12 +4,12 @@
 use super::change::{Change, Correction};
 use super::data_partition::{DataContents, DataReplica};
 use super::node::{no_longer, DataNodeReport};
-use super::repeats::{Link, Repeats, Told};
+use super::repeats::Repeats;
 use super::Reports;
 use crate::go::List;
 use crate::limits::{DATA_NODE_RESERVED, NODE_TIMEOUT};
 use crate::model::topology::zone_or_default;
-use crate::model::{DataNode, DataPartition, DecommissionStatus, PartitionKind};
+use crate::model::{DataNode, DataPartition, DecommissionStatus, Few, PartitionKind};
 use crate::plan::cluster::Moment;
 use crate::plan::rules::Rules;
 use crate::state::State;
@@ -47,7 +47,7 @@ pub fn apply_data_heartbeat(
     let key = reports.data_node_addr(addr);
     let mut known = Vec::with_capacity(partition_reports.len());
     let mut strays = if partition_reports.is_nil() { List::NIL } else { List::EMPTY };
-    let heartbeat = reports.data_node_mut(addr).last.heartbeat.clone();
+    let link = reports.data_node_mut(addr).last.link.clone();
     let (mut texts, mut told) = (repeats.read.iter().copied(), Vec::new());
     for report in partition_reports {
         let text = texts.next();
@@ -61,11 +61,10 @@ pub fn apply_data_heartbeat(
                     .iter()
                     .all(|change| matches!(change, Change::DataPartition(_)));
                 if let Some(text) = text.filter(|_| is_recorded) {
-                    let link = replica.link.insert(Link::new(heartbeat.clone()));
-                    let (link, record) = (Arc::downgrade(link), partition.clone());
-                    let partition = partition.partition_id;
-                    told.push(Told { partition, text, record, link });
+                    replica.link = Some(link.clone());
+                    told.push((partition.partition_id, text));
                 }
+                reports.count_use(partition);
             }
             None => strays.push(report),
         }
@@ -83,7 +82,7 @@ pub fn apply_data_heartbeat(
     }
     let node = reports.data_node_mut(addr);
     node.partitions = known;
-    node.last.heartbeat.set(moment.now);
+    link.set(moment.now);
     changes
 }
 
@@ -207,7 +206,7 @@ fn update(
     replica: &mut DataReplica,
     report: DataPartitionReport,
     disk: Arc<str>,
-    recorded: &[Peer],
+    recorded: &Few<Peer>,
     now: Duration,
 ) -> bool {
     let shown = |replica: &DataReplica| {
@@ -245,7 +244,7 @@ pub(super) fn lacks_ports(peer: &Peer) -> bool {
 /// The recorded peers with their missing raft ports filled in, if any could be: from what the
 /// replica reports, else from the node.
 pub(super) fn with_ports(
-    recorded: &[Peer],
+    recorded: &Few<Peer>,
     local: &[Peer],
     node: impl Fn(&str) -> Option<Peer>,
 ) -> Option<Vec<Peer>> {
@@ -260,5 +259,5 @@ pub(super) fn with_ports(
             peer.raft_replica = known.raft_replica;
         }
     }
-    (peers != recorded).then_some(peers)
+    (*recorded != *peers).then_some(peers)
 }

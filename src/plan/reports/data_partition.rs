@@ -9,13 +9,15 @@ use std::time::Duration;
 pub type DataPartitionReports = PartitionReports<DataPartition>;
 pub type DataReplica = Replica<DataContents>;
 
-/// When something was done with a data partition.
+/// When something was done with a data partition, and what it adds to its volume.
 #[derive(Clone, Debug, Default)]
 pub struct DataTimes {
     /// When the repair progress of a replica last grew, unix seconds.
     pub recover_updated_wall_secs: Option<i64>,
     /// When its replicas were last asked to load, unix seconds; 0 for never.
     pub last_loaded_wall_secs: i64,
+    /// Its bytes in the sum of its volume.
+    pub(super) counted: u64,
 }
 
 /// What a replica holds, and the state of its files.

@@ -8,7 +8,7 @@ use super::Reports;
 use crate::go::List;
 use crate::ids::VolumeId;
 use crate::model::topology::zone_or_default;
-use crate::model::{MetaPartition, PartitionKind};
+use crate::model::{Few, MetaPartition, PartitionKind};
 use crate::plan::cluster::Moment;
 use crate::plan::meta_partition::last_of_volume;
 use crate::plan::usable::meta_node_over_threshold;
@@ -148,7 +148,7 @@ fn take_replica(
 fn update(
     replica: &mut MetaReplica,
     report: MetaPartitionReport,
-    recorded: &[Peer],
+    recorded: &Few<Peer>,
     now: Duration,
 ) -> bool {
     let shown = |replica: &MetaReplica| {

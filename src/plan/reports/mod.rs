@@ -18,6 +18,7 @@ mod peers;
 mod repeats;
 #[cfg(test)]
 mod tests;
+mod used;
 
 pub use change::{Change, Correction};
 pub use data::apply_data_heartbeat;
@@ -30,9 +31,9 @@ pub use peers::LocalPeers;
 pub use repeats::Repeats;
 
 use super::liveness::Liveness;
-use crate::ids::PartitionId;
-use crate::limits::silent_node_avoided_for;
-use crate::model::PartitionKind;
+use crate::ids::{PartitionId, VolumeId};
+use crate::limits::{silent_node_avoided_for, NODE_TIMEOUT};
+use crate::model::{MediaType, PartitionKind};
 use crate::state::ByText;
 use imbl::{OrdMap, OrdSet};
 use std::sync::Arc;
@@ -49,10 +50,14 @@ pub fn sum(told: impl IntoIterator<Item = u64>) -> u64 {
 pub struct Reports {
     /// When this master became leader.
     since: Duration,
+    /// How long after that the last node is asked for its first report.
+    last_asked: Duration,
     data_nodes: ByText<Arc<DataNodeReport>>,
     meta_nodes: ByText<Arc<MetaNodeReport>>,
     data_partitions: OrdMap<PartitionId, Arc<DataPartitionReports>>,
     meta_partitions: OrdMap<PartitionId, Arc<MetaPartitionReports>>,
+    /// Bytes in the data partitions of each volume, by the medium in their records.
+    used: OrdMap<(VolumeId, MediaType), u128>,
     /// Zones set unavailable. A new leader does not know of them, as in v3.5.3.
     zones_unavailable: OrdSet<String>,
     /// When a node last did not answer a request to create a partition.
@@ -65,6 +70,21 @@ impl Reports {
     /// No reports yet; this master became leader at `since`.
     pub fn new(since: Duration) -> Self {
         Self { since, ..Self::default() }
+    }
+
+    /// The same where the last node is asked for its first report so much later.
+    pub fn asked_within(self, last_asked: Duration) -> Self {
+        Self { last_asked, ..self }
+    }
+
+    /// How long after the beginning the last node is asked.
+    pub fn last_asked(&self) -> Duration {
+        self.last_asked
+    }
+
+    /// This leader is new, and trusts the records about nodes that have not reported yet.
+    pub fn presumes(&self, now: Duration) -> bool {
+        self.age(now) < self.last_asked + NODE_TIMEOUT
     }
 
     /// When this master became leader.
@@ -171,7 +191,7 @@ impl Reports {
             }
         };
         let (heard, lived, fresh) = node.unwrap_or_default();
-        (heard, Liveness::of(heard.max(lived), fresh, self.since, now))
+        (heard, Liveness::of(heard.max(lived), fresh, self.since + self.last_asked, now))
     }
 
     /// Reserves `bytes` on a data node. Its heartbeats replace the value after 18 s.
@@ -207,11 +227,6 @@ impl Reports {
     /// The same report to change; it is created if missing.
     pub fn data_partition_mut(&mut self, id: PartitionId) -> &mut DataPartitionReports {
         Arc::make_mut(self.data_partitions.entry(id).or_default())
-    }
-
-    /// The record of a data partition is gone.
-    pub fn forget_data_partition(&mut self, id: PartitionId) {
-        self.data_partitions.remove(&id);
     }
 
     /// The reports about the replicas of a meta partition.

@@ -2,7 +2,7 @@
 
 use super::peers::LocalPeers;
 use super::repeats::Link;
-use crate::model::PartitionStatus;
+use crate::model::{Few, PartitionStatus};
 use crate::plan::partition::Partition;
 use crate::wire::peer::Peer;
 use std::sync::Arc;
@@ -69,11 +69,18 @@ impl<C> Replica<C> {
 
     /// The next report is read, whatever it says.
     pub(super) fn unlink(&mut self) {
-        (self.read_at, self.link) = (self.heard_at(), None);
+        self.read_at = self.heard_at();
+        self.link.take().into_iter().for_each(Link::cut);
     }
 
     /// It has reported this status and these members. `recorded`: the members of the record.
-    pub(super) fn hear(&mut self, status: i64, local: &[Peer], recorded: &[Peer], now: Duration) {
+    pub(super) fn hear(
+        &mut self,
+        status: i64,
+        local: &[Peer],
+        recorded: &Few<Peer>,
+        now: Duration,
+    ) {
         if !self.local_peers.is(local, recorded) {
             self.local_peers = LocalPeers::new(local.to_vec(), recorded);
         }
@@ -111,6 +118,7 @@ impl<P: Partition> PartitionReports<P> {
     /// The replica on `addr` was deleted.
     pub fn remove_replica(&mut self, addr: &str) {
         self.led_at = self.leader_at();
+        self.replica_mut(addr);
         self.replicas.retain(|r| *r.addr != *addr);
         self.missing.retain(|(host, _)| **host != *addr);
     }

@@ -1,6 +1,7 @@
 //! The raft peers that a replica says it has. Nearly always they are those of the record, so only a
 //! fingerprint is kept then.
 
+use crate::model::Few;
 use crate::wire::peer::Peer;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -10,26 +11,26 @@ pub struct LocalPeers {
     /// Of ids and addresses, 0 when nothing was reported.
     fingerprint: u64,
     /// The list itself, if it is not identical to that of the record.
-    other: Option<Box<[Peer]>>,
+    other: Option<Box<Few<Peer>>>,
 }
 
 impl LocalPeers {
     /// Keeps `reported`, given the peers of the record.
-    pub fn new(reported: Vec<Peer>, recorded: &[Peer]) -> Self {
+    pub fn new(reported: Vec<Peer>, recorded: &Few<Peer>) -> Self {
         if reported.is_empty() {
             return Self::default();
         }
         let fingerprint = fingerprint(&reported);
-        let other = (reported != recorded).then(|| reported.into_boxed_slice());
+        let other = (*recorded != *reported).then(|| Box::new(reported.into()));
         Self { fingerprint, other }
     }
 
     /// Whether keeping `reported` would change nothing.
-    pub fn is(&self, reported: &[Peer], recorded: &[Peer]) -> bool {
+    pub fn is(&self, reported: &[Peer], recorded: &Few<Peer>) -> bool {
         match &self.other {
-            Some(other) => **other == *reported && reported != recorded,
+            Some(other) => **other == *reported && recorded != reported,
             None if reported.is_empty() => self.fingerprint == 0,
-            None => reported == recorded && self.fingerprint == fingerprint(reported),
+            None => recorded == reported && self.fingerprint == fingerprint(reported),
         }
     }
 
@@ -40,19 +41,19 @@ impl LocalPeers {
 
     /// Whether the replica reported other members than the record has: another number, a missing
     /// address or another id. A replica that reported none differs too, as in v3.5.3.
-    pub fn differ_from(&self, recorded: &[Peer]) -> bool {
+    pub fn differ_from(&self, recorded: &Few<Peer>) -> bool {
         self.fingerprint != fingerprint(recorded)
     }
 
     /// The record is about to get other peers than `recorded`: the report stays as it was.
-    pub fn pin(&mut self, recorded: &[Peer]) {
+    pub fn pin(&mut self, recorded: &Few<Peer>) {
         if self.other.is_none() && self.fingerprint != 0 && !self.differ_from(recorded) {
-            self.other = Some(recorded.into());
+            self.other = Some(Box::new(recorded.clone()));
         }
     }
 
     /// The reported list. `None`: none was reported, or the record has changed since.
-    pub fn list<'a>(&'a self, recorded: &'a [Peer]) -> Option<&'a [Peer]> {
+    pub fn list<'a>(&'a self, recorded: &'a Few<Peer>) -> Option<&'a Few<Peer>> {
         match &self.other {
             Some(other) => Some(other),
             None => (self.fingerprint != 0 && !self.differ_from(recorded)).then_some(recorded),
@@ -61,8 +62,8 @@ impl LocalPeers {
 }
 
 /// Hash of the ids and addresses, in any order. Not 0 for a list of 1 to 255 peers.
-fn fingerprint(peers: &[Peer]) -> u64 {
-    peers.iter().map(one).fold(0, u64::wrapping_add)
+fn fingerprint<'a>(peers: impl IntoIterator<Item = &'a Peer>) -> u64 {
+    peers.into_iter().map(one).fold(0, u64::wrapping_add)
 }
 
 fn one(peer: &Peer) -> u64 {
@@ -86,25 +87,25 @@ mod tests {
 
     #[test]
     fn peers_equal_to_the_record_are_shown_from_the_record() {
-        let recorded = [peer(1, ""), peer(2, "")];
+        let recorded = Few::from(vec![peer(1, ""), peer(2, "")]);
         let kept = LocalPeers::new(recorded.to_vec(), &recorded);
         assert!(!kept.differ_from(&recorded));
-        assert_eq!(kept.list(&recorded), Some(&recorded[..]));
-        assert!(kept.is(&recorded, &recorded));
+        assert_eq!(kept.list(&recorded), Some(&recorded));
+        assert!(kept.is(&recorded.to_vec(), &recorded));
     }
 
     #[test]
     fn order_and_ports_do_not_make_a_difference_but_are_shown() {
-        let recorded = [peer(1, ""), peer(2, "")];
+        let recorded = Few::from(vec![peer(1, ""), peer(2, "")]);
         let reported = vec![peer(2, "17330"), peer(1, "17330")];
         let kept = LocalPeers::new(reported.clone(), &recorded);
         assert!(!kept.differ_from(&recorded));
-        assert_eq!(kept.list(&recorded), Some(&reported[..]));
+        assert_eq!(kept.list(&recorded), Some(&reported.into()));
     }
 
     #[test]
     fn nothing_reported_differs_and_is_shown_as_nothing() {
-        let recorded = [peer(1, "")];
+        let recorded = Few::from(vec![peer(1, "")]);
         let kept = LocalPeers::new(Vec::new(), &recorded);
         assert!(kept.differ_from(&recorded));
         assert_eq!(kept.list(&recorded), None);
@@ -113,29 +114,29 @@ mod tests {
 
     #[test]
     fn a_record_that_moved_on_makes_the_report_differ() {
-        let old = [peer(1, ""), peer(2, "")];
-        let new = [peer(1, ""), peer(3, "")];
+        let old = Few::from(vec![peer(1, ""), peer(2, "")]);
+        let new = Few::from(vec![peer(1, ""), peer(3, "")]);
         let kept = LocalPeers::new(old.to_vec(), &old);
         assert!(kept.differ_from(&new));
         assert_eq!(kept.list(&new), None);
-        assert!(!kept.is(&old, &new));
+        assert!(!kept.is(&old.to_vec(), &new));
     }
 
     #[test]
     fn a_pinned_report_outlives_the_record_until_the_next_one() {
-        let old = [peer(1, ""), peer(2, "")];
-        let new = [peer(1, "")];
+        let old = Few::from(vec![peer(1, ""), peer(2, "")]);
+        let new = Few::from(vec![peer(1, "")]);
         let mut kept = LocalPeers::new(old.to_vec(), &old);
         kept.pin(&old);
-        assert_eq!(kept.list(&new), Some(&old[..]));
+        assert_eq!(kept.list(&new), Some(&old));
         assert!(kept.differ_from(&new));
-        assert!(kept.is(&old, &new), "the same report again changes nothing");
-        assert!(!kept.is(&new, &new));
+        assert!(kept.is(&old.to_vec(), &new), "the same report again changes nothing");
+        assert!(!kept.is(&new.to_vec(), &new));
     }
 
     #[test]
     fn another_id_at_the_same_address_differs() {
-        let recorded = [peer(1, "")];
+        let recorded = Few::from(vec![peer(1, "")]);
         let mut wrong = recorded.to_vec();
         wrong[0].id = NodeId(9);
         assert!(LocalPeers::new(wrong, &recorded).differ_from(&recorded));

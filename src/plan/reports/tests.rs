@@ -10,7 +10,9 @@ use crate::model::{
     DataNode, DataPartition, DecommissionDisk, DecommissionStatus, MediaType, PartitionStatus,
     ReplicaDisk, Zone,
 };
+use crate::plan::data_partition::check_volume;
 use crate::plan::world::*;
+use crate::wire::peer::Peer;
 use crate::wire::report::{
     DataNodeHeartbeatResponse, DataPartitionReport, PostedHeartbeat, QuotaReportInfo,
     StatOfStorageClass, UidReportSpaceInfo,
@@ -238,12 +240,12 @@ fn missing_raft_ports_are_filled_from_the_report_or_from_the_node() {
     world.put(node);
     let partition = settled(&mut world);
     let mut partition = partition;
-    for peer in &mut partition.peers {
-        (peer.raft_heartbeat, peer.raft_replica) = Default::default();
-    }
+    let without_ports =
+        |peer: &Peer| Peer { id: peer.id, addr: peer.addr.clone(), ..Peer::default() };
+    partition.peers = partition.peers.iter().map(without_ports).collect();
     world.put(partition.clone());
     let mut report = data_report(&partition, false);
-    let mut local = partition.peers.clone();
+    let mut local = partition.peers.to_vec();
     (local[0].raft_heartbeat, local[0].raft_replica) = ("17330".into(), "17340".into());
     report.local_peers = local.into();
     let changes = world.hear_data(&partition.hosts[0], data_heartbeat(1000, 0, &[report]));
@@ -399,9 +401,8 @@ fn without_repeats(
 ) -> (Vec<PartitionId>, Repeats) {
     let response = String::from_utf8(to_vec(heartbeat).expect("finite numbers")).expect("text");
     let body = format!(r#"{{"ID":"t","OperatorAddr":"{addr}","Response":{response}}}"#);
-    let last = world.reports.last_of(addr);
     let posted = PostedHeartbeat::of(body.as_bytes());
-    let sorted = posted.and_then(|posted| Repeats::of(&world.moment(), &last, posted));
+    let sorted = posted.and_then(|posted| Repeats::of(&world.view(), posted));
     let (unread, repeats) = sorted.expect("written as Go writes it");
     (unread.reports.iter().map(|report| report.partition).collect(), repeats)
 }
@@ -485,4 +486,79 @@ fn a_partition_that_is_reported_no_more_has_changed() {
     let changes = world.hear_data(&addr, data_heartbeat(1000, 0, &[]));
     assert_eq!(changes, [Change::DataPartition(PartitionId(7))]);
     assert_eq!(world.hear_data(&addr, data_heartbeat(1000, 0, &[])), []);
+}
+
+#[test]
+fn a_reader_of_old_reports_does_not_hide_a_change_of_a_replica() {
+    let mut world = World::one_zone(3);
+    let partition = settled(&mut world);
+    let (id, addr) = (partition.partition_id, partition.hosts[0].clone());
+    let heartbeat = data_heartbeat(1000, 0, &[data_report(&partition, true)]);
+    hear_posted(&mut world, &addr, heartbeat.clone());
+    let _reader = world.reports.clone();
+    world.reports.data_partition_mut(id).remove_replica(&addr);
+    assert_eq!(hear_posted(&mut world, &addr, heartbeat), 1);
+    assert!(world.reports.data_partition(id).unwrap().replica(&addr).is_some());
+}
+
+#[test]
+fn a_report_is_read_again_after_another_heartbeat_has_overtaken_it() {
+    let mut world = World::one_zone(3);
+    let partition = settled(&mut world);
+    let addr = partition.hosts[0].clone();
+    let heartbeat = |leads| data_heartbeat(1000, 0, &[data_report(&partition, leads)]);
+    hear_posted(&mut world, &addr, heartbeat(true));
+    let (_, repeats) = without_repeats(&world, &addr, &heartbeat(true));
+    hear_posted(&mut world, &addr, heartbeat(false));
+    let rest = DataNodeHeartbeatResponse { partition_reports: List::EMPTY, ..heartbeat(true) };
+    apply_data_heartbeat(&world.moment(), &mut world.reports, &addr, rest, repeats);
+    assert_eq!(hear_posted(&mut world, &addr, heartbeat(true)), 1);
+}
+
+#[test]
+fn of_many_reports_only_that_of_a_changed_record_is_read_again() {
+    let mut world = World::one_zone(3);
+    let first = settled(&mut world);
+    let with_id = |id| DataPartition { partition_id: PartitionId(id), ..first.clone() };
+    (100..400).for_each(|id| world.put(with_id(id)));
+    let reports: Vec<_> = (100..400).map(|id| data_report(&with_id(id), true)).collect();
+    let (addr, heartbeat) = (&first.hosts[0], data_heartbeat(1000, 0, &reports));
+    assert_eq!(hear_posted(&mut world, addr, heartbeat.clone()), 300);
+    for id in (100..400).step_by(7) {
+        world.put(DataPartition { rd_only: true, ..with_id(id) });
+        assert_eq!(without_repeats(&world, addr, &heartbeat).0, [PartitionId(id)]);
+        hear_posted(&mut world, addr, heartbeat.clone());
+    }
+}
+
+#[test]
+fn the_use_of_a_volume_follows_reports_and_replicas_that_leave() {
+    let mut world = World::one_zone(3);
+    let one = settled(&mut world);
+    let mut other = DataPartition { partition_id: PartitionId(8), ..one.clone() };
+    world.put(other.clone());
+    let hear = |world: &mut World, host: usize, used: [u64; 2]| {
+        let report = |(of, used)| DataPartitionReport { used, ..data_report(of, false) };
+        let reports = [(&one, used[0]), (&other, used[1])].map(report);
+        world.hear_data(&one.hosts[host], data_heartbeat(1000, 0, &reports));
+        world.reports.used(one.vol_id, one.media_type)
+    };
+    assert_eq!(hear(&mut world, 0, [u64::MAX, 5]), u64::MAX);
+    assert_eq!(hear(&mut world, 0, [10, 5]), 15);
+    assert_eq!(hear(&mut world, 1, [3, 7]), 17, "the larger replica counts");
+    other.hosts.retain(|host| *host != one.hosts[1]);
+    world.put(other.clone());
+    let moment = world.moment();
+    check_volume(&moment, &mut world.reports, &moment.state.volumes[&one.vol_id]);
+    assert_eq!(world.reports.used(one.vol_id, one.media_type), 15);
+    world.reports.forget_data_partition(&one);
+    assert_eq!(world.reports.used(one.vol_id, one.media_type), 5);
+}
+
+#[test]
+fn a_node_that_is_asked_later_has_as_long_to_answer() {
+    let secs = Duration::from_secs;
+    let reports = Reports::new(secs(100)).asked_within(secs(36));
+    let at = |now| (reports.presumes(secs(now)), reports.data_liveness("a:1", secs(now)));
+    assert_eq!([at(153), at(154)], [(true, Liveness::Unknown), (false, Liveness::Inactive)]);
 }

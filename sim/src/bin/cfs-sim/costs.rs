@@ -2,6 +2,7 @@
 //! instructions from one call of [`part`] to the next.
 
 use cfs_master::api::guard::Asker;
+use cfs_master::env::storage::Pair;
 use cfs_master::features::answers::rules::{health, stops};
 use cfs_master::go;
 use cfs_master::ids::{Index, NodeId, NodeSetId, PartitionId, VolumeId};
@@ -15,7 +16,7 @@ use cfs_master::plan::data_partition::check_volume;
 use cfs_master::plan::reports::{apply_data_heartbeat, Repeats, Reports};
 use cfs_master::plan::rules::Rules;
 use cfs_master::plan::statistics::{refresh, Statistics};
-use cfs_master::state::{State, Txn};
+use cfs_master::state::{digest_of_stored, State, Txn};
 use cfs_master::view::client;
 use cfs_master::wire::opcode::Opcode;
 use cfs_master::wire::peer::Peer;
@@ -34,12 +35,16 @@ use std::time::Duration;
 const PARTITIONS: u64 = 100_000;
 const VOLUMES: u64 = 1_000;
 const NODES: u64 = 300;
+const SNAPSHOT_RECORDS: usize = 10_000;
 const WALL_SECS: i64 = 1_800_000_000;
 const DISK: &str = "/disk1";
 
 /// Does each piece of work once.
 pub fn run() -> u8 {
-    let mut state = state();
+    let pairs = pairs();
+    let snapshot: Vec<Pair> =
+        pairs.iter().map(|(k, v)| (k.clone(), v.clone())).take(SNAPSHOT_RECORDS).collect();
+    let mut state = State::from_pairs(pairs).expect("records of our own are readable");
     let mut reports = Reports::new(Duration::ZERO);
     let moment = Moment {
         state: Arc::new(state.clone()),
@@ -86,6 +91,9 @@ pub fn run() -> u8 {
     let command = txn.finish("costs", WALL_SECS);
     black_box(state.apply_bytes(Index(1), &command.to_bytes()));
     black_box(state.clone());
+    part("10,000 records of a snapshot, checked and loaded");
+    black_box(digest_of_stored(&snapshot));
+    let _loaded = black_box(State::from_pairs(snapshot));
     part("the end");
     0
 }
@@ -124,7 +132,7 @@ fn addr(node: u64) -> String {
     format!("10.0.{}.{}:17310", node / 256, node % 256)
 }
 
-fn state() -> State {
+fn pairs() -> BTreeMap<Vec<u8>, Vec<u8>> {
     let mut pairs: BTreeMap<Vec<u8>, Vec<u8>> = BTreeMap::new();
     let mut put = |key: String, value: Vec<u8>| pairs.insert(key.into_bytes(), value);
     for node in 1..=NODES {
@@ -149,7 +157,7 @@ fn state() -> State {
             put(partition.key(), partition.encode());
         }
     }
-    State::from_pairs(pairs).expect("records of our own are readable")
+    pairs
 }
 
 /// What a data node posts.
@@ -186,8 +194,8 @@ fn heartbeat(state: &State, addr: &str) -> Vec<u8> {
 /// As the leader does.
 fn take_in(moment: &Moment, reports: &mut Reports, body: &[u8]) {
     let posted = PostedHeartbeat::of(body).expect("a heartbeat");
-    let (node, last) = (posted.node, reports.last_of(posted.node));
-    let (unread, repeats) = Repeats::of(moment, &last, posted).expect("reports");
+    let node = posted.node;
+    let (unread, repeats) = Repeats::of(&moment.view(reports), posted).expect("reports");
     let task = Incoming::decode(&unread.rest()).expect("a task");
     let Ok(Response::DataNodeHeartbeat(response)) = task.response else { panic!("no heartbeat") };
     black_box(apply_data_heartbeat(moment, reports, node, *response, repeats));

@@ -1,7 +1,7 @@
 //! Compares what the records, the raft groups and the nodes say of each partition.
 
 use crate::ids::PartitionId;
-use crate::model::{DataPartition, PartitionKind, Volume};
+use crate::model::{DataPartition, Few, PartitionKind, Volume};
 use crate::plan::cluster::Cluster;
 use crate::plan::life::Life;
 use crate::plan::partition::{leader, lives, Findings, Found, Partition};
@@ -107,7 +107,7 @@ fn look<P: Partition>(cluster: &Cluster<'_>, partition: &P, found: &mut Vec<Mism
     }
 }
 
-fn addrs(peers: &[Peer]) -> impl Iterator<Item = &str> + Clone {
+fn addrs(peers: &Few<Peer>) -> impl Iterator<Item = &str> + Clone {
     peers.iter().map(|peer| peer.addr.as_str())
 }
 
@@ -157,7 +157,7 @@ mod tests {
         assert_eq!(look(&world), (1, vec![]));
 
         let mut leader = data_report(&partition, true);
-        leader.local_peers = partition.peers[..2].to_vec().into();
+        leader.local_peers = partition.peers.iter().take(2).cloned().collect();
         let mut unknown = data_report(&partition, false);
         unknown.partition_id = PartitionId(9);
         world.pass(1);

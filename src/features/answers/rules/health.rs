@@ -366,7 +366,7 @@ fn moves(cluster: &Cluster<'_>) -> Option<Problem> {
 fn new_leader(cluster: &Cluster<'_>) -> Option<Problem> {
     let age = cluster.reports.age(cluster.now);
     let mut new = Cases::default();
-    if age < cluster.rules.presumption() {
+    if cluster.reports.presumes(cluster.now) {
         new.add("it has just taken over", Some(age));
     }
     new.problem(

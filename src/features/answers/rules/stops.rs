@@ -156,7 +156,7 @@ mod tests {
         let volume = world.volume(1);
         let partitions = [(1, [1, 2, 3]), (2, [4, 5, 6])].map(|(id, nodes)| {
             let mut partition = world.data_partition(&volume, id);
-            partition.hosts = nodes.map(|node| data_addr(1, node)).to_vec();
+            partition.hosts = nodes.iter().map(|node| data_addr(1, *node)).collect();
             let peer = |addr: &String| world.state.peer(PartitionKind::Data, addr);
             partition.peers = partition.hosts.iter().filter_map(peer).collect();
             world.put(partition.clone());

@@ -61,10 +61,9 @@ pub fn may_join(
     to: &str,
 ) -> Result<(), Fault> {
     let leader = leader(cluster, mp).and_then(|leader| mp.replica(cluster.reports, &leader));
-    let reported =
-        leader.and_then(|replica| replica.local_peers.list(&mp.peers)).unwrap_or_default();
+    let reported = leader.and_then(|replica| replica.local_peers.list(&mp.peers));
     let mut members: BTreeSet<&str> =
-        reported.iter().chain(&mp.peers).map(|peer| peer.addr.as_str()).collect();
+        reported.into_iter().flatten().chain(&mp.peers).map(|peer| peer.addr.as_str()).collect();
     if !mp.has_host(from) {
         members.remove(from);
     }

@@ -265,8 +265,8 @@ fn checks_of_a_request_are_those_of_v3_5_3() {
     assert!(allowed::is_time(&recent, stage.world.wall()).is_err());
     assert!(allowed::is_time(&recent, stage.world.wall() + 1).is_ok());
     let two = MetaPartition {
-        hosts: mp.hosts[..2].to_vec(),
-        peers: mp.peers[..2].to_vec(),
+        hosts: mp.hosts.iter().take(2).cloned().collect(),
+        peers: mp.peers.iter().take(2).cloned().collect(),
         ..mp.clone()
     };
     let why = allowed::may_lose(&cluster, &two, &node(1), true).expect_err("two are the majority");

@@ -1,0 +1,68 @@
+//! Completes the views of a new leader with those of the last one, while nodes have not reported.
+//!
+//! Invariant: records and reports go first. An old view only says who leads a partition whose hosts
+//! are the same, and that it takes no writes. It is for clients, and nothing is decided by it.
+
+use super::data_partition::DataPartitionResponse;
+use super::meta_partition::MetaPartitionView;
+use crate::ids::PartitionId;
+use crate::model::PartitionStatus;
+use crate::plan::cluster::Cluster;
+use crate::plan::life::Life;
+use crate::plan::partition::{has_unheard_hosts, life};
+use std::collections::BTreeMap;
+
+/// Returns whether anything was taken from `old`.
+pub fn data_partitions(
+    cluster: &Cluster<'_>,
+    views: &mut [DataPartitionResponse],
+    old: Vec<DataPartitionResponse>,
+) -> bool {
+    let mut old: BTreeMap<_, _> = old.into_iter().map(|old| (old.partition_id, old)).collect();
+    let complete = |view: &mut DataPartitionResponse| {
+        let old = old.remove(&view.partition_id).filter(|old| old.hosts == view.hosts)?;
+        let record = &**cluster.state.data_partitions.get(&PartitionId(view.partition_id))?;
+        let takes_leader = view.leader_addr.is_empty()
+            && record.has_host(&old.leader_addr)
+            && life(cluster, record, &old.leader_addr) == Life::Unknown;
+        let takes_status = view.status == PartitionStatus::READ_WRITE.0
+            && old.status != view.status
+            && has_unheard_hosts(cluster, record);
+        if takes_leader {
+            view.leader_addr = old.leader_addr;
+        }
+        if takes_status {
+            view.status = PartitionStatus::READ_ONLY.0;
+        }
+        (takes_leader || takes_status).then_some(())
+    };
+    views.iter_mut().filter_map(complete).count() > 0
+}
+
+/// The same for meta partitions. Their leader comes with what it counted.
+pub fn meta_partitions(
+    cluster: &Cluster<'_>,
+    views: &mut [MetaPartitionView],
+    old: Vec<MetaPartitionView>,
+) -> bool {
+    let mut old: BTreeMap<_, _> = old.into_iter().map(|old| (old.partition_id, old)).collect();
+    let complete = |view: &mut MetaPartitionView| {
+        let old = old.remove(&view.partition_id).filter(|old| old.members == view.members)?;
+        let record = &**cluster.state.meta_partitions.get(&PartitionId(view.partition_id))?;
+        let takes_leader = view.leader_addr.is_empty()
+            && record.has_host(&old.leader_addr)
+            && life(cluster, record, &old.leader_addr) == Life::Unknown;
+        takes_leader.then(|| {
+            *view = MetaPartitionView {
+                start: record.start,
+                end: record.end,
+                status: view.status,
+                is_recover: record.is_recover,
+                freeze: record.freeze.0,
+                last_del_replica_time: record.last_del_replica_time,
+                ..old
+            }
+        })
+    };
+    views.iter_mut().filter_map(complete).count() > 0
+}
