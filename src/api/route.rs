@@ -36,6 +36,8 @@ pub struct Route {
     /// Who may ask, where rights are enforced.
     pub role: Role,
     pub unless: Option<Unless>,
+    /// Some of its requests only read, or all do.
+    pub may_only_read: bool,
     /// What the route does, in one line of the OpenAPI document.
     pub purpose: &'static str,
     /// What a ticket must allow when the configuration says `authenticate`.
@@ -196,6 +198,7 @@ pub const fn route(
         effect,
         role,
         unless: None,
+        may_only_read: matches!(effect, Effect::Read),
         purpose,
         ticket: None,
         open: false,
@@ -253,6 +256,11 @@ impl Route {
         role: Role,
     ) -> Self {
         Self { unless: Some(Unless { param, values, role }), ..self }
+    }
+
+    /// Some requests to this route only read. So the leader confirms its leadership first.
+    pub const fn or_reads(self) -> Self {
+        Self { may_only_read: true, ..self }
     }
 
     pub const fn limiter(self, name: &'static str) -> Self {

@@ -200,8 +200,7 @@ impl Service {
         if route.served != Served::Any && matches!(leadership, Leadership::Leader { .. }) {
             let deadline = self.master.env.now() + limits::CONFIRM_LEADERSHIP_TIMEOUT;
             let leads = self.master.raft().role().leads()
-                && (route.effect != Effect::Read
-                    || self.master.confirm_leadership(deadline).await.is_ok());
+                && (!route.may_only_read || self.master.confirm_leadership(deadline).await.is_ok());
             if !leads {
                 return Ok((Decision::Wait("no leader".into()), None));
             }

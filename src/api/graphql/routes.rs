@@ -17,10 +17,12 @@ pub const ROUTES: &[Route] = &[
     open("/api/cluster", GET_POST, Leader, Change, Admin, "GraphQL")
         .body("graphql.httpPostBody", r#"{"query": "query { clusterView { name } }"}"#)
         .awaited()
+        .or_reads()
         .to(&cluster),
     open("/api/user", GET_POST, Leader, Change, Admin, "GraphQL")
         .body("graphql.httpPostBody", r#"{"query": "query { listUserInfo { user_id } }"}"#)
         .awaited()
+        .or_reads()
         .to(&user),
 ];
 

@@ -24,6 +24,7 @@ pub const ROUTES: &[Route] = &[
     )
     .reads(&[must("name", Text), must("op", U64), may("ip", Text)])
     .unless("op", &["0", "3"], Owner)
+    .or_reads()
     .to(&acl),
     open(
         "/admin/uidOp",
@@ -35,6 +36,7 @@ pub const ROUTES: &[Route] = &[
     )
     .reads(&[must("name", Text), must("op", U64), may("uid", U32), may("capacity", U64)])
     .unless("op", &["0", "3"], Owner)
+    .or_reads()
     .to(&uid),
 ];
 
