@@ -219,7 +219,7 @@ impl LeaderTasks {
             return None;
         }
         let term = role.term;
-        master.live().moves.begin(&master.state(), term);
+        master.live().moves.begin(&master.state(), term, master.env.now().0);
         let mut tasks = Vec::new();
         let (ends, ended) = mpsc::unbounded_channel();
         let (moves, lasting) =

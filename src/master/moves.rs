@@ -110,9 +110,12 @@ struct MoveProgress {
 impl MoveTracker {
     /// Work on the moves begins, maybe not for the first time in this term: what was asked before the
     /// panic of a task may still be done.
-    pub(crate) fn begin(&mut self, state: &State, term: Term) {
+    pub(crate) fn begin(&mut self, state: &State, term: Term, now: Duration) {
         for mv in state.moves.values().filter(|mv| mv.term == term && mv.phase != Phase::Waiting) {
             self.progress(mv).memory.in_doubt = true;
+        }
+        for (key, _) in state.leftovers.iter().filter(|(_, left)| left.term == term) {
+            self.known(key, now).lost = Some(now);
         }
     }
 
