@@ -9,7 +9,7 @@ use crate::ids::PartitionId;
 use crate::model::PartitionStatus;
 use crate::plan::cluster::Cluster;
 use crate::plan::life::Life;
-use crate::plan::partition::{has_unheard_hosts, life};
+use crate::plan::partition::{has_unheard_hosts, life, Partition};
 use std::collections::BTreeMap;
 
 /// Returns whether anything was taken from `old`.
@@ -22,9 +22,8 @@ pub fn data_partitions(
     let complete = |view: &mut DataPartitionResponse| {
         let old = old.remove(&view.partition_id).filter(|old| old.hosts == view.hosts)?;
         let record = &**cluster.state.data_partitions.get(&PartitionId(view.partition_id))?;
-        let takes_leader = view.leader_addr.is_empty()
-            && record.has_host(&old.leader_addr)
-            && life(cluster, record, &old.leader_addr) == Life::Unknown;
+        let takes_leader =
+            view.leader_addr.is_empty() && may_lead(cluster, record, &old.leader_addr);
         let takes_status = view.status == PartitionStatus::READ_WRITE.0
             && old.status != view.status
             && has_unheard_hosts(cluster, record);
@@ -49,9 +48,8 @@ pub fn meta_partitions(
     let complete = |view: &mut MetaPartitionView| {
         let old = old.remove(&view.partition_id).filter(|old| old.members == view.members)?;
         let record = &**cluster.state.meta_partitions.get(&PartitionId(view.partition_id))?;
-        let takes_leader = view.leader_addr.is_empty()
-            && record.has_host(&old.leader_addr)
-            && life(cluster, record, &old.leader_addr) == Life::Unknown;
+        let takes_leader =
+            view.leader_addr.is_empty() && may_lead(cluster, record, &old.leader_addr);
         takes_leader.then(|| {
             *view = MetaPartitionView {
                 start: record.start,
@@ -65,4 +63,9 @@ pub fn meta_partitions(
         })
     };
     views.iter_mut().filter_map(complete).count() > 0
+}
+
+/// The last leader of a partition is still a host, and nothing is known of it.
+fn may_lead(cluster: &Cluster<'_>, record: &impl Partition, addr: &str) -> bool {
+    record.has_host(addr) && life(cluster, record, addr) == Life::Unknown
 }
