@@ -7,6 +7,7 @@
 //! v3.5.3 master opens as it is. Knows nothing of what the keys mean.
 #![allow(clippy::disallowed_methods, reason = "the seams' real side")]
 
+mod install;
 mod portable;
 mod stopped;
 
@@ -71,6 +72,26 @@ fn open(
     })
 }
 
+fn options() -> Options {
+    let mut options = Options::default();
+    options.create_if_missing(true);
+    options.set_compression_type(DBCompressionType::None);
+    options.set_write_buffer_size(WRITE_BUFFER_BYTES);
+    options.set_level_zero_file_num_compaction_trigger(TABLES_UNMERGED_MAX);
+    options.set_bytes_per_sync(WRITTEN_BACK_BYTES);
+    options.set_wal_bytes_per_sync(WRITTEN_BACK_BYTES);
+    let mut tables = BlockBasedOptions::default();
+    tables.set_block_size(BLOCK_BYTES);
+    tables.disable_cache();
+    options.set_block_based_table_factory(&tables);
+    options.set_keep_log_file_num(TEXT_LOGS_KEPT);
+    // Calls return their errors. On a full disk, a log line that does not fit would abort the
+    // process: Debian builds the library with debug assertions.
+    options.set_log_level(LogLevel::Fatal);
+    options.set_max_open_files(TABLES_OPEN_MAX);
+    options
+}
+
 struct RocksStore {
     reads: Reads<Arc<DB>>,
     writes: Option<mpsc::Sender<Write>>,
@@ -98,28 +119,14 @@ impl RocksStore {
         // The records have the secret keys of all users.
         let new = fs::DirBuilder::new().recursive(true).mode(0o700).create(&dir);
         new.map_err(|e| failed(e.to_string()))?;
-        let mut options = Options::default();
-        options.create_if_missing(true);
-        options.set_compression_type(DBCompressionType::None);
-        options.set_write_buffer_size(WRITE_BUFFER_BYTES);
-        options.set_level_zero_file_num_compaction_trigger(TABLES_UNMERGED_MAX);
-        options.set_bytes_per_sync(WRITTEN_BACK_BYTES);
-        options.set_wal_bytes_per_sync(WRITTEN_BACK_BYTES);
-        let mut tables = BlockBasedOptions::default();
-        tables.set_block_size(BLOCK_BYTES);
-        tables.disable_cache();
-        options.set_block_based_table_factory(&tables);
-        options.set_keep_log_file_num(TEXT_LOGS_KEPT);
-        // Calls return their errors. On a full disk, a log line that does not fit would abort the
-        // process: Debian builds the library with debug assertions.
-        options.set_log_level(LogLevel::Fatal);
-        options.set_max_open_files(TABLES_OPEN_MAX);
+        let mut options = options();
         options.set_wal_recovery_mode(recovery);
         let opened = DB::open(&options, &dir).map_err(|e| match e.kind() {
             ErrorKind::Corruption => failed(format!("the store is damaged ({e}). While a quorum of the other masters is up, remove this one, empty its directories and add it again")),
             _ => failed(e.to_string()),
         });
         let db = Arc::new(opened?);
+        install::forget_unfinished(&db);
         // Without the directory's own entry a master would look emptied after a power failure.
         if let Some(parent) = dir.parent().filter(|parent| !parent.as_os_str().is_empty()) {
             fs::File::open(parent)
@@ -213,15 +220,14 @@ impl Writer {
         let syncs_at = writes.iter().rposition(synced);
         let mut finished = Vec::with_capacity(writes.len());
         for (at, Write { work, done }) in writes.into_iter().enumerate() {
-            let batch = match work {
-                Work::Batch(batch, _) => Ok(plain_batch(batch)),
-                Work::Install(pairs) => self.install_batch(pairs),
-            };
             if self.broken.is_none() {
-                self.broken = batch
-                    .and_then(|batch| self.write_one(batch, syncs_at == Some(at)))
-                    .err()
-                    .map(|e| e.to_string());
+                let written = match work {
+                    Work::Batch(batch, _) => {
+                        self.write_one(plain_batch(batch), syncs_at == Some(at))
+                    }
+                    Work::Install(pairs) => install::install(&self.db, pairs),
+                };
+                self.broken = written.err().map(|e| e.to_string());
             }
             finished.push(done);
         }
@@ -245,19 +251,6 @@ impl Writer {
         let mut options = WriteOptions::default();
         options.set_sync(sync);
         self.db.write_opt(batch, &options)
-    }
-
-    /// One batch that empties the store and fills it again.
-    fn install_batch(&self, pairs: Vec<Pair>) -> Result<WriteBatch, rocksdb::Error> {
-        let mut batch = WriteBatch::default();
-        if let Some(last) = self.db.iterator(IteratorMode::End).next().transpose()? {
-            batch.delete_range(&b""[..], &last.0);
-            batch.delete(&last.0);
-        }
-        for (key, value) in pairs {
-            batch.put(key, value);
-        }
-        Ok(batch)
     }
 }
 
@@ -420,7 +413,11 @@ mod tests {
             .unwrap();
         assert_eq!(keys(store.as_ref()), ["b", "c"]);
         drop(store);
+        let unfinished = dir.path().join("snapshot.new");
+        assert!(!unfinished.exists());
+        fs::write(&unfinished, "cut short by a crash").unwrap();
         let store = open(dir.path()).await;
+        assert!(!unfinished.exists());
         assert_eq!(keys(store.as_ref()), ["b", "c"]);
         assert_eq!(store.get(b"b").unwrap().unwrap(), b"new");
     }
