@@ -1,5 +1,6 @@
 //! Data partitions as replies show them.
 
+use super::replica_report::ReplicaReport;
 use crate::go::{self, json::uint_keys, GoTime, List};
 use crate::ids::PartitionId;
 use crate::model::{
@@ -12,7 +13,7 @@ use crate::plan::partition::Partition;
 use crate::plan::reports::{DataPartitionReports, DataReplica as Reported};
 use crate::plan::volume::Facts;
 use crate::wire::peer::Peer;
-use crate::wire::report::{DataPartitionReport, StatOfStorageClass};
+use crate::wire::report::StatOfStorageClass;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
@@ -240,8 +241,8 @@ pub struct DiscardDataPartitionInfos {
 /// Reply of `/client/disk/partitions`.
 #[derive(Clone, Debug, Default, Serialize)]
 #[serde(rename_all = "PascalCase")]
-pub struct DiskDataPartitionsView {
-    pub data_partitions: List<DataPartitionReport>,
+pub struct DiskDataPartitionsView<'a> {
+    pub data_partitions: List<ReplicaReport<'a>>,
 }
 
 /// Used sizes of replicas may differ by this much, bytes.
@@ -348,20 +349,11 @@ impl DiscardDataPartitionInfos {
     }
 }
 
-impl DiskDataPartitionsView {
+impl<'a> DiskDataPartitionsView<'a> {
     /// What a node last reported of the partitions on one of its disks.
-    pub fn of(cluster: &Cluster<'_>, node: &DataNode, disk: &str) -> Self {
-        let reports = super::node::DataNodeInfo::partition_reports(
-            cluster,
-            &node.addr,
-            cluster.data_node(&node.addr),
-        );
-        Self {
-            data_partitions: reports
-                .into_iter()
-                .filter(|report| report.disk_path == disk)
-                .collect(),
-        }
+    pub fn of(cluster: &Cluster<'a>, node: &DataNode, disk: &str) -> Self {
+        let reports = ReplicaReport::by(cluster, &node.addr).into_iter();
+        Self { data_partitions: reports.filter(|report| report.disk() == disk).collect() }
     }
 }
 

@@ -57,7 +57,7 @@ pub struct NodeSetInfo {
     pub meta_nodes: List<MetaNodeInfo>,
     pub data_used: u64,
     pub data_total: u64,
-    pub data_nodes: List<DataNodeInfo>,
+    pub data_nodes: List<DataNodeInfo<'static>>,
 }
 
 /// The domain that always exists.
@@ -155,35 +155,10 @@ impl NodeSetInfo {
         cluster: &Cluster<'_>,
         set: NodeSetId,
         selectors: &Selectors,
-    ) -> Vec<DataNodeInfo> {
-        let brief = |full: DataNodeInfo| DataNodeInfo {
-            total_weight: full.total_weight,
-            used_weight: full.used_weight,
-            available_space: full.available_space,
-            id: full.id,
-            zone: full.zone,
-            addr: full.addr,
-            report_time: full.report_time,
-            is_active: full.is_active,
-            is_write_able: full.is_write_able,
-            usage_ratio: full.usage_ratio,
-            selected_times: full.selected_times,
-            data_partition_count: full.data_partition_count,
-            node_set_id: full.node_set_id,
-            max_dp_cnt_limit: full.max_dp_cnt_limit,
-            ..DataNodeInfo::default()
-        };
+    ) -> Vec<DataNodeInfo<'static>> {
+        let chosen = |addr| selectors.times_chosen(PartitionKind::Data, addr);
         let nodes = cluster.state.data_nodes_of_set(set);
-        nodes
-            .map(|node| {
-                brief(DataNodeInfo::of(
-                    cluster,
-                    node,
-                    false,
-                    selectors.times_chosen(PartitionKind::Data, &node.addr),
-                ))
-            })
-            .collect()
+        nodes.map(|node| DataNodeInfo::brief(cluster, node, chosen(&node.addr))).collect()
     }
 
     fn meta_nodes(

@@ -18,11 +18,11 @@ const NEW_SINCE_BACKUP_MAX: u64 = 100_000;
 
 /// A data partition and the disk that holds it.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
-pub struct PartitionOnDisk {
+pub struct PartitionOnDisk<'a> {
     #[serde(rename = "PartitionId")]
     pub partition_id: u64,
     #[serde(rename = "Disk")]
-    pub disk: String,
+    pub disk: &'a str,
 }
 
 /// Data partitions that the node may hold, without the discarded ones if `ignore_discarded`.
@@ -64,14 +64,12 @@ pub fn and_unknown(state: &State, kind: PartitionKind, mut held: Vec<u64>) -> Ve
 
 /// The disks of those data partitions. A node sets aside a replica that is missing here or has
 /// another disk, but compares nothing with an empty list. So it is empty while any disk is unknown.
-pub fn disks(state: &State, addr: &str, partitions: &[u64]) -> Vec<PartitionOnDisk> {
-    let disk =
-        |dp: &DataPartition| dp.disk_on(addr).filter(|disk| !disk.is_empty()).map(str::to_owned);
+pub fn disks<'a>(state: &'a State, addr: &str, partitions: &[u64]) -> Vec<PartitionOnDisk<'a>> {
     let record_of = records(state, addr);
     let on_disk = |id: &u64| {
         let record = record_of(PartitionId(*id))?;
-        let disk = match disk(record) {
-            None if mutant!("a disk that is not known is listed") => String::new(),
+        let disk = match record.disk_on(addr).filter(|disk| !disk.is_empty()) {
+            None if mutant!("a disk that is not known is listed") => "",
             disk => disk?,
         };
         Some(PartitionOnDisk { partition_id: *id, disk })

@@ -1,14 +1,14 @@
 //! Data nodes and meta nodes as replies show them.
 
 use super::held::{self, PartitionOnDisk};
+use super::replica_report::ReplicaReport;
 use crate::go::{GoTime, List};
 use crate::ids::NodeId;
-use crate::model::{DataNode, DataPartition, MetaNode, MetaPartition, PartitionKind};
+use crate::model::{DataNode, MetaNode, MetaPartition, PartitionKind};
 use crate::plan::cluster::Cluster;
-use crate::plan::reports::DataNodeReport;
 use crate::plan::usable;
 use crate::wire::peer::Peer;
-use crate::wire::report::{DataPartitionReport, MetaPartitionReport, OpLog};
+use crate::wire::report::{MetaPartitionReport, OpLog};
 use serde::Serialize;
 use std::collections::BTreeMap;
 
@@ -66,7 +66,7 @@ pub struct InvalidNodeView {
 /// Reply of `/dataNode/get`. Absent lists are null as long as the node has not reported.
 #[derive(Clone, Debug, Default, Serialize)]
 #[serde(rename_all = "PascalCase")]
-pub struct DataNodeInfo {
+pub struct DataNodeInfo<'a> {
     pub total_weight: u64,
     pub used_weight: u64,
     pub available_space: u64,
@@ -83,12 +83,12 @@ pub struct DataNodeInfo {
     pub is_write_able: bool,
     pub usage_ratio: f64,
     pub selected_times: u64,
-    pub data_partition_reports: List<DataPartitionReport>,
+    pub data_partition_reports: List<ReplicaReport<'a>>,
     pub data_partition_count: u32,
     #[serde(rename = "NodeSetID")]
     pub node_set_id: u64,
     pub persistence_data_partitions: List<u64>,
-    pub persistence_data_partitions_with_disk_path: List<PartitionOnDisk>,
+    pub persistence_data_partitions_with_disk_path: List<PartitionOnDisk<'a>>,
     pub all_disks: List<String>,
     pub bad_disks: List<String>,
     pub lost_disks: List<String>,
@@ -234,10 +234,36 @@ impl InvalidNodeView {
     }
 }
 
-impl DataNodeInfo {
-    /// Everything about a data node. `selected` is how often placement chose it.
+impl<'a> DataNodeInfo<'a> {
+    /// What fault domains show of a data node. `selected` is how often placement chose it.
+    pub fn brief(cluster: &Cluster<'_>, node: &DataNode, selected: u64) -> Self {
+        let (report, liveness) = cluster.heard_data_node(&node.addr);
+        Self {
+            total_weight: report.total,
+            used_weight: report.used,
+            available_space: report.available,
+            id: node.id.0,
+            zone: node.effective_zone_name().to_owned(),
+            addr: node.addr.clone(),
+            report_time: GoTime::of_secs(if report.heard_wall_secs == 0 {
+                cluster.wall_of(cluster.reports.since())
+            } else {
+                report.heard_wall_secs
+            }),
+            is_active: liveness.is_active(),
+            is_write_able: usable::data_node_writable(node, report, liveness),
+            usage_ratio: report.usage_ratio(),
+            selected_times: selected,
+            data_partition_count: report.partition_count,
+            node_set_id: node.node_set_id.0,
+            max_dp_cnt_limit: usable::data_partition_limit(node, cluster.rules),
+            ..Self::default()
+        }
+    }
+
+    /// Everything about it.
     pub fn of(
-        cluster: &Cluster<'_>,
+        cluster: &Cluster<'a>,
         node: &DataNode,
         ignore_discarded: bool,
         selected: u64,
@@ -246,27 +272,10 @@ impl DataNodeInfo {
         let held = held::data_partitions(cluster.state, &node.addr, ignore_discarded);
         let held = held::and_unknown(cluster.state, PartitionKind::Data, held);
         Self {
-            total_weight: report.total,
-            used_weight: report.used,
-            available_space: report.available,
-            id: node.id.0,
-            zone: node.effective_zone_name().to_owned(),
-            addr: node.addr.clone(),
             raft_heartbeat_port: node.heartbeat_port.clone(),
             raft_replica_port: node.replica_port.clone(),
-            report_time: GoTime::of_secs(if report.heard_wall_secs == 0 {
-                cluster.wall_of(cluster.reports.since())
-            } else {
-                report.heard_wall_secs
-            }),
-            is_active: liveness.is_active(),
             to_be_offline: node.to_be_offline,
-            is_write_able: usable::data_node_writable(node, report, liveness),
-            usage_ratio: report.usage_ratio(),
-            selected_times: selected,
-            data_partition_reports: Self::partition_reports(cluster, &node.addr, report),
-            data_partition_count: report.partition_count,
-            node_set_id: node.node_set_id.0,
+            data_partition_reports: ReplicaReport::by(cluster, &node.addr),
             persistence_data_partitions_with_disk_path: held::disks(
                 cluster.state,
                 &node.addr,
@@ -284,7 +293,6 @@ impl DataNodeInfo {
                 liveness,
                 cluster.rules,
             ),
-            max_dp_cnt_limit: usable::data_partition_limit(node, cluster.rules),
             cpu_util: report.cpu_util,
             io_util: report.io_utils.clone(),
             decommissioned_disk: node.decommissioned_disks.iter().cloned().collect(),
@@ -298,54 +306,9 @@ impl DataNodeInfo {
             media_type: node.effective_media_type(cluster.rules.legacy_media_type).0,
             disk_op_logs: report.disk_op_logs.clone(),
             dp_op_logs: report.partition_op_logs.clone(),
-            ..Self::default()
+            ..Self::brief(cluster, node, selected)
         }
     }
-
-    /// The partition reports of the last heartbeat, rebuilt from what is kept; nil if it had none.
-    pub fn partition_reports(
-        cluster: &Cluster<'_>,
-        addr: &str,
-        report: &DataNodeReport,
-    ) -> List<DataPartitionReport> {
-        if report.strays.is_nil() {
-            return List::NIL;
-        }
-        let record_of = held::records(cluster.state, addr);
-        let known = report.partitions.iter();
-        let known = known.filter_map(|id| partition_report(cluster, addr, record_of(*id)?));
-        known.chain(report.strays.iter().cloned()).collect::<Vec<_>>().into()
-    }
-}
-
-fn partition_report(
-    cluster: &Cluster<'_>,
-    addr: &str,
-    record: &DataPartition,
-) -> Option<DataPartitionReport> {
-    let id = record.partition_id;
-    let replica = cluster.reports.data_partition(id)?.replica(addr)?;
-    Some(DataPartitionReport {
-        vol_name: record.vol_name.clone(),
-        partition_id: id,
-        partition_status: i64::from(replica.status.0),
-        total: replica.contents.total,
-        used: replica.contents.used,
-        disk_path: replica.contents.disk.to_string(),
-        is_leader: replica.is_leader,
-        extent_count: i64::from(replica.contents.extent_count),
-        need_compare: replica.contents.needs_compare,
-        decommission_repair_progress: replica.contents.repair_progress,
-        local_peers: replica
-            .local_peers
-            .list(&record.peers)
-            .map_or(List::NIL, |peers| peers.to_vec().into()),
-        trigger_disk_error: replica.contents.trigger_disk_error,
-        forbid_write_op_of_proto_ver0: replica.forbids_proto_0,
-        read_only_reasons: replica.read_only_reasons,
-        is_missing_tiny_extent: replica.contents.is_missing_tiny_extent,
-        is_repairing: replica.contents.is_repairing,
-    })
 }
 
 impl MetaNodeInfo {

@@ -217,9 +217,9 @@ pub async fn get(ctx: Ctx) -> Result<Reply, Fault> {
     kept(&ctx, || {
         let node = known(&ctx.master.state(), &addr)?;
         let selected = ctx.master.live().selectors.times_chosen(PartitionKind::Data, &addr);
-        Ok(Reply::ok(&look(&ctx, |cluster| {
-            DataNodeInfo::of(cluster, &node, ignore_discarded, selected)
-        })))
+        Ok(look(&ctx, |cluster| {
+            Reply::ok(&DataNodeInfo::of(cluster, &node, ignore_discarded, selected))
+        }))
     })
 }
 

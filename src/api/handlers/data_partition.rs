@@ -561,5 +561,5 @@ pub async fn on_disk(ctx: Ctx) -> Result<Reply, Fault> {
     let addr = ctx.addr(&p).await?;
     let disk = p.required("disk")?;
     let node = data_node::known(&ctx.master.state(), &addr)?;
-    Ok(Reply::ok(&look(&ctx, |cluster| DiskDataPartitionsView::of(cluster, &node, disk))))
+    Ok(look(&ctx, |cluster| Reply::ok(&DiskDataPartitionsView::of(cluster, &node, disk))))
 }

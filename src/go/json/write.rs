@@ -67,7 +67,8 @@ impl Open<'_> {
         value.serialize(Encoder { out: self.out })
     }
 
-    /// Names come from our source, and need no escapes.
+    /// Names come from our source, and need no escapes. Inlined, they are copied without a call.
+    #[inline(always)]
     fn field<T: Serialize + ?Sized>(&mut self, name: &'static str, value: &T) -> Result<(), Error> {
         self.comma();
         self.out.push(b'"');
@@ -367,6 +368,7 @@ impl ser::SerializeStruct for StructEncoder<'_> {
     type Ok = ();
     type Error = Error;
 
+    #[inline(always)]
     fn serialize_field<T: Serialize + ?Sized>(
         &mut self,
         key: &'static str,
@@ -374,7 +376,7 @@ impl ser::SerializeStruct for StructEncoder<'_> {
     ) -> Result<(), Error> {
         match self {
             Self::Fields(open) => open.field(key, value),
-            Self::Raw(out) => write!(out, "{}", Plain(value)).map_err(Error::io),
+            Self::Raw(out) => write_raw(out, value),
         }
     }
 
@@ -384,6 +386,11 @@ impl ser::SerializeStruct for StructEncoder<'_> {
         }
         Ok(())
     }
+}
+
+#[cold]
+fn write_raw<T: Serialize + ?Sized>(out: &mut Vec<u8>, value: &T) -> Result<(), Error> {
+    write!(out, "{}", Plain(value)).map_err(Error::io)
 }
 
 /// A text without quotes.

@@ -1,0 +1,92 @@
+//! What a data node last reported of its replicas, rebuilt from what is kept. A node has thousands,
+//! so nothing is copied.
+
+use super::held;
+use crate::go::List;
+use crate::ids::PartitionId;
+use crate::model::{DataPartition, Few};
+use crate::plan::cluster::Cluster;
+use crate::plan::reports::DataReplica;
+use crate::wire::peer::Peer;
+use crate::wire::report::DataPartitionReport;
+use serde::Serialize;
+
+/// One report. Both kinds look the same.
+#[derive(Clone, Debug, Serialize)]
+#[serde(untagged)]
+pub enum ReplicaReport<'a> {
+    Known(Known<'a>),
+    /// No record names this replica.
+    Stray(&'a DataPartitionReport),
+}
+
+/// The fields of [`DataPartitionReport`].
+#[derive(Clone, Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub struct Known<'a> {
+    vol_name: &'a str,
+    #[serde(rename = "PartitionID")]
+    partition_id: PartitionId,
+    partition_status: i8,
+    total: u64,
+    used: u64,
+    disk_path: &'a str,
+    is_leader: bool,
+    extent_count: u32,
+    need_compare: bool,
+    decommission_repair_progress: f64,
+    local_peers: Option<&'a Few<Peer>>,
+    trigger_disk_error: bool,
+    forbid_write_op_of_proto_ver0: bool,
+    read_only_reasons: u32,
+    is_missing_tiny_extent: bool,
+    is_repairing: bool,
+}
+
+impl<'a> ReplicaReport<'a> {
+    /// Those of the node's last heartbeat; nil if it had none.
+    pub fn by(cluster: &Cluster<'a>, addr: &str) -> List<Self> {
+        let (node, reports) = (cluster.data_node(addr), cluster.reports);
+        if node.strays.is_nil() {
+            return List::NIL;
+        }
+        let record_of = held::records(cluster.state, addr);
+        // In short passes the processor fetches from memory for several replicas at a time.
+        let found = |id: &PartitionId| Some((record_of(*id)?, reports.data_partition(*id)?));
+        let found: Vec<_> = node.partitions.iter().filter_map(found).collect();
+        let replicas =
+            found.into_iter().filter_map(|(record, it)| Some((record, it.replica(addr)?)));
+        let replicas: Vec<_> = replicas.collect();
+        let known = replicas.into_iter().map(|(record, replica)| Self::known(record, replica));
+        known.chain(node.strays.iter().map(Self::Stray)).collect::<Vec<_>>().into()
+    }
+
+    fn known(record: &'a DataPartition, replica: &'a DataReplica) -> Self {
+        let contents = &replica.contents;
+        Self::Known(Known {
+            vol_name: &record.vol_name,
+            partition_id: record.partition_id,
+            partition_status: replica.status.0,
+            total: contents.total,
+            used: contents.used,
+            disk_path: &contents.disk,
+            is_leader: replica.is_leader,
+            extent_count: contents.extent_count,
+            need_compare: contents.needs_compare,
+            decommission_repair_progress: contents.repair_progress,
+            local_peers: replica.local_peers.list(&record.peers),
+            trigger_disk_error: contents.trigger_disk_error,
+            forbid_write_op_of_proto_ver0: replica.forbids_proto_0,
+            read_only_reasons: replica.read_only_reasons,
+            is_missing_tiny_extent: contents.is_missing_tiny_extent,
+            is_repairing: contents.is_repairing,
+        })
+    }
+
+    pub fn disk(&self) -> &str {
+        match self {
+            Self::Known(known) => known.disk_path,
+            Self::Stray(stray) => &stray.disk_path,
+        }
+    }
+}
