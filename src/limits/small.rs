@@ -43,7 +43,7 @@ limits! {
     /// Committed entries that wait for the state machine, bytes; the driver waits when there are more.
     apply_backlog_bytes_max: usize = 64 << 20, small: 1 << 10;
     /// Entries of the raft log kept in memory, bytes.
-    log_cache_bytes_max: usize = 16 << 20, small: 1 << 10;
+    log_cache_bytes_max: usize = 4 << 20, small: 1 << 10;
     /// Messages waiting for one peer; the oldest is dropped for a further one.
     peer_queue_max: usize = 512, small: 8;
     /// A snapshot's pairs in one frame, bytes, unless a single one is larger.
