@@ -18,7 +18,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-const MASTERS: usize = 3;
+pub const MASTERS: usize = 3;
 /// Fewer than the changes that are made while a master is away.
 const LOGS_KEPT: u64 = 2_000;
 /// Data partitions that one request creates. The Go master refuses more.

@@ -1,5 +1,8 @@
 //! The least that a request costs: the master's HTTP library on one thread, with nothing behind it.
+//! A change also waits for the disk.
 
+use crate::cluster::MASTERS;
+use crate::figure::{Figure, Number, RATE};
 use bytes::Bytes;
 use cfs_master::env::tokio::production;
 use cfs_sim::http::HyperIo;
@@ -8,9 +11,11 @@ use http_body_util::Full;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use std::convert::Infallible;
-use std::io;
+use std::io::{self, Write};
 use std::net::SocketAddr;
 use std::process::Stdio;
+use std::thread;
+use std::time::{Duration, Instant};
 use tokio::io::AsyncReadExt;
 use tokio::process::{Child, Command};
 
@@ -35,4 +40,24 @@ pub async fn serve(addr: SocketAddr) -> io::Result<()> {
         };
         tokio::spawn(http1::Builder::new().serve_connection(HyperIo(stream), service_fn(answer)));
     }
+}
+
+pub const DISK: &str = "synced writes of a log, beside two others";
+
+/// The masters share a disk, and each syncs a change before it counts.
+pub fn disk() -> io::Result<Figure> {
+    const LASTS: Duration = Duration::from_secs(2);
+    let log = || {
+        let (mut file, begun, mut writes) = (tempfile::tempfile()?, Instant::now(), 0.0);
+        while begun.elapsed() < LASTS {
+            file.write_all(&[b'x'; 2_000])?;
+            file.sync_data()?;
+            writes += 1.0;
+        }
+        Ok(writes / LASTS.as_secs_f64())
+    };
+    let logs = [(); MASTERS].map(|()| thread::spawn(log));
+    let rates = logs.into_iter().map(|log| log.join().expect("it does not panic"));
+    let rate = rates.sum::<io::Result<f64>>()? / MASTERS as f64;
+    Ok(Figure::new(DISK, &[Number(rate, RATE)]))
 }

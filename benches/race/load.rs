@@ -76,6 +76,9 @@ pub const TOGETHER: [Row; 3] = [
     Row { every: Duration::from_millis(20), ..row(ONE_RECORD, "", 2) },
 ];
 
+/// Reads and changes without a pause.
+pub const FULL: [Row; 2] = [row(ONE_THING, "", 32), row(ONE_RECORD, "", 16)];
+
 /// Enough changes that a master which was away meanwhile needs a snapshot, and changes while it gets
 /// one.
 pub const AWAY: Row = row(ONE_RECORD, "", 64);

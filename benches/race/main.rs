@@ -18,7 +18,7 @@ use cfs_master::env::tokio::production;
 use clap::Parser;
 use cluster::Cluster;
 use figure::{Figure, Number};
-use load::{Row, Server, AWAY, BACK, FLOOR, OURS, ROWS, TOGETHER};
+use load::{Row, Server, AWAY, BACK, FLOOR, FULL, OURS, ROWS, TOGETHER};
 use serde_json::{json, Map};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -45,7 +45,7 @@ pub struct Size {
     /// Only rows whose name has this in it
     #[arg(long, default_value = "")]
     only: String,
-    /// Minutes for which callers go on at the end, while changes of leader are counted
+    /// Minutes of full load at the end, while changes of leader are counted
     #[arg(long, default_value_t = 0)]
     hold: u64,
     /// Be the server without a master
@@ -69,11 +69,11 @@ async fn main() -> Result<(), String> {
     if size.volumes < 2 || size.nodes < 9 || size.partitions < 10 * size.volumes {
         return Err("a race needs 9 nodes, 2 volumes and 10 partitions for each volume".into());
     }
-    let ours = run("cfs-master", &size, 62, None).await?;
+    let ours = run("cfs-master", &size, 240, None).await?;
     let mut all = json!({"cfs-master": ours.iter().map(Figure::json).collect::<Map<_, _>>()});
     let mut theirs = Vec::new();
     if let Some(go) = std::env::var_os("GO_MASTER").map(PathBuf::from) {
-        theirs = run("Go master", &size, 63, Some(&go)).await?;
+        theirs = run("Go master", &size, 241, Some(&go)).await?;
         all["Go master"] = theirs.iter().map(Figure::json).collect::<Map<_, _>>().into();
     }
     println!("\n{all}\n\nin short:");
@@ -118,6 +118,10 @@ async fn measure(cluster: &mut Cluster, size: &Size, is_ours: bool) -> Result<Ve
     if "leader at rest".contains(&size.only) {
         figures.note(cluster.rest().await?);
     }
+    // Before the floods of changes: the disk is busy with those for a while.
+    if is_asked_for(&&TOGETHER[0]) {
+        figures.note(together(cluster, size, WATCHES_FOR).await?);
+    }
     if is_ours && is_asked_for(&&FLOOR) {
         let addr = format!("127.0.{}.9:17010", cluster.net);
         let process = floor::start(&addr).await.map_err(|e| format!("{addr}: {e}"))?;
@@ -125,22 +129,17 @@ async fn measure(cluster: &mut Cluster, size: &Size, is_ours: bool) -> Result<Ve
             Server { addr, processes: process.id().into_iter().collect(), ..cluster.server()? };
         figures.note([load::ask(&server, size, &FLOOR, sleep(ASKS_FOR)).await?]);
     }
+    if is_ours && floor::DISK.contains(&size.only) {
+        figures.note([floor::disk().map_err(|e| format!("{}: {e}", floor::DISK))?]);
+    }
     for row in ROWS.iter().filter(is_asked_for) {
         figures.note([load::ask(&cluster.server()?, size, row, sleep(ASKS_FOR)).await?]);
-    }
-    if is_asked_for(&&TOGETHER[0]) {
-        figures.note(together(cluster, size, WATCHES_FOR).await?);
     }
     if "changes while a master gets a snapshot".contains(&size.only) {
         figures.note([with_a_snapshot(cluster, size).await?]);
     }
     if is_ours && size.hold > 0 {
-        let (before, lasts) = (cluster.term().await?, Duration::from_secs(60 * size.hold));
-        let [reads, _, changes] = together(cluster, size, lasts).await?;
-        let terms = Number((cluster.term().await? - before) as f64, "new terms");
-        let numbers = [terms, reads.numbers[0], changes.numbers[0]];
-        figures
-            .note([Figure::new(&format!("{} minutes of reads and changes", size.hold), &numbers)]);
+        figures.note([hold(cluster, size).await?]);
     }
     if is_ours {
         cluster.protect().await?;
@@ -159,6 +158,26 @@ async fn together(cluster: &Cluster, size: &Size, lasts: Duration) -> Result<[Fi
         TOGETHER.each_ref().map(|row| load::ask(&server, size, row, sleep(lasts)));
     let (many, nodes, changes) = tokio::try_join!(many, nodes, changes)?;
     Ok([many, nodes, Figure { name: "changes meanwhile".into(), ..changes }])
+}
+
+/// Callers keep the leader as busy as they can, for as many minutes as are asked for.
+async fn hold(cluster: &Cluster, size: &Size) -> Result<Figure, String> {
+    let (server, before) = (cluster.server()?, cluster.term().await?);
+    let mut rates = [0.0; 2];
+    for minute in 1..=size.hold {
+        let lasts = Duration::from_secs(60);
+        let [reads, changes] =
+            FULL.each_ref().map(|row| load::ask(&server, size, row, sleep(lasts)));
+        let (reads, changes, _) = tokio::try_join!(reads, changes, together(cluster, size, lasts))?;
+        let [reads, changes] = [reads, changes].map(|figure| figure.numbers[0].0);
+        rates = [rates[0] + reads, rates[1] + changes];
+        let terms = cluster.term().await? - before;
+        eprintln!("minute {minute}: {reads:.0} reads and {changes:.0} changes a second, {terms} new terms");
+    }
+    let [reads, changes] = rates.map(|sum| sum / size.hold as f64);
+    let terms = Number((cluster.term().await? - before) as f64, "new terms");
+    let numbers = [terms, Number(reads, "reads a second"), Number(changes, "changes a second")];
+    Ok(Figure::new(&format!("{} minutes of full load", size.hold), &numbers))
 }
 
 /// Changes from the start of a master that was away until it has caught up.
