@@ -2,6 +2,7 @@
 //!
 //! * [`checks`]: the invariants.
 //! * [`contract`]: what the program may rely on at the seams; run here and on tokio.
+//! * [`costs`]: a leader's work, to be measured.
 //! * [`http`]: a small client over the Network seam.
 //! * [`nodes`]: stand-in data nodes and meta nodes.
 //! * [`run`]: a cluster, clients and faults in the world, and the verdict.
@@ -12,6 +13,7 @@
 
 pub mod checks;
 pub mod contract;
+pub mod costs;
 pub mod run;
 pub mod world;
 

@@ -2,8 +2,6 @@
 //! soon planted bugs are found.
 
 #[cfg(madsim)]
-mod costs;
-#[cfg(madsim)]
 mod coverage;
 #[cfg(madsim)]
 mod mutants;
@@ -74,7 +72,10 @@ fn run(args: &[String]) -> u8 {
             let seeds: Vec<u64> = commit.into_iter().chain(1..=number(count)).collect();
             sweep::run(&seeds)
         }
-        ["costs"] => costs::run(),
+        ["costs"] => {
+            cfs_sim::costs::run(count_as);
+            0
+        }
         ["mutants"] => mutants::run(None, None),
         ["mutants", limit] => mutants::run(Some(limit), None),
         ["mutants", limit, name] => mutants::run(Some(limit), Some(name)),
@@ -101,4 +102,11 @@ fn again(seed: u64, profile: Profile) -> String {
         Profile::Survivable => format!("ci/sim {seed}"),
         Profile::Storm => format!("ci/sim {seed} storm"),
     }
+}
+
+/// `ci/costs` counts the instructions from one call to the next.
+#[cfg(madsim)]
+#[inline(never)]
+fn count_as(name: &str) {
+    println!("{name}");
 }

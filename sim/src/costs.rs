@@ -1,5 +1,5 @@
-//! What the lasting work of a leader costs with 100,000 data partitions. `ci/costs` counts the
-//! instructions from one call of [`part`] to the next.
+//! The lasting work of a leader with 100,000 data partitions. `ci/costs` counts its instructions, and
+//! `cargo bench --bench costs` its CPU time.
 
 use cfs_master::api::guard::Asker;
 use cfs_master::env::storage::Pair;
@@ -39,8 +39,8 @@ const SNAPSHOT_RECORDS: usize = 10_000;
 const WALL_SECS: i64 = 1_800_000_000;
 const DISK: &str = "/disk1";
 
-/// Does each piece of work once.
-pub fn run() -> u8 {
+/// Does each piece of work once. Calls `part` with its name before, and once more at the end.
+pub fn run(mut part: impl FnMut(&'static str)) {
     let pairs = pairs();
     let snapshot: Vec<Pair> =
         pairs.iter().map(|(k, v)| (k.clone(), v.clone())).take(SNAPSHOT_RECORDS).collect();
@@ -95,7 +95,6 @@ pub fn run() -> u8 {
     black_box(digest_of_stored(&snapshot));
     let _loaded = black_box(State::from_pairs(snapshot));
     part("the end");
-    0
 }
 
 /// The address of a caller, with its port.
@@ -120,12 +119,6 @@ fn guarded() -> (State, Parts) {
         Request::get("/vol/list").header("authorization", format!("Bearer token7.{SECRET}"));
     let (head, ()) = request.body(()).expect("a request").into_parts();
     (State::from_pairs(pairs).expect("records of our own are readable"), head)
-}
-
-/// What follows is counted under this name.
-#[inline(never)]
-fn part(name: &str) {
-    println!("{name}");
 }
 
 fn addr(node: u64) -> String {
