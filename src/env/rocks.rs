@@ -30,6 +30,8 @@ use tokio::sync::oneshot;
 
 /// In-memory table of a store before it becomes a file, bytes.
 const WRITE_BUFFER_BYTES: usize = 16 << 20;
+/// The same of a log. Its keys come in order, so small files cost no more merging.
+const LOG_BUFFER_BYTES: usize = 4 << 20;
 /// A block of a table file, bytes. Stores are read as a whole, not key by key.
 const BLOCK_BYTES: usize = 64 << 10;
 /// New table files before they are merged with all the old ones.
@@ -49,23 +51,26 @@ pub struct RocksStorage;
 impl Storage for RocksStorage {
     fn open<'a>(&'a self, dir: &'a Path) -> BoxFuture<'a, Result<Arc<dyn Store>, StoreError>> {
         // Buffered promises a prefix of the writes: those before the first damage.
-        open(dir, DBRecoveryMode::PointInTime)
+        open(dir, DBRecoveryMode::PointInTime, WRITE_BUFFER_BYTES)
     }
 
     fn open_log<'a>(&'a self, dir: &'a Path) -> BoxFuture<'a, Result<Arc<dyn Store>, StoreError>> {
         // Only a write that a crash cut short may be missing at the end.
-        open(dir, DBRecoveryMode::TolerateCorruptedTailRecords)
+        open(dir, DBRecoveryMode::TolerateCorruptedTailRecords, LOG_BUFFER_BYTES)
     }
 }
 
 fn open(
     dir: &Path,
     recovery: DBRecoveryMode,
+    buffer_bytes: usize,
 ) -> BoxFuture<'static, Result<Arc<dyn Store>, StoreError>> {
-    let dir = dir.to_path_buf();
+    let (dir, mut options) = (dir.to_path_buf(), options());
+    options.set_wal_recovery_mode(recovery);
+    options.set_write_buffer_size(buffer_bytes);
     Box::pin(async move {
         let name = dir.display().to_string();
-        match tokio::task::spawn_blocking(move || RocksStore::open(dir, recovery)).await {
+        match tokio::task::spawn_blocking(move || RocksStore::open(dir, &options)).await {
             Ok(opened) => Ok(Arc::new(opened?) as Arc<dyn Store>),
             Err(ended) => Err(StoreError { path: name, reason: ended.to_string() }),
         }
@@ -76,7 +81,6 @@ fn options() -> Options {
     let mut options = Options::default();
     options.create_if_missing(true);
     options.set_compression_type(DBCompressionType::None);
-    options.set_write_buffer_size(WRITE_BUFFER_BYTES);
     options.set_level_zero_file_num_compaction_trigger(TABLES_UNMERGED_MAX);
     options.set_bytes_per_sync(WRITTEN_BACK_BYTES);
     options.set_wal_bytes_per_sync(WRITTEN_BACK_BYTES);
@@ -110,7 +114,7 @@ enum Work {
 }
 
 impl RocksStore {
-    fn open(dir: PathBuf, recovery: DBRecoveryMode) -> Result<Self, StoreError> {
+    fn open(dir: PathBuf, options: &Options) -> Result<Self, StoreError> {
         let path: Arc<str> = dir.display().to_string().into();
         let failed = |reason: String| StoreError { path: path.to_string(), reason };
         if let Some(parent) = dir.parent() {
@@ -119,9 +123,7 @@ impl RocksStore {
         // The records have the secret keys of all users.
         let new = fs::DirBuilder::new().recursive(true).mode(0o700).create(&dir);
         new.map_err(|e| failed(e.to_string()))?;
-        let mut options = options();
-        options.set_wal_recovery_mode(recovery);
-        let opened = DB::open(&options, &dir).map_err(|e| match e.kind() {
+        let opened = DB::open(options, &dir).map_err(|e| match e.kind() {
             ErrorKind::Corruption => failed(format!("the store is damaged ({e}). While a quorum of the other masters is up, remove this one, empty its directories and add it again")),
             _ => failed(e.to_string()),
         });
