@@ -11,6 +11,7 @@ use crate::model::topology::zone_or_default;
 use crate::model::{Few, MetaPartition, PartitionKind};
 use crate::plan::cluster::Moment;
 use crate::plan::meta_partition::last_of_volume;
+use crate::plan::partition::leader;
 use crate::plan::usable::meta_node_over_threshold;
 use crate::wire::peer::Peer;
 use crate::wire::report::{MetaNodeHeartbeatResponse, MetaPartitionReport};
@@ -133,10 +134,7 @@ fn take_replica(
         partition.more.complete |= partition.replicas.len() == usize::from(record.replica_num);
     }
     if wrong_end {
-        let leader = reports
-            .meta_partition(id)
-            .and_then(|p| p.replicas.iter().find(|r| r.is_leader))
-            .map(|r| r.addr.clone());
+        let leader = leader(&moment.view(reports), record);
         let change = Change::MetaEnd { volume, partition: id, end: record.end, leader };
         if !changes.contains(&change) {
             changes.push(change);

@@ -277,6 +277,14 @@ fn a_wrong_end_is_told_to_the_leader() {
         changes,
         [Change::MetaEnd { volume: volume.id, partition: PartitionId(3), end: 100, leader }]
     );
+    // The last report of a dead node still says that it leads.
+    world.pass(3_600);
+    let mut report = meta_report(&partition, true, 5);
+    report.end = u64::MAX;
+    let changes = world.hear_meta(&meta_addr(1, 2), meta_heartbeat(64, 1, &[report]));
+    let leader = Some(meta_addr(1, 2).as_str().into());
+    let told = Change::MetaEnd { volume: volume.id, partition: PartitionId(3), end: 100, leader };
+    assert!(changes.contains(&told), "{changes:?}");
 }
 
 #[test]
