@@ -97,6 +97,10 @@ pub const CONFLICT_RETRIES_MAX: usize = 64;
 
 /// Period of heartbeat tasks to every kind of node.
 pub const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(6);
+/// The heartbeats of a round to many nodes take so long.
+pub const HEARTBEATS_SPREAD_OVER: Duration = Duration::from_secs(5);
+/// Meanwhile they show a change of the records after this time.
+pub const HEARTBEAT_KEPT_FOR: Duration = Duration::from_secs(1);
 /// A new leader asks for the reports of so many data partitions in one round of heartbeats.
 pub const FIRST_REPORTS_A_ROUND: usize = 150_000;
 /// The longest `dataNodeReportInterval`.

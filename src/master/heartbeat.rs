@@ -37,6 +37,7 @@ use bytes::Bytes;
 use serde_json::value::RawValue;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 /// One round: every node gets a heartbeat task, unless the last one is still in its queue.
 pub(crate) async fn heartbeat_round(master: &Arc<Master>) {
@@ -55,31 +56,66 @@ pub(crate) async fn heartbeat_round(master: &Arc<Master>) {
     // A new leader knows no replica yet, and asks all nodes at once if they are not too many.
     let is_urgent = age < limits::HEARTBEAT_INTERVAL && last_asked.is_zero();
     // Otherwise they are asked one after the other, so that no report waits behind many others.
-    let pause = || async {
-        if nodes > limits::heartbeats_at_a_time() && !is_urgent {
-            master.env.sleep(limits::HEARTBEAT_INTERVAL / 2 / nodes as u32).await;
-        }
-    };
+    let is_spread = nodes > limits::heartbeats_at_a_time() && !is_urgent;
+    let within = if is_spread { limits::HEARTBEATS_SPREAD_OVER } else { Duration::ZERO };
     let rounds = 1 + last_asked.as_secs() / limits::HEARTBEAT_INTERVAL.as_secs();
-    let is_due = |id: NodeId| age >= limits::HEARTBEAT_INTERVAL * (id.0 % rounds) as u32;
-    let (common, mut encoded) = (data_heartbeat(master, &state), BTreeMap::new());
-    for node in state.data_nodes.values() {
-        match between_reports(master, node) {
-            Some(replica) => ask_for_sign_of_life(master, node, replica),
-            None if is_due(node.id) => {
-                let alike = (node.effective_zone_name(), &node.decommissioned_disks);
-                let request =
-                    encoded.entry(alike).or_insert_with(|| for_node(&state, node, &common));
-                send_data_heartbeat(master, node, request.clone());
+    let is_due = move |id: NodeId| age >= limits::HEARTBEAT_INTERVAL * (id.0 % rounds) as u32;
+    let data = in_turn(master, state.data_nodes.keys().copied().collect(), within, |state| {
+        let (common, mut encoded) = (data_heartbeat(master, &state), BTreeMap::new());
+        move |id| {
+            let Some(node) = state.data_nodes.get(&id) else { return };
+            match between_reports(master, node) {
+                Some(replica) => ask_for_sign_of_life(master, node, replica),
+                None if is_due(id) => {
+                    let alike = (node.zone_name.clone(), node.decommissioned_disks.to_vec());
+                    let request =
+                        encoded.entry(alike).or_insert_with(|| for_node(&state, node, &common));
+                    send_data_heartbeat(master, node, request.clone());
+                }
+                None => {}
             }
-            None => {}
         }
-        pause().await;
-    }
-    let request = encode(&meta_heartbeat(master, &state));
-    for node in state.meta_nodes.values() {
-        send_meta_heartbeat(master, node, request.clone());
-        pause().await;
+    });
+    let meta = in_turn(master, state.meta_nodes.keys().copied().collect(), within, |state| {
+        let request = encode(&meta_heartbeat(master, &state));
+        move |id| {
+            if let Some(node) = state.meta_nodes.get(&id) {
+                send_meta_heartbeat(master, node, request.clone());
+            }
+        }
+    });
+    drop(state);
+    futures::future::join(data, meta).await;
+}
+
+/// Asks nodes one after the other, evenly `within` this time. `prepare` makes what asks a node, and
+/// makes it anew when the records have changed.
+async fn in_turn<Ask: FnMut(NodeId)>(
+    master: &Master,
+    nodes: Vec<NodeId>,
+    within: Duration,
+    prepare: impl Fn(Arc<State>) -> Ask,
+) {
+    /// Not more: a thread that wakes for one node spends most of its time on waking.
+    const STEPS: u32 = 100;
+    let env = &master.env;
+    let newest = || {
+        let state = master.state();
+        (state.applied, env.now(), prepare(state))
+    };
+    let (mut applied, mut made_at, mut ask) = newest();
+    let (began, count) = (made_at, nodes.len() as u32);
+    for (id, turn) in nodes.into_iter().zip(0..) {
+        let at = began + within * (turn * STEPS / count) / STEPS;
+        if at > env.now() {
+            env.clock.sleep_until(at).await;
+        }
+        if env.now().since(made_at) >= limits::HEARTBEAT_KEPT_FOR
+            && master.state().applied != applied
+        {
+            (applied, made_at, ask) = newest();
+        }
+        ask(id);
     }
 }
 
