@@ -336,9 +336,8 @@ impl NodeClient {
 async fn work(client: Arc<NodeClient>) {
     loop {
         client.round().await;
-        let _ = client
-            .env
-            .until(client.env.now() + limits::TASK_ROUND_INTERVAL, client.fresh.notified())
-            .await;
+        let now = client.env.now();
+        let rest = client.queue.lock().rests_for(now.0).unwrap_or(limits::POOL_IDLE_TIMEOUT);
+        let _ = client.env.until(now + rest, client.fresh.notified()).await;
     }
 }

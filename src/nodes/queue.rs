@@ -94,6 +94,15 @@ impl Queue {
         due.into_iter().map(|(_, id)| id.clone()).collect()
     }
 
+    /// The time until the first round in which a task is due or over; `None` without tasks.
+    pub fn rests_for(&self, now: Now) -> Option<Duration> {
+        let has_work = |rest: &Duration| {
+            self.tasks.values().any(|it| it.is_due(now + *rest) || it.is_over(now + *rest))
+        };
+        let mut rounds = (1..).map(|rounds| limits::TASK_ROUND_INTERVAL * rounds);
+        (!self.tasks.is_empty()).then(|| rounds.find(has_work))?
+    }
+
     /// The envelope to send now, with `SendTime` now. `None`: the task was answered meanwhile.
     pub fn begin_sending(&mut self, id: &str, now: Now, wall_secs: i64) -> Option<EncodedTask> {
         let queued = self.tasks.get_mut(id)?;
@@ -162,6 +171,17 @@ mod tests {
             .collect();
         assert_eq!(sent, [(0, (0, 0)), (6, (1, 3)), (12, (2, 3)), (18, (3, 3)), (24, (4, 3))]);
         assert_eq!(queue.tasks.len(), 0);
+    }
+
+    #[test]
+    fn rounds_without_work_are_left_out() {
+        let mut queue = Queue::default();
+        assert_eq!(queue.rests_for(secs(0)), None);
+        queue.add(task(Opcode::DATA_NODE_HEARTBEAT, 1));
+        round(&mut queue, 0);
+        assert_eq!(queue.rests_for(secs(0)), Some(secs(6)));
+        queue.add(task(Opcode::LOAD_DATA_PARTITION, 1));
+        assert_eq!(queue.rests_for(secs(0)), Some(secs(2)));
     }
 
     #[test]
