@@ -152,6 +152,8 @@ pub const READY_VIEW_KEPT_FOR: Duration = Duration::from_millis(500);
 pub const READS_GATHERED_FOR: Duration = Duration::from_millis(1);
 /// So many do not wait for more.
 pub const READS_GATHERED_MAX: usize = 16;
+/// A follower applies what was committed meanwhile as one batch.
+pub const FOLLOWER_APPLIES_EVERY: Duration = Duration::from_millis(10);
 /// A reply of a read is kept for so long while nothing changes that it shows.
 pub const REPLY_KEPT_FOR: Duration = Duration::from_millis(200);
 /// What is kept ready may lack reports for so many times as long as it took to make.

@@ -1,11 +1,14 @@
 //! The task that owns the state machine. It applies the driver's entries in order and answers the
 //! callers that wait for them. The state is read for a snapshot beside it.
+//!
+//! A follower rests for a moment after each batch. So under load its batches are larger, and cost less.
 
 use super::agreement::Digest;
 use super::{Entry, Membership, Payload, ProposeError, StateMachine, Stopped};
 use crate::env::storage::Pair;
 use crate::env::{Env, StoreError, TaskHandle};
 use crate::ids::Index;
+use crate::limits;
 use crate::mutants::mutant;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
@@ -28,15 +31,42 @@ impl<O> Reply<O> {
     }
 }
 
+/// Entries to apply.
+pub struct Committed<O> {
+    pub entries: Vec<Entry>,
+    /// As it is after them.
+    pub membership: Arc<Membership>,
+    /// The waiting callers by entry, in order of the indexes.
+    pub replies: Vec<(Index, Reply<O>)>,
+    pub bytes: usize,
+    /// This master leads: reads and changes wait for them.
+    pub is_urgent: bool,
+}
+
+impl<O> Committed<O> {
+    /// Adds the entries that wait behind these, unless they are urgent. Returns the work after them.
+    fn join(&mut self, work: &mut mpsc::UnboundedReceiver<Work<O>>) -> Option<Work<O>> {
+        loop {
+            match work.try_recv().ok()? {
+                Work::Apply(mut more)
+                    if !more.is_urgent
+                        && self.bytes + more.bytes
+                            <= limits::apply_bytes_per_batch_max() as usize =>
+                {
+                    self.entries.append(&mut more.entries);
+                    self.replies.append(&mut more.replies);
+                    self.membership = more.membership;
+                    self.bytes += more.bytes;
+                }
+                other => return Some(other),
+            }
+        }
+    }
+}
+
 /// Work for the applier, done in the order of its arrival.
 pub enum Work<O> {
-    Apply {
-        entries: Vec<Entry>,
-        membership: Arc<Membership>,
-        /// The waiting callers by entry, in order of the indexes.
-        replies: Vec<(Index, Reply<O>)>,
-        bytes: usize,
-    },
+    Apply(Committed<O>),
     /// Reads the whole state out.
     Snapshot,
     /// Brings everything applied so far to stable storage.
@@ -68,10 +98,24 @@ pub async fn run<M: StateMachine>(
 ) {
     applied.store(machine.applied().0, Ordering::Release);
     let mut reading: Option<TaskHandle> = None;
-    while let Some(next) = work.recv().await {
+    let (mut behind, mut rests_until) = (None, None);
+    loop {
+        if let Some(until) = rests_until.take() {
+            env.clock.sleep_until(until).await;
+        }
+        let next = match behind.take() {
+            None => work.recv().await,
+            next => next,
+        };
+        let Some(next) = next else { break };
         let finished = match next {
-            Work::Apply { entries, membership, replies, bytes } => {
-                apply(&mut machine, entries, &membership, replies, bytes, &applied).await
+            Work::Apply(mut committed) => {
+                if !committed.is_urgent {
+                    behind = committed.join(&mut work);
+                    rests_until =
+                        behind.is_none().then(|| env.now() + limits::FOLLOWER_APPLIES_EVERY);
+                }
+                apply(&mut machine, committed, &applied).await
             }
             Work::Snapshot => match machine.membership() {
                 Some(membership) => {
@@ -125,10 +169,7 @@ fn failed(error: StoreError) -> Done {
 
 async fn apply<M: StateMachine>(
     machine: &mut M,
-    entries: Vec<Entry>,
-    membership: &Membership,
-    replies: Vec<(Index, Reply<M::Outcome>)>,
-    bytes: usize,
+    Committed { entries, membership, replies, bytes, .. }: Committed<M::Outcome>,
     applied: &AtomicU64,
 ) -> Result<Done, StoreError> {
     let index = entries.last().expect("something is applied").index;
@@ -138,7 +179,7 @@ async fn apply<M: StateMachine>(
         .filter(|e| matches!(e.payload, Payload::Command(_)))
         .map(|e| e.index)
         .collect();
-    let outcomes = machine.apply(entries, membership).await?;
+    let outcomes = machine.apply(entries, &membership).await?;
     assert_eq!(outcomes.len(), commands.len(), "each command has one outcome");
     assert_eq!(machine.applied(), index, "the applied index moves with the data");
     applied.store(index.0, Ordering::Release);

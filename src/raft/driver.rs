@@ -6,6 +6,7 @@ use super::agreement::Digest;
 use super::applier::{Done, Work};
 use super::clocks::Clocks;
 use super::election::{self, ElectionTimeout};
+use super::gathering;
 use super::handle::{Request, Shared};
 use super::hello::{Identity, Own};
 use super::listener::Incoming;
@@ -13,7 +14,7 @@ use super::log::Log;
 use super::message::{is_request, Envelope, Hello};
 use super::outgoing::Outgoing;
 use super::propose::{PendingChange, Proposal, Waiter};
-use super::reads::Reads;
+use super::reads::{Read, Reads};
 use super::states::States;
 use super::transport::Transport;
 use super::{Change, Membership, Options, ProposeError, Refusal, Stopped};
@@ -43,6 +44,7 @@ pub enum Event {
 /// Where the driver's input comes from.
 pub struct Inputs<O> {
     pub requests: mpsc::UnboundedReceiver<Request<O>>,
+    pub reads: gathering::Receiver<Read>,
     pub inbox: mpsc::Receiver<Incoming>,
     pub done: mpsc::UnboundedReceiver<Done>,
     pub events: mpsc::UnboundedReceiver<Event>,
@@ -150,6 +152,8 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
             max_inflight_msgs: limits::raft_inflight_max(),
             check_quorum: true,
             pre_vote: true,
+            // Followers learn of a commit with the next entry or heartbeat.
+            skip_bcast_commit: true,
             read_only_option: ReadOnlyOption::Safe,
             max_uncommitted_size: limits::PROPOSAL_BYTES_PENDING_MAX as u64,
             max_committed_size_per_ready: limits::apply_bytes_per_batch_max(),
@@ -224,17 +228,31 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
         self.take_what_is_there()?;
         self.append_proposals();
         self.begin_change();
-        let now = self.env.now();
-        if let Some(round) = self.leads_ready().then(|| self.reads.begin_round(now)).flatten() {
-            self.node.read_index(round.to_be_bytes().to_vec());
-        }
+        self.take_reads();
         self.settle();
         Ok(())
     }
 
+    /// Takes the reads that have come, and begins their round if it is due.
+    fn take_reads(&mut self) {
+        while let Some(read) = self.inputs.reads.take() {
+            self.reads.add(read);
+        }
+        if !self.leads() {
+            self.reads.fail(&self.not_leader());
+        }
+        let now = self.env.now();
+        if let Some(round) = self.leads_ready().then(|| self.reads.begin_round(now)).flatten() {
+            self.node.read_index(round.to_be_bytes().to_vec());
+        }
+    }
+
     async fn next_input(&mut self) -> Input<O> {
-        let next_round = self.reads.next_round().filter(|_| self.leads_ready());
-        let wake = next_round.map_or(self.next_tick, |at| at.min(self.next_tick));
+        let (reads, until) = match self.leads_ready() {
+            true => self.reads.awaited(self.env.now()),
+            false => (1, None),
+        };
+        let wake = until.map_or(self.next_tick, |at| at.min(self.next_tick));
         let inputs = &mut self.inputs;
         let leaving = self.leaving.is_some();
         tokio::select! {
@@ -248,6 +266,7 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
             Some(event) = inputs.events.recv() => Input::Event(event),
             Some(incoming) = inputs.inbox.recv() => Input::Incoming(incoming),
             Some(request) = inputs.requests.recv() => Input::Request(request),
+            () = inputs.reads.wait_for(reads) => Input::ReadsAreDue,
         }
     }
 

@@ -1,7 +1,9 @@
 //! The handle through which the rest of the program uses raft.
 
 use super::applier::Reply;
+use super::gathering;
 use super::hello::{ask, Identity};
+use super::reads::Read;
 use super::{Change, Membership, MembershipError, ProposeError, Refusal, Role, Status, Stopped};
 use crate::env::{Env, Mono};
 use crate::ids::{Index, MasterId};
@@ -33,6 +35,7 @@ pub struct Shared<O> {
     pub replica_port: u16,
     /// Unbounded, because each request holds its permits.
     pub requests: mpsc::UnboundedSender<Request<O>>,
+    pub reads: gathering::Sender<Read>,
     pub permits: Permits,
     pub role: watch::Sender<Role>,
     pub status: Mutex<Arc<Status>>,
@@ -100,11 +103,6 @@ pub enum Request<O> {
         deadline: Mono,
         reply: Reply<O>,
         room: (OwnedSemaphorePermit, OwnedSemaphorePermit),
-    },
-    Read {
-        deadline: Mono,
-        reply: oneshot::Sender<Result<Index, Refusal>>,
-        room: OwnedSemaphorePermit,
     },
     Change {
         change: Change,
@@ -185,7 +183,7 @@ impl<O: Clone + Send + Sync + 'static> Raft<O> {
         let room =
             self.shared.permits.reads.clone().try_acquire_owned().map_err(|_| Refusal::Busy)?;
         let (reply, index) = oneshot::channel();
-        self.request(Request::Read { deadline, reply, room })?;
+        self.shared.reads.send(Read { reply, _room: Some(room) }).map_err(|_| Refusal::Stopped)?;
         match self.shared.env.until(deadline, index).await {
             Ok(Ok(index)) => index,
             Ok(Err(_)) => Err(Refusal::Stopped),

@@ -21,6 +21,7 @@ mod driver;
 mod duties;
 mod election;
 pub mod frame;
+mod gathering;
 mod handle;
 mod hello;
 mod listener;

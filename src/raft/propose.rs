@@ -1,9 +1,8 @@
-//! Requests to the driver: commands, reads, changes of the membership.
+//! Requests to the driver: commands and changes of the membership.
 
 use super::applier::Reply;
 use super::driver::Driver;
 use super::handle::Request;
-use super::reads::Read;
 use super::{Change, Refusal};
 use crate::env::Mono;
 use crate::limits;
@@ -49,16 +48,10 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
             Request::Change { reply, .. } if !self.leads() || self.leaving.is_some() => {
                 reply.fail(self.not_leader().into())
             }
-            Request::Read { reply, .. } if !self.leads() => {
-                drop(reply.send(Err(self.not_leader())))
-            }
             Request::Propose { deadline, reply, .. } | Request::Change { deadline, reply, .. }
                 if deadline <= now =>
             {
                 reply.fail(Refusal::Deadline.into())
-            }
-            Request::Read { deadline, reply, .. } if deadline <= now => {
-                drop(reply.send(Err(Refusal::Deadline)))
             }
             Request::Propose { command, reply, room: (_slot, _kib), .. } => {
                 let entry = eraftpb::Entry { data: command.to_vec(), ..Default::default() };
@@ -68,7 +61,6 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
                     room: Room::Proposal { _slot, _kib },
                 });
             }
-            Request::Read { reply, room, .. } => self.reads.add(Read { reply, _room: Some(room) }),
             Request::Change { change, deadline, reply, room } => {
                 self.changes.push_back(PendingChange {
                     change,

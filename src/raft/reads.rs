@@ -34,15 +34,22 @@ impl Reads {
         self.waiting.push(read);
     }
 
-    /// When the next round begins, even if no more reads come.
-    pub fn next_round(&self) -> Option<Mono> {
-        (self.round.is_none() && !self.waiting.is_empty()).then_some(self.gathers.1)
+    /// How many more reads begin the next round, and when it begins with fewer.
+    pub fn awaited(&self, now: Mono) -> (usize, Option<Mono>) {
+        let (count, until) = self.gathers;
+        match self.round {
+            Some(_) => (usize::MAX, None),
+            None if count > 1 && now < until => {
+                (count.saturating_sub(self.waiting.len()), Some(until))
+            }
+            None => (usize::from(self.waiting.is_empty()), None),
+        }
     }
 
     /// Begins a round if one is due, and returns its number.
     pub fn begin_round(&mut self, now: Mono) -> Option<u64> {
         self.waiting.retain(|read| !read.reply.is_closed());
-        if now < self.next_round()? && self.waiting.len() < self.gathers.0 {
+        if self.awaited(now).0 > 0 {
             return None;
         }
         self.gathers = (self.waiting.len().min(READS_GATHERED_MAX), now + READS_GATHERED_FOR);
@@ -118,7 +125,7 @@ mod tests {
         let mut begins = |more: usize, now: Mono| {
             callers.extend((0..more).map(|_| read(&mut reads)));
             let round = reads.begin_round(now).inspect(|round| reads.confirm(*round, 1));
-            assert_eq!(reads.next_round(), round.is_none().then_some(later));
+            assert!(round.is_some() || reads.awaited(now).1 == Some(later));
             round.is_some()
         };
         assert!(begins(3, NOW) && !begins(2, NOW) && begins(1, NOW));

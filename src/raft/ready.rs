@@ -2,7 +2,7 @@
 //! messages are sent; entries, vote and commit index are written in one synced batch; the messages
 //! that depend on it are sent. Committed entries are applied once they are on disk here.
 
-use super::applier::Work;
+use super::applier::{Committed, Work};
 use super::driver::{Driver, Event};
 use super::log::Point;
 use super::message::{is_request, Envelope};
@@ -149,7 +149,8 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
             entries.push(Entry { index, term, payload });
         }
         self.backlog_bytes += bytes;
-        self.give(Work::Apply { entries, membership: self.membership.clone(), replies, bytes });
+        let (membership, is_urgent) = (self.membership.clone(), self.leads());
+        self.give(Work::Apply(Committed { entries, membership, replies, bytes, is_urgent }));
         Ok(())
     }
 

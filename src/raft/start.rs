@@ -3,10 +3,12 @@
 use super::applier;
 use super::bootstrap::wait_for_group;
 use super::driver::{Beginning, Driver, Event, Inputs};
+use super::gathering;
 use super::handle::{Permits, Pulse, Raft, Request, Shared};
 use super::hello::{Identity, Own};
 use super::listener::{Incoming, Server};
 use super::log::{Log, Point};
+use super::reads::Read;
 use super::{Entry, Member, Membership, Options, Payload, Role, StateMachine, Status, Stopped};
 use crate::env::{Batch, Durability, Env, Store, StoreError};
 use crate::ids::{Index, Term};
@@ -77,12 +79,14 @@ pub async fn start<M: StateMachine>(
     let server = env.spawn("raft listener", server.run(listener));
 
     let (requests_in, requests) = mpsc::unbounded_channel();
+    let (reads_in, reads) = gathering::channel();
     let status = Status { id: options.id, incarnation: log.incarnation(), ..Status::default() };
     let shared = Arc::new(Shared {
         env: env.clone(),
         identity,
         replica_port: options.replica_port,
         requests: requests_in,
+        reads: reads_in,
         permits: Permits::default(),
         role: watch::Sender::new(Role::default()),
         status: Mutex::new(Arc::new(status)),
@@ -102,6 +106,7 @@ pub async fn start<M: StateMachine>(
         begin,
         inbox,
         requests,
+        reads,
     };
     let ending = Ending {
         shared: shared.clone(),
@@ -220,6 +225,7 @@ struct Life<M: StateMachine> {
     begin: Begin,
     inbox: mpsc::Receiver<Incoming>,
     requests: mpsc::UnboundedReceiver<Request<M::Outcome>>,
+    reads: gathering::Receiver<Read>,
 }
 
 impl<M: StateMachine> Life<M> {
@@ -251,6 +257,7 @@ impl<M: StateMachine> Life<M> {
         let (events_in, events) = mpsc::unbounded_channel::<Event>();
         let inputs = Inputs {
             requests: self.requests,
+            reads: self.reads,
             inbox: self.inbox,
             done,
             events,
