@@ -9,12 +9,15 @@ use crate::wire::reply::Fault;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
 use tokio::sync::Notify;
 
 #[derive(Default)]
 pub struct Ahead {
     line: Mutex<Line>,
+    /// The last change read what another one writes. The next one is likely to do so too.
+    is_crowded: AtomicBool,
     /// One of the changes has ended.
     ended: Notify,
 }
@@ -64,6 +67,16 @@ impl Ahead {
         mut make: impl FnMut(&State) -> Result<Option<Command>, Fault>,
         send: impl FnOnce(Bytes) -> Result<P, ProposeError>,
     ) -> Prepared<'_, P> {
+        if !only_committed && self.is_crowded.load(Ordering::Relaxed) {
+            let mut line = self.line.lock();
+            let state = if line.under_way.is_empty() { None } else { line.follow() };
+            match state.map(&mut make) {
+                Some(Ok(Some(command))) if line.changes_what_is_read_by(&command) => {
+                    return self.send(&mut line, command, send);
+                }
+                _ => self.is_crowded.store(false, Ordering::Relaxed),
+            }
+        }
         // Most changes read nothing that another one writes: they are prepared side by side.
         let mut command = match make(&committed()) {
             Ok(Some(command)) => command,
@@ -84,12 +97,22 @@ impl Ahead {
                 Ok(Some(command)) => command,
                 _ => return Prepared::Unsure(line.last),
             };
+            self.is_crowded.store(true, Ordering::Relaxed);
         } else if !is_newest(&command, &committed) {
             command = match make(&committed) {
                 Ok(Some(command)) => command,
                 ended => return Prepared::Ended(ended.map(drop)),
             };
         }
+        self.send(&mut line, command, send)
+    }
+
+    fn send<P>(
+        &self,
+        line: &mut Line,
+        command: Command,
+        send: impl FnOnce(Bytes) -> Result<P, ProposeError>,
+    ) -> Prepared<'_, P> {
         let bytes = command.to_bytes();
         match send(bytes.clone()) {
             Ok(sent) => {
@@ -223,6 +246,29 @@ mod tests {
             change.done();
         }
         assert_eq!(state.users["a"].description, "xyz");
+    }
+
+    #[test]
+    fn in_a_crowd_a_change_is_prepared_once_and_a_stranger_sees_only_what_is_committed() {
+        let (ahead, state) = (Ahead::default(), Arc::new(State::new()));
+        let _before = [prepare(&ahead, &state, "x"), prepare(&ahead, &state, "y")];
+        let mut times = 0;
+        let make = |state: &State| {
+            times += 1;
+            write(state, "z")
+        };
+        let _third = ahead.prepare(|| state.clone(), false, make, Ok);
+        assert_eq!(times, 1);
+        let count_users = |state: &State| {
+            let mut txn = Txn::new(state);
+            txn.put(User { user_id: format!("saw{}", state.users.len()), ..Default::default() });
+            Ok(Some(txn.finish("test", 0)))
+        };
+        let Prepared::Sent(bytes, _) = ahead.prepare(|| state.clone(), false, count_users, Ok)
+        else {
+            panic!("not sent")
+        };
+        assert_eq!(Command::from_bytes(&bytes).unwrap().ops[0].key, "#user#saw0");
     }
 
     #[test]
