@@ -124,9 +124,10 @@ fn router(service: Arc<Service>) -> Router {
         });
         router = router.route(route.path, answer);
     }
-    router.fallback(|| async {
-        Reply::plain(StatusCode::NOT_FOUND, "404 page not found").into_response(None)
-    })
+    let not_found =
+        || async { Reply::plain(StatusCode::NOT_FOUND, "404 page not found").into_response(None) };
+    // Without a state, each request would make a service of its handler.
+    router.fallback(not_found).with_state(())
 }
 
 struct Acceptor {
