@@ -166,25 +166,9 @@ impl NodeSetInfo {
         set: NodeSetId,
         selectors: &Selectors,
     ) -> Vec<MetaNodeInfo> {
-        let brief = |full: MetaNodeInfo| MetaNodeInfo {
-            raft_heartbeat_port: String::new(),
-            raft_replica_port: String::new(),
-            persistence_meta_partitions: List::NIL,
-            can_allow_partition: false,
-            rd_only: false,
-            cpu_util: 0.0,
-            ..full
-        };
+        let chosen = |addr| selectors.times_chosen(PartitionKind::Meta, addr);
         let nodes = cluster.state.meta_nodes_of_set(set);
-        nodes
-            .map(|node| {
-                brief(MetaNodeInfo::of(
-                    cluster,
-                    node,
-                    selectors.times_chosen(PartitionKind::Meta, &node.addr),
-                ))
-            })
-            .collect()
+        nodes.map(|node| MetaNodeInfo::brief(cluster, node, chosen(&node.addr))).collect()
     }
 }
 

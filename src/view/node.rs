@@ -312,16 +312,12 @@ impl<'a> DataNodeInfo<'a> {
 }
 
 impl MetaNodeInfo {
-    /// Everything about a meta node. `selected` is how often placement chose it.
-    pub fn of(cluster: &Cluster<'_>, node: &MetaNode, selected: u64) -> Self {
+    /// What fault domains show of a meta node. `selected` is how often placement chose it.
+    pub fn brief(cluster: &Cluster<'_>, node: &MetaNode, selected: u64) -> Self {
         let (report, liveness) = cluster.heard_meta_node(&node.addr);
-        let held = held::meta_partitions(cluster.state, &node.addr);
-        let held = held::and_unknown(cluster.state, PartitionKind::Meta, held);
         Self {
             id: node.id.0,
             addr: node.addr.clone(),
-            raft_heartbeat_port: node.heartbeat_port.clone(),
-            raft_replica_port: node.replica_port.clone(),
             is_active: liveness.is_active(),
             is_write_able: usable::meta_node_writable(node, report, liveness, cluster.rules),
             zone: node.effective_zone_name().to_owned(),
@@ -336,6 +332,19 @@ impl MetaNodeInfo {
             report_time: GoTime::of_secs(report.heard_wall_secs),
             meta_partition_count: i64::from(report.partition_count),
             node_set_id: node.node_set_id.0,
+            max_mp_cnt_limit: usable::meta_partition_limit(Some(report), cluster.rules),
+            ..Self::default()
+        }
+    }
+
+    /// Everything about it.
+    pub fn of(cluster: &Cluster<'_>, node: &MetaNode, selected: u64) -> Self {
+        let (report, liveness) = cluster.heard_meta_node(&node.addr);
+        let held = held::meta_partitions(cluster.state, &node.addr);
+        let held = held::and_unknown(cluster.state, PartitionKind::Meta, held);
+        Self {
+            raft_heartbeat_port: node.heartbeat_port.clone(),
+            raft_replica_port: node.replica_port.clone(),
             persistence_meta_partitions: held.into(),
             rd_only: node.rd_only,
             can_allow_partition: usable::meta_node_can_allocate(
@@ -344,9 +353,8 @@ impl MetaNodeInfo {
                 liveness,
                 cluster.rules,
             ),
-            max_mp_cnt_limit: usable::meta_partition_limit(Some(report), cluster.rules),
             cpu_util: report.cpu_util,
-            ..Self::default()
+            ..Self::brief(cluster, node, selected)
         }
     }
 

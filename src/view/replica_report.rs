@@ -90,3 +90,21 @@ impl<'a> ReplicaReport<'a> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::go::json;
+    use crate::plan::reports::Reports;
+    use std::time::Duration;
+
+    #[test]
+    fn a_known_replica_is_written_as_a_node_writes_it() {
+        let (record, mut reports) = (DataPartition::default(), Reports::default());
+        reports.assume_data_replica_created(record.partition_id, "node", "/disk", Duration::ZERO);
+        let replica = &reports.data_partition(record.partition_id).unwrap().replicas[0];
+        let known = json::to_vec(&ReplicaReport::known(&record, replica)).unwrap();
+        let report: DataPartitionReport = serde_json::from_slice(&known).unwrap();
+        assert_eq!(json::to_vec(&report).unwrap(), known);
+    }
+}

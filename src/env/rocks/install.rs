@@ -12,10 +12,12 @@ const UNFINISHED: &str = "snapshot.new";
 
 /// When it returns, the pairs are on stable storage.
 pub fn install(db: &DB, mut pairs: Vec<Pair>) -> Result<(), Error> {
-    // Of two pairs with one key the later one counts.
-    pairs.reverse();
-    pairs.sort_by(|a, b| a.0.cmp(&b.0));
-    pairs.dedup_by(|a, b| a.0 == b.0);
+    if !pairs.is_sorted_by(|a, b| a.0 < b.0) {
+        // Of two pairs with one key the later one counts.
+        pairs.reverse();
+        pairs.sort_by(|a, b| a.0.cmp(&b.0));
+        pairs.dedup_by(|a, b| a.0 == b.0);
+    }
     // A crash must not take back a deletion that the table counts on.
     db.flush()?;
     let installed = ingest(db, pairs);
