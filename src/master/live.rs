@@ -45,6 +45,8 @@ pub struct Live {
     pub creating: Creations<PartitionKey>,
     /// Volumes that it is creating right now.
     pub creating_volumes: Creations<VolumeId>,
+    /// Discards that are being taken back.
+    pub undiscarding: Creations<()>,
     /// Replicas of tombstones whose hosts have confirmed the deletion.
     pub buried: BTreeSet<(PartitionKind, PartitionId, String)>,
     /// Where the next round of deletions begins, when there are too many for one.

@@ -217,6 +217,8 @@ pub async fn get(ctx: Ctx) -> Result<Reply, Fault> {
     kept(&ctx, || {
         let node = known(&ctx.master.state(), &addr)?;
         let selected = ctx.master.live().selectors.times_chosen(PartitionKind::Data, &addr);
+        // A node that starts must not set aside a replica that it has just shown.
+        let ignore_discarded = ignore_discarded && !ctx.master.live().undiscarding.contains(());
         Ok(look(&ctx, |cluster| {
             Reply::ok(&DataNodeInfo::of(cluster, &node, ignore_discarded, selected))
         }))

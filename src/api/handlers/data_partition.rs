@@ -514,8 +514,14 @@ pub async fn set_discard(ctx: Ctx) -> Result<Reply, Fault> {
         let way_out = "force=true gives the partition up all the same, and loses its data";
         return Err(Fault::param(format!("data partition {id} is not unavailable")).more(way_out));
     }
+    let term = ctx.master.ready_term();
+    let _undiscarding = (!on).then(|| ctx.master.live().undiscarding.begin(()));
     if !on && partition.is_discard && !mutant!("a discard is taken back without replicas") {
         missing = without_replica(&ctx, &partition).await?;
+        // Another leader has let starting nodes set their replicas aside.
+        if ctx.master.ready_term() != term {
+            return Err(fault::NO_LEADER);
+        }
     }
     change(&ctx, PartitionId(id), |dp| dp.is_discard = on).await?;
     let done = format!("[setDpDiscardHandler] set dpid {id} to discard({on}) success");
