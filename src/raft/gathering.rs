@@ -60,6 +60,7 @@ impl<T> Receiver<T> {
 #[cfg(all(test, feature = "production"))]
 mod tests {
     use super::*;
+    use crate::env::tokio::production;
     use futures::FutureExt;
     use std::pin::pin;
 
@@ -80,12 +81,11 @@ mod tests {
     #[tokio::test(flavor = "multi_thread")]
     async fn no_ring_is_lost_between_threads() {
         let (sender, mut receiver) = channel();
-        let sender = Arc::new(sender);
+        let (env, sender) = (production(), Arc::new(sender));
         for _ in 0..10_000 {
             for _ in 0..3 {
                 let sender = sender.clone();
-                #[allow(clippy::disallowed_methods, reason = "real threads")]
-                tokio::spawn(async move { sender.send(()) });
+                env.spawn("sender", async move { sender.send(()).unwrap() });
             }
             let mut missing = 3;
             while missing > 0 {

@@ -125,7 +125,9 @@ mod tests {
         let mut begins = |more: usize, now: Mono| {
             callers.extend((0..more).map(|_| read(&mut reads)));
             let round = reads.begin_round(now).inspect(|round| reads.confirm(*round, 1));
-            assert!(round.is_some() || reads.awaited(now).1 == Some(later));
+            let (missing, until) = reads.awaited(now);
+            assert!(missing > 0, "no further round is due");
+            assert_eq!(until, (now < later).then_some(later));
             round.is_some()
         };
         assert!(begins(3, NOW) && !begins(2, NOW) && begins(1, NOW));
