@@ -255,10 +255,15 @@ impl Group {
         Ok(())
     }
 
+    /// Returns when each is in the group. Commands are committed earlier: two of three suffice.
     async fn start_all(&mut self) {
         for id in self.nodes.keys().copied().collect::<Vec<_>>() {
             self.start(id).await;
         }
+        eventually("all to be in the group", || {
+            self.running().all(|(_, raft)| raft.role().state != State::Out).then_some(())
+        })
+        .await;
     }
 
     async fn kill(&mut self, id: u64) {
@@ -567,7 +572,6 @@ async fn a_leader_that_stops_hands_over_first() {
     let mut group = Group::new(9, &[1, 2, 3]);
     group.start_all().await;
     group.set("a", "1").await;
-    // The third joins a group that the first two have founded.
     group.all_hold(&[1, 2, 3], "a", "1").await;
     let first = group.leader().await;
     let term = group.raft(first).role().term;

@@ -17,11 +17,18 @@ pub const READY_WITHIN: Duration = Duration::from_secs(60);
 pub const CALL_WITHIN: Duration = Duration::from_secs(30);
 pub const PAUSE: Duration = Duration::from_millis(50);
 
-/// Starts all masters and waits until one of them leads.
+/// Starts all masters and waits until all are in the group. One leads earlier: two of three suffice.
 pub async fn started(mut lab: Masters) -> Masters {
     for i in lab.ids() {
         lab.start(i).unwrap();
     }
+    let have_joined = || async {
+        let status = done(&lab, "/get/raftStatus").await;
+        let has_log =
+            |i: usize| status["data"]["Replicas"][i.to_string()]["Match"].as_u64() > Some(0);
+        lab.ids().all(has_log).then_some(())
+    };
+    until(READY_WITHIN, || "all masters are in the group".into(), have_joined).await;
     leader(&lab).await;
     lab
 }
