@@ -4,6 +4,7 @@
 
 use cfs_master::env::{Env, Stream};
 use cfs_master::ids::PartitionId;
+use cfs_master::limits::POOL_IDLE_TIMEOUT;
 use cfs_master::nodes::{CallError, NodeClient, Shared};
 use cfs_master::wire::opcode::Opcode;
 use cfs_master::wire::task::{AdminTask, EncodedTask, Subject};
@@ -245,5 +246,20 @@ fn a_command_on_a_dead_idle_connection_is_sent_again_only_when_that_does_no_harm
             "the node may have created it"
         );
         assert_eq!(parts(&lab), [1], "and was not asked twice");
+    });
+}
+
+#[test]
+fn an_idle_connection_is_closed_in_time_while_its_sender_rests() {
+    lab(3, |lab| async move {
+        let (client, second) = (client(&lab), Duration::from_secs(1));
+        lab.world.sleep(10 * second).await;
+        let open = || lab.world.connections(HostId(0));
+        let before = open();
+        client.call(&create(1)).await.expect("created");
+        lab.world.sleep(POOL_IDLE_TIMEOUT - second).await;
+        assert_eq!(open(), before + 1);
+        lab.world.sleep(2 * second).await;
+        assert_eq!(open(), before);
     });
 }

@@ -338,6 +338,7 @@ async fn work(client: Arc<NodeClient>) {
         client.round().await;
         let now = client.env.now();
         let rest = client.queue.lock().rests_for(now.0).unwrap_or(limits::POOL_IDLE_TIMEOUT);
-        let _ = client.env.until(now + rest, client.fresh.notified()).await;
+        let until = client.pool.expires_at().map_or(now + rest, |at| at.min(now + rest));
+        let _ = client.env.until(until, client.fresh.notified()).await;
     }
 }

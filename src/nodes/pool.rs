@@ -83,6 +83,11 @@ impl Pool {
         self.idle.lock().retain(|idle| now.since(idle.since) < limits::POOL_IDLE_TIMEOUT);
     }
 
+    /// When the next one will have been idle for too long.
+    pub fn expires_at(&self) -> Option<Mono> {
+        self.idle.lock().front().map(|idle| idle.since + limits::POOL_IDLE_TIMEOUT)
+    }
+
     fn pop(&self) -> Option<Idle> {
         self.idle.lock().pop_front()
     }
