@@ -44,7 +44,8 @@ pub enum NoBackup {
 impl State {
     /// The file with all records. `made`: unix seconds.
     pub fn backup(&self, cluster: &str, made: i64) -> Vec<u8> {
-        let mut lines = Lines { file: GzEncoder::new(Vec::new(), Compression::fast()), records: 0 };
+        let file = GzEncoder::new(Vec::new(), Compression::new(limits::backup_compression()));
+        let mut lines = Lines { file, records: 0 };
         lines.add([KIND.as_bytes(), made.to_string().as_bytes(), cluster.as_bytes()]);
         lines.record(key::APPLIED.as_bytes(), self.applied.to_string().as_bytes());
         Any::each(&self.contents, |record| {

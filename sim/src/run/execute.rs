@@ -64,7 +64,9 @@ pub fn execute(options: &Options) -> Finished {
         world::run(drawn.seed, move |world| async move {
             let history = History::default();
             *inside.lock().expect("lock") = Some((world.clone(), history.clone()));
-            cfs_master::limits::chosen::set(drawn.limits.clone());
+            // The times in a compressed backup would decide its length, and with it the run (G8).
+            let always = ["backup_compression".to_owned()];
+            cfs_master::limits::chosen::set([&drawn.limits[..], &always].concat());
             let run = Run::new(world, history, drawn, observer);
             if let Some(inherited) = inherited {
                 inherited.lay(&run.cluster).await;

@@ -114,10 +114,7 @@ fn replay_some(lines: &[Line]) -> (usize, usize) {
             .collect()
     };
     let again = chosen(&|n, line| line.code != 0 || is_one_in(n));
-    // The length of a compressed backup depends on the times in it, and so does the course of its run.
-    let has_backup = |line: &Line| line.counts.iter().any(|(name, _)| name == "called/backup");
-    let by_the_clock =
-        chosen(&|n, line| line.code == 0 && is_one_in(n + REPLAY_ONE_IN - 1) && !has_backup(line));
+    let by_the_clock = chosen(&|n, line| line.code == 0 && is_one_in(n + REPLAY_ONE_IN - 1));
     let traces = replay(&again, &[], |first, line| {
         let differs = first.hash != line.hash;
         differs.then(|| format!("another trace in a fresh process: {}", line.hash))
