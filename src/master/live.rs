@@ -1,8 +1,8 @@
 //! What a leader knows besides the replicated state. Memory only: a new leader starts empty.
 
-use super::creating::Creations;
 use super::empty_partitions::Cleanings;
 use super::moves::MoveTracker;
+use super::ongoing::Ongoing;
 use crate::env::Mono;
 use crate::features::memory::Memory;
 use crate::go::List;
@@ -42,11 +42,11 @@ pub struct Live {
     /// Carry weights and rotating indexes of host selection.
     pub selectors: Selectors,
     /// Partitions that this master is creating right now.
-    pub creating: Creations<PartitionKey>,
+    pub creating: Ongoing<PartitionKey>,
     /// Volumes that it is creating right now.
-    pub creating_volumes: Creations<VolumeId>,
-    /// Discards that are being taken back.
-    pub undiscarding: Creations<()>,
+    pub creating_volumes: Ongoing<VolumeId>,
+    /// Data partitions whose discard is being taken back.
+    pub undiscarding: Ongoing<PartitionId>,
     /// Replicas of tombstones whose hosts have confirmed the deletion.
     pub buried: BTreeSet<(PartitionKind, PartitionId, String)>,
     /// Where the next round of deletions begins, when there are too many for one.

@@ -4,8 +4,8 @@
 //! partition is committed only while its intent exists, so a deposed leader cannot commit one that
 //! is being deleted (`cleanup.rs`).
 
-use super::creating::Creation;
 use super::live::Live;
+use super::ongoing::Doing;
 use super::Master;
 use crate::env::Purpose;
 use crate::ids::{PartitionId, Term, VolumeId};
@@ -32,7 +32,7 @@ use futures::future::join_all;
 pub struct BuiltMetaPartition {
     pub partition: MetaPartition,
     intent: String,
-    _creation: Creation<PartitionKey>,
+    _creation: Doing<PartitionKey>,
 }
 
 /// Data partitions of one volume that are created at a time.
@@ -310,7 +310,7 @@ fn choose(
 }
 
 /// A partition whose intent is committed.
-type Intended = (PartitionId, Creation<PartitionKey>);
+type Intended = (PartitionId, Doing<PartitionKey>);
 
 /// Commits the intents to create partitions on these hosts. Each try may take other ids, and is a
 /// creation of its own.

@@ -3,7 +3,7 @@
 //! The record comes first, because meta nodes ask for the volume while they create its partitions.
 //! An intent exists until the volume is complete: if its creation breaks off, a leader deletes it.
 
-use super::creating::Creation;
+use super::ongoing::Doing;
 use super::settings::UNFREEZE;
 use super::{users, Master};
 use crate::env::Purpose;
@@ -88,7 +88,7 @@ pub async fn create_volume(master: &Master, new: NewVolume) -> Result<usize, Fau
 async fn commit_volume(
     master: &Master,
     record: &Volume,
-) -> Result<(VolumeId, Creation<VolumeId>), Fault> {
+) -> Result<(VolumeId, Doing<VolumeId>), Fault> {
     let term = master.ready_term().ok_or(fault::NO_LEADER)?;
     let mut random = || master.env.entropy.next_u64(Purpose::Secret);
     let (access, secret) =

@@ -1,5 +1,6 @@
 //! Data partitions as replies show them.
 
+use super::held;
 use super::replica_report::ReplicaReport;
 use crate::go::{self, json::uint_keys, GoTime, List};
 use crate::ids::PartitionId;
@@ -352,7 +353,8 @@ impl DiscardDataPartitionInfos {
 impl<'a> DiskDataPartitionsView<'a> {
     /// What a node last reported of the partitions on one of its disks.
     pub fn of(cluster: &Cluster<'a>, node: &DataNode, disk: &str) -> Self {
-        let reports = ReplicaReport::by(cluster, &node.addr).into_iter();
+        let record_of = held::records(cluster.state, &node.addr);
+        let reports = ReplicaReport::by(cluster, &node.addr, record_of).into_iter();
         Self { data_partitions: reports.filter(|report| report.disk() == disk).collect() }
     }
 }

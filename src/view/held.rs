@@ -25,9 +25,13 @@ pub struct PartitionOnDisk<'a> {
     pub disk: &'a str,
 }
 
-/// Data partitions that the node may hold, without the discarded ones if `ignore_discarded`.
-pub fn data_partitions(state: &State, addr: &str, ignore_discarded: bool) -> Vec<u64> {
-    let is_shown = |dp: &&Arc<DataPartition>| !(ignore_discarded && dp.is_discard);
+/// Data partitions that the node may hold. Discarded ones are left out unless `shows_discarded`.
+pub fn data_partitions(
+    state: &State,
+    addr: &str,
+    shows_discarded: impl Fn(PartitionId) -> bool,
+) -> Vec<u64> {
+    let is_shown = |dp: &&Arc<DataPartition>| !dp.is_discard || shows_discarded(dp.partition_id);
     let recorded = state.data_partitions_on(addr).filter(is_shown).map(|dp| dp.partition_id);
     let unsettled = unsettled(state, PartitionKind::Data, addr)
         .filter(|id| state.data_partitions.get(id).as_ref().is_none_or(is_shown));
@@ -64,8 +68,11 @@ pub fn and_unknown(state: &State, kind: PartitionKind, mut held: Vec<u64>) -> Ve
 
 /// The disks of those data partitions. A node sets aside a replica that is missing here or has
 /// another disk, but compares nothing with an empty list. So it is empty while any disk is unknown.
-pub fn disks<'a>(state: &'a State, addr: &str, partitions: &[u64]) -> Vec<PartitionOnDisk<'a>> {
-    let record_of = records(state, addr);
+pub fn disks<'a>(
+    record_of: impl Fn(PartitionId) -> Option<&'a DataPartition>,
+    addr: &str,
+    partitions: &[u64],
+) -> Vec<PartitionOnDisk<'a>> {
     let on_disk = |id: &u64| {
         let record = record_of(PartitionId(*id))?;
         let disk = match record.disk_on(addr).filter(|disk| !disk.is_empty()) {
@@ -145,14 +152,14 @@ mod tests {
         }
     }
 
-    /// What the node is told: ids and the number of disks.
+    /// What the node is told: ids and the number of disks. A discard of 6 is being taken back.
     fn told(more: &[Pair]) -> (Vec<u64>, usize) {
         let mut pairs = vec![pair(&partition(7, "/disk1")), pair(&partition(8, "/disk2"))];
         pairs.extend_from_slice(more);
         pairs.sort();
         let state = State::from_pairs(pairs).unwrap();
-        let ids = data_partitions(&state, NODE, true);
-        let disks = disks(&state, NODE, &ids).len();
+        let ids = data_partitions(&state, NODE, |id| id == PartitionId(6));
+        let disks = disks(records(&state, NODE), NODE, &ids).len();
         (ids, disks)
     }
 
@@ -169,10 +176,8 @@ mod tests {
         };
         assert_eq!(told(&[pair(&moved)]), (vec![5, 7, 8], 0));
         assert_eq!(told(&[(b"#dp#1#5".to_vec(), b"damaged".to_vec())]), (vec![5, 7, 8], 0));
-        assert_eq!(
-            told(&[pair(&DataPartition { is_discard: true, ..partition(5, "/disk1") })]),
-            (vec![7, 8], 2)
-        );
+        let discarded = |id| pair(&DataPartition { is_discard: true, ..partition(id, "/disk1") });
+        assert_eq!(told(&[discarded(5), discarded(6)]), (vec![6, 7, 8], 3));
     }
 
     #[test]
@@ -181,7 +186,7 @@ mod tests {
         let state = State::from_pairs([pair(&partition(7, "/disk1")), pair(&restored)]).unwrap();
         let held = and_unknown(&state, PartitionKind::Data, Vec::new());
         assert_eq!((held[0], held[1], held.len()), (7, 9, 100_001));
-        assert_eq!(disks(&state, NODE, &held), []);
+        assert_eq!(disks(records(&state, NODE), NODE, &held), []);
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use super::held::{self, PartitionOnDisk};
 use super::replica_report::ReplicaReport;
 use crate::go::{GoTime, List};
-use crate::ids::NodeId;
+use crate::ids::{NodeId, PartitionId};
 use crate::model::{DataNode, MetaNode, MetaPartition, PartitionKind};
 use crate::plan::cluster::Cluster;
 use crate::plan::usable;
@@ -265,23 +265,20 @@ impl<'a> DataNodeInfo<'a> {
     pub fn of(
         cluster: &Cluster<'a>,
         node: &DataNode,
-        ignore_discarded: bool,
+        shows_discarded: impl Fn(PartitionId) -> bool,
         selected: u64,
     ) -> Self {
         let (report, liveness) = cluster.heard_data_node(&node.addr);
-        let held = held::data_partitions(cluster.state, &node.addr, ignore_discarded);
+        let held = held::data_partitions(cluster.state, &node.addr, shows_discarded);
+        let record_of = held::records(cluster.state, &node.addr);
         let held = held::and_unknown(cluster.state, PartitionKind::Data, held);
         Self {
             raft_heartbeat_port: node.heartbeat_port.clone(),
             raft_replica_port: node.replica_port.clone(),
             to_be_offline: node.to_be_offline,
-            data_partition_reports: ReplicaReport::by(cluster, &node.addr),
-            persistence_data_partitions_with_disk_path: held::disks(
-                cluster.state,
-                &node.addr,
-                &held,
-            )
-            .into(),
+            data_partition_reports: ReplicaReport::by(cluster, &node.addr, &record_of),
+            persistence_data_partitions_with_disk_path: held::disks(&record_of, &node.addr, &held)
+                .into(),
             persistence_data_partitions: held.into(),
             all_disks: node.all_disks.clone(),
             bad_disks: node.bad_disks.clone(),

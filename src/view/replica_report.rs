@@ -1,7 +1,6 @@
 //! What a data node last reported of its replicas, rebuilt from what is kept. A node has thousands,
 //! so nothing is copied.
 
-use super::held;
 use crate::go::List;
 use crate::ids::PartitionId;
 use crate::model::{DataPartition, Few};
@@ -45,12 +44,15 @@ pub struct Known<'a> {
 
 impl<'a> ReplicaReport<'a> {
     /// Those of the node's last heartbeat; nil if it had none.
-    pub fn by(cluster: &Cluster<'a>, addr: &str) -> List<Self> {
+    pub fn by(
+        cluster: &Cluster<'a>,
+        addr: &str,
+        record_of: impl Fn(PartitionId) -> Option<&'a DataPartition>,
+    ) -> List<Self> {
         let (node, reports) = (cluster.data_node(addr), cluster.reports);
         if node.strays.is_nil() {
             return List::NIL;
         }
-        let record_of = held::records(cluster.state, addr);
         // In short passes the processor fetches from memory for several replicas at a time.
         let found = |id: &PartitionId| Some((record_of(*id)?, reports.data_partition(*id)?));
         let found: Vec<_> = node.partitions.iter().filter_map(found).collect();

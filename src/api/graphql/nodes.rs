@@ -15,7 +15,7 @@ pub fn data_node(ctx: &Ctx, addr: &str, selected: u64) -> Option<Value> {
         let (node, report) = (cluster.state.data_node_by_addr(addr)?, cluster.data_node(addr));
         Some((
             node.clone(),
-            shown(&DataNodeInfo::of(cluster, node, false, selected)),
+            shown(&DataNodeInfo::of(cluster, node, |_| true, selected)),
             report.clone(),
             GoTime::of_secs(report.heard_wall_secs),
         ))

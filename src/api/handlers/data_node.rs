@@ -218,9 +218,10 @@ pub async fn get(ctx: Ctx) -> Result<Reply, Fault> {
         let node = known(&ctx.master.state(), &addr)?;
         let selected = ctx.master.live().selectors.times_chosen(PartitionKind::Data, &addr);
         // A node that starts must not set aside a replica that it has just shown.
-        let ignore_discarded = ignore_discarded && !ctx.master.live().undiscarding.contains(());
+        let coming_back = ctx.master.live().undiscarding.keys();
+        let shows_discarded = |id| !ignore_discarded || coming_back.contains(&id);
         Ok(look(&ctx, |cluster| {
-            Reply::ok(&DataNodeInfo::of(cluster, &node, ignore_discarded, selected))
+            Reply::ok(&DataNodeInfo::of(cluster, &node, shows_discarded, selected))
         }))
     })
 }

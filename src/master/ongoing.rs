@@ -1,38 +1,42 @@
-//! The creations under way on this master. An intent without one is given up.
+//! What this master is doing right now, such as creations. An intent without one is given up.
 
 use parking_lot::Mutex;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The creations of one term as leader, by the key of what is created.
+/// Work of one kind in one term as leader, by the key of what is worked on.
 #[derive(Clone)]
-pub struct Creations<K: Ord + Copy>(Arc<Mutex<BTreeMap<K, usize>>>);
+pub struct Ongoing<K: Ord + Copy>(Arc<Mutex<BTreeMap<K, usize>>>);
 
-impl<K: Ord + Copy> Default for Creations<K> {
+impl<K: Ord + Copy> Default for Ongoing<K> {
     fn default() -> Self {
         Self(Arc::default())
     }
 }
 
-/// One creation under way. It ends when this value is dropped, even if its commit failed.
-pub struct Creation<K: Ord + Copy> {
-    all: Creations<K>,
+/// One piece of work. It ends when this value is dropped, even if its commit failed.
+pub struct Doing<K: Ord + Copy> {
+    all: Ongoing<K>,
     key: K,
 }
 
-impl<K: Ord + Copy> Creations<K> {
+impl<K: Ord + Copy> Ongoing<K> {
     /// Two may have the same key for a while, until the transaction of one conflicts.
-    pub fn begin(&self, key: K) -> Creation<K> {
+    pub fn begin(&self, key: K) -> Doing<K> {
         *self.0.lock().entry(key).or_default() += 1;
-        Creation { all: self.clone(), key }
+        Doing { all: self.clone(), key }
     }
 
     pub fn contains(&self, key: K) -> bool {
         self.0.lock().contains_key(&key)
     }
+
+    pub fn keys(&self) -> BTreeSet<K> {
+        self.0.lock().keys().copied().collect()
+    }
 }
 
-impl<K: Ord + Copy> Drop for Creation<K> {
+impl<K: Ord + Copy> Drop for Doing<K> {
     fn drop(&mut self) {
         let mut all = self.all.0.lock();
         if let Some(count) = all.get_mut(&self.key) {
@@ -49,8 +53,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_creation_lasts_until_the_last_one_with_its_key_is_dropped() {
-        let all = Creations::default();
+    fn work_lasts_until_the_last_one_with_its_key_is_dropped() {
+        let all = Ongoing::default();
         let (refused, goes_on) = (all.begin(84), all.begin(84));
         assert!(all.contains(84) && !all.contains(85));
         drop(refused);
