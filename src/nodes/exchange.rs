@@ -7,7 +7,7 @@ use crate::mutants::mutant;
 use crate::wire::packet::{decode_versions, versions_len, Header, Packet, PacketError, HEADER_LEN};
 use bytes::Bytes;
 use std::future::poll_fn;
-use std::io;
+use std::io::{self, IoSlice};
 use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -90,19 +90,19 @@ async fn write_packet(
     leads: &(dyn Fn() -> bool + Send + Sync),
     taken: &mut bool,
 ) -> io::Result<()> {
-    // The body of a heartbeat task is small and that of the others tiny: one write as a rule.
-    let bytes = packet.encode();
-    let mut left = &bytes[..];
+    // A heartbeat may name each of 10,000 volumes, so the body is not copied.
+    let front = packet.encode_before_data();
+    let mut left = &mut [IoSlice::new(&front), IoSlice::new(&packet.data)][..];
     while !left.is_empty() {
         let write = |cx: &mut Context<'_>| {
             if !leads() && !mutant!("a former leader goes on sending") {
                 return Poll::Ready(Err(io::Error::other("this master no longer leads")));
             }
-            Pin::new(&mut *stream).poll_write(cx, left)
+            Pin::new(&mut *stream).poll_write_vectored(cx, left)
         };
         match poll_fn(write).await? {
             0 => return Err(io::ErrorKind::WriteZero.into()),
-            written => left = &left[written..],
+            written => IoSlice::advance_slices(&mut left, written),
         }
     }
     *taken = true;
