@@ -79,10 +79,15 @@ pub(super) fn due(master: &Master, check: Check) -> Vec<VolumeId> {
     let mut live = master.live();
     let live = &mut *live;
     live.changed.look(&moment, &live.reports);
-    let is_gone = |(_, volume): &&(_, VolumeId)| !moment.state.volumes.contains_key(volume);
-    let gone: Vec<_> = live.found.keys().filter(is_gone).copied().collect();
-    gone.iter().for_each(|of| drop(live.found.remove(of)));
     live.checked[check as usize].due(&moment, &live.changed)
+}
+
+/// Forgets what was found in volumes that are gone.
+fn forget_deleted(master: &Master) {
+    let (state, found) = (master.state(), &mut master.live().found);
+    let is_gone = |(_, volume): &&(_, VolumeId)| !state.volumes.contains_key(volume);
+    let gone: Vec<_> = found.keys().filter(is_gone).copied().collect();
+    gone.iter().for_each(|of| drop(found.remove(of)));
 }
 
 /// Keeps what a check found. A volume `in_trouble` is checked again in the next round.
@@ -97,6 +102,7 @@ fn keep(master: &Master, of: (PartitionKind, VolumeId), found: Findings, in_trou
 /// Checks the data partitions of volumes and rebuilds their views. Waits for no node.
 pub(crate) async fn check_data_partitions(master: &Master) {
     let mut troubles = Troubles::default();
+    forget_deleted(master);
     for id in due(master, Check::DataPartitions) {
         let moment = master.moment();
         let Some(record) = moment.state.volumes.get(&id) else { continue };

@@ -5,7 +5,7 @@ use super::cluster::Moment;
 use super::liveness::Liveness;
 use super::reports::Reports;
 use super::rules::Rules;
-use crate::ids::VolumeId;
+use crate::ids::{NodeId, VolumeId};
 use crate::limits::CHECK_INTERVAL;
 use crate::model::{PartitionKind, Volume};
 use crate::mutants::mutant;
@@ -35,7 +35,8 @@ pub struct Changed {
 struct Seen {
     state: Arc<State>,
     rules: Rules,
-    nodes: BTreeMap<(PartitionKind, String), Liveness>,
+    /// Sorted.
+    nodes: Vec<((PartitionKind, NodeId), Liveness)>,
 }
 
 impl Changed {
@@ -67,11 +68,15 @@ impl Changed {
         let records = data
             .map(|addr| (PartitionKind::Data, addr))
             .chain(meta.map(|addr| (PartitionKind::Meta, addr)));
-        let came_or_went = seen
-            .nodes
-            .iter()
-            .filter(|(node, liveness)| before.nodes.get(node) != Some(liveness))
-            .map(|((kind, addr), _)| (*kind, addr));
+        let was = |node| {
+            let at = before.nodes.binary_search_by_key(&node, |(node, _)| *node).ok()?;
+            Some(before.nodes[at].1)
+        };
+        let came_or_went = seen.nodes.iter().filter(|(node, is)| was(*node) != Some(*is));
+        let came_or_went = came_or_went.map(|((kind, id), _)| match kind {
+            PartitionKind::Data => (*kind, &state.data_nodes[id].addr),
+            PartitionKind::Meta => (*kind, &state.meta_nodes[id].addr),
+        });
         for (kind, addr) in records.chain(came_or_went) {
             match kind {
                 PartitionKind::Data => {
@@ -97,11 +102,11 @@ impl Changed {
     }
 }
 
-fn liveness(moment: &Moment, reports: &Reports) -> BTreeMap<(PartitionKind, String), Liveness> {
-    let data = moment.state.data_nodes.values().map(|node| (PartitionKind::Data, &node.addr));
-    let meta = moment.state.meta_nodes.values().map(|node| (PartitionKind::Meta, &node.addr));
+fn liveness(moment: &Moment, reports: &Reports) -> Vec<((PartitionKind, NodeId), Liveness)> {
+    let data = moment.state.data_nodes.values().map(|it| (PartitionKind::Data, it.id, &it.addr));
+    let meta = moment.state.meta_nodes.values().map(|it| (PartitionKind::Meta, it.id, &it.addr));
     data.chain(meta)
-        .map(|(kind, addr)| ((kind, addr.clone()), reports.liveness(kind, addr, moment.now)))
+        .map(|(kind, id, addr)| ((kind, id), reports.liveness(kind, addr, moment.now)))
         .collect()
 }
 
@@ -123,7 +128,9 @@ impl Checked {
     /// The volumes to check now.
     pub fn due(&mut self, moment: &Moment, changed: &Changed) -> Vec<VolumeId> {
         let (volumes, now) = (&moment.state.volumes, moment.now);
-        self.0.retain(|id, _| volumes.contains_key(id));
+        if self.0.len() > volumes.len() {
+            self.0.retain(|id, _| volumes.contains_key(id));
+        }
         let secs = moment.state.data_partitions.len() / CHECKED_A_SECOND;
         let every = CHECKED_EVERY.max(Duration::from_secs(secs as u64));
         let rounds = every.as_secs() / CHECK_INTERVAL.as_secs();
