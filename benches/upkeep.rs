@@ -44,7 +44,7 @@ fn state() -> State {
         );
         dp.replicas = hosts.iter().map(|host| ReplicaDisk::new(host, "/disk1")).collect();
         if id <= LEAVING {
-            dp.decommission_src_addr = addr(1);
+            dp.decommission_src_addr = addr(1).into();
             dp.decommission_src_disk_path = "/disk1".into();
             dp.decommission_status = DecommissionStatus::RUNNING;
         }

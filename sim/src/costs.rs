@@ -156,7 +156,7 @@ fn pairs() -> BTreeMap<Vec<u8>, Vec<u8>> {
 /// What a data node posts.
 fn heartbeat(state: &State, addr: &str) -> Vec<u8> {
     let partition_reports = state.data_partitions_on(addr).map(|partition| DataPartitionReport {
-        vol_name: partition.vol_name.clone(),
+        vol_name: partition.vol_name.to_string(),
         partition_id: partition.partition_id,
         partition_status: 2,
         total: 120 << 30,

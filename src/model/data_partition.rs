@@ -7,6 +7,7 @@ use super::few::Few;
 use super::hosts::Joined;
 use super::key::Key;
 use super::record::{record, JsonRecord};
+use super::thin::Thin;
 use super::volume::Volume;
 use crate::go::json;
 use crate::ids::{NodeSetId, PartitionId, VolumeId};
@@ -27,7 +28,7 @@ record! {
         /// As of the last write. The current status follows from the nodes' reports.
         status: PartitionStatus = "Status";
         vol_id: VolumeId = "VolID";
-        vol_name: String = "VolName";
+        vol_name: Thin<String> = "VolName";
         offline_peer_id: u64 = "OfflinePeerID";
         replicas: Few<ReplicaDisk> = "Replicas";
         is_recover: bool = "IsRecover";
@@ -35,14 +36,14 @@ record! {
         rd_only: bool = "RdOnly";
         is_discard: bool = "IsDiscard";
         /// Tries by `<addr>_<disk>`.
-        decommission_disk_retry_map: BTreeMap<String, i64> = "DecommissionDiskRetryMap";
-        decommission_status_update_records: Vec<DecommissionStatusRecord> = "DecommissionStatusUpdateRecords";
+        decommission_disk_retry_map: Thin<BTreeMap<String, i64>> = "DecommissionDiskRetryMap";
+        decommission_status_update_records: Thin<Vec<DecommissionStatusRecord>> = "DecommissionStatusUpdateRecords";
         decommission_retry: i64 = "DecommissionRetry";
         decommission_status: DecommissionStatus = "DecommissionStatus";
-        decommission_src_addr: String = "DecommissionSrcAddr";
-        decommission_dst_addr: String = "DecommissionDstAddr";
+        decommission_src_addr: Thin<String> = "DecommissionSrcAddr";
+        decommission_dst_addr: Thin<String> = "DecommissionDstAddr";
         decommission_raft_force: bool = "DecommissionRaftForce";
-        decommission_src_disk_path: String = "DecommissionSrcDiskPath";
+        decommission_src_disk_path: Thin<String> = "DecommissionSrcDiskPath";
         decommission_term: u64 = "DecommissionTerm";
         /// 2, 4, 6 or 8.
         decommission_weight: i64 = "DecommissionWeight";
@@ -60,7 +61,7 @@ record! {
         /// Unix seconds; [`NEVER`] when not set.
         decommission_retry_time: i64 = "DecommissionRetryTime";
         forbidden: bool = "Forbidden";
-        decommission_error_message: String = "DecommissionErrorMessage";
+        decommission_error_message: Thin<String> = "DecommissionErrorMessage";
         decommission_need_rollback_times: u32 = "DecommissionNeedRollbackTimes";
         decommission_type: DecommissionType = "DecommissionType";
         restore_replica: RestoreReplica = "RestoreReplica";
@@ -139,7 +140,7 @@ impl DataPartition {
             peers: peers.into(),
             status: PartitionStatus::READ_WRITE,
             vol_id: volume.id,
-            vol_name: volume.name.clone(),
+            vol_name: volume.name.as_str().into(),
             media_type,
             ..Self::default()
         })
@@ -166,13 +167,13 @@ impl DataPartition {
     /// Clears the state of a decommission, but as v3.5.3 neither restore flag nor tries by disk.
     pub fn reset_decommission(&mut self) {
         *self = Self {
-            decommission_status_update_records: Vec::new(),
+            decommission_status_update_records: Thin::default(),
             decommission_retry: 0,
             decommission_status: DecommissionStatus::INITIAL,
-            decommission_src_addr: String::new(),
-            decommission_dst_addr: String::new(),
+            decommission_src_addr: Thin::default(),
+            decommission_dst_addr: Thin::default(),
             decommission_raft_force: false,
-            decommission_src_disk_path: String::new(),
+            decommission_src_disk_path: Thin::default(),
             decommission_term: 0,
             decommission_weight: 0,
             special_replica_decommission_step: 0,
@@ -183,7 +184,7 @@ impl DataPartition {
             recover_start_time: NEVER,
             recover_update_time: NEVER,
             decommission_retry_time: NEVER,
-            decommission_error_message: String::new(),
+            decommission_error_message: Thin::default(),
             decommission_need_rollback_times: 0,
             decommission_type: DecommissionType::INITIAL,
             ..std::mem::take(self)

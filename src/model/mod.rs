@@ -24,6 +24,7 @@ pub mod nodes;
 pub mod own;
 pub mod protection;
 pub mod record;
+mod thin;
 pub mod topology;
 pub mod users;
 pub mod volume;
@@ -54,6 +55,7 @@ pub use own::{
 };
 pub use protection::{Audited, Mode, Proof, Protection, Right, Role};
 pub use record::{Extra, Record, Unreadable};
+pub use thin::Thin;
 pub use topology::{NodeSet, NodeSetGroup, Zone, ZoneDomain};
 pub use users::{AccessKey, User, UserPolicy, VolumeUsers};
 pub use volume::{ClassQuota, Volume};

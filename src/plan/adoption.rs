@@ -63,7 +63,7 @@ pub fn groups(cluster: &Cluster<'_>) -> BTreeMap<PartitionKey, Group> {
     let mut groups = BTreeMap::new();
     for dp in cluster.state.data_partitions.values().filter(|dp| !dp.is_discard) {
         if let Some((members, _)) = led(cluster, &**dp) {
-            let group = Group { members, vol_name: dp.vol_name.clone(), range: (0, 0) };
+            let group = Group { members, vol_name: dp.vol_name.to_string(), range: (0, 0) };
             groups.insert((PartitionKind::Data, dp.partition_id), group);
         }
     }

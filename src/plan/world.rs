@@ -287,7 +287,7 @@ pub fn meta_heartbeat(
 /// A read-write replica.
 pub fn data_report(partition: &DataPartition, is_leader: bool) -> DataPartitionReport {
     DataPartitionReport {
-        vol_name: partition.vol_name.clone(),
+        vol_name: partition.vol_name.to_string(),
         partition_id: partition.partition_id,
         partition_status: 2,
         total: DATA_PARTITION_SIZE_DEFAULT,

@@ -16,11 +16,11 @@ pub fn decommission_text(cluster: &Cluster<'_>, dp: &DataPartition) -> String {
     let token =
         mv.map_or_else(String::new, |mv| format!("{}_{}", mv.repaired_from, mv.repaired_from_disk));
     let fields = [
-        ("vol", dp.vol_name.clone()),
+        ("vol", dp.vol_name.to_string()),
         ("dp", dp.partition_id.to_string()),
         ("replicaNum", dp.replica_num.to_string()),
-        ("srcAddr", dp.decommission_src_addr.clone()),
-        ("dstAddr", dp.decommission_dst_addr.clone()),
+        ("srcAddr", dp.decommission_src_addr.to_string()),
+        ("dstAddr", dp.decommission_dst_addr.to_string()),
         ("dstNodeSet", dp.decommission_dst_node_set.to_string()),
         ("hosts", go::text::list(&dp.hosts)),
         ("retry", dp.decommission_retry.to_string()),
@@ -32,7 +32,7 @@ pub fn decommission_text(cluster: &Cluster<'_>, dp: &DataPartition) -> String {
         ("force", dp.decommission_raft_force.to_string()),
         ("type", decommission_type_text(dp.decommission_type)),
         ("RestoreReplica", restore_text(dp.restore_replica)),
-        ("errMsg", dp.decommission_error_message.clone()),
+        ("errMsg", dp.decommission_error_message.to_string()),
         ("discard", dp.is_discard.to_string()),
         ("term", dp.decommission_term.to_string()),
         ("weight", dp.decommission_weight.to_string()),

@@ -400,7 +400,7 @@ impl DecommissionProgress {
         };
         let failed = with(DecommissionStatus::FAIL).map(|dp| PartitionError {
             partition_id: dp.partition_id.0,
-            err_msg: dp.decommission_error_message.clone(),
+            err_msg: dp.decommission_error_message.to_string(),
         });
         Self {
             status_message: disk.decommission_status.text(),

@@ -40,7 +40,7 @@ pub fn begin(stream: &mut Stream, partition: &mut DataPartition, nodes: &mut [No
     let to = Peer { id: NodeId(node.id), addr: node.addr.clone(), ..Peer::default() };
     let steps = if partition.has_special_replica_num() { OF_FEWER } else { OF_THREE };
     let done = &steps[..stream.below(steps.len() as u64 + 1) as usize];
-    partition.decommission_src_disk_path = partition.disk_on(&from).unwrap_or_default().to_owned();
+    partition.decommission_src_disk_path = partition.disk_on(&from).unwrap_or_default().into();
     partition.decommission_type = DecommissionType::MANUAL;
     partition.decommission_term = 1;
     partition.decommission_weight = 2;
@@ -50,12 +50,12 @@ pub fn begin(stream: &mut Stream, partition: &mut DataPartition, nodes: &mut [No
     partition.is_recover = done.contains(&Step::Create);
     // The target is chosen shortly before the first step.
     if !done.is_empty() || stream.chance(500) {
-        partition.decommission_dst_addr = to.addr.clone();
+        partition.decommission_dst_addr = to.addr.as_str().into();
     }
     for step in done {
         take(*step, partition, nodes, &from, &to);
     }
-    partition.decommission_src_addr = from;
+    partition.decommission_src_addr = from.into();
 }
 
 /// A status that v3.5.3 may have written by then.
@@ -159,7 +159,7 @@ mod tests {
                 .filter(held)
                 .filter(|node| node.parts[&7].lacking == 0 && record.has_host(&node.addr));
             assert!(complete.count() >= usize::from(replicas.max(2) - 1), "{seed}: {record:?}");
-            let moved = [&record.decommission_src_addr, &record.decommission_dst_addr];
+            let moved = [&*record.decommission_src_addr, &*record.decommission_dst_addr];
             for node in nodes.iter().filter(|node| !moved.contains(&&node.addr)) {
                 assert_eq!(held(&node), record.has_host(&node.addr), "{seed}: {record:?}");
             }

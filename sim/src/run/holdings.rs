@@ -130,7 +130,7 @@ pub fn of_metadata(state: &State) -> Replicas {
             let peers = partition.peers.iter().map(|peer| peer.id.0).collect();
             wanted.insert(
                 ("data", host.clone(), id.0),
-                Replica { volume: partition.vol_name.clone(), peers, range: None },
+                Replica { volume: partition.vol_name.to_string(), peers, range: None },
             );
         }
     }

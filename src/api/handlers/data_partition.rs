@@ -217,7 +217,7 @@ pub async fn get(ctx: Ctx) -> Result<Reply, Fault> {
         let p = ctx.form()?;
         let id = p.value::<u64>("id")?;
         let partition = known(&ctx, id)?;
-        if p.optional("name").is_some_and(|name| name != partition.vol_name) {
+        if p.optional("name").is_some_and(|name| name != *partition.vol_name) {
             return Err(fault::DATA_PARTITION_NOT_EXISTS.more(format!(
                 "partition {id} belongs to another volume: {}",
                 partition.vol_name

@@ -115,7 +115,7 @@ fn adopt(state: &State, dp: &DataPartition, wall: i64, term: Term) -> Option<Ado
         true => Phase::Repairing,
         false => Phase::Waiting,
     };
-    let from = if adds { String::new() } else { dp.decommission_src_addr.clone() };
+    let from = if adds { String::new() } else { dp.decommission_src_addr.to_string() };
     Some(Adopted::Move(Box::new(Move {
         task,
         phase,
@@ -150,8 +150,8 @@ mod tests {
         let mut dp = world.data_partition(&volume, 9);
         dp.hosts = hosts.iter().map(|i| data_addr(1, *i)).collect();
         dp.decommission_status = DecommissionStatus::RUNNING;
-        dp.decommission_src_addr = data_addr(1, 1);
-        dp.decommission_dst_addr = data_addr(1, 4);
+        dp.decommission_src_addr = data_addr(1, 1).into();
+        dp.decommission_dst_addr = data_addr(1, 4).into();
         (world, dp)
     }
 

@@ -211,7 +211,7 @@ async fn create_replica(
         partition_id: id,
         partition_size: size as i64,
         replica_num: i64::from(dp.replica_num),
-        volume_id: dp.vol_name.clone(),
+        volume_id: dp.vol_name.to_string(),
         members: dp.peers.to_vec().into(),
         hosts: hosts.into(),
         create_type: 1,

@@ -341,14 +341,14 @@ fn fail_of_disk(txn: &mut Txn, disk: &DecommissionDisk, id: PartitionId, why: &F
     let Some(dp) = txn.data_partition(id) else { return };
     let mut dp = DataPartition::clone(&dp);
     dp.reset_decommission();
-    dp.decommission_src_addr.clone_from(&disk.src_addr);
-    dp.decommission_src_disk_path.clone_from(&disk.disk_path);
+    dp.decommission_src_addr = disk.src_addr.as_str().into();
+    dp.decommission_src_disk_path = disk.disk_path.as_str().into();
     dp.decommission_term = disk.decommission_term;
     dp.decommission_type = disk.decommission_type;
     dp.decommission_weight = disk.decommission_weight;
     dp.decommission_status = DecommissionStatus::FAIL;
     dp.decommission_need_rollback_times = crate::plan::moves::ROLLBACKS_MAX;
-    dp.decommission_error_message = why.to_string();
+    dp.decommission_error_message = why.to_string().into();
     dp.recover_update_time = NEVER;
     *dp.decommission_disk_retry_map.entry(disk.name()).or_default() += 1;
     txn.put(dp);

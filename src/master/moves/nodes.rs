@@ -336,7 +336,7 @@ fn leavers(state: &State, node: &DataNode) -> (BTreeMap<String, Vec<PartitionId>
         }
     }
     for dp in state.data_partitions_leaving(addr).filter(|dp| !dp.has_host(addr)) {
-        by_disk.entry(dp.decommission_src_disk_path.clone()).or_default().push(dp.partition_id);
+        by_disk.entry(dp.decommission_src_disk_path.to_string()).or_default().push(dp.partition_id);
     }
     let conflict = there && by_disk.is_empty();
     (by_disk, conflict)

@@ -138,7 +138,7 @@ impl Movable for DataPartition {
                 dp.offline_peer_id = 0;
                 if mv.task.is_decommission() {
                     dp.decommission_need_rollback = true;
-                    dp.decommission_error_message = why.to_string();
+                    dp.decommission_error_message = why.to_string().into();
                     status(dp, DecommissionStatus::FAIL, "rollback", &why.msg, stamp);
                 }
                 advance(mv, Phase::Retracting);
@@ -567,7 +567,7 @@ fn begin(
     mv.to = to.clone();
     (mv.repaired_from, mv.repaired_from_disk) = repaired_from.clone();
     if mv.task.is_decommission() {
-        dp.decommission_dst_addr = to.addr.clone();
+        dp.decommission_dst_addr = to.addr.as_str().into();
         status(dp, DecommissionStatus::PREPARE, "begin", "", stamp);
     }
     if mv.task == Task::Replace
@@ -597,7 +597,7 @@ fn created(mv: &mut Move, dp: &mut DataPartition, disk: &str, stamp: &Stamp) {
     dp.is_recover = true;
     dp.recover_start_time = stamp.secs;
     dp.recover_update_time = stamp.secs;
-    dp.decommission_dst_addr = to;
+    dp.decommission_dst_addr = to.into();
     let condition = match mv.task {
         Task::Add if mv.to_given => {
             dp.decommission_type = DecommissionType::MANUAL_ADD_REPLICA;
@@ -654,12 +654,12 @@ fn later(mv: &mut Move, dp: &mut DataPartition, why: &Fault, stamp: &Stamp) {
     (mv.repaired_from, mv.repaired_from_disk) = Default::default();
     if !mv.to_given {
         mv.to = Peer::default();
-        dp.decommission_dst_addr = String::new();
+        dp.decommission_dst_addr = "".into();
     }
     dp.offline_peer_id = 0;
     dp.decommission_retry += 1;
     dp.decommission_retry_time = stamp.secs;
-    dp.decommission_error_message = why.to_string();
+    dp.decommission_error_message = why.to_string().into();
     status(dp, DecommissionStatus::MARKED, "retry", &why.msg, stamp);
     advance(mv, Phase::Waiting);
 }
@@ -668,7 +668,7 @@ fn later(mv: &mut Move, dp: &mut DataPartition, why: &Fault, stamp: &Stamp) {
 fn fail(mv: &mut Move, dp: &mut DataPartition, why: &Fault, condition: &str, stamp: &Stamp) {
     mv.error = why.to_string();
     dp.offline_peer_id = 0;
-    dp.decommission_error_message = why.to_string();
+    dp.decommission_error_message = why.to_string().into();
     dp.decommission_need_rollback = false;
     dp.decommission_need_rollback_times = ROLLBACKS_MAX;
     dp.restore_replica = RestoreReplica::STOP;
@@ -689,7 +689,7 @@ fn end(mv: &mut Move, dp: &mut DataPartition, ending: Ending, why: Option<&Fault
         // As in v3.5.3 a failed request leaves the flag set; it blocks the next one until a reset.
         (Task::Add, Ending::Failed) if mv.phase <= Phase::Joining && mv.leaves_flag() => {}
         (Task::Add, _) => {
-            dp.decommission_dst_addr = String::new();
+            dp.decommission_dst_addr = "".into();
             dp.decommission_type = DecommissionType::INITIAL;
             dp.decommission_status = DecommissionStatus::INITIAL;
             dp.decommission_status_update_records.clear();

@@ -35,8 +35,8 @@ impl Tally {
         let mut tally = Self::default();
         for dp in state.data_partitions_marked().filter(|dp| !dp.decommission_src_addr.is_empty()) {
             let key = (
-                dp.decommission_src_addr.clone(),
-                dp.decommission_src_disk_path.clone(),
+                dp.decommission_src_addr.to_string(),
+                dp.decommission_src_disk_path.to_string(),
                 dp.decommission_term,
             );
             let count = tally.0.entry(key).or_default();

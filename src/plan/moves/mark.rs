@@ -269,9 +269,9 @@ pub fn mark(
         time: stamp.text.clone(),
         ..DecommissionStatusRecord::default()
     });
-    dp.decommission_src_addr = from.to_owned();
-    dp.decommission_src_disk_path = disk;
-    dp.decommission_dst_addr.clone_from(&request.to);
+    dp.decommission_src_addr = from.into();
+    dp.decommission_src_disk_path = disk.into();
+    dp.decommission_dst_addr = request.to.as_str().into();
     dp.decommission_dst_addr_specify = !request.to.is_empty();
     dp.decommission_dst_node_set = request.to_set;
     dp.decommission_raft_force = raft_force;

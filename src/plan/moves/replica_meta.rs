@@ -100,7 +100,7 @@ fn wanted(cluster: &Cluster<'_>, dp: &DataPartition) -> Option<(Repair, Duration
         let failed = dp.decommission_status == DecommissionStatus::FAIL
             && dp.has_host(&dp.decommission_src_addr);
         Repair::TakeOff(if failed {
-            dp.decommission_src_addr.clone()
+            dp.decommission_src_addr.to_string()
         } else {
             dp.hosts.last()?.clone()
         })

@@ -98,7 +98,7 @@ fn media_fits(state: &State, rules: &Rules, node: &DataNode, zone: &str) -> bool
 
 fn record_of<'a>(state: &'a State, report: &DataPartitionReport) -> Option<&'a Arc<DataPartition>> {
     let partition = state.data_partitions.get(&report.partition_id)?;
-    (report.vol_name.is_empty() || report.vol_name == partition.vol_name).then_some(partition)
+    (report.vol_name.is_empty() || report.vol_name == *partition.vol_name).then_some(partition)
 }
 
 /// Disk lists that differ from the record, and cancelled decommissions of disks that recovered.
