@@ -29,10 +29,11 @@ pub fn check(history: &[Event], present: &Present) -> Result<(), Violation> {
             return Err(Violation::new("A1", text));
         }
         let is_last = |deleted: &&&Event| {
-            // Another client may have created it again.
+            // It may have been created again, by the same client too.
             let revives = |create: &&Event| {
                 let later = create.is_done() && create.ended > Some(deleted.begun);
-                create.client != deleted.client && (later || create.is_unknown())
+                let may_be_later = create.client != deleted.client || create.begun > deleted.begun;
+                later || create.is_unknown() && may_be_later
             };
             deleted.is_done() && !creates.iter().any(revives)
         };
@@ -107,5 +108,10 @@ mod tests {
         bad(&[create(done()), delete(done())], Some(0));
         bad(&[create(Outcome::Refused { code: 2, text: String::new() })], Some(0));
         bad(&[], Some(0));
+        let second = Duration::from_secs(1);
+        let again = |outcome| Event { begun: second, ended: Some(second), ..create(outcome) };
+        good(&[create(done()), delete(done()), again(done())], Some(0));
+        good(&[create(done()), delete(done()), again(unknown())], Some(0));
+        bad(&[create(unknown()), delete(done())], Some(0));
     }
 }
