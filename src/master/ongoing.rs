@@ -1,4 +1,4 @@
-//! What this master is doing right now, such as creations. An intent without one is given up.
+//! What this master is doing right now. An intent whose creation is not among it is given up.
 
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
