@@ -1,0 +1,51 @@
+"""The cases, in the order in which they run.
+
+Cases that need no cut raft log come first and use up the wait for it. Cases that restart a data
+node come last, because a restart begins that wait anew.
+"""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from ..run import Run
+from ..volume import MIB, Layout, Volume
+from . import failures, leader, meta, moves, scrub
+
+YOUNG = Layout("young", 1, 100 * MIB)
+IDLE = Layout("idle", 1, 1100 * MIB)
+FULL = Layout("full", 1, 100 * MIB)
+META = Layout("meta", 1, 2 * MIB)
+LEADER = Layout("leader", 1, 16 * MIB)
+SCRUB = Layout("scrub", 8, 8 * MIB)
+LARGE = Layout("large", 1, 1100 * MIB, aged=True)
+MEDIUM = Layout("medium", 1, 800 * MIB, aged=True)
+FILES = Layout("files", 600, 64 << 10, aged=True)
+FAULTS = Layout("faults", 1, 500 * MIB, aged=True)
+
+
+@dataclass(frozen=True)
+class Case:
+    name: str
+    summary: str
+    layout: Layout | None
+    body: Callable[[Run, Volume], None] | None  # None: the comparison with the stand-ins.
+    with_go: bool = True  # False: it needs an interface that the Go master lacks.
+
+
+CASES = [
+    Case("young", "move 100 MiB under overwrites, log never cut", YOUNG, moves.young),
+    Case("idle", "move 1,100 MiB without writes", IDLE, moves.idle),
+    Case("full", "move 100 MiB with verify=full", FULL, moves.full, False),
+    Case("meta", "move a meta replica while files are created", META, meta.decommission),
+    Case("leader-kill", "kill the leading master under writes", LEADER, leader.kill),
+    Case("scrub-writes", "no false alarm under writes", SCRUB, scrub.no_false_alarm, False),
+    Case("scrub-flipped", "find and repair flipped bytes", SCRUB, scrub.flipped_bytes, False),
+    Case("fake", "compare real data nodes with the stand-ins", None, None),
+    Case("large", "move 1,100 MiB under overwrites", LARGE, moves.under_overwrites),
+    Case("medium", "move 800 MiB under overwrites", MEDIUM, moves.under_overwrites),
+    Case("files", "move small files under overwrites", FILES, moves.under_overwrites),
+    Case("kill-master", "kill the leading master in each phase", FAULTS, failures.master, False),
+    Case("kill-target", "kill the target during the copy", FAULTS, failures.target, False),
+    Case("kill-host", "kill an old host during the copy", FAULTS, failures.old_host, False),
+    Case("scrub-removed", "find and repair a removed extent", SCRUB, scrub.removed_file, False),
+]

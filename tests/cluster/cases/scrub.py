@@ -1,0 +1,101 @@
+"""The scrubber finds damage that was done on disk, and nothing else."""
+
+import re
+import time
+
+from .. import disks
+from ..api import Json
+from ..move import MOVE_S_MAX, history
+from ..packets import TINY_EXTENTS
+from ..run import Run
+from ..verdict import Problems, require, say, wait_for
+from ..volume import MIB, Volume
+
+FLIPPED_OFFSET = MIB + 100
+FLIPPED_SIZE = 16
+# Longer than a node hides an appended extent, so that scrubs meet extents of every age.
+UNDER_WRITES_S = 90
+
+
+def no_false_alarm(run: Run, volume: Volume) -> None:
+    problems, count = Problems(), 0
+    with volume.workload.running():
+        deadline = time.monotonic() + UNDER_WRITES_S
+        while time.monotonic() < deadline and not problems.found:
+            for depth in ([], ["--deep"]):
+                code, output = run.cluster.ctl("scrub", volume.name, "--wait", *depth)
+                problems.check(code == 0, f"scrub {depth} exited with {code}: {output}")
+                count += 1
+            time.sleep(1)
+    say(f"scrub-writes: {count} scrubs under overwrites, appends and deletions")
+    problems.check(not _findings(volume), f"findings: {_findings(volume)}")
+    problems.conclude()
+
+
+def flipped_bytes(run: Run, volume: Volume) -> None:
+    victim = volume.hosts()[1]
+    extent = _largest_extent(volume, victim)
+    with (volume.replica(victim) / str(extent)).open("r+b") as file:
+        file.seek(FLIPPED_OFFSET)
+        flipped = bytes(byte ^ 0xFF for byte in file.read(FLIPPED_SIZE))
+        file.seek(FLIPPED_OFFSET)
+        file.write(flipped)
+    volume.make_leader(victim)
+    _find_and_repair(run, volume, victim, extent, "differs", ["--deep"])
+
+
+def removed_file(run: Run, volume: Volume) -> None:
+    """The node serves a removed file while it has it open, so it is restarted."""
+    victim = volume.hosts()[2]
+    extent = _largest_extent(volume, victim)
+    path = volume.replica(victim) / str(extent)
+    run.cluster.kill(victim)
+    path.unlink()
+    run.cluster.restore()
+    wait_for(f"{victim} to load its replica", lambda: volume.raft_status(victim)["Leader"], 120)
+    require(not path.exists(), "the first host restored the extent before the scrub; run it again")
+    _find_and_repair(run, volume, victim, extent, "missing", [])
+
+
+def _find_and_repair(
+    run: Run, volume: Volume, victim: str, extent: int, kind: str, depth: list[str]
+) -> None:
+    problems = Problems()
+    scrub = ["scrub", "--partition", str(volume.partition), "--wait", *depth]
+    code, output = run.cluster.ctl(*scrub)
+    require(code == 1, f"scrub exited with {code}: {output}")
+    findings = _findings(volume)
+    seen = {(f["Extent"], f["Kind"], tuple(f["Nodes"]), f["Certain"]) for f in findings}
+    problems.check(seen == {(extent, kind, (victim,), True)}, f"the findings are {findings}")
+    _check_is_named(run, "health", ["REPLICA_DAMAGED", volume.partition, victim, extent], problems)
+    _check_is_named(run, "fsck", [volume.partition, victim, extent], problems)
+    wait_for("the damaged replica to stop leading", lambda: not volume.leads(victim), 30)
+
+    old_hosts, earlier = volume.hosts(), len(history(volume))
+    run.cluster.ctl(*scrub, "--repair")
+    wait_for("the move that repairs", lambda: len(history(volume)) > earlier, MOVE_S_MAX)
+    hosts = volume.hosts()
+    problems.check(victim not in hosts and len(hosts) == 3, f"the hosts are {hosts}")
+    difference = volume.difference(hosts)
+    problems.check(not difference, f"after the repair, {difference}")
+    misread = volume.misread_blocks(set(hosts) - set(old_hosts))
+    problems.check(not misread, f"{misread} blocks were read wrongly")
+    code, output = run.cluster.ctl(*scrub)
+    problems.check(code == 0, f"after the repair, scrub exited with {code}: {output}")
+    problems.conclude()
+
+
+def _check_is_named(run: Run, command: str, words: list[object], problems: Problems) -> None:
+    code, output = run.cluster.ctl(command)
+    missing = [word for word in words if not re.search(rf"\b{re.escape(str(word))}\b", output)]
+    problems.check(code == 1 and not missing, f"{command} exits {code}, lacks {missing}: {output}")
+
+
+def _findings(volume: Volume) -> list[Json]:
+    findings = volume.masters.get("/scrub/status")["Findings"] or []
+    return [finding for finding in findings if finding["VolName"] == volume.name]
+
+
+def _largest_extent(volume: Volume, host: str) -> int:
+    sizes = disks.extent_sizes(volume.replica(host))
+    return max((extent for extent in sizes if extent not in TINY_EXTENTS), key=sizes.__getitem__)

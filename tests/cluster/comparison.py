@@ -1,0 +1,104 @@
+"""Plays the scripts of `behaviours` on real data nodes and on the stand-ins of `cfs-master dev`."""
+
+import subprocess
+import threading
+from collections.abc import Callable
+from dataclasses import dataclass, field
+
+from . import behaviours
+from .api import Masters
+from .behaviours import ANY, SCRIPTS, Observations
+from .processes import Cluster
+from .scratch import Scratch
+from .verdict import Failure, Problems, say, wait_for
+
+PARTITION_ID_MIN = 900_000
+DEV_MASTERS = [f"127.0.7.{i}:17010" for i in range(1, 4)]
+Script = Callable[[Scratch], Observations]
+
+
+@dataclass
+class Play:
+    """One script on one kind of node, in a thread: most of a script is waiting."""
+
+    seen: dict[str, object] = field(default_factory=dict)
+    expected: dict[str, object] = field(default_factory=dict)
+    error: str = "has not ended"
+
+    def start(self, script: Script, scratch: Scratch) -> threading.Thread:
+        thread = threading.Thread(target=self._play, args=(script, scratch), daemon=True)
+        thread.start()
+        return thread
+
+    def _play(self, script: Script, scratch: Scratch) -> None:
+        try:
+            with scratch:
+                for question, seen, expected in script(scratch):
+                    self.seen[question], self.expected[question] = seen, expected
+            self.error = ""
+        except Failure as failure:
+            self.error = str(failure)
+
+
+def start_stand_ins(cluster: Cluster) -> dict[str, int]:
+    """Returns the id of each stand-in data node, by address."""
+    assert cluster.programs.master is not None
+    home = cluster.directory("stand-ins")
+    home.mkdir()
+    with (home / "output.log").open("wb") as output:
+        cluster.running["stand-ins"] = subprocess.Popen(
+            [cluster.programs.master, "dev", "--dir", home / "data"],
+            stdin=subprocess.PIPE,
+            stdout=output,
+            stderr=output,
+        )
+
+    def registered() -> dict[str, int] | None:
+        nodes = Masters(DEV_MASTERS).data_node_ids()
+        return nodes if len(nodes) >= 4 else None
+
+    return wait_for("the stand-in data nodes", registered, 60)
+
+
+class Comparison:
+    """Begins with the script that waits for a cut log, so that other cases can run meanwhile."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self.nodes = {"real": cluster.masters.data_node_ids()}
+        if not cluster.is_go:
+            self.nodes["stand-in"] = start_stand_ins(cluster)
+        self.plays: dict[Script, dict[str, Play]] = {}
+        self.threads: list[threading.Thread] = []
+        self._start(behaviours.cut_log)
+
+    def finish(self) -> None:
+        for script in SCRIPTS:
+            if script not in self.plays:
+                self._start(script)
+        for thread in self.threads:
+            thread.join(behaviours.FIRST_CUT_S + 300)
+        problems = Problems()
+        for script in SCRIPTS:
+            deviations = self._deviations(self.plays[script])
+            for line in deviations or [f"as expected on {' and '.join(self.nodes)} nodes"]:
+                say(f"fake: {script.__name__}: {line}")
+            problems.check(not deviations, f"{script.__name__} deviates")
+        problems.conclude()
+
+    def _start(self, script: Script) -> None:
+        partition = PARTITION_ID_MIN + len(self.plays)
+        self.plays[script] = {kind: Play() for kind in self.nodes}
+        for kind, play in self.plays[script].items():
+            scratch = Scratch(self.nodes[kind], partition, founding=SCRIPTS[script])
+            self.threads.append(play.start(script, scratch))
+
+    @staticmethod
+    def _deviations(plays: dict[str, Play]) -> list[str]:
+        found = [f"{kind} nodes: {play.error}" for kind, play in plays.items() if play.error]
+        real, stand_in = plays["real"], plays.get("stand-in", Play())
+        for question, seen in real.seen.items():
+            if (expected := real.expected[question]) not in (ANY, seen):
+                found.append(f"{question}: real {seen!r:.200}, expected {expected!r}")
+            if (imitated := stand_in.seen.get(question, seen)) != seen:
+                found.append(f"{question}: real {seen!r:.200}, stand-in {imitated!r:.200}")
+        return found

@@ -1,0 +1,58 @@
+"""Compares the extent files of replicas on disk."""
+
+from dataclasses import dataclass
+from pathlib import Path
+
+from .packets import TINY_EXTENTS
+from .workload import BLOCK
+
+
+@dataclass
+class Difference:
+    blocks: int = 0  # With other bytes than in the first replica.
+    lengths: int = 0  # Extents that are missing or have another length.
+
+    def __bool__(self) -> bool:
+        return bool(self.blocks or self.lengths)
+
+    def __str__(self) -> str:
+        return f"{self.blocks} blocks and {self.lengths} extent lengths differ on disk"
+
+
+def extent_sizes(replica: Path) -> dict[int, int]:
+    sizes = {}
+    for path in replica.glob("[0-9]*"):
+        try:
+            sizes[int(path.name)] = path.stat().st_size
+        except (ValueError, FileNotFoundError):
+            continue
+    return sizes
+
+
+def has_holes(replica: Path) -> bool:
+    stats = [(replica / str(extent)).stat() for extent in TINY_EXTENTS]
+    return any(stat.st_blocks * 512 < stat.st_size for stat in stats)
+
+
+def compare(replicas: list[Path]) -> Difference:
+    found = Difference()
+    for extent in {extent for replica in replicas for extent in extent_sizes(replica)}:
+        first, *others = (_read(replica, extent) for replica in replicas)
+        if any(other != first for other in others):  # A deletion may have come between the reads.
+            first, *others = (_read(replica, extent) for replica in replicas)
+        for other in others:
+            if other != first:
+                common = min(len(first), len(other))
+                blocks = (slice(at, min(at + BLOCK, common)) for at in range(0, common, BLOCK))
+                found.blocks += sum(first[block] != other[block] for block in blocks)
+                found.lengths += len(first) != len(other)
+    return found
+
+
+def _read(replica: Path, extent: int) -> bytes:
+    """A missing extent equals an empty one: a refused append leaves such files."""
+    try:
+        data = (replica / str(extent)).read_bytes()
+    except FileNotFoundError:
+        return b""
+    return data + bytes(-len(data) % BLOCK) if extent in TINY_EXTENTS else data

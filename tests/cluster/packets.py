@@ -1,0 +1,111 @@
+"""The TCP packet format of data nodes."""
+
+import socket
+import struct
+import zlib
+from collections.abc import Callable
+from dataclasses import dataclass
+from enum import IntEnum
+from typing import BinaryIO
+
+from .verdict import Unavailable
+
+HEADER = struct.Struct(">BBBBBIIIQQQQQ")
+MAGIC = 0xFF
+TINY_EXTENTS = range(1, 65)
+
+
+class Op(IntEnum):
+    CREATE_EXTENT = 0x01
+    WRITE = 0x03
+    STREAM_FOLLOWER_READ = 0x06
+    GET_ALL_WATERMARKS = 0x07
+    NOTIFY_REPLICAS_TO_REPAIR = 0x08
+    EXTENT_REPAIR_READ = 0x09
+    RANDOM_WRITE = 0x0F
+    GET_APPLIED_ID = 0x10
+    GET_PARTITION_SIZE = 0x11
+    TINY_EXTENT_REPAIR_READ = 0x15
+    GET_MAX_EXTENT_ID_AND_PARTITION_SIZE = 0x16
+    BATCH_LOCK_NORMAL_EXTENT = 0x57
+    CREATE_DATA_PARTITION = 0x60
+    DELETE_DATA_PARTITION = 0x61
+    ADD_RAFT_MEMBER = 0x67
+    REMOVE_RAFT_MEMBER = 0x68
+    TRY_TO_LEADER = 0x69
+    STOP_DATA_PARTITION_REPAIR = 0x6B
+    RECOVER_DATA_REPLICA_META = 0x6C
+    BATCH_DELETE_EXTENT = 0x75
+
+
+OK = 0xF0
+# The result codes that a master tells apart. All others are "error".
+OUTCOMES = {OK: "ok", 0xB6: "recovering", 0xF5: "not found", 0xFC: "try another host"}
+
+
+@dataclass(frozen=True)
+class Request:
+    op: Op
+    partition: int
+    extent: int = 0
+    offset: int = 0
+    body: bytes = b""
+    read_size: int = 0
+
+    def encode(self) -> bytes:
+        extent_type = int(self.extent not in TINY_EXTENTS)
+        sizes = zlib.crc32(self.body), self.read_size or len(self.body), 0
+        place = self.partition, self.extent, self.offset
+        return HEADER.pack(MAGIC, extent_type, self.op, 0, 0, *sizes, *place, 1, 0) + self.body
+
+
+@dataclass(frozen=True)
+class Reply:
+    code: int
+    offset: int
+    crc: int
+    argument: bytes
+    body: bytes
+
+    @property
+    def outcome(self) -> str:
+        return OUTCOMES.get(self.code, "error")
+
+    @property
+    def hole_size(self) -> int:
+        """The length of the hole that this part of a tiny extent stands for, or 0."""
+        return int.from_bytes(self.argument[1:9]) if self.argument[:1] == b"E" else 0
+
+
+def exchange(
+    address: str,
+    request: Request,
+    timeout_s: float = 30,
+    is_complete: Callable[[list[Reply]], bool] = bool,
+) -> list[Reply]:
+    """Reads replies until one is an error or `is_complete`. Raises `Unavailable` on silence."""
+    host, port = address.split(":")
+    replies: list[Reply] = []
+    try:
+        with socket.create_connection((host, int(port)), timeout_s) as connection:
+            connection.sendall(request.encode())
+            with connection.makefile("rb") as stream:
+                while not replies or (replies[-1].code == OK and not is_complete(replies)):
+                    replies.append(_read_reply(stream))
+    except OSError as error:
+        raise Unavailable(f"{request.op.name} to {address}: {error}") from error
+    return replies
+
+
+def _read_reply(stream: BinaryIO) -> Reply:
+    def take(size: int) -> bytes:
+        data = stream.read(size)
+        if len(data) < size:
+            raise ConnectionError("connection closed")
+        return data
+
+    _, flags, _, code, _, crc, size, argument_size, _, _, offset, _, _ = HEADER.unpack(
+        take(HEADER.size)
+    )
+    take(12 if flags & 0x10 else 8 if flags & 0x80 else 0)  # Version fields.
+    return Reply(code, offset, crc, take(argument_size), take(size))
