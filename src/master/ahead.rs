@@ -1,9 +1,9 @@
 //! The state as the changes under way will leave it. A change that reads what one of them writes is
-//! prepared on it. So changes of one record follow each other instead of colliding. A wrong guess
-//! costs a conflict, nothing else: a command says which revisions it was prepared on.
+//! prepared on it. So changes of one record follow each other instead of colliding. Their log indexes
+//! are guessed; raft refuses such a change unless every guess before it was right ([`Course`]).
 
 use crate::ids::Index;
-use crate::raft::ProposeError;
+use crate::raft::{Course, Guess, ProposeError};
 use crate::state::{Command, Expect, State};
 use crate::wire::reply::Fault;
 use bytes::Bytes;
@@ -30,7 +30,7 @@ struct Line {
     /// The number of the last one that writes a key.
     writers: BTreeMap<String, u64>,
     /// The state with them, but for those in `sent`; `None` when that is not known.
-    state: Option<State>,
+    state: Option<(State, Course)>,
     sent: Vec<Bytes>,
     /// The number of the last one.
     last: u64,
@@ -65,14 +65,14 @@ impl Ahead {
         committed: impl Fn() -> Arc<State>,
         only_committed: bool,
         mut make: impl FnMut(&State) -> Result<Option<Command>, Fault>,
-        send: impl FnOnce(Bytes) -> Result<P, ProposeError>,
+        send: impl FnOnce(Bytes, Option<Guess>) -> Result<P, ProposeError>,
     ) -> Prepared<'_, P> {
         if !only_committed && self.is_crowded.load(Ordering::Relaxed) {
             let mut line = self.line.lock();
             let state = if line.under_way.is_empty() { None } else { line.follow() };
             match state.map(&mut make) {
                 Some(Ok(Some(command))) if line.changes_what_is_read_by(&command) => {
-                    return self.send(&mut line, command, send);
+                    return self.send(&mut line, command, true, send);
                 }
                 _ => self.is_crowded.store(false, Ordering::Relaxed),
             }
@@ -85,13 +85,14 @@ impl Ahead {
         let mut line = self.line.lock();
         let committed = committed();
         if line.under_way.is_empty() {
-            line.state = Some(State::clone(&committed));
+            line.state = Some((State::clone(&committed), Course::after(committed.applied)));
             line.sent.clear();
         }
         let ahead = match !only_committed && line.changes_what_is_read_by(&command) {
             true => line.follow(),
             false => None,
         };
+        let is_speculative = ahead.is_some();
         if let Some(state) = ahead {
             command = match make(state) {
                 Ok(Some(command)) => command,
@@ -104,17 +105,23 @@ impl Ahead {
                 ended => return Prepared::Ended(ended.map(drop)),
             };
         }
-        self.send(&mut line, command, send)
+        self.send(&mut line, command, is_speculative, send)
     }
 
     fn send<P>(
         &self,
         line: &mut Line,
         command: Command,
-        send: impl FnOnce(Bytes) -> Result<P, ProposeError>,
+        is_binding: bool,
+        send: impl FnOnce(Bytes, Option<Guess>) -> Result<P, ProposeError>,
     ) -> Prepared<'_, P> {
         let bytes = command.to_bytes();
-        match send(bytes.clone()) {
+        let guess = line.state.as_ref().map(|(state, course)| Guess {
+            course: course.clone(),
+            index: Index(state.applied.0 + line.sent.len() as u64 + 1),
+            is_binding,
+        });
+        match send(bytes.clone(), guess) {
             Ok(sent) => {
                 let number = line.add(command, bytes);
                 Prepared::Sent(sent, UnderWay { ahead: self, number, done: false })
@@ -164,9 +171,9 @@ impl Line {
 
     /// The state with all changes under way.
     fn follow(&mut self) -> Option<&State> {
-        let state = self.state.take()?;
+        let (state, course) = self.state.take()?;
         let entries: Vec<_> = (state.applied.0 + 1..).map(Index).zip(self.sent.drain(..)).collect();
-        Some(self.state.insert(state.after(&entries)?.0))
+        Some(&self.state.insert((state.after(&entries)?.0, course)).0)
     }
 
     /// Until no change is under way, they are prepared on committed ones, and may collide.
@@ -221,7 +228,7 @@ mod tests {
     }
 
     fn prepare<'a>(ahead: &'a Ahead, state: &Arc<State>, letter: &str) -> Prepared<'a, Bytes> {
-        ahead.prepare(|| state.clone(), false, |state| write(state, letter), Ok)
+        ahead.prepare(|| state.clone(), false, |state| write(state, letter), |bytes, _| Ok(bytes))
     }
 
     fn apply(state: &mut Arc<State>, bytes: &[u8]) -> bool {
@@ -257,14 +264,15 @@ mod tests {
             times += 1;
             write(state, "z")
         };
-        let _third = ahead.prepare(|| state.clone(), false, make, Ok);
+        let _third = ahead.prepare(|| state.clone(), false, make, |bytes, _| Ok(bytes));
         assert_eq!(times, 1);
         let count_users = |state: &State| {
             let mut txn = Txn::new(state);
             txn.put(User { user_id: format!("saw{}", state.users.len()), ..Default::default() });
             Ok(Some(txn.finish("test", 0)))
         };
-        let Prepared::Sent(bytes, _) = ahead.prepare(|| state.clone(), false, count_users, Ok)
+        let Prepared::Sent(bytes, _) =
+            ahead.prepare(|| state.clone(), false, count_users, |bytes, _| Ok(bytes))
         else {
             panic!("not sent")
         };

@@ -88,7 +88,7 @@ impl Master {
                     audit::note(&self.audit_numbers, state, &mut txn, wall);
                     Ok(Some(txn.finish(actor, self.env.wall().0)))
                 },
-                |bytes| self.raft.send(bytes, deadline),
+                |bytes, guess| self.raft.send_guessed(bytes, guess, deadline),
             );
             let (outcome, under_way) = match prepared {
                 Prepared::Ended(answer) => return answer,
@@ -127,6 +127,7 @@ impl Master {
                     tracing::debug!(actor, key, "change prepared again: another one came first");
                     conflicts += 1;
                 }
+                Err(ProposeError::Refused(Refusal::Displaced)) => conflicts += 1,
                 Ok((_, Outcome::Invalid { key, reason })) => {
                     return Err(Fault::internal(format!(
                         "the change of {key} was refused: {reason}"

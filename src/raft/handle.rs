@@ -1,6 +1,7 @@
 //! The handle through which the rest of the program uses raft.
 
 use super::applier::Reply;
+use super::course::Guess;
 use super::gathering;
 use super::hello::{ask, Identity};
 use super::reads::Read;
@@ -100,6 +101,7 @@ impl Default for Permits {
 pub enum Request<O> {
     Propose {
         command: Bytes,
+        guess: Option<Guess>,
         deadline: Mono,
         reply: Reply<O>,
         room: (OwnedSemaphorePermit, OwnedSemaphorePermit),
@@ -139,6 +141,20 @@ impl<O: Clone + Send + Sync + 'static> Raft<O> {
         deadline: Mono,
     ) -> Result<impl Future<Output = Result<(Index, O), ProposeError>> + Send + '_, ProposeError>
     {
+        self.send_guessed(command, None, deadline)
+    }
+
+    /// The same for a command whose log index was guessed.
+    ///
+    /// # Errors
+    /// As [`Raft::send`]. The future also fails with [`Refusal::Displaced`].
+    pub fn send_guessed(
+        &self,
+        command: Bytes,
+        guess: Option<Guess>,
+        deadline: Mono,
+    ) -> Result<impl Future<Output = Result<(Index, O), ProposeError>> + Send + '_, ProposeError>
+    {
         assert!(!command.is_empty(), "an empty entry is no command");
         let bytes = command.len();
         if bytes > limits::COMMAND_BYTES_MAX {
@@ -155,6 +171,7 @@ impl<O: Clone + Send + Sync + 'static> Raft<O> {
         let (reply, outcome) = oneshot::channel();
         self.request(Request::Propose {
             command,
+            guess,
             deadline,
             reply: Reply::Command(reply),
             room: (slot, room),

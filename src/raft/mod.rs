@@ -17,6 +17,7 @@ mod applier;
 mod bootstrap;
 mod clocks;
 mod connection;
+mod course;
 mod driver;
 mod duties;
 mod election;
@@ -40,6 +41,7 @@ mod states;
 mod status;
 mod transport;
 
+pub use course::{Course, Guess};
 pub use handle::Raft;
 pub use membership::{Change, Member, Membership, MembershipError};
 pub use start::{start, StartError};
@@ -161,6 +163,9 @@ pub enum Refusal {
     /// Another leader's entry took its place in the log.
     #[error("leadership was lost before the proposal was replicated")]
     Superseded,
+    /// The commands that it was prepared on did not get the log indexes that were guessed.
+    #[error("other entries came between the proposal and those that it builds on")]
+    Displaced,
     /// The deadline passed before the request had an effect.
     #[error("deadline passed")]
     Deadline,

@@ -1,6 +1,7 @@
 //! Requests to the driver: commands and changes of the membership.
 
 use super::applier::Reply;
+use super::course::Guess;
 use super::driver::Driver;
 use super::handle::Request;
 use super::{Change, Refusal};
@@ -26,6 +27,7 @@ pub(super) enum Room {
 
 pub(super) struct Proposal<O> {
     entry: eraftpb::Entry,
+    guess: Option<Guess>,
     pub reply: Reply<O>,
     room: Room,
 }
@@ -53,10 +55,11 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
             {
                 reply.fail(Refusal::Deadline.into())
             }
-            Request::Propose { command, reply, room: (_slot, _kib), .. } => {
+            Request::Propose { command, guess, reply, room: (_slot, _kib), .. } => {
                 let entry = eraftpb::Entry { data: command.to_vec(), ..Default::default() };
                 self.proposals.push(Proposal {
                     entry,
+                    guess,
                     reply,
                     room: Room::Proposal { _slot, _kib },
                 });
@@ -81,12 +84,21 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
 
     /// Appends everything that was proposed in this round as one message: one broadcast, one sync.
     pub(super) fn append_proposals(&mut self) {
-        if self.proposals.is_empty() {
+        let (term, next) = (self.node.raft.term, self.node.raft.raft_log.last_index() + 1);
+        let (mut entries, mut waiting, mut courses) = (Vec::new(), Vec::new(), Vec::new());
+        for Proposal { entry, guess, reply, room } in std::mem::take(&mut self.proposals) {
+            if guess.as_ref().is_some_and(|guess| !guess.admits(term, next + entries.len() as u64))
+            {
+                reply.fail(Refusal::Displaced.into());
+                continue;
+            }
+            courses.extend(guess.map(|guess| guess.course));
+            entries.push(entry);
+            waiting.push((reply, room));
+        }
+        if entries.is_empty() {
             return;
         }
-        let proposals = std::mem::take(&mut self.proposals);
-        let (entries, waiting): (Vec<_>, Vec<_>) =
-            proposals.into_iter().map(|p| (p.entry, (p.reply, p.room))).unzip();
         match self.append(entries) {
             Ok((first, term)) => {
                 for (at, (reply, room)) in waiting.into_iter().enumerate() {
@@ -98,7 +110,10 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
                     });
                 }
             }
-            Err(why) => waiting.into_iter().for_each(|(reply, _)| reply.fail(why.clone().into())),
+            Err(why) => {
+                courses.iter().for_each(|course| course.abandon());
+                waiting.into_iter().for_each(|(reply, _)| reply.fail(why.clone().into()));
+            }
         }
     }
 
