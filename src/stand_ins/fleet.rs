@@ -1,6 +1,7 @@
 //! The shared state of all stand-in nodes, and the functions by which tests control them.
 
 use super::files::Files;
+use super::replica::{Group, Replica};
 use super::report::Said;
 use super::serve::Server;
 use crate::env::Env;
@@ -38,12 +39,15 @@ pub struct Part {
     /// Hosts as in the request that created it.
     #[serde(skip_serializing_if = "is_default")]
     pub hosts: Vec<String>,
-    /// It joins its raft group when it has all that the first of its hosts has.
+    /// Its raft does not run.
     #[serde(skip_serializing_if = "is_default")]
-    pub joins_last: bool,
-    /// Heartbeats until it has all that the others have.
+    pub is_stopped: bool,
+    /// A data replica reports that it is being repaired; a meta replica has not got its snapshot.
     #[serde(skip_serializing_if = "is_default")]
-    pub lacking: u32,
+    pub is_recovering: bool,
+    /// It refuses appends and deletions.
+    #[serde(skip_serializing_if = "is_default")]
+    pub is_repairing: bool,
     /// Meta partitions: range of inodes.
     #[serde(skip_serializing_if = "is_default")]
     pub start: u64,
@@ -76,8 +80,8 @@ pub struct FleetOptions {
     /// Where nodes keep their partitions over restarts of the process; without it they live as long
     /// as the fleet.
     pub dir: Option<PathBuf>,
-    /// A replica that joins a data partition gets what the others have over a few heartbeats; else
-    /// at once.
+    /// Data partitions hold data from the start, and a new replica takes seconds to get it. Else they
+    /// are empty at first, and copies take no time.
     pub repairs: bool,
 }
 
@@ -176,6 +180,8 @@ pub(super) struct Node {
     pub over: Map<String, Value>,
     pub over_part: BTreeMap<u64, Map<String, Value>>,
     pub said: BTreeMap<u64, Said>,
+    /// The contents of data replicas that somebody has asked for.
+    pub replicas: BTreeMap<u64, Replica>,
     pub answers: BTreeMap<u8, Bytes>,
     pub mishaps: Mishaps,
     /// Meta partitions of which a backup is kept.
@@ -199,6 +205,8 @@ pub(super) struct Node {
 pub(super) struct State {
     pub nodes: Vec<Node>,
     pub files: Files,
+    /// By data partition.
+    pub groups: BTreeMap<u64, Group>,
     /// As in [`FleetOptions`].
     pub repairs: bool,
     /// The leaders that partitions were told to have.
@@ -269,57 +277,29 @@ impl State {
     /// Is this the only data node with all data of a partition?
     pub fn is_last(&self, pid: u64, addr: &str) -> bool {
         let complete = |node: &&Node| {
-            node.view.kind == Kind::Data
-                && node.view.parts.get(&pid).is_some_and(|part| part.lacking == 0)
+            node.view.kind == Kind::Data && self.has_all_extents(&node.view.addr, pid) == Some(true)
         };
         let mut holders = self.nodes.iter().filter(complete);
         holders.next().is_some_and(|node| node.view.addr == addr) && holders.next().is_none()
     }
 
-    /// Written to a data partition. Where new replicas take time, it is so much for one in four that
-    /// masters let them join their raft group only when they are complete.
-    pub fn used_bytes(&self, pid: u64) -> u64 {
-        if self.repairs && pid % 4 == 1 {
-            3 << 30
-        } else {
-            1 << 30
-        }
-    }
-
-    /// What a data node holds of a partition, bytes.
-    pub fn bytes(&mut self, addr: &str, pid: u64) -> u64 {
-        let used = self.used_bytes(pid);
-        let part = self.node(addr).and_then(|node| node.view.parts.get(&pid));
-        part.filter(|part| part.lacking == 0).map_or(0, |_| used)
-    }
-
-    /// Can a new replica of a data partition be repaired from this node?
-    pub fn gives(&self, addr: &str, pid: u64) -> bool {
-        let gives = |node: &Node| {
-            node.view.up && node.view.parts.get(&pid).is_some_and(|part| part.lacking == 0)
-        };
-        self.nodes.iter().any(|node| node.view.addr == addr && gives(node))
-    }
-
-    /// Repairs the replicas of a data node a little, each from the first host of its partition.
-    pub fn repair(&mut self, addr: &str) {
-        let can = |pid: &u64| match self.first_hosts.get(pid) {
-            Some(first) => self.gives(first, *pid),
-            None => self.nodes.iter().any(|node| self.gives(&node.view.addr, *pid)),
-        };
-        let is_up =
-            |addr: &String| self.nodes.iter().any(|node| node.view.up && node.view.addr == *addr);
-        // One that joins last asks the first of its hosts whether it is complete.
-        let ends = |part: &Part| !part.joins_last || part.hosts.first().is_some_and(is_up);
-        let gains = |(pid, part): &(&u64, &Part)| {
-            part.lacking > 0 && can(pid) && (part.lacking > 1 || ends(part))
-        };
-        let node = self.nodes.iter().find(|node| node.view.addr == addr);
-        let parts = node.into_iter().flat_map(|node| &node.view.parts);
-        let gaining: Vec<u64> = parts.filter(gains).map(|(pid, _)| *pid).collect();
+    /// Lets the timers of a node's replicas run. A new meta replica gets its snapshot at one of the
+    /// next three heartbeats.
+    pub fn pass_time(&mut self, addr: &str) {
+        let beat = (self.now / 6_000_000_000).unsigned_abs();
         let Some(node) = self.node(addr) else { return };
-        for pid in gaining {
-            node.view.parts.get_mut(&pid).expect("just seen").lacking -= 1;
+        if node.view.kind == Kind::Meta {
+            let due = node.view.parts.iter_mut().filter(|(pid, _)| (*pid + beat) % 3 == 0);
+            return due.for_each(|(_, part)| part.is_recovering = false);
+        }
+        let is_due =
+            |(pid, part): &(&u64, &Part)| part.is_stopped || node.replicas.contains_key(pid);
+        let due: Vec<u64> = node.view.parts.iter().filter(is_due).map(|(pid, _)| *pid).collect();
+        for pid in due {
+            if let Some((_, part)) = self.replica(addr, pid) {
+                part.is_recovering &= part.is_stopped;
+            }
+            self.advance(pid);
         }
     }
 }
@@ -327,7 +307,7 @@ impl State {
 impl Part {
     /// It takes part in its raft group.
     pub fn is_member(&self) -> bool {
-        !self.joins_last || self.lacking == 0
+        !self.is_stopped
     }
 }
 
@@ -462,9 +442,9 @@ impl Fleet {
         self.lock().first_hosts.insert(pid, first.to_owned());
     }
 
-    /// Has this node all data of a partition? `None`: it has no replica.
+    /// Has this node all extents of a partition? `None`: it has no replica.
     pub fn is_complete(&self, addr: &str, pid: u64) -> Option<bool> {
-        Some(self.lock().node(addr)?.view.parts.get(&pid)?.lacking == 0)
+        self.lock().has_all_extents(addr, pid)
     }
 
     /// Forbidden requests of masters, oldest first.
@@ -612,6 +592,7 @@ impl Node {
             over: Map::new(),
             over_part: BTreeMap::new(),
             said: BTreeMap::new(),
+            replicas: BTreeMap::new(),
             answers: BTreeMap::new(),
             mishaps: Mishaps::default(),
             backups: BTreeSet::new(),

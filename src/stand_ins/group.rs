@@ -1,7 +1,8 @@
-//! The raft group of a partition, which its nodes share in place of a log: who leads, who joins and
+//! The raft group of a partition, which its nodes share: who leads, who joins and
 //! who leaves. Refuses what the groups of v3.5.3's nodes refuse.
 
 use super::fleet::{Breach, Kind, Part, State};
+use super::replica::Entry;
 use crate::wire::peer::Peer;
 
 /// A master knows by then that a node is silent.
@@ -52,8 +53,19 @@ impl State {
         Some(self.node(addr)?.view.parts.get(&pid)?.peers.clone())
     }
 
-    /// The node `addr` is asked to let a member join.
-    pub fn add_member(&mut self, addr: &str, pid: u64, add: &Peer) -> Result<(), String> {
+    /// The replica on `addr` counts this member.
+    pub fn knows(&mut self, addr: &str, pid: u64, member: &Peer) -> bool {
+        self.known_to(addr, pid).is_some_and(|members| members.iter().any(|it| it.id == member.id))
+    }
+
+    /// The node `addr` is asked to let a member join, and to set the repairing flag.
+    pub fn add_member(
+        &mut self,
+        addr: &str,
+        pid: u64,
+        add: &Peer,
+        repairing: bool,
+    ) -> Result<(), String> {
         let (Some(kind), Some(members)) = (self.kind(addr), self.known_to(addr, pid)) else {
             return Err(format!("partition {pid} not exists"));
         };
@@ -61,7 +73,7 @@ impl State {
             return Ok(());
         }
         self.leader(kind, pid, &members).ok_or(NO_LEADER)?;
-        self.change(addr, pid, |part| {
+        self.change(addr, pid, repairing, |part| {
             part.peers.push(add.clone());
             part.hosts.push(add.addr.to_string());
         });
@@ -75,6 +87,7 @@ impl State {
         pid: u64,
         remove: &Peer,
         by_force: bool,
+        repairing: bool,
     ) -> Result<(), String> {
         let (Some(kind), Some(members)) = (self.kind(addr), self.known_to(addr, pid)) else {
             return Ok(());
@@ -85,6 +98,9 @@ impl State {
         };
         if by_force {
             self.moved.insert((kind, pid));
+            if let Some((replica, part)) = self.replica(addr, pid) {
+                (replica.is_new, part.is_repairing) = (false, repairing);
+            }
             if let Some(node) = self.node(addr) {
                 node.view.parts.get_mut(&pid).into_iter().for_each(forget);
                 node.changed.notify_one();
@@ -102,15 +118,16 @@ impl State {
         if left < majority + members.len() % 2 {
             return Err(format!("{down} other members are down, so {} stays", remove.addr));
         }
-        self.change(addr, pid, forget);
+        self.change(addr, pid, repairing, forget);
         Ok(())
     }
 
     /// Changes the group for all its nodes. One that is down learns it from the log.
-    fn change(&mut self, addr: &str, pid: u64, change: impl Fn(&mut Part)) {
+    fn change(&mut self, addr: &str, pid: u64, repairing: bool, change: impl Fn(&mut Part)) {
         let Some(kind) = self.kind(addr) else { return };
         let before = self.known_to(addr, pid).unwrap_or_default();
         self.moved.insert((kind, pid));
+        self.commit(addr, pid, Entry::Members(repairing));
         self.each(kind, pid, &before, change);
         let members = self.known_to(addr, pid).unwrap_or_default();
         let known = members.iter().filter(|peer| self.seems_up(pid, &peer.addr)).count();
@@ -171,9 +188,9 @@ mod tests {
     fn a_member_leaves_only_where_enough_others_are_up() {
         group(3, |state, peers| {
             state.node(&peers[2].addr).expect("a node").view.up = false;
-            assert!(state.remove_member(&peers[0].addr, PID, &peers[1], false).is_err());
+            assert!(state.remove_member(&peers[0].addr, PID, &peers[1], false, false).is_err());
             // The silent one may go.
-            assert_eq!(state.remove_member(&peers[0].addr, PID, &peers[2], false), Ok(()));
+            assert_eq!(state.remove_member(&peers[0].addr, PID, &peers[2], false, false), Ok(()));
             assert_eq!(state.known_to(&peers[1].addr, PID), Some(peers[..2].to_vec()));
             assert!(state.breaches.is_empty());
         });
@@ -184,9 +201,9 @@ mod tests {
         group(3, |state, peers| {
             state.now = NOTICED_AFTER;
             state.node(&peers[2].addr).expect("a node").is_cut_off = true;
-            assert_eq!(state.add_member(&peers[0].addr, PID, &peers[3]), Ok(()));
+            assert_eq!(state.add_member(&peers[0].addr, PID, &peers[3], true), Ok(()));
             assert_eq!(state.breaches.len(), 1);
-            assert!(state.remove_member(&peers[0].addr, PID, &peers[3], false).is_err());
+            assert!(state.remove_member(&peers[0].addr, PID, &peers[3], false, false).is_err());
         });
     }
 }

@@ -1,6 +1,7 @@
 //! What an admin operation does to a node's partitions, by opcode.
 
 use super::fleet::{Breach, Kind, Part, State};
+use super::replica::Entry;
 use crate::wire::opcode::Opcode;
 use crate::wire::peer::Peer;
 use crate::wire::result_code::ResultCode;
@@ -11,11 +12,6 @@ use serde_json::{json, Value};
 const GIB: u64 = 1 << 30;
 /// Where every data partition lies.
 const DISK: &str = "/disk1";
-/// All that was written to a data partition is one extent with this number.
-const EXTENT: u64 = 65;
-/// A new replica of a data partition is repaired over so many heartbeats, or fewer; a large one over
-/// four times as many.
-const REPAIR_BEATS_MAX: u32 = 3;
 
 /// The result of a request on a node.
 pub(super) struct Outcome {
@@ -92,11 +88,12 @@ pub(super) fn handle(
     };
     let holds =
         |state: &mut State| state.node(addr).is_some_and(|node| node.view.parts.contains_key(&pid));
+    let repairing = request["RepairingStatus"] == true;
     match opcode {
         Opcode::DATA_NODE_HEARTBEAT | Opcode::META_NODE_HEARTBEAT => {
             let now = state.now;
             state.node(addr).into_iter().for_each(|node| node.heard = now);
-            state.repair(addr);
+            state.pass_time(addr);
             if kind == Kind::Meta && !state.is_late {
                 state.files.obey(addr, request);
             }
@@ -113,12 +110,11 @@ pub(super) fn handle(
                     refuse(format!("exist partition({pid}) has hosts {:?}", part.hosts))
                 };
             }
-            let joins = state.repairs && number("CreateType") == Some(1);
-            let joins_last = joins && hosts.first().is_some_and(|first| first != addr);
-            let most = REPAIR_BEATS_MAX * if joins_last { 4 } else { 1 };
+            let is_new = number("CreateType") == Some(1);
             let part = Part {
-                joins_last,
-                lacking: if joins { pid as u32 % most + 1 } else { 0 },
+                is_stopped: is_new,
+                is_recovering: is_new,
+                is_repairing: is_new,
                 vol: text("VolumeId"),
                 peers: state
                     .members(kind, pid, own_id)
@@ -130,10 +126,14 @@ pub(super) fn handle(
                 ..Part::default()
             };
             keep(state, addr, pid, part);
+            if is_new {
+                state.created_empty(addr, pid);
+            }
             ok(DISK)
         }
         Opcode::CREATE_META_PARTITION => {
             let part = Part {
+                is_recovering: state.repairs && state.moved.contains(&(kind, pid)),
                 vol: text("VolName"),
                 peers: state
                     .members(kind, pid, own_id)
@@ -156,6 +156,7 @@ pub(super) fn handle(
         Opcode::DELETE_DATA_PARTITION | Opcode::DELETE_META_PARTITION => {
             if let Some(node) = state.node(addr) {
                 node.view.parts.remove(&pid);
+                node.replicas.remove(&pid);
                 node.changed.notify_one();
             }
             ok("")
@@ -203,14 +204,27 @@ pub(super) fn handle(
         }
         Opcode::ADD_DATA_PARTITION_RAFT_MEMBER | Opcode::ADD_META_PARTITION_RAFT_MEMBER => {
             match peer(&request["AddPeer"]) {
-                Some(add) => answer(state.add_member(addr, pid, &add)),
+                Some(add) => answer(state.add_member(addr, pid, &add, repairing)),
                 None => refuse("no peer to add".into()),
             }
         }
         Opcode::REMOVE_DATA_PARTITION_RAFT_MEMBER | Opcode::REMOVE_META_PARTITION_RAFT_MEMBER => {
             let by_force = request["Force"].as_bool().unwrap_or_default();
             match peer(&request["RemovePeer"]) {
-                Some(remove) => answer(state.remove_member(addr, pid, &remove, by_force)),
+                Some(remove)
+                    if !by_force
+                        && request["AutoRemove"] == true
+                        && !state.knows(addr, pid, &remove) =>
+                {
+                    answer(
+                        state
+                            .commit(addr, pid, Entry::Members(repairing))
+                            .ok_or("no leader".into()),
+                    )
+                }
+                Some(remove) => {
+                    answer(state.remove_member(addr, pid, &remove, by_force, repairing))
+                }
                 None => refuse("no peer to remove".into()),
             }
         }
@@ -218,30 +232,37 @@ pub(super) fn handle(
             state.leaders.insert((kind, header_pid), own_id);
             ok("")
         }
-        Opcode::GET_APPLIED_ID
-        | Opcode::GET_ALL_WATERMARKS
-        | Opcode::GET_MAX_EXTENT_ID_AND_PARTITION_SIZE
-        | Opcode::NOTIFY_REPLICAS_TO_REPAIR
+        Opcode::NOTIFY_REPLICAS_TO_REPAIR
+        | Opcode::STOP_DATA_PARTITION_REPAIR
+        | Opcode::RECOVER_DATA_REPLICA_META
+        | Opcode::SET_REPAIRING_STATUS
             if is_loading || !holds(state) =>
         {
             refuse(format!("partition {pid} not exist"))
         }
-        Opcode::GET_ALL_WATERMARKS => {
-            ok(json!([{"fileId": EXTENT, "size": state.bytes(addr, pid)}]).to_string())
-        }
-        Opcode::GET_MAX_EXTENT_ID_AND_PARTITION_SIZE => {
-            ok([EXTENT.to_be_bytes(), state.bytes(addr, pid).to_be_bytes()].concat())
-        }
-        Opcode::NOTIFY_REPLICAS_TO_REPAIR => {
-            let source = request["ExtentsToBeRepaired"][0]["src"].as_str().unwrap_or_default();
-            if state.gives(source, pid) {
-                state
-                    .node(addr)
-                    .and_then(|node| node.view.parts.get_mut(&pid))
-                    .expect("it holds one")
-                    .lacking = 0;
+        Opcode::STOP_DATA_PARTITION_REPAIR => {
+            if let Some((replica, _)) = state.replica(addr, pid).filter(|(it, _)| it.is_new) {
+                replica.is_paused = request["Stop"] == true;
             }
             ok("")
+        }
+        Opcode::RECOVER_DATA_REPLICA_META => {
+            // Members change for the whole group at once, so the log has nothing to add to a list
+            // that came late.
+            let members =
+                state.members(kind, pid, own_id).unwrap_or_else(|| peers(&request["Peers"]));
+            if let Some((_, part)) = state.replica(addr, pid) {
+                part.hosts = Vec::deserialize(&request["Hosts"]).unwrap_or_default();
+                part.peers = members;
+            }
+            state.reload(addr, pid);
+            ok("")
+        }
+        Opcode::SET_REPAIRING_STATUS if !state.leads(addr, pid) => {
+            refuse("raft is not the leader".into())
+        }
+        Opcode::SET_REPAIRING_STATUS => {
+            answer(state.commit(addr, pid, Entry::Repairing(repairing)).ok_or("no leader".into()))
         }
         Opcode::LOAD_DATA_PARTITION => {
             let vol = state
@@ -264,8 +285,10 @@ pub(super) fn handle(
             refuse(format!("unknown meta partition: {pid}"))
         }
         Opcode::LOAD_META_PARTITION => {
+            let is_empty = state.node(addr).is_some_and(|node| node.view.parts[&pid].is_recovering);
+            let one = u64::from(!is_empty);
             let loaded = json!({
-                "PartitionID": pid, "DoCompare": true, "ApplyID": 1, "CommittedID": 1, "MaxInode": 1, "DentryCount": 0, "InodeCount": 1,
+                "PartitionID": pid, "DoCompare": true, "ApplyID": one, "CommittedID": one, "MaxInode": one, "DentryCount": 0, "InodeCount": one,
                 "Addr": addr,
             });
             ok(loaded.to_string())

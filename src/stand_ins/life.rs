@@ -68,6 +68,11 @@ impl Fleet {
     async fn start(self: &Arc<Self>, env: &Env, addr: &str) {
         let loads = |is| self.lock().node(addr).into_iter().for_each(|node| node.is_loading = is);
         loads(true);
+        {
+            let mut state = self.lock();
+            let open = state.node(addr).map(|node| Vec::from_iter(node.replicas.keys().copied()));
+            open.into_iter().flatten().for_each(|pid| state.reload(addr, pid));
+        }
         loop {
             self.register(env, addr).await;
             self.up(env, addr).await.expect("a fresh host's address is free");
@@ -195,6 +200,7 @@ impl Fleet {
             state.set_aside.insert((addr.to_owned(), pid));
             if let Some(node) = state.node(addr) {
                 node.view.parts.remove(&pid);
+                node.replicas.remove(&pid);
                 node.changed.notify_one();
             }
         }

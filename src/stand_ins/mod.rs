@@ -1,11 +1,14 @@
 //! Stand-in data nodes and meta nodes: they register with the masters, serve admin packets, keep
-//! the partitions they are told to keep, and answer heartbeats, as v3.5.3 nodes do. They hold no
-//! files.
+//! the partitions they are told to keep, and answer heartbeats, as v3.5.3 nodes do. Data replicas
+//! hold a few pages of data in memory, which clients write and masters copy and compare.
 //!
 //! Written against [`Env`](crate::env::Env) only: the simulation runs each on a host of its
 //! own, `cfs-master dev` and the HTTP chapters run them all in one process on loopback. In place of
-//! raft groups of partitions they share memory: the leader and the members of each.
+//! raft groups of partitions they share memory: the leader, the members and the log of each.
 
+mod copy;
+mod data;
+mod extent;
 mod files;
 mod fleet;
 mod group;
@@ -15,9 +18,11 @@ pub mod http;
 mod life;
 mod masters;
 pub mod packets;
+mod replica;
 mod report;
 mod serve;
 mod task;
+mod writes;
 
 pub use files::{Order, LIMITED_VOLUME, UID};
 pub use fleet::{
@@ -26,3 +31,4 @@ pub use fleet::{
 pub use handle::response_path;
 pub use helpers::Helper;
 pub use life::registration;
+pub use writes::{Damage, Write};

@@ -191,20 +191,20 @@ fn data_partition<'a>(
     DataPartition {
         vol_name: &part.vol,
         partition_id: *pid,
-        partition_status: if part.lacking == 0 { 2 } else { 0 },
+        partition_status: if part.is_recovering { 0 } else { 2 },
         total: part.total,
-        used: state.used_bytes(*pid),
+        used: GIB,
         disk_path: &part.disk,
         is_leader: leads(state, node, *pid, part),
         extent_count: 64,
         need_compare: true,
-        decommission_repair_progress: 1.0 / f64::from(1 + part.lacking),
+        decommission_repair_progress: if part.is_stopped { 0.0 } else { 1.0 },
         local_peers: &part.peers,
         trigger_disk_error: false,
         forbid_write_op_of_proto_ver0: false,
         read_only_reasons: 0,
         is_missing_tiny_extent: false,
-        is_repairing: part.lacking > 0,
+        is_repairing: part.is_repairing,
     }
 }
 

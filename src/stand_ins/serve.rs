@@ -4,7 +4,7 @@ use super::fleet::{Fleet, Kind, Mishap, Part};
 use super::handle::{handle, response_path, Delivery, Outcome, Post};
 use super::http;
 use super::task::Task;
-use super::{packets, report, LogEntry};
+use super::{data, packets, report, LogEntry};
 use crate::env::{Batch, Durability, Env, Listener, Store, Stream, TaskHandle};
 use crate::wire::opcode::Opcode;
 use crate::wire::packet::Packet;
@@ -240,7 +240,7 @@ async fn serve(fleet: &Arc<Fleet>, env: &Env, addr: &str, mut stream: Stream) ->
             Some(Mishap::DoLate(_) | Mishap::DoOnceBack(_)) => Delivery::Late,
             _ => Delivery::First,
         };
-        let reply = execute(fleet, env, addr, &packet, delivery, &task).await;
+        let replies = execute(fleet, env, addr, &packet, delivery, &task).await;
         match mishap {
             Some(Mishap::Twice) => {
                 execute(fleet, env, addr, &packet, Delivery::Again, &task).await;
@@ -258,13 +258,15 @@ async fn serve(fleet: &Arc<Fleet>, env: &Env, addr: &str, mut stream: Stream) ->
         }
         let created =
             [Opcode::CREATE_DATA_PARTITION, Opcode::CREATE_META_PARTITION].contains(&opcode);
-        if created && reply.header.result_code == ResultCode::OK {
+        if created && replies.iter().all(|reply| reply.header.result_code == ResultCode::OK) {
             let mut state = fleet.lock();
             if let Some(kind) = state.node(addr).map(|node| node.view.kind) {
                 state.answered.entry((kind, task.partition)).or_default().insert(addr.to_owned());
             }
         }
-        packets::write(&mut stream, &reply).await?;
+        for reply in &replies {
+            packets::write(&mut stream, reply).await?;
+        }
         if mishap == Some(Mishap::Restart) {
             fleet.restart(addr);
         }
@@ -287,12 +289,19 @@ async fn execute(
     packet: &Packet,
     delivery: Delivery,
     task: &Task,
-) -> Packet {
+) -> Vec<Packet> {
     let (opcode, pid) = (packet.header.opcode, packet.header.partition_id);
+    if let Some(replies) = data::answer(&mut fleet.lock(), addr, packet, &task.request) {
+        return replies;
+    }
+    if opcode == Opcode::NOTIFY_REPLICAS_TO_REPAIR {
+        let order = Deserialize::deserialize(&*task.request).unwrap_or_default();
+        fleet.copy(env, addr, pid.0, order).await;
+    }
     if opcode == Opcode::CREATE_META_PARTITION && fleet.options.meta_calls_back {
         let volume = task.request["VolName"].as_str().unwrap_or_default();
         if !fleet.call_back(env, addr, volume).await {
-            return packet.reply(ResultCode::ERR, Bytes::from_static(b"vol not exists"));
+            return vec![packet.reply(ResultCode::ERR, Bytes::from_static(b"vol not exists"))];
         }
     }
     if let Some(kind) = deletes(opcode) {
@@ -313,5 +322,5 @@ async fn execute(
         }));
     }
     let data = answer.filter(|_| outcome.code == ResultCode::OK).unwrap_or(outcome.data);
-    packet.reply(outcome.code, data)
+    vec![packet.reply(outcome.code, data)]
 }

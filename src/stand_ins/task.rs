@@ -31,7 +31,7 @@ impl Task {
     /// Packets that data nodes send to each other too carry a request without a task.
     pub fn of(packet: &Packet) -> Self {
         let mut task: Self = serde_json::from_slice(&packet.data).unwrap_or_default();
-        if task.id.is_null() {
+        if !task.id.is_string() {
             task.request = serde_json::from_slice(&packet.data).unwrap_or_default();
         }
         let named =

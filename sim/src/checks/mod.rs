@@ -7,6 +7,7 @@ pub mod bounds;
 pub mod claims;
 pub mod cluster_state;
 pub mod contents;
+pub mod copies;
 pub mod delays;
 pub mod deletions;
 pub mod diagnosis;

@@ -23,8 +23,6 @@ enum Step {
 const OF_THREE: [Step; 5] = [Step::Leave, Step::Delete, Step::Join, Step::Create, Step::Repair];
 /// One or two replicas: the new one comes first.
 const OF_FEWER: [Step; 5] = [Step::Join, Step::Create, Step::Repair, Step::Leave, Step::Delete];
-/// Heartbeats until a new replica is complete.
-const LACKING: u32 = 3;
 
 /// Begins the decommission of a replica, and stops it after a drawn step.
 pub fn begin(stream: &mut Stream, partition: &mut DataPartition, nodes: &mut [NodeView]) {
@@ -105,7 +103,7 @@ fn take(step: Step, record: &mut DataPartition, nodes: &mut [NodeView], from: &s
         }
         Step::Create => {
             let held = nodes.iter().find_map(|node| node.parts.get(&id)).cloned();
-            let new = Part { lacking: LACKING, joins_last: true, ..held.unwrap_or_default() };
+            let new = Part { is_stopped: true, is_recovering: true, ..held.unwrap_or_default() };
             record.replicas.push(ReplicaDisk::new(&to.addr, &new.disk));
             let node = nodes.iter_mut().find(|node| node.addr == to.addr);
             node.into_iter().for_each(|node| drop(node.parts.insert(id, new.clone())));
@@ -113,7 +111,8 @@ fn take(step: Step, record: &mut DataPartition, nodes: &mut [NodeView], from: &s
         Step::Repair => {
             let node = nodes.iter_mut().find(|node| node.addr == to.addr);
             let part = node.and_then(|node| node.parts.get_mut(&id));
-            part.into_iter().for_each(|part| part.lacking = 0);
+            part.into_iter()
+                .for_each(|part| (part.is_stopped, part.is_recovering) = (false, false));
         }
     }
 }
@@ -157,7 +156,7 @@ mod tests {
             let complete = nodes
                 .iter()
                 .filter(held)
-                .filter(|node| node.parts[&7].lacking == 0 && record.has_host(&node.addr));
+                .filter(|node| !node.parts[&7].is_stopped && record.has_host(&node.addr));
             assert!(complete.count() >= usize::from(replicas.max(2) - 1), "{seed}: {record:?}");
             let moved = [&*record.decommission_src_addr, &*record.decommission_dst_addr];
             for node in nodes.iter().filter(|node| !moved.contains(&&node.addr)) {

@@ -25,10 +25,11 @@ use super::report::{Report, Verdict};
 use super::tenant::Tenant;
 use super::together::{Pair, Together};
 use super::watch::Watch;
+use super::writer::{Writer, WRITE_EVERY};
 use crate::checks::{patience, Violation};
 use crate::world::trace::{self, What};
 use crate::world::{self, HostId, World};
-use cfs_master::env::Env;
+use cfs_master::env::{Clock, Env};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::panic::AssertUnwindSafe;
@@ -37,6 +38,9 @@ use std::time::Duration;
 
 /// Interval of checking the masters.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
+
+/// A node may look dead for this long after a fault has ended.
+const LOOKS_DEAD_FOR: Duration = Duration::from_secs(25);
 
 /// A finished run: the report and, to examine a failure, the last events and the whole history.
 pub struct Finished {
@@ -163,6 +167,7 @@ struct Run {
     visitor: HostId,
     prober: Prober,
     tenant: Tenant,
+    writer: Writer,
     /// Volumes and users whose history was judged to the end.
     judged: u64,
     /// A number for what the masters keep in the end, but for times.
@@ -190,6 +195,7 @@ impl Run {
         world.set_buffer(options.buffer);
         world.set_price_of_work(options.work);
         Self {
+            writer: Writer::new(options.seed),
             options,
             cluster,
             history,
@@ -229,6 +235,7 @@ impl Run {
             ("ids", self.observer.ids.count() as u64),
             ("repairs", self.operator.repaired()),
             ("entries compared", self.observer.logs.count() as u64),
+            ("writes during moves", self.writer.written),
             ("histories judged", self.judged),
             ("replies compared", self.observer.watch().compared()),
             ("MiB of a master", self.observer.memory),
@@ -305,6 +312,9 @@ impl Run {
             self.observer
                 .look(&self.cluster, self.operator.distrusted())
                 .map_err(Verdict::Safety)?;
+            if self.world().now().as_millis() % WRITE_EVERY.as_millis() < LOOK_EVERY.as_millis() {
+                self.write().map_err(Verdict::Safety)?;
+            }
             if self.world().now().as_millis() % 1_000 < LOOK_EVERY.as_millis() {
                 self.each_second().map_err(Verdict::Safety)?;
                 // In a storm other faults may be at work.
@@ -315,6 +325,15 @@ impl Run {
             }
         }
         Ok(())
+    }
+
+    /// T6, T7: clients write to the partitions that move.
+    fn write(&mut self) -> Result<(), Violation> {
+        let now = self.world().now();
+        let is_over = |it: &Planned| now < it.at || now > it.at + it.lasts + LOOKS_DEAD_FOR;
+        let is_calm = now < self.options.length && self.options.faults.iter().all(is_over);
+        let wall = crate::world::clock::ClockOf(self.world().clock(self.visitor)).wall().0;
+        self.writer.write(self.cluster.fleet(), self.observer.newest(), (now, wall), is_calm)
     }
 
     fn each_second(&mut self) -> Result<(), Violation> {

@@ -76,6 +76,7 @@ pub mod variants;
 mod watch;
 pub mod workload;
 mod worst;
+mod writer;
 
 #[cfg(madsim)]
 pub use cluster::{master_addr, Cluster};

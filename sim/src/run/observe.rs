@@ -213,6 +213,11 @@ impl Observer {
         Ok(())
     }
 
+    /// The newest state of all masters.
+    pub fn newest(&self) -> &State {
+        &self.newest
+    }
+
     /// Follows the newest state of all masters.
     fn look_at_newest(
         &mut self,

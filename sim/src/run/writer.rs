@@ -1,0 +1,86 @@
+//! Clients that write to the data partitions whose replicas move, and the checks of what the replicas
+//! hold. A client keeps its list of hosts for a while, as those of v3.5.3 do.
+
+use crate::checks::{copies, Violation};
+use crate::nodes::{Fleet, Write};
+use crate::world::entropy::Stream;
+use cfs_master::model::{PartitionKey, PartitionKind};
+use cfs_master::state::State;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// Pause between two writes to a partition.
+pub const WRITE_EVERY: Duration = Duration::from_millis(200);
+/// A meta node, which deletes extents, asks for the hosts this often. Clients do so every minute.
+const VIEW_KEPT_FOR: Duration = Duration::from_secs(120);
+/// A partition is written for this long after its last move.
+const FOLLOWED_FOR: Duration = Duration::from_secs(150);
+/// Partitions that are followed at a time.
+const FOLLOWED_MAX: usize = 12;
+/// Nobody overwrites one partition in so many.
+const IDLE_ONE_IN: u64 = 4;
+
+struct Followed {
+    /// The hosts as the client knows them, and since when.
+    view: (Vec<String>, Duration),
+    /// The replicas that counted as complete at the last look.
+    counted: Vec<String>,
+    moved_at: Duration,
+}
+
+pub struct Writer {
+    stream: Stream,
+    followed: BTreeMap<PartitionKey, Followed>,
+    /// Writes that were acknowledged while a replica of their partition moved.
+    pub written: u64,
+}
+
+impl Writer {
+    pub fn new(seed: u64) -> Self {
+        Self { stream: Stream::new(seed, &["writer"]), followed: BTreeMap::new(), written: 0 }
+    }
+
+    /// Writes once to each partition that moves or has just moved, and judges its replicas. `wall`:
+    /// the nodes' time, unix nanoseconds. `is_calm`: no fault has made a node look dead.
+    pub fn write(
+        &mut self,
+        fleet: &Fleet,
+        state: &State,
+        (now, wall): (Duration, i64),
+        is_calm: bool,
+    ) -> Result<(), Violation> {
+        self.followed.retain(|_, it| now < it.moved_at + FOLLOWED_FOR);
+        for key in state.moves.keys() {
+            if self.followed.len() < FOLLOWED_MAX || self.followed.contains_key(key) {
+                let first = || {
+                    let counted = copies::counted(state, *key);
+                    Followed { view: (counted.clone(), now), counted, moved_at: now }
+                };
+                self.followed.entry(*key).or_insert_with(first).moved_at = now;
+            }
+        }
+        for (key @ (kind, id), it) in &mut self.followed {
+            let (counted, mv) = (copies::counted(state, *key), state.moves.get(key));
+            if let Some(mv) = mv.filter(|mv| is_calm && it.counted.contains(&mv.from)) {
+                copies::old_one_stays(mv, &counted)?;
+            }
+            if now >= it.view.1 + VIEW_KEPT_FOR {
+                it.view = (counted.clone(), now);
+            }
+            if *kind == PartitionKind::Data {
+                let write = match self.stream.below(20) {
+                    0 => Write::Append,
+                    1 => Write::Delete,
+                    _ => Write::Overwrite,
+                };
+                let draw = self.stream.below(u64::MAX);
+                let is_idle = write == Write::Overwrite && id.0 % IDLE_ONE_IN == 0;
+                let is_written = !is_idle && fleet.write(wall, id.0, &it.view.0, write, draw);
+                self.written += u64::from(is_written && mv.is_some());
+            }
+            copies::are_complete(*key, &counted, |kind, host| fleet.lost_write(kind, host, id.0))?;
+            it.counted = counted;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,97 @@
+//! A replica copies the length that it lacks from another one. A piece is read from the source, is
+//! in flight for a while, and then lands on whatever the replica has by then.
+
+use super::extent::{is_tiny, PAGE};
+use super::fleet::{Fleet, State};
+use crate::env::Env;
+use crate::wire::request::RepairExtentsRequest;
+use std::ops::Range;
+use std::time::Duration;
+
+/// How long a page is in flight, where new replicas take time.
+const IN_FLIGHT_FOR: Duration = Duration::from_millis(700);
+
+/// Bytes, or a hole.
+struct Piece {
+    extent: u64,
+    range: Range<u64>,
+    data: Option<Vec<u8>>,
+}
+
+impl State {
+    /// The next piece that `to` lacks of an extent, below `end`.
+    fn fetch(&mut self, from: &str, to: &str, pid: u64, extent: u64, end: u64) -> Option<Piece> {
+        let offset = self.replica(to, pid)?.0.extent(extent)?.size;
+        self.node(from).filter(|node| node.view.up && !node.is_cut_off)?;
+        let source = self.replica(from, pid)?.0.extent(extent)?;
+        let (range, is_data) = match is_tiny(extent) {
+            true => source.run_at(offset, PAGE),
+            false => (offset..end.min(offset + PAGE), true),
+        };
+        let data = if is_data { Some(source.read(range.clone())?.to_vec()) } else { None };
+        (offset < end && !range.is_empty()).then_some(Piece { extent, range, data })
+    }
+
+    /// `None`: the replica refuses it.
+    fn land(&mut self, to: &str, pid: u64, piece: Piece) -> Option<()> {
+        let now = self.now;
+        let (replica, _) = self.replica(to, pid)?;
+        let is_locked = replica.locked.contains(&piece.extent);
+        let extent = replica.extent(piece.extent).filter(|_| !is_locked)?;
+        match piece.data {
+            Some(data) => extent.append(piece.extent, piece.range.start, &data, now),
+            None => extent.append_hole(piece.range).then_some(())?,
+        }
+        Some(())
+    }
+
+    /// The repair that the first host orders by its timer.
+    pub fn copy_all(&mut self, from: &str, to: &str, pid: u64) {
+        let is_up = self.node(from).is_some_and(|node| node.view.up);
+        let Some((source, _)) = self.replica(from, pid).filter(|_| is_up) else { return };
+        let sizes: Vec<(u64, u64)> = source.extents.iter().map(|(id, it)| (*id, it.size)).collect();
+        for (extent, end) in sizes {
+            if let Some((replica, _)) = self.replica(to, pid) {
+                replica.extents.entry(extent).or_default();
+            }
+            while self
+                .fetch(from, to, pid, extent, end)
+                .and_then(|it| self.land(to, pid, it))
+                .is_some()
+            {}
+        }
+    }
+}
+
+impl Fleet {
+    /// `OpNotifyReplicasToRepair`. Its answer is OK whatever was copied.
+    pub(super) async fn copy(&self, env: &Env, to: &str, pid: u64, order: RepairExtentsRequest) {
+        let opened = {
+            let mut state = self.lock();
+            let replica = state.replica(to, pid).map(|(replica, _)| replica);
+            let Some(replica) = replica.filter(|it| !(it.is_new && it.is_paused)) else { return };
+            for extent in &order.extents_to_be_created {
+                replica.extents.entry(extent.id).or_default();
+            }
+            replica.opened
+        };
+        for extent in &order.extents_to_be_repaired {
+            loop {
+                let piece = self.lock().fetch(&extent.source, to, pid, extent.id, extent.size);
+                let Some(piece) = piece else { break };
+                if self.options.repairs {
+                    env.sleep(IN_FLIGHT_FOR).await;
+                }
+                let mut state = self.lock();
+                state.now = env.wall().0;
+                state.advance(pid);
+                if state.replica(to, pid).is_none_or(|(replica, _)| replica.opened != opened) {
+                    return;
+                }
+                if state.land(to, pid, piece).is_none() {
+                    break;
+                }
+            }
+        }
+    }
+}

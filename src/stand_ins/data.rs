@@ -1,0 +1,314 @@
+//! The packets by which clients and other nodes read and write a data replica.
+
+use super::extent::{is_tiny, Extent, FILE_BYTES_MAX};
+use super::fleet::{Kind, State};
+use super::replica::{Entry, FIRST_EXTENT, LISTED_AFTER, SECOND};
+use crate::wire::opcode::Opcode;
+use crate::wire::packet::Packet;
+use crate::wire::request::Extent as Listed;
+use crate::wire::result_code::ResultCode;
+use bytes::Bytes;
+use serde_json::{json, Value};
+
+/// A read is answered in pieces of this size, bytes.
+const BLOCK: u64 = 128 << 10;
+/// A normal extent has a CRC this long after its last append.
+const CRC_AFTER: i64 = 600 * SECOND;
+
+type Refusal = (ResultCode, &'static str);
+
+const NO_PARTITION: Refusal = (ResultCode::TRY_OTHER_ADDR, "data partition not exists");
+const NO_EXTENT: Refusal = (ResultCode::NOT_EXIST_ERR, "extent does not exist");
+const MISMATCH: Refusal = (ResultCode::ARG_MISMATCH_ERR, "parameter mismatch error");
+const UNDER_REPAIR: Refusal = (ResultCode::DP_DECOMMISSION_REPAIR_ERR, "partition is repairing");
+
+/// The replies to a packet; `None`: it is not about a replica's contents.
+pub fn answer(state: &mut State, addr: &str, packet: &Packet, body: &Value) -> Option<Vec<Packet>> {
+    let handler: fn(&mut State, &str, &Packet, &Value) -> Result<Vec<Packet>, Refusal> =
+        match packet.header.opcode {
+            Opcode::GET_APPLIED_ID
+            | Opcode::GET_ALL_WATERMARKS
+            | Opcode::GET_PARTITION_SIZE
+            | Opcode::GET_MAX_EXTENT_ID_AND_PARTITION_SIZE => describe,
+            Opcode::STREAM_FOLLOWER_READ | Opcode::EXTENT_REPAIR_READ => read,
+            Opcode::TINY_EXTENT_REPAIR_READ => read_with_holes,
+            Opcode::CREATE_EXTENT | Opcode::WRITE | Opcode::SYNC_WRITE => append,
+            Opcode::RANDOM_WRITE | Opcode::SYNC_RANDOM_WRITE => overwrite,
+            Opcode::MARK_DELETE | Opcode::BATCH_DELETE_EXTENT => delete,
+            Opcode::BATCH_LOCK_NORMAL_EXTENT => lock,
+            _ => return None,
+        };
+    let pid = packet.header.partition_id.0;
+    let is_there = state.node(addr).is_some_and(|node| !node.is_loading);
+    let replies = match is_there && state.replica(addr, pid).is_some() {
+        true => {
+            state.advance(pid);
+            handler(state, addr, packet, body)
+        }
+        false => Err(NO_PARTITION),
+    };
+    Some(replies.unwrap_or_else(|(code, text)| vec![packet.reply(code, text.into())]))
+}
+
+fn ok(packet: &Packet, data: impl Into<Bytes>) -> Result<Vec<Packet>, Refusal> {
+    Ok(vec![packet.reply(ResultCode::OK, data.into())])
+}
+
+fn describe(
+    state: &mut State,
+    addr: &str,
+    packet: &Packet,
+    body: &Value,
+) -> Result<Vec<Packet>, Refusal> {
+    let (header, now) = (&packet.header, state.now);
+    let (replica, _) = state.replica(addr, header.partition_id.0).ok_or(NO_PARTITION)?;
+    let numbers =
+        |numbers: &[u64]| numbers.iter().flat_map(|n| n.to_be_bytes()).collect::<Vec<_>>();
+    let all = replica.bytes_up_to(u64::MAX);
+    let last = replica.extents.keys().copied().fold(*Listed::SHARED.end(), u64::max);
+    let listed = |id: u64, extent: &Extent| {
+        let has_crc = !is_tiny(id) && extent.appended + CRC_AFTER < now && extent.size > 0;
+        let crc = if has_crc { extent.stored_crc() } else { 0 };
+        let snapshot_end = if is_tiny(id) { 0 } else { Listed::SIZE_MAX };
+        json!({"fileId": id, "size": extent.size, "snapSize": snapshot_end, "Crc": crc})
+    };
+    match header.opcode {
+        Opcode::GET_APPLIED_ID => ok(packet, numbers(&[replica.applied])),
+        Opcode::GET_PARTITION_SIZE => {
+            ok(packet, numbers(&[replica.bytes_up_to(header.extent_id), all]))
+        }
+        Opcode::GET_MAX_EXTENT_ID_AND_PARTITION_SIZE => ok(packet, numbers(&[last, all])),
+        _ if header.extent_type & 1 == 1 => {
+            let normal = replica.extents.iter().filter(|(id, _)| !is_tiny(**id));
+            let old = normal.filter(|(_, extent)| extent.appended + LISTED_AFTER < now);
+            ok(packet, Value::from_iter(old.map(|(id, extent)| listed(*id, extent))).to_string())
+        }
+        _ => {
+            let asked = body.as_array().into_iter().flatten().filter_map(Value::as_u64);
+            let (tiny, empty) = (asked.filter(|id| is_tiny(*id)), Extent::default());
+            let tiny = tiny.map(|id| listed(id, replica.extents.get(&id).unwrap_or(&empty)));
+            ok(packet, Value::from_iter(tiny).to_string())
+        }
+    }
+}
+
+fn piece(packet: &Packet, offset: u64, data: &[u8]) -> Packet {
+    let mut reply = packet.reply(ResultCode::OK, Bytes::copy_from_slice(data));
+    (reply.header.extent_offset, reply.header.crc) = (offset as i64, crc32fast::hash(data));
+    reply
+}
+
+fn read(state: &mut State, addr: &str, packet: &Packet, _: &Value) -> Result<Vec<Packet>, Refusal> {
+    let header = &packet.header;
+    let (replica, part) = state.replica(addr, header.partition_id.0).ok_or(NO_PARTITION)?;
+    let extent = replica.extent(header.extent_id).ok_or(NO_EXTENT)?;
+    let start = header.extent_offset as u64;
+    if !is_tiny(header.extent_id) && start > extent.size {
+        return Err(MISMATCH);
+    }
+    let beyond = match part.is_recovering {
+        true => (ResultCode::DP_REPAIR_ERR, "data partition is repairing"),
+        false => (ResultCode::INTRA_GROUP_NET_ERR, "EOF"),
+    };
+    let data = extent.read(start..start.saturating_add(header.size.into())).ok_or(beyond)?;
+    let offsets = (start..).step_by(BLOCK as usize);
+    Ok(offsets.zip(data.chunks(BLOCK as usize)).map(|(at, data)| piece(packet, at, data)).collect())
+}
+
+/// Nothing is answered beyond the end of the file.
+fn read_with_holes(
+    state: &mut State,
+    addr: &str,
+    packet: &Packet,
+    _: &Value,
+) -> Result<Vec<Packet>, Refusal> {
+    let header = &packet.header;
+    let (replica, _) = state.replica(addr, header.partition_id.0).ok_or(NO_PARTITION)?;
+    let extent =
+        replica.extent(header.extent_id).filter(|_| is_tiny(header.extent_id)).ok_or(MISMATCH)?;
+    let start = header.extent_offset as u64;
+    let end = start.saturating_add(header.size.into()).min(extent.file.len() as u64);
+    let (mut offset, mut replies) = (start, Vec::new());
+    while offset < end {
+        let (run, is_data) = extent.run_at(offset, BLOCK);
+        let data = extent.read(run.clone()).filter(|_| is_data).unwrap_or_default();
+        let (mark, hole) = if is_data { (0, 0) } else { (b'E', run.end - run.start) };
+        let mut reply = piece(packet, offset, data);
+        reply.arg =
+            [&[mark][..], &hole.to_be_bytes(), &(end - start).to_be_bytes()].concat().into();
+        reply.header.arg_len = reply.arg.len() as u32;
+        replies.push(reply);
+        offset = run.end;
+    }
+    Ok(replies)
+}
+
+/// The node that got the packet, and those that it is to be passed on to.
+fn hosts(addr: &str, packet: &Packet) -> Vec<String> {
+    let followers = String::from_utf8_lossy(&packet.arg);
+    [addr]
+        .into_iter()
+        .chain(followers.split('/'))
+        .filter(|it| !it.is_empty())
+        .map(str::to_owned)
+        .collect()
+}
+
+fn append(
+    state: &mut State,
+    addr: &str,
+    packet: &Packet,
+    _: &Value,
+) -> Result<Vec<Packet>, Refusal> {
+    let (header, hosts) = (&packet.header, hosts(addr, packet));
+    let pid = header.partition_id.0;
+    let (mut id, mut offset) = (header.extent_id, header.extent_offset as u64);
+    let (replica, _) = state.replica(addr, pid).ok_or(NO_PARTITION)?;
+    let creates = header.opcode == Opcode::CREATE_EXTENT;
+    // The first host chooses the place.
+    if header.remaining_followers > 0 && creates {
+        id = replica.extents.keys().map(|id| id + 1).fold(FIRST_EXTENT, u64::max);
+    } else if header.remaining_followers > 0 && header.extent_type & 1 == 0 {
+        (id, offset) = (1, replica.extents.get(&1).map_or(0, |extent| extent.size));
+    }
+    match creates {
+        true => state.create_extent(&hosts, pid, id)?,
+        false => state.append(&hosts, pid, id, offset, &packet.data)?,
+    }
+    let mut reply = packet.reply(ResultCode::OK, Bytes::new());
+    (reply.header.extent_id, reply.header.extent_offset) = (id, offset as i64);
+    Ok(vec![reply])
+}
+
+fn overwrite(
+    state: &mut State,
+    addr: &str,
+    packet: &Packet,
+    _: &Value,
+) -> Result<Vec<Packet>, Refusal> {
+    let header = &packet.header;
+    let (pid, offset) = (header.partition_id.0, header.extent_offset as u64);
+    if offset.saturating_add(header.size.into()) > FILE_BYTES_MAX {
+        return Err(MISMATCH);
+    }
+    if !state.leads(addr, pid) {
+        return Err((ResultCode::TRY_OTHER_ADDR, "raft is not the leader"));
+    }
+    let data = packet.data.to_vec();
+    state.append_entry(pid, Entry::Overwrite { extent: header.extent_id, offset, data });
+    ok(packet, "")
+}
+
+fn delete(
+    state: &mut State,
+    addr: &str,
+    packet: &Packet,
+    body: &Value,
+) -> Result<Vec<Packet>, Refusal> {
+    let (header, hosts) = (&packet.header, hosts(addr, packet));
+    let is_batch = header.opcode == Opcode::BATCH_DELETE_EXTENT;
+    let keys = body.as_array().map_or(std::slice::from_ref(body), Vec::as_slice);
+    for key in keys {
+        let number = |name: &str| key[name].as_u64().unwrap_or_default();
+        let id = if is_batch { number("ExtentId") } else { header.extent_id };
+        let place = (id, number("ExtentOffset"), number("Size"));
+        state.delete(&hosts, header.partition_id.0, place, is_batch)?;
+    }
+    ok(packet, "")
+}
+
+fn lock(
+    state: &mut State,
+    addr: &str,
+    packet: &Packet,
+    body: &Value,
+) -> Result<Vec<Packet>, Refusal> {
+    let (replica, _) = state.replica(addr, packet.header.partition_id.0).ok_or(NO_PARTITION)?;
+    let keys = body["Eks"].as_array().into_iter().flatten().filter(|_| body["Flag"] == 2);
+    replica.locked.extend(keys.filter_map(|key| key["ExtentId"].as_u64()));
+    ok(packet, "")
+}
+
+impl State {
+    /// The node leads the raft group of the data partition.
+    pub fn leads(&self, addr: &str, pid: u64) -> bool {
+        self.nodes.iter().filter(|node| node.view.addr == addr).any(|node| {
+            let leader = |part: &super::Part| self.leader(Kind::Data, pid, &part.peers);
+            node.view.parts.get(&pid).and_then(leader) == Some(node.view.id)
+        })
+    }
+
+    /// Appends and deletions go to each host that the sender knows, not through raft.
+    fn takes_appends(
+        &mut self,
+        hosts: &[String],
+        pid: u64,
+        minds_flag: bool,
+    ) -> Result<(), Refusal> {
+        hosts.iter().try_for_each(|host| {
+            self.node(host).filter(|node| node.view.up && !node.is_cut_off).ok_or(NO_PARTITION)?;
+            let (_, part) = self.replica(host, pid).ok_or(NO_PARTITION)?;
+            if minds_flag && part.is_repairing {
+                return Err(UNDER_REPAIR);
+            }
+            Ok(())
+        })
+    }
+
+    pub fn create_extent(&mut self, hosts: &[String], pid: u64, id: u64) -> Result<(), Refusal> {
+        self.takes_appends(hosts, pid, false)?;
+        let now = self.now;
+        for host in hosts {
+            let (replica, _) = self.replica(host, pid).ok_or(NO_PARTITION)?;
+            replica.extents.entry(id).or_default().appended = now;
+        }
+        Ok(())
+    }
+
+    pub fn append(
+        &mut self,
+        hosts: &[String],
+        pid: u64,
+        id: u64,
+        offset: u64,
+        data: &[u8],
+    ) -> Result<(), Refusal> {
+        self.takes_appends(hosts, pid, true)?;
+        for host in hosts {
+            let (replica, _) = self.replica(host, pid).ok_or(NO_PARTITION)?;
+            let size = replica.extent(id).ok_or(NO_EXTENT)?.size;
+            if size != offset || offset + data.len() as u64 > FILE_BYTES_MAX {
+                return Err(MISMATCH);
+            }
+        }
+        let now = self.now;
+        for host in hosts {
+            let extent = self.replica(host, pid).and_then(|(replica, _)| replica.extent(id));
+            extent.ok_or(NO_EXTENT)?.append(id, offset, data, now);
+        }
+        self.group(pid).acknowledged.entry(id).or_default().append(id, offset, data, now);
+        Ok(())
+    }
+
+    /// Deletes a normal extent, or a range of a tiny one.
+    pub fn delete(
+        &mut self,
+        hosts: &[String],
+        pid: u64,
+        (id, offset, len): (u64, u64, u64),
+        is_batch: bool,
+    ) -> Result<(), Refusal> {
+        self.takes_appends(hosts, pid, is_batch)?;
+        let delete = |extents: &mut super::replica::Extents| match extents.get_mut(&id) {
+            Some(extent) if is_tiny(id) => extent.punch(offset, len),
+            _ => drop(extents.remove(&id)),
+        };
+        for host in hosts {
+            delete(&mut self.replica(host, pid).ok_or(NO_PARTITION)?.0.extents);
+        }
+        if is_batch {
+            delete(&mut self.group(pid).acknowledged);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,309 @@
+//! What a data replica holds, and the raft log that its group shares.
+//!
+//! As on v3.5.3: only overwrites and changes of the group go through the log. The log is cut, and a
+//! member that lacks its beginning gets a snapshot without any data. A new replica starts raft by a
+//! timer, and what it applies before it has an extent is lost.
+
+use super::extent::{is_tiny, Extent, PAGE};
+use super::fleet::{Kind, Part, State};
+use std::collections::{BTreeMap, BTreeSet};
+
+pub const SECOND: i64 = 1_000_000_000;
+/// A new replica checks this often whether it may start raft.
+const START_CHECK_EVERY: i64 = 5 * SECOND;
+/// A normal extent is listed, and counts for the start of raft, this long after its last append.
+pub const LISTED_AFTER: i64 = 60 * SECOND;
+/// The first host lets the others copy what they lack this often.
+const REPAIR_EVERY: i64 = 120 * SECOND;
+/// A log is cut this long after its start, and then every minute.
+const FIRST_CUT_AFTER: i64 = 600 * SECOND;
+const CUT_EVERY: i64 = 60 * SECOND;
+/// Entries that a cut leaves at least.
+const ENTRIES_RETAINED: u64 = 10;
+/// The lowest number of a normal extent.
+pub const FIRST_EXTENT: u64 = 1_025;
+
+pub type Extents = BTreeMap<u64, Extent>;
+
+#[derive(Clone, Debug)]
+pub enum Entry {
+    Overwrite {
+        extent: u64,
+        offset: u64,
+        data: Vec<u8>,
+    },
+    /// A change of the members, with the repairing flag.
+    Members(bool),
+    /// The repairing flag alone. It does not count as applied.
+    Repairing(bool),
+}
+
+/// What the replicas of a partition have in common.
+#[derive(Default)]
+pub struct Group {
+    /// Index of the last entry that was cut off.
+    cut: u64,
+    entries: Vec<Entry>,
+    next_cut: i64,
+    /// What the replicas hold that no test has touched yet.
+    at_first: Extents,
+    /// All that clients were told is written.
+    pub acknowledged: Extents,
+}
+
+#[derive(Default)]
+pub struct Replica {
+    pub extents: Extents,
+    /// Index of the last entry that it has passed, and of the last one that counts as applied.
+    passed: u64,
+    pub applied: u64,
+    /// It was created to be repaired, and has applied no change of the members since.
+    pub is_new: bool,
+    /// When it next checks whether it may start raft; `None`: it does not wait for that.
+    starts_at: Option<i64>,
+    repairs_at: i64,
+    /// While it is new it copies nothing, and starts raft only as the first host.
+    pub is_paused: bool,
+    /// Extents that take no write. An entry for one of them stops raft.
+    pub locked: BTreeSet<u64>,
+    /// How often it was opened. Copies in flight end with each time.
+    pub opened: u32,
+}
+
+impl Group {
+    fn last(&self) -> u64 {
+        self.cut + self.entries.len() as u64
+    }
+
+    /// A partition that has been in use. Its number decides what it holds: most have small files
+    /// with a deleted one among them, and a log that was cut.
+    fn used(pid: u64, now: i64) -> Self {
+        let page = |n: u64| vec![(pid + n) as u8 | 1; PAGE as usize];
+        let mut group = Self { next_cut: now + FIRST_CUT_AFTER, ..Self::default() };
+        let mut append = |id: u64, n: u64| {
+            group.at_first.entry(id).or_default().append(id, n * PAGE, &page(n), 0);
+        };
+        (0..2).for_each(|n| append(FIRST_EXTENT, n));
+        if pid % 3 != 0 {
+            (0..3).for_each(|n| append(1, n));
+            group.at_first.entry(1).or_default().punch(PAGE, PAGE);
+        }
+        match pid % 5 {
+            0 => {}
+            1 => group.entries = vec![overwrite(FIRST_EXTENT, 0, page(0)); 12],
+            _ => (group.cut, group.entries) = (99, vec![overwrite(FIRST_EXTENT, 0, page(0))]),
+        }
+        group.acknowledged.clone_from(&group.at_first);
+        group
+    }
+}
+
+fn overwrite(extent: u64, offset: u64, data: Vec<u8>) -> Entry {
+    Entry::Overwrite { extent, offset, data }
+}
+
+impl Replica {
+    pub fn extent(&mut self, id: u64) -> Option<&mut Extent> {
+        match is_tiny(id) {
+            true => Some(self.extents.entry(id).or_default()),
+            false => self.extents.get_mut(&id),
+        }
+    }
+
+    /// Bytes of the extents up to this number.
+    pub fn bytes_up_to(&self, last: u64) -> u64 {
+        self.extents.range(..=last).map(|(_, extent)| extent.size).sum()
+    }
+
+    /// Applies what it has not passed yet, unless an entry stops its raft.
+    fn follow(&mut self, group: &Group, part: &mut Part) {
+        // The snapshot.
+        self.passed = self.passed.max(group.cut);
+        for entry in &group.entries[(self.passed - group.cut) as usize..] {
+            match entry {
+                Entry::Overwrite { extent, .. } if self.locked.contains(extent) => {
+                    return part.is_stopped = true;
+                }
+                Entry::Overwrite { extent, offset, data } => {
+                    self.extent(*extent).into_iter().for_each(|it| it.overwrite(*offset, data));
+                }
+                Entry::Members(flag) => (self.is_new, part.is_repairing) = (false, *flag),
+                Entry::Repairing(flag) => part.is_repairing = *flag,
+            }
+            self.passed += 1;
+            if !matches!(entry, Entry::Repairing(_)) {
+                self.applied = self.passed;
+            }
+        }
+    }
+}
+
+impl State {
+    pub fn group(&mut self, pid: u64) -> &mut Group {
+        let (now, is_used) = (self.now, self.repairs);
+        self.groups.entry(pid).or_insert_with(|| match is_used {
+            true => Group::used(pid, now),
+            false => Group { next_cut: now + FIRST_CUT_AFTER, ..Group::default() },
+        })
+    }
+
+    /// The replica of a data partition on a node. Its contents are made when it is first asked for,
+    /// because most replicas never are.
+    pub fn replica(&mut self, addr: &str, pid: u64) -> Option<(&mut Replica, &mut Part)> {
+        self.node(addr).filter(|node| node.view.kind == Kind::Data)?.view.parts.get(&pid)?;
+        if !self.groups.contains_key(&pid) {
+            let (now, group) = (self.now, self.group(pid));
+            let (extents, last) = (group.at_first.clone(), group.last());
+            for node in self.nodes.iter_mut().filter(|node| node.view.kind == Kind::Data) {
+                let replica = match node.view.parts.get(&pid) {
+                    Some(part) if part.is_stopped => Replica::new(now),
+                    Some(_) => Replica::of(extents.clone(), last),
+                    None => continue,
+                };
+                node.replicas.insert(pid, replica);
+            }
+        }
+        let extents = self.group(pid).at_first.clone();
+        let node = self.node(addr)?;
+        let replica = node.replicas.entry(pid).or_insert_with(|| Replica::of(extents, 0));
+        Some((replica, node.view.parts.get_mut(&pid)?))
+    }
+
+    /// The node has created an empty replica, which is to be repaired.
+    pub fn created_empty(&mut self, addr: &str, pid: u64) {
+        let now = self.now;
+        if let Some((replica, _)) = self.replica(addr, pid) {
+            *replica = Replica::new(now);
+        }
+    }
+
+    /// The replica is closed and opened again, as at the start of its node.
+    pub fn reload(&mut self, addr: &str, pid: u64) {
+        let now = self.now;
+        let Some((replica, part)) = self.replica(addr, pid) else { return };
+        replica.opened += 1;
+        replica.locked.clear();
+        replica.extents.iter_mut().for_each(|(id, extent)| extent.reopen(*id));
+        replica.starts_at = replica.is_new.then_some(now + START_CHECK_EVERY);
+        (part.is_stopped, part.is_recovering) = (replica.is_new, replica.is_new);
+        self.advance(pid);
+    }
+
+    /// Commits an entry through the leader that this node knows.
+    pub fn commit(&mut self, addr: &str, pid: u64, entry: Entry) -> Option<()> {
+        let members = self.replica(addr, pid)?.1.peers.clone();
+        self.leader(Kind::Data, pid, &members)?;
+        self.append_entry(pid, entry);
+        Some(())
+    }
+
+    /// The group has committed an entry.
+    pub fn append_entry(&mut self, pid: u64, entry: Entry) {
+        let group = self.group(pid);
+        if let Entry::Overwrite { extent, offset, data } = &entry {
+            group
+                .acknowledged
+                .get_mut(extent)
+                .into_iter()
+                .for_each(|it| it.overwrite(*offset, data));
+        }
+        group.entries.push(entry);
+        self.advance(pid);
+    }
+
+    /// Does what the timers of a partition's nodes have done by now, and lets its members follow.
+    pub fn advance(&mut self, pid: u64) {
+        let holds = |node: &&super::fleet::Node| node.view.up && node.replicas.contains_key(&pid);
+        let holders: Vec<String> =
+            self.nodes.iter().filter(holds).map(|node| node.view.addr.clone()).collect();
+        for addr in &holders {
+            self.run_timers(addr, pid);
+        }
+        for addr in &holders {
+            if !self.follows(addr, pid) {
+                continue;
+            }
+            let node =
+                self.nodes.iter_mut().find(|node| node.view.addr == *addr).expect("a holder");
+            let (replica, part) = (node.replicas.get_mut(&pid), node.view.parts.get_mut(&pid));
+            if let Some((replica, part)) = replica.zip(part) {
+                replica.follow(&self.groups[&pid], part);
+            }
+        }
+        self.cut_log(pid, &holders);
+    }
+
+    /// The replica runs raft, and a leader counts it as a member and reaches it.
+    pub fn follows(&self, addr: &str, pid: u64) -> bool {
+        let data_nodes = || self.nodes.iter().filter(|node| node.view.kind == Kind::Data);
+        let runs = data_nodes().any(|node| {
+            let is_reached = node.view.addr == addr && node.view.up && !node.is_cut_off;
+            is_reached && node.view.parts.get(&pid).is_some_and(Part::is_member)
+        });
+        runs && data_nodes().any(|node| {
+            node.view.parts.get(&pid).is_some_and(|part| {
+                part.peers.iter().any(|peer| peer.addr == addr)
+                    && self.leader(Kind::Data, pid, &part.peers) == Some(node.view.id)
+            })
+        })
+    }
+
+    fn run_timers(&mut self, addr: &str, pid: u64) {
+        let now = self.now;
+        let Some((replica, part)) = self.replica(addr, pid) else { return };
+        let first = part.hosts.first().cloned().unwrap_or_default();
+        let is_paused = replica.is_new && replica.is_paused;
+        let checks = replica.starts_at.is_some_and(|at| at <= now);
+        if now >= replica.repairs_at + REPAIR_EVERY {
+            replica.repairs_at = now;
+            // Nodes take the first host from the masters' record.
+            if let Some(source) = self.first_hosts.get(&pid).cloned().filter(|_| !is_paused) {
+                self.copy_all(&source, addr, pid);
+            }
+        }
+        if !checks {
+            return;
+        }
+        let is_up = self.node(&first).is_some_and(|node| node.view.up);
+        let wanted = self.replica(&first, pid).map(|(source, _)| source.bytes_up_to(u64::MAX));
+        let Some((replica, part)) = self.replica(addr, pid) else { return };
+        let is_listed =
+            |(id, it): (&u64, &Extent)| is_tiny(*id) || it.appended + LISTED_AFTER < now;
+        let is_complete = wanted.is_some_and(|wanted| replica.bytes_up_to(u64::MAX) >= wanted)
+            && replica.extents.iter().all(is_listed);
+        if first == addr || (is_up && is_complete && !is_paused) {
+            replica.is_new &= first == addr;
+            (replica.starts_at, part.is_stopped) = (None, false);
+        } else {
+            replica.starts_at = Some(now + START_CHECK_EVERY);
+        }
+    }
+
+    /// Cuts the log up to the lowest applied index, when all members are up.
+    fn cut_log(&mut self, pid: u64, up: &[String]) {
+        if self.groups.get(&pid).is_none_or(|group| group.next_cut > self.now) {
+            return;
+        }
+        let members = up.first().and_then(|addr| Some(self.replica(addr, pid)?.1.peers.clone()));
+        let applied = members.unwrap_or_default().into_iter().map(|peer| {
+            let replica = self.replica(&peer.addr, pid).filter(|_| up.contains(&peer.addr));
+            replica.map_or(0, |(replica, _)| replica.applied)
+        });
+        let (lowest, now) = (applied.min().unwrap_or_default(), self.now);
+        let group = self.group(pid);
+        let cut = lowest.min(group.last().saturating_sub(ENTRIES_RETAINED)).max(group.cut);
+        group.entries.drain(..(cut - group.cut) as usize);
+        (group.cut, group.next_cut) = (cut, now + CUT_EVERY);
+    }
+}
+
+impl Replica {
+    fn of(extents: Extents, applied: u64) -> Self {
+        Self { extents, passed: applied, applied, ..Self::default() }
+    }
+
+    fn new(now: i64) -> Self {
+        let starts_at = Some(now + START_CHECK_EVERY);
+        Self { is_new: true, starts_at, repairs_at: now, ..Self::default() }
+    }
+}

@@ -1,0 +1,131 @@
+//! Clients that write to data partitions, disks that damage them, and the truth about each replica.
+
+use super::extent::{is_tiny, PAGE};
+use super::fleet::{Fleet, Kind, State};
+use super::replica::{Entry, FIRST_EXTENT};
+
+/// What a client does to a data partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Write {
+    /// Changes a page of a file, through the raft leader.
+    Overwrite,
+    /// Writes a new file.
+    Append,
+    /// Deletes the newest file.
+    Delete,
+}
+
+/// What happens to an extent of one replica.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Damage {
+    /// The disk inverts the byte at this offset.
+    Rot(u64),
+    /// The page at this offset has older contents, as after a move that lost an overwrite.
+    Stale(u64),
+    /// The file is gone.
+    Lost,
+}
+
+/// Files that a partition gets at most, to keep comparisons short.
+const EXTENTS_MAX: usize = 5;
+
+impl State {
+    /// Has the replica every extent at its full length? Overwrites are not looked at.
+    pub fn has_all_extents(&self, addr: &str, pid: u64) -> Option<bool> {
+        let node = self.nodes.iter().find(|node| node.view.addr == addr)?;
+        let part = node.view.parts.get(&pid)?;
+        let Some((replica, group)) = node.replicas.get(&pid).zip(self.groups.get(&pid)) else {
+            return Some(!part.is_stopped);
+        };
+        let size = |id| replica.extents.get(id).map_or(0, |extent| extent.size);
+        Some(group.acknowledged.iter().all(|(id, extent)| size(id) >= extent.size))
+    }
+}
+
+impl Fleet {
+    /// A client that knows these hosts of a partition writes. `draw` chooses the place and the bytes.
+    /// Returns whether the write was acknowledged.
+    pub fn write(&self, now: i64, pid: u64, hosts: &[String], write: Write, draw: u64) -> bool {
+        let mut state = self.lock();
+        state.now = now;
+        if !hosts.iter().any(|host| state.replica(host, pid).is_some()) {
+            return false;
+        }
+        state.advance(pid);
+        let data = draw.to_be_bytes().repeat(PAGE as usize / 8);
+        let files = &state.group(pid).acknowledged;
+        let (count, last) = (files.len(), files.keys().copied().fold(FIRST_EXTENT, u64::max));
+        match write {
+            Write::Overwrite => {
+                let pages = files.iter().flat_map(|(id, extent)| {
+                    let pages = (0..extent.size).step_by(PAGE as usize);
+                    pages.filter(|at| extent.run_at(*at, PAGE).1).map(|at| (*id, at))
+                });
+                let pages: Vec<(u64, u64)> = pages.collect();
+                let Some(&(extent, offset)) = pages.get(draw as usize % pages.len().max(1)) else {
+                    return false;
+                };
+                let is_led = hosts.iter().any(|host| state.leads(host, pid));
+                if is_led {
+                    state.append_entry(pid, Entry::Overwrite { extent, offset, data });
+                }
+                is_led
+            }
+            Write::Append if count >= EXTENTS_MAX => false,
+            Write::Append => {
+                // A number that no file has had.
+                let id = last.max(FIRST_EXTENT + (now / 100_000_000 % (1 << 24)) as u64) + 1;
+                state.create_extent(hosts, pid, id).is_ok()
+                    && state.append(hosts, pid, id, 0, &data).is_ok()
+            }
+            Write::Delete => {
+                last > FIRST_EXTENT && state.delete(hosts, pid, (last, 0, 0), true).is_ok()
+            }
+        }
+    }
+
+    /// Damages an extent of one replica.
+    ///
+    /// # Panics
+    /// The node has no such extent, or it is too short.
+    pub fn damage(&self, addr: &str, pid: u64, extent: u64, damage: Damage) {
+        let mut state = self.lock();
+        let (replica, _) = state.replica(addr, pid).expect("a replica");
+        let file = replica.extents.get_mut(&extent).expect("an extent");
+        match damage {
+            Damage::Rot(offset) => file.rot(offset),
+            Damage::Stale(offset) => file.overwrite(offset, &[0xEE; PAGE as usize]),
+            Damage::Lost => drop(replica.extents.remove(&extent)),
+        }
+    }
+
+    /// What a replica lacks of the acknowledged writes, if anything. One that is cut off from its
+    /// leader may lag: only its appends and deletions are judged.
+    pub fn lost_write(&self, kind: Kind, addr: &str, pid: u64) -> Option<String> {
+        let mut state = self.lock();
+        if kind == Kind::Meta {
+            let is_empty = state.node(addr)?.view.parts.get(&pid)?.is_recovering;
+            return is_empty.then(|| "all inodes".to_owned());
+        }
+        state.node(addr)?.replicas.get(&pid)?;
+        state.advance(pid);
+        let follows = state.follows(addr, pid);
+        let node = state.nodes.iter().find(|node| node.view.addr == addr)?;
+        let (held, acknowledged) = (&node.replicas[&pid].extents, &state.groups[&pid].acknowledged);
+        for (id, wanted) in acknowledged {
+            match held.get(id) {
+                Some(extent) if extent.size < wanted.size => {
+                    return Some(format!("an append to extent {id}"))
+                }
+                Some(extent) if follows && !extent.has_all_of(wanted) => {
+                    return Some(format!("an overwrite of extent {id}"))
+                }
+                Some(_) => {}
+                None => return Some(format!("extent {id}")),
+            }
+        }
+        let mut kept = held.iter().filter(|(id, extent)| !is_tiny(**id) && extent.size > 0);
+        kept.find(|(id, _)| !acknowledged.contains_key(id))
+            .map(|(id, _)| format!("the deletion of extent {id}"))
+    }
+}
