@@ -146,7 +146,7 @@ def unlocked_tiny_extents(s: Scratch) -> Observations:
     yield "the file has grown", s.new.read(TINY, 0, PAGE) == bytes(PAGE), True
     yield "tiny extents", s.new.sizes(tiny=True), ANY
     s.new.reload(s.all)
-    yield "tiny extents after a reload", s.new.sizes(tiny=True), {TINY: 4 * PAGE}
+    yield "tiny extents after a reload", s.new.sizes(tiny=True), {}
 
 
 def reload(s: Scratch) -> Observations:

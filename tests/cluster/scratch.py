@@ -11,6 +11,7 @@ from .packets import OK, TINY_EXTENTS, Op, Reply, Request, exchange
 from .verdict import Unavailable, comes_true, require, wait_for
 
 PAGE = 4096
+EXTENT_SIZE_MAX = 128 << 20
 MARKER_PEER = {"id": (1 << 53) - 1, "addr": "marker"}
 
 
@@ -144,8 +145,11 @@ class Replica:
 
     def copy(self, source: "Replica", sizes: dict[int, int]) -> None:
         for tiny in (False, True):
+            # With another value a normal extent is read as one with snapshots. That leaves an
+            # unread reply on a pooled connection, of which the node dies later.
+            snapshot_size = 0 if tiny else EXTENT_SIZE_MAX
             extents = [
-                {"fileId": extent, "size": size, "src": source.address}
+                {"fileId": extent, "size": size, "snapSize": snapshot_size, "src": source.address}
                 for extent, size in sizes.items()
                 if (extent in TINY_EXTENTS) == tiny
             ]
