@@ -58,6 +58,9 @@ class Volume:
         def is_the_only_one() -> bool:  # Followers may answer with an older view.
             return all(self._writable(master) == [self.partition] for master in MASTERS)
 
+        def others_are_open() -> bool:
+            return all(set(self.others) <= set(self._writable(master)) for master in MASTERS)
+
         wait_for("one writable partition", is_the_only_one, 180)
         layout = self.layout
         self.workload = Workload(self.cluster.mount(self.name), layout.file_count, layout.file_size)
@@ -69,6 +72,9 @@ class Volume:
         if layout.is_tiny:
             self.workload.delete_a_third()
         self._close_others(False)
+        wait_for("the other partitions to be writable", others_are_open, 180)
+        self.cluster.unmount(self.name)  # A running client would learn of them a minute later.
+        self.cluster.mount(self.name)
         if layout.aged:
             with self.workload.running():
                 wait_for("log entries", lambda: len(self.workload.overwrites) > 50, 60)
