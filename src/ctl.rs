@@ -1,5 +1,7 @@
 //! `cfs-master ctl`: asks a running master, and prints its answer.
 
+mod scrub;
+
 use crate::asking::Asking;
 use cfs_master::env::tokio::production;
 use clap::{Args, Subcommand, ValueEnum};
@@ -96,6 +98,8 @@ enum Question {
         /// Look at this volume only.
         volume: Option<String>,
     },
+    /// Compare the replicas of data partitions. With --wait, exits 1 if there are findings or skipped partitions.
+    Scrub(scrub::Scrub),
     /// Why something is as it is.
     Why {
         what: What,
@@ -315,6 +319,9 @@ pub async fn run(ctl: &Ctl) -> Result<ExitCode, String> {
     if let Question::Delete { thing, name, confirm, undo } = &ctl.question {
         return delete(ctl, *thing, name, confirm.as_deref(), *undo).await;
     }
+    if let Question::Scrub(scrub) = &ctl.question {
+        return scrub.run(ctl).await;
+    }
     let format = if ctl.json { "json" } else { "text" };
     let target = |force: bool| {
         let question = match &ctl.question {
@@ -370,7 +377,7 @@ pub async fn run(ctl: &Ctl) -> Result<ExitCode, String> {
                 let (since, who) = (said("since", since), said("who", who));
                 format!("/audit?{since}{who}{}", said("volume", volume))
             }
-            Question::Delete { .. } => unreachable!("it has its own dialogue"),
+            Question::Delete { .. } | Question::Scrub(_) => unreachable!("it has its own dialogue"),
         };
         format!("{question}format={format}")
     };

@@ -314,5 +314,29 @@ pub const MEMBER_ASK_PAUSE: Duration = Duration::from_secs(3);
 pub const MEMBER_ASK_WITHIN: Duration = Duration::from_secs(8);
 /// Tries of a request to stop or resume a repair.
 pub const STOP_REPAIR_TRIES: u32 = 6;
+/// A request to move a meta replica waits this long for the end of the move, once the new one exists.
+pub const META_MOVE_AWAITED_FOR: Duration = Duration::from_secs(15);
+/// Interval of checking whether partitions that have moved may take appends again.
+pub const MOVED_CHECK_INTERVAL: Duration = Duration::from_secs(5);
+
+// ---- comparisons of replicas
+
+/// One master compares this much of each replica in one go, bytes.
+pub const SCAN_BYTES_MAX: u64 = 32 << 20;
+/// Extents in one go.
+pub const SCAN_SPANS_MAX: usize = 256;
+/// Scans that a master runs for the leader at a time.
+pub const SCANS_MAX: usize = 4;
+/// The leader does a scan itself when another master has not answered by then.
+pub const SCAN_TIMEOUT: Duration = Duration::from_secs(20);
+/// Interval of the scrubber's rounds.
+pub const SCRUB_INTERVAL: Duration = Duration::from_secs(1);
+
+// ---- the group's version
+
+/// The highest version that this program supports: see `model::GroupVersion`.
+pub const GROUP_VERSION: u32 = 3;
+/// Interval of asking the masters for their versions while the group's is lower.
+pub const VERSION_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// Disks and nodes that are being decommissioned are checked this often.
 pub const DISKS_LOOK_INTERVAL: Duration = Duration::from_secs(2);

@@ -12,8 +12,9 @@ pub struct Mutant {
 }
 
 /// All of them, by the direction of the simulated world that shows them (docs/simulation.md).
-pub const DIRECTIONS: [(&str, &[Mutant]); 9] = [
+pub const DIRECTIONS: [(&str, &[Mutant]); 10] = [
     ("core", CORE),
+    ("moves", MOVES),
     ("nodes", NODES),
     ("clients", CLIENTS),
     ("losses", LOSSES),
@@ -44,7 +45,6 @@ const CORE: &[Mutant] = &[
     Mutant { name: "id counter not persisted", caught_by: "G1 or R12" },
     Mutant { name: "id given without an expectation", caught_by: "G1" },
     Mutant { name: "expectations ignored", caught_by: "A1 or G1" },
-    Mutant { name: "a guessed index is trusted", caught_by: "sim/tests/torn.rs" },
     Mutant { name: "ranges overlap", caught_by: "G4" },
     Mutant { name: "same host twice", caught_by: "G3" },
     Mutant { name: "acknowledge before commit", caught_by: "A1" },
@@ -83,6 +83,22 @@ const CORE: &[Mutant] = &[
     Mutant { name: "what has changed is checked late", caught_by: "T4" },
     Mutant { name: "rights are not asked for", caught_by: "A5" },
     Mutant { name: "the leader takes a follower for the caller", caught_by: "A5" },
+];
+
+const MOVES: &[Mutant] = &[
+    Mutant { name: "a replica gets its snapshot after the copy", caught_by: "T6" },
+    Mutant { name: "a replica applies the log during the copy", caught_by: "T6" },
+    Mutant { name: "tiny extents are not locked", caught_by: "T6" },
+    Mutant { name: "the old replica leaves first", caught_by: "T7" },
+    Mutant { name: "appends resume before clients know the new replica", caught_by: "T6" },
+    Mutant { name: "an empty meta replica counts as complete", caught_by: "T6" },
+];
+
+/// Those that only a test of `sim/tests` finds, which `caught_by` names. Sweeps leave them out.
+pub const OF_TESTS: &[Mutant] = &[
+    Mutant { name: "a guessed index is trusted", caught_by: "torn" },
+    Mutant { name: "a silent member stays when a host dies", caught_by: "data_moves" },
+    Mutant { name: "applied indexes prove every copy", caught_by: "data_moves" },
 ];
 
 const NODES: &[Mutant] = &[
@@ -156,7 +172,7 @@ const UPGRADES: &[Mutant] = &[
 pub fn on(name: &str) -> bool {
     static CHOSEN: OnceLock<Option<String>> = OnceLock::new();
     let Some(chosen) = CHOSEN.get_or_init(|| std::env::var("MUTANT").ok()) else { return false };
-    let mut all = DIRECTIONS.iter().flat_map(|(_, mutants)| *mutants);
+    let mut all = DIRECTIONS.iter().flat_map(|(_, mutants)| *mutants).chain(OF_TESTS);
     assert!(all.any(|mutant| mutant.name == name), "{name:?} is not in the list");
     chosen == name
 }

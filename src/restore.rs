@@ -99,6 +99,8 @@ fn rested(place: &Key, value: Vec<u8>) -> Option<Vec<u8>> {
         | Key::EmptyNode(_)
         | Key::FlashEviction(_)
         | Key::BalancePlan
+        | Key::Damage(_)
+        | Key::GroupVersion
         | Key::Restored => None,
         Key::DecommissionDisk(..) => {
             let disk = DecommissionDisk::decode(place, &value);

@@ -33,6 +33,11 @@ pub enum StartError {
     State(#[from] MachineError),
     #[error(transparent)]
     Raft(#[from] raft::StartError),
+    #[error(
+        "storeDir is of version {version}, and this program supports up to {}: run a newer one",
+        limits::GROUP_VERSION
+    )]
+    TooOld { version: u32 },
     /// A certificate or a key cannot be used.
     #[error("{0}")]
     Tls(String),
@@ -79,6 +84,10 @@ async fn put_together(mut env: Env, mut config: Config) -> Result<Running, Start
         &config.store_dir,
         env.storage.open(&config.store_dir).await?,
     ))?;
+    let version = published.get().group_version();
+    if version > limits::GROUP_VERSION {
+        return Err(StartError::TooOld { version });
+    }
     let log_store =
         watched("walDir", &config.wal_dir, env.storage.open_log(&config.wal_dir).await?);
     let options = raft::Options {

@@ -180,6 +180,15 @@ impl Params {
         parse_bool(text).map_err(|e| Fault::param(format!("parse {key} bool val err, err {e}")))
     }
 
+    /// The parameter `verify`: `full` compares the bytes of a new replica in any case.
+    pub fn verifies_bytes(&self) -> Result<bool, Fault> {
+        match self.get("verify") {
+            "" | "auto" => Ok(false),
+            "full" => Ok(true),
+            other => Err(Fault::param(format!("verify must be auto or full, not {other:?}"))),
+        }
+    }
+
     /// The parameter `raftForceDel`; missing gives false.
     pub fn raft_force(&self) -> Result<bool, Fault> {
         self.bool_val_or("raftForceDel", false)

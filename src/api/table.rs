@@ -4,13 +4,14 @@ use super::graphql;
 use super::handlers::*;
 use super::route::Route;
 use crate::features::{
-    answers, balance, flash, flow_limits, lifecycle, quotas, recovery, versions,
+    answers, balance, flash, flow_limits, lifecycle, quotas, recovery, scrub, versions,
 };
 
 /// The routes of each file, under their heading in docs/routes.md.
 pub static TOPICS: &[(&str, &[Route])] = &[
     ("The cluster", cluster::ROUTES),
     ("Answers for operators", answers::routes::ROUTES),
+    ("Scrubber", scrub::routes::ROUTES),
     ("Recovery of partitions", recovery::routes::ROUTES),
     ("Rights and the audit record", protection::ROUTES),
     ("Before something is deleted", deletion::ROUTES),

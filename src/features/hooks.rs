@@ -1,6 +1,7 @@
 //! What the core asks of the features: their work on the leader, and what nodes tell them.
 
-use super::{answers, balance, flash, flow_limits, lifecycle, versions};
+use super::{answers, balance, flash, flow_limits, lifecycle, scrub, versions};
+use crate::ids::PartitionId;
 use crate::limits;
 use crate::master::leadership::Round;
 use crate::master::Master;
@@ -33,6 +34,12 @@ pub const ROUNDS: &[Round] = &[
     Round::changing("lifecycle scans", limits::LC_CHECK_INTERVAL, |master, _| {
         Box::pin(lifecycle::run::check(master))
     }),
+    Round::changing("scrub", limits::SCRUB_INTERVAL, |master, _| {
+        Box::pin(scrub::run::work(master))
+    }),
+    Round::changing("damaged replicas", limits::SCRUB_INTERVAL, |master, term| {
+        Box::pin(scrub::run::findings::act(master, term))
+    }),
     Round::changing("version strategies", limits::VERSION_STRATEGY_INTERVAL, |master, term| {
         Box::pin(versions::run::follow_strategies(master, term))
     }),
@@ -56,6 +63,14 @@ pub async fn answered(master: &Master, addr: &str, response: Response) {
             lifecycle::run::version_deletion_answered(master, addr, *said).await
         }
         other => tracing::debug!(node = addr, ?other, "unexpected answer of a node ignored"),
+    }
+}
+
+/// Has the scrubber compare the replicas of a data partition, in the background.
+pub async fn compare_replicas(master: &Master, actor: &str, id: PartitionId) {
+    let order = scrub::rules::Order { partition: Some(id), ..Default::default() };
+    if let Err(why) = scrub::run::start(master, actor, order).await {
+        tracing::warn!(partition = id.0, %why, "replicas of a data partition not compared");
     }
 }
 

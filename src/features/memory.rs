@@ -8,7 +8,7 @@ use super::flash::rules::Fleet;
 use super::flow_limits::rules::ByVolume;
 use super::lifecycle::rules::Jobs;
 use super::versions::rules::VersionWork;
-use super::{flash, lifecycle};
+use super::{flash, lifecycle, scrub};
 use crate::plan::cluster::Cluster;
 use crate::view::node::NodeView;
 use crate::wire::prometheus::Page;
@@ -32,6 +32,8 @@ pub struct Memory {
     pub onsets: Onsets,
     /// Nodes from which raft leaders were moved before a restart.
     pub relieved: Relieved,
+    /// Which findings and suspicions the scrubber looks at again.
+    pub scrub: scrub::rules::Memory,
     /// Snapshot versions that are being made or deleted.
     pub versions: VersionWork,
 }
@@ -51,5 +53,6 @@ impl Memory {
     pub fn gauges(&self, page: &mut Page, cluster: &Cluster<'_>) {
         flash::views::disk_errors(page, cluster, &self.flash);
         lifecycle::gauges::scans(page, cluster);
+        scrub::views::gauges(page, cluster.state);
     }
 }

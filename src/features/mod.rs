@@ -19,4 +19,5 @@ pub mod lifecycle;
 pub mod memory;
 pub mod quotas;
 pub mod recovery;
+pub mod scrub;
 pub mod versions;

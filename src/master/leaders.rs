@@ -19,8 +19,11 @@ pub async fn balance_meta_leaders(master: &Master, nodes: &BTreeSet<String>) {
     }
 }
 
-/// Asks a replica to lead its raft group.
+/// Asks a replica to lead its raft group, unless it is incomplete.
 pub(crate) async fn ask_to_lead(master: &Master, (kind, id): PartitionKey, addr: &str) {
+    if !crate::plan::copies::is_complete(&master.state(), (kind, id), addr) {
+        return;
+    }
     let (opcode, subject) = match kind {
         PartitionKind::Data => (Opcode::DATA_PARTITION_TRY_TO_LEADER, Subject::DataPartition(id)),
         PartitionKind::Meta => (Opcode::META_PARTITION_TRY_TO_LEADER, Subject::MetaPartition(id)),

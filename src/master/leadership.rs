@@ -23,9 +23,10 @@ use crate::master::live::Live;
 use crate::master::loading::load_meta_partitions;
 use crate::master::moves::carry_out_moves;
 use crate::master::moves::disks::look_at_disks;
-use crate::master::moves::repairing::clear_repairing_flags;
+use crate::master::moves::repairing::{clear_repairing_flags, reopen_moved_partitions};
 use crate::master::moves::replica_meta::{remove_forgotten_members, repair_replica_meta};
 use crate::master::usage_limits::record_all_limits;
+use crate::master::version::raise_version;
 use crate::model::ClusterValue;
 use crate::mutants::mutant;
 use crate::raft::Role;
@@ -149,6 +150,10 @@ impl Round {
 
 const ROUNDS: &[Round] = &[
     Round::new("heartbeats", limits::HEARTBEAT_INTERVAL, |m, _| Box::pin(heartbeat_round(m))),
+    Round::new("version", limits::VERSION_CHECK_INTERVAL, |m, _| Box::pin(raise_version(m))),
+    Round::changing("moved partitions", limits::MOVED_CHECK_INTERVAL, |m, term| {
+        Box::pin(reopen_moved_partitions(m, term))
+    }),
     Round::changing("disks and nodes", limits::DISKS_LOOK_INTERVAL, |m, term| {
         Box::pin(look_at_disks(m, term))
     }),

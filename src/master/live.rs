@@ -53,6 +53,8 @@ pub struct Live {
     pub burials: usize,
     /// When this leader first saw each tombstone.
     pub tombstones_since: BTreeMap<(PartitionKind, PartitionId), Mono>,
+    /// The masters that keep the version of the group from rising, and why.
+    pub old_masters: Vec<String>,
     /// Moves of replicas as this leader carries them out.
     pub moves: MoveTracker,
     /// What is being done with empty meta partitions.

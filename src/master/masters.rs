@@ -24,6 +24,7 @@ pub fn masters(master: &Master) -> BTreeMap<MasterId, String> {
 /// # Errors
 /// Code 1: the group does not allow it, this master does not lead, or the outcome is not known.
 pub async fn add_master(master: &Master, id: MasterId, addr: &str) -> Result<(), Fault> {
+    super::version::check_newcomer(master, addr).await?;
     let takes_part = |status: &MemberStatus| {
         status.member.addr == addr && status.progress.is_some_and(|progress| progress.active)
     };

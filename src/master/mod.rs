@@ -27,6 +27,7 @@ pub mod checks;
 pub mod cleanup;
 pub mod clients;
 pub mod commit;
+pub mod compare;
 pub mod deletion;
 pub mod empty_partitions;
 pub mod fault_domains;
@@ -46,6 +47,7 @@ mod ongoing;
 pub mod partitions;
 mod raft_status;
 pub mod register;
+pub(crate) mod replica;
 mod reported;
 pub mod rights;
 pub mod senders;
@@ -54,6 +56,7 @@ pub mod settings;
 mod standstill;
 pub mod usage_limits;
 pub mod users;
+pub mod version;
 pub mod volume;
 
 use crate::config::Config;
@@ -88,6 +91,7 @@ pub struct Master {
     pub followed: followed::Followed,
     pub clients: clients::Clients,
     pub moves: moves::Moves,
+    comparisons: compare::Comparisons,
 }
 
 impl Master {
@@ -104,7 +108,7 @@ impl Master {
             let raft = raft.clone();
             move || raft.role().leads()
         });
-        Arc::new(Self {
+        let master = Arc::new(Self {
             env,
             config,
             raft,
@@ -120,7 +124,10 @@ impl Master {
             followed: followed::Followed::default(),
             clients: clients::Clients::default(),
             moves: moves::Moves::default(),
-        })
+            comparisons: compare::Comparisons::default(),
+        });
+        compare::serve_scans(&master);
+        master
     }
 
     /// The newest applied state.

@@ -9,9 +9,10 @@
 //! * `begin.rs`: starting decommissions. `preview.rs`: what they would do.
 //! * `decommission.rs`, `disks.rs`, `nodes.rs`: decommissioning replicas, disks and nodes.
 //! * `replicas.rs`: adding, restoring and deleting a replica on request.
-//! * `repairing.rs`, `extents.rs`: repairing new replicas.
+//! * `prime.rs`, `copy.rs`, `verify.rs`, with `target.rs` and `extents.rs`: filling a new data replica.
+//! * `repairing.rs`: letting a partition take appends again.
 //! * `replica_meta.rs`: records and raft groups that name different hosts.
-//! * `meta.rs`, `ask_meta.rs`, `meta_nodes.rs`: the same for meta partitions and meta nodes.
+//! * `meta.rs`, `ask_meta.rs`, `verify_meta.rs`, `meta_nodes.rs`: the same for meta partitions and meta nodes.
 
 pub mod adopt;
 pub mod ask;
@@ -28,6 +29,12 @@ pub mod preview;
 pub mod repairing;
 pub mod replica_meta;
 pub mod replicas;
+
+mod copy;
+mod prime;
+mod target;
+mod verify;
+mod verify_meta;
 
 use crate::master::cleanup::still_leads;
 use crate::master::moves::adopt::adopt_decommissions;
@@ -48,7 +55,7 @@ use crate::model::{Leftover, Move, PartitionKey, PartitionKind, Phase};
 use crate::plan::cluster::Moment;
 use crate::plan::moves::leftover::{self, Known};
 use crate::plan::moves::{
-    allowed, meta as meta_moves, AfterAnswer, Answer, Ask, Memory, MoveView, Next, Wait,
+    allowed, meta as meta_moves, AfterAnswer, Ask, Memory, MoveView, Next, Wait,
 };
 use crate::state::State;
 use crate::wire::reply::Fault;
@@ -132,6 +139,13 @@ impl MoveTracker {
         progress
     }
 
+    /// A long step has got further.
+    fn progressed(&mut self, mv: &Move, how_far: String) {
+        let progress = self.progress(mv);
+        progress.memory.failing_since = None;
+        progress.wait = Some(Wait { why: how_far, until: None });
+    }
+
     /// What this leader knows of a leftover, from now on if it is new.
     fn known(&mut self, key: &LeftoverKey, now: Duration) -> &mut Known {
         self.leftovers.entry(key.clone()).or_insert(Known::new(now))
@@ -189,13 +203,19 @@ pub(crate) async fn carry_out_moves(master: Arc<Master>, term: Term) {
             continue;
         }
         let (due, look_at) = due_jobs(&master, term, &busy);
+        // A replica is filled for hours, within the limits of moves. Short steps do not wait for that.
+        let state = master.state();
+        let is_short = |job: &Job| !matches!(job, Job::Move(key) if state.moves.get(key).is_some_and(|mv| mv.phase.fills()));
+        let mut short = busy.iter().filter(|job| is_short(job)).count();
         for job in due {
-            if running.len() >= limits::moves_at_a_time() {
-                break;
+            if is_short(&job) && short >= limits::moves_at_a_time() {
+                continue;
             }
+            short += usize::from(is_short(&job));
             busy.insert(job.clone());
             running.push(work(&master, job, term));
         }
+        drop(state);
         let sleep = master.env.clock.sleep_until(look_at);
         tokio::select! {
             biased;
@@ -275,25 +295,10 @@ async fn work(master: &Master, job: Job, term: Term) -> Job {
 /// Takes steps of a move until it has to wait.
 async fn work_on_move(master: &Master, key: PartitionKey, term: Term) {
     while master.ready_term() == Some(term) {
-        let (mv, next) = {
-            let moment = master.moment();
-            let Some(mv) = moment.state.moves.get(&key).cloned() else { return };
-            let mut live = master.live();
-            let live = &mut *live;
-            let progress = live.moves.progress(&mv);
-            progress.memory.since.get_or_insert(moment.now);
-            let next = MoveView {
-                cluster: moment.view(&live.reports),
-                mv: &mv,
-                memory: &progress.memory,
-                term,
-            }
-            .next();
-            progress.wait = match &next {
-                Next::Wait(wait) => Some(wait.clone()),
-                _ => None,
-            };
-            (mv, next)
+        let Some((mv, next)) = next_step(master, key, term) else { return };
+        master.live().moves.progress(&mv).wait = match &next {
+            Next::Wait(wait) => Some(wait.clone()),
+            _ => None,
         };
         let went_on = match next {
             Next::Wait(_) | Next::Begin => return,
@@ -307,13 +312,38 @@ async fn work_on_move(master: &Master, key: PartitionKey, term: Term) {
     }
 }
 
+fn next_step(master: &Master, key: PartitionKey, term: Term) -> Option<(Arc<Move>, Next)> {
+    let moment = master.moment();
+    let mv = moment.state.moves.get(&key)?.clone();
+    let mut live = master.live();
+    let live = &mut *live;
+    let memory = &mut live.moves.progress(&mv).memory;
+    memory.since.get_or_insert(moment.now);
+    let next = MoveView { cluster: moment.view(&live.reports), mv: &mv, memory, term }.next();
+    Some((mv, next))
+}
+
+/// Returns when this request is no longer the move's next step.
+async fn overtaken(master: &Master, mv: &Move, ask: &Ask, term: Term) {
+    loop {
+        master.env.sleep(limits::MOVES_LOOK_INTERVAL).await;
+        match next_step(master, (mv.kind, mv.partition), term) {
+            Some((now, Next::Ask(next))) if *now == *mv && next == *ask => {}
+            _ => return,
+        }
+    }
+}
+
 /// Sends the request of a step and records its outcome. False: try again after a pause.
 async fn ask_and_change(master: &Master, mv: &Move, ask: Ask, term: Term) -> bool {
     if !still_leads(master, term).await {
         return false;
     }
-    let answer = ask_nodes(master, mv, &ask).await;
-    let done = matches!(answer, Answer::Done(_));
+    let answer = tokio::select! {
+        biased;
+        answer = ask_nodes(master, mv, &ask) => answer,
+        () = overtaken(master, mv, &ask, term), if ask.is_long() => return true,
+    };
     let outcome = {
         let moment = master.moment();
         let mut live = master.live();
@@ -321,7 +351,6 @@ async fn ask_and_change(master: &Master, mv: &Move, ask: Ask, term: Term) -> boo
         let progress = live.moves.progress(mv);
         progress.memory.asked_at = Some(moment.now);
         progress.memory.asked += 1;
-        progress.memory.done |= done;
         let view =
             MoveView { cluster: moment.view(&live.reports), mv, memory: &progress.memory, term };
         let outcome = view.after_answer(&ask, answer);

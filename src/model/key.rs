@@ -108,6 +108,12 @@ pub enum Key {
     Right(Proof, String),
     /// Our own: a change that somebody asked for, by number.
     Audited(u64),
+    /// Our own: what all masters can read.
+    GroupVersion,
+    /// Our own: the scrubber's settings and runs.
+    Scrub,
+    /// Our own: what the scrubber has found in a data partition.
+    Damage(PartitionId),
 }
 
 /// The applied raft index, decimal.
@@ -145,6 +151,8 @@ impl Key {
             "#balanceTask" => return Some(Key::BalancePlan),
             "#s3qos#s3nodes" => return Some(Key::S3Nodes),
             "~restored" => return Some(Key::Restored),
+            "~version" => return Some(Key::GroupVersion),
+            "~scrub" => return Some(Key::Scrub),
             "~protection" => return Some(Key::Protection),
             _ => {}
         }
@@ -159,6 +167,7 @@ impl Key {
                 "gone" => partition(rest).map(|(kind, id)| Key::Tombstone(kind, id)),
                 "move" => partition(rest).map(|(kind, id)| Key::Move(kind, id)),
                 "moved" => number(rest).map(Key::PastMove),
+                "damage" => number(rest).map(|id| Key::Damage(PartitionId(id))),
                 "left" => replica(rest),
                 "empty" => (!rest.is_empty()).then(|| Key::EmptyNode(rest.to_owned())),
                 "quiet" => quiet(rest),
@@ -302,6 +311,9 @@ impl fmt::Display for Key {
             Key::Leftover(kind, id, addr) => write!(f, "~left#{}#{id}#{addr}", kind.text()),
             Key::EmptyNode(addr) => write!(f, "~empty#{addr}"),
             Key::FlashEviction(addr) => write!(f, "~evict#{addr}"),
+            Key::GroupVersion => f.write_str("~version"),
+            Key::Scrub => f.write_str("~scrub"),
+            Key::Damage(id) => write!(f, "~damage#{id}"),
             Key::Restored => f.write_str("~restored"),
             Key::SettingChange(number) => write!(f, "~changed#{number}"),
             Key::Protection => f.write_str("~protection"),
@@ -363,6 +375,9 @@ mod tests {
             (Key::EmptyNode(addr()), "~empty#10.0.0.1:17310"),
             (Key::FlashEviction(addr()), "~evict#10.0.0.1:17310"),
             (Key::Restored, "~restored"),
+            (Key::GroupVersion, "~version"),
+            (Key::Scrub, "~scrub"),
+            (Key::Damage(PartitionId(7)), "~damage#7"),
             (Key::SettingChange(3), "~changed#3"),
             (Key::Protection, "~protection"),
             (Key::Right(Proof::Address, "10.0.0.0/8".into()), "~grant#address#10.0.0.0/8"),

@@ -24,10 +24,12 @@ pub mod nodes;
 pub mod own;
 pub mod protection;
 pub mod record;
+mod scrub;
 mod thin;
 pub mod topology;
 pub mod users;
-pub mod volume;
+pub mod version;
+mod volume;
 pub mod volume_parts;
 
 pub use attribute::{Attribute, Place};
@@ -48,16 +50,21 @@ pub use lifecycle::{
 };
 pub use limiters::{ApiLimit, ApiLimits, S3Limit, S3Nodes};
 pub use meta_partition::MetaPartition;
-pub use moves::{EmptyNode, Ending, Leftover, Move, PastMove, Phase, StepTaken, Task};
+pub use moves::{
+    Baseline, EmptyNode, Ending, Evidence, FailedAttempt, Leftover, Move, PastMove, Phase,
+    StepTaken, Task, Transfer,
+};
 pub use nodes::{DataNode, DecommissionDisk, IgnoredPartition, MetaNode};
 pub use own::{
     CreateIntent, FlashEviction, Quiet, QuietKind, Restored, SettingChange, Tombstone, VolumeIntent,
 };
 pub use protection::{Audited, Mode, Proof, Protection, Right, Role};
 pub use record::{Extra, Record, Unreadable};
+pub use scrub::{Damage, Finding, FindingKind, Scrub, ScrubRun, ScrubSettings};
 pub use thin::Thin;
 pub use topology::{NodeSet, NodeSetGroup, Zone, ZoneDomain};
 pub use users::{AccessKey, User, UserPolicy, VolumeUsers};
+pub use version::GroupVersion;
 pub use volume::{ClassQuota, Volume};
 pub use volume_parts::{
     Acl, AclAddress, Quota, QuotaLimited, QuotaPath, QuotaUsed, UidLimit, UidSpace, VersionList,

@@ -5,7 +5,7 @@
 //! steps, nothing of what a failure left on nodes. The key allows one [`Move`] per partition.
 
 use super::key::{Key, PartitionKind};
-use super::record::{record, JsonRecord};
+use super::record::{is_unset, record, JsonRecord};
 use crate::ids::{NodeId, NodeSetId, PartitionId, Term, VolumeId};
 use crate::wire::peer::Peer;
 use serde::{Deserialize, Serialize};
@@ -19,9 +19,10 @@ pub enum Task {
     Add,
     /// Remove the replica on `from`.
     Remove,
-    /// Replace the replica on `from` by one on `to`. The old one goes first, as in v3.5.3.
+    /// Replace the replica on `from` by one on `to`. The old one goes first if it is dead. Else the
+    /// move becomes a `Relay` when it begins.
     Replace,
-    /// The same, the new one first: for one or two replicas, or where one is missing already.
+    /// The same, the new one first.
     Relay,
 }
 
@@ -38,9 +39,13 @@ pub enum Phase {
     Joining,
     /// `to` is a host and is asked to create its replica.
     Creating,
-    /// The replica on `to` catches up.
+    /// The empty data replica on `to` takes its place in the raft log, and stops raft again.
+    Priming,
+    /// The replica on `to` copies the data.
     Repairing,
-    /// `to` has caught up. The raft group needs a leader before `from` is removed.
+    /// The data replica on `to` replays the raft log, and is compared with the others.
+    Verifying,
+    /// `to` is verified. The raft group needs another leader than `from` before that is removed.
     Electing,
     /// The raft group is asked to remove `to` again.
     Retracting,
@@ -71,6 +76,57 @@ pub struct StepTaken {
     pub at: i64,
     /// Empty on success.
     pub error: String,
+}
+
+/// An attempt that was given up.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
+pub struct FailedAttempt {
+    /// Empty if no node was chosen.
+    pub to: String,
+    /// Unix seconds.
+    pub at: i64,
+    pub error: String,
+}
+
+/// What proves that a new replica is complete.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Evidence {
+    /// Data: it has every extent, and nothing was overwritten during the copy. Meta: it has applied
+    /// all that the others had.
+    AppliedIndex,
+    /// Its bytes were compared with those of the source.
+    Bytes,
+}
+
+/// How things stood before the first byte was copied.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
+pub struct Baseline {
+    /// The applied index of all old replicas.
+    pub applied: u64,
+    /// That of the new one, and when its node's process started, unix seconds.
+    pub target_applied: u64,
+    pub target_started: i64,
+    /// The new replica replays entries from before the copy.
+    pub replays: bool,
+}
+
+/// The copy that one attempt makes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
+pub struct Transfer {
+    /// The raft log has never been cut, so the new replica needs no snapshot.
+    pub skips_priming: bool,
+    /// The attempt was given up during the copy.
+    pub is_broken_off: bool,
+    /// `None`: only a comparison of the bytes can prove the copy.
+    pub baseline: Option<Baseline>,
+    pub evidence: Option<Evidence>,
+    pub bytes_copied: u64,
+    /// File data that masters have read for the proof.
+    pub bytes_read: u64,
 }
 
 record! {
@@ -110,7 +166,7 @@ record! {
         /// Node and disk that the new replica is repaired from, while their limits count it.
         repaired_from: String = "repaired-from";
         repaired_from_disk: String = "repaired-from-disk";
-        /// The new replica joins the raft group before its data is complete.
+        /// Version 2 only: the new replica applied the raft log while it copied.
         joined_first: bool = "joined-first", unless std::ops::Not::not;
         /// A request that creates a replica on `to`, or again on `from`, may still be under way.
         doubtful: bool = "doubtful";
@@ -121,10 +177,34 @@ record! {
         /// The last failure.
         error: String = "error";
         steps: Vec<StepTaken> = "steps";
+        /// The bytes are compared even where applied indexes prove the copy.
+        verifies_bytes: bool = "verifies-bytes", unless is_unset;
+        transfer: Transfer = "transfer", unless is_unset;
+        /// The attempt that is being taken back is followed by another.
+        is_retried: bool = "retried", unless is_unset;
+        /// The last ones that failed.
+        attempts: Vec<FailedAttempt> = "attempts", unless Vec::is_empty;
+    }
+}
+
+impl Phase {
+    /// The new replica exists, and is being filled or verified.
+    pub fn fills(self) -> bool {
+        matches!(self, Phase::Priming | Phase::Repairing | Phase::Verifying)
     }
 }
 
 impl Move {
+    /// The node whose replica is not known to be complete.
+    pub fn unverified(&self) -> Option<&str> {
+        let is_unverified = match self.phase {
+            Phase::Waiting | Phase::Deleting => false,
+            Phase::Retracting => true,
+            _ => self.transfer.evidence.is_none(),
+        };
+        Some(self.to.addr.as_str()).filter(|to| is_unverified && !to.is_empty())
+    }
+
     /// The new replica comes from a backup.
     pub fn restores(&self) -> bool {
         !self.backup_disk.is_empty()
@@ -187,6 +267,8 @@ record! {
         term: Term = "term";
         /// A request that brings the replica back may still be under way.
         doubtful: bool = "doubtful";
+        /// A move has given it up while it copied, which it may still be doing.
+        may_copy: bool = "may-copy", unless is_unset;
         /// Unix seconds.
         since: i64 = "since";
     }

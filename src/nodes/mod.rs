@@ -16,5 +16,6 @@ mod exchange;
 pub mod http;
 mod pool;
 mod queue;
+pub mod read;
 
 pub use client::{encode, new_task, CallError, NodeClient, Shared};

@@ -24,6 +24,8 @@
 pub mod adoption;
 pub mod changed;
 pub mod cluster;
+pub mod compare;
+pub mod copies;
 pub mod data_partition;
 pub mod empty_partitions;
 pub mod leaders;

@@ -12,6 +12,7 @@ use crate::ids::{PartitionId, VolumeId};
 use crate::limits::NODE_REPLY_TIMEOUT;
 use crate::model::{DataPartition, Few, MediaType, MetaPartition, PartitionKind, PartitionStatus};
 use crate::mutants::mutant;
+use crate::plan::copies::is_complete;
 use crate::wire::peer::Peer;
 use imbl::OrdMap;
 use std::collections::BTreeMap;
@@ -374,24 +375,30 @@ impl Findings {
         if is_doubtful(reports, partition, &seen) {
             self.doubtful.push(id);
         }
-        let margins = Margins::of(&moment.view(reports), partition, seen.live + seen.unknown);
+        let living = seen.live + seen.unknown;
+        let is_no_copy = |it: &&ReplicaState| {
+            it.life == Life::Live
+                && !is_complete(&moment.state, (P::KIND, id), &it.addr)
+                && partition.has_host(&it.addr)
+        };
+        let copies = living.saturating_sub(seen.replicas.iter().filter(is_no_copy).count());
+        let margins = Margins::of(&moment.view(reports), partition, copies);
         self.margins = self.margins.min(margins);
         let is_leaderless = lost_its_leader(&moment.view(reports), partition);
         if is_leaderless {
             self.without_leader.push(id);
         }
-        let living = seen.live + seen.unknown;
         let trouble = match living {
             _ if living < majority(partition) => Some(Trouble::NoMajority),
             _ if is_leaderless => Some(Trouble::NoLeader),
-            _ if living < wanted => Some(Trouble::Short),
+            _ if copies < wanted => Some(Trouble::Short),
             _ => None,
         };
         if let Some(trouble) = trouble {
             let reported = partition.reported(reports).map_or(&[][..], |it| &it.replicas);
             let dead = reported.iter().zip(&seen.replicas).filter(|(_, it)| it.life == Life::Dead);
             let since = dead.map(|(replica, _)| replica.heard_at()).min();
-            let lacks = wanted.saturating_sub(living);
+            let lacks = wanted.saturating_sub(copies);
             self.troubled.push(Troubled { id, trouble, lacks, since });
         }
         if seen.live + seen.unknown != wanted {

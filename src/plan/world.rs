@@ -35,14 +35,17 @@ impl World {
     /// No records; this master became leader an hour ago.
     pub fn new() -> Self {
         let now = Duration::from_secs(3600);
-        Self {
+        let mut world = Self {
             pairs: BTreeMap::new(),
             state: State::new(),
             reports: Reports::new(Duration::ZERO),
             rules: Rules::default(),
             now,
             wall_ahead: 0,
-        }
+        };
+        let version = crate::limits::GROUP_VERSION;
+        world.put(crate::model::GroupVersion { version, since: WALL, ..Default::default() });
+        world
     }
 
     /// One zone with one node set of `n` data nodes and `n` meta nodes, all heard.

@@ -53,6 +53,8 @@ pub enum Frame {
     SnapshotPairs(SnapshotPairs),
     SnapshotEnd(SnapshotEnd),
     SnapshotReceived,
+    /// Work for another master, or its answer.
+    Errand(bytes::Bytes),
 }
 
 /// The first bytes of a frame, checked as far as they can be without the body.
@@ -72,7 +74,7 @@ impl FrameHeader {
         if version != VERSION {
             return Err(FrameError::Version(version));
         }
-        if !(1..=9).contains(&kind) {
+        if !(1..=10).contains(&kind) {
             return Err(FrameError::Kind(kind));
         }
         let (start, checksum) = bytes.split_first_chunk::<12>().expect("12 of 16 bytes");
@@ -110,6 +112,7 @@ impl FrameHeader {
             7 => Frame::SnapshotPairs(typed(body)?),
             8 => Frame::SnapshotEnd(typed(body)?),
             9 if body.is_empty() => Frame::SnapshotReceived,
+            10 => Frame::Errand(body.to_vec().into()),
             9 => return Err(FrameError::Body),
             kind => return Err(FrameError::Kind(kind)),
         })
@@ -135,6 +138,7 @@ impl Frame {
             Frame::SnapshotPairs(_) => 7,
             Frame::SnapshotEnd(_) => 8,
             Frame::SnapshotReceived => 9,
+            Frame::Errand(_) => 10,
         }
     }
 
@@ -154,6 +158,10 @@ impl Frame {
             Frame::SnapshotPairs(body) => body.encode(out),
             Frame::SnapshotEnd(body) => body.encode(out),
             Frame::SnapshotReceived => Ok(()),
+            Frame::Errand(body) => {
+                out.extend_from_slice(body);
+                Ok(())
+            }
         }
         .expect("a vector has room");
         let body_len = out.len() - at - HEADER_LEN;

@@ -33,6 +33,7 @@ impl<O> Clone for Raft<O> {
 pub struct Shared<O> {
     pub env: Env,
     pub identity: Arc<Identity>,
+    pub errands: super::errands::Errands,
     pub replica_port: u16,
     /// Unbounded, because each request holds its permits.
     pub requests: mpsc::UnboundedSender<Request<O>>,

@@ -82,6 +82,7 @@ impl Identity {
             standing: standing as i32,
             applied,
             group,
+            version: Some(limits::GROUP_VERSION),
         }
     }
 }

@@ -4,6 +4,7 @@
 //! Malformed input closes its connection and gets no further.
 
 use super::connection::{read_frame, write_frame};
+use super::errands::Errands;
 use super::frame::Frame;
 use super::hello::Identity;
 use super::message::{is_sound, Envelope, Hello};
@@ -29,6 +30,7 @@ pub enum Incoming {
 pub struct Server {
     pub env: Env,
     pub identity: Arc<Identity>,
+    pub errands: Errands,
     pub inbox: mpsc::Sender<Incoming>,
     pub closing: watch::Receiver<bool>,
 }
@@ -100,6 +102,11 @@ impl Server {
                     let reply = self.identity.answer(&hello);
                     write_frame(&self.env, &mut stream, &Frame::HelloReply(reply)).await?;
                     self.deliver(Incoming::Hello(hello)).await?;
+                }
+                Frame::Errand(errand) => {
+                    let run = self.errands.get().ok_or(io::ErrorKind::Unsupported)?;
+                    let answer = run(errand).await.ok_or(io::ErrorKind::ResourceBusy)?;
+                    write_frame(&self.env, &mut stream, &Frame::Errand(answer)).await?;
                 }
                 Frame::SnapshotBegin(begin) => {
                     let received =

@@ -70,6 +70,9 @@ pub struct HelloReply {
     /// The group that its disk belongs to.
     #[prost(fixed64, optional, tag = "6")]
     pub group: Option<u64>,
+    /// The highest version of the group that its program supports.
+    #[prost(uint32, optional, tag = "7")]
+    pub version: Option<u32>,
 }
 
 /// What the master that was asked knows of the asking one. Zero: the reply cannot be read.

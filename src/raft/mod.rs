@@ -21,6 +21,7 @@ mod course;
 mod driver;
 mod duties;
 mod election;
+mod errands;
 pub mod frame;
 mod gathering;
 mod handle;

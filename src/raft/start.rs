@@ -70,7 +70,9 @@ pub async fn start<M: StateMachine>(
 
     let (inbox_in, inbox) = mpsc::channel(limits::raft_inbox_max());
     let closing = watch::Sender::new(false);
+    let errands = super::errands::Errands::default();
     let server = Server {
+        errands: errands.clone(),
         env: env.clone(),
         identity: identity.clone(),
         inbox: inbox_in,
@@ -84,6 +86,7 @@ pub async fn start<M: StateMachine>(
     let shared = Arc::new(Shared {
         env: env.clone(),
         identity,
+        errands,
         replica_port: options.replica_port,
         requests: requests_in,
         reads: reads_in,

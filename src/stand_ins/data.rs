@@ -65,6 +65,7 @@ fn describe(
     let numbers =
         |numbers: &[u64]| numbers.iter().flat_map(|n| n.to_be_bytes()).collect::<Vec<_>>();
     let all = replica.bytes_up_to(u64::MAX);
+    let used = replica.extents.values().map(Extent::bytes_on_disk).sum();
     let last = replica.extents.keys().copied().fold(*Listed::SHARED.end(), u64::max);
     let listed = |id: u64, extent: &Extent| {
         let has_crc = !is_tiny(id) && extent.appended + CRC_AFTER < now && extent.size > 0;
@@ -75,7 +76,7 @@ fn describe(
     match header.opcode {
         Opcode::GET_APPLIED_ID => ok(packet, numbers(&[replica.applied])),
         Opcode::GET_PARTITION_SIZE => {
-            ok(packet, numbers(&[replica.bytes_up_to(header.extent_id), all]))
+            ok(packet, numbers(&[replica.bytes_up_to(header.extent_id), used]))
         }
         Opcode::GET_MAX_EXTENT_ID_AND_PARTITION_SIZE => ok(packet, numbers(&[last, all])),
         _ if header.extent_type & 1 == 1 => {

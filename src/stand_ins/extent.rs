@@ -85,6 +85,10 @@ impl Extent {
         self.size = if is_tiny(id) { len.next_multiple_of(PAGE) } else { len };
     }
 
+    pub fn bytes_on_disk(&self) -> u64 {
+        self.pages.len() as u64 * PAGE
+    }
+
     /// The disk inverts a byte.
     pub fn rot(&mut self, offset: u64) {
         self.file[offset as usize] ^= 0xFF;

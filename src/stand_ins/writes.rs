@@ -84,6 +84,19 @@ impl Fleet {
         }
     }
 
+    /// A meta node deletes the first small file of a partition.
+    pub fn delete_small_file(&self, pid: u64, hosts: &[String]) -> bool {
+        self.lock().delete(hosts, pid, (1, 0, PAGE), true).is_ok()
+    }
+
+    /// What a data replica takes on its disk, bytes.
+    pub fn bytes_on_disk(&self, addr: &str, pid: u64) -> u64 {
+        let mut state = self.lock();
+        state.replica(addr, pid).map_or(0, |(it, _)| {
+            it.extents.values().map(super::extent::Extent::bytes_on_disk).sum()
+        })
+    }
+
     /// Damages an extent of one replica.
     ///
     /// # Panics

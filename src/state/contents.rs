@@ -4,11 +4,11 @@
 use crate::ids::{Index, NodeId, NodeSetId, PartitionId, Term, VolumeId};
 use crate::model::{
     AccessKey, Acl, ApiLimits, Audited, BalancePlan, ClusterValue, Counter, CounterValue,
-    CreateIntent, DataNode, DataPartition, DecommissionDisk, EmptyNode, FlashEviction, FlashGroup,
-    FlashNode, FlashTask, LcConfiguration, LcNode, LcResult, LcTask, Leftover, MetaNode,
-    MetaPartition, Move, NodeSet, NodeSetGroup, PartitionKind, PastMove, Proof, Protection, Quiet,
-    QuietKind, Quota, Restored, Right, S3Limit, S3Nodes, SettingChange, Tombstone, UidSpace, User,
-    VersionList, Volume, VolumeIntent, VolumeUsers, Zone, ZoneDomain,
+    CreateIntent, Damage, DataNode, DataPartition, DecommissionDisk, EmptyNode, FlashEviction,
+    FlashGroup, FlashNode, FlashTask, GroupVersion, LcConfiguration, LcNode, LcResult, LcTask,
+    Leftover, MetaNode, MetaPartition, Move, NodeSet, NodeSetGroup, PartitionKind, PastMove, Proof,
+    Protection, Quiet, QuietKind, Quota, Restored, Right, S3Limit, S3Nodes, Scrub, SettingChange,
+    Tombstone, UidSpace, User, VersionList, Volume, VolumeIntent, VolumeUsers, Zone, ZoneDomain,
 };
 use bytes::Bytes;
 use imbl::OrdMap;
@@ -93,6 +93,10 @@ pub struct Contents {
     pub audited: OrdMap<u64, Arc<Audited>>,
     /// By kind and name.
     pub quiets: OrdMap<(QuietKind, String), Arc<Quiet>>,
+    pub version: Option<Arc<GroupVersion>>,
+    pub scrub: Option<Arc<Scrub>>,
+    /// By data partition.
+    pub damage: OrdMap<PartitionId, Arc<Damage>>,
     /// Pairs whose key is of no kind that we know, kept as they are.
     pub raw: OrdMap<Vec<u8>, Bytes>,
     /// Pairs whose value is not the record that its key promises, kept as they are.
@@ -108,6 +112,16 @@ pub struct UnreadableValue {
 }
 
 impl Contents {
+    /// What all masters can read. Nothing of a later version may be stored.
+    pub fn group_version(&self) -> u32 {
+        self.version.as_ref().map_or(GroupVersion::FIRST, |it| it.version)
+    }
+
+    /// Replicas can be moved with verification, and scrubbed.
+    pub fn verifies(&self) -> bool {
+        self.group_version() >= GroupVersion::VERIFIED_MOVES
+    }
+
     /// The last id that a counter handed out.
     pub fn counter(&self, counter: Counter) -> u64 {
         self.counters.get(&counter).map_or(0, |value| value.last)

@@ -130,6 +130,9 @@ tables! {
     Leftover = Key::Leftover(kind, id, addr) => leftovers[(*kind, *id, addr.clone())];
     EmptyNode = Key::EmptyNode(addr) => empty_nodes[addr.clone()];
     FlashEviction = Key::FlashEviction(addr) => flash_evictions[addr.clone()];
+    GroupVersion = Key::GroupVersion => version;
+    Scrub = Key::Scrub => scrub;
+    Damage = Key::Damage(id) => damage[*id];
     Restored = Key::Restored => restored;
     SettingChange = Key::SettingChange(number) => setting_changes[*number];
     Protection = Key::Protection => protection;

@@ -113,7 +113,7 @@ fn data_partition_view(
         partition_id: p.partition_id.0,
         status: seen.status.0,
         replica_num: p.replica_num,
-        hosts: p.hosts.clone(),
+        hosts: crate::plan::copies::hosts_for_clients(cluster.state, p),
         leader_addr: seen.leader.map(|l| l.to_string()).unwrap_or_default(),
         epoch: 0,
         is_recover: p.is_recover,

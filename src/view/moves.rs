@@ -2,7 +2,7 @@
 //! nothing of the kind.
 
 use crate::go::GoTime;
-use crate::model::{Ending, Move, PartitionKind, PastMove, Phase, Task};
+use crate::model::{Ending, Evidence, Move, PartitionKind, PastMove, Phase, Task};
 use crate::plan::cluster::Cluster;
 use crate::plan::moves::Wait;
 use serde::Serialize;
@@ -38,6 +38,13 @@ pub struct MoveView {
     pub failures: u32,
     pub error: String,
     pub steps: Vec<StepView>,
+    /// The last ones that failed.
+    pub attempts: Vec<AttemptView>,
+    /// `applied-index` or `bytes`; empty until the new replica is verified.
+    pub proof: &'static str,
+    pub bytes_copied: u64,
+    /// File data that masters have read for the proof.
+    pub bytes_read: u64,
     /// How and when it ended.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ending: Option<Ending>,
@@ -67,6 +74,15 @@ pub struct PlannedMove {
     pub outcome: String,
 }
 
+/// An attempt that failed.
+#[derive(Clone, Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub struct AttemptView {
+    pub to: String,
+    pub time: GoTime,
+    pub error: String,
+}
+
 impl MoveView {
     /// A move under way.
     pub fn of(cluster: &Cluster<'_>, mv: &Move, wait: Option<&Wait>) -> Self {
@@ -75,7 +91,20 @@ impl MoveView {
             time: GoTime::of_secs(step.at),
             error: step.error.clone(),
         });
+        let attempts = mv.attempts.iter().map(|attempt| AttemptView {
+            to: attempt.to.clone(),
+            time: GoTime::of_secs(attempt.at),
+            error: attempt.error.clone(),
+        });
         Self {
+            attempts: attempts.collect(),
+            proof: match mv.transfer.evidence {
+                None => "",
+                Some(Evidence::AppliedIndex) => "applied-index",
+                Some(Evidence::Bytes) => "bytes",
+            },
+            bytes_copied: mv.transfer.bytes_copied,
+            bytes_read: mv.transfer.bytes_read,
             number: mv.number,
             kind: mv.kind.text().to_owned(),
             partition_id: mv.partition.0,

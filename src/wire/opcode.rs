@@ -257,6 +257,7 @@ impl Opcode {
         matches!(
             self,
             Opcode::LOAD_META_PARTITION
+                | Opcode::GET_APPLIED_ID
                 | Opcode::GET_ALL_WATERMARKS
                 | Opcode::GET_PARTITION_SIZE
                 | Opcode::GET_MAX_EXTENT_ID_AND_PARTITION_SIZE

@@ -16,10 +16,10 @@ const HEARTBEATS: [u8; 2] = [0x63, 0x41];
 /// Steps of moves at which a crash may wait for the leader, each with its weight: larger for rare
 /// and for short steps. The next leader has to go on from there.
 const STEPS_OF_MOVES: [(u64, Task, Phase); 14] = [
-    (2, Task::Replace, Phase::Leaving),
-    (1, Task::Replace, Phase::Joining),
-    (2, Task::Replace, Phase::Creating),
-    (3, Task::Replace, Phase::Retracting),
+    (1, Task::Replace, Phase::Leaving),
+    (2, Task::Relay, Phase::Priming),
+    (2, Task::Relay, Phase::Repairing),
+    (3, Task::Relay, Phase::Verifying),
     (1, Task::Relay, Phase::Joining),
     (2, Task::Relay, Phase::Creating),
     (2, Task::Relay, Phase::Electing),

@@ -6,7 +6,7 @@ use super::history::{Op, Way};
 use super::{request, routes};
 use crate::nodes::Kind;
 use crate::world::entropy::Stream;
-use cfs_master::model::Task;
+use cfs_master::model::{Phase, Task};
 use std::time::Duration;
 
 /// Volumes that one client keeps; then it deletes before it creates.
@@ -71,14 +71,22 @@ pub fn draw(
 pub fn waited_for(seed: u64, faults: &[Planned], client: usize, masters: usize) -> Vec<Step> {
     let mut steps = Vec::new();
     for (n, planned) in faults.iter().enumerate() {
-        let Fault::CrashInMove { task, .. } = planned.fault else { continue };
+        let Fault::CrashInMove { task, phase, .. } = planned.fault else { continue };
         let mut stream = Stream::new(seed, &["options", "waited for", &n.to_string()]);
-        let kind = if task == Task::Relay || stream.chance(500) { Kind::Data } else { Kind::Meta };
-        // The volume is not used otherwise, because a meta partition loses at most one replica in
-        // five minutes. Relays need a volume with few replicas.
+        let is_of_both = matches!(
+            phase,
+            Phase::Joining
+                | Phase::Creating
+                | Phase::Repairing
+                | Phase::Retracting
+                | Phase::Leaving
+                | Phase::Deleting
+        );
+        let kind = if is_of_both && stream.chance(400) { Kind::Meta } else { Kind::Data };
+        let has_few = task == Task::Relay && stream.chance(300);
         let volume = (0..)
             .map(|k| format!("moved-{n}-{k}"))
-            .find(|name| (request::data_replicas(name) < 3) == (task == Task::Relay))
+            .find(|name| (request::data_replicas(name) < 3) == has_few)
             .expect("one in four has");
         let way = match task {
             Task::Replace | Task::Relay => Way::Off,
@@ -305,7 +313,6 @@ fn sequence(stream: &mut Stream, client: usize, volume: String) -> Vec<Op> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use cfs_master::model::Phase;
 
     #[test]
     fn one_client_more_leaves_the_others_as_they_were() {

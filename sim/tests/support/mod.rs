@@ -1,5 +1,9 @@
 //! What tests of a whole simulated cluster ask of it.
 
+#![allow(dead_code)] // each test file uses a part
+
+pub mod partition;
+
 use ::http::Method;
 use bytes::Bytes;
 use cfs_master::env::Env;

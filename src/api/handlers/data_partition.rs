@@ -83,6 +83,7 @@ pub const ROUTES: &[Route] = &[
         must("addr", Text),
         may("dstNodeSet", U64),
         may("raftForceDel", Bool),
+        may("verify", Text),
         may("weight", I64),
         may("decommissionType", I32),
         may("plan", Bool),
@@ -315,10 +316,12 @@ fn is_full(ctx: &Ctx, record: &Volume) -> bool {
         && look(ctx, |cluster| used_bytes(cluster, record)) / crate::limits::GIB >= record.capacity
 }
 
-/// `/dataPartition/load`: asks the replicas for their files, in the background.
+/// `/dataPartition/load`: asks the replicas for their files and compares them, in the background.
 pub async fn load(ctx: Ctx) -> Result<Reply, Fault> {
     let partition = named(&ctx, &ctx.form()?)?;
     master::loading::load_data_partition(&ctx.master, partition.partition_id);
+    crate::features::hooks::compare_replicas(&ctx.master, ctx.route.path, partition.partition_id)
+        .await;
     Ok(Reply::text(format!(
         "{}partitionID :{}  load data partition successfully",
         ctx.route.path, partition.partition_id
@@ -334,6 +337,11 @@ pub async fn change_leader(ctx: Ctx) -> Result<Reply, Fault> {
     if !partition.has_host(&addr) {
         return Err(Fault::param(format!("host not found[{addr}]"))
             .more(format!("the hosts of the partition are {}", partition.hosts.join(", "))));
+    }
+    let key = (crate::model::PartitionKind::Data, partition.partition_id);
+    if !crate::plan::copies::is_complete(&ctx.master.state(), key, &addr) {
+        return Err(Fault::param(format!("the replica on {addr} must not lead"))
+            .more("it is not verified yet, or the scrubber has found it damaged"));
     }
     let subject = Subject::DataPartition(partition.partition_id);
     let sent = ctx.master.call(&addr, Opcode::DATA_PARTITION_TRY_TO_LEADER, subject, ()).await;
@@ -367,6 +375,7 @@ pub async fn decommission(ctx: Ctx) -> Result<Reply, Fault> {
         weight,
         kind,
         term: ctx.master.env.wall().secs().max(0).unsigned_abs(),
+        verifies_bytes: p.verifies_bytes()?,
         condition: format!("manualDecommission_dp({id})"),
         actor: ctx.route.path.to_owned(),
         ..DecommissionRequest::default()

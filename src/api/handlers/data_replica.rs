@@ -26,7 +26,7 @@ pub const ROUTES: &[Route] = &[
         .ticket(0xb0500, "master:adddatareplica")
         .limiter("adminadddatareplica")
         .waits_for_nodes()
-        .reads(&[must("id", U64), must("addr", Text)])
+        .reads(&[must("id", U64), must("addr", Text), may("verify", Text)])
         .to(&add),
     route("/dataReplica/delete", GET_POST, Leader, Change, Operator, "delete a data replica")
         .ticket(0xb0600, "master:removedatareplica")
@@ -53,8 +53,21 @@ pub async fn add(ctx: Ctx) -> Result<Reply, Fault> {
         let hosts: Vec<String> = dp.hosts.iter().cloned().chain([addr.clone()]).collect();
         refuse_same_machine(&hosts)?;
     }
-    master::moves::replicas::add_data_replica(&ctx.master, ctx.route.path, PartitionId(id), &addr)
-        .await?;
+    let (master, actor) = (&ctx.master, ctx.route.path);
+    match p.verifies_bytes()? {
+        true => {
+            master::moves::replicas::add_compared_data_replica(
+                master,
+                actor,
+                PartitionId(id),
+                &addr,
+            )
+            .await?
+        }
+        false => {
+            master::moves::replicas::add_data_replica(master, actor, PartitionId(id), &addr).await?
+        }
+    }
     Ok(Reply::text(format!("data partitionID :{id}  add replica [{addr}] successfully")))
 }
 

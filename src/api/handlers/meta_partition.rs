@@ -151,6 +151,11 @@ pub async fn change_leader(ctx: Ctx) -> Result<Reply, Fault> {
         return Err(Fault::param(format!("host not found[{addr}]"))
             .more(format!("the hosts of the partition are {}", partition.hosts.join(", "))));
     }
+    let key = (crate::model::PartitionKind::Meta, partition.partition_id);
+    if !crate::plan::copies::is_complete(&ctx.master.state(), key, &addr) {
+        return Err(Fault::param(format!("the replica on {addr} must not lead"))
+            .more("it is not verified yet"));
+    }
     let subject = Subject::MetaPartition(partition.partition_id);
     let sent = ctx.master.call(&addr, Opcode::META_PARTITION_TRY_TO_LEADER, subject, ()).await;
     sent.map_err(|e| Fault::param(e.to_string()))?;

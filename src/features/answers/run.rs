@@ -25,7 +25,8 @@ pub fn health(master: &Master) -> Health {
         (live.reports.clone(), live.found.clone())
     };
     let clocks = master.members().into_iter().filter_map(|it| Some((it.addr, it.clock_ahead?)));
-    let others = Masters { silent: master.silent_masters(), clocks: clocks.collect() };
+    let old = master.live().old_masters.clone();
+    let others = Masters { silent: master.silent_masters(), clocks: clocks.collect(), old };
     let mut health = health::of(&moment.view(&reports), &found, &others);
     master.live().features.onsets.date(&mut health.problems, moment.now);
     health

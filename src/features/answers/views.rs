@@ -42,6 +42,8 @@ pub fn voters_without(masters: &[MasterView], gone: &[&str]) -> (usize, usize) {
 pub struct HealthView {
     /// `ok`, `warning` or `error`.
     status: &'static str,
+    /// What all masters support.
+    group_version: u32,
     masters: MayFail,
     data_nodes: MayFail,
     meta_nodes: MayFail,
@@ -82,6 +84,7 @@ impl HealthView {
         };
         Self {
             status,
+            group_version: cluster.state.group_version(),
             masters: MayFail {
                 working: alive.saturating_sub(voters / 2 + 1),
                 whole: alive.saturating_sub(1),
@@ -114,6 +117,7 @@ impl HealthView {
             line(|fail| fail.working),
             line(|fail| fail.whole),
         );
+        let _ = writeln!(text, "version of the group of masters: {}", self.group_version);
         for QuietView { what, left_secs, reason } in &self.quiet {
             let reason = if reason.is_empty() { String::new() } else { format!(": {reason}") };
             let _ = writeln!(text, "{what} for {} more{reason}", age(*left_secs));

@@ -1,15 +1,18 @@
 //! Sends the requests of moves to data nodes, each once. Its outcome is done, refused or unknown.
 
+use super::target::Target;
 use super::LeftoverKey;
+use super::{copy, prime, verify};
 use crate::ids::{NodeId, PartitionId};
 use crate::limits;
 use crate::master::moves::ask_meta::{ask_meta, delete_meta_replica_on, remove_meta_member};
-use crate::master::moves::repairing::{end_repairing, hear_of_repair, repair_replica};
+use crate::master::replica::Replicas;
 use crate::master::Master;
 use crate::model::{DataPartition, Leftover, Move, PartitionKind};
 use crate::mutants::mutant;
 use crate::nodes::CallError;
-use crate::plan::moves::{allowed, Answer, Ask};
+use crate::plan::moves::room::{size_of, Incoming};
+use crate::plan::moves::{allowed, Answer, Ask, Reached};
 use crate::plan::partition::leader;
 use crate::wire::opcode::Opcode;
 use crate::wire::peer::Peer;
@@ -33,6 +36,12 @@ impl From<Result<Bytes, CallError>> for Answer {
             }
             Err(why) => Answer::No(why.into()),
         }
+    }
+}
+
+impl From<Result<Reached, Fault>> for Answer {
+    fn from(result: Result<Reached, Fault>) -> Self {
+        result.map_or_else(Answer::No, Answer::Reached)
     }
 }
 
@@ -61,25 +70,24 @@ pub(crate) async fn ask_nodes(master: &Master, mv: &Move, ask: &Ask) -> Answer {
                 answer => answer,
             }
         }
-        Ask::Create { on, joins_first } => match master.state().data_partitions.get(&id) {
-            Some(dp) => create_replica(master, on, dp, *joins_first).await,
+        Ask::Forget { via, peer } => {
+            let answers = forget_on_each(master, Some(mv), via, id, peer).await;
+            let failed = answers.into_iter().find_map(|answer| match answer {
+                Answer::No(why) | Answer::Unknown(why) => Some(why),
+                _ => None,
+            });
+            // The others may have done it.
+            failed.map_or(Answer::Done(String::new()), Answer::Unknown)
+        }
+        Ask::Create { on } => match master.state().data_partitions.get(&id) {
+            Some(dp) => create_replica(master, on, dp).await,
             None => Answer::No(Fault::internal("the partition is gone")),
         },
         Ask::Find { .. } => Answer::No(Fault::internal("data nodes are asked to create it again")),
         Ask::Restore { on, disk } => restore_replica(master, on, id, disk).await,
-        Ask::Repair { on, from } => {
-            let answer = repair_replica(master, on, from, id).await;
-            if let Answer::Done(_) = answer {
-                end_repairing(master, id).await;
-            }
-            hear_of_repair(master, on).await;
-            answer
-        }
-        Ask::EndRepair { of } => {
-            let answer = end_repairing(master, id).await;
-            hear_of_repair(master, of).await;
-            answer
-        }
+        Ask::Prime { from } => prime::prime(Target { master, mv, from }).await.into(),
+        Ask::Copy { from } => copy::copy(Target { master, mv, from }).await.into(),
+        Ask::Verify { from } => verify::verify(Target { master, mv, from }).await.into(),
         Ask::Lead { on } => lead(master, on, id).await,
         Ask::Delete { on, force, lead: first } => {
             let answer = delete_one(master, on, id, *force).await;
@@ -154,15 +162,25 @@ async fn forget_member(
     id: PartitionId,
     peer: &Peer,
 ) -> Answer {
-    let alone =
-        |host| ask_each(master, of, host, |host| remove_member(master, host, id, peer, true));
     let rank = |answer: &Answer| match answer {
         Answer::No(_) => 0,
         Answer::Unknown(_) => 1,
-        Answer::Done(_) => 2,
+        Answer::Done(_) | Answer::Reached(_) => 2,
     };
-    let best = join_all(via.chunks(1).map(alone)).await.into_iter().max_by_key(rank);
+    let best = forget_on_each(master, of, via, id, peer).await.into_iter().max_by_key(rank);
     best.unwrap_or_else(|| Answer::No(Fault::internal("no host can be asked")))
+}
+
+async fn forget_on_each(
+    master: &Master,
+    of: Option<&Move>,
+    via: &[String],
+    id: PartitionId,
+    peer: &Peer,
+) -> Vec<Answer> {
+    let alone =
+        |host| ask_each(master, of, host, |host| remove_member(master, host, id, peer, true));
+    join_all(via.chunks(1).map(alone)).await
 }
 
 async fn remove_member(
@@ -175,7 +193,7 @@ async fn remove_member(
     let request = RemoveDataPartitionRaftMemberRequest {
         partition_id: id,
         remove_peer: peer.clone(),
-        repairing_status: false,
+        repairing_status: Replicas { master, id }.refuse_appends(),
         force,
         auto_remove: false,
     };
@@ -185,41 +203,33 @@ async fn remove_member(
         .into()
 }
 
-/// Has a node create its replica. With `joins_first` the node is named as the first host: it
-/// then joins the raft group before it has all data, and misses no write.
-async fn create_replica(
-    master: &Master,
-    on: &str,
-    dp: &DataPartition,
-    joins_first: bool,
-) -> Answer {
-    let state = master.state();
-    let id = dp.partition_id;
+/// Has a node create its replica, on a disk that has room for it. It does not start raft.
+async fn create_replica(master: &Master, on: &str, dp: &DataPartition) -> Answer {
+    let moment = master.moment();
+    let (state, id) = (&moment.state, dp.partition_id);
     let size = state.volumes.get(&dp.vol_id).map_or(0, |volume| volume.data_partition_size);
-    let used = {
-        let live = master.live();
-        let first = dp.hosts.iter().find(|host| *host != on);
-        first
-            .and_then(|host| live.reports.data_partition(id)?.replica(host))
-            .map_or(0, |replica| replica.contents.used)
+    let reports = master.reports();
+    let cluster = moment.view(&reports);
+    let used = size_of(&cluster, id);
+    let mut avoided = match Incoming::of(&cluster, Some(id)).full_disks(&cluster, on, used) {
+        Ok(full) => full,
+        Err(why) => return Answer::No(why),
     };
-    let mut hosts = dp.hosts.to_vec();
-    if joins_first {
-        hosts.sort_by_key(|host| host != on);
-    }
+    let decommissioned = state
+        .data_node_by_addr(on)
+        .map(|node| node.decommissioned_disks.clone())
+        .unwrap_or_default();
+    avoided.extend(decommissioned.iter().cloned());
     let request = CreateDataPartitionRequest {
         partition_id: id,
         partition_size: size as i64,
         replica_num: i64::from(dp.replica_num),
         volume_id: dp.vol_name.to_string(),
         members: dp.peers.to_vec().into(),
-        hosts: hosts.into(),
+        hosts: dp.hosts.to_vec().into(),
         create_type: 1,
         leader_size: i64::try_from(used).unwrap_or(i64::MAX),
-        decommissioned_disks: state
-            .data_node_by_addr(on)
-            .map(|node| node.decommissioned_disks.clone())
-            .unwrap_or_default(),
+        decommissioned_disks: if avoided.is_empty() { decommissioned } else { avoided.into() },
         ..Default::default()
     };
     master.call(on, Opcode::CREATE_DATA_PARTITION, Subject::DataPartition(id), request).await.into()
@@ -314,7 +324,7 @@ pub(crate) async fn ask_leftover(master: &Master, key: &LeftoverKey, left: &Left
     let mut live = master.live();
     let known = live.moves.known(key, now);
     match answer {
-        Answer::Done(_) => known.confirmed = Some(now),
+        Answer::Done(_) | Answer::Reached(_) => known.confirmed = Some(now),
         Answer::No(why) => {
             tracing::debug!(partition = left.partition.0, host = left.addr.as_str(), %why, "node did not confirm that it deleted its former replica: will retry");
             known.failed_at = Some(now);

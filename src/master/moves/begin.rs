@@ -64,7 +64,9 @@ fn decide_beginnings(master: &Master, term: Term) -> Vec<(Arc<Move>, MoveChange)
                 target::fits(&moment.view(&live.reports), mp, &mv.from, &to.addr).map(|()| to)
             });
             let change = match to {
-                Ok(to) => MoveChange::Begin { to, repaired_from: Default::default() },
+                Ok(to) => {
+                    MoveChange::Begin { to, repaired_from: Default::default(), old_first: false }
+                }
                 Err(why) => MoveChange::Later { why },
             };
             changes.push((mv.clone(), change));

@@ -6,8 +6,8 @@ use crate::ids::Term;
 use crate::limits;
 use crate::master::moves::repairing::end_repairing;
 use crate::model::{
-    DataPartition, Ending, Few, Key, Leftover, MetaPartition, Move, PartitionKey, PartitionKind,
-    PartitionStatus, PastMove, Phase, Task,
+    Damage, DataPartition, Ending, Few, Key, Leftover, MetaPartition, Move, PartitionKey,
+    PartitionKind, PartitionStatus, PastMove, Phase, Task,
 };
 use crate::plan::moves::movable::{apply_change, Effect, Stamp};
 use crate::plan::moves::{MoveChange, MoveView, LATE_MAX};
@@ -48,7 +48,8 @@ pub(crate) async fn change_move(
         Ok(effect) => {
             after_change(master, mv, &change, &effect, &peers_before);
             let is_data = mv.kind == PartitionKind::Data;
-            if is_data && effect.ending.is_some() && mv.task.adds() && mv.phase != Phase::Waiting {
+            let is_over = effect.ending.is_some() || change == MoveChange::Retracted;
+            if is_data && is_over && mv.task.adds() && mv.phase != Phase::Waiting {
                 end_repairing(master, mv.partition).await;
             }
             true
@@ -213,7 +214,8 @@ pub(crate) fn make(
     };
     let key: PartitionKey = (mv.kind, mv.partition);
     if let Some(left) = &effect.left {
-        txn.put(left.clone());
+        let keeps_backup = *change == MoveChange::Left && forget_damage(txn, left);
+        txn.put(Leftover { force: keeps_backup || left.force, ..left.clone() });
     }
     if let Some(addr) = &effect.confirmed {
         txn.delete::<Leftover>(&Key::Leftover(key.0, key.1, addr.clone()).to_string());
@@ -226,6 +228,22 @@ pub(crate) fn make(
         }
     }
     effect
+}
+
+/// Takes a replica that has left out of the scrubber's findings. True: its partition has some, so the
+/// node is to keep a backup, in case the replica was the right one.
+fn forget_damage(txn: &mut Txn, left: &Leftover) -> bool {
+    let key = Key::Damage(left.partition).to_string();
+    let Some(damage) = txn.read::<Damage>(&key).filter(|_| left.kind == PartitionKind::Data) else {
+        return false;
+    };
+    let mut rest = Damage::clone(&damage);
+    rest.forget(&left.addr);
+    match rest.findings.is_empty() {
+        true => txn.delete::<Damage>(&key),
+        false => txn.put(rest),
+    }
+    true
 }
 
 /// Stores a move that has ended, and deletes the two oldest if there are too many. Those of the last
@@ -253,7 +271,7 @@ impl Move {
     /// The request for this move is answered: the new replica exists, and only has to catch up.
     pub(crate) fn has_answered(&self) -> bool {
         match (self.kind, self.task) {
-            (_, Task::Add) | (PartitionKind::Meta, Task::Replace) => self.phase == Phase::Repairing,
+            (_, Task::Add) | (PartitionKind::Meta, Task::Replace) => self.phase.fills(),
             _ => false,
         }
     }

@@ -93,9 +93,8 @@ pub(crate) fn mark_in(
         Verdict::Resume => {
             let mut repairs_on = None;
             if let Some(mv) = under_way {
-                let repairing = mv.phase == Phase::Repairing;
-                repairs_on = repairing.then(|| mv.to.addr.clone());
-                let status = if repairing {
+                repairs_on = (mv.phase == Phase::Repairing).then(|| mv.to.addr.clone());
+                let status = if mv.phase.fills() {
                     DecommissionStatus::RUNNING
                 } else {
                     DecommissionStatus::MARKED
@@ -174,7 +173,7 @@ pub(crate) async fn pause_move(master: &Master, actor: &str, id: PartitionId) ->
         return Ok(());
     };
     match mv.phase {
-        Phase::Waiting => {}
+        Phase::Waiting | Phase::Priming | Phase::Verifying => {}
         Phase::Repairing => stop_repair(master, id, &mv.to.addr, true).await?,
         _ => return Err(Fault::internal("a step of the move is under way")),
     }

@@ -40,11 +40,18 @@ pub(crate) async fn extents(
             continue;
         }
         if last.0 - after.0 == 1 {
+            if Extent::SHARED.contains(&last.0) {
+                // It has grown since it was listed.
+                extents.entry(last.0).and_modify(|extent| extent.size += missing);
+                continue;
+            }
+            let missing = missing + extents.get(&last.0).map_or(0, Extent::bytes);
             let extent = Extent {
                 id: last.0,
                 size: missing,
                 snapshot_end: Extent::SIZE_MAX,
                 source: host.to_owned(),
+                ..Extent::default()
             };
             extents.insert(last.0, extent);
             continue;
@@ -96,15 +103,34 @@ pub(crate) async fn last_extent(
     two_numbers(host, &master.call_plain(host, request).await?)
 }
 
-async fn bytes_up_to(
+/// The bytes of the extents up to this number.
+pub(crate) async fn bytes_up_to(
     master: &Master,
     host: &str,
     id: PartitionId,
     number: u64,
 ) -> Result<u64, CallError> {
+    Ok(sizes(master, host, id, number).await?.0)
+}
+
+/// The bytes of all extents, and those that they took on disk when the node last counted.
+pub(crate) async fn disk_use(
+    master: &Master,
+    host: &str,
+    id: PartitionId,
+) -> Result<(u64, u64), CallError> {
+    sizes(master, host, id, u64::MAX).await
+}
+
+async fn sizes(
+    master: &Master,
+    host: &str,
+    id: PartitionId,
+    number: u64,
+) -> Result<(u64, u64), CallError> {
     let mut request = Packet::request(Opcode::GET_PARTITION_SIZE, 0, id, Bytes::new());
     request.header.extent_id = number;
-    Ok(two_numbers(host, &master.call_plain(host, request).await?)?.0)
+    two_numbers(host, &master.call_plain(host, request).await?)
 }
 
 fn two_numbers(host: &str, reply: &[u8]) -> Result<(u64, u64), CallError> {

@@ -7,10 +7,14 @@ use crate::env::Purpose;
 use crate::ids::{PartitionId, Term};
 use crate::limits;
 use crate::master::moves::replicas::{same_move, wait_for_move, wait_until_free};
+use crate::master::version::require_verification;
 use crate::master::Master;
 use crate::model::{Key, MetaPartition, Move, PartitionKey, PartitionKind, Phase, Task};
+use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
+use crate::plan::life::Life;
 use crate::plan::moves::meta::{allowed, target};
+use crate::plan::partition::life;
 use crate::plan::placement::{Random, Selectors};
 use crate::view::moves::PlannedMove;
 use crate::wire::peer::Peer;
@@ -209,11 +213,7 @@ pub async fn migrate_meta_replica(
 ) -> Result<(), Fault> {
     let term = master.ready_term().ok_or(fault::NO_LEADER)?;
     let id = request.partition;
-    let replaces = |mv: &Move| {
-        mv.task == Task::Replace
-            && mv.from == request.from
-            && (request.to.is_empty() || request.to == mv.to.addr)
-    };
+    let replaces = |mv: &Move| mv.task.is_decommission() && mv.from == request.from;
     if let Some(outcome) = same_move(master, (PartitionKind::Meta, id), replaces, term).await {
         return outcome;
     }
@@ -247,16 +247,22 @@ pub async fn migrate_meta_replica(
                 .iter()
                 .find(|peer| peer.addr == request.from)
                 .map_or(node.id, |peer| peer.id);
+            let old_first = life(&cluster, &*mp, &request.from) == Life::Dead
+                || mutant!("the old replica leaves first");
+            if old_first {
+                txn.put(MetaPartition { offline_peer_id: from_id.0, ..MetaPartition::clone(&mp) });
+            } else {
+                require_verification(state).map_err(|why| request.wrapped(&mp, &why))?;
+            }
             let mv = Move {
-                task: Task::Replace,
-                phase: Phase::Leaving,
+                task: if old_first { Task::Replace } else { Task::Relay },
+                phase: if old_first { Phase::Leaving } else { Phase::Joining },
                 from: request.from.clone(),
                 from_id,
                 to: to.clone(),
                 to_given: !request.to.is_empty(),
                 ..asked(&mp, actor, wall, term)
             };
-            txn.put(MetaPartition { offline_peer_id: from_id.0, ..MetaPartition::clone(&mp) });
             start(txn, mv).map_err(|()| moving())
         })
         .await?;

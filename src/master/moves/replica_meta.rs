@@ -12,8 +12,9 @@ use crate::model::{
 };
 use crate::mutants::mutant;
 use crate::plan::moves::allowed;
+use crate::plan::moves::queue::best_target;
 use crate::plan::moves::replica_meta::Repair;
-use crate::plan::placement::{self, data_target};
+use crate::plan::moves::room::Incoming;
 use crate::wire::reply::{fault, Fault};
 
 /// Actor of these moves.
@@ -162,6 +163,7 @@ async fn repair_one(
                     txn.put(left(addr));
                 }
                 Repair::AddOne => {
+                    crate::master::version::require_verification(state)?;
                     let to = target.as_deref().unwrap_or_default();
                     let rules = master.rules_of(state);
                     allowed::may_gain(
@@ -197,12 +199,16 @@ async fn repair_one(
 fn choose_target(master: &Master, id: PartitionId) -> Result<String, Fault> {
     let moment = master.moment();
     let dp = moment.state.data_partitions.get(&id).ok_or(fault::DATA_PARTITION_NOT_EXISTS)?;
-    let first = dp.hosts.first().map(String::as_str).unwrap_or_default();
-    let avoid: Vec<String> = moment.state.leftovers_of(PartitionKind::Data, id).cloned().collect();
-    let step = placement::Move { from: first, to_set: None, avoid: &avoid };
-    let volume = moment.state.volumes.get(&dp.vol_id).map(|volume| &**volume);
     let mut random = || master.env.entropy.next_u64(Purpose::Placement);
     let mut live = master.live();
     let live = &mut *live;
-    data_target(&moment.view(&live.reports), &mut live.selectors, dp, volume, step, &mut random)
+    let cluster = moment.view(&live.reports);
+    best_target(
+        &cluster,
+        &mut live.selectors,
+        &Incoming::of(&cluster, None),
+        dp,
+        ("", None),
+        &mut random,
+    )
 }

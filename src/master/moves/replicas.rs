@@ -7,6 +7,7 @@ use crate::ids::{PartitionId, Term};
 use crate::limits;
 use crate::master::cleanup::still_leads;
 use crate::master::moves::ask::restore_replica;
+use crate::master::version::require_verification;
 use crate::master::Master;
 use crate::model::{
     Counter, DataPartition, Ending, Key, Leftover, Move, PartitionKey, PartitionKind, Phase,
@@ -14,6 +15,7 @@ use crate::model::{
 };
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
+use crate::plan::moves::room::{size_of, Incoming};
 use crate::plan::moves::{allowed, Answer, ASK_AGAIN_AFTER};
 use crate::state::{State, Txn};
 use crate::wire::reply::{fault, Fault};
@@ -40,7 +42,20 @@ pub async fn add_data_replica(
     id: PartitionId,
     addr: &str,
 ) -> Result<(), Fault> {
-    join(master, actor, id, addr, "").await
+    join(master, actor, id, addr, "", false).await
+}
+
+/// As [`add_data_replica`]. Its bytes are compared even where applied indexes prove the copy.
+///
+/// # Errors
+/// As there.
+pub async fn add_compared_data_replica(
+    master: &Master,
+    actor: &str,
+    id: PartitionId,
+    addr: &str,
+) -> Result<(), Fault> {
+    join(master, actor, id, addr, "", true).await
 }
 
 /// Restores a replica from the backup that its node kept. Returns the disk.
@@ -63,7 +78,7 @@ pub async fn restore_data_replica(
         Fault::internal(format!("cannot find backup info for dp ({id}) on datanode ({addr})"))
     })?;
     if !master.state().data_partitions.get(&id).is_some_and(|dp| dp.has_host(addr)) {
-        join(master, actor, id, addr, &disk).await?;
+        join(master, actor, id, addr, &disk, false).await?;
         return Ok(disk);
     }
     // A host that lost its replica is a member of the raft group already.
@@ -75,8 +90,8 @@ pub async fn restore_data_replica(
         return Err(fault::NO_LEADER);
     }
     match restore_replica(master, addr, id, &disk).await {
-        Answer::Done(_) => Ok(disk),
         Answer::No(why) | Answer::Unknown(why) => Err(why),
+        _ => Ok(disk),
     }
 }
 
@@ -87,6 +102,7 @@ async fn join(
     id: PartitionId,
     addr: &str,
     backup_disk: &str,
+    verifies_bytes: bool,
 ) -> Result<(), Fault> {
     let term = master.ready_term().ok_or(fault::NO_LEADER)?;
     let adds =
@@ -120,6 +136,12 @@ async fn join(
             if dp.restore_replica != RestoreReplica::STOP {
                 return Err(taken());
             }
+            if backup_disk.is_empty() {
+                require_verification(state)?;
+                let reports = master.reports();
+                let cluster = master.view_of(state, &rules, &reports);
+                Incoming::of(&cluster, None).full_disks(&cluster, addr, size_of(&cluster, id))?;
+            }
             txn.expect_absent(&key);
             let node = txn.data_node_by_addr(addr).ok_or(fault::DATA_NODE_NOT_EXISTS)?;
             let mv = Move {
@@ -128,6 +150,7 @@ async fn join(
                 to: node.peer(),
                 to_given: true,
                 backup_disk: backup_disk.to_owned(),
+                verifies_bytes,
                 ..asked(&dp, actor, wall, term)
             };
             txn.put(DataPartition { restore_replica: RestoreReplica::FORBIDDEN, ..(*dp).clone() });
@@ -251,6 +274,7 @@ pub(crate) async fn wait_for_move(
     term: Term,
 ) -> Result<(), Fault> {
     let deadline = master.env.now() + limits::MOVE_REPLY_TIMEOUT;
+    let patient_until = master.env.now() + limits::META_MOVE_AWAITED_FOR;
     let mut changed = master.moves.changed.subscribe();
     master.moves.wake();
     let mut last = Fault::internal("the move of the replica is still under way");
@@ -259,6 +283,14 @@ pub(crate) async fn wait_for_move(
         match state.moves.get(&key).filter(|mv| mv.number == number) {
             Some(_) if mutant!("a move is answered when it begins") => return Ok(()),
             Some(mv) if mv.has_answered() => return Ok(()),
+            // A large meta replica takes longer than a client waits. The old one leaves after this answer.
+            Some(mv)
+                if mv.task == Task::Relay
+                    && mv.phase.fills()
+                    && master.env.now() >= patient_until =>
+            {
+                return Ok(())
+            }
             // The move goes on after this answer, towards another node.
             Some(mv) if mv.kind == PartitionKind::Meta && mv.phase == Phase::Waiting => {
                 return Err(Fault::internal(mv.error.clone()))

@@ -1,8 +1,10 @@
 //! Whether a data partition may lose or gain a replica.
 
-use crate::model::{DataPartition, Few, Move, PartitionKind, PartitionStatus, Phase};
+use super::BACK_WITHIN;
+use crate::model::{DataPartition, Few, Move, PartitionKind, PartitionStatus};
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
+use crate::plan::copies::is_complete;
 use crate::plan::data_partition::{leader, life, live_hosts};
 use crate::plan::life::Life;
 use crate::plan::liveness::Liveness;
@@ -16,15 +18,9 @@ use std::time::Duration;
 /// A recovering partition loses no replica while the used sizes of live ones differ by this, bytes.
 const USED_SIZE_DIFFERENCE_MAX: u64 = 1 << 30;
 
-/// The replica is live and complete. One that joined the raft group before its repair does not
-/// report that it is incomplete, so the phase of the move counts too.
+/// The replica is live and complete. A new one does not report that it is incomplete.
 pub fn is_healthy(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> bool {
-    let is_new = |mv: &Move| {
-        mv.to.addr == addr
-            && matches!(mv.phase, Phase::Creating | Phase::Repairing | Phase::Retracting)
-    };
-    if cluster.state.moves.get(&(PartitionKind::Data, dp.partition_id)).is_some_and(|mv| is_new(mv))
-    {
+    if !is_complete(cluster.state, (PartitionKind::Data, dp.partition_id), addr) {
         return false;
     }
     let reported = dp.replica(cluster.reports, addr);
@@ -32,6 +28,25 @@ pub fn is_healthy(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> bool
         reported.is_some_and(|r| r.status != PartitionStatus::UNAVAILABLE && r.is_repaired());
     good && life(cluster, dp, addr) == Life::Live
         && cluster.reports.data_liveness(addr, cluster.now) == Liveness::Active
+}
+
+/// The node has been down for so short a time that it may only be restarting.
+pub fn may_come_back(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> bool {
+    let heard = cluster.data_node(addr).heard_at;
+    let silence =
+        heard.map_or(cluster.reports.age(cluster.now), |at| cluster.now.saturating_sub(at));
+    dp.has_host(addr)
+        && !cluster.reports.data_liveness(addr, cluster.now).is_active()
+        && silence < BACK_WITHIN
+}
+
+/// The old replica of a move is of no use any more, and would cost the raft group its majority
+/// beside a silent new one: it is dead, or an operator forces a group that has no leader.
+pub fn leaves_first(cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move) -> bool {
+    life(cluster, dp, &mv.from) == Life::Dead
+        || (mv.raft_force
+            && (leader(cluster, dp).is_none() || keeps_majority(cluster, dp) == Some(false)))
+        || mutant!("the old replica leaves first")
 }
 
 /// The raft members that the replica on `host` reported; `None`: none, or the record has changed.

@@ -12,6 +12,10 @@ use std::time::Duration;
 /// Pause after a failed request.
 const ASK_AGAIN_AFTER: Duration = Duration::from_secs(5);
 
+/// A v3.5.3 node whose replica is deleted in the midst of a copy keeps a connection with unread replies,
+/// and can crash over them later.
+const COPY_ENDS_WITHIN: Duration = Duration::from_secs(30);
+
 /// What this leader knows of a leftover besides its record. Times are monotonic: the wall clock may
 /// jump while a packet is under way.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -103,6 +107,12 @@ pub fn next(leftover: &Leftover, known: &Known, at: &Now) -> Step {
             return wait("a packet of an earlier request may still be under way", Some(over))
         }
         _ => {}
+    }
+    if leftover.may_copy && at.now < known.since + COPY_ENDS_WITHIN {
+        return wait(
+            "the last request to copy may still be running",
+            Some(known.since + COPY_ENDS_WITHIN),
+        );
     }
     if at.down {
         return wait("the node is down", None);

@@ -39,6 +39,8 @@ pub struct DecommissionRequest {
     pub term: u64,
     /// v3.5.3's text of what led to it.
     pub condition: String,
+    /// The new replica is compared byte by byte in any case.
+    pub verifies_bytes: bool,
     /// The route or background task that asks.
     pub actor: String,
 }
@@ -297,6 +299,7 @@ pub fn mark(
         weight,
         actor: request.actor.clone(),
         why: request.condition.clone(),
+        verifies_bytes: request.verifies_bytes,
         asked: stamp.secs,
         since: stamp.secs,
         term: stamp.term,

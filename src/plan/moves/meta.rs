@@ -1,10 +1,11 @@
 //! Moves of replicas of meta partitions.
 //!
-//! The old replica leaves first, as with data partitions of three replicas. Unlike there:
+//! The old replica leaves when the new one is verified, or first if it is dead. Unlike with data:
+//! * The raft snapshot has all contents, so the nodes make the copy by themselves.
 //! * A node is asked only once to create its replica, because a meta node that has it already would
 //!   move its directory away. If the answer is lost, the node is asked whether it has the replica.
-//! * The client waits for the reply, so a failure before the old replica has left ends the move.
-//!   After that it is tried until it succeeds.
+//! * The client waits for the reply, so a failure before the new replica exists ends the move.
+//!   Once the old replica has left, it is tried until it succeeds.
 //! * The partition's record shows nothing of the move but that the partition recovers.
 
 pub mod allowed;
@@ -12,12 +13,12 @@ pub mod target;
 #[cfg(test)]
 mod tests;
 
-use super::movable::{leftover, Effect, Movable, MoveOf, Stamp};
+use super::movable::{is_relieved, leftover, Effect, Movable, MoveOf, Stamp};
 use super::{
     advance, finish, source, wait, wait_until, AfterAnswer, Answer, Ask, MoveChange, Next,
 };
-use super::{JOIN_TRIES, RETRY_LACKING_AFTER};
-use crate::model::{Ending, MetaPartition, Move, Phase, Task};
+use super::{BACK_WITHIN, JOIN_TRIES, LATE_MAX, RETRY_LACKING_AFTER};
+use crate::model::{Ending, MetaPartition, Move, PartitionKind, Phase, Task};
 use crate::plan::life::Life;
 use crate::plan::partition::{life, Partition};
 use crate::plan::volume::may_be_removed;
@@ -41,7 +42,9 @@ impl Movable for MetaPartition {
             Phase::Leaving => leaving(view, self),
             Phase::Joining => joining(view, self),
             Phase::Creating => creating(view),
-            Phase::Repairing | Phase::Electing => repairing(view, self),
+            Phase::Priming | Phase::Repairing | Phase::Verifying | Phase::Electing => {
+                repairing(view, self)
+            }
             Phase::Retracting => retracting(view, self),
             Phase::Deleting => view.deleting(),
         }
@@ -49,7 +52,7 @@ impl Movable for MetaPartition {
 
     fn after_answer(view: &View<'_>, ask: &Ask, answer: Answer) -> AfterAnswer {
         let doubt = view.in_doubt();
-        let may_have_left = doubt || view.mv.phase == Phase::Retracting;
+        let may_have_left = doubt || view.mv.phase == Phase::Retracting || is_relieved(view.mv);
         AfterAnswer::Change(match (ask, answer) {
             (Ask::RemoveMember { .. }, Answer::No(why)) if !may_have_left => failed(view, why),
             (Ask::AddMember { .. }, Answer::No(why))
@@ -58,7 +61,7 @@ impl Movable for MetaPartition {
                 not_joined(view, why)
             }
             (Ask::Create { .. } | Ask::Find { .. } | Ask::Restore { .. }, Answer::Done(_)) => {
-                MoveChange::Created { disk: String::new(), joined: false }
+                MoveChange::Created { disk: String::new() }
             }
             (Ask::Create { .. } | Ask::Restore { .. }, Answer::No(why)) => {
                 MoveChange::Retract { why, doubtful: false }
@@ -75,7 +78,7 @@ impl Movable for MetaPartition {
         match change {
             MoveChange::Begin { to, .. } => {
                 mv.to = to.clone();
-                let leaves = mv.task.takes_away() && mp.has_host(&mv.from);
+                let leaves = mv.task == Task::Replace && mp.has_host(&mv.from);
                 if leaves {
                     mp.offline_peer_id = mv.from_id.0;
                 }
@@ -86,10 +89,10 @@ impl Movable for MetaPartition {
                 mp.offline_peer_id = 0;
                 mp.last_del_replica_time = stamp.secs;
                 effect.left = Some(leftover(mv, &mv.from, stamp.in_doubt, stamp));
-                if mv.task.adds() {
-                    advance(mv, Phase::Joining);
-                } else {
-                    advance(mv, Phase::Deleting);
+                match mv.task {
+                    Task::Relay => effect.ending = Some(Ending::Done),
+                    Task::Replace => advance(mv, Phase::Joining),
+                    Task::Add | Task::Remove => advance(mv, Phase::Deleting),
                 }
             }
             MoveChange::Joined => {
@@ -100,22 +103,41 @@ impl Movable for MetaPartition {
                 mp.is_recover = true;
                 advance(mv, Phase::Repairing);
             }
-            // Its raft leader repairs a meta replica.
-            MoveChange::RepairedFrom { .. } => {}
-            MoveChange::CaughtUp | MoveChange::Elected => {
+            // Steps of data replicas.
+            MoveChange::RepairedFrom { .. }
+            | MoveChange::Primed { .. }
+            | MoveChange::Copied { .. }
+            | MoveChange::Doubted
+            | MoveChange::Restart
+            | MoveChange::Elected => {}
+            MoveChange::Verified { evidence, .. } => {
                 mp.is_recover = false;
-                effect.ending = Some(Ending::Done);
+                mv.transfer.evidence = Some(*evidence);
+                if mv.task == Task::Relay && mp.has_host(&mv.from) {
+                    mp.offline_peer_id = mv.from_id.0;
+                    advance(mv, Phase::Leaving);
+                } else {
+                    effect.ending = Some(Ending::Done);
+                }
+            }
+            MoveChange::Reject { why } => {
+                (mv.error, mv.is_retried) = (why.to_string(), true);
+                advance(mv, Phase::Retracting);
             }
             MoveChange::Retract { why, doubtful } => {
                 mv.error = why.to_string();
                 mv.doubtful |= *doubtful;
+                (mv.transfer.evidence, mp.offline_peer_id) = (None, 0);
                 advance(mv, Phase::Retracting);
             }
             MoveChange::Retracted => {
                 mp.remove_host(&mv.to.addr);
                 mp.is_recover = false;
                 effect.left = Some(leftover(mv, &mv.to.addr, mv.doubtful, stamp));
-                if mv.task == Task::Add || mp.has_host(&mv.from) {
+                let is_retried = std::mem::take(&mut mv.is_retried)
+                    && !mv.cancelled
+                    && mv.failures + 1 < GIVEN_TRIES;
+                if !is_retried && (mv.task == Task::Add || mp.has_host(&mv.from)) {
                     effect.ending =
                         Some(if mv.cancelled { Ending::Cancelled } else { Ending::Failed });
                 } else {
@@ -138,13 +160,26 @@ impl Movable for MetaPartition {
     }
 }
 
-/// The source is gone and the next target is to be chosen.
+/// The next target is to be chosen.
 fn waiting(view: &View<'_>, mp: &MetaPartition) -> Next {
     let cluster = &view.cluster;
     let unwanted =
         cluster.state.volumes.get(&mp.vol_id).is_none_or(|volume| may_be_removed(volume));
-    if unwanted || (!mp.has_host(&view.mv.from) && mp.hosts.len() >= usize::from(mp.replica_num)) {
+    if unwanted || (!view.has_source() && mp.hosts.len() >= usize::from(mp.replica_num)) {
         return finish(Ending::Done, None);
+    }
+    if view.has_source() && view.mv.failures >= GIVEN_TRIES {
+        return finish(Ending::Failed, Some(Fault::internal(view.mv.error.clone())));
+    }
+    let is_left = |addr: &String| *addr == view.mv.to.addr;
+    if cluster.state.leftovers_of(PartitionKind::Meta, mp.partition_id).any(is_left)
+        && view.has_source()
+        && view.lasted() < LATE_MAX + BACK_WITHIN
+    {
+        return wait(format!(
+            "the replica of the last attempt is being deleted on {}",
+            view.mv.to.addr
+        ));
     }
     if view.lasted() < RETRY_LACKING_AFTER {
         let left = RETRY_LACKING_AFTER - view.lasted();
@@ -173,8 +208,8 @@ fn leaving(view: &View<'_>, mp: &MetaPartition) -> Next {
     if let Some(wait) = view.not_yet() {
         return wait;
     }
-    let give_up = |why: Fault| match view.in_doubt() {
-        // It may have left already.
+    let give_up = |why: Fault| match view.in_doubt() || is_relieved(mv) {
+        // It may have left already, or its replacement is there.
         true => wait(format!("{} cannot leave now: {why}", mv.from)),
         false => Next::Change(failed(view, why)),
     };
@@ -238,7 +273,7 @@ fn not_joined(view: &View<'_>, why: Fault) -> MoveChange {
 fn creating(view: &View<'_>) -> Next {
     let mv = view.mv;
     if !view.in_doubt() && view.memory.asked == 0 {
-        return Next::Ask(Ask::Create { on: mv.to.addr.clone(), joins_first: false });
+        return Next::Ask(Ask::Create { on: mv.to.addr.clone() });
     }
     if let Some(wait) = view.resting() {
         return Next::Wait(wait);
@@ -252,42 +287,30 @@ fn creating(view: &View<'_>) -> Next {
     Next::Change(MoveChange::Retract { why, doubtful: true })
 }
 
-/// Waits until the new replica has nearly the same largest inode as the leader.
+/// Waits until the new replica has applied all that the others have.
 fn repairing(view: &View<'_>, mp: &MetaPartition) -> Next {
     let (mv, cluster) = (view.mv, &view.cluster);
     let to = mv.to.addr.as_str();
-    let retract = || {
-        Next::Change(MoveChange::Retract {
-            why: Fault::internal(format!("New replica {to} is unavailable")),
-            doubtful: false,
-        })
-    };
+    let retract =
+        || Next::Change(view.give_up(Fault::internal(format!("New replica {to} is unavailable"))));
     let timeout = cluster.rules.meta_replica_timeout;
-    let Some(replica) = view.replica(to).filter(|replica| !replica.assumed) else {
-        return match view.lasted() > timeout {
-            true => retract(),
-            false => wait_until(
-                format!("{to} has not reported yet, and is given up after its time-out"),
-                cluster.now + Duration::from_secs(10),
-            ),
-        };
-    };
-    if cluster.now.saturating_sub(replica.heard_at()) > timeout {
-        return retract();
-    }
     if life(cluster, mp, to) != Life::Live {
-        return wait_until(
-            format!("{to} is down: start it, or it is given up after its time-out"),
-            replica.heard_at() + timeout + Duration::from_secs(1),
-        );
+        let heard = view.replica(to).map(|replica| replica.heard_at()).max(view.memory.since);
+        return match cluster.now.saturating_sub(heard.unwrap_or(cluster.now)) > timeout {
+            true => retract(),
+            false => wait(format!("{to} is down: start it, or it is given up after its time-out")),
+        };
     }
-    let Some(leader) = view.leader().and_then(|addr| view.replica(&addr)) else {
-        return wait("the raft group has no leader: start its other nodes");
-    };
-    let (here, there) = (replica.contents.max_inode_id, leader.contents.max_inode_id);
-    match here.abs_diff(there) < allowed::INODE_DIFFERENCE_MAX {
-        true => Next::Change(MoveChange::CaughtUp),
-        false => wait(format!("the new replica on {to} is at inode {here}, the leader at {there}")),
+    if let Some(why) = view.failing_for(cluster.state.settings.effective_dp_repair_time_out()) {
+        return Next::Change(view.give_up(why));
+    }
+    if let Some(wait) = view.not_yet() {
+        return wait;
+    }
+    // What is acknowledged is on a majority, and so on one of these.
+    match view.old_hosts() {
+        (from, all) if from.len() * 2 >= all && !from.is_empty() => Next::Ask(Ask::Verify { from }),
+        _ => wait("too few old replicas are up to verify the new one: start their nodes"),
     }
 }
 
@@ -303,9 +326,9 @@ fn retracting(view: &View<'_>, mp: &MetaPartition) -> Next {
     }
     let is_member = is_member(view, mp);
     if view.keeps_target() && is_member == Some(true) {
-        return Next::Change(MoveChange::Created { disk: String::new(), joined: false });
+        return Next::Change(MoveChange::Created { disk: String::new() });
     }
-    match view.leader().filter(|_| !view.needs_target(Duration::ZERO) || is_member == Some(false)) {
+    match view.leader().filter(|_| !view.needs_target() || is_member == Some(false)) {
         Some(leader) => {
             Next::Ask(Ask::RemoveMember { via: vec![leader], peer: mv.to.clone(), force: false })
         }

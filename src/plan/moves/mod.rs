@@ -6,6 +6,7 @@
 //! phase.
 //!
 //! Invariants, for any answers of nodes and any change of leader (see `tests.rs`):
+//! * A live replica leaves only after the one that replaces it is verified.
 //! * The last healthy replica is never removed, and one that the raft majority needs only by force.
 //! * A node that may still hold a removed replica does not become a host before that is settled.
 //! * Hosts and peers match the raft members as far as known: a node becomes a host before it
@@ -22,13 +23,16 @@ pub mod meta;
 pub mod movable;
 pub mod queue;
 pub mod replica_meta;
+pub mod room;
 #[cfg(test)]
 mod stage;
 #[cfg(test)]
 mod tests;
 
 use crate::ids::Term;
-use crate::model::{DataPartition, Ending, Few, MetaPartition, Move, PartitionKind, Phase};
+use crate::model::{
+    Baseline, DataPartition, Ending, Evidence, Few, MetaPartition, Move, PartitionKind, Phase,
+};
 use crate::plan::cluster::Cluster;
 use crate::wire::peer::Peer;
 use crate::wire::reply::Fault;
@@ -63,16 +67,21 @@ pub enum Ask {
     AddMember { via: Vec<String>, peer: Peer },
     /// Remove a member from the raft group.
     RemoveMember { via: Vec<String>, peer: Peer, force: bool },
-    /// Create the new member's replica. `joins_first`: it joins the raft group before its repair.
-    Create { on: String, joins_first: bool },
+    /// Each of `via` drops the member by itself, without a majority. Done when all have.
+    Forget { via: Vec<String>, peer: Peer },
+    /// Create the new member's replica.
+    Create { on: String },
     /// Does the node have its replica? Meta nodes only: a data node is asked to create it again.
     Find { on: String },
     /// Restore the replica from what the node kept of an earlier one.
     Restore { on: String, disk: String },
-    /// Let the new replica copy what it lacks. If it is complete then, tell the raft group.
-    Repair { on: String, from: String },
-    /// Tell the raft group that the new replica is complete.
-    EndRepair { of: String },
+    /// Give the empty data replica its place in the raft log. `from`, here and below: the old hosts
+    /// that are up, the first host first.
+    Prime { from: Vec<String> },
+    /// Let it copy all extents, and then start its raft.
+    Copy { from: Vec<String> },
+    /// Prove that the new replica is complete.
+    Verify { from: Vec<String> },
     /// Let the node try to become leader.
     Lead { on: String },
     /// Delete the node's replica, then let `lead` try to become leader.
@@ -88,27 +97,66 @@ pub enum Answer {
     No(Fault),
     /// Done or not, or it may still be done later.
     Unknown(Fault),
+    /// A step of many requests has reached this result.
+    Reached(Reached),
+}
+
+/// The result of priming, copying or verifying.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Reached {
+    /// `None`: applied indexes cannot prove the copy.
+    Primed(Option<Baseline>),
+    /// The replica has replayed its own joining, and its raft cannot be stopped any more.
+    RaftRuns,
+    Copied {
+        bytes: u64,
+        baseline: Option<Baseline>,
+    },
+    Verified {
+        evidence: Evidence,
+        bytes_read: u64,
+    },
+    /// The replica is wrong, and will stay so.
+    Flawed(Fault),
+}
+
+impl Ask {
+    /// It may take hours. It is broken off as soon as the move has another next step.
+    pub fn is_long(&self) -> bool {
+        matches!(self, Ask::Prime { .. } | Ask::Copy { .. } | Ask::Verify { .. })
+    }
 }
 
 /// A change of the records.
 #[derive(Clone, Debug, PartialEq)]
 pub enum MoveChange {
     /// The first step may be taken. `to` is empty where the partition has one replica too many.
-    Begin { to: Peer, repaired_from: (String, String) },
+    /// `old_first`: the old replica is dead, and leaves before the new one joins.
+    Begin { to: Peer, repaired_from: (String, String), old_first: bool },
     /// The raft group has removed `from`.
     Left,
     /// The raft group has added `to`.
     Joined,
-    /// `to` has its replica, on this disk. `joined`: it is in the raft group before it is complete.
-    Created { disk: String, joined: bool },
+    /// `to` has its replica, on this disk.
+    Created { disk: String },
+    /// It may copy now.
+    Primed { baseline: Option<Baseline> },
+    /// It has all extents, and runs raft.
+    Copied { bytes: u64, baseline: Option<Baseline> },
     /// This host becomes the first one: it repairs the new replica.
     RepairedFrom { host: String },
     /// The new replica is complete.
-    CaughtUp,
+    Verified { evidence: Evidence, bytes_read: u64 },
+    /// A master of version 2 took it for complete: verify it.
+    Doubted,
     /// The raft group has a leader.
     Elected,
     /// Remove `to` again.
     Retract { why: Fault, doubtful: bool },
+    /// The same after its replica was created: another attempt follows, also of an `Add`.
+    Reject { why: Fault },
+    /// Remove `to`, and begin again at once without priming. This is no failure.
+    Restart,
     /// The raft group has removed `to` again.
     Retracted,
     /// The attempt failed and left nothing behind: try again later.
@@ -144,8 +192,8 @@ pub struct Memory {
     pub asked_at: Option<Duration>,
     /// Number of requests in this phase.
     pub asked: u32,
-    /// One of them succeeded.
-    pub done: bool,
+    /// Since when they fail without any progress in between, monotonic.
+    pub failing_since: Option<Duration>,
     /// When this leader first saw the move in this phase, monotonic.
     pub since: Option<Duration>,
 }
@@ -168,6 +216,7 @@ impl Memory {
     pub fn note(&mut self, outcome: &AfterAnswer, now: Duration) {
         if let AfterAnswer::Again(why) | AfterAnswer::InDoubt(why) = outcome {
             (self.failed_at, self.fault) = (Some(now), Some(why.clone()));
+            self.failing_since.get_or_insert(now);
             self.in_doubt |= matches!(outcome, AfterAnswer::InDoubt(_));
         }
     }
@@ -232,14 +281,21 @@ pub const LEGAL: &[(Phase, Phase)] = &[
     (Phase::Joining, Phase::Creating),
     (Phase::Joining, Phase::Retracting),
     (Phase::Joining, Phase::Waiting),
+    (Phase::Leaving, Phase::Verifying),
+    (Phase::Creating, Phase::Priming),
+    (Phase::Priming, Phase::Repairing),
+    (Phase::Priming, Phase::Retracting),
+    (Phase::Repairing, Phase::Verifying),
+    (Phase::Verifying, Phase::Electing),
+    (Phase::Verifying, Phase::Retracting),
+    (Phase::Electing, Phase::Verifying),
     (Phase::Creating, Phase::Repairing),
     (Phase::Creating, Phase::Retracting),
-    (Phase::Repairing, Phase::Electing),
+    (Phase::Repairing, Phase::Leaving),
     (Phase::Repairing, Phase::Retracting),
     (Phase::Electing, Phase::Leaving),
     (Phase::Electing, Phase::Retracting),
     (Phase::Retracting, Phase::Waiting),
-    (Phase::Retracting, Phase::Creating),
     (Phase::Retracting, Phase::Repairing),
     (Phase::Retracting, Phase::Retracting),
 ];
@@ -265,16 +321,12 @@ pub const JOIN_TRIES: u32 = 5;
 pub const FAILURES_MAX: i64 = 5;
 /// Targets that a decommission may give up before it fails.
 pub const ROLLBACKS_MAX: u32 = 3;
-/// A replica up to this size joins its raft group before it has its data, bytes. v3.5.3 repairs it
-/// first, which takes a minute at least, and may lose what is overwritten meanwhile if the raft log
-/// is truncated. Larger ones are repaired first: an incomplete member might become leader.
-pub const JOINS_FIRST_BYTES_MAX: u64 = 1 << 30;
-/// A data node checks every five seconds whether a new replica may join.
-pub const JOINED_AFTER: Duration = Duration::from_secs(6);
-/// The source of a repair is down if its last report is older than that of the target by more.
-pub const SOURCE_SILENT_MAX: Duration = Duration::from_secs(600);
-/// A host that restarts is back by then, and goes on with the repair.
-pub const SOURCE_BACK_WITHIN: Duration = Duration::from_secs(60);
+/// A node that restarts is back by then. Only after that does its replica leave before the new one
+/// is verified.
+pub const BACK_WITHIN: Duration = Duration::from_secs(60);
+/// Why a move waits while the group has a master that would misread it.
+pub const UPGRADE_FIRST: &str = "not all masters support verified moves yet: upgrade or remove \
+    those that `cfs-master ctl health` names";
 /// Requests to become leader before a decommission gives up.
 pub const ELECTIONS_MAX: u32 = 60;
 /// Pause between two of these requests.

@@ -1,10 +1,13 @@
 //! What moves of data replicas and of meta replicas have in common.
 
 use super::{
-    finish, wait, AfterAnswer, Answer, Ask, Memory, MoveChange, Next, Wait, IN_DOUBT_FOR, LATE_MAX,
+    finish, wait, AfterAnswer, Answer, Ask, Memory, MoveChange, Next, Reached, Wait, IN_DOUBT_FOR,
+    LATE_MAX,
 };
 use crate::ids::Term;
-use crate::model::{Ending, Leftover, Move, PartitionKind, Phase, StepTaken, Task};
+use crate::model::{
+    Ending, Evidence, FailedAttempt, Leftover, Move, PartitionKind, Phase, StepTaken, Task,
+};
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
 use crate::plan::life::Life;
@@ -15,6 +18,8 @@ use std::time::Duration;
 
 /// Steps kept in the record of a move.
 const STEPS_MAX: usize = 64;
+/// Failed attempts kept there.
+const ATTEMPTS_MAX: usize = 16;
 
 /// A partition whose replicas move, and what only its kind does about it.
 pub trait Movable: Partition {
@@ -64,8 +69,14 @@ impl<'a, P: Movable> MoveOf<'a, P> {
             Phase::Leaving if self.in_doubt() => None,
             Phase::Leaving if is_relieved(mv) => self.has_source().then(|| retract(false)),
             Phase::Leaving => Some(cancelled),
-            Phase::Repairing if self.needs_target(Duration::ZERO) => None,
-            Phase::Joining | Phase::Creating | Phase::Repairing | Phase::Electing
+            // A meta replica cannot be removed without a majority.
+            Phase::Repairing if P::KIND == PartitionKind::Meta && self.needs_target() => None,
+            Phase::Joining
+            | Phase::Creating
+            | Phase::Priming
+            | Phase::Repairing
+            | Phase::Verifying
+            | Phase::Electing
                 if self.has_source() =>
             {
                 // A meta node may still create the replica that it was asked for.
@@ -133,23 +144,25 @@ impl<'a, P: Movable> MoveOf<'a, P> {
             .then(|| wait("the leader is new: all hosts report to it within seconds"))
     }
 
-    /// Does the raft group lack its majority while the new member has no replica? Hosts that were
-    /// heard within `patience` may come back.
-    pub(super) fn needs_target(&self, patience: Duration) -> bool {
-        let Some(partition) = self.partition else { return false };
-        let lives = |host: &&String| {
-            life(&self.cluster, partition, host) == Life::Live || self.silence(host) < patience
-        };
-        let others = partition.hosts().iter().filter(|host| **host != self.mv.to.addr);
-        let (all, live) = (others.clone().count(), others.filter(lives).count());
-        let members = if mutant!("a new member does not count") { all } else { all + 1 };
-        all > 1 && live * 2 <= members
+    /// The hosts but the new one: those whose replicas live, and how many there are in all.
+    pub(super) fn old_hosts(&self) -> (Vec<String>, usize) {
+        let Some(partition) = self.partition else { return (Vec::new(), 0) };
+        let old = partition.hosts().iter().filter(|host| **host != self.mv.to.addr);
+        let lives = |host: &&String| life(&self.cluster, partition, host) == Life::Live;
+        (old.clone().filter(lives).cloned().collect(), old.count())
     }
 
-    /// How long this leader has heard nothing of a replica, as far as it can tell in this phase.
-    pub(super) fn silence(&self, addr: &str) -> Duration {
-        let heard = self.replica(addr).map(|replica| replica.heard_at()).max(self.memory.since);
-        self.cluster.now.saturating_sub(heard.unwrap_or_default())
+    /// Does the raft group lack its majority while the new member is silent?
+    pub(super) fn needs_target(&self) -> bool {
+        let (live, all) = self.old_hosts();
+        let members = if mutant!("a new member does not count") { all } else { all + 1 };
+        all > 1 && live.len() * 2 <= members
+    }
+
+    /// The requests of this phase have failed for so long without any progress: why the last one did.
+    pub(super) fn failing_for(&self, patience: Duration) -> Option<Fault> {
+        let (since, last) = self.memory.failing_since.zip(self.memory.failed_at)?;
+        self.memory.fault.clone().filter(|_| last.saturating_sub(since) >= patience)
     }
 
     /// The wait until the new member can be removed again.
@@ -170,7 +183,7 @@ impl<'a, P: Movable> MoveOf<'a, P> {
         let asked = self.memory.asked_at.unwrap_or_default();
         let reported = self.replica(&self.mv.to.addr).filter(|replica| !replica.assumed);
         self.is_settled()
-            && self.needs_target(Duration::ZERO)
+            && self.needs_target()
             && reported.is_some_and(|replica| replica.heard_at() > asked)
     }
 
@@ -193,11 +206,25 @@ impl<'a, P: Movable> MoveOf<'a, P> {
         Next::Ask(Ask::Delete { on: mv.from.clone(), force: mv.raft_force, lead })
     }
 
+    /// Gives up a replica that was created. A master of version 2 would misread an `Add` that waits
+    /// for another attempt.
+    pub(super) fn give_up(&self, why: Fault) -> MoveChange {
+        match self.cluster.state.verifies() {
+            true => MoveChange::Reject { why },
+            false => MoveChange::Retract { why, doubtful: false },
+        }
+    }
+
     /// What follows from an answer that means the same for both kinds.
     pub(super) fn after_usual_answer(&self, ask: &Ask, answer: Answer) -> AfterAnswer {
         let finish = |why, confirmed| MoveChange::Finish { ending: Ending::Done, why, confirmed };
         AfterAnswer::Change(match (ask, answer) {
-            (Ask::RemoveMember { .. }, Answer::Done(_)) => match self.mv.phase {
+            (Ask::Verify { .. }, Answer::Reached(Reached::Verified { evidence, bytes_read })) => {
+                MoveChange::Verified { evidence, bytes_read }
+            }
+            (_, Answer::Reached(Reached::Flawed(why))) => self.give_up(why),
+            (Ask::RemoveMember { .. } | Ask::Forget { .. }, Answer::Done(_)) => match self.mv.phase
+            {
                 Phase::Retracting => MoveChange::Retracted,
                 _ => MoveChange::Left,
             },
@@ -212,11 +239,11 @@ impl<'a, P: Movable> MoveOf<'a, P> {
             (Ask::Delete { .. }, Answer::No(_)) => finish(None, false),
             // The node may still delete it: the fault says so.
             (Ask::Delete { .. }, Answer::Unknown(why)) => finish(Some(why), false),
-            (Ask::RemoveMember { .. } | Ask::Repair { .. }, Answer::Unknown(why)) => {
+            (Ask::RemoveMember { .. } | Ask::Forget { .. }, Answer::Unknown(why)) => {
                 return AfterAnswer::InDoubt(why)
             }
             (_, Answer::No(why) | Answer::Unknown(why)) => return AfterAnswer::Again(why),
-            (_, Answer::Done(_)) => {
+            (_, Answer::Done(_) | Answer::Reached(_)) => {
                 let why = "the node agreed, and needs some seconds";
                 return AfterAnswer::Again(Fault::internal(why));
             }
@@ -267,10 +294,9 @@ pub fn apply_change<P: Movable>(
     mv.doubtful |= stamp.in_doubt;
     let Some(partition) = partition else {
         // The hosts delete their replicas, but one that was being created may appear after that.
-        if matches!(
-            mv.phase,
-            Phase::Creating | Phase::Repairing | Phase::Electing | Phase::Retracting
-        ) {
+        if mv.phase.fills()
+            || matches!(mv.phase, Phase::Creating | Phase::Electing | Phase::Retracting)
+        {
             effect.left = Some(leftover(mv, &mv.to.addr, true, stamp));
         }
         effect.ending = Some(Ending::PartitionGone);
@@ -303,9 +329,23 @@ fn note(change: &MoveChange, mv: &mut Move, stamp: &Stamp) {
             String::new(),
         ),
         MoveChange::RepairedFrom { host } => (format!("{host} repairs it"), String::new()),
-        MoveChange::CaughtUp => (format!("{} has caught up", mv.to.addr), String::new()),
+        MoveChange::Primed { .. } => (format!("{} begins to copy", mv.to.addr), String::new()),
+        MoveChange::Copied { bytes, .. } => {
+            (format!("{} has copied {bytes} bytes", mv.to.addr), String::new())
+        }
+        MoveChange::Verified { evidence, .. } => {
+            let by = if *evidence == Evidence::Bytes { "its bytes" } else { "applied indexes" };
+            (format!("{} is verified by {by}", mv.to.addr), String::new())
+        }
+        MoveChange::Doubted => (format!("{} is not verified yet", mv.to.addr), String::new()),
+        MoveChange::Restart => (
+            "the raft log has never been cut: the move begins again without priming".to_owned(),
+            String::new(),
+        ),
         MoveChange::Elected => ("the raft group has a leader".to_owned(), String::new()),
-        MoveChange::Retract { why, .. } => (format!("{} given up", mv.to.addr), why.to_string()),
+        MoveChange::Retract { why, .. } | MoveChange::Reject { why } => {
+            (format!("{} given up", mv.to.addr), why.to_string())
+        }
         MoveChange::Retracted => (format!("{} has left again", mv.to.addr), String::new()),
         MoveChange::Later { why } => ("this attempt failed".to_owned(), why.to_string()),
         MoveChange::Fail { condition, why } => {
@@ -316,6 +356,19 @@ fn note(change: &MoveChange, mv: &mut Move, stamp: &Stamp) {
             why.as_ref().map(Fault::to_string).unwrap_or_default(),
         ),
     };
+    let has_failed = match change {
+        MoveChange::Retract { .. } | MoveChange::Reject { .. } => !mv.cancelled,
+        MoveChange::Finish { ending, .. } => *ending == Ending::Failed,
+        _ => !error.is_empty(),
+    };
+    if has_failed {
+        mv.attempts.drain(..mv.attempts.len().saturating_sub(ATTEMPTS_MAX - 1));
+        mv.attempts.push(FailedAttempt {
+            to: mv.to.addr.clone(),
+            at: stamp.secs,
+            error: error.clone(),
+        });
+    }
     if mv.steps.len() == STEPS_MAX {
         // The first step says how it began.
         mv.steps.remove(1);

@@ -2,11 +2,12 @@
 //!
 //! The use of each limit is counted from the moves themselves, so there are no tokens to release.
 
-use super::{mark, MoveChange};
+use super::room::{size_of, Incoming};
+use super::{allowed, mark, MoveChange};
 use crate::ids::{NodeSetId, VolumeId};
 use crate::limits::DATA_NODE_RESERVED;
 use crate::model::{
-    DataPartition, DecommissionStatus, DecommissionType, Move, PartitionKind, Phase,
+    DataPartition, DecommissionStatus, DecommissionType, Move, PartitionKind, Phase, Task,
 };
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
@@ -27,6 +28,8 @@ pub struct Loads {
     pub disks: BTreeMap<(String, String), usize>,
     /// Partitions of a volume under repair, which take no new data, and all that it has.
     pub volumes: BTreeMap<VolumeId, (usize, usize)>,
+    /// Bytes on their way to each disk; counted when a move first needs it.
+    incoming: Option<Incoming>,
 }
 
 impl Loads {
@@ -100,9 +103,11 @@ pub fn start(
         })
     };
     let id = dp.partition_id;
-    let relay = dp.has_special_replica_num() && !mv.raft_force;
-    let first =
-        dp.hosts.iter().find(|host| relay || **host != mv.from).cloned().unwrap_or_default();
+    let old_first =
+        allowed::leaves_first(cluster, dp, mv) && (mv.raft_force || !dp.has_special_replica_num());
+    let stays = || dp.hosts.iter().filter(|host| !old_first || **host != mv.from);
+    let first = stays().find(|host| allowed::is_healthy(cluster, dp, host)).or(stays().next());
+    let first = first.cloned().unwrap_or_default();
     let Some(disk) = dp.disk_on(&first).filter(|_| dp.has_host(&first)).map(str::to_owned) else {
         return fail(
             &format!("acquireFirsthostToken_firstHost({first})"),
@@ -136,6 +141,7 @@ pub fn start(
         return Start::Change(MoveChange::Begin {
             to: Peer::default(),
             repaired_from: Default::default(),
+            old_first: true,
         });
     }
     if let Some(why) = source_is_busy(cluster, loads, &first, &disk) {
@@ -144,11 +150,28 @@ pub fn start(
     if let Err(why) = loads.leaves_enough(cluster.state, dp.vol_id) {
         return Start::Wait(why);
     }
-    let to = match target(cluster, selectors, dp, mv, random) {
+    let incoming = loads.incoming.get_or_insert_with(|| Incoming::of(cluster, None));
+    let may_end = dp.has_host(&mv.from) || mv.task == Task::Add;
+    let to = match target(cluster, selectors, incoming, dp, mv, random) {
         Ok(to) => to,
+        // Those on their way may go to other disks, or be given up.
+        Err(why)
+            if *incoming != Incoming::default()
+                && target(
+                    cluster,
+                    &mut selectors.clone(),
+                    &Incoming::default(),
+                    dp,
+                    mv,
+                    random,
+                )
+                .is_ok() =>
+        {
+            return Start::Wait(why.to_string())
+        }
         // Nodes report to a new leader within seconds, but the next attempt is minutes away.
         Err(why) if cluster.reports.presumes(cluster.now) => return Start::Wait(why.to_string()),
-        Err(why) if dp.decommission_retry + 1 >= super::FAILURES_MAX && dp.has_host(&mv.from) => {
+        Err(why) if dp.decommission_retry + 1 >= super::FAILURES_MAX && may_end => {
             return fail("acquireNsDecommissionToken", why.to_string());
         }
         Err(why) => return Start::Change(MoveChange::Later { why }),
@@ -167,7 +190,8 @@ pub fn start(
         ));
     }
     loads.add(cluster.state, dp.vol_id, &to, (&first, &disk));
-    Start::Change(MoveChange::Begin { to: node.peer(), repaired_from: (first, disk) })
+    loads.incoming.iter_mut().for_each(|incoming| incoming.add(&to, None, size_of(cluster, id)));
+    Start::Change(MoveChange::Begin { to: node.peer(), repaired_from: (first, disk), old_first })
 }
 
 fn source_is_busy(cluster: &Cluster<'_>, loads: &Loads, first: &str, disk: &str) -> Option<String> {
@@ -190,21 +214,20 @@ fn source_is_busy(cluster: &Cluster<'_>, loads: &Loads, first: &str, disk: &str)
 fn target(
     cluster: &Cluster<'_>,
     selectors: &mut Selectors,
+    incoming: &Incoming,
     dp: &DataPartition,
     mv: &Move,
     random: &mut Random<'_>,
 ) -> Result<String, Fault> {
     let to = match mv.to_given {
-        true => given(cluster, dp, mv)?,
+        true => {
+            let to = given(cluster, dp, mv)?;
+            incoming.full_disks(cluster, &to, size_of(cluster, dp.partition_id))?;
+            to
+        }
         false => {
-            let left = cluster.state.leftovers_of(PartitionKind::Data, dp.partition_id);
-            let left =
-                left.filter(|_| !mutant!("a node hosts again before its old replica is settled"));
-            let avoid: Vec<String> = left.cloned().collect();
             let to_set = (mv.to_set != NodeSetId(0)).then_some(mv.to_set);
-            let step = placement::Move { from: &mv.from, to_set, avoid: &avoid };
-            let volume = cluster.state.volumes.get(&dp.vol_id).map(|volume| &**volume);
-            data_target(cluster, selectors, dp, volume, step, random)?
+            best_target(cluster, selectors, incoming, dp, (&mv.from, to_set), random)?
         }
     };
     if !cluster.rules.several_replicas_per_machine {
@@ -212,6 +235,35 @@ fn target(
         refuse_same_machine(&stay.chain([to.clone()]).collect::<Vec<_>>())?;
     }
     Ok(to)
+}
+
+/// The best node with room for the replica that leaves `from`. Without one the new replica is placed
+/// as if it replaced the first host.
+pub fn best_target(
+    cluster: &Cluster<'_>,
+    selectors: &mut Selectors,
+    incoming: &Incoming,
+    dp: &DataPartition,
+    (from, to_set): (&str, Option<NodeSetId>),
+    random: &mut Random<'_>,
+) -> Result<String, Fault> {
+    let from = dp.hosts.first().filter(|_| from.is_empty()).map_or(from, String::as_str);
+    let left = cluster.state.leftovers_of(PartitionKind::Data, dp.partition_id);
+    let left = left.filter(|_| !mutant!("a node hosts again before its old replica is settled"));
+    let (mut avoid, mut no_room): (Vec<String>, _) = (left.cloned().collect(), None);
+    let volume = cluster.state.volumes.get(&dp.vol_id).map(|volume| &**volume);
+    loop {
+        let step = placement::Move { from, to_set, avoid: &avoid };
+        let to = match data_target(cluster, selectors, dp, volume, step, random) {
+            Ok(to) => to,
+            Err(why) => return Err(no_room.unwrap_or(why)),
+        };
+        match incoming.full_disks(cluster, &to, size_of(cluster, dp.partition_id)) {
+            Ok(_) => return Ok(to),
+            Err(why) => no_room = Some(why),
+        }
+        avoid.push(to);
+    }
 }
 
 fn given(cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move) -> Result<String, Fault> {
@@ -249,7 +301,7 @@ fn given(cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move) -> Result<String,
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{ReplicaDisk, Task};
+    use crate::model::ReplicaDisk;
     use crate::plan::world::World;
 
     #[test]

@@ -3,10 +3,12 @@
 
 use super::leftover::{self, Known};
 use super::movable::{apply_change, Effect, Movable, MoveOf, Stamp};
-use super::{AfterAnswer, Answer, Ask, Memory, MoveChange, Next, LATE_MAX};
+use super::{AfterAnswer, Answer, Ask, Memory, MoveChange, Next, Reached, LATE_MAX};
 use crate::ids::{NodeId, PartitionId, Term};
-use crate::model::{Ending, Leftover, Move, PartitionKind, Phase, Record, Task};
+use crate::model::{Ending, Evidence, Leftover, Move, PartitionKind, Phase, Record, Task};
 use crate::plan::cluster::Cluster;
+use crate::plan::life::Life;
+use crate::plan::partition::life;
 use crate::plan::world::World;
 use crate::wire::peer::Peer;
 use crate::wire::reply::Fault;
@@ -70,6 +72,10 @@ pub fn no() -> Answer {
 
 pub fn unknown() -> Answer {
     Answer::Unknown(Fault::internal("lost"))
+}
+
+pub fn flawed() -> Answer {
+    Answer::Reached(Reached::Flawed(Fault::internal("it differs")))
 }
 
 pub fn done() -> Answer {
@@ -183,7 +189,9 @@ impl<P: Staged> Stage<P> {
     pub fn execute(&mut self, ask: &Ask) {
         match ask {
             Ask::AddMember { peer, .. } => drop(self.members.insert(peer.addr.clone())),
-            Ask::RemoveMember { peer, .. } => drop(self.members.remove(&peer.addr)),
+            Ask::RemoveMember { peer, .. } | Ask::Forget { peer, .. } => {
+                drop(self.members.remove(&peer.addr))
+            }
             Ask::Create { on, .. } | Ask::Restore { on, .. } => {
                 self.twice |= !self.held.insert(on.clone());
                 if P::KIND == PartitionKind::Meta {
@@ -191,7 +199,11 @@ impl<P: Staged> Stage<P> {
                 }
             }
             Ask::Delete { on, .. } => drop(self.held.remove(on)),
-            Ask::Lead { .. } | Ask::Find { .. } | Ask::Repair { .. } | Ask::EndRepair { .. } => {}
+            Ask::Lead { .. }
+            | Ask::Find { .. }
+            | Ask::Prime { .. }
+            | Ask::Copy { .. }
+            | Ask::Verify { .. } => {}
         }
     }
 
@@ -245,7 +257,12 @@ impl<P: Staged> Stage<P> {
                 // Where all others may still hold a replica, it waits.
                 if let Some(free) = free {
                     let to = self.peer(&free);
-                    self.change(&MoveChange::Begin { to, repaired_from: Default::default() });
+                    let old_first = life(&self.world.view(), &self.record, &mv.from) == Life::Dead;
+                    self.change(&MoveChange::Begin {
+                        to,
+                        repaired_from: Default::default(),
+                        old_first,
+                    });
                 } else if P::KIND == PartitionKind::Meta {
                     self.change(&MoveChange::Later { why: Fault::internal("no node") });
                 }
@@ -259,9 +276,16 @@ impl<P: Staged> Stage<P> {
                 }
                 self.memory.asked_at = Some(self.world.now);
                 self.memory.asked += 1;
-                self.memory.done |= matches!(answer, Answer::Done(_));
                 let answer = match ask {
                     Ask::Find { on } if answer == done() && !self.held.contains(on) => no(),
+                    Ask::Prime { .. } if answer == done() => Answer::Reached(Reached::Primed(None)),
+                    Ask::Copy { .. } if answer == done() => {
+                        Answer::Reached(Reached::Copied { bytes: 1, baseline: None })
+                    }
+                    Ask::Verify { .. } if answer == done() => Answer::Reached(Reached::Verified {
+                        evidence: Evidence::Bytes,
+                        bytes_read: 2,
+                    }),
                     _ => answer,
                 };
                 match self.with_view(|view| P::after_answer(view, ask, answer)) {
@@ -426,6 +450,9 @@ impl<P: Staged> Stage<P> {
             Event::Step { answer, executed } if self.mv.is_some() => {
                 drop(match answer {
                     0 => self.well(),
+                    1 if *executed && matches!(self.next(), Next::Ask(ask) if ask.is_long()) => {
+                        self.step(flawed(), true)
+                    }
                     1 => self.step(no(), false),
                     2 => self.step(unknown(), *executed),
                     _ => self.step_recorded(done(), true, false),

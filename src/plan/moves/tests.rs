@@ -2,18 +2,17 @@
 //! Method: the stage of `stage.rs`.
 
 use super::allowed::{expelled_by, is_member};
-use super::stage::{done, events, no, unknown, Event, Stage, Staged, ID};
+use super::stage::{done, events, flawed, no, unknown, Event, Stage, Staged, ID};
 use super::{Answer, Ask, MoveChange, Next, LATE_MAX, PATIENCE_SECS};
 use crate::ids::{NodeId, VolumeId};
 use crate::model::{
-    DataPartition, DecommissionStatus, Ending, Move, PartitionStatus, Phase, ReplicaDisk,
+    DataPartition, DecommissionStatus, Ending, GroupVersion, PartitionStatus, Phase, ReplicaDisk,
     RestoreReplica, Task, Volume, VolumeStatus,
 };
 use crate::plan::cluster::Cluster;
 use crate::plan::partition::Partition;
 use crate::plan::world::{data_addr, data_heartbeat, data_report, World};
 use crate::wire::peer::Peer;
-use crate::wire::reply::Fault;
 use crate::wire::report::DataPartitionReport;
 use proptest::prelude::*;
 use std::collections::BTreeSet;
@@ -61,11 +60,9 @@ impl Staged for DataPartition {
 
     /// Raft members with a complete replica: all, or all but one.
     fn assert_healthy(stage: &Stage<Self>, replicas: u8) {
-        let repairs =
-            |mv: &&Move| matches!(mv.phase, Phase::Joining | Phase::Creating | Phase::Repairing);
-        let repairing = stage.mv.as_ref().filter(repairs).map(|mv| &mv.to.addr);
+        let repairing = stage.mv.as_ref().and_then(|mv| mv.unverified());
         let complete =
-            |member: &&String| stage.held.contains(*member) && Some(*member) != repairing;
+            |member: &&String| stage.held.contains(*member) && Some(member.as_str()) != repairing;
         let healthy = stage.members.iter().filter(complete).count();
         assert!(
             healthy >= usize::from(replicas).saturating_sub(1).max(1),
@@ -97,6 +94,30 @@ impl Stage<DataPartition> {
         self
     }
 
+    /// A decommission of the second host, which has gone well up to this phase.
+    fn moved_up_to(phase: Phase) -> Self {
+        let mut stage = Self::new(3).ask_for(Task::Replace, Phase::Waiting, &node(2), "");
+        stage.pass(6);
+        while stage.phase() != Some(phase) {
+            stage.hear();
+            stage.well();
+        }
+        stage.memory.since = Some(stage.world.now);
+        stage
+    }
+
+    fn phase(&self) -> Option<Phase> {
+        self.mv.as_ref().map(|mv| mv.phase)
+    }
+
+    /// These nodes have been down for so many seconds.
+    fn lose(&mut self, lost: &[u64], secs: u64) {
+        for _ in 0..secs / 6 {
+            self.pass(6);
+            self.hear_but(&nodes(lost));
+        }
+    }
+
     /// What a replica reports.
     fn report(&self, status: i64, leads: bool) -> DataPartitionReport {
         let members: Vec<Peer> = self.members.iter().map(|addr| self.peer(addr)).collect();
@@ -117,9 +138,7 @@ fn a_replica_is_added_in_the_order_of_v3_5_3() {
         (nodes(&[1, 2, 3, 4]), 3),
         "a host before it holds a replica"
     );
-    assert!(
-        matches!(stage.well(), Next::Ask(Ask::Create { on, joins_first: true }) if on == node(4))
-    );
+    assert!(matches!(stage.well(), Next::Ask(Ask::Create { on }) if on == node(4)));
     assert!(stage.record.is_recover && stage.record.decommission_dst_addr == node(4));
     stage.finish();
     assert_eq!(
@@ -138,82 +157,6 @@ fn a_move_that_asks_again_shows_why_the_node_refused() {
     stage.step(unknown(), false);
     let Next::Wait(wait) = stage.next() else { panic!("it does not wait") };
     assert!(wait.why.ends_with(": lost"), "{}", wait.why);
-}
-
-/// Before that it does not know whether the replica is small enough to join first.
-#[test]
-fn a_new_leader_creates_a_replica_when_it_has_heard_how_much_the_others_hold() {
-    let mut stage = Stage::new(3).ask_for(Task::Add, Phase::Joining, "", &node(4));
-    stage.well();
-    stage.new_leader();
-    assert!(matches!(stage.next(), Next::Wait(_)));
-    stage.hear();
-    assert!(matches!(stage.next(), Next::Ask(Ask::Create { joins_first: true, .. })));
-}
-
-/// The steps to repair a new replica: the first gets this answer, the others follow a report each.
-fn repair(used: u64, first: Answer, reports: &[(f64, bool)]) -> Vec<Next> {
-    let mut stage = Stage::new(3).ask_for(Task::Add, Phase::Joining, "", &node(4));
-    let source = DataPartitionReport { used, ..stage.report(2, true) };
-    stage.world.hear_data(&node(1), data_heartbeat(1000, 0, &[source]));
-    stage.well();
-    stage.well();
-    let mut steps = vec![stage.step(first, true)];
-    for (progress, is_repairing) in reports {
-        assert!(
-            matches!(stage.next(), Next::Wait(_)),
-            "nothing is asked twice before the node has reported"
-        );
-        stage.pass(6);
-        let report = DataPartitionReport {
-            decommission_repair_progress: *progress,
-            is_repairing: *is_repairing,
-            ..stage.report(0, false)
-        };
-        stage.world.hear_data(&node(4), data_heartbeat(1000, 0, &[report]));
-        steps.push(stage.well());
-    }
-    steps
-}
-
-#[test]
-fn a_new_replica_is_repaired_on_request_and_waits_for_no_timer_of_its_node() {
-    let fetch = || Next::Ask(Ask::Repair { on: node(4), from: node(1) });
-    let end = || Next::Ask(Ask::EndRepair { of: node(4) });
-    let caught_up = || Next::Change(MoveChange::CaughtUp);
-    assert_eq!(
-        repair(12 << 20, done(), &[(0.0, true), (0.0, false)]),
-        [fetch(), end(), caught_up()]
-    );
-    assert_eq!(
-        repair(12 << 20, no(), &[(0.5, true), (0.0, true), (0.0, false)]),
-        [fetch(), fetch(), end(), caught_up()]
-    );
-}
-
-#[test]
-fn a_large_replica_is_left_to_the_nodes_until_it_is_complete() {
-    let steps = repair(2 << 30, done(), &[(0.5, true), (1.0, true), (1.0, false)]);
-    assert!(
-        matches!(
-            steps[..],
-            [
-                Next::Wait(_),
-                Next::Wait(_),
-                Next::Ask(Ask::EndRepair { .. }),
-                Next::Change(MoveChange::CaughtUp)
-            ]
-        ),
-        "{steps:?}"
-    );
-}
-
-#[test]
-fn a_repair_that_may_be_under_way_is_not_asked_for_again_before_it_is_over() {
-    let steps = repair(12 << 20, unknown(), &[(0.0, true); 11]);
-    let asked: Vec<usize> =
-        (0..steps.len()).filter(|i| matches!(steps[*i], Next::Ask(Ask::Repair { .. }))).collect();
-    assert_eq!(asked, [0, 10], "six seconds each");
 }
 
 #[test]
@@ -370,28 +313,6 @@ fn the_last_healthy_replica_stays() {
 }
 
 #[test]
-fn a_decommission_of_three_replicas_takes_off_first_and_of_one_adds_first() {
-    let mut three = Stage::new(3).ask_for(Task::Replace, Phase::Waiting, &node(2), "");
-    three.world.pass(6);
-    three.hear();
-    three.well();
-    assert!(
-        matches!(three.well(), Next::Ask(Ask::RemoveMember { peer, .. }) if peer.addr == node(2))
-    );
-    three.finish();
-    assert_eq!((three.ending, three.hosts()), (Some(Ending::Done), nodes(&[1, 3, 4])));
-
-    let mut one = Stage::new(1).ask_for(Task::Relay, Phase::Waiting, &node(1), "");
-    one.world.pass(6);
-    one.hear();
-    one.well();
-    assert!(matches!(one.well(), Next::Ask(Ask::AddMember { .. })));
-    one.finish();
-    assert_eq!((one.ending, one.hosts()), (Some(Ending::Done), nodes(&[2])));
-    assert_eq!(one.members, nodes(&[2]));
-}
-
-#[test]
 fn a_raft_group_that_elects_another_leader_is_asked_again_before_the_partition_waits() {
     let mut stage = Stage::new(3).ask_for(Task::Replace, Phase::Waiting, &node(1), "");
     stage.pass(6);
@@ -498,7 +419,11 @@ fn a_decommission_of_one_replica_too_many_only_takes_it_off() {
         let mut stage = Stage::new(3);
         stage.record.replica_num = 2;
         let mut stage = stage.ask_for(task, Phase::Waiting, &node(2), "");
-        stage.change(&MoveChange::Begin { to: Peer::default(), repaired_from: Default::default() });
+        stage.change(&MoveChange::Begin {
+            to: Peer::default(),
+            repaired_from: Default::default(),
+            old_first: true,
+        });
         assert!(
             matches!(stage.well(), Next::Ask(Ask::RemoveMember { peer, .. }) if peer.addr == node(2))
         );
@@ -532,132 +457,6 @@ fn a_member_without_a_replica_is_expelled_before_the_only_replica_gives_way() {
     );
     assert!(matches!(stage.next(), Next::Wait(_)));
     stage.rest(1);
-}
-
-#[test]
-fn the_next_host_repairs_the_new_replica_where_the_first_one_is_lost() {
-    for phase in [Phase::Creating, Phase::Repairing] {
-        let mut stage = Stage::new(3).ask_for(Task::Replace, Phase::Leaving, &node(2), &node(4));
-        stage.well();
-        stage.well();
-        if phase == Phase::Repairing {
-            stage.well();
-        }
-        let lost = nodes(&[1]);
-        for _ in 0..12 {
-            stage.pass(6);
-            stage.hear_but(&lost);
-        }
-        let first = MoveChange::RepairedFrom { host: node(3) };
-        assert_eq!(stage.well(), Next::Change(first), "{phase:?}");
-        assert_eq!(stage.record.hosts, [node(3), node(1), node(4)]);
-        assert_eq!(stage.mv.as_ref().map(|mv| mv.phase), Some(phase));
-    }
-}
-
-#[test]
-fn a_large_replica_joins_at_once_where_the_raft_group_needs_it() {
-    let mut stage = Stage::new(3).ask_for(Task::Replace, Phase::Leaving, &node(2), &node(4));
-    let hear = |stage: &mut Stage<DataPartition>, secs: u64| {
-        stage.memory.since.get_or_insert(stage.world.now);
-        for _ in 0..secs / 6 {
-            stage.pass(6);
-            for (i, status) in [(3, 2), (4, 0)] {
-                let report = DataPartitionReport {
-                    used: 3 << 30,
-                    is_repairing: i == 4,
-                    ..stage.report(status, false)
-                };
-                let held = stage.held.contains(&node(i));
-                let reports = if held { vec![report] } else { Vec::new() };
-                stage.world.hear_data(&node(i), data_heartbeat(1000, 0, &reports));
-            }
-        }
-    };
-    let report = DataPartitionReport { used: 3 << 30, ..stage.report(2, true) };
-    stage.world.hear_data(&node(1), data_heartbeat(1000, 0, &[report]));
-    stage.well();
-    stage.well();
-    assert!(matches!(stage.well(), Next::Ask(Ask::Create { joins_first: false, .. })));
-    // The first host is lost, and the new one is no member before it has all data.
-    hear(&mut stage, 90);
-    let next = stage.well();
-    assert!(matches!(next, Next::Change(MoveChange::Retract { .. })), "{next:?}");
-    hear(&mut stage, LATE_MAX.as_secs() + 6);
-    let next = stage.well();
-    assert!(matches!(&next, Next::Ask(Ask::Delete { on, .. }) if *on == node(4)), "{next:?}");
-    assert!(matches!(stage.next(), Next::Wait(_)));
-    hear(&mut stage, LATE_MAX.as_secs() + 6);
-    let next = stage.well();
-    assert!(matches!(next, Next::Ask(Ask::Create { joins_first: true, .. })), "{next:?}");
-}
-
-#[test]
-fn a_new_member_that_the_raft_group_needs_is_repaired_after_all() {
-    let mut stage = Stage::new(3).ask_for(Task::Replace, Phase::Leaving, &node(2), &node(4));
-    (0..3).for_each(|_| drop(stage.well()));
-    stage.happen(&Event::Cancel);
-    stage.well();
-    assert_eq!(stage.mv.as_ref().map(|mv| mv.phase), Some(Phase::Repairing), "2 has left");
-    stage.change(&MoveChange::Retract { why: Fault::internal("given up"), doubtful: false });
-    let lost = nodes(&[1]);
-    let mut wait = |secs: u64| {
-        for _ in 0..secs / 6 {
-            stage.pass(6);
-            stage.hear_but(&lost);
-        }
-        stage.memory.since.get_or_insert(stage.world.now);
-        stage.next()
-    };
-    assert!(matches!(wait(60), Next::Wait(_)), "a late request may still remove it");
-    let next = wait(LATE_MAX.as_secs());
-    assert!(matches!(next, Next::Change(MoveChange::Created { .. })), "{next:?}");
-    stage.well();
-    assert_eq!(stage.mv.as_ref().map(|mv| mv.phase), Some(Phase::Repairing));
-}
-
-#[test]
-fn a_large_replica_that_is_complete_after_all_stays_where_the_raft_group_needs_it() {
-    let mut stage = Stage::new(3).ask_for(Task::Replace, Phase::Leaving, &node(2), &node(4));
-    (0..3).for_each(|_| drop(stage.well()));
-    stage.mv.as_mut().expect("it is being repaired").joined_first = false;
-    stage.change(&MoveChange::Retract { why: Fault::internal("no leader"), doubtful: false });
-    stage.outwait_late_requests(&nodes(&[3]));
-    let next = stage.well();
-    assert!(matches!(next, Next::Change(MoveChange::Created { joined: false, .. })), "{next:?}");
-    stage.outwait_late_requests(&nodes(&[3]));
-    stage.well();
-    assert_eq!(stage.ending, Some(Ending::Done));
-}
-
-#[test]
-fn a_new_member_gives_the_majority_back_where_another_node_is_lost() {
-    for (task, phase, from) in
-        [(Task::Replace, Phase::Leaving, node(2)), (Task::Add, Phase::Joining, String::new())]
-    {
-        let mut stage = Stage::new(3).ask_for(task, phase, &from, &node(4));
-        while stage.mv.as_ref().map(|mv| mv.phase) != Some(Phase::Creating) {
-            stage.well();
-        }
-        stage.step(no(), false);
-        assert_eq!(stage.mv.as_ref().map(|mv| mv.phase), Some(Phase::Retracting));
-        let lost = nodes(&[3]);
-        stage.step(unknown(), false);
-        stage.pass(60);
-        stage.hear_but(&lost);
-        assert!(matches!(stage.next(), Next::Wait(_)), "the request to remove it may still come");
-        for (answer, created) in [(no(), false), (unknown(), false), (done(), true)] {
-            stage.memory.since.get_or_insert(stage.world.now);
-            for _ in 0..=LATE_MAX.as_secs() / 10 {
-                stage.pass(10);
-                stage.hear_but(&lost);
-            }
-            let next = stage.step(answer, created);
-            let is_right = matches!(&next, Next::Ask(Ask::Create { on, .. }) if *on == node(4));
-            assert!(is_right, "{task:?}: {next:?}");
-        }
-        assert_eq!(stage.leads(&lost), Some(node(1)), "{task:?}");
-    }
 }
 
 #[test]
@@ -724,6 +523,148 @@ fn a_member_that_a_dead_leader_asked_for_is_expelled_when_it_comes_late() {
     stage.be_late();
     assert!(stage.members.contains(&node(4)));
     stage.rest(3);
+}
+
+#[test]
+fn the_old_replica_leaves_when_the_new_one_is_verified() {
+    for (replicas, task) in [(3, Task::Replace), (2, Task::Relay), (1, Task::Relay)] {
+        let mut stage = Stage::new(replicas).ask_for(task, Phase::Waiting, &node(1), "");
+        let mut phases = Vec::new();
+        while let Some(phase) = stage.phase() {
+            assert!(stage.members.contains(&node(1)), "{replicas}: {phase:?}");
+            phases.push(phase);
+            stage.pass(6);
+            stage.hear();
+            stage.well();
+        }
+        phases.dedup();
+        use Phase::*;
+        assert_eq!(
+            phases,
+            [Waiting, Joining, Creating, Priming, Repairing, Verifying, Electing, Leaving]
+        );
+        assert_eq!(
+            (stage.ending, stage.members.len()),
+            (Some(Ending::Done), usize::from(replicas))
+        );
+    }
+}
+
+#[test]
+fn a_dead_replica_leaves_first_once_its_node_has_had_the_time_to_restart() {
+    let mut stage = Stage::new(3).ask_for(Task::Replace, Phase::Waiting, &node(2), "");
+    stage.lose(&[2], 54);
+    assert!(matches!(stage.next(), Next::Wait(wait) if wait.why.contains("unless it is back")));
+    stage.lose(&[2], 12);
+    stage.well();
+    assert!(
+        matches!(stage.well(), Next::Ask(Ask::RemoveMember { peer, .. }) if peer.addr == node(2))
+    );
+}
+
+#[test]
+fn a_host_that_dies_during_the_copy_gets_the_silent_member_dropped_by_force() {
+    for phase in [Phase::Priming, Phase::Repairing] {
+        let mut stage = Stage::moved_up_to(phase);
+        stage.lose(&[1], 24);
+        stage.well();
+        let peer = stage.peer(&node(4));
+        assert_eq!(stage.well(), Next::Ask(Ask::Forget { via: vec![node(2), node(3)], peer }));
+        assert_eq!((stage.phase(), stage.hosts()), (Some(Phase::Waiting), nodes(&[1, 2, 3])));
+        assert!(stage.mv.as_ref().unwrap().attempts[0].error.contains("is down"));
+    }
+}
+
+#[test]
+fn a_host_that_dies_during_the_verification_is_left_out_of_it() {
+    let mut stage = Stage::moved_up_to(Phase::Verifying);
+    stage.lose(&[1], 24);
+    assert_eq!(stage.well(), Next::Change(MoveChange::RepairedFrom { host: node(2) }));
+    assert_eq!(stage.well(), Next::Ask(Ask::Verify { from: vec![node(2), node(3)] }));
+}
+
+#[test]
+fn a_flawed_copy_is_taken_back_three_times_with_the_old_replica_in_place() {
+    for (task, phase, from, to) in [
+        (Task::Replace, Phase::Waiting, node(2), String::new()),
+        (Task::Add, Phase::Joining, String::new(), node(4)),
+    ] {
+        let mut stage = Stage::new(3).ask_for(task, phase, &from, &to);
+        let mut attempts = 0;
+        while let Some(phase) = stage.phase() {
+            attempts = stage.mv.as_ref().unwrap().attempts.len();
+            stage.pass(6);
+            stage.hear();
+            stage.clean();
+            stage.step(if phase == Phase::Verifying { flawed() } else { done() }, true);
+            assert!(nodes(&[1, 2, 3]).is_subset(&stage.members));
+        }
+        assert_eq!(
+            (stage.ending, attempts, stage.hosts()),
+            (Some(Ending::Failed), 3, nodes(&[1, 2, 3]))
+        );
+    }
+}
+
+#[test]
+fn a_replica_that_cannot_be_primed_begins_again_at_once_and_without_a_failure() {
+    let mut stage = Stage::moved_up_to(Phase::Priming);
+    stage.step(Answer::Reached(super::Reached::RaftRuns), true);
+    stage.well();
+    (0..2).for_each(|_| stage.clean());
+    let mv = stage.mv.clone().unwrap();
+    assert_eq!((mv.failures, mv.attempts.len(), mv.transfer.skips_priming), (0, 0, true));
+    assert_eq!(stage.next(), Next::Begin);
+}
+
+#[test]
+fn a_new_replica_that_leads_before_it_is_verified_is_relieved() {
+    let mut stage = Stage::moved_up_to(Phase::Verifying);
+    for (i, leads) in [(1, false), (4, true)] {
+        stage.world.hear_data(&node(i), data_heartbeat(1000, 0, &[stage.report(2, leads)]));
+    }
+    assert_eq!(stage.well(), Next::Ask(Ask::Lead { on: node(1) }));
+}
+
+/// The group has a master of version 2, and these are the records that such a one has left.
+#[test]
+fn moves_of_version_2_store_nothing_new_and_are_verified_when_the_version_rises() {
+    use Phase::*;
+    for task in [Task::Replace, Task::Relay, Task::Add] {
+        for phase in [Waiting, Leaving, Joining, Creating, Repairing, Electing, Retracting] {
+            let has_left = task == Task::Replace && !matches!(phase, Waiting | Leaving);
+            let is_host =
+                !matches!(phase, Waiting | Joining) && (phase, task) != (Leaving, Task::Replace);
+            if matches!(
+                (task, phase),
+                (Task::Add, Waiting | Leaving | Electing) | (Task::Replace, Electing)
+            ) {
+                continue;
+            }
+            let from = if task == Task::Add { String::new() } else { node(2) };
+            let mut stage = if has_left { Stage::new(3).lack(&from) } else { Stage::new(3) };
+            if is_host {
+                stage.record.add_host(&stage.peer(&node(4)));
+                (stage.members, stage.held) = (stage.hosts(), stage.hosts());
+            }
+            let mut stage = stage.ask_for(task, phase, &from, &node(4));
+            stage.world.delete(&GroupVersion::default());
+            stage.new_leader();
+            for _ in 0..60 {
+                stage.pass(6);
+                stage.hear();
+                let Some(mv) = &stage.mv else { break };
+                assert!(!matches!(mv.phase, Priming | Verifying), "{task:?} {phase:?}");
+                assert_ne!((mv.task, mv.phase), (Task::Add, Waiting));
+                stage.memory.since.get_or_insert(stage.world.now);
+                stage.well();
+            }
+            assert_ne!(stage.ending, Some(Ending::Done), "{task:?} {phase:?} is not verified");
+            stage.world.put(GroupVersion { version: 3, ..GroupVersion::default() });
+            stage.rest(3);
+            assert!(stage.hosts().len() >= 3, "{task:?} {phase:?}");
+        }
+    }
 }
 
 proptest! {

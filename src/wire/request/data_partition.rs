@@ -116,6 +116,9 @@ pub struct Extent {
     /// Where data ends that was written after a snapshot.
     #[serde(rename = "snapSize")]
     pub snapshot_end: u64,
+    /// CRC-32 of the CRCs that its blocks had when they were written; 0: none. Only in answers.
+    #[serde(rename = "Crc", skip_serializing)]
+    pub crc: u32,
     /// The node that has all of it; only in 0x08.
     #[serde(rename = "src")]
     pub source: String,
@@ -126,6 +129,11 @@ impl Extent {
     pub const SHARED: std::ops::RangeInclusive<u64> = 1..=64;
     /// Largest size of an extent without snapshots, bytes. Data of snapshots begins there.
     pub const SIZE_MAX: u64 = 128 << 20;
+
+    /// The ranges of offsets that it has: from 0, and with snapshots from [`Extent::SIZE_MAX`].
+    pub fn ranges(&self) -> impl Iterator<Item = std::ops::Range<u64>> {
+        [0..self.size, Self::SIZE_MAX..self.snapshot_end].into_iter().filter(|it| !it.is_empty())
+    }
 
     /// All that it holds.
     pub fn bytes(&self) -> u64 {

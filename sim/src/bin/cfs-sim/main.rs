@@ -48,6 +48,7 @@ ci/sim show SEED [storm]   prints a seed as a scenario
 ci/sim sweep N [FROM]      N seeds on all cores, fresh ones without FROM; one in 20 replayed in a fresh process (112: another trace)
 ci/sim check N             the seed of the commit and 1 to N, as CI runs them; with SIM_MINUTES=M those that are done in M minutes
 ci/sim mutants [N [NAME]]  planted bugs, one, those of a direction, or of all `directions`: how soon each is found, of N seeds at most (2,000)
+ci/sim replay …            any of these from an incremental build, which an edit renews sooner and which runs slower
 With RUST_LOG=cfs_master=info a replay shows the program's log lines too; SIM_TRACE=FILE writes every event to FILE.
 A seed is a number or any word, as a commit hash; without `storm` every fourth seed of a sweep is one.";
 

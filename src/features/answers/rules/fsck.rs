@@ -3,6 +3,7 @@
 use crate::ids::PartitionId;
 use crate::model::{DataPartition, Few, PartitionKind, Volume};
 use crate::plan::cluster::Cluster;
+use crate::plan::copies::describe;
 use crate::plan::life::Life;
 use crate::plan::partition::{leader, lives, Findings, Found, Partition};
 use crate::plan::strays::{self, Stray};
@@ -27,13 +28,30 @@ pub fn of_all(cluster: &Cluster<'_>, checked: &Found) -> (usize, Vec<Mismatch>) 
         partitions += look_at_volume(cluster, volume, Some(checked), &mut found);
     }
     found.extend(strays(cluster));
+    found.extend(damage(cluster, None));
     (partitions, found)
 }
 
 /// The same for the partitions of one volume. It looks at each.
 pub fn of_volume(cluster: &Cluster<'_>, volume: &Volume) -> (usize, Vec<Mismatch>) {
-    let mut found = Vec::new();
+    let mut found = damage(cluster, Some(volume));
     (look_at_volume(cluster, volume, None, &mut found), found)
+}
+
+/// The findings of the scrubber, in all volumes or in one.
+fn damage(cluster: &Cluster<'_>, volume: Option<&Volume>) -> Vec<Mismatch> {
+    let is_asked = |id: &PartitionId| {
+        let dp = cluster.state.data_partitions.get(id);
+        dp.is_some_and(|dp| volume.is_none_or(|volume| volume.id == dp.vol_id))
+    };
+    let asked = cluster.state.damage.iter().filter(|(id, _)| is_asked(id));
+    let findings = asked.flat_map(|(id, damage)| damage.findings.iter().map(move |it| (*id, it)));
+    let mismatch = |(id, finding)| Mismatch {
+        kind: PartitionKind::Data,
+        id,
+        what: format!("has replicas that differ: {}", describe(finding)),
+    };
+    findings.map(mismatch).collect()
 }
 
 /// Returns how many partitions there are.

@@ -3,6 +3,7 @@
 use crate::ids::PartitionId;
 use crate::model::{DataNode, DecommissionStatus, PartitionKind, Phase, Quiet, QuietKind};
 use crate::plan::cluster::Cluster;
+use crate::plan::copies::describe;
 use crate::plan::liveness::Liveness;
 use crate::plan::maintenance::{maintained, quiet};
 use crate::plan::margin::Margins;
@@ -47,7 +48,7 @@ pub struct Problem {
 }
 
 /// Every code, for requests that mute one.
-pub const CODES: [&str; 12] = [
+pub const CODES: [&str; 15] = [
     "PARTITION_NO_MAJORITY",
     "PARTITION_NO_LEADER",
     "PARTITION_SHORT",
@@ -60,6 +61,9 @@ pub const CODES: [&str; 12] = [
     "MASTER_CLOCK",
     "MOVE_WAITS",
     "NEW_LEADER",
+    "REPLICA_DAMAGED",
+    "REPLICAS_DIFFER",
+    "MASTER_VERSION",
 ];
 
 /// The cluster's health.
@@ -116,6 +120,8 @@ pub struct Masters {
     pub silent: Vec<String>,
     /// With the seconds by which the clock is ahead of the leader's.
     pub clocks: Vec<(String, i64)>,
+    /// Those that keep the version of the group from rising, and why.
+    pub old: Vec<String>,
 }
 
 /// Since when this leader has seen each code without a break.
@@ -143,6 +149,7 @@ pub fn of(cluster: &Cluster<'_>, found: &Found, others: &Masters) -> Health {
     let mut problems: Vec<Problem> = partitions(cluster, found, &maintained)
         .into_iter()
         .chain(nodes(cluster, &maintained))
+        .chain(damage(cluster))
         .chain(masters(others))
         .chain([moves(cluster), new_leader(cluster), restored(cluster)])
         .flatten()
@@ -326,8 +333,9 @@ fn nodes(cluster: &Cluster<'_>, maintained: &Maintained<'_>) -> [Option<Problem>
     ]
 }
 
-fn masters(others: &Masters) -> [Option<Problem>; 2] {
-    let (mut silent, mut clocks) = (Cases::default(), Cases::default());
+fn masters(others: &Masters) -> [Option<Problem>; 3] {
+    let (mut silent, mut clocks, mut old) = (Cases::default(), Cases::default(), Cases::default());
+    others.old.iter().for_each(|why| old.add(why, None));
     others.silent.iter().for_each(|addr| silent.add(addr, None));
     others.clocks.iter().for_each(|(addr, by)| clocks.add(format!("{addr} by {by:+} s"), None));
     [
@@ -342,6 +350,41 @@ fn masters(others: &Masters) -> [Option<Problem>; 2] {
             Severity::Warning,
             "masters whose clock differs from the leader's",
             "set the time of all masters, for example with NTP",
+        ),
+        old.problem(
+            "MASTER_VERSION",
+            Severity::Warning,
+            "masters that keep the version of the group from rising, so that no replica is moved",
+            "upgrade and start them, or remove them",
+        ),
+    ]
+}
+
+/// The findings of the scrubber.
+fn damage(cluster: &Cluster<'_>) -> [Option<Problem>; 2] {
+    let (mut certain, mut unclear) = (Cases::default(), Cases::default());
+    for (id, damage) in &cluster.state.damage {
+        let age = u64::try_from(cluster.wall_secs.saturating_sub(damage.since)).unwrap_or_default();
+        for finding in &damage.findings {
+            let cases = if finding.certain { &mut certain } else { &mut unclear };
+            cases.add(
+                format!("partition {id}: {}", describe(finding)),
+                Some(Duration::from_secs(age)),
+            );
+        }
+    }
+    [
+        certain.problem(
+            "REPLICA_DAMAGED",
+            Severity::Error,
+            "extents that are damaged on a replica",
+            "replace the replicas: cfs-master ctl scrub --repair",
+        ),
+        unclear.problem(
+            "REPLICAS_DIFFER",
+            Severity::Error,
+            "extents whose replicas differ, where it is not certain which is right",
+            "nothing is changed: find the right replica, and decommission the others (docs/scrub.md)",
         ),
     ]
 }

@@ -71,7 +71,10 @@ pub fn led_by(cluster: &Cluster<'_>, addr: &str) -> Vec<Transfer> {
 fn look<P: Partition>(cluster: &Cluster<'_>, partition: &P, addr: &str) -> Option<Transfer> {
     leader(cluster, partition).filter(|leader| **leader == *addr)?;
     let mut others = live_hosts(cluster, partition);
-    others.retain(|host| *host != addr);
+    others.retain(|host| {
+        *host != addr
+            && crate::plan::copies::is_complete(cluster.state, (P::KIND, partition.id()), host)
+    });
     // Those of one node set spread over all of its other nodes.
     let at = partition.id().0 as usize % others.len().max(1);
     let to = others.get(at).map(|host| (*host).to_owned());

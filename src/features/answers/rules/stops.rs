@@ -1,9 +1,10 @@
 //! May these nodes stop? Not if a partition would lack a majority of its replicas then.
 
 use crate::ids::{PartitionId, VolumeId};
-use crate::model::{PartitionKind, Phase};
+use crate::model::PartitionKind;
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
+use crate::plan::copies::is_complete;
 use crate::plan::life::Life;
 use crate::plan::margin::majority;
 use crate::plan::partition::{lives, Partition};
@@ -71,14 +72,8 @@ fn left<'a, P: Partition>(
     partition: &'a P,
     stopping: &[&str],
 ) -> Vec<&'a str> {
-    // A replica that is being made does not count yet.
-    let new = cluster
-        .state
-        .moves
-        .get(&(P::KIND, partition.id()))
-        .filter(|mv| mv.phase != Phase::Waiting)
-        .map_or("", |mv| mv.to.addr.as_str());
-    let stays = |host: &str| host != new && !stopping.contains(&host);
+    let counts = |host: &str| is_complete(cluster.state, (P::KIND, partition.id()), host);
+    let stays = |host: &str| counts(host) && !stopping.contains(&host);
     let is_live = |life| life == Life::Live || mutant!("a node may stop although another is down");
     let left = lives(cluster, partition).filter(|(host, life)| stays(host) && is_live(*life));
     left.map(|(host, _)| host).collect()

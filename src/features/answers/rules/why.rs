@@ -166,6 +166,8 @@ fn of_move(mv: &Move, waits: WaitsFor<'_>) -> String {
         Phase::Joining => format!("{} joins the raft group", mv.to.addr),
         Phase::Creating => format!("{} creates its replica", mv.to.addr),
         Phase::Repairing => format!("{} copies the data", mv.to.addr),
+        Phase::Priming => format!("{} takes its place in the raft log", mv.to.addr),
+        Phase::Verifying => format!("{} is being verified", mv.to.addr),
         Phase::Electing => "the raft group needs a leader".to_owned(),
         Phase::Retracting => format!("{} is taken back", mv.to.addr),
         Phase::Deleting => format!("{} deletes its replica", mv.from),

@@ -12,7 +12,7 @@ use std::time::Duration;
 /// A partition that lost a replica loses no other one before this, seconds.
 const BETWEEN_DELETIONS_SECS: i64 = 300;
 /// Replicas whose largest inodes differ by less count as equal.
-pub(super) const INODE_DIFFERENCE_MAX: u64 = 1_000;
+const INODE_DIFFERENCE_MAX: u64 = 1_000;
 
 /// Does the raft leader report `addr` as a member? `None`: it has not reported after `since`, or
 /// not since the record changed.

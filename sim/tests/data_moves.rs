@@ -1,0 +1,110 @@
+//! Moves of data replicas under overwrites: what proves them, and what a failure in their midst costs.
+#![cfg(madsim)]
+
+mod support;
+
+use cfs_master::model::{Ending, Evidence, Phase};
+use cfs_sim::nodes::{Damage, Kind, Write};
+use cfs_sim::world::Crash;
+use std::time::Duration;
+use support::partition::{on_partition, AGED, TICK, YOUNG};
+
+const SEC: Duration = Duration::from_secs(1);
+
+#[test]
+fn an_idle_partition_moves_without_a_byte_read_unless_that_is_asked_for() {
+    on_partition(AGED, |it| async move {
+        for (verify, evidence) in [("auto", Evidence::AppliedIndex), ("full", Evidence::Bytes)] {
+            it.decommission(&format!("&verify={verify}")).await;
+            let moved = it.until_moved(false).await.last;
+            assert_eq!(moved.transfer.evidence, Some(evidence));
+            assert_eq!(moved.transfer.bytes_read > 0, evidence == Evidence::Bytes);
+        }
+    });
+}
+
+#[test]
+fn under_overwrites_the_first_attempt_succeeds_whether_or_not_the_log_was_cut() {
+    for kind in [AGED, YOUNG] {
+        on_partition(kind, |it| async move {
+            it.decommission("").await;
+            let moved = it.until_moved(true).await;
+            assert_eq!((moved.ending, moved.last.attempts), (Ending::Done, vec![]));
+            assert_eq!(moved.last.transfer.evidence, Some(Evidence::Bytes));
+        });
+    }
+}
+
+#[test]
+fn a_copy_that_differs_is_taken_back_and_made_again() {
+    on_partition(AGED, |it| async move {
+        let before = it.hosts().await;
+        it.decommission("").await;
+        let new = it.until(Phase::Repairing, false).await.to.addr.clone();
+        it.write(Write::Overwrite).await;
+        while it.cluster.fleet().is_complete(&new, it.id) != Some(true) {
+            it.cluster.world().sleep(Duration::from_micros(100)).await;
+        }
+        it.cluster.fleet().damage(&new, it.id, 1, Damage::Rot(9_000));
+        it.cluster.fleet().damage(&new, it.id, 1_025, Damage::Rot(9));
+        let mv = it.until(Phase::Waiting, false).await;
+        assert!(mv.attempts[0].error.contains("differs"), "{:?}", mv.attempts);
+        assert_eq!(it.hosts().await, before);
+        assert_eq!(it.until_moved(false).await.ending, Ending::Done);
+    });
+}
+
+#[test]
+fn pages_of_a_deleted_small_file_that_the_log_brings_back_are_deleted_again() {
+    on_partition(YOUNG, |it| async move {
+        for _ in 0..20 {
+            it.write(Write::Overwrite).await;
+        }
+        it.cluster.fleet().delete_small_file(it.id, &it.hosts().await);
+        it.decommission("").await;
+        let moved = it.until_moved(false).await;
+        assert_eq!((moved.ending, moved.last.attempts), (Ending::Done, vec![]));
+        let used = |host: &String| it.cluster.fleet().bytes_on_disk(host, it.id);
+        let used: Vec<u64> = it.hosts().await.iter().map(used).collect();
+        assert_eq!(used, [used[0]; 3]);
+    });
+}
+
+#[test]
+fn overwrites_resume_within_30_s_whoever_dies_in_any_phase() {
+    use Phase::*;
+    for phase in [Joining, Creating, Priming, Repairing, Verifying, Leaving] {
+        for victim in ["first host", "old host", "target", "master"] {
+            on_partition(AGED, move |it| async move {
+                let before = it.hosts().await;
+                it.decommission("").await;
+                let mv = it.until(phase, true).await;
+                let dead = match victim {
+                    "first host" => before[0].clone(),
+                    "old host" => mv.from.clone(),
+                    "target" => mv.to.addr.clone(),
+                    _ => String::new(),
+                };
+                match it.cluster.leader().filter(|_| dead.is_empty()) {
+                    Some(leader) => it.cluster.kill_master(leader, Crash::Power),
+                    None => it.kill(&dead),
+                }
+                let (began, mut written_at) = (it.env.now(), it.env.now());
+                while it.env.now().since(began) < SEC * 120 {
+                    if it.write(Write::Overwrite).await {
+                        written_at = it.env.now();
+                    }
+                    assert!(
+                        it.env.now().since(written_at) < SEC * 30,
+                        "{victim} died in {phase:?}"
+                    );
+                    it.cluster.world().sleep(TICK).await;
+                }
+                let lacks = |host: &String| it.cluster.fleet().lost_write(Kind::Data, host, it.id);
+                let counted = it.counted().await;
+                let copies = counted.iter().filter(|host| **host != dead && lacks(host).is_none());
+                assert!(copies.count() >= 2, "{victim} died in {phase:?}");
+            });
+        }
+    }
+}

@@ -1,0 +1,143 @@
+//! The scrubber finds damage, blames only whom it can, and raises no false alarm.
+#![cfg(madsim)]
+
+mod support;
+
+use cfs_sim::nodes::{Damage, Kind, Write};
+use cfs_sim::world::Crash;
+use serde_json::{json, Value};
+use std::time::Duration;
+use support::partition::{on_partition, OnPartition, AGED, TICK};
+
+const SEC: Duration = Duration::from_secs(1);
+
+/// Waits for a run and its repairs, and returns its status.
+async fn ended(it: &OnPartition, started: Value) -> Value {
+    let target = format!("/scrub/status?number={}", started["Running"][0]["Number"]);
+    for _ in 0..600 {
+        it.cluster.world().sleep(SEC).await;
+        let status = it.ask(&target).await;
+        if status["Running"] == json!([]) && status["Repairing"] == 0 {
+            return status;
+        }
+    }
+    panic!("the scrub does not end");
+}
+
+async fn scrub(it: &OnPartition, more: &str) -> Value {
+    ended(it, it.ask(&format!("/scrub/start?id={}{more}", it.id)).await).await
+}
+
+fn found(status: &Value) -> Value {
+    let findings = status["Findings"].as_array().unwrap().iter();
+    findings.map(|it| json!([it["Extent"], it["Kind"], it["Nodes"], it["Certain"]])).collect()
+}
+
+#[test]
+fn a_flipped_byte_is_named_its_replica_stops_leading_and_is_replaced() {
+    on_partition(AGED, |it| async move {
+        let bad = it.hosts().await[0].clone();
+        it.ask(&format!("/dataPartition/changeleader?id={}&addr={bad}", it.id)).await;
+        it.cluster.fleet().damage(&bad, it.id, 1_025, Damage::Rot(5_000));
+        assert_eq!(scrub(&it, "").await["Ok"], true, "its stored CRC is still that of the others");
+        assert_eq!(
+            found(&scrub(&it, "&deep=true").await),
+            json!([[1_025, "differs", [bad], true]])
+        );
+        it.cluster.world().sleep(SEC * 70).await;
+        assert_ne!(it.hosts().await[0], bad);
+        let record = it.ask(&format!("/dataPartition/get?id={}", it.id)).await;
+        let leader =
+            record["Replicas"].as_array().unwrap().iter().find(|it| it["IsLeader"] == true);
+        assert_ne!(leader.unwrap()["Addr"], json!(bad));
+        let named = format!("extent 1025 differs at offset 5000 on {bad}");
+        for route in ["/health", "/fsck"] {
+            assert!(it.ask(route).await.to_string().contains(&named), "{route}");
+        }
+        assert_eq!(it.ask("/health").await["DataNodes"]["Whole"], 1, "two copies are left");
+        assert_eq!(scrub(&it, "&repair=true").await["Ok"], true);
+        let hosts = it.hosts().await;
+        assert!(hosts.len() == 3 && !hosts.contains(&bad), "{hosts:?}");
+        assert!(hosts.iter().all(|host| it
+            .cluster
+            .fleet()
+            .lost_write(Kind::Data, host, it.id)
+            .is_none()));
+    });
+}
+
+#[test]
+fn the_cheap_scrub_and_a_load_find_a_stale_block_and_a_lost_extent() {
+    for (damage, kind) in [(Damage::Stale(4_096), "differs"), (Damage::Lost, "missing")] {
+        on_partition(AGED, move |it| async move {
+            let bad = it.hosts().await[2].clone();
+            it.cluster.fleet().damage(&bad, it.id, 1_025, damage);
+            it.ask(&format!("/dataPartition/load?id={}", it.id)).await;
+            let status = ended(&it, it.ask("/scrub/status").await).await;
+            assert_eq!(found(&status), json!([[1_025, kind, [bad], true]]));
+        });
+    }
+}
+
+#[test]
+fn where_all_replicas_differ_nothing_is_changed_and_an_overwrite_ends_the_finding() {
+    on_partition(AGED, |it| async move {
+        let hosts = it.hosts().await;
+        it.cluster.fleet().damage(&hosts[0], it.id, 1, Damage::Rot(1));
+        it.cluster.fleet().damage(&hosts[1], it.id, 1, Damage::Rot(2));
+        assert_eq!(
+            found(&scrub(&it, "&deep=true&repair=true").await),
+            json!([[1, "differs", hosts, false]])
+        );
+        it.cluster.world().sleep(SEC * 70).await;
+        assert_eq!(it.hosts().await, hosts);
+        assert_eq!(it.ask("/health").await["Problems"][0]["Code"], "REPLICAS_DIFFER");
+        for _ in 0..700 {
+            it.write(Write::Overwrite).await;
+            it.cluster.world().sleep(TICK).await;
+        }
+        assert_eq!(it.ask("/scrub/status").await["Ok"], true);
+    });
+}
+
+#[test]
+fn writes_raise_no_alarm() {
+    on_partition(AGED, |it| async move {
+        let scrubs = async {
+            for _ in 0..10 {
+                assert_eq!(scrub(&it, "&deep=true").await["Ok"], true);
+            }
+        };
+        let writes = async {
+            for write in [Write::Append, Write::Overwrite, Write::Overwrite, Write::Delete]
+                .into_iter()
+                .cycle()
+            {
+                it.write(write).await;
+                it.cluster.world().sleep(Duration::from_millis(1)).await;
+            }
+        };
+        futures::future::select(Box::pin(scrubs), Box::pin(writes)).await;
+    });
+}
+
+#[test]
+fn a_run_keeps_its_limit_its_position_and_its_findings_under_the_next_leader() {
+    on_partition(AGED, |it| async move {
+        it.ask("/dataPartition/create?name=vol1&count=100").await;
+        it.ask("/dataPartition/create?name=vol1&count=100").await;
+        it.cluster.world().sleep(SEC * 10).await;
+        let bad = it.hosts().await[2].clone();
+        it.cluster.fleet().damage(&bad, it.id, 1, Damage::Rot(1));
+        it.ask("/scrub/set?scrubMiB=1").await;
+        let started = it.ask("/scrub/start?volume=vol1&deep=true").await;
+        while it.ask("/scrub/status").await["Running"][0]["Compared"] == 0 {
+            it.cluster.world().sleep(TICK).await;
+        }
+        it.cluster.kill_master(it.cluster.leader().unwrap(), Crash::Power);
+        let status = ended(&it, started).await;
+        let run = &status["Ended"][0];
+        assert_eq!((&run["Compared"], &run["Skipped"]), (&run["Total"], &json!(0)), "{run}");
+        assert_eq!(found(&status), json!([[1, "differs", [bad], true]]));
+    });
+}

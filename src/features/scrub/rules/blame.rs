@@ -1,0 +1,130 @@
+//! Which replica is wrong, and whether that is certain.
+//!
+//! A majority alone proves nothing: a damaged replica may have been the source of a move, and then
+//! two agree on the damage.
+
+use crate::limits;
+use crate::model::{DataPartition, Ending, PartitionKind};
+use crate::state::State;
+
+/// The hosts that deviate, and whether they are surely the damaged ones.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Blame {
+    pub nodes: Vec<String>,
+    pub certain: bool,
+}
+
+/// Whether the bytes of a replica give the CRC that it stored when they were written.
+pub type CrcCheck = (String, bool);
+
+/// Of an extent that these hosts lack and the others have.
+pub fn of_missing(lacking: Vec<String>, having: usize) -> Blame {
+    Blame { certain: having > lacking.len(), nodes: lacking }
+}
+
+/// Of a page that differs. `groups`: the hosts by what they have.
+pub fn of_difference(
+    state: &State,
+    dp: &DataPartition,
+    groups: &[Vec<String>],
+    crcs: &[CrcCheck],
+) -> Blame {
+    let says = |host: &String, matches| crcs.contains(&(host.clone(), matches));
+    let all = groups.concat();
+    let mut intact = groups.iter().filter(|group| group.iter().any(|host| says(host, true)));
+    let deviating = |right: &[String]| {
+        all.iter().filter(|host| !right.contains(host)).cloned().collect::<Vec<_>>()
+    };
+    // A replica that contradicts its own CRC has rotted, however many copies were made of it.
+    if let (Some(right), None) = (intact.next(), intact.next()) {
+        let nodes = deviating(right);
+        if nodes.iter().all(|host| says(host, false)) {
+            return Blame { nodes, certain: true };
+        }
+    }
+    let Some(most) = groups.iter().find(|group| group.len() * 2 > all.len()) else {
+        return Blame { nodes: all, certain: false };
+    };
+    let nodes = deviating(most);
+    let has_rotted = most.iter().any(|host| says(host, false));
+    Blame { certain: !has_rotted && are_independent(state, dp, most, &nodes), nodes }
+}
+
+/// The replicas of the majority cannot have got the same damage from one source.
+fn are_independent(state: &State, dp: &DataPartition, most: &[String], others: &[String]) -> bool {
+    let copies = state.past_moves.values().filter(|past| {
+        (past.kind, past.partition, past.ending)
+            == (PartitionKind::Data, dp.partition_id, Ending::Done)
+            && most.contains(&past.last.to.addr)
+    });
+    if copies.filter(|past| !others.contains(&past.last.repaired_from)).count() + 1 >= most.len() {
+        return false;
+    }
+    let knows_all_moves = state.past_moves.len() < limits::moves_remembered()
+        && state.version.as_ref().is_some_and(|it| dp.partition_id.0 > it.last_data_partition);
+    // Peers are in the order of their age, and moves copy from the oldest: only it and the youngest can
+    // be source and copy without the third one being a copy too.
+    let ends = [dp.peers.iter().next(), dp.peers.iter().last()];
+    knows_all_moves || ends.iter().flatten().any(|peer| others.contains(&peer.addr))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::{GroupVersion, Move, PastMove};
+    use crate::plan::world::{data_addr, World};
+    use crate::wire::peer::Peer;
+
+    fn blame(
+        world: &World,
+        dp: &DataPartition,
+        groups: &[&[u64]],
+        crcs: &[(u64, bool)],
+    ) -> (Vec<String>, bool) {
+        let groups: Vec<_> = groups.iter().map(|group| nodes(group)).collect();
+        let crcs: Vec<_> = crcs.iter().map(|(n, matches)| (data_addr(1, *n), *matches)).collect();
+        let Blame { nodes, certain } = of_difference(&world.state, dp, &groups, &crcs);
+        (nodes, certain)
+    }
+
+    fn nodes(list: &[u64]) -> Vec<String> {
+        list.iter().map(|n| data_addr(1, *n)).collect()
+    }
+
+    #[test]
+    fn a_majority_decides_only_where_it_cannot_be_a_source_and_its_copy() {
+        let mut world = World::one_zone(3);
+        let volume = world.volume(1);
+        let dp = world.data_partition(&volume, 7);
+        assert_eq!(blame(&world, &dp, &[&[1, 3], &[2]], &[]), (nodes(&[2]), true));
+        assert_eq!(blame(&world, &dp, &[&[1], &[2], &[3]], &[]), (nodes(&[1, 2, 3]), false));
+        // Another master may have moved it.
+        world.put(GroupVersion { version: 3, last_data_partition: 7, ..GroupVersion::default() });
+        assert_eq!(blame(&world, &dp, &[&[1, 3], &[2]], &[]), (nodes(&[2]), false));
+        assert_eq!(blame(&world, &dp, &[&[1, 2], &[3]], &[]), (nodes(&[3]), true));
+        // We have copied the second from the first.
+        let to = Peer { addr: data_addr(1, 2), ..Peer::default() };
+        let last = Move { to, repaired_from: data_addr(1, 1), ..Move::default() };
+        world.put(PastMove { number: 1, partition: dp.partition_id, last, ..PastMove::default() });
+        assert_eq!(blame(&world, &dp, &[&[1, 2], &[3]], &[]), (nodes(&[3]), false));
+        assert_eq!(blame(&world, &dp, &[&[1], &[2, 3]], &[]), (nodes(&[1]), true));
+    }
+
+    #[test]
+    fn a_replica_that_contradicts_its_crc_is_wrong_without_a_vote() {
+        let mut world = World::one_zone(3);
+        let volume = world.volume(1);
+        let dp = world.data_partition(&volume, 7);
+        assert_eq!(
+            blame(&world, &dp, &[&[1], &[2]], &[(1, true), (2, false)]),
+            (nodes(&[2]), true)
+        );
+        assert_eq!(
+            blame(&world, &dp, &[&[1], &[2]], &[(1, true), (2, true)]),
+            (nodes(&[1, 2]), false)
+        );
+        // The third is a faithful copy of the first, which has rotted.
+        let crcs = [(1, false), (2, true), (3, true)];
+        assert_eq!(blame(&world, &dp, &[&[1, 3], &[2]], &crcs), (nodes(&[2]), false));
+    }
+}

@@ -1,0 +1,217 @@
+//! What `/scrub/status` and the metrics show of the scrubber.
+
+use super::rules::covers;
+use crate::go::GoTime;
+use crate::model::{Damage, FindingKind, PartitionKind, ScrubRun, ScrubSettings};
+use crate::plan::copies::describe;
+use crate::state::State;
+use crate::wire::prometheus::Page;
+use crate::wire::reply::quoted;
+use serde::Serialize;
+use std::fmt::Write;
+
+/// Findings that a reply lists.
+const SHOWN_MAX: usize = 1_000;
+
+#[derive(Clone, Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub struct StatusView {
+    /// There is no finding, and the run that was asked for has compared all its partitions.
+    ok: bool,
+    running: Vec<RunView>,
+    ended: Vec<RunView>,
+    /// Partitions whose damaged replicas are being replaced.
+    repairing: usize,
+    finding_count: usize,
+    findings: Vec<FindingView>,
+    settings: SettingsView,
+}
+
+#[derive(Clone, Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct RunView {
+    number: u64,
+    /// `cluster`, `volume NAME` or `partition ID`.
+    scope: String,
+    deep: bool,
+    repair: bool,
+    scheduled: bool,
+    stopped: bool,
+    total: u64,
+    compared: u64,
+    skipped: u64,
+    last_skip: String,
+    bytes_read: u64,
+    started_at: GoTime,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    ended_at: Option<GoTime>,
+}
+
+#[derive(Clone, Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct FindingView {
+    #[serde(rename = "PartitionID")]
+    partition_id: u64,
+    vol_name: String,
+    extent: u64,
+    offset: u64,
+    kind: FindingKind,
+    nodes: Vec<String>,
+    certain: bool,
+    since: GoTime,
+    #[serde(skip)]
+    text: String,
+}
+
+#[derive(Clone, Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct SettingsView {
+    interval_hours: u64,
+    deep_interval_hours: u64,
+    #[serde(rename = "ScrubMiB")]
+    scrub_mib: u64,
+    #[serde(rename = "VerifyMiB")]
+    verify_mib: u64,
+    #[serde(rename = "DiskMiB")]
+    disk_mib: u64,
+}
+
+impl RunView {
+    fn of(state: &State, run: &ScrubRun) -> Self {
+        let volume = run.volume.map(|id| {
+            state.volumes.get(&id).map_or(id.to_string(), |it| quoted(&it.name).to_string())
+        });
+        let scope = run
+            .partition
+            .map(|id| format!("partition {id}"))
+            .or(volume.map(|name| format!("volume {name}")));
+        Self {
+            number: run.number,
+            scope: scope.unwrap_or_else(|| "cluster".to_owned()),
+            deep: run.deep,
+            repair: run.repair,
+            scheduled: run.scheduled,
+            stopped: run.stopped,
+            total: run.total.max(run.compared + run.skipped),
+            compared: run.compared,
+            skipped: run.skipped,
+            last_skip: run.last_skip.clone(),
+            bytes_read: run.bytes_read,
+            started_at: GoTime::of_secs(run.started),
+            ended_at: run.ended.map(GoTime::of_secs),
+        }
+    }
+
+    fn line(&self) -> String {
+        let Self { number, scope, total, compared, skipped, last_skip, .. } = self;
+        let state = match self.ended_at {
+            None => "running",
+            Some(_) if self.stopped => "stopped",
+            Some(_) => "done",
+        };
+        let (depth, mib) = (if self.deep { "deep scrub" } else { "scrub" }, self.bytes_read >> 20);
+        let left_out = if *skipped > 0 {
+            format!(", {skipped} skipped (last: {last_skip})")
+        } else {
+            String::new()
+        };
+        format!("{depth} {number} of {scope}: {state}, {compared} of {total} partitions compared, {mib} MiB read{left_out}")
+    }
+}
+
+impl StatusView {
+    /// Of all runs and findings, or of one run and those of its partitions.
+    pub fn of(state: &State, only: Option<&ScrubRun>) -> Self {
+        let all = state.scrub.as_ref().map_or(&[][..], |scrub| &scrub.runs);
+        let runs = only.map_or(all, std::slice::from_ref).iter().map(|run| RunView::of(state, run));
+        let (ended, running) = runs.partition(|run| run.ended_at.is_some());
+        let damage = || {
+            state
+                .damage
+                .values()
+                .filter(|it| only.is_none_or(|run| covers(state, run, it.partition)))
+        };
+        let is_repaired = |damage: &Damage| {
+            let mv = state.moves.get(&(PartitionKind::Data, damage.partition));
+            !damage.repairs.is_empty() || mv.is_some_and(|mv| damage.condemns(&mv.from))
+        };
+        let findings =
+            damage().flat_map(|damage| damage.findings.iter().map(move |it| (damage, it)));
+        let finding_count = damage().map(|damage| damage.findings.len()).sum();
+        let findings = findings.take(SHOWN_MAX).map(|(damage, finding)| FindingView {
+            partition_id: damage.partition.0,
+            vol_name: state
+                .data_partitions
+                .get(&damage.partition)
+                .map(|dp| dp.vol_name.to_string())
+                .unwrap_or_default(),
+            extent: finding.extent,
+            offset: finding.offset,
+            kind: finding.kind,
+            nodes: finding.nodes.clone(),
+            certain: finding.certain,
+            since: GoTime::of_secs(damage.since),
+            text: describe(finding),
+        });
+        let ScrubSettings { interval_hours, deep_interval_hours, scrub_mib, verify_mib, disk_mib } =
+            state.scrub.as_ref().map(|scrub| scrub.settings).unwrap_or_default();
+        Self {
+            ok: finding_count == 0
+                && only.is_none_or(|run| run.ended.is_some() && !run.stopped && run.skipped == 0),
+            running,
+            ended,
+            repairing: damage().filter(|it| is_repaired(it)).count(),
+            finding_count,
+            findings: findings.collect(),
+            settings: SettingsView {
+                interval_hours,
+                deep_interval_hours,
+                scrub_mib,
+                verify_mib,
+                disk_mib,
+            },
+        }
+    }
+
+    pub fn text(&self) -> String {
+        let mut text = match self.finding_count {
+            0 if self.ok => "OK: no findings\n".to_owned(),
+            0 => "INCOMPLETE: no findings in the partitions compared so far\n".to_owned(),
+            count => format!(
+                "DAMAGE: findings: {count}; partitions being repaired: {}\n",
+                self.repairing
+            ),
+        };
+        for run in self.ended.iter().chain(&self.running) {
+            let _ = writeln!(text, "{}", run.line());
+        }
+        for FindingView { partition_id, vol_name, text: what, .. } in &self.findings {
+            let _ = writeln!(
+                text,
+                "data partition {partition_id} of volume {}: {what}",
+                quoted(vol_name)
+            );
+        }
+        text
+    }
+
+    pub fn settings_text(&self) -> String {
+        let SettingsView { interval_hours, deep_interval_hours, scrub_mib, verify_mib, disk_mib } =
+            self.settings;
+        let every = |hours| if hours == 0 { "off".to_owned() } else { format!("every {hours} h") };
+        format!(
+            "schedule: scrub {}, deep scrub {}\nread limits: scrub {scrub_mib} MiB/s, verification of moves {verify_mib} MiB/s, one disk {disk_mib} MiB/s\n",
+            every(interval_hours),
+            every(deep_interval_hours)
+        )
+    }
+}
+
+/// The findings, by whether it is certain which replica is damaged.
+pub fn gauges(page: &mut Page, state: &State) {
+    for (label, certain) in [("true", true), ("false", false)] {
+        let findings = state.damage.values().flat_map(|damage| &damage.findings);
+        let count = findings.filter(|finding| finding.certain == certain).count();
+        page.gauge("scrub_findings", &[("certain", label)], count as f64);
+    }
+}

@@ -1,0 +1,86 @@
+//! Reads a suspect block again until it is settled or surely differs (`plan::compare`).
+
+use super::scan::Readers;
+use super::Span;
+use crate::master::replica::Replicas;
+use crate::model::FindingKind;
+use crate::nodes::read::Contents;
+use crate::plan::compare::Suspects;
+use crate::wire::reply::Fault;
+use std::time::Duration;
+
+/// Rounds in which a byte must differ in the same way while the partition is being overwritten.
+const ROUNDS: u32 = 10;
+const BETWEEN_ROUNDS: Duration = Duration::from_millis(30);
+
+/// The replicas differ in one page.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Difference {
+    pub extent: u64,
+    pub offset: u64,
+    pub kind: FindingKind,
+    /// The hosts, grouped by what they have. With `Missing`: those that have the page, then the others.
+    pub groups: Vec<Vec<String>>,
+    /// The hosts that have a hole there.
+    pub holes: Vec<String>,
+}
+
+pub(super) async fn confirm(
+    replicas: Replicas<'_>,
+    hosts: &[String],
+    Span { extent, range }: &Span,
+    bytes_read: &mut u64,
+) -> Result<Vec<Difference>, Fault> {
+    let env = &replicas.master.env;
+    let mut readers = Readers::new(env, replicas.id, hosts);
+    let (mut suspects, mut holes, mut applied) = (None::<Suspects>, Vec::new(), None);
+    for _ in 0..ROUNDS {
+        replicas.catch_up(hosts).await?;
+        let read = readers.read(*extent, range.clone(), bytes_read).await?;
+        if read.iter().any(Option::is_none) {
+            let those = |has| {
+                hosts
+                    .iter()
+                    .zip(&read)
+                    .filter(move |(_, it)| it.is_some() == has)
+                    .map(|(host, _)| host.clone())
+            };
+            let groups: Vec<Vec<String>> = vec![those(true).collect(), those(false).collect()];
+            let (offset, kind) = (range.start, FindingKind::Missing);
+            let found = Difference { extent: *extent, offset, kind, groups, holes: Vec::new() };
+            // What none has was deleted.
+            return Ok(Vec::from_iter(Some(found).filter(|it| !it.groups[0].is_empty())));
+        }
+        let bytes: Vec<Vec<u8>>;
+        (bytes, holes) =
+            read.into_iter().flatten().map(|Contents { bytes, holes, .. }| (bytes, holes)).unzip();
+        match &mut suspects {
+            Some(suspects) => suspects.narrow(&bytes),
+            None => suspects = Some(Suspects::of(bytes)),
+        }
+        if suspects.as_ref().is_some_and(Suspects::are_settled) {
+            break;
+        }
+        // Without any write in between, two rounds are enough.
+        let now = replicas.applied_range(hosts).await?;
+        if applied.replace(now) == Some(now) && now.0 == now.1 {
+            break;
+        }
+        env.sleep(BETWEEN_ROUNDS).await;
+    }
+    let difference = |(at, groups): (usize, Vec<Vec<usize>>)| {
+        let offset = range.start + at as u64;
+        let named = |group: Vec<usize>| group.into_iter().map(|n| hosts[n].clone()).collect();
+        let with_hole =
+            (0..hosts.len()).filter(|n| holes[*n].iter().any(|hole| hole.contains(&offset)));
+        let groups = groups.into_iter().map(named).collect();
+        Difference {
+            extent: *extent,
+            offset,
+            kind: FindingKind::Differs,
+            groups,
+            holes: named(with_hole.collect()),
+        }
+    };
+    Ok(suspects.iter().flat_map(Suspects::by_page).map(difference).collect())
+}

@@ -1,0 +1,154 @@
+//! Lets a new data replica copy all extents while its raft is stopped, and then starts that.
+//!
+//! The step keeps nothing but what the replica holds, so the next leader goes on where it stopped.
+
+use super::target::Target;
+use crate::model::Baseline;
+use crate::mutants::mutant;
+use crate::plan::moves::{Answer, Reached};
+use crate::plan::reports::sum;
+use crate::wire::opcode::Opcode;
+use crate::wire::reply::Fault;
+use crate::wire::request::{Extent, RepairExtentsRequest};
+use std::time::Duration;
+
+/// One request copies this much at most, to be answered in time by a slow disk. Bytes.
+const BATCH_BYTES_MAX: u64 = 256 << 20;
+const BATCH_EXTENTS_MAX: usize = 200;
+/// A copy that the node accepts and does not make is given up after this time. By then the sources list
+/// every extent as it is.
+const STUCK_AFTER: Duration = Duration::from_secs(90);
+const STUCK_PAUSE: Duration = Duration::from_secs(5);
+
+pub(super) async fn copy(target: Target<'_>) -> Result<Reached, Fault> {
+    let env = &target.master.env;
+    target.pause(false).await?;
+    if mutant!("a replica applies the log during the copy") {
+        env.sleep(STUCK_PAUSE).await;
+    }
+    let (mut least_left, mut progressed_at) = (u64::MAX, env.now());
+    let bytes = loop {
+        let wanted = target.wanted().await?;
+        let lacking = target.lacking(&wanted).await?;
+        let all = sum(wanted.iter().map(Extent::bytes));
+        let mut left = sum(lacking.iter().map(|(extent, has)| extent.bytes() - has));
+        let Some((first, _)) = lacking.first() else { break all };
+        if left < least_left {
+            (least_left, progressed_at) = (left, env.now());
+        } else if mutant!("tiny extents are not locked") {
+            break all;
+        } else if env.now().since(progressed_at) > STUCK_AFTER {
+            let (to, id, source) = (target.addr(), first.id, &first.source);
+            let why = format!("{to} does not copy extent {id} from {source}: see its log, and whether its auto repair is off");
+            return Ok(Reached::Flawed(Fault::internal(why)));
+        } else {
+            env.sleep(STUCK_PAUSE).await;
+            reopen_tiny_extents(target, &lacking).await?;
+        }
+        for (batch, bytes) in batches(&lacking) {
+            let own = batch.iter().filter(|extent| !Extent::SHARED.contains(&extent.id));
+            let order = RepairExtentsRequest {
+                extents_to_be_created: own.cloned().collect(),
+                extents_to_be_repaired: batch,
+            };
+            if let Err(why) = target.send(Opcode::NOTIFY_REPLICAS_TO_REPAIR, 0, &order).await {
+                // A slow copy goes on although its answer is late.
+                let has = target.bytes(1, u64::MAX).await?;
+                if has > all - least_left {
+                    target.note_progress("copies", has, all);
+                }
+                return Err(why);
+            }
+            left -= bytes;
+            target.note_progress("copies", all - left, all);
+        }
+    };
+    Ok(Reached::Copied { bytes, baseline: start_raft(target).await? })
+}
+
+/// Cuts what is lacking into requests, each with its bytes. A tiny extent can be larger than one, and
+/// is asked for up to a size.
+fn batches(lacking: &[(Extent, u64)]) -> Vec<(Vec<Extent>, u64)> {
+    let mut batches: Vec<(Vec<Extent>, u64)> = Vec::new();
+    for (extent, has) in lacking {
+        let is_tiny = Extent::SHARED.contains(&extent.id);
+        let mut at = *has;
+        while at < extent.bytes() {
+            let len = (extent.bytes() - at).min(if is_tiny { BATCH_BYTES_MAX } else { u64::MAX });
+            at += len;
+            let piece = match is_tiny {
+                true => Extent { size: at, ..extent.clone() },
+                // With a lower one the node reads as for snapshots, and may crash.
+                false => Extent {
+                    snapshot_end: extent.snapshot_end.max(Extent::SIZE_MAX),
+                    ..extent.clone()
+                },
+            };
+            match batches.last_mut() {
+                Some((batch, bytes))
+                    if *bytes + len <= BATCH_BYTES_MAX && batch.len() < BATCH_EXTENTS_MAX =>
+                {
+                    batch.push(piece);
+                    *bytes += len;
+                }
+                _ => batches.push((vec![piece], len)),
+            }
+        }
+    }
+    batches
+}
+
+/// Two copies of a tiny extent at once, ours and that of the first host's timer, can leave its size
+/// behind the end of its file, where the node refuses the next hole. It takes the size from the file
+/// when it opens that again.
+async fn reopen_tiny_extents(target: Target<'_>, lacking: &[(Extent, u64)]) -> Result<(), Fault> {
+    let tiny: Vec<u64> =
+        lacking.iter().map(|(it, _)| it.id).filter(|id| Extent::SHARED.contains(id)).collect();
+    if !tiny.is_empty() {
+        target.reload(false).await?;
+    }
+    for id in tiny {
+        let _ = target.peek(id, 0).await;
+    }
+    Ok(())
+}
+
+/// By itself the node would start raft a minute after the copy. The reload also ends every copy that is
+/// still in flight, and could land on top of a replayed overwrite. Returns the baseline, unless raft has
+/// run meanwhile.
+async fn start_raft(target: Target<'_>) -> Result<Option<Baseline>, Fault> {
+    let before = target.applied().await?;
+    if let Answer::No(why) | Answer::Unknown(why) =
+        target.replicas().remove_nobody(target.addr(), true).await
+    {
+        return Err(why);
+    }
+    target.reload(false).await?;
+    let replays = target.applied().await? != before;
+    let baseline = target.mv.transfer.baseline.filter(|it| it.target_applied == before);
+    Ok(baseline.map(|it| Baseline { replays: it.replays || replays, ..it }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_large_tiny_extent_is_asked_for_in_steps_and_a_normal_one_whole() {
+        const MIB: u64 = 1 << 20;
+        let lacks = |id, mib, has| (Extent { id, size: mib * MIB, ..Extent::default() }, has * MIB);
+        let cut = batches(&[lacks(1, 600, 50), lacks(1_025, 128, 0), lacks(1_026, 128, 0)]);
+        let sizes =
+            |batch: &[Extent]| batch.iter().map(|it| (it.id, it.size / MIB)).collect::<Vec<_>>();
+        assert_eq!(
+            cut.iter().map(|(batch, bytes)| (sizes(batch), bytes / MIB)).collect::<Vec<_>>(),
+            [
+                (vec![(1, 306)], 256),
+                (vec![(1, 562)], 256),
+                (vec![(1, 600), (1_025, 128)], 166),
+                (vec![(1_026, 128)], 128)
+            ]
+        );
+        assert_eq!(cut[3].0[0].snapshot_end, Extent::SIZE_MAX);
+    }
+}

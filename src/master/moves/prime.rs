@@ -1,0 +1,115 @@
+//! Gives an empty data replica its place in the raft log, before it copies anything.
+//!
+//! A member that lacks the beginning of the log gets a snapshot, and a data node's snapshot is
+//! empty. Taken after the copy, it would skip every overwrite of the copying time. So the replica
+//! runs raft for a moment now, and replays all that follows on top of its copy.
+
+use super::target::Target;
+use crate::model::Baseline;
+use crate::mutants::mutant;
+use crate::nodes::CallError;
+use crate::plan::moves::Reached;
+use crate::wire::opcode::Opcode;
+use crate::wire::reply::Fault;
+use crate::wire::request::Extent;
+use crate::wire::result_code::ResultCode;
+use serde_json::json;
+use std::time::Duration;
+
+/// A node never cuts this many entries off its log, so a shorter one is replayed whole.
+const ENTRIES_RETAINED: u64 = 10;
+/// A log without overwrites has applied this much when a member has joined: after its first leader's
+/// entry.
+const FIRST_JOINING: u64 = 2;
+/// A new replica that is its own first host starts raft after this time.
+const RAFT_STARTS_AFTER: Duration = Duration::from_secs(5);
+/// The snapshot arrives within this time, and once more for each failed attempt. Only the next applied
+/// entry shows that it has; the verification catches a wrong guess.
+const SNAPSHOT_WITHIN: Duration = Duration::from_millis(2_500);
+const LOOK_AGAIN: Duration = Duration::from_millis(250);
+/// No tiny extent reaches this offset.
+const BEYOND_ANY_END: i64 = 1 << 42;
+/// The lock that refuses writes.
+const LOCKED_FOR_DELETION: u8 = 2;
+
+pub(super) async fn prime(target: Target<'_>) -> Result<Reached, Fault> {
+    let (replicas, from) = (target.replicas(), target.from);
+    let target_started = target.started();
+    target.pause(true).await?;
+    let (_, applied) = replicas.applied_range(from).await?;
+    // Beside a silent member a single replica commits nothing.
+    let is_alone = from.len() == 1 && target.has_all_hosts();
+    let needs_snapshot = applied > ENTRIES_RETAINED
+        && !is_alone
+        && !target.mv.transfer.skips_priming
+        && !mutant!("a replica gets its snapshot after the copy");
+    if needs_snapshot {
+        take_snapshot(target).await?;
+    }
+    if is_ordinary(target).await {
+        return Ok(Reached::RaftRuns);
+    }
+    // The sources must have all that the snapshot stands for.
+    let (_, applied) = replicas.applied_range(from).await?;
+    if !replicas.reach(from, applied).await? {
+        return Err(Fault::internal(format!("not all of {} follow the raft log", from.join(", "))));
+    }
+    let mut is_empty = target.bytes(1, u64::MAX).await? == 0;
+    if needs_snapshot && !mutant!("tiny extents are not locked") {
+        // Sizes do not show a file that an overwrite has made longer.
+        for extent in target.wanted().await?.iter().filter(|it| Extent::SHARED.contains(&it.id)) {
+            match target.peek(extent.id, 0).await {
+                Ok(_) if is_empty => {
+                    let why = format!(
+                        "tiny extent {} on {} was written before its copy",
+                        extent.id,
+                        target.addr()
+                    );
+                    return Ok(Reached::Flawed(Fault::internal(why)));
+                }
+                Err(CallError::Refused { code: ResultCode::DP_REPAIR_ERR, .. }) => {}
+                _ => is_empty = false,
+            }
+        }
+    }
+    let baseline = Baseline {
+        applied,
+        target_applied: target.applied().await?,
+        target_started,
+        replays: !needs_snapshot && !is_alone && applied > FIRST_JOINING,
+    };
+    Ok(Reached::Primed(Some(baseline).filter(|_| is_empty && target.has_all_hosts())))
+}
+
+/// Overwrites that the replica applies meanwhile find no normal extent, and are skipped. Tiny extents
+/// exist from the start: a write would make the file longer, and the copy would then refuse its
+/// holes. So they are locked. The first entry for one stops the replica's raft, and stays in its log.
+async fn take_snapshot(target: Target<'_>) -> Result<(), Fault> {
+    let env = &target.master.env;
+    target.reload(true).await?;
+    let starts_at = env.now() + RAFT_STARTS_AFTER;
+    if !mutant!("tiny extents are not locked") {
+        let extents: Vec<_> = Extent::SHARED.map(|id| json!({"ExtentId": id})).collect();
+        let lock = json!({"IsCreate": true, "Flag": LOCKED_FOR_DELETION, "Eks": extents});
+        if let Err(why) = target.send(Opcode::BATCH_LOCK_NORMAL_EXTENT, 0, &lock).await {
+            target.reload(false).await?;
+            return Err(why);
+        }
+    }
+    env.clock.sleep_until(starts_at).await;
+    let until = starts_at + SNAPSHOT_WITHIN * (1 + target.mv.failures.min(4));
+    while env.now() < until && target.applied().await.is_ok_and(|applied| applied == 0) {
+        env.sleep(LOOK_AGAIN).await;
+    }
+    if mutant!("a replica applies the log during the copy") {
+        return target.reload(true).await;
+    }
+    target.reload(false).await
+}
+
+/// A replica that has applied a change of members no longer counts as under repair, and runs raft
+/// whatever it is told. Only one under repair has an answer of its own for a read beyond the end.
+async fn is_ordinary(target: Target<'_>) -> bool {
+    let read = target.peek(*Extent::SHARED.start(), BEYOND_ANY_END).await;
+    matches!(read, Err(CallError::Refused { message, .. }) if message.ends_with("EOF"))
+}

@@ -1,0 +1,154 @@
+//! The new data replica of a move, and the requests that only it gets.
+
+use super::extents::{bytes_up_to, extents};
+use crate::go;
+use crate::master::replica::{on, Replicas};
+use crate::master::Master;
+use crate::model::Move;
+use crate::nodes::CallError;
+use crate::plan::compare::wanted;
+use crate::plan::reports::sum;
+use crate::wire::opcode::Opcode;
+use crate::wire::packet::Packet;
+use crate::wire::reply::{fault, Fault};
+use crate::wire::request::{Extent, RecoverDataReplicaMetaRequest, StopDataPartitionRepairRequest};
+use crate::wire::task::Subject;
+use bytes::Bytes;
+use futures::future::try_join_all;
+use serde::Serialize;
+
+#[derive(Clone, Copy)]
+pub(super) struct Target<'a> {
+    pub master: &'a Master,
+    pub mv: &'a Move,
+    /// The old hosts that are up.
+    pub from: &'a [String],
+}
+
+impl<'a> Target<'a> {
+    pub fn addr(&self) -> &'a str {
+        &self.mv.to.addr
+    }
+
+    pub fn replicas(&self) -> Replicas<'a> {
+        Replicas { master: self.master, id: self.mv.partition }
+    }
+
+    pub async fn applied(&self) -> Result<u64, Fault> {
+        self.replicas().applied(self.addr()).await
+    }
+
+    /// When its node's process started, as last reported.
+    pub fn started(&self) -> i64 {
+        self.master.live().reports.data_node(self.addr()).map_or(0, |node| node.start_time)
+    }
+
+    /// All old hosts are up.
+    pub fn has_all_hosts(&self) -> bool {
+        let state = self.master.state();
+        state
+            .data_partitions
+            .get(&self.mv.partition)
+            .is_some_and(|dp| dp.hosts.len() == self.from.len() + 1)
+    }
+
+    /// Tells operators how far the step is, and the plan that it is not stuck.
+    pub fn note_progress(&self, verb: &str, done: u64, all: u64) {
+        let text = format!("{} {verb}: {} of {} MiB", self.addr(), done >> 20, all >> 20);
+        self.master.live().moves.progressed(self.mv, text);
+    }
+
+    async fn call(&self, opcode: Opcode, request: impl Serialize) -> Result<(), Fault> {
+        let subject = Subject::DataPartition(self.mv.partition);
+        self.master
+            .call(self.addr(), opcode, subject, request)
+            .await
+            .map(drop)
+            .map_err(on(self.addr()))
+    }
+
+    /// Sends a packet without a task.
+    pub async fn send(
+        &self,
+        opcode: Opcode,
+        extent: u64,
+        body: &impl Serialize,
+    ) -> Result<(), Fault> {
+        let body = go::json::to_vec(body).expect("numbers and texts");
+        let mut request = Packet::request(opcode, 0, self.mv.partition, body.into());
+        request.header.extent_id = extent;
+        self.master.call_plain(self.addr(), request).await.map(drop).map_err(on(self.addr()))
+    }
+
+    /// While a new replica is paused it copies nothing, whoever tells it to.
+    pub async fn pause(&self, stop: bool) -> Result<(), Fault> {
+        let request = StopDataPartitionRepairRequest { partition_id: self.mv.partition, stop };
+        self.call(Opcode::STOP_DATA_PARTITION_REPAIR, request).await
+    }
+
+    /// Has the node close and open the replica. That ends copies in flight and drops locks. A new
+    /// replica then waits with raft stopped, for five seconds only if it is told to be `first` host.
+    /// An ordinary one starts raft at once.
+    pub async fn reload(&self, first: bool) -> Result<(), Fault> {
+        let state = self.master.state();
+        let dp = state
+            .data_partitions
+            .get(&self.mv.partition)
+            .ok_or(fault::DATA_PARTITION_NOT_EXISTS)?;
+        let mut hosts = dp.hosts.to_vec();
+        hosts.sort_by_key(|host| (host == self.addr()) != first);
+        let (partition_id, peers) = (dp.partition_id, dp.peers.to_vec().into());
+        let request = RecoverDataReplicaMetaRequest { partition_id, peers, hosts: hosts.into() };
+        self.call(Opcode::RECOVER_DATA_REPLICA_META, request).await
+    }
+
+    /// Reads one byte of a tiny extent as a client does: this refuses a read beyond the end of the file.
+    pub async fn peek(&self, extent: u64, offset: i64) -> Result<Bytes, CallError> {
+        let mut request =
+            Packet::request(Opcode::STREAM_FOLLOWER_READ, 0, self.mv.partition, Bytes::new());
+        (request.header.extent_id, request.header.extent_offset, request.header.size) =
+            (extent, offset, 1);
+        self.master.call_plain(self.addr(), request).await
+    }
+
+    /// The extents that it has to hold, in the order of their numbers, each with its source.
+    pub async fn wanted(&self) -> Result<Vec<Extent>, Fault> {
+        let Self { master, mv, from } = *self;
+        let list = |host: &'a String| async move {
+            extents(master, host, mv.partition).await.map_err(on(host))
+        };
+        let lists = try_join_all(from.iter().map(list)).await?;
+        let damage = master.state().damage.get(&mv.partition).cloned();
+        let is_bad = |extent: &Extent| {
+            let mut findings = damage.iter().flat_map(|damage| &damage.findings);
+            findings
+                .any(|it| it.certain && it.extent == extent.id && it.nodes.contains(&extent.source))
+        };
+        Ok(wanted(&lists, is_bad))
+    }
+
+    /// Bytes that it has of the extents numbered from `first` to `last`.
+    pub async fn bytes(&self, first: u64, last: u64) -> Result<u64, Fault> {
+        let up_to = |number| bytes_up_to(self.master, self.addr(), self.mv.partition, number);
+        let (before, all) = (up_to(first - 1).await, up_to(last).await);
+        Ok(all.map_err(on(self.addr()))?.saturating_sub(before.map_err(on(self.addr()))?))
+    }
+
+    /// Those of these extents that it has not in full, each with the bytes that it has. A node does
+    /// not list what it has just copied, but sums it up.
+    pub async fn lacking(&self, wanted: &[Extent]) -> Result<Vec<(Extent, u64)>, Fault> {
+        let (mut lacking, mut ranges) = (Vec::new(), vec![wanted]);
+        while let Some(range) = ranges.pop() {
+            let Some((first, last)) = range.first().zip(range.last()) else { continue };
+            let (has, needs) =
+                (self.bytes(first.id, last.id).await?, sum(range.iter().map(Extent::bytes)));
+            match range {
+                _ if has == needs => {}
+                [one] => lacking.extend((has < needs).then(|| (one.clone(), has))),
+                _ if has == 0 => lacking.extend(range.iter().map(|extent| (extent.clone(), 0))),
+                _ => ranges.extend([&range[range.len() / 2..], &range[..range.len() / 2]]),
+            }
+        }
+        Ok(lacking)
+    }
+}

@@ -1,0 +1,66 @@
+//! Proves that a new meta replica is complete. Its raft snapshot has all contents, so it is once it
+//! has applied as much as the others had. At equal applied indexes its counts must be theirs too.
+
+use crate::master::replica::on;
+use crate::master::Master;
+use crate::model::{Evidence, Move};
+use crate::mutants::mutant;
+use crate::plan::moves::Reached;
+use crate::wire::opcode::Opcode;
+use crate::wire::reply::Fault;
+use crate::wire::report::MetaPartitionLoadResponse as Loaded;
+use crate::wire::request::MetaPartitionRequest;
+use crate::wire::task::Subject;
+use futures::future::try_join_all;
+use std::time::Duration;
+
+const LOOK_AGAIN: Duration = Duration::from_millis(250);
+/// Looks at a replica that has not caught up, before the step counts as failed for now.
+const WAITS_MAX: u32 = 12;
+/// Looks for a moment at which the counts can be compared. A node does not read them together with its
+/// index, so only as many mismatches in a row are real.
+const COUNTS_MAX: u32 = 3;
+
+pub(super) async fn verify(master: &Master, mv: &Move, from: &[String]) -> Result<Reached, Fault> {
+    let to = &mv.to.addr;
+    let old = || try_join_all(from.iter().map(|host| load(master, mv, host)));
+    // The joining of the new member is an entry, so no complete replica is at index 0.
+    let wanted = old().await?.iter().map(|it| it.apply_id).fold(1, u64::max);
+    let mut waits = 0;
+    while !mutant!("an empty meta replica counts as complete") {
+        let applied = load(master, mv, to).await?.apply_id;
+        waits += 1;
+        if applied >= wanted {
+            break;
+        } else if waits == WAITS_MAX {
+            return Err(Fault::internal(format!("{to} has applied index {applied} of {wanted}")));
+        }
+        master.env.sleep(LOOK_AGAIN).await;
+    }
+    let counts = |it: &Loaded| (it.inode_count, it.dentry_count);
+    for look in 1..=COUNTS_MAX {
+        let (new, old) = (load(master, mv, to).await?, old().await?);
+        let level: Vec<&Loaded> = old.iter().filter(|it| it.apply_id == new.apply_id).collect();
+        // A busy partition has no such moment. The snapshot may be of any host.
+        if level.len() < old.len() || level.iter().any(|it| counts(it) == counts(&new)) {
+            break;
+        } else if look == COUNTS_MAX {
+            let (ours, theirs) = (counts(&new), counts(&old[0]));
+            let why = format!(
+                "at index {} {to} has {ours:?} inodes and dentries, and {} has {theirs:?}",
+                new.apply_id, from[0]
+            );
+            return Ok(Reached::Flawed(Fault::internal(why)));
+        }
+        master.env.sleep(LOOK_AGAIN).await;
+    }
+    Ok(Reached::Verified { evidence: Evidence::AppliedIndex, bytes_read: 0 })
+}
+
+async fn load(master: &Master, mv: &Move, host: &str) -> Result<Loaded, Fault> {
+    let (request, subject) =
+        (MetaPartitionRequest { partition_id: mv.partition }, Subject::MetaPartition(mv.partition));
+    let body =
+        master.call(host, Opcode::LOAD_META_PARTITION, subject, request).await.map_err(on(host))?;
+    serde_json::from_slice(&body).map_err(|why| Fault::internal(format!("{host}: {why}")))
+}

@@ -1,0 +1,73 @@
+//! Which replicas count as complete copies, and when a data partition must refuse appends.
+
+use crate::ids::PartitionId;
+use crate::model::{
+    DataPartition, Ending, Few, Finding, FindingKind, PartitionKey, PartitionKind, PastMove, Phase,
+    Task,
+};
+use crate::mutants::mutant;
+use crate::state::State;
+
+/// Every client and meta node has fetched the hosts of a partition again by then, seconds.
+pub const VIEWS_RENEWED_SECS: i64 = 130;
+
+/// The host whose replica a move has not verified yet.
+pub fn unverified(state: &State, key: PartitionKey) -> Option<&str> {
+    state.moves.get(&key)?.unverified()
+}
+
+/// The scrubber is certain that this replica is damaged.
+pub fn is_condemned(state: &State, (kind, id): PartitionKey, addr: &str) -> bool {
+    kind == PartitionKind::Data && state.damage.get(&id).is_some_and(|it| it.condemns(addr))
+}
+
+/// The replica is neither unverified nor damaged. Only such a one may lead, be the first host, be
+/// copied from, or count as a copy.
+pub fn is_complete(state: &State, key: PartitionKey, addr: &str) -> bool {
+    unverified(state, key) != Some(addr) && !is_condemned(state, key, addr)
+}
+
+/// A finding of the scrubber, for operators.
+pub fn describe(Finding { extent, offset, kind, nodes, certain }: &Finding) -> String {
+    let what = match (kind, offset) {
+        (FindingKind::Missing, 0) => "is missing".to_owned(),
+        (FindingKind::Missing, _) => format!("is missing from offset {offset}"),
+        (FindingKind::Differs, _) => format!("differs at offset {offset}"),
+    };
+    let doubt = if *certain { "" } else { "; it is not certain which replica is right" };
+    format!("extent {extent} {what} on {}{doubt}", nodes.join(" and "))
+}
+
+/// The hosts that clients are told. They would read old bytes from an unverified replica.
+pub fn hosts_for_clients(state: &State, dp: &DataPartition) -> Few<String> {
+    let mut hosts = dp.hosts.clone();
+    if let Some(new) = unverified(state, (PartitionKind::Data, dp.partition_id)) {
+        hosts.retain(|host| host != new);
+    }
+    hosts
+}
+
+/// Must the replicas refuse appends and deletions? These go to the hosts that their sender knows,
+/// past raft, so they would miss a new replica: during a move, and after it until all senders know
+/// the new host. A move whose old replica leaves last needs no such wait, because that replica
+/// goes on refusing them.
+pub fn refuses_appends(state: &State, id: PartitionId, wall_secs: i64) -> bool {
+    let mv = state.moves.get(&(PartitionKind::Data, id));
+    let is_unannounced = |past: &PastMove| {
+        (past.partition, past.ending) == (id, Ending::Done)
+            && matches!(past.last.task, Task::Add | Task::Replace)
+            && past.last.transfer.evidence.is_some()
+            && !mutant!("appends resume before clients know the new replica")
+    };
+    mv.is_some_and(|mv| mv.task.adds() && mv.phase != Phase::Waiting && !mv.restores())
+        || ended_within(state, VIEWS_RENEWED_SECS, wall_secs).any(is_unannounced)
+}
+
+/// Moves of data replicas that ended at most so many seconds ago.
+pub fn ended_within(state: &State, secs: i64, wall_secs: i64) -> impl Iterator<Item = &PastMove> {
+    // A wall clock that was set back must not stop appends for as long.
+    let is_recent = move |past: &&PastMove| {
+        past.kind == PartitionKind::Data && past.ended.abs_diff(wall_secs) <= secs.unsigned_abs()
+    };
+    state.past_moves.values().map(|past| &**past).filter(is_recent)
+}

@@ -1,0 +1,102 @@
+//! The steps from an empty data replica to a verified one.
+//!
+//! Its raft is stopped while it copies, so it is a silent member: one more host that fails costs the
+//! group its majority. Then the attempt is given up at once, which gives the majority back.
+
+use super::View;
+use crate::model::{DataPartition, DecommissionStatus, Ending, PartitionKind, Phase};
+use crate::mutants::mutant;
+use crate::plan::copies::is_complete;
+use crate::plan::life::Life;
+use crate::plan::moves::{allowed, finish, wait, Ask, MoveChange, Next, UPGRADE_FIRST};
+use crate::plan::partition::life;
+use crate::wire::reply::Fault;
+
+pub(super) fn creating(view: &View<'_>, dp: &DataPartition) -> Next {
+    let mv = view.mv;
+    let on = mv.to.addr.clone();
+    if let Some(wait) = view.resting() {
+        return Next::Wait(wait);
+    }
+    if mv.restores() {
+        return Next::Ask(Ask::Restore { on, disk: mv.backup_disk.clone() });
+    }
+    if !view.cluster.state.verifies() {
+        let why = Fault::internal(UPGRADE_FIRST);
+        return Next::Change(MoveChange::Retract { why, doubtful: true });
+    }
+    view.not_yet().or_else(|| other_source(view, dp)).unwrap_or(Next::Ask(Ask::Create { on }))
+}
+
+pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Next {
+    let (mv, cluster) = (view.mv, &view.cluster);
+    let to = mv.to.addr.as_str();
+    let give_up = |why: String| Next::Change(view.give_up(Fault::internal(why)));
+    let (from, all) = view.old_hosts();
+    if all == 0 {
+        // A v3.5.3 master has removed the old replica. Nothing is left to compare this one with.
+        return finish(Ending::Done, None);
+    }
+    if allowed::has_unheard_hosts(cluster, dp) && from.len() < all {
+        return wait("the leader is new: all hosts report to it within seconds");
+    }
+    let is_silent = mv.phase != Phase::Verifying || view.leader().is_none();
+    if is_silent
+        && view.needs_target()
+        && from.len() * 2 > all
+        && !mutant!("a silent member stays when a host dies")
+    {
+        let lost = dp.hosts.iter().find(|host| *host != to && !from.contains(host));
+        let lost = lost.map_or("a host", String::as_str);
+        return give_up(format!("{lost} is down, and the raft group has no majority with {to}"));
+    }
+    if life(cluster, dp, to) != Life::Live {
+        let heard = view.replica(to).map(|replica| replica.heard_at()).max(view.memory.since);
+        return match cluster.now.saturating_sub(heard.unwrap_or(cluster.now)) {
+            silence if silence > cluster.rules.data_replica_timeout => {
+                give_up(format!("New replica {to} is unavailable"))
+            }
+            _ => wait(format!("{to} is down: start it, or it is given up after its time-out")),
+        };
+    }
+    if dp.decommission_status == DecommissionStatus::PAUSE {
+        return wait("paused: ask for the decommission again to resume it");
+    }
+    if !cluster.state.verifies() {
+        return wait(UPGRADE_FIRST);
+    }
+    let patience = match mv.phase {
+        Phase::Repairing => cluster.state.settings.effective_dp_repair_time_out(),
+        _ => cluster.rules.data_replica_timeout,
+    };
+    if let Some(why) = view.failing_for(patience) {
+        return give_up(format!("Decommission target node {to} repair timeout: {why}"));
+    }
+    let Some(first) = from.first() else {
+        return wait("no old replica is up: start their nodes");
+    };
+    if let Some(next) = view.resting().map(Next::Wait).or_else(|| other_source(view, dp)) {
+        return next;
+    }
+    // Reports are seconds old, so each one is acted on once.
+    let is_news = view.replica(to).map(|replica| replica.heard_at()) > view.memory.asked_at;
+    if view.leader().as_deref() == Some(to) && is_news {
+        return Next::Ask(Ask::Lead { on: first.clone() });
+    }
+    Next::Ask(match mv.phase {
+        Phase::Priming => Ask::Prime { from },
+        Phase::Repairing => Ask::Copy { from },
+        _ => Ask::Verify { from },
+    })
+}
+
+/// Nodes copy from the first host by their own timers, so that must be a good one.
+fn other_source(view: &View<'_>, dp: &DataPartition) -> Option<Next> {
+    let (cluster, key) = (&view.cluster, (PartitionKind::Data, dp.partition_id));
+    let is_good = |host: &&String| {
+        is_complete(cluster.state, key, host) && life(cluster, dp, host) == Life::Live
+    };
+    let host = dp.hosts.iter().find(is_good).filter(|host| Some(*host) != dp.hosts.first())?;
+    (!mutant!("a dead host stays the source of repairs"))
+        .then(|| Next::Change(MoveChange::RepairedFrom { host: host.clone() }))
+}

@@ -1,0 +1,116 @@
+//! Whether a disk has room for a new data replica, beside those on their way to it.
+
+use crate::ids::PartitionId;
+use crate::limits::DATA_NODE_RESERVED;
+use crate::model::{PartitionKind, PartitionStatus};
+use crate::plan::cluster::Cluster;
+use crate::wire::reply::Fault;
+use std::collections::BTreeMap;
+
+/// Bytes that moves have still to bring, by node and disk. Until its node has chosen the disk, a
+/// replica counts for each one.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Incoming(BTreeMap<(String, Option<String>), u64>);
+
+/// The bytes of a data partition, as last reported.
+pub fn size_of(cluster: &Cluster<'_>, id: PartitionId) -> u64 {
+    cluster.reports.data_partition(id).map_or(0, |reported| reported.used())
+}
+
+impl Incoming {
+    /// Of all moves but that of `except`.
+    pub fn of(cluster: &Cluster<'_>, except: Option<PartitionId>) -> Self {
+        let mut incoming = Self::default();
+        let moves = cluster.state.moves.values();
+        for mv in moves.filter(|mv| mv.kind == PartitionKind::Data && Some(mv.partition) != except)
+        {
+            let Some(to) = mv.unverified() else { continue };
+            let new = cluster.reports.data_partition(mv.partition).and_then(|it| it.replica(to));
+            let left =
+                size_of(cluster, mv.partition).saturating_sub(new.map_or(0, |it| it.contents.used));
+            let dp = cluster.state.data_partitions.get(&mv.partition);
+            incoming.add(to, dp.and_then(|dp| dp.disk_on(to)), left);
+        }
+        incoming
+    }
+
+    pub fn add(&mut self, node: &str, disk: Option<&str>, bytes: u64) {
+        let sum = self.0.entry((node.to_owned(), disk.map(str::to_owned))).or_default();
+        *sum = sum.saturating_add(bytes);
+    }
+
+    fn to(&self, node: &str, disk: &str) -> u64 {
+        let of = |disk| self.0.get(&(node.to_owned(), disk)).copied().unwrap_or_default();
+        of(None).saturating_add(of(Some(disk.to_owned())))
+    }
+
+    /// The disks of a node that must not take a replica of this size for lack of room.
+    ///
+    /// # Errors
+    /// No disk of it has room.
+    pub fn full_disks(
+        &self,
+        cluster: &Cluster<'_>,
+        node: &str,
+        bytes: u64,
+    ) -> Result<Vec<String>, Fault> {
+        let (report, record) = (cluster.data_node(node), cluster.state.data_node_by_addr(node));
+        let needed = bytes.saturating_add(DATA_NODE_RESERVED);
+        let is_open =
+            |path: &String| record.is_none_or(|it| !it.decommissioned_disks.contains(path));
+        let disks = report.disk_stats.iter().filter(|disk| is_open(&disk.disk_path));
+        let writable = disks.filter(|disk| disk.status == i64::from(PartitionStatus::READ_WRITE.0));
+        let free = |path: &str, available: u64| available.saturating_sub(self.to(node, path));
+        let free: Vec<(&str, u64)> = match report.disk_stats.is_empty() {
+            true => vec![("", free("", report.available))],
+            false => {
+                writable.map(|it| (&*it.disk_path, free(&it.disk_path, it.available))).collect()
+            }
+        };
+        let most =
+            free.iter().map(|(_, free)| *free).max().unwrap_or_default().min(report.available);
+        // A new leader knows nothing of a node yet.
+        if most <= needed && report.heard_at.is_some() {
+            return Err(Fault::internal(format!(
+                "no disk of {node} has room for the replica: it needs {} GiB with the reserve, and {} GiB are free beside replicas on their way",
+                needed.div_ceil(1 << 30),
+                most >> 30
+            )));
+        }
+        let full = free.into_iter().filter(|(path, free)| *free <= needed && !path.is_empty());
+        Ok(full.map(|(path, _)| path.to_owned()).collect())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::plan::world::{data_addr, data_heartbeat, World};
+    use crate::wire::report::DiskStat;
+
+    const GIB: u64 = 1 << 30;
+
+    #[test]
+    fn a_disk_needs_room_for_the_partition_and_for_all_on_its_way() {
+        let (mut world, node) = (World::one_zone(1), data_addr(1, 1));
+        let disk = |path: &str, gib: u64| DiskStat {
+            status: 2,
+            disk_path: path.into(),
+            available: gib * GIB,
+            ..DiskStat::default()
+        };
+        let mut heartbeat = data_heartbeat(1000, 0, &[]);
+        heartbeat.disk_stats = vec![disk("/a", 20), disk("/b", 260)].into();
+        world.hear_data(&node, heartbeat);
+        let full = |incoming: &Incoming, gib: u64| {
+            incoming.full_disks(&world.view(), &node, gib * GIB).ok()
+        };
+        let mut incoming = Incoming::default();
+        assert_eq!(full(&incoming, 9), Some(vec![]));
+        assert_eq!(full(&incoming, 120), Some(vec!["/a".to_owned()]));
+        incoming.add(&node, Some("/b"), 120 * GIB);
+        assert_eq!(full(&incoming, 120), Some(vec!["/a".to_owned()]));
+        incoming.add(&node, None, 10 * GIB);
+        assert_eq!(full(&incoming, 120), None);
+    }
+}
