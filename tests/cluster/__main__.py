@@ -69,6 +69,7 @@ def run_cases(root: Path, names: list[str]) -> int:
     for case in cases:
         try:
             play(run, case, aged)
+            cluster.require_alive()
             say(f"{case.name}: passed")
         except Exception as error:  # noqa: BLE001 - The other cases still run.
             say(f"{case.name}: FAILED: {describe(error)}")

@@ -213,6 +213,16 @@ def marker_through_raft(s: Scratch) -> Observations:
     yield "overwrite afterwards", bool(s.try_overwrite(NORMAL)), True
 
 
+def election(s: Scratch) -> Observations:
+    before = s.settle()
+    for replica in s.old[:2]:  # At least one of them does not lead.
+        replica.send(Op.TRY_TO_LEADER)
+        time.sleep(3)
+    yield "entries applied by elections", s.settle() - before, 0
+    s.first.remove_member(MARKER_PEER, force=False, repairing=False)
+    yield "the next entry skips an index", s.settle() - before > 1, True
+
+
 def repair_reads(s: Scratch) -> Observations:
     s.first.delete_range(TINY, 2 * PAGE, 2 * PAGE)
     for op in (Op.STREAM_FOLLOWER_READ, Op.EXTENT_REPAIR_READ):
@@ -260,6 +270,7 @@ SCRIPTS: dict[Callable[[Scratch], Observations], bool] = {
     copy_with_holes: True,
     forced_marker: True,
     marker_through_raft: False,
+    election: False,
     repair_reads: False,
     silent_fourth_member: False,
 }

@@ -2,6 +2,7 @@
 
 import json
 import subprocess
+import time
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -13,6 +14,8 @@ META_NODES = [f"127.0.0.{i}:17210" for i in range(11, 15)]
 DATA_NODES = [f"127.0.0.{i}:17310" for i in range(21, 26)]
 OWNER = "owner1"
 GIB = 1 << 30
+# A restarted master that cannot load its store or a snapshot exits within this time.
+MASTER_REJOINS_WITHIN_S = 5
 
 
 def ip(address: str) -> str:
@@ -53,7 +56,7 @@ class Cluster:
             self.start(address)
 
         def has_leader() -> str:
-            self._require_alive()
+            self.require_alive()
             return self.masters.leader()
 
         wait_for("a leading master", has_leader, 90)
@@ -61,12 +64,15 @@ class Cluster:
 
     def restore(self) -> None:
         """Starts every master and node that is down, and waits until all nodes are writable."""
+        is_master_down = not all(map(self._runs, MASTERS))
         for address in MASTERS + META_NODES + DATA_NODES:
-            if address not in self.running or self.running[address].poll() is not None:
+            if not self._runs(address):
                 self.start(address)
+        if is_master_down:
+            time.sleep(MASTER_REJOINS_WITHIN_S)
 
         def are_writable() -> bool:
-            self._require_alive()
+            self.require_alive()
             view = self.masters.get("/admin/getCluster")
             nodes = (view["MetaNodes"] or []) + (view["DataNodes"] or [])
             return sum(node["IsWritable"] for node in nodes) == len(META_NODES + DATA_NODES)
@@ -123,12 +129,16 @@ class Cluster:
         )
         return done.returncode, done.stdout + done.stderr
 
-    def _require_alive(self) -> None:
+    def require_alive(self) -> None:
+        """Fails if a master or node has exited without being killed."""
         for name in MASTERS + META_NODES + DATA_NODES:
             if name in self.running and (code := self.running[name].poll()) is not None:
                 logs = self.directory(name).rglob("output.log")
                 lines = [line for log in logs for line in log.read_text().splitlines()[-1:]]
                 raise Failure(f"{name} exited with {code}: {' '.join(lines)}")
+
+    def _runs(self, name: str) -> bool:
+        return name in self.running and self.running[name].poll() is None
 
     def _spawn(self, name: str, program: Path, config: Json) -> None:
         directory = self.directory(name)

@@ -37,3 +37,4 @@ def kill(run: Run, volume: Volume) -> None:
     misread = workload.wrong_blocks(everything=True)
     problems.check(not misread, f"{len(misread)} blocks were read wrongly")
     problems.conclude()
+    run.cluster.restore()

@@ -92,7 +92,7 @@ def _check_is_named(run: Run, command: str, words: list[object], problems: Probl
 
 
 def _findings(volume: Volume) -> list[Json]:
-    findings = volume.masters.get("/scrub/status")["Findings"] or []
+    findings = volume.masters.get("/scrub/status", format="json")["Findings"] or []
     return [finding for finding in findings if finding["VolName"] == volume.name]
 
 
