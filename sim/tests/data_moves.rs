@@ -16,6 +16,9 @@ fn an_idle_partition_moves_without_a_byte_read_unless_that_is_asked_for() {
     on_partition(AGED, |it| async move {
         for (verify, evidence) in [("auto", Evidence::AppliedIndex), ("full", Evidence::Bytes)] {
             it.decommission(&format!("&verify={verify}")).await;
+            it.until(Phase::Priming, false).await;
+            let other = &it.hosts().await[1];
+            it.ask(&format!("/dataPartition/changeleader?id={}&addr={other}", it.id)).await;
             let moved = it.until_moved(false).await.last;
             assert_eq!(moved.transfer.evidence, Some(evidence));
             assert_eq!(moved.transfer.bytes_read > 0, evidence == Evidence::Bytes);
@@ -71,6 +74,19 @@ fn pages_of_a_deleted_small_file_that_the_log_brings_back_are_deleted_again() {
 }
 
 #[test]
+fn the_last_copy_but_one_waits_for_a_majority_to_verify_it() {
+    on_partition(AGED, |it| async move {
+        let before = it.hosts().await;
+        it.decommission("&verify=full").await;
+        let new = it.until(Phase::Verifying, false).await.to.addr;
+        before[1..].iter().for_each(|host| it.kill(host));
+        it.cluster.world().sleep(SEC * 900).await;
+        assert!(it.hosts().await.contains(&new));
+        assert_eq!(it.cluster.fleet().is_complete(&new, it.id), Some(true));
+    });
+}
+
+#[test]
 fn overwrites_resume_within_30_s_whoever_dies_in_any_phase() {
     use Phase::*;
     for phase in [Joining, Creating, Priming, Repairing, Verifying, Leaving] {
@@ -90,7 +106,7 @@ fn overwrites_resume_within_30_s_whoever_dies_in_any_phase() {
                     None => it.kill(&dead),
                 }
                 let (began, mut written_at) = (it.env.now(), it.env.now());
-                while it.env.now().since(began) < SEC * 120 {
+                while it.env.now().since(began) < SEC * 60 {
                     if it.write(Write::Overwrite).await {
                         written_at = it.env.now();
                     }

@@ -75,6 +75,10 @@ fn a_move_without_a_node_to_go_to_tries_again_now_and_then() {
         let cluster = cluster(&world, 1, 4).await;
         let (leader, state) = cluster.ready_leader().expect("a master leads");
         let mp = state.meta_partitions.values().next().expect("the volume has some").clone();
+        // Only a dead replica leaves first, and must then be replaced.
+        let dead = cluster.fleet().addrs().iter().position(|addr| *addr == mp.hosts[0]);
+        cluster.kill_node(dead.expect("a node"), Crash::Power);
+        world.sleep(SEC * 60).await;
         cluster.fleet().mishap(None, Opcode::CREATE_META_PARTITION.0, Mishap::Refuse, 1_000);
         ask(
             &world,

@@ -155,6 +155,7 @@ fn example(input: &Input) -> Value {
             "addr" | "srcAddr" => "10.0.0.21:17310",
             "targetAddr" => "10.0.0.22:17310",
             "name" | "vol" | "volName" => "vol1",
+            "verify" => "full",
             "keywords" => "vol",
             "owner" | "user" => "user1",
             "disk" | "diskName" => "/data1",

@@ -28,8 +28,8 @@ mod scrub;
 mod thin;
 pub mod topology;
 pub mod users;
-pub mod version;
-mod volume;
+mod version;
+pub mod volume;
 pub mod volume_parts;
 
 pub use attribute::{Attribute, Place};

@@ -61,7 +61,7 @@ pub struct ScrubRun {
 }
 
 record! {
-    /// `~scrub`.
+    /// `~integrity`.
     pub struct Scrub {
         settings: ScrubSettings = "settings";
         /// Those under way and the last ones that have ended, oldest first.

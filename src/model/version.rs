@@ -4,7 +4,7 @@ use super::key::Key;
 use super::record::{record, JsonRecord};
 
 record! {
-    /// `~version`: rises when every master supports the new version, and never falls.
+    /// `~group#version`: rises when every master supports the new version, and never falls.
     pub struct GroupVersion {
         version: u32 = "version";
         /// Unix seconds at which it first reached [`GroupVersion::VERIFIED_MOVES`].

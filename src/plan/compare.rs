@@ -54,16 +54,24 @@ impl Suspects {
 }
 
 /// What a new replica has to hold: each extent that any of these replicas has, from one that has
-/// most of it. Among those the CRC that most share decides, then the order of the lists. `is_bad`
-/// names the extents of a host that are known to be damaged.
-pub fn wanted(lists: &[Vec<Extent>], is_bad: impl Fn(&Extent) -> bool) -> Vec<Extent> {
+/// most of it. Among those the CRC that most share decides. Where CRCs differ without a majority, the
+/// version on `leaving` is kept. Else the order of the lists decides. `is_bad` names the extents of a
+/// host that are known to be damaged.
+pub fn wanted(
+    lists: &[Vec<Extent>],
+    leaving: &str,
+    is_bad: impl Fn(&Extent) -> bool,
+) -> Vec<Extent> {
     let mut by_id: BTreeMap<u64, Vec<&Extent>> = BTreeMap::new();
     lists.iter().flatten().for_each(|extent| by_id.entry(extent.id).or_default().push(extent));
     let best = |all: Vec<&Extent>| {
         let votes =
             |it: &Extent| all.iter().filter(|other| it.crc != 0 && other.crc == it.crc).count();
+        let is_contested =
+            |it: &Extent| it.crc != 0 && all.iter().any(|other| ![0, it.crc].contains(&other.crc));
+        let would_be_lost = |it: &Extent| it.source == leaving && is_contested(it);
         // A CRC that only one has says nothing.
-        let rank = |it: &&&Extent| (!is_bad(it), it.bytes(), votes(it).max(1));
+        let rank = |it: &&&Extent| (!is_bad(it), it.bytes(), votes(it).max(1), would_be_lost(it));
         all.iter().rev().max_by_key(rank).map(|extent| (*extent).clone())
     };
     by_id.into_values().filter_map(best).filter(|extent| extent.bytes() > 0).collect()
@@ -100,7 +108,12 @@ mod tests {
             of("b", &[(1025, 9, 3), (1026, 9, 0), (1027, 9, 0), (1028, 9, 8), (1029, 9, 0)]),
             of("c", &[(1025, 9, 0), (1026, 9, 0), (1027, 9, 0), (1028, 9, 8), (1029, 9, 0)]),
         ];
-        let wanted = wanted(&lists, |it| it.id == 1029 && it.source == "a");
+        let differing =
+            [of("a", &[(1025, 9, 1), (1026, 9, 5)]), of("b", &[(1025, 9, 2), (1026, 9, 5)])];
+        let kept: Vec<_> =
+            wanted(&differing, "b", |_| false).into_iter().map(|it| it.source).collect();
+        assert_eq!(kept, ["b", "a"]);
+        let wanted = wanted(&lists, "", |it| it.id == 1029 && it.source == "a");
         let sources: Vec<_> = wanted.iter().map(|it| (it.id, it.source.as_str())).collect();
         assert_eq!(sources, [(1025, "a"), (1026, "b"), (1027, "b"), (1028, "b"), (1029, "b")]);
     }

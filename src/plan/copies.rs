@@ -54,8 +54,8 @@ pub fn hosts_for_clients(state: &State, dp: &DataPartition) -> Few<String> {
 pub fn refuses_appends(state: &State, id: PartitionId, wall_secs: i64) -> bool {
     let mv = state.moves.get(&(PartitionKind::Data, id));
     let is_unannounced = |past: &PastMove| {
-        (past.partition, past.ending) == (id, Ending::Done)
-            && matches!(past.last.task, Task::Add | Task::Replace)
+        past.partition == id
+            && (past.last.task, past.ending) != (Task::Relay, Ending::Done)
             && past.last.transfer.evidence.is_some()
             && !mutant!("appends resume before clients know the new replica")
     };

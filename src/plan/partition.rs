@@ -339,7 +339,7 @@ pub struct Findings {
     /// Another status or leader than at the last check.
     pub changed: Vec<PartitionId>,
     pub without_leader: Vec<PartitionId>,
-    /// The number of live replicas is not `ReplicaNum`.
+    /// The number of live replicas is not `ReplicaNum`, and no move explains it.
     pub wrong_live_number: Vec<PartitionId>,
     /// The number of hosts is not `ReplicaNum`.
     pub wrong_host_number: Vec<PartitionId>,
@@ -401,7 +401,9 @@ impl Findings {
             let lacks = wanted.saturating_sub(copies);
             self.troubled.push(Troubled { id, trouble, lacks, since });
         }
-        if seen.live + seen.unknown != wanted {
+        // A move adds its replica first.
+        let is_moved = || moment.state.moves.contains_key(&(P::KIND, id));
+        if living != wanted && !(living == wanted + 1 && is_moved()) {
             self.wrong_live_number.push(id);
         }
         if partition.hosts().len() != wanted {

@@ -102,7 +102,11 @@ fn piece(packet: &Packet, offset: u64, data: &[u8]) -> Packet {
 fn read(state: &mut State, addr: &str, packet: &Packet, _: &Value) -> Result<Vec<Packet>, Refusal> {
     let header = &packet.header;
     let (replica, part) = state.replica(addr, header.partition_id.0).ok_or(NO_PARTITION)?;
+    let was_closed = replica.closed.remove(&header.extent_id);
     let extent = replica.extent(header.extent_id).ok_or(NO_EXTENT)?;
+    if was_closed {
+        extent.reopen(header.extent_id);
+    }
     let start = header.extent_offset as u64;
     if !is_tiny(header.extent_id) && start > extent.size {
         return Err(MISMATCH);

@@ -230,6 +230,9 @@ pub(super) fn handle(
         }
         Opcode::DATA_PARTITION_TRY_TO_LEADER | Opcode::META_PARTITION_TRY_TO_LEADER => {
             state.leaders.insert((kind, header_pid), own_id);
+            if kind == Kind::Data && state.groups.contains_key(&header_pid) {
+                state.commit(addr, header_pid, Entry::Elected);
+            }
             ok("")
         }
         Opcode::NOTIFY_REPLICAS_TO_REPAIR
@@ -251,7 +254,9 @@ pub(super) fn handle(
             // that came late.
             let members =
                 state.members(kind, pid, own_id).unwrap_or_else(|| peers(&request["Peers"]));
-            if let Some((_, part)) = state.replica(addr, pid) {
+            let now = state.now;
+            if let Some((replica, part)) = state.replica(addr, pid) {
+                replica.reconnects_at = now + super::replica::RECONNECTS_AFTER;
                 part.hosts = Vec::deserialize(&request["Hosts"]).unwrap_or_default();
                 part.peers = members;
             }

@@ -20,6 +20,8 @@ const FIRST_CUT_AFTER: i64 = 600 * SECOND;
 const CUT_EVERY: i64 = 60 * SECOND;
 /// Entries that a cut leaves at least.
 const ENTRIES_RETAINED: u64 = 10;
+/// A replica that was reloaded hears from its leader after this time.
+pub const RECONNECTS_AFTER: i64 = SECOND / 4;
 /// The lowest number of a normal extent.
 pub const FIRST_EXTENT: u64 = 1_025;
 
@@ -36,6 +38,8 @@ pub enum Entry {
     Members(bool),
     /// The repairing flag alone. It does not count as applied.
     Repairing(bool),
+    /// The first entry of a leader. It does not count either.
+    Elected,
 }
 
 /// What the replicas of a partition have in common.
@@ -57,6 +61,9 @@ pub struct Replica {
     /// Index of the last entry that it has passed, and of the last one that counts as applied.
     passed: u64,
     pub applied: u64,
+    /// Index of the last entry in its own log, and when it gets more.
+    received: u64,
+    pub reconnects_at: i64,
     /// It was created to be repaired, and has applied no change of the members since.
     pub is_new: bool,
     /// When it next checks whether it may start raft; `None`: it does not wait for that.
@@ -66,6 +73,8 @@ pub struct Replica {
     pub is_paused: bool,
     /// Extents that take no write. An entry for one of them stops raft.
     pub locked: BTreeSet<u64>,
+    /// Extents that no client has read since it was opened. They keep the size that they had before.
+    pub closed: BTreeSet<u64>,
     /// How often it was opened. Copies in flight end with each time.
     pub opened: u32,
 }
@@ -116,11 +125,19 @@ impl Replica {
     }
 
     /// Applies what it has not passed yet, unless an entry stops its raft.
-    fn follow(&mut self, group: &Group, part: &mut Part) {
-        // The snapshot.
-        self.passed = self.passed.max(group.cut);
-        for entry in &group.entries[(self.passed - group.cut) as usize..] {
+    fn follow(&mut self, group: &Group, part: &mut Part, now: i64) {
+        if now >= self.reconnects_at {
+            self.received = group.last();
+            // The snapshot stands for all that the leader has applied.
+            if self.passed < group.cut {
+                self.passed = group.last();
+            }
+        }
+        let Some(done) = self.passed.checked_sub(group.cut) else { return };
+        let pending = self.received.saturating_sub(self.passed);
+        for entry in group.entries.iter().skip(done as usize).take(pending as usize) {
             match entry {
+                Entry::Elected => {}
                 Entry::Overwrite { extent, .. } if self.locked.contains(extent) => {
                     return part.is_stopped = true;
                 }
@@ -131,7 +148,7 @@ impl Replica {
                 Entry::Repairing(flag) => part.is_repairing = *flag,
             }
             self.passed += 1;
-            if !matches!(entry, Entry::Repairing(_)) {
+            if !matches!(entry, Entry::Repairing(_) | Entry::Elected) {
                 self.applied = self.passed;
             }
         }
@@ -183,7 +200,7 @@ impl State {
         let Some((replica, part)) = self.replica(addr, pid) else { return };
         replica.opened += 1;
         replica.locked.clear();
-        replica.extents.iter_mut().for_each(|(id, extent)| extent.reopen(*id));
+        replica.closed = replica.extents.keys().copied().collect();
         replica.starts_at = replica.is_new.then_some(now + START_CHECK_EVERY);
         (part.is_stopped, part.is_recovering) = (replica.is_new, replica.is_new);
         self.advance(pid);
@@ -227,7 +244,7 @@ impl State {
                 self.nodes.iter_mut().find(|node| node.view.addr == *addr).expect("a holder");
             let (replica, part) = (node.replicas.get_mut(&pid), node.view.parts.get_mut(&pid));
             if let Some((replica, part)) = replica.zip(part) {
-                replica.follow(&self.groups[&pid], part);
+                replica.follow(&self.groups[&pid], part, self.now);
             }
         }
         self.cut_log(pid, &holders);
@@ -265,12 +282,17 @@ impl State {
             return;
         }
         let is_up = self.node(&first).is_some_and(|node| node.view.up);
-        let wanted = self.replica(&first, pid).map(|(source, _)| source.bytes_up_to(u64::MAX));
+        let listed = |replica: &Replica| -> BTreeSet<u64> {
+            let all = replica.extents.iter();
+            let old = all.filter(|(id, it)| !is_tiny(**id) && it.appended + LISTED_AFTER < now);
+            old.map(|(id, _)| *id).collect()
+        };
+        let wanted =
+            self.replica(&first, pid).map(|(it, _)| (it.bytes_up_to(u64::MAX), listed(it)));
         let Some((replica, part)) = self.replica(addr, pid) else { return };
-        let is_listed =
-            |(id, it): (&u64, &Extent)| is_tiny(*id) || it.appended + LISTED_AFTER < now;
-        let is_complete = wanted.is_some_and(|wanted| replica.bytes_up_to(u64::MAX) >= wanted)
-            && replica.extents.iter().all(is_listed);
+        let is_complete = wanted.is_some_and(|(bytes, extents)| {
+            replica.bytes_up_to(u64::MAX) >= bytes && extents.is_subset(&listed(replica))
+        });
         if first == addr || (is_up && is_complete && !is_paused) {
             replica.is_new &= first == addr;
             (replica.starts_at, part.is_stopped) = (None, false);

@@ -38,7 +38,9 @@ pub fn are_complete(
 
 /// T7, for a move whose old replica was counted a moment ago, in a cluster without faults.
 pub fn old_one_stays(mv: &Move, counted: &[String]) -> Result<(), Violation> {
-    match mv.task.is_decommission() && !mv.raft_force && !counted.contains(&mv.from) {
+    // Nothing counts of a partition whose volume was deleted.
+    let has_left = !counted.is_empty() && !counted.contains(&mv.from);
+    match mv.task.is_decommission() && !mv.raft_force && has_left {
         true => Err(Violation::new(
             "T7",
             format!(

@@ -99,7 +99,8 @@ impl Injector {
                 return Verdict::Go;
             };
             let Some(point) = CrashPoint::of(point, place) else { return Verdict::Go };
-            if point == CrashPoint::BeforeTask {
+            // Followers compare replicas too. A scan only reads.
+            if point == CrashPoint::BeforeTask && crate::world::running_task() != "scan" {
                 watch.task_goes_out(&cluster, master);
             }
             let led = || {

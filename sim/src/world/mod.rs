@@ -24,6 +24,8 @@ pub mod trace;
 pub use hosts::{Crash, World};
 #[cfg(madsim)]
 pub use run::run;
+#[cfg(madsim)]
+pub use tasks::running_task;
 
 use clock::{ClockOf, HostClock};
 use entropy::Stream;

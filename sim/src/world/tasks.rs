@@ -6,11 +6,21 @@ use super::HostId;
 use cfs_master::env::{BoxFuture, TaskHandle, Tasks};
 use futures::FutureExt;
 use madsim::runtime::NodeHandle;
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::panic::{resume_unwind, AssertUnwindSafe};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
+
+thread_local! {
+    static RUNNING: Cell<&'static str> = const { Cell::new("") };
+}
+
+/// The name of the task that runs now.
+pub fn running_task() -> &'static str {
+    RUNNING.get()
+}
 
 /// What a task panics with that was made to. Any other panic ends the run.
 struct Struck;
@@ -73,7 +83,10 @@ impl TasksOf {
             if panics.strikes(host, name) {
                 resume_unwind(Box::new(Struck));
             }
-            cpu.run((host, thread), context, |context| future.poll_unpin(context))
+            let before = RUNNING.replace(name);
+            let polled = cpu.run((host, thread), context, |context| future.poll_unpin(context));
+            RUNNING.set(before);
+            polled
         });
         let task = async move {
             match AssertUnwindSafe(struck).catch_unwind().await {

@@ -49,7 +49,10 @@ impl OnPartition {
 
     pub async fn ask(&self, target: &str) -> Value {
         led(&self.cluster).await;
-        done(&self.cluster, &self.env, target).await
+        let joint = if target.contains('?') { '&' } else { '?' };
+        let has_text = ["/scrub", "/health", "/fsck"].iter().any(|it| target.starts_with(it));
+        let format = if has_text { format!("{joint}format=json") } else { String::new() };
+        done(&self.cluster, &self.env, &format!("{target}{format}")).await
     }
 
     pub async fn hosts(&self) -> Vec<String> {

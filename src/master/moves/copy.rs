@@ -124,9 +124,12 @@ async fn start_raft(target: Target<'_>) -> Result<Option<Baseline>, Fault> {
         return Err(why);
     }
     target.reload(false).await?;
-    let replays = target.applied().await? != before;
-    let baseline = target.mv.transfer.baseline.filter(|it| it.target_applied == before);
-    Ok(baseline.map(|it| Baseline { replays: it.replays || replays, ..it }))
+    let after = target.applied().await?;
+    // One that has replayed only a part of the log may skip the rest by a snapshot, and keep old blocks.
+    let holds =
+        |it: &Baseline| it.target_applied == before && [before, it.applied].contains(&after);
+    let baseline = target.mv.transfer.baseline.filter(holds);
+    Ok(baseline.map(|it| Baseline { replays: it.replays || after != before, ..it }))
 }
 
 #[cfg(test)]

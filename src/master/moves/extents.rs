@@ -13,6 +13,8 @@ use crate::wire::request::Extent;
 use bytes::Bytes;
 use std::collections::BTreeMap;
 
+const LISTINGS_MAX: u32 = 5;
+
 /// Extents numbered above `after`, up to `last`. Each number comes with the bytes of all up to it.
 struct Range {
     after: (u64, u64),
@@ -25,6 +27,20 @@ pub(crate) async fn extents(
     host: &str,
     id: PartitionId,
 ) -> Result<Vec<Extent>, CallError> {
+    for _ in 0..LISTINGS_MAX {
+        if let Some(extents) = list_once(master, host, id).await? {
+            return Ok(extents);
+        }
+    }
+    Err(unclear(host, "some are deleted during every listing"))
+}
+
+/// `None`: one was deleted meanwhile.
+async fn list_once(
+    master: &Master,
+    host: &str,
+    id: PartitionId,
+) -> Result<Option<Vec<Extent>>, CallError> {
     let mut extents = listed_extents(master, host, id).await?;
     let mut ranges = vec![Range { after: (0, 0), last: last_extent(master, host, id).await? }];
     let mut questions = 0;
@@ -34,7 +50,7 @@ pub(crate) async fn extents(
         }
         let listed = sum(extents.range(after.0 + 1..=last.0).map(|(_, extent)| extent.bytes()));
         let Some(missing) = last.1.checked_sub(after.1.saturating_add(listed)) else {
-            return Err(unclear(host, "it loses extents"));
+            return Ok(None);
         };
         if missing == 0 {
             continue;
@@ -64,7 +80,7 @@ pub(crate) async fn extents(
         let middle = (number, bytes_up_to(master, host, id, number).await?);
         ranges.extend([Range { after, last: middle }, Range { after: middle, last }]);
     }
-    Ok(extents.into_values().collect())
+    Ok(Some(extents.into_values().collect()))
 }
 
 async fn listed_extents(

@@ -49,6 +49,11 @@ pub(super) async fn prime(target: Target<'_>) -> Result<Reached, Fault> {
     if is_ordinary(target).await {
         return Ok(Reached::RaftRuns);
     }
+    let (_, joined) = replicas.applied_range(from).await?;
+    // The entry of a new raft leader does not count as applied: only a marker shows where the log ends.
+    if target.has_all_hosts() && !is_alone {
+        replicas.pass_markers(from).await?;
+    }
     // The sources must have all that the snapshot stands for.
     let (_, applied) = replicas.applied_range(from).await?;
     if !replicas.reach(from, applied).await? {
@@ -76,7 +81,7 @@ pub(super) async fn prime(target: Target<'_>) -> Result<Reached, Fault> {
         applied,
         target_applied: target.applied().await?,
         target_started,
-        replays: !needs_snapshot && !is_alone && applied > FIRST_JOINING,
+        replays: !needs_snapshot && !is_alone && joined > FIRST_JOINING,
     };
     Ok(Reached::Primed(Some(baseline).filter(|_| is_empty && target.has_all_hosts())))
 }

@@ -124,7 +124,13 @@ impl<'a> Target<'a> {
             findings
                 .any(|it| it.certain && it.extent == extent.id && it.nodes.contains(&extent.source))
         };
-        Ok(wanted(&lists, is_bad))
+        let wanted = wanted(&lists, &mv.from, is_bad);
+        match wanted.iter().find(|extent| is_bad(extent)) {
+            Some(Extent { id, source, .. }) => Err(Fault::internal(format!(
+                "extent {id} is damaged on {source}, and no other replica that has it is up"
+            ))),
+            None => Ok(wanted),
+        }
     }
 
     /// Bytes that it has of the extents numbered from `first` to `last`.

@@ -16,6 +16,8 @@ use super::{
 };
 use crate::model::{DataPartition, DecommissionStatus, Ending, Move, PartitionKind, Phase, Task};
 use crate::plan::copies::{is_complete, VIEWS_RENEWED_SECS};
+use crate::plan::life::Life;
+use crate::plan::partition::life;
 use crate::plan::volume::may_be_removed;
 use crate::wire::reply::{fault, Fault};
 use std::time::Duration;
@@ -43,6 +45,15 @@ impl Movable for DataPartition {
             mv.task == Task::Replace && view.partition.is_some_and(|dp| !dp.has_host(&mv.from));
         AfterAnswer::Change(match (ask, answer) {
             (Ask::RemoveMember { .. }, Answer::No(why)) if !may_have_left => failed(view, why),
+            (Ask::RemoveMember { .. }, Answer::No(why)) if is_blocked(view) => {
+                let why = format!(
+                    "{} cannot leave while the other old host is down: delete the replica of that \
+                     one, and then its own: {why}",
+                    mv.from
+                );
+                let why = Some(Fault::internal(why));
+                MoveChange::Finish { ending: Ending::Failed, why, confirmed: false }
+            }
             (Ask::AddMember { .. }, Answer::No(why))
                 if doubt || !lacks_its_source || view.memory.asked >= JOIN_TRIES =>
             {
@@ -144,12 +155,18 @@ fn leaving(view: &View<'_>, dp: &DataPartition) -> Next {
     if let Some(wait) = view.not_yet() {
         return wait;
     }
-    if is_relieved(mv) && mv.unverified().is_some() && dp.has_host(&mv.from) {
-        // A master of version 2 came so far without verification. Its request may still be executed.
+    let is_lost = life(cluster, dp, &mv.to.addr) == Life::Dead;
+    if is_relieved(mv) && (is_lost || mv.unverified().is_some()) && dp.has_host(&mv.from) {
+        // The new replica has died, or a master of version 2 came so far without verification. An
+        // earlier request may still be executed.
         let since = view.memory.since.unwrap_or_default();
         match allowed::is_member(cluster, dp, &mv.from, since) {
             Some(false) => {}
+            Some(true) if view.is_settled() && is_lost => return lost(view),
             Some(true) if view.is_settled() => return doubted(view),
+            _ if is_lost => {
+                return wait(format!("{} is down: {} stays unless it is back", mv.to.addr, mv.from))
+            }
             _ => return wait(format!("an earlier leader may have asked to remove {}", mv.from)),
         }
     } else if mv.task == Task::Replace
@@ -227,6 +244,24 @@ fn not_joined(view: &View<'_>, why: Fault) -> MoveChange {
     }
 }
 
+/// Gives up a verified replica that has died before the old one has left.
+fn lost(view: &View<'_>) -> Next {
+    let why = Fault::internal(format!("New replica {} is unavailable", view.mv.to.addr));
+    Next::Change(view.give_up(why))
+}
+
+/// Nodes let no member leave a group of three while another one is down. After some time the move ends
+/// with all three, so that the dead one can be removed.
+fn is_blocked(view: &View<'_>) -> bool {
+    let ((live, all), mv) = (view.old_hosts(), view.mv);
+    (mv.phase, all) == (Phase::Leaving, 2)
+        && is_relieved(mv)
+        && mv.unverified().is_none()
+        && live == [mv.from.as_str()]
+        && !view.memory.in_doubt
+        && view.lasted() >= LATE_MAX + BACK_WITHIN
+}
+
 /// Verifies a replica that a master of version 2 took for complete.
 fn doubted(view: &View<'_>) -> Next {
     match view.cluster.state.verifies() {
@@ -243,6 +278,11 @@ fn electing(view: &View<'_>, dp: &DataPartition) -> Next {
         return doubted(view);
     }
     let (live, all) = view.old_hosts();
+    // A single old replica has no majority beside a dead new one.
+    if all == 1 && !live.is_empty() && life(cluster, dp, &mv.to.addr) == Life::Dead {
+        return lost(view);
+    }
+    let is_spare = live.len() * 2 > all;
     let left = secs_left(mv.since, VIEWS_RENEWED_SECS, cluster.wall_secs);
     if all == 1 && !live.is_empty() && left > 0 {
         return wait(format!(
@@ -256,7 +296,7 @@ fn electing(view: &View<'_>, dp: &DataPartition) -> Next {
     match (view.leader(), heir, memory.asked_at) {
         (Some(leader), Some(on), None) if leader == mv.from => Next::Ask(Ask::Lead { on }),
         (Some(_), ..) => Next::Change(MoveChange::Elected),
-        _ if memory.asked >= ELECTIONS_MAX => Next::Change(MoveChange::Retract {
+        _ if memory.asked >= ELECTIONS_MAX && is_spare => Next::Change(MoveChange::Retract {
             why: Fault::internal(format!(
                 "wait leader selection  new addr {}  timeout",
                 mv.to.addr

@@ -667,6 +667,32 @@ fn moves_of_version_2_store_nothing_new_and_are_verified_when_the_version_rises(
     }
 }
 
+#[test]
+fn the_old_replica_stays_when_the_verified_one_dies() {
+    let mut stage = Stage::moved_up_to(Phase::Leaving);
+    let new = stage.mv.as_ref().unwrap().to.addr.clone();
+    stage.outwait_late_requests(&[new].into());
+    assert!(matches!(stage.well(), Next::Change(MoveChange::Reject { .. })));
+    stage.well();
+    assert_eq!(stage.hosts(), nodes(&[1, 2, 3]));
+}
+
+#[test]
+fn a_move_of_one_of_two_replicas_ends_with_both_copies_when_the_other_host_dies() {
+    let mut stage = Stage::new(2).ask_for(Task::Relay, Phase::Waiting, &node(1), "");
+    while stage.phase() != Some(Phase::Leaving) {
+        stage.well();
+        stage.pass(6);
+        stage.hear();
+    }
+    for _ in 0..2 {
+        stage.outwait_late_requests(&nodes(&[2]));
+    }
+    stage.step(no(), false);
+    assert_eq!((stage.ending, stage.hosts().len()), (Some(Ending::Failed), 3));
+    assert!(!stage.record.is_recover);
+}
+
 proptest! {
     /// At most one healthy replica is missing at any time, and every one is known. In the end
     /// hosts, members and replicas are the same nodes, as many as wanted.
@@ -675,7 +701,10 @@ proptest! {
         let task = if replicas == 3 { Task::Replace } else { Task::Relay };
         let mut stage = Stage::new(replicas).ask_for(task, Phase::Waiting, &node(1), "");
         stage.survive(&events, replicas);
-        prop_assert_eq!(stage.record.hosts.len(), usize::from(replicas), "{:?}", stage.ending);
+        let error = &stage.record.decommission_error_message;
+        let is_blocked = replicas == 2 && error.contains("while the other old host is down");
+        let wanted = usize::from(replicas) + usize::from(is_blocked);
+        prop_assert_eq!(stage.record.hosts.len(), wanted, "{:?}", stage.ending);
     }
 
     /// The same for adding and deleting a replica on request.

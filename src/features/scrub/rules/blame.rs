@@ -57,15 +57,14 @@ fn are_independent(state: &State, dp: &DataPartition, most: &[String], others: &
             == (PartitionKind::Data, dp.partition_id, Ending::Done)
             && most.contains(&past.last.to.addr)
     });
-    if copies.filter(|past| !others.contains(&past.last.repaired_from)).count() + 1 >= most.len() {
+    // A copy can have each extent from another host.
+    if copies.count() + 1 >= most.len() {
         return false;
     }
     let knows_all_moves = state.past_moves.len() < limits::moves_remembered()
         && state.version.as_ref().is_some_and(|it| dp.partition_id.0 > it.last_data_partition);
-    // Peers are in the order of their age, and moves copy from the oldest: only it and the youngest can
-    // be source and copy without the third one being a copy too.
-    let ends = [dp.peers.iter().next(), dp.peers.iter().last()];
-    knows_all_moves || ends.iter().flatten().any(|peer| others.contains(&peer.addr))
+    // Peers are in the order of their age. Had the older ones been damaged, the youngest would be too.
+    knows_all_moves || dp.peers.iter().last().is_some_and(|peer| others.contains(&peer.addr))
 }
 
 #[cfg(test)]
@@ -101,13 +100,14 @@ mod tests {
         // Another master may have moved it.
         world.put(GroupVersion { version: 3, last_data_partition: 7, ..GroupVersion::default() });
         assert_eq!(blame(&world, &dp, &[&[1, 3], &[2]], &[]), (nodes(&[2]), false));
+        assert_eq!(blame(&world, &dp, &[&[1], &[2, 3]], &[]), (nodes(&[1]), false));
         assert_eq!(blame(&world, &dp, &[&[1, 2], &[3]], &[]), (nodes(&[3]), true));
-        // We have copied the second from the first.
+        // The second is a copy of ours: mostly of the first, perhaps in part of the third.
         let to = Peer { addr: data_addr(1, 2), ..Peer::default() };
         let last = Move { to, repaired_from: data_addr(1, 1), ..Move::default() };
         world.put(PastMove { number: 1, partition: dp.partition_id, last, ..PastMove::default() });
         assert_eq!(blame(&world, &dp, &[&[1, 2], &[3]], &[]), (nodes(&[3]), false));
-        assert_eq!(blame(&world, &dp, &[&[1], &[2, 3]], &[]), (nodes(&[1]), true));
+        assert_eq!(blame(&world, &dp, &[&[1], &[2, 3]], &[]), (nodes(&[1]), false));
     }
 
     #[test]

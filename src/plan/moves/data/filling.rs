@@ -32,7 +32,7 @@ pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Next {
     let (mv, cluster) = (view.mv, &view.cluster);
     let to = mv.to.addr.as_str();
     let give_up = |why: String| Next::Change(view.give_up(Fault::internal(why)));
-    let (from, all) = view.old_hosts();
+    let (mut from, all) = view.old_hosts();
     if all == 0 {
         // A v3.5.3 master has removed the old replica. Nothing is left to compare this one with.
         return finish(Ending::Done, None);
@@ -69,11 +69,16 @@ pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Next {
         Phase::Repairing => cluster.state.settings.effective_dp_repair_time_out(),
         _ => cluster.rules.data_replica_timeout,
     };
-    if let Some(why) = view.failing_for(patience) {
+    // Without a majority it cannot be verified, and may be one of the last two copies.
+    let is_spare = mv.phase != Phase::Verifying || from.len() * 2 > all;
+    if let Some(why) = view.failing_for(patience).filter(|_| is_spare) {
         return give_up(format!("Decommission target node {to} repair timeout: {why}"));
     }
-    let Some(first) = from.first() else {
-        return wait("no old replica is up: start their nodes");
+    let is_damaged =
+        |host: &String| !is_complete(cluster.state, (PartitionKind::Data, dp.partition_id), host);
+    from.sort_by_key(is_damaged);
+    let Some(first) = from.first().filter(|host| !is_damaged(host) || from.len() == all) else {
+        return wait("no complete old replica is up: start their nodes");
     };
     if let Some(next) = view.resting().map(Next::Wait).or_else(|| other_source(view, dp)) {
         return next;

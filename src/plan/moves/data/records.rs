@@ -25,7 +25,10 @@ pub(super) fn change(
         MoveChange::Left => {
             take_off(dp, &mv.from);
             dp.offline_peer_id = 0;
-            effect.left = Some(leftover(mv, &mv.from, stamp.in_doubt, stamp));
+            let mut left = leftover(mv, &mv.from, stamp.in_doubt, stamp);
+            // Removed by a master of version 2, without verification: its node keeps a backup.
+            left.force |= is_relieved(mv) && mv.unverified().is_some();
+            effect.left = Some(left);
             match mv.task {
                 Task::Replace if !mv.to.addr.is_empty() => {
                     advance(mv, Phase::Joining);
@@ -319,6 +322,8 @@ fn end(mv: &mut Move, dp: &mut DataPartition, ending: Ending, why: Option<&Fault
         }
         (_, Ending::Failed) => {
             let why = why.cloned().unwrap_or_else(|| Fault::internal("failed"));
+            // A verified replica stays.
+            dp.is_recover &= mv.transfer.evidence.is_none();
             fail(mv, dp, &why, "failed", stamp);
         }
         _ => {

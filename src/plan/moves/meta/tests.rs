@@ -3,9 +3,9 @@
 
 use super::allowed;
 use crate::ids::NodeId;
-use crate::model::{EmptyNode, Ending, MetaPartition, Phase, Task};
+use crate::model::{EmptyNode, Ending, GroupVersion, MetaPartition, Phase, Task};
 use crate::plan::cluster::Cluster;
-use crate::plan::moves::stage::{events, no, unknown, Stage, Staged, ID};
+use crate::plan::moves::stage::{events, flawed, no, unknown, Stage, Staged, ID};
 use crate::plan::moves::{Ask, MoveChange, Next};
 use crate::plan::world::{meta_addr, meta_heartbeat, meta_report, World};
 use crate::wire::peer::Peer;
@@ -29,8 +29,10 @@ impl Staged for MetaPartition {
         node(i)
     }
 
-    fn asked(&mut self, _: Task, from: NodeId) {
-        self.offline_peer_id = from.0;
+    fn asked(&mut self, task: Task, from: NodeId) {
+        if task != Task::Relay {
+            self.offline_peer_id = from.0;
+        }
     }
 
     fn hear(stage: &mut Stage<Self>, addr: &str, leads: bool) {
@@ -75,18 +77,53 @@ impl Stage<MetaPartition> {
     /// A partition with three replicas on the first of six nodes.
     fn new() -> Self {
         let mut world = World::one_zone(6);
+        world.put(GroupVersion { version: 3, ..GroupVersion::default() });
         let volume = world.volume(8);
         let mp = world.meta_partition(&volume, ID.0, 0, 100_000);
         Self::of(world, mp, 3)
     }
 
+    fn relay(from: u64, to: u64) -> Self {
+        Self::new().ask_for(Task::Relay, Phase::Joining, &node(from), &node(to))
+    }
+
+    /// The order for a dead replica, and of the moves that version 2 has stored.
     fn replace(from: u64, to: u64) -> Self {
         Self::new().ask_for(Task::Replace, Phase::Leaving, &node(from), &node(to))
     }
 }
 
 #[test]
-fn the_old_replica_leaves_before_the_new_one_joins_as_in_v3_5_3() {
+fn the_old_replica_leaves_when_the_new_one_is_verified() {
+    let mut stage = Stage::relay(2, 4);
+    assert!(matches!(stage.well(), Next::Ask(Ask::AddMember { .. })));
+    assert!(matches!(stage.well(), Next::Ask(Ask::Create { .. })));
+    stage.hear();
+    assert!(matches!(stage.well(), Next::Ask(Ask::Verify { from }) if from.len() == 3));
+    assert_eq!(stage.hosts(), nodes(&[1, 2, 3, 4]));
+    assert!(
+        matches!(stage.well(), Next::Ask(Ask::RemoveMember { peer, .. }) if peer.addr == node(2))
+    );
+    stage.rest(3);
+    assert_eq!((stage.ending, stage.hosts()), (Some(Ending::Done), nodes(&[1, 3, 4])));
+}
+
+#[test]
+fn a_replica_that_is_not_verified_is_taken_back_and_the_old_one_stays() {
+    let mut stage = Stage::relay(2, 4);
+    stage.well();
+    stage.well();
+    stage.hear();
+    assert!(matches!(stage.step(flawed(), true), Next::Ask(Ask::Verify { .. })));
+    stage.well();
+    assert_eq!((stage.ending, stage.hosts()), (None, nodes(&[1, 2, 3])));
+    stage.rest(3);
+    assert_eq!(stage.ending, Some(Ending::Done));
+    assert!(!stage.hosts().contains(&node(2)));
+}
+
+#[test]
+fn a_replica_that_leaves_first_is_followed_by_the_new_one_as_in_v3_5_3() {
     let mut stage = Stage::replace(2, 4);
     assert!(
         matches!(stage.well(), Next::Ask(Ask::RemoveMember { via, peer, .. }) if via == [node(1)] && peer.addr == node(2))
@@ -104,7 +141,6 @@ fn the_old_replica_leaves_before_the_new_one_joins_as_in_v3_5_3() {
     );
     assert!(matches!(stage.well(), Next::Ask(Ask::Create { on, .. }) if on == node(4)));
     assert!(stage.record.is_recover);
-    assert!(matches!(stage.well(), Next::Wait(_)), "it has not reported");
     stage.rest(3);
     assert_eq!(
         (stage.ending, stage.hosts(), stage.record.is_recover),
@@ -200,7 +236,7 @@ fn the_next_leader_asks_whether_a_replica_was_created_and_believes_no_report() {
         stage.well();
         stage.well();
         if executed {
-            stage.execute(&Ask::Create { on: node(4), joins_first: false });
+            stage.execute(&Ask::Create { on: node(4) });
         }
         stage.new_leader();
         // An answer to a heartbeat that was under way since the node had an earlier replica.
@@ -305,8 +341,8 @@ proptest! {
     /// Two old replicas and a majority of the raft group always stay, no replica is created twice,
     /// and every one is known. In the end hosts, members and replicas are the same three nodes.
     #[test]
-    fn whatever_happens_a_migration_loses_nothing(events in events()) {
-        let mut stage = Stage::replace(1, 4);
+    fn whatever_happens_a_migration_loses_nothing(old_first in any::<bool>(), events in events()) {
+        let mut stage = if old_first { Stage::replace(1, 4) } else { Stage::relay(1, 4) };
         stage.survive(&events, 3);
         prop_assert_eq!(stage.record.hosts.len(), 3, "{:?}", stage.ending);
     }
