@@ -39,6 +39,24 @@ fn under_overwrites_the_first_attempt_succeeds_whether_or_not_the_log_was_cut() 
 }
 
 #[test]
+fn clients_are_told_of_the_new_replica_when_it_is_verified() {
+    on_partition(AGED, |it| async move {
+        let told = || async {
+            let view = it.ask("/client/partitions?name=vol1").await;
+            let mut all = view["DataPartitions"].as_array().unwrap().iter();
+            all.find(|dp| dp["PartitionID"] == it.id).unwrap()["Hosts"].to_string()
+        };
+        it.decommission("").await;
+        let new = it.until(Phase::Priming, false).await.to.addr;
+        it.cluster.world().sleep(SEC * 6).await;
+        assert!(it.hosts().await.contains(&new) && !told().await.contains(&new));
+        it.until_moved(false).await;
+        it.cluster.world().sleep(SEC * 6).await;
+        assert!(told().await.contains(&new));
+    });
+}
+
+#[test]
 fn a_copy_that_differs_is_taken_back_and_made_again() {
     on_partition(AGED, |it| async move {
         let before = it.hosts().await;

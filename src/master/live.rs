@@ -57,6 +57,8 @@ pub struct Live {
     pub old_masters: Vec<String>,
     /// Moves of replicas as this leader carries them out.
     pub moves: MoveTracker,
+    /// When this leader last saw data partitions gain a replica.
+    pub gaining: BTreeMap<PartitionId, Mono>,
     /// What is being done with empty meta partitions.
     pub cleanings: Cleanings,
     /// Partitions whose record and raft group name different hosts.

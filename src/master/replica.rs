@@ -4,7 +4,7 @@ use super::moves::ask::ask_each;
 use super::Master;
 use crate::ids::{NodeId, PartitionId};
 use crate::nodes::CallError;
-use crate::plan::copies::refuses_appends;
+use crate::plan::copies::{gained_replica_at, gains_replica, VIEWS_RENEWED_SECS};
 use crate::plan::moves::Answer;
 use crate::wire::opcode::Opcode;
 use crate::wire::packet::Packet;
@@ -125,8 +125,25 @@ impl Replicas<'_> {
         master.call(host, opcode, subject, request).await.into()
     }
 
-    /// What their repairing flag has to be now. Every change of members sets it.
+    /// What their repairing flag has to be now: set while a replica is added, and until all clients
+    /// know it. Every change of members sets the flag. A wall clock that jumps must neither cut that
+    /// time short nor stretch it for long.
     pub fn refuse_appends(&self) -> bool {
-        refuses_appends(&self.master.state(), self.id, self.master.env.wall().secs())
+        let (Self { master, id }, state) = (*self, self.master.state());
+        let (now, renewal) =
+            (master.env.now(), Duration::from_secs(VIEWS_RENEWED_SECS.unsigned_abs()));
+        let mut live = master.live();
+        live.gaining.retain(|_, seen| now.since(*seen) <= renewal);
+        if gains_replica(&state, id) {
+            live.gaining.insert(id, now);
+            return true;
+        }
+        let Some(gained_at) = gained_replica_at(&state, id) else { return false };
+        let reported = live.reports.data_partition(id);
+        let is_flagged =
+            reported.is_some_and(|it| it.replicas.iter().any(|r| r.contents.is_repairing));
+        gained_at.abs_diff(master.env.wall().secs()) <= renewal.as_secs()
+            || live.gaining.contains_key(&id)
+            || (is_flagged && live.reports.age(now.0) <= renewal)
     }
 }

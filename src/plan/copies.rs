@@ -47,25 +47,29 @@ pub fn hosts_for_clients(state: &State, dp: &DataPartition) -> Few<String> {
     hosts
 }
 
-/// Must the replicas refuse appends and deletions? These go to the hosts that their sender knows,
-/// past raft, so they would miss a new replica: during a move, and after it until all senders know
-/// the new host. A move whose old replica leaves last needs no such wait, because that replica
-/// goes on refusing them.
-pub fn refuses_appends(state: &State, id: PartitionId, wall_secs: i64) -> bool {
+/// A move adds a replica. Appends and deletions go to the hosts that their sender knows, past raft,
+/// so they would miss it.
+pub fn gains_replica(state: &State, id: PartitionId) -> bool {
     let mv = state.moves.get(&(PartitionKind::Data, id));
-    let is_unannounced = |past: &PastMove| {
-        past.partition == id
-            && (past.last.task, past.ending) != (Task::Relay, Ending::Done)
-            && past.last.transfer.evidence.is_some()
-            && !mutant!("appends resume before clients know the new replica")
-    };
     mv.is_some_and(|mv| mv.task.adds() && mv.phase != Phase::Waiting && !mv.restores())
-        || ended_within(state, VIEWS_RENEWED_SECS, wall_secs).any(is_unannounced)
+}
+
+/// When the last move that gave the partition a replica ended, unix seconds. Moves whose old replica
+/// left last do not count: that one goes on refusing senders that do not know the new host.
+pub fn gained_replica_at(state: &State, id: PartitionId) -> Option<i64> {
+    let has_gained = |past: &&PastMove| {
+        (past.kind, past.partition) == (PartitionKind::Data, id)
+            && past.last.transfer.evidence.is_some()
+    };
+    let past = state.past_moves.values().rev().map(|past| &**past).filter(has_gained);
+    let mut unannounced =
+        past.filter(|past| (past.last.task, past.ending) != (Task::Relay, Ending::Done));
+    Some(unannounced.next()?.ended)
+        .filter(|_| !mutant!("appends resume before clients know the new replica"))
 }
 
 /// Moves of data replicas that ended at most so many seconds ago.
 pub fn ended_within(state: &State, secs: i64, wall_secs: i64) -> impl Iterator<Item = &PastMove> {
-    // A wall clock that was set back must not stop appends for as long.
     let is_recent = move |past: &&PastMove| {
         past.kind == PartitionKind::Data && past.ended.abs_diff(wall_secs) <= secs.unsigned_abs()
     };

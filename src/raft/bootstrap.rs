@@ -197,6 +197,7 @@ mod tests {
 
     fn fresh(id: u64, applied: u64) -> HelloReply {
         HelloReply {
+            version: None,
             id,
             incarnation: 100 + id,
             same_peers: true,

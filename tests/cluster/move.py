@@ -6,7 +6,8 @@ from .api import Json
 from .verdict import Problems, Unavailable, say, wait_for
 from .volume import Volume
 
-MOVE_S_MAX = 420
+# A dead target is given up after 300 s, and the next attempt begins 300 s later.
+MOVE_S_MAX = 720
 
 
 def history(volume: Volume) -> list[Json]:

@@ -266,14 +266,17 @@ pub fn names_it(text: &str, name: &str) -> bool {
 /// The fields of a reply that say something else than those of the same name in the record.
 fn differences(kind: Kind, record: &Map<String, Value>, shown: &Value) -> Vec<String> {
     let fields = shown.as_object().into_iter().flatten();
+    // Clients are not told of the newest host before it is verified.
+    let is_for_clients = kind == Kind::DataPartition && shown.get("Epoch").is_some();
     let differs = |(name, said): (&String, &Value)| {
         let name = if name == "Members" { "Hosts" } else { name };
         let stored = record.get(name).filter(|_| !kind.computed().contains(&name))?;
         let is_same = match (stored, said) {
             // Stored as one text.
             (Value::String(hosts), Value::Array(shown)) => {
-                let shown: Vec<String> = shown.iter().map(text).collect();
-                shown.join("_") == *hosts
+                let shown = shown.iter().map(text).collect::<Vec<_>>().join("_");
+                let old = hosts.rsplit_once('_').filter(|_| is_for_clients).map(|(old, _)| old);
+                shown == *hosts || Some(shown.as_str()) == old
             }
             _ => stored == said,
         };

@@ -76,6 +76,7 @@ pub mod variants;
 mod watch;
 pub mod workload;
 mod worst;
+#[cfg(madsim)]
 mod writer;
 
 #[cfg(madsim)]

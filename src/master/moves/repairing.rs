@@ -66,15 +66,16 @@ async fn clear_reported(
     term: Term,
     ids: impl Iterator<Item = PartitionId> + Send,
 ) {
-    let flagged: Vec<PartitionId> = {
+    let mut flagged: Vec<PartitionId> = {
         let reports = master.reports();
         let is_flagged = |id: &PartitionId| {
             reports
                 .data_partition(*id)
                 .is_some_and(|it| it.replicas.iter().any(|r| r.contents.is_repairing))
         };
-        ids.filter(|id| is_flagged(id) && !Replicas { master, id: *id }.refuse_appends()).collect()
+        ids.filter(is_flagged).collect()
     };
+    flagged.retain(|id| !Replicas { master, id: *id }.refuse_appends());
     if flagged.is_empty() || !still_leads(master, term).await {
         return;
     }

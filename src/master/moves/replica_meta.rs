@@ -39,7 +39,7 @@ pub(crate) async fn repair_replica_meta(master: &Master, term: Term) {
     master.moves.tell();
 }
 
-/// Has raft members removed that some replicas still count, but neither leader nor record. Such a
+/// Has raft members removed that some replicas still count, but not the others nor the record. Such a
 /// replica was down when the others removed the member by force.
 pub(crate) async fn remove_forgotten_members(master: &Master, term: Term) {
     let found: Vec<_> = {

@@ -122,19 +122,18 @@ fn counted_alone<'a>(
     others.filter(|host| counts(cluster, dp, host, addr) == Some(true)).collect()
 }
 
-/// A raft member that some replica counts, but neither the leader nor the record.
+/// A raft member that is no host, and that only some live replicas count. The leader can be one of them.
 pub fn forgotten_member(cluster: &Cluster<'_>, dp: &DataPartition) -> Option<String> {
     let reported = cluster.reports.data_partition(dp.partition_id)?;
     if !reported.replicas.iter().any(|replica| replica.local_peers.differ_from(&dp.peers)) {
         return None;
     }
-    let leader = leader(cluster, dp)?;
+    leader(cluster, dp)?;
+    let live = live_hosts(cluster, dp);
+    let says = |addr: &str, is| live.iter().any(|host| counts(cluster, dp, host, addr) == Some(is));
     let others = reported.replicas.iter().filter_map(|replica| replica.local_peers.list(&dp.peers));
     let strays = others.flatten().filter(|peer| !dp.has_host(&peer.addr));
-    strays
-        .map(|peer| &peer.addr)
-        .find(|addr| !counted_alone(cluster, dp, addr, &leader).is_empty())
-        .cloned()
+    strays.map(|peer| &peer.addr).find(|addr| says(addr, true) && says(addr, false)).cloned()
 }
 
 /// Do most raft members have a replica without `addr`? A late request may have added a member that
@@ -360,7 +359,13 @@ mod tests {
                 vec![node(3)],
                 true,
             ),
-            ([&[1, 2, 3, 4], &[1, 2, 3], &[1, 2, 3, 4]], None, Some(true), vec![node(1)], false),
+            (
+                [&[1, 2, 3, 4], &[1, 2, 3], &[1, 2, 3, 4]],
+                Some(node(4)),
+                Some(true),
+                vec![node(1)],
+                false,
+            ),
         ];
         for (members, forgotten, is_one, via, by_force) in cases {
             let (world, dp) = told(members);

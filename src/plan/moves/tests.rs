@@ -3,7 +3,7 @@
 
 use super::allowed::{expelled_by, is_member};
 use super::stage::{done, events, flawed, no, unknown, Event, Stage, Staged, ID};
-use super::{Answer, Ask, MoveChange, Next, LATE_MAX, PATIENCE_SECS};
+use super::{Answer, Ask, MoveChange, Next, PATIENCE_SECS};
 use crate::ids::{NodeId, VolumeId};
 use crate::model::{
     DataPartition, DecommissionStatus, Ending, GroupVersion, PartitionStatus, Phase, ReplicaDisk,

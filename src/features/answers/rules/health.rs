@@ -480,7 +480,7 @@ mod tests {
         let mut ages = |secs, differs: bool| {
             let clocks = differs.then(|| ("a:1".to_owned(), -90)).into_iter().collect();
             let mut health =
-                of(&world.view(), &Found::new(), &Masters { clocks, silent: Vec::new() });
+                of(&world.view(), &Found::new(), &Masters { clocks, ..Masters::default() });
             onsets.date(&mut health.problems, Duration::from_secs(secs));
             health.problems.iter().find(|it| it.code == "MASTER_CLOCK")?.age_secs
         };
