@@ -106,7 +106,8 @@ fn a_replica_that_an_earlier_leader_asked_for_does_not_outlive_its_volume() {
         while replicas(&cluster) > 0 {
             world.sleep(SEC).await;
         }
-        assert!(world.now() < asked + SEC * 80, "before the first request comes");
+        let took = world.now() - asked;
+        assert!(took < SEC * 80, "before the first request comes: {took:?}");
         world.sleep_until(asked + SEC * 130).await;
         assert_eq!(replicas(&cluster), 0);
     });

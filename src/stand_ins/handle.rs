@@ -1,7 +1,7 @@
 //! What an admin operation does to a node's partitions, by opcode.
 
 use super::fleet::{Breach, Kind, Part, State};
-use super::replica::Entry;
+use super::replica::{Entry, RECONNECTS_AFTER};
 use crate::wire::opcode::Opcode;
 use crate::wire::peer::Peer;
 use crate::wire::result_code::ResultCode;
@@ -256,7 +256,9 @@ pub(super) fn handle(
                 state.members(kind, pid, own_id).unwrap_or_else(|| peers(&request["Peers"]));
             let now = state.now;
             if let Some((replica, part)) = state.replica(addr, pid) {
-                replica.reconnects_at = now + super::replica::RECONNECTS_AFTER;
+                // A group of two commits nothing before that.
+                let is_needed = members.len() <= 2;
+                replica.reconnects_at = if is_needed { 0 } else { now + RECONNECTS_AFTER };
                 part.hosts = Vec::deserialize(&request["Hosts"]).unwrap_or_default();
                 part.peers = members;
             }

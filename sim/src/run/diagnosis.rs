@@ -3,6 +3,7 @@
 use super::cluster::{master_addr, Cluster};
 use super::holdings;
 use crate::checks::agreement::Replicas;
+use crate::checks::copies;
 use crate::checks::diagnosis::{wrong, Truth};
 use crate::http;
 use ::http::Method;
@@ -58,7 +59,8 @@ fn look<P: Partition>(
     let lives = |host: &&String| !lost.contains(host) && held.contains_key(&place(host));
     let (live, wanted) = (hosts.iter().filter(lives).count(), usize::from(partition.replica_num()));
     let name = (P::KIND.text().to_owned(), id.0);
-    if live < wanted {
+    // The new replica of a paused move is no copy.
+    if copies::counted(state, (P::KIND, id)).iter().filter(lives).count() < wanted {
         truth.short.insert(name.clone());
     }
     if state.moves.contains_key(&(P::KIND, id)) {

@@ -15,6 +15,7 @@ use crate::plan::moves::allowed;
 use crate::plan::moves::queue::best_target;
 use crate::plan::moves::replica_meta::Repair;
 use crate::plan::moves::room::Incoming;
+use crate::state::State;
 use crate::wire::reply::{fault, Fault};
 
 /// Actor of these moves.
@@ -50,7 +51,7 @@ pub(crate) async fn remove_forgotten_members(master: &Master, term: Term) {
             .state
             .data_partitions
             .values()
-            .filter(|dp| !dp.is_discard && !is_moving(&moment.state, dp.partition_id));
+            .filter(|dp| !dp.is_discard && !changes_members(&moment.state, dp.partition_id));
         at_rest
             .filter_map(|dp| Some((dp.partition_id, allowed::forgotten_member(&cluster, dp)?)))
             .take(limits::moves_at_a_time())
@@ -66,6 +67,11 @@ pub(crate) async fn remove_forgotten_members(master: &Master, term: Term) {
         }
     }
     master.moves.tell();
+}
+
+/// A move is under way, and does not just wait for its next attempt.
+fn changes_members(state: &State, id: PartitionId) -> bool {
+    state.moves.get(&(PartitionKind::Data, id)).is_some_and(|mv| mv.phase != Phase::Waiting)
 }
 
 fn replica_meta_repairs(master: &Master) -> Vec<(PartitionId, Repair)> {
@@ -117,7 +123,11 @@ async fn repair_one(
     master
         .commit(ACTOR, |state, txn| {
             let dp = txn.data_partition(id).ok_or(fault::DATA_PARTITION_NOT_EXISTS)?;
-            if is_moving(state, id) || dp.restore_replica == RestoreReplica::RUNNING {
+            let is_busy = match repair {
+                Repair::Expel(_) => changes_members(state, id),
+                _ => is_moving(state, id),
+            };
+            if is_busy || dp.restore_replica == RestoreReplica::RUNNING {
                 return Err(Fault::internal("a replica is being moved"));
             }
             let mut changed = DataPartition::clone(&dp);

@@ -286,7 +286,7 @@ pub(crate) async fn wait_for_move(
             // A large meta replica takes longer than a client waits. The old one leaves after this answer.
             Some(mv)
                 if mv.task == Task::Relay
-                    && mv.phase.fills()
+                    && (mv.phase.fills() || mv.transfer.evidence.is_some())
                     && master.env.now() >= patient_until =>
             {
                 return Ok(())
@@ -299,7 +299,7 @@ pub(crate) async fn wait_for_move(
                 let known = master.live().moves.fault(mv);
                 last = known.clone().unwrap_or(last);
                 // The outcome is unknown: the move goes on after this answer.
-                if mv.phase == Phase::Leaving && known.is_some() {
+                if mv.phase == Phase::Leaving && mv.task != Task::Relay && known.is_some() {
                     return Err(last);
                 }
             }

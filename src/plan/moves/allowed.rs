@@ -124,16 +124,25 @@ fn counted_alone<'a>(
 
 /// A raft member that is no host, and that only some live replicas count. The leader can be one of them.
 pub fn forgotten_member(cluster: &Cluster<'_>, dp: &DataPartition) -> Option<String> {
+    Some(forgotten_by(cluster, dp)?.0.addr)
+}
+
+/// The same member, and the hosts that count it.
+pub fn forgotten_by(cluster: &Cluster<'_>, dp: &DataPartition) -> Option<(Peer, Vec<String>)> {
     let reported = cluster.reports.data_partition(dp.partition_id)?;
     if !reported.replicas.iter().any(|replica| replica.local_peers.differ_from(&dp.peers)) {
         return None;
     }
     leader(cluster, dp)?;
     let live = live_hosts(cluster, dp);
-    let says = |addr: &str, is| live.iter().any(|host| counts(cluster, dp, host, addr) == Some(is));
+    let saying = |peer: &Peer, is: bool| -> Vec<String> {
+        let hosts = live.iter().filter(|host| counts(cluster, dp, host, &peer.addr) == Some(is));
+        hosts.map(|host| (*host).to_owned()).collect()
+    };
     let others = reported.replicas.iter().filter_map(|replica| replica.local_peers.list(&dp.peers));
     let strays = others.flatten().filter(|peer| !dp.has_host(&peer.addr));
-    strays.map(|peer| &peer.addr).find(|addr| says(addr, true) && says(addr, false)).cloned()
+    let disputed = strays.filter(|peer| !saying(peer, false).is_empty());
+    disputed.map(|peer| (peer.clone(), saying(peer, true))).find(|(_, hosts)| !hosts.is_empty())
 }
 
 /// Do most raft members have a replica without `addr`? A late request may have added a member that

@@ -59,6 +59,10 @@ impl Movable for DataPartition {
             {
                 not_joined(view, why)
             }
+            (Ask::Forget { peer, .. }, Answer::Done(_)) if mv.phase == Phase::Joining => {
+                let why = format!("some replicas still counted {} as a member", peer.addr);
+                return AfterAnswer::Again(Fault::internal(why));
+            }
             (Ask::Create { .. }, Answer::Done(disk)) => MoveChange::Created { disk },
             (Ask::Restore { disk, .. }, Answer::Done(_)) => {
                 MoveChange::Created { disk: disk.clone() }
@@ -218,6 +222,10 @@ fn joining(view: &View<'_>, dp: &DataPartition) -> Next {
     }
     if allowed::keeps_majority(&view.cluster, dp).is_none() {
         return wait("the leader is new: the other hosts report to it within seconds");
+    }
+    // A leader that has missed a forced removal would agree to add that node, and tell nobody.
+    if let Some((peer, via)) = allowed::forgotten_by(&view.cluster, dp) {
+        return Next::Ask(Ask::Forget { via, peer });
     }
     let via = match view.leader() {
         Some(leader) => vec![leader],

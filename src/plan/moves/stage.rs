@@ -190,7 +190,7 @@ impl<P: Staged> Stage<P> {
         match ask {
             Ask::AddMember { peer, .. } => drop(self.members.insert(peer.addr.clone())),
             Ask::RemoveMember { peer, .. } | Ask::Forget { peer, .. } => {
-                drop(self.members.remove(&peer.addr))
+                self.members.remove(&peer.addr);
             }
             Ask::Create { on, .. } | Ask::Restore { on, .. } => {
                 self.twice |= !self.held.insert(on.clone());

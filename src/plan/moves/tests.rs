@@ -153,7 +153,7 @@ fn a_replica_is_added_in_the_order_of_v3_5_3() {
 
 #[test]
 fn a_move_that_asks_again_shows_why_the_node_refused() {
-    let mut stage = Stage::new(3).ask_for(Task::Replace, Phase::Leaving, &node(1), &node(4));
+    let mut stage = Stage::moved_up_to(Phase::Leaving);
     stage.step(unknown(), false);
     let Next::Wait(wait) = stage.next() else { panic!("it does not wait") };
     assert!(wait.why.ends_with(": lost"), "{}", wait.why);
@@ -314,10 +314,11 @@ fn the_last_healthy_replica_stays() {
 
 #[test]
 fn a_raft_group_that_elects_another_leader_is_asked_again_before_the_partition_waits() {
-    let mut stage = Stage::new(3).ask_for(Task::Replace, Phase::Waiting, &node(1), "");
+    let mut stage = Stage::new(3).ask_for(Task::Replace, Phase::Leaving, &node(1), &node(4));
     stage.pass(6);
     stage.hear();
-    stage.well();
+    // It leaves first only because a request for that may be under way.
+    stage.memory.in_doubt = true;
     stage.well();
     stage.memory.since = Some(stage.world.now);
     assert!(
@@ -341,6 +342,7 @@ fn a_raft_group_that_elects_another_leader_is_asked_again_before_the_partition_w
 fn a_decommission_begins_when_a_node_that_was_only_restarted_is_back() {
     let mut stage = Stage::new(2).ask_for(Task::Relay, Phase::Waiting, &node(1), "");
     stage.pass(20);
+    stage.hear();
     stage.world.hear_data(&node(2), data_heartbeat(1000, 0, &[stage.report(-1, false)]));
     let waits = stage.well();
     assert!(
@@ -399,7 +401,7 @@ fn a_paused_repair_is_resumed_but_a_member_without_a_replica_is_taken_back() {
             stage.pass(60);
             stage.hear();
         }
-        let is_retracted = matches!(stage.next(), Next::Change(MoveChange::Retract { .. }));
+        let is_retracted = matches!(stage.next(), Next::Change(MoveChange::Reject { .. }));
         assert_eq!(is_retracted, !has_replica, "{:?}", stage.next());
     }
 }
@@ -451,6 +453,9 @@ fn a_member_without_a_replica_is_expelled_before_the_only_replica_gives_way() {
         stage.hear();
         stage.well();
     }
+    stage.pass(131);
+    stage.hear();
+    stage.well();
     assert_eq!(
         (stage.mv.as_ref().map(|mv| mv.phase), stage.members.len()),
         (Some(Phase::Leaving), 3)
@@ -465,8 +470,7 @@ fn a_member_that_never_joined_is_given_up_where_another_node_is_lost() {
     stage.step(unknown(), false);
     stage.outwait_late_requests(&nodes(&[3]));
     let next = stage.next();
-    let is_right =
-        matches!(&next, Next::Ask(Ask::RemoveMember { peer, .. }) if peer.addr == node(4));
+    let is_right = matches!(&next, Next::Ask(Ask::Forget { peer, .. }) if peer.addr == node(4));
     assert!(is_right, "{next:?}");
 }
 
