@@ -85,7 +85,8 @@ fn a_replica_that_an_earlier_leader_asked_for_does_not_outlive_its_volume() {
         world.sleep(SEC * 30).await;
         done(&cluster, &env, "/admin/createVol?name=vol1&owner=owner1&capacity=10").await;
         let (first, state) = led(&cluster).await;
-        let (id, dp) = state.data_partitions.iter().next().expect("the volume has partitions");
+        // The raft log of the second one was cut, so its move needs no second beginning.
+        let (id, dp) = state.data_partitions.iter().nth(1).expect("the volume has partitions");
 
         // The request for the new replica is under way for a minute and a half; the next leader
         // sends another one.

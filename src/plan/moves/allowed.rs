@@ -122,7 +122,7 @@ fn counted_alone<'a>(
     others.filter(|host| counts(cluster, dp, host, addr) == Some(true)).collect()
 }
 
-/// A raft member that is no host, and that only some live replicas count. The leader can be one of them.
+/// A raft member that is no host, and that only some live replicas count. It may cost them their leader.
 pub fn forgotten_member(cluster: &Cluster<'_>, dp: &DataPartition) -> Option<String> {
     Some(forgotten_by(cluster, dp)?.0.addr)
 }
@@ -133,7 +133,6 @@ pub fn forgotten_by(cluster: &Cluster<'_>, dp: &DataPartition) -> Option<(Peer, 
     if !reported.replicas.iter().any(|replica| replica.local_peers.differ_from(&dp.peers)) {
         return None;
     }
-    leader(cluster, dp)?;
     let live = live_hosts(cluster, dp);
     let saying = |peer: &Peer, is: bool| -> Vec<String> {
         let hosts = live.iter().filter(|host| counts(cluster, dp, host, &peer.addr) == Some(is));
