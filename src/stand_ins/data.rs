@@ -16,6 +16,7 @@ const BLOCK: u64 = 128 << 10;
 const CRC_AFTER: i64 = 600 * SECOND;
 
 type Refusal = (ResultCode, &'static str);
+type Handler = fn(&mut State, &str, &Packet, &Value) -> Result<Vec<Packet>, Refusal>;
 
 const NO_PARTITION: Refusal = (ResultCode::TRY_OTHER_ADDR, "data partition not exists");
 const NO_EXTENT: Refusal = (ResultCode::NOT_EXIST_ERR, "extent does not exist");
@@ -24,20 +25,19 @@ const UNDER_REPAIR: Refusal = (ResultCode::DP_DECOMMISSION_REPAIR_ERR, "partitio
 
 /// The replies to a packet; `None`: it is not about a replica's contents.
 pub fn answer(state: &mut State, addr: &str, packet: &Packet, body: &Value) -> Option<Vec<Packet>> {
-    let handler: fn(&mut State, &str, &Packet, &Value) -> Result<Vec<Packet>, Refusal> =
-        match packet.header.opcode {
-            Opcode::GET_APPLIED_ID
-            | Opcode::GET_ALL_WATERMARKS
-            | Opcode::GET_PARTITION_SIZE
-            | Opcode::GET_MAX_EXTENT_ID_AND_PARTITION_SIZE => describe,
-            Opcode::STREAM_FOLLOWER_READ | Opcode::EXTENT_REPAIR_READ => read,
-            Opcode::TINY_EXTENT_REPAIR_READ => read_with_holes,
-            Opcode::CREATE_EXTENT | Opcode::WRITE | Opcode::SYNC_WRITE => append,
-            Opcode::RANDOM_WRITE | Opcode::SYNC_RANDOM_WRITE => overwrite,
-            Opcode::MARK_DELETE | Opcode::BATCH_DELETE_EXTENT => delete,
-            Opcode::BATCH_LOCK_NORMAL_EXTENT => lock,
-            _ => return None,
-        };
+    let handler: Handler = match packet.header.opcode {
+        Opcode::GET_APPLIED_ID
+        | Opcode::GET_ALL_WATERMARKS
+        | Opcode::GET_PARTITION_SIZE
+        | Opcode::GET_MAX_EXTENT_ID_AND_PARTITION_SIZE => describe,
+        Opcode::STREAM_FOLLOWER_READ | Opcode::EXTENT_REPAIR_READ => read,
+        Opcode::TINY_EXTENT_REPAIR_READ => read_with_holes,
+        Opcode::CREATE_EXTENT | Opcode::WRITE | Opcode::SYNC_WRITE => append,
+        Opcode::RANDOM_WRITE | Opcode::SYNC_RANDOM_WRITE => overwrite,
+        Opcode::MARK_DELETE | Opcode::BATCH_DELETE_EXTENT => delete,
+        Opcode::BATCH_LOCK_NORMAL_EXTENT => lock,
+        _ => return None,
+    };
     let pid = packet.header.partition_id.0;
     let is_there = state.node(addr).is_some_and(|node| !node.is_loading);
     let replies = match is_there && state.replica(addr, pid).is_some() {

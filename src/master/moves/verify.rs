@@ -20,10 +20,12 @@ pub(super) async fn verify(target: Target<'_>) -> Result<Reached, Fault> {
     let all: Vec<String> = target.from.iter().cloned().chain([to.to_owned()]).collect();
     let markers = replicas.pass_markers(&all).await?;
     // The moves of version 2 had no verification.
-    if mutant!("a replica gets its snapshot after the copy")
-        || mutant!("a replica applies the log during the copy")
-        || mutant!("tiny extents are not locked")
-    {
+    let as_before = [
+        mutant!("a replica gets its snapshot after the copy"),
+        mutant!("a replica applies the log during the copy"),
+        mutant!("tiny extents are not locked"),
+    ];
+    if as_before.contains(&true) {
         return Ok(Reached::Verified { evidence: Evidence::AppliedIndex, bytes_read: 0 });
     }
     let (_, applied) = replicas.applied_range(&all).await?;

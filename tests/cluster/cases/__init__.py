@@ -1,7 +1,7 @@
 """The cases, in the order in which they run.
 
 Cases that need no cut raft log come first and use up the wait for it. Cases that restart a data
-node come last, because a restart begins that wait anew.
+node come last, because that wait then begins again.
 """
 
 from collections.abc import Callable

@@ -64,7 +64,7 @@ fn are_independent(state: &State, dp: &DataPartition, most: &[String], others: &
     let knows_all_moves = state.past_moves.len() < limits::moves_remembered()
         && state.version.as_ref().is_some_and(|it| dp.partition_id.0 > it.last_data_partition);
     // Peers are in the order of their age. Had the older ones been damaged, the youngest would be too.
-    knows_all_moves || dp.peers.iter().last().is_some_and(|peer| others.contains(&peer.addr))
+    knows_all_moves || dp.peers.iter().next_back().is_some_and(|peer| others.contains(&peer.addr))
 }
 
 #[cfg(test)]

@@ -139,7 +139,10 @@ async fn confirm(
         let key = Key::Damage(id).to_string();
         return master
             .commit("scrub", |_, txn| {
-                Ok(txn.read::<Damage>(&key).into_iter().for_each(|it| txn.remove(&*it)))
+                if let Some(damage) = txn.read::<Damage>(&key) {
+                    txn.remove(&*damage);
+                }
+                Ok(())
             })
             .await;
     }
