@@ -124,12 +124,17 @@ async fn start_raft(target: Target<'_>) -> Result<Option<Baseline>, Fault> {
         return Err(why);
     }
     target.reload(false).await?;
-    let after = target.applied().await?;
-    // One that has replayed only a part of the log may skip the rest by a snapshot, and keep old blocks.
-    let holds =
-        |it: &Baseline| it.target_applied == before && [before, it.applied].contains(&after);
-    let baseline = target.mv.transfer.baseline.filter(holds);
-    Ok(baseline.map(|it| Baseline { replays: it.replays || after != before, ..it }))
+    let has_replayed = target.applied().await? != before;
+    let Some(mut baseline) = target.mv.transfer.baseline.filter(|it| it.target_applied == before)
+    else {
+        return Ok(None);
+    };
+    baseline.replays |= has_replayed;
+    // One that replays old overwrites must replay them all. A snapshot would skip the rest, and would not
+    // raise its applied index.
+    let alone = [target.addr().to_owned()];
+    let holds = !baseline.replays || target.replicas().reach(&alone, baseline.applied).await?;
+    Ok(holds.then_some(baseline))
 }
 
 #[cfg(test)]
