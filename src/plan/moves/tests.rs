@@ -342,11 +342,10 @@ fn a_raft_group_that_elects_another_leader_is_asked_again_before_the_partition_w
 fn a_decommission_begins_when_a_node_that_was_only_restarted_is_back() {
     let mut stage = Stage::new(2).ask_for(Task::Relay, Phase::Waiting, &node(1), "");
     stage.pass(20);
-    stage.hear();
     stage.world.hear_data(&node(2), data_heartbeat(1000, 0, &[stage.report(-1, false)]));
     let waits = stage.well();
     assert!(
-        matches!(&waits, Next::Wait(wait) if wait.why.contains("cannot leave yet")),
+        matches!(&waits, Next::Wait(wait) if wait.why.contains("unless it is back")),
         "{waits:?}"
     );
     stage.hear();
