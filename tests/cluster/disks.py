@@ -10,13 +10,14 @@ from .workload import BLOCK
 @dataclass
 class Difference:
     blocks: int = 0  # With other bytes than in the first replica.
+    holes: int = 0  # Pages of tiny extents that only some replicas have deleted.
     lengths: int = 0  # Extents that are missing or have another length.
 
     def __bool__(self) -> bool:
-        return bool(self.blocks or self.lengths)
+        return bool(self.blocks or self.holes or self.lengths)
 
     def __str__(self) -> str:
-        return f"{self.blocks} blocks and {self.lengths} extent lengths differ on disk"
+        return f"{self.blocks} blocks, {self.holes} holes and {self.lengths} lengths differ on disk"
 
 
 def extent_sizes(replica: Path) -> dict[int, int]:
@@ -44,7 +45,10 @@ def compare(replicas: list[Path]) -> Difference:
             if other != first:
                 common = min(len(first), len(other))
                 blocks = (slice(at, min(at + BLOCK, common)) for at in range(0, common, BLOCK))
-                found.blocks += sum(first[block] != other[block] for block in blocks)
+                pairs = [(first[at], other[at]) for at in blocks if first[at] != other[at]]
+                holes = sum(extent in TINY_EXTENTS and bytes(BLOCK) in pair for pair in pairs)
+                found.holes += holes
+                found.blocks += len(pairs) - holes
                 found.lengths += len(first) != len(other)
     return found
 

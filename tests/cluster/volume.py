@@ -18,6 +18,9 @@ TINY_FILE_SIZE_MAX = MIB
 TINY_EXTENTS_OPEN_AFTER_S = 130
 # Raft keeps this many entries when it cuts its log.
 RETAINED_ENTRIES = 10
+# A meta node fetches the hosts every 120 s, and retries failed deletions within 160 s.
+DELETIONS_RETRIED_S = 300
+OVERWRITES_APPLIED_S = 10
 
 
 @dataclass(frozen=True)
@@ -118,12 +121,21 @@ class Volume:
         wait_for(f"{host} to lead partition {self.partition}", takes_over, 90)
 
     def difference(self, hosts: list[str]) -> disks.Difference:
-        """Compares after writes have stopped. The nodes even out failed appends by themselves."""
+        """Compares after writes have stopped.
+
+        An append or deletion that is sent to the hosts from before a move fails on the old replica,
+        and succeeds on those that stay. The new one gets it by a retry or by the nodes' repair.
+        """
         start = time.monotonic()
-        while found := disks.compare([self.replica(host) for host in hosts]):
-            if time.monotonic() - start > (10 if found.blocks else 200):
-                break
+        first = found = disks.compare([self.replica(host) for host in hosts])
+        while found:
+            patience_s = OVERWRITES_APPLIED_S if found.blocks else DELETIONS_RETRIED_S
+            if time.monotonic() - start > patience_s:
+                return found
             time.sleep(10)
+            found = disks.compare([self.replica(host) for host in hosts])
+        if first:
+            say(f"{self.name}: {first}; equal after {time.monotonic() - start:.0f} s")
         return found
 
     def misread_blocks(self, new_hosts: set[str]) -> int:
