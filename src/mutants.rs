@@ -96,7 +96,6 @@ const MOVES: &[Mutant] = &[
 
 /// Those that only a test of `sim/tests` finds, which `caught_by` names. Sweeps leave them out.
 pub const OF_TESTS: &[Mutant] = &[
-    // That test does not reach this bug yet: it passes with it too.
     Mutant { name: "a guessed index is trusted", caught_by: "torn" },
     Mutant { name: "a silent member stays when a host dies", caught_by: "data_moves" },
     Mutant { name: "applied indexes prove every copy", caught_by: "data_moves" },

@@ -14,13 +14,16 @@ use std::time::Duration;
 use support::{done, led, visitor};
 
 const SEC: Duration = Duration::from_secs(1);
-const USERS: usize = 6;
+/// Each goes back and forth between the same two users, so all transfers build on each other.
+const VOLUMES: usize = 6;
+const USERS: [&str; 2] = ["alice", "bob"];
 
 fn assert_one_owner(state: &State) {
-    let volume = state.volumes.values().find(|volume| volume.name == "vol0").expect("the volume");
-    let owns = |id: &&String| state.users[*id].policy.own_vols.contains(&volume.name);
-    let owners: Vec<&String> = state.users.keys().filter(owns).collect();
-    assert_eq!(owners, [&volume.owner], "at index {}", state.applied);
+    for volume in state.volumes.values() {
+        let owns = |id: &&String| state.users[*id].policy.own_vols.contains(&volume.name);
+        let owners: Vec<&String> = state.users.keys().filter(owns).collect();
+        assert_eq!(owners, [&volume.owner], "{} at index {}", volume.name, state.applied);
+    }
 }
 
 #[test]
@@ -32,18 +35,19 @@ fn a_volume_has_one_owner_while_it_is_transferred_beside_changes_of_the_membersh
             cluster.start_all();
             world.sleep(SEC * 30).await;
             let env = visitor(&world).await;
-            for n in 0..USERS {
-                let target = format!("/admin/createVol?name=vol{n}&owner=user{n}&capacity=10");
+            for n in 0..VOLUMES {
+                let owner = USERS[n % 2];
+                let target = format!("/admin/createVol?name=vol{n}&owner={owner}&capacity=10");
                 done(&cluster, &env, &target).await;
             }
             let (leader, before) = led(&cluster).await;
-            let until = env.now() + SEC * 10;
-            let transfers = (0..USERS).map(|n| {
+            let until = env.now() + SEC * 3;
+            let transfers = (0..VOLUMES).map(|n| {
                 let (env, cluster) = (&env, &cluster);
-                let body = json!({"volume": "vol0", "user_src": format!("user{n}"),
-                    "user_dst": format!("user{}", (n + 1) % USERS)});
                 async move {
-                    while env.now() < until {
+                    for turn in (n..).take_while(|_| env.now() < until) {
+                        let body = json!({"volume": format!("vol{n}"),
+                            "user_src": USERS[turn % 2], "user_dst": USERS[(turn + 1) % 2]});
                         let (addr, by) = (master_addr(leader), env.now() + SEC * 30);
                         let (path, body) = ("/user/transferVol", body.to_string().into());
                         http::call(env, &addr, Method::POST, path, body, by, by).await.unwrap();
@@ -51,17 +55,21 @@ fn a_volume_has_one_owner_while_it_is_transferred_beside_changes_of_the_membersh
                     }
                 }
             });
+            // A machine that is up refuses the leader's first question at once.
+            let newcomer = cluster.fleet().addrs().remove(0);
+            let mut changes = 0;
             let members = async {
                 while env.now() < until {
                     for change in ["add", "remove"] {
-                        let target = format!("/raftNode/{change}?id=9&addr=10.0.9.9:17010");
+                        let target = format!("/raftNode/{change}?id=9&addr={newcomer}");
+                        changes += 1;
                         done(&cluster, &env, &target).await;
                     }
                 }
             };
             futures::future::join(futures::future::join_all(transfers), members).await;
             let entries = led(&cluster).await.1.applied.0 - before.applied.0;
-            assert!(entries > 100, "only {entries} entries");
+            assert!(entries > 200 && changes > 20, "only {changes} of {entries} entries");
         });
     }
 }
