@@ -189,6 +189,8 @@ pub(super) struct Node {
     pub server: Option<Server>,
     /// When its last heartbeat came, as [`State::now`].
     pub heard: i64,
+    /// How many a meta node has had.
+    heartbeats: u64,
     /// When its process last ended, as [`State::now`].
     pub down_since: i64,
     /// The other nodes do not hear of it, though its process runs.
@@ -286,9 +288,10 @@ impl State {
     /// Lets the timers of a node's replicas run. A new meta replica gets its snapshot at one of the
     /// next three heartbeats.
     pub fn pass_time(&mut self, addr: &str) {
-        let beat = (self.now / 6_000_000_000).unsigned_abs();
         let Some(node) = self.node(addr) else { return };
         if node.view.kind == Kind::Meta {
+            node.heartbeats += 1;
+            let beat = node.heartbeats;
             let due = node.view.parts.iter_mut().filter(|(pid, _)| (*pid + beat) % 3 == 0);
             return due.for_each(|(_, part)| part.is_recovering = false);
         }
@@ -593,6 +596,7 @@ impl Node {
             over_part: BTreeMap::new(),
             said: BTreeMap::new(),
             replicas: BTreeMap::new(),
+            heartbeats: 0,
             answers: BTreeMap::new(),
             mishaps: Mishaps::default(),
             backups: BTreeSet::new(),

@@ -53,6 +53,8 @@ pub struct Group {
     at_first: Extents,
     /// All that clients were told is written.
     pub acknowledged: Extents,
+    /// The highest number that a client has taken for a file. None is used twice.
+    pub last_extent: u64,
 }
 
 #[derive(Default)]

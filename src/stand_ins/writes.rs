@@ -73,8 +73,9 @@ impl Fleet {
             }
             Write::Append if count >= EXTENTS_MAX => false,
             Write::Append => {
-                // A number that no file has had.
-                let id = last.max(FIRST_EXTENT + (now / 100_000_000 % (1 << 24)) as u64) + 1;
+                let group = state.group(pid);
+                group.last_extent = group.last_extent.max(last) + 1;
+                let id = group.last_extent;
                 state.create_extent(hosts, pid, id).is_ok()
                     && state.append(hosts, pid, id, 0, &data).is_ok()
             }
