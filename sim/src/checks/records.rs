@@ -3,7 +3,7 @@
 
 use super::Violation;
 use cfs_master::env::{Batch, Op};
-use cfs_master::model::key;
+use cfs_master::model::{key, Key, Move, PartitionKind};
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -95,6 +95,8 @@ pub struct Records {
     versions: BTreeMap<(Kind, String), Vec<Version>>,
     /// The names of what is there, by key.
     names: BTreeMap<Vec<u8>, (Kind, String)>,
+    /// By data partition: the host that a move has not verified, from each time on.
+    unverified: BTreeMap<String, Vec<(Duration, Option<String>)>>,
 }
 
 /// Records that a reply shows, and the time in which they must have been so.
@@ -122,11 +124,33 @@ impl Records {
         self.applied = applied.unwrap_or_default();
         for op in &batch.ops {
             match op {
-                Op::Put { key, value } => self.put(now, key, value),
-                Op::Delete { key } => self.end(now, key),
+                Op::Put { key, value } => {
+                    self.follow_move(now, key, value);
+                    self.put(now, key, value);
+                }
+                Op::Delete { key } => {
+                    self.follow_move(now, key, b"");
+                    self.end(now, key);
+                }
                 Op::DeleteRange { .. } => {}
             }
         }
+    }
+
+    fn follow_move(&mut self, now: Duration, key: &[u8], value: &[u8]) {
+        let key = std::str::from_utf8(key).ok().and_then(Key::parse);
+        let Some(Key::Move(PartitionKind::Data, id)) = key else { return };
+        let mv = serde_json::from_slice::<Move>(value).ok();
+        let host = mv.as_ref().and_then(Move::unverified).map(str::to_owned);
+        self.unverified.entry(id.to_string()).or_default().push((now, host));
+    }
+
+    /// The hosts of a data partition that were unverified at some time between the two.
+    fn unverified(&self, partition: &str, from: Duration, to: Duration) -> Vec<&str> {
+        let all = self.unverified.get(partition).map_or(&[][..], Vec::as_slice);
+        let first = all.partition_point(|(since, _)| *since < from).saturating_sub(1);
+        let meanwhile = all[first..].iter().take_while(|(since, _)| *since <= to);
+        meanwhile.filter_map(|(_, host)| host.as_deref()).collect()
     }
 
     fn put(&mut self, now: Duration, key: &[u8], value: &[u8]) {
@@ -209,8 +233,11 @@ impl Records {
             let versions = self.versions.get(&(*kind, name.clone()));
             let alive = versions.into_iter().flatten().filter(|it| it.is_alive(*from, *to));
             let mut unlike = vec!["it was not there".to_owned()];
+            // Clients are not told of a host before it is verified.
+            let is_for_clients = *kind == Kind::DataPartition && record.get("Epoch").is_some();
+            let hidden = if is_for_clients { self.unverified(&name, *from, *to) } else { vec![] };
             for version in alive {
-                unlike = differences(*kind, &version.record, record);
+                unlike = differences(*kind, &version.record, record, &hidden);
                 if unlike.is_empty() {
                     break;
                 }
@@ -263,20 +290,24 @@ pub fn names_it(text: &str, name: &str) -> bool {
     })
 }
 
-/// The fields of a reply that say something else than those of the same name in the record.
-fn differences(kind: Kind, record: &Map<String, Value>, shown: &Value) -> Vec<String> {
+/// The fields of a reply that say something else than those of the same name in the record. It may
+/// leave out one of the `hidden` hosts.
+fn differences(
+    kind: Kind,
+    record: &Map<String, Value>,
+    shown: &Value,
+    hidden: &[&str],
+) -> Vec<String> {
     let fields = shown.as_object().into_iter().flatten();
-    // Clients are not told of the newest host before it is verified.
-    let is_for_clients = kind == Kind::DataPartition && shown.get("Epoch").is_some();
     let differs = |(name, said): (&String, &Value)| {
         let name = if name == "Members" { "Hosts" } else { name };
         let stored = record.get(name).filter(|_| !kind.computed().contains(&name))?;
         let is_same = match (stored, said) {
             // Stored as one text.
             (Value::String(hosts), Value::Array(shown)) => {
-                let shown = shown.iter().map(text).collect::<Vec<_>>().join("_");
-                let old = hosts.rsplit_once('_').filter(|_| is_for_clients).map(|(old, _)| old);
-                shown == *hosts || Some(shown.as_str()) == old
+                let shown: Vec<String> = shown.iter().map(text).collect();
+                let lacks = |host: &&str| hosts.split('_').filter(|it| it != host).eq(&shown);
+                shown.join("_") == *hosts || hidden.iter().any(lacks)
             }
             _ => stored == said,
         };
@@ -308,6 +339,9 @@ mod tests {
         let partition = |host| Some(json!({"PartitionID": 7, "VolName": "v", "Hosts": host}));
         write(&mut records, 10, "#dp#1#7", partition("a_c"));
         write(&mut records, 20, "#dp#1#7", partition("b_c"));
+        let mv = json!({"phase": "repairing", "to": {"addr": "c"}});
+        write(&mut records, 26, "~move#dp#7", Some(mv));
+        write(&mut records, 30, "~move#dp#7", None);
         write(&mut records, 40, "#dp#1#7", None);
         records
     }
@@ -317,6 +351,14 @@ mod tests {
         let (kind, all_where) = (Kind::DataPartition, Some(("VolName", "v")));
         let (from, to) = (SECOND * from, SECOND * to);
         moved().judge(&Shown { kind, records, all_where, from, to })
+    }
+
+    #[test]
+    fn a_client_s_view_may_lack_a_host_only_while_that_is_unverified() {
+        let only = |host: &str| json!([{"PartitionID": 7, "Epoch": 1, "Hosts": [host]}]);
+        assert!(judge(&only("b"), (27, 28)).is_ok());
+        assert!(judge(&only("c"), (27, 28)).is_err(), "another one is missing");
+        assert!(judge(&only("b"), (21, 25)).is_err() && judge(&only("b"), (31, 35)).is_err());
     }
 
     #[test]
