@@ -6,6 +6,7 @@
 
 mod format_2;
 mod packets;
+mod paths;
 mod start;
 mod tasks;
 mod world;

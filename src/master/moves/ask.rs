@@ -88,6 +88,13 @@ pub(crate) async fn ask_nodes(master: &Master, mv: &Move, ask: &Ask) -> Answer {
         Ask::Prime { from } => prime::prime(Target { master, mv, from }).await.into(),
         Ask::Copy { from } => copy::copy(Target { master, mv, from }).await.into(),
         Ask::Verify { from } => verify::verify(Target { master, mv, from }).await.into(),
+        Ask::Repair { from, .. } => {
+            copy::copy(Target { master, mv, from: std::slice::from_ref(from) }).await.into()
+        }
+        Ask::EndRepair { .. } => {
+            super::repairing::end_repairing(master, id).await;
+            Answer::Done(String::new())
+        }
         Ask::Lead { on } => lead(master, on, id).await,
         Ask::Delete { on, force, lead: first } => {
             let answer = delete_one(master, on, id, *force).await;

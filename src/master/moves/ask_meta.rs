@@ -28,9 +28,12 @@ pub(crate) async fn ask_meta(master: &Master, mv: &Move, ask: &Ask) -> Answer {
         Ask::Find { on } => find_meta_replica(master, on, id).await,
         Ask::Verify { from } => super::verify_meta::verify(master, mv, from).await.into(),
         // Moves of meta replicas have no such step.
-        Ask::Restore { .. } | Ask::Forget { .. } | Ask::Prime { .. } | Ask::Copy { .. } => {
-            Answer::No(Fault::internal("meta nodes do that by themselves"))
-        }
+        Ask::Restore { .. }
+        | Ask::Forget { .. }
+        | Ask::Prime { .. }
+        | Ask::Copy { .. }
+        | Ask::Repair { .. }
+        | Ask::EndRepair { .. } => Answer::No(Fault::internal("meta nodes do that by themselves")),
         Ask::Lead { on } => lead_meta(master, on, id).await,
         Ask::Delete { on, lead, .. } => {
             if let Some(first) = lead {

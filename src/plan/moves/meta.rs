@@ -107,6 +107,7 @@ impl Movable for MetaPartition {
             MoveChange::RepairedFrom { .. }
             | MoveChange::Primed { .. }
             | MoveChange::Copied { .. }
+            | MoveChange::CaughtUp
             | MoveChange::Doubted
             | MoveChange::Restart
             | MoveChange::Elected => {}

@@ -82,6 +82,10 @@ pub enum Ask {
     Copy { from: Vec<String> },
     /// Prove that the new replica is complete.
     Verify { from: Vec<String> },
+    /// [`Ask::Copy`] from one host. A released name: the planner does not use it.
+    Repair { on: String, from: String },
+    /// Clear the repairing flag unless it is still needed. A released name, too.
+    EndRepair { of: String },
     /// Let the node try to become leader.
     Lead { on: String },
     /// Delete the node's replica, then let `lead` try to become leader.
@@ -143,6 +147,8 @@ pub enum MoveChange {
     Primed { baseline: Option<Baseline> },
     /// It has all extents, and runs raft.
     Copied { bytes: u64, baseline: Option<Baseline> },
+    /// [`MoveChange::Copied`] without a baseline. A released name: the planner does not use it.
+    CaughtUp,
     /// This host becomes the first one: it repairs the new replica.
     RepairedFrom { host: String },
     /// The new replica is complete.
@@ -336,6 +342,16 @@ pub const ELECTION_INTERVAL: Duration = Duration::from_secs(5);
 pub const LATE_MAX: Duration = Duration::from_secs(120);
 /// A request whose answer was lost is surely over after this long.
 pub const IN_DOUBT_FOR: Duration = Duration::from_secs(60);
+
+// Released names.
+#[deprecated = "every replica is primed, whatever its size"]
+pub const JOINS_FIRST_BYTES_MAX: u64 = 1 << 30;
+#[deprecated = "the master starts the raft of a new replica itself"]
+pub const JOINED_AFTER: Duration = Duration::from_secs(6);
+#[deprecated = "a copy goes on from another host as soon as its source is down"]
+pub const SOURCE_SILENT_MAX: Duration = Duration::from_secs(600);
+#[deprecated = "use BACK_WITHIN"]
+pub const SOURCE_BACK_WITHIN: Duration = BACK_WITHIN;
 
 fn wait(why: impl Into<String>) -> Next {
     Next::Wait(Wait { why: why.into(), until: None })

@@ -333,6 +333,7 @@ fn note(change: &MoveChange, mv: &mut Move, stamp: &Stamp) {
         MoveChange::Copied { bytes, .. } => {
             (format!("{} has copied {bytes} bytes", mv.to.addr), String::new())
         }
+        MoveChange::CaughtUp => (format!("{} has caught up", mv.to.addr), String::new()),
         MoveChange::Verified { evidence, .. } => {
             let by = if *evidence == Evidence::Bytes { "its bytes" } else { "applied indexes" };
             (format!("{} is verified by {by}", mv.to.addr), String::new())

@@ -203,6 +203,8 @@ impl<P: Staged> Stage<P> {
             | Ask::Find { .. }
             | Ask::Prime { .. }
             | Ask::Copy { .. }
+            | Ask::Repair { .. }
+            | Ask::EndRepair { .. }
             | Ask::Verify { .. } => {}
         }
     }

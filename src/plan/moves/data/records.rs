@@ -69,6 +69,10 @@ pub(super) fn change(
             (mv.transfer.bytes_copied, mv.transfer.baseline) = (*bytes, *baseline);
             advance(mv, Phase::Verifying);
         }
+        MoveChange::CaughtUp => {
+            mv.transfer.baseline = None;
+            advance(mv, Phase::Verifying);
+        }
         MoveChange::Doubted => {
             dp.offline_peer_id = 0;
             advance(mv, Phase::Verifying);
