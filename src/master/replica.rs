@@ -132,18 +132,18 @@ impl Replicas<'_> {
         let (Self { master, id }, state) = (*self, self.master.state());
         let (now, renewal) =
             (master.env.now(), Duration::from_secs(VIEWS_RENEWED_SECS.unsigned_abs()));
-        let mut live = master.live();
-        live.gaining.retain(|_, seen| now.since(*seen) <= renewal);
         if gains_replica(&state, id) {
-            live.gaining.insert(id, now);
+            let gaining = &mut master.live().gaining;
+            gaining.retain(|_, seen| now.since(*seen) <= renewal);
+            gaining.insert(id, now);
             return true;
         }
         let Some(gained_at) = gained_replica_at(&state, id) else { return false };
+        let live = master.live();
         let reported = live.reports.data_partition(id);
-        let is_flagged =
-            reported.is_some_and(|it| it.replicas.iter().any(|r| r.contents.is_repairing));
+        let is_flagged = reported.is_some_and(|it| it.is_repairing());
         gained_at.abs_diff(master.env.wall().secs()) <= renewal.as_secs()
-            || live.gaining.contains_key(&id)
+            || live.gaining.get(&id).is_some_and(|seen| now.since(*seen) <= renewal)
             || (is_flagged && live.reports.age(now.0) <= renewal)
     }
 }

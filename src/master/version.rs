@@ -15,6 +15,11 @@ pub fn require_verification(state: &State) -> Result<(), Fault> {
     state.verifies().then_some(()).ok_or_else(|| Fault::internal(UPGRADE_FIRST))
 }
 
+/// The highest version that a master supports. Programs from before versions name none.
+async fn supported_by(master: &Master, addr: &str) -> std::io::Result<u32> {
+    Ok(master.raft().version_of(addr).await?.unwrap_or(GroupVersion::FIRST))
+}
+
 /// Asks all members, learners too. One that does not answer keeps the version where it is.
 pub(crate) async fn raise_version(master: &Master) {
     if master.state().group_version() >= limits::GROUP_VERSION {
@@ -24,7 +29,7 @@ pub(crate) async fn raise_version(master: &Master) {
     let asked = members();
     let others = asked.iter().filter(|(id, _)| **id != master.config.id);
     let holds_back = others.map(|(_, addr)| async move {
-        match master.raft().version_of(addr).await.map(|it| it.unwrap_or(GroupVersion::FIRST)) {
+        match supported_by(master, addr).await {
             Ok(version) if version >= limits::GROUP_VERSION => None,
             Ok(version) => Some(format!("{addr} supports version {version}")),
             Err(_) => Some(format!("{addr} is unreachable")),
@@ -57,7 +62,7 @@ pub(crate) async fn raise_version(master: &Master) {
 /// cannot be asked.
 pub(super) async fn check_newcomer(master: &Master, addr: &str) -> Result<(), Fault> {
     let needed = master.state().group_version();
-    match master.raft().version_of(addr).await.map(|it| it.unwrap_or(GroupVersion::FIRST)) {
+    match supported_by(master, addr).await {
         Ok(version) if version < needed => Err(Fault::internal(format!(
             "{addr} supports version {version}, and the group has version {needed}: upgrade it first"
         ))),

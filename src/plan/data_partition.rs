@@ -43,7 +43,7 @@ pub fn assess(cluster: &Cluster<'_>, partition: &DataPartition, volume: &Facts) 
         && !volume.is_full(partition.effective_media_type(cluster.rules.legacy_media_type))
         && !volume.forbidden
         && !partition.is_recover
-        && !reported.replicas.iter().any(|replica| replica.contents.is_repairing);
+        && !reported.is_repairing();
     let moving =
         partition.has_special_replica_num() && partition.special_replica_decommission_step > 0;
     let status = if moving || replicas.len() > partition.hosts.len() {

@@ -68,11 +68,8 @@ async fn clear_reported(
 ) {
     let mut flagged: Vec<PartitionId> = {
         let reports = master.reports();
-        let is_flagged = |id: &PartitionId| {
-            reports
-                .data_partition(*id)
-                .is_some_and(|it| it.replicas.iter().any(|r| r.contents.is_repairing))
-        };
+        let is_flagged =
+            |id: &PartitionId| reports.data_partition(*id).is_some_and(|it| it.is_repairing());
         ids.filter(is_flagged).collect()
     };
     flagged.retain(|id| !Replicas { master, id: *id }.refuse_appends());

@@ -63,6 +63,11 @@ impl DataReplica {
 }
 
 impl DataPartitionReports {
+    /// A replica refuses appends and deletions.
+    pub fn is_repairing(&self) -> bool {
+        self.replicas.iter().any(|replica| replica.contents.is_repairing)
+    }
+
     /// The replica on `addr` was loaded. The numbers of files change when all replicas have
     /// answered: before, they would seem to differ.
     pub fn loaded(&mut self, addr: &str, used: u64, files: u32) {
