@@ -3,10 +3,12 @@
 
 mod support;
 
+use cfs_master::ids::PartitionId;
 use cfs_master::model::{Ending, Evidence, Phase};
 use cfs_sim::nodes::{Damage, Kind, Write};
 use cfs_sim::world::Crash;
 use std::time::Duration;
+use support::led;
 use support::partition::{on_partition, AGED, TICK, YOUNG};
 
 const SEC: Duration = Duration::from_secs(1);
@@ -24,6 +26,30 @@ fn an_idle_partition_moves_without_a_byte_read_unless_that_is_asked_for() {
             assert_eq!(moved.transfer.bytes_read > 0, evidence == Evidence::Bytes);
         }
     });
+}
+
+#[test]
+fn a_disk_or_a_node_is_emptied_with_a_comparison_of_bytes_if_that_is_asked_for() {
+    for route in ["/disk/decommission", "/dataNode/decommission", "/dataNode/migrate"] {
+        on_partition(AGED, move |it| async move {
+            let state = led(&it.cluster).await.1;
+            let dp = &state.data_partitions[&PartitionId(it.id)];
+            let from = &dp.hosts[2];
+            let disk = dp.disk_on(from).unwrap();
+            let to = &state.data_nodes.values().find(|node| !dp.has_host(&node.addr)).unwrap().addr;
+            let places = format!("addr={from}&disk={disk}&srcAddr={from}&targetAddr={to}");
+            it.ask(&format!("{route}?{places}&verify=full")).await;
+            it.until(Phase::Priming, false).await;
+            it.until_moved(false).await;
+            for moved in led(&it.cluster).await.1.past_moves.values() {
+                let proof = moved.last.transfer.evidence;
+                assert!(
+                    proof == Some(Evidence::Bytes) || moved.ending != Ending::Done,
+                    "{moved:?}"
+                );
+            }
+        });
+    }
 }
 
 #[test]

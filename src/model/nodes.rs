@@ -29,6 +29,8 @@ record! {
         decommission_status: DecommissionStatus = "DecommissionStatus";
         decommission_dst_addr: String = "DecommissionDstAddr";
         decommission_raft_force: bool = "DecommissionRaftForce";
+        /// The decommission was requested with `verify=full`.
+        verifies_bytes: bool = "verifies-bytes", unless std::ops::Not::not;
         /// Data partitions to move; 0 is all.
         decommission_limit: i64 = "DecommissionLimit";
         decommission_weight: i64 = "DecommissionWeight";
@@ -161,6 +163,8 @@ record! {
         disk_path: String = "DiskPath";
         decommission_status: DecommissionStatus = "DecommissionStatus";
         decommission_raft_force: bool = "DecommissionRaftForce";
+        /// The decommission was requested with `verify=full`.
+        verifies_bytes: bool = "verifies-bytes", unless std::ops::Not::not;
         decommission_times: u8 = "DecommissionTimes";
         /// -1: not started.
         decommission_dp_total: i64 = "DecommissionDpTotal";

@@ -81,6 +81,7 @@ pub const ROUTES: &[Route] = &[
             must("addr", Text),
             may("count", I32),
             may("raftForceDel", Bool),
+            may("verify", Text),
             may("weight", I64),
             may("plan", Bool),
         ])
@@ -97,6 +98,7 @@ pub const ROUTES: &[Route] = &[
             must("targetAddr", Text),
             may("count", I32),
             may("raftForceDel", Bool),
+            may("verify", Text),
             may("weight", I64),
             may("plan", Bool),
         ])
@@ -386,10 +388,11 @@ pub async fn decommission(ctx: Ctx) -> Result<Reply, Fault> {
     let addr = ctx.addr(&p).await?;
     let count = i64::from(p.legal_i32("count")?);
     let raft_force = p.raft_force()?;
+    let verifies_bytes = p.verifies_bytes()?;
     let weight = p.weight()?;
     known(&ctx.master.state(), &addr)?;
     let request =
-        NodeDecommission { addr, raft_force, count, weight, ..NodeDecommission::default() };
+        NodeDecommission { addr, to: String::new(), raft_force, verifies_bytes, count, weight };
     if p.bool_val_or("plan", false)? {
         return Ok(Reply::ok(&master::moves::preview::preview_data_node(&ctx.master, &request)));
     }
@@ -436,6 +439,7 @@ pub async fn migrate(ctx: Ctx) -> Result<Reply, Fault> {
     let p = ctx.form()?;
     let (source, target, count) = migration(&ctx, &p).await?;
     let raft_force = p.raft_force()?;
+    let verifies_bytes = p.verifies_bytes()?;
     let weight = p.weight()?;
     let state = ctx.master.state();
     let find = |addr: &str| {
@@ -453,8 +457,14 @@ pub async fn migrate(ctx: Ctx) -> Result<Reply, Fault> {
     if !usable {
         return Err(unusable_target(&target));
     }
-    let request =
-        NodeDecommission { addr: source, to: target, raft_force, count: i64::from(count), weight };
+    let request = NodeDecommission {
+        addr: source,
+        to: target,
+        raft_force,
+        verifies_bytes,
+        count: i64::from(count),
+        weight,
+    };
     if p.bool_val_or("plan", false)? {
         return Ok(Reply::ok(&master::moves::preview::preview_data_node(&ctx.master, &request)));
     }
@@ -516,6 +526,7 @@ pub async fn reset_decommission(ctx: Ctx) -> Result<Reply, Fault> {
                 decommission_success_disks: without(&node.decommission_success_disks),
                 decommission_status: DecommissionStatus::INITIAL,
                 decommission_raft_force: false,
+                verifies_bytes: false,
                 decommission_dst_addr: String::new(),
                 decommission_limit: 0,
                 decommission_weight: 0,

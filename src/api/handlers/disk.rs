@@ -89,7 +89,12 @@ pub const ROUTES: &[Route] = &[
         .ticket(0xd0500, "master:decommissiondisk")
         .limiter("decommissiondisk")
         .reads(OPTIONS)
-        .reads(&[may("raftForceDel", Bool), may("weight", I64), may("plan", Bool)])
+        .reads(&[
+            may("raftForceDel", Bool),
+            may("verify", Text),
+            may("weight", I64),
+            may("plan", Bool),
+        ])
         .to(&decommission),
     route("/disk/recommission", GET_POST, Leader, Change, Operator, "take a disk back")
         .ticket(0xd0a00, "master:recommissiondisk")
@@ -293,6 +298,7 @@ pub async fn decommission(ctx: Ctx) -> Result<Reply, Fault> {
     let p = ctx.form()?;
     let (place, mut request) = Place::read_request(&ctx, &p).await?;
     request.raft_force = p.raft_force()?;
+    request.verifies_bytes = p.verifies_bytes()?;
     request.weight = p.weight()?;
     let node = place.node(&ctx)?;
     if !node.all_disks.contains(&place.disk) {

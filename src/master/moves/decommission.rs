@@ -109,7 +109,8 @@ pub(crate) fn mark_in(
                     ..DataPartition::clone(&dp)
                 };
                 txn.put(changed);
-                txn.put(Move { weight: request.weight, ..Move::clone(&mv) });
+                let verifies_bytes = mv.verifies_bytes || request.verifies_bytes;
+                txn.put(Move { weight: request.weight, verifies_bytes, ..Move::clone(&mv) });
             }
             Marked::Resumed { repairs_on }
         }

@@ -11,6 +11,7 @@ use crate::master::moves::decommission::{
 };
 use crate::master::moves::meta_nodes::look_at_meta_nodes;
 use crate::master::moves::nodes::look_at_nodes;
+use crate::master::version::require_verification;
 use crate::master::Master;
 use crate::model::{
     DataNode, DataPartition, DecommissionDisk, DecommissionStatus, DecommissionType,
@@ -29,6 +30,8 @@ pub struct DiskDecommission {
     /// The node that takes the replicas; empty: any.
     pub to: String,
     pub raft_force: bool,
+    /// `verify=full`.
+    pub verifies_bytes: bool,
     /// Partitions to move; 0 or less is all.
     pub count: i64,
     /// No partition is created on it any more.
@@ -78,6 +81,9 @@ pub(crate) fn mark_disk(
 ) -> Result<(), Fault> {
     let DiskDecommission { addr, disk, .. } = request;
     let node = txn.data_node_by_addr(addr).ok_or(fault::DATA_NODE_NOT_EXISTS)?;
+    if request.verifies_bytes {
+        require_verification(state)?;
+    }
     if !request.to.is_empty() {
         let unknown = || {
             Fault::internal(format!("{to} not found :: data node[{to}] not found", to = request.to))
@@ -105,6 +111,9 @@ pub(crate) fn mark_disk(
     record.decommission_type = request.kind;
     record.disk_disable = request.disable;
     record.decommission_weight = request.weight;
+    // A paused decommission that is resumed keeps it.
+    record.verifies_bytes = request.verifies_bytes
+        || (record.verifies_bytes && status == Some(DecommissionStatus::PAUSE));
     record.ignore_decommission_dps = Vec::new().into();
     record.residual_decommission_dps = Vec::new().into();
     if status != Some(DecommissionStatus::PAUSE) {
@@ -288,6 +297,7 @@ fn request_of(disk: &DecommissionDisk, id: PartitionId) -> DecommissionRequest {
         from: disk.src_addr.clone(),
         to: disk.dst_addr.clone(),
         raft_force: disk.decommission_raft_force,
+        verifies_bytes: disk.verifies_bytes,
         weight: disk.decommission_weight,
         kind: disk.decommission_type,
         term: disk.decommission_term,

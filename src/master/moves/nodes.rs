@@ -6,6 +6,7 @@ use super::disks::DiskDecommission;
 use crate::go::List;
 use crate::ids::{PartitionId, Term};
 use crate::master::moves::disks::{cancel_disk, mark_disk, pause_disk};
+use crate::master::version::require_verification;
 use crate::master::Master;
 use crate::model::{
     DataNode, DecommissionDisk, DecommissionStatus, DecommissionType, Key, PartitionKind,
@@ -21,6 +22,8 @@ pub struct NodeDecommission {
     /// The node that takes the replicas; empty: any.
     pub to: String,
     pub raft_force: bool,
+    /// `verify=full`.
+    pub verifies_bytes: bool,
     /// Partitions to move; 0 or less is all.
     pub count: i64,
     pub weight: i64,
@@ -41,6 +44,9 @@ pub async fn decommission_data_node(
         |addr: &str| Fault::internal(format!("{addr} not found :: data node[{addr}] not found"));
     master.commit(actor, |state, txn| {
         let node = txn.data_node_by_addr(addr).ok_or_else(|| unknown(addr))?;
+        if request.verifies_bytes {
+            require_verification(state)?;
+        }
         if !to.is_empty() {
             let legacy = state.settings.legacy_data_media_type;
             let target = state.data_node_by_addr(to).ok_or_else(|| unknown(to))?;
@@ -61,6 +67,7 @@ pub async fn decommission_data_node(
         txn.put(DataNode {
             decommission_status: DecommissionStatus::MARKED,
             decommission_raft_force: request.raft_force,
+            verifies_bytes: request.verifies_bytes,
             decommission_dst_addr: to.clone(),
             // v3.5.3 accepts a negative count, and crashes.
             decommission_limit: request.count.max(0),
@@ -141,6 +148,7 @@ async fn start_node(master: &Master, node: &DataNode) -> Result<(), Fault> {
                 disk: disk.clone(),
                 to: now.decommission_dst_addr.clone(),
                 raft_force: now.decommission_raft_force,
+                verifies_bytes: now.verifies_bytes,
                 count: count as i64,
                 disable: true,
                 kind: DecommissionType::MANUAL,
@@ -186,6 +194,7 @@ fn resume_node(master: &Master, txn: &mut Txn, node: &DataNode) -> Result<(), Fa
             txn.put(DecommissionDisk {
                 decommission_status: marked,
                 decommission_term: term,
+                verifies_bytes: record.verifies_bytes || node.verifies_bytes,
                 ..DecommissionDisk::clone(&record)
             });
         }

@@ -18,7 +18,8 @@ pub fn preview_disk(master: &Master, request: &DiskDecommission) -> Vec<PlannedM
     let state = master.state();
     let ids = disks::on_disk(&state, &request.addr, &request.disk).map(|dp| dp.partition_id);
     let DiskDecommission { addr, to, raft_force, count, weight, .. } = request.clone();
-    preview_some(master, ids.collect(), NodeDecommission { addr, to, raft_force, count, weight })
+    let request = NodeDecommission { addr, to, raft_force, count, weight, ..Default::default() };
+    preview_some(master, ids.collect(), request)
 }
 
 /// What emptying a node would do.
