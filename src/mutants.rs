@@ -98,6 +98,7 @@ const MOVES: &[Mutant] = &[
 pub const OF_TESTS: &[Mutant] = &[
     Mutant { name: "a guessed index is trusted", caught_by: "torn" },
     Mutant { name: "a silent member stays when a host dies", caught_by: "data_moves" },
+    Mutant { name: "each extent comes from its source", caught_by: "data_moves" },
     Mutant { name: "applied indexes prove every copy", caught_by: "data_moves" },
 ];
 

@@ -102,6 +102,21 @@ fn a_copy_that_differs_is_taken_back_and_made_again() {
 }
 
 #[test]
+fn an_extent_that_the_old_replicas_disagree_on_is_compared_even_without_overwrites() {
+    on_partition(AGED, |it| async move {
+        let stale = it.hosts().await.remove(0);
+        it.cluster.fleet().damage(&stale, it.id, 1_025, Damage::Stale(4_096));
+        it.ask(&format!("/dataPartition/decommission?id={}&addr={stale}", it.id)).await;
+        // As if the first host's timer had copied the extent.
+        let new = it.until(Phase::Verifying, false).await.to.addr;
+        it.cluster.fleet().damage(&new, it.id, 1_025, Damage::Stale(4_096));
+        let moved = it.until_moved(false).await.last;
+        assert!(moved.attempts[0].error.contains("extent 1025"), "{:?}", moved.attempts);
+        assert_eq!(moved.transfer.evidence, Some(Evidence::AppliedIndex));
+    });
+}
+
+#[test]
 fn pages_of_a_deleted_small_file_that_the_log_brings_back_are_deleted_again() {
     on_partition(YOUNG, |it| async move {
         for _ in 0..20 {

@@ -6,7 +6,7 @@
 //! replicas caught up in between, is a real difference.
 
 use crate::wire::request::Extent;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Differences are told for each page, bytes.
 pub const PAGE: usize = 4_096;
@@ -77,6 +77,13 @@ pub fn wanted(
     by_id.into_values().filter_map(best).filter(|extent| extent.bytes() > 0).collect()
 }
 
+/// The extents of which these replicas have different CRCs.
+pub fn contested(lists: &[Vec<Extent>]) -> BTreeSet<u64> {
+    let mut crcs: BTreeMap<u64, u32> = BTreeMap::new();
+    let known = lists.iter().flatten().filter(|extent| extent.crc != 0);
+    known.filter(|it| *crcs.entry(it.id).or_insert(it.crc) != it.crc).map(|it| it.id).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -113,6 +120,7 @@ mod tests {
         let kept: Vec<_> =
             wanted(&differing, "b", |_| false).into_iter().map(|it| it.source).collect();
         assert_eq!(kept, ["b", "a"]);
+        assert_eq!(contested(&lists), BTreeSet::from([1028]));
         let wanted = wanted(&lists, "", |it| it.id == 1029 && it.source == "a");
         let sources: Vec<_> = wanted.iter().map(|it| (it.id, it.source.as_str())).collect();
         assert_eq!(sources, [(1025, "a"), (1026, "b"), (1027, "b"), (1028, "b"), (1029, "b")]);

@@ -29,7 +29,9 @@ pub(super) async fn copy(target: Target<'_>) -> Result<Reached, Fault> {
     let (mut least_left, mut progressed_at) = (u64::MAX, env.now());
     let bytes = loop {
         let wanted = target.wanted().await?;
-        let lacking = target.lacking(&wanted).await?;
+        let mut lacking = target.lacking(&wanted).await?;
+        // What must not come from the first host goes first, before that host's timer copies it.
+        lacking.sort_by_key(|(extent, _)| Some(&extent.source) == target.from.first());
         let all = sum(wanted.iter().map(Extent::bytes));
         let mut left = sum(lacking.iter().map(|(extent, has)| extent.bytes() - has));
         let Some((first, _)) = lacking.first() else { break all };
@@ -129,11 +131,12 @@ async fn start_raft(target: Target<'_>) -> Result<Option<Baseline>, Fault> {
     else {
         return Ok(None);
     };
-    baseline.replays |= has_replayed;
-    // One that replays old overwrites must replay them all. A snapshot would skip the rest, and would not
-    // raise its applied index.
-    let alone = [target.addr().to_owned()];
-    let holds = !baseline.replays || target.replicas().reach(&alone, baseline.applied).await?;
+    // One that replays old overwrites must replay them all, or none. A snapshot would skip the rest, and
+    // would not raise its applied index.
+    let has_all = target.replicas().reach(&[target.addr().to_owned()], baseline.applied).await?;
+    // Beside a single replica no marker is committed: what it has applied there is old.
+    baseline.replays |= has_replayed || before > 0 || (has_all && target.from.len() == 1);
+    let holds = has_all || (!baseline.replays && target.applied().await? == before);
     Ok(holds.then_some(baseline))
 }
 

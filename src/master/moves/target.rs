@@ -111,21 +111,33 @@ impl<'a> Target<'a> {
         self.master.call_plain(self.addr(), request).await
     }
 
-    /// The extents that it has to hold, in the order of their numbers, each with its source.
-    pub async fn wanted(&self) -> Result<Vec<Extent>, Fault> {
+    /// The extents of each old host that is up.
+    pub async fn lists(&self) -> Result<Vec<Vec<Extent>>, Fault> {
         let Self { master, mv, from } = *self;
         let list = |host: &'a String| async move {
             extents(master, host, mv.partition).await.map_err(on(host))
         };
-        let lists = try_join_all(from.iter().map(list)).await?;
+        try_join_all(from.iter().map(list)).await
+    }
+
+    /// The extents that it has to hold, in the order of their numbers, each with its source.
+    pub async fn wanted(&self) -> Result<Vec<Extent>, Fault> {
+        self.wanted_of(&self.lists().await?)
+    }
+
+    /// The same by these lists. A damaged extent is copied only if no host can have a better one.
+    pub fn wanted_of(&self, lists: &[Vec<Extent>]) -> Result<Vec<Extent>, Fault> {
+        let Self { master, mv, .. } = *self;
         let damage = master.state().damage.get(&mv.partition).cloned();
         let is_bad = |extent: &Extent| {
             let mut findings = damage.iter().flat_map(|damage| &damage.findings);
             findings
                 .any(|it| it.certain && it.extent == extent.id && it.nodes.contains(&extent.source))
         };
-        let wanted = wanted(&lists, &mv.from, is_bad);
-        match wanted.iter().find(|extent| is_bad(extent)) {
+        // A condemned replica can have more damage than the findings name.
+        let is_condemned = damage.as_ref().is_some_and(|damage| damage.condemns(&mv.from));
+        let wanted = wanted(lists, if is_condemned { "" } else { &mv.from }, is_bad);
+        match wanted.iter().find(|extent| is_bad(extent) && !self.has_all_hosts()) {
             Some(Extent { id, source, .. }) => Err(Fault::internal(format!(
                 "extent {id} is damaged on {source}, and no other replica that has it is up"
             ))),

@@ -6,7 +6,7 @@ use crate::master::compare::{compare, Difference, Span, Use};
 use crate::master::replica::on;
 use crate::model::{Baseline, Evidence, FindingKind};
 use crate::mutants::mutant;
-use crate::plan::compare::PAGE;
+use crate::plan::compare::{contested, PAGE};
 use crate::plan::moves::Reached;
 use crate::plan::reports::sum;
 use crate::wire::opcode::Opcode;
@@ -29,7 +29,8 @@ pub(super) async fn verify(target: Target<'_>) -> Result<Reached, Fault> {
         return Ok(Reached::Verified { evidence: Evidence::AppliedIndex, bytes_read: 0 });
     }
     let (_, applied) = replicas.applied_range(&all).await?;
-    let mut wanted = target.wanted().await?;
+    let lists = target.lists().await?;
+    let mut wanted = target.wanted_of(&lists)?;
     if let Some(why) = wrong_extents(target, &wanted).await? {
         return Ok(Reached::Flawed(Fault::internal(why)));
     }
@@ -47,7 +48,12 @@ pub(super) async fn verify(target: Target<'_>) -> Result<Reached, Fault> {
     if let Some(baseline) = baseline {
         // Old overwrites that it replays bring back pages of small files that were deleted since.
         let may_have_more = baseline.replays && has_holes(target).await?;
-        wanted.retain(|extent| may_have_more && Extent::SHARED.contains(&extent.id));
+        // The first host's timer orders copies too, always of its own version.
+        let contested = contested(&lists);
+        wanted.retain(|it| {
+            (may_have_more && Extent::SHARED.contains(&it.id))
+                || (contested.contains(&it.id) && !mutant!("each extent comes from its source"))
+        });
     }
     let (differences, bytes_read) = compare_with_sources(target, &wanted).await?;
     if let Some((source, Difference { extent, offset, .. })) = differences.first() {

@@ -123,6 +123,7 @@ impl Movable for MetaPartition {
             }
             MoveChange::Reject { why } => {
                 (mv.error, mv.is_retried) = (why.to_string(), true);
+                (mv.transfer.evidence, mp.offline_peer_id) = (None, 0);
                 advance(mv, Phase::Retracting);
             }
             MoveChange::Retract { why, doubtful } => {
@@ -208,6 +209,19 @@ fn leaving(view: &View<'_>, mp: &MetaPartition) -> Next {
     let (mv, cluster) = (view.mv, &view.cluster);
     if let Some(wait) = view.not_yet() {
         return wait;
+    }
+    let lives = |addr: &str| life(cluster, mp, addr) == Life::Live;
+    if is_relieved(mv) && lives(&mv.from) && !lives(&mv.to.addr) {
+        // An earlier request to remove the old replica may have been executed, or may still be.
+        let (to, since) = (&mv.to.addr, view.memory.since.unwrap_or_default());
+        match allowed::is_member(cluster, mp, &mv.from, since) {
+            Some(false) => {}
+            Some(true) if view.is_settled() => {
+                let why = Fault::internal(format!("New replica {to} is unavailable"));
+                return Next::Change(view.give_up(why));
+            }
+            _ => return wait(format!("{to} is down: {} stays unless it is back", mv.from)),
+        }
     }
     let give_up = |why: Fault| match view.in_doubt() || is_relieved(mv) {
         // It may have left already, or its replacement is there.

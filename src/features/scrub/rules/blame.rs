@@ -53,8 +53,9 @@ pub fn of_difference(
 /// The replicas of the majority cannot have got the same damage from one source.
 fn are_independent(state: &State, dp: &DataPartition, most: &[String], others: &[String]) -> bool {
     let copies = state.past_moves.values().filter(|past| {
-        (past.kind, past.partition, past.ending)
-            == (PartitionKind::Data, dp.partition_id, Ending::Done)
+        // A move that failed after its verification has kept the copy.
+        (past.kind, past.partition) == (PartitionKind::Data, dp.partition_id)
+            && (past.ending == Ending::Done || past.last.transfer.evidence.is_some())
             && most.contains(&past.last.to.addr)
     });
     // A copy can have each extent from another host.
@@ -70,7 +71,7 @@ fn are_independent(state: &State, dp: &DataPartition, most: &[String], others: &
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{GroupVersion, Move, PastMove};
+    use crate::model::{Evidence, GroupVersion, Move, PastMove};
     use crate::plan::world::{data_addr, World};
     use crate::wire::peer::Peer;
 
@@ -108,6 +109,13 @@ mod tests {
         world.put(PastMove { number: 1, partition: dp.partition_id, last, ..PastMove::default() });
         assert_eq!(blame(&world, &dp, &[&[1, 2], &[3]], &[]), (nodes(&[3]), false));
         assert_eq!(blame(&world, &dp, &[&[1], &[2, 3]], &[]), (nodes(&[1]), false));
+        let mut failed =
+            PastMove { ending: Ending::Failed, ..(*world.state.past_moves[&1]).clone() };
+        world.put(failed.clone());
+        assert_eq!(blame(&world, &dp, &[&[1, 2], &[3]], &[]), (nodes(&[3]), true));
+        failed.last.transfer.evidence = Some(Evidence::Bytes);
+        world.put(failed);
+        assert_eq!(blame(&world, &dp, &[&[1, 2], &[3]], &[]), (nodes(&[3]), false));
     }
 
     #[test]

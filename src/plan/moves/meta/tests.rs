@@ -94,6 +94,21 @@ impl Stage<MetaPartition> {
 }
 
 #[test]
+fn the_old_replica_stays_when_the_verified_one_dies() {
+    let mut stage = Stage::relay(2, 4);
+    while stage.mv.as_ref().is_some_and(|mv| mv.phase != Phase::Leaving) {
+        stage.hear();
+        stage.well();
+    }
+    let dead = nodes(&[4]);
+    stage.pass(70);
+    stage.hear_but(&dead);
+    assert!(matches!(stage.next(), Next::Wait(_)));
+    stage.outwait_late_requests(&dead);
+    assert!(matches!(stage.next(), Next::Change(MoveChange::Reject { .. })));
+}
+
+#[test]
 fn the_old_replica_leaves_when_the_new_one_is_verified() {
     let mut stage = Stage::relay(2, 4);
     assert!(matches!(stage.well(), Next::Ask(Ask::AddMember { .. })));
