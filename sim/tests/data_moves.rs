@@ -117,6 +117,24 @@ fn an_extent_that_the_old_replicas_disagree_on_is_compared_even_without_overwrit
 }
 
 #[test]
+fn a_move_waits_for_the_only_free_node_to_settle_its_leftover_and_does_not_fail() {
+    on_partition(AGED, |it| async move {
+        let (hosts, state) = (it.hosts().await, led(&it.cluster).await.1);
+        it.kill(&state.data_nodes.values().find(|node| !hosts.contains(&node.addr)).unwrap().addr);
+        it.cluster.world().sleep(SEC * 30).await;
+        it.decommission("").await;
+        // The next leader knows nothing of requests in flight, so the leftover stays for two minutes.
+        it.until(Phase::Leaving, false).await;
+        it.cluster.kill_master(led(&it.cluster).await.0, Crash::Power);
+        it.until_moved(false).await;
+        it.cluster.world().sleep(SEC * 30).await;
+        it.decommission("").await;
+        let moved = it.until_moved(false).await;
+        assert_eq!((moved.last.to.addr, moved.last.failures), (hosts[2].clone(), 0));
+    });
+}
+
+#[test]
 fn pages_of_a_deleted_small_file_that_the_log_brings_back_are_deleted_again() {
     on_partition(YOUNG, |it| async move {
         for _ in 0..20 {

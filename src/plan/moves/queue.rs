@@ -3,7 +3,7 @@
 //! The use of each limit is counted from the moves themselves, so there are no tokens to release.
 
 use super::room::{size_of, Incoming};
-use super::{allowed, mark, MoveChange};
+use super::{allowed, mark, MoveChange, BACK_WITHIN, LATE_MAX};
 use crate::ids::{NodeSetId, VolumeId};
 use crate::limits::DATA_NODE_RESERVED;
 use crate::model::{
@@ -171,6 +171,9 @@ pub fn start(
         }
         // Nodes report to a new leader within seconds, but the next attempt is minutes away.
         Err(why) if cluster.reports.presumes(cluster.now) => return Start::Wait(why.to_string()),
+        Err(why) if !mv.to_given && frees_a_node_soon(cluster, dp) => {
+            return Start::Wait(format!("an earlier replica is still being deleted: {why}"))
+        }
         Err(why) if dp.decommission_retry + 1 >= super::FAILURES_MAX && may_end => {
             return fail("acquireNsDecommissionToken", why.to_string());
         }
@@ -192,6 +195,16 @@ pub fn start(
     loads.add(cluster.state, dp.vol_id, &to, (&first, &disk));
     loads.incoming.iter_mut().for_each(|incoming| incoming.add(&to, None, size_of(cluster, id)));
     Start::Change(MoveChange::Begin { to: node.peer(), repaired_from: (first, disk), old_first })
+}
+
+/// A node that has just lost a replica of the partition can take one again once that is settled.
+fn frees_a_node_soon(cluster: &Cluster<'_>, dp: &DataPartition) -> bool {
+    let (state, id) = (cluster.state, dp.partition_id);
+    state.leftovers_of(PartitionKind::Data, id).any(|addr| {
+        let since = state.leftovers[&(PartitionKind::Data, id, addr.clone())].since;
+        cluster.reports.data_liveness(addr, cluster.now).is_active()
+            && since.abs_diff(cluster.wall_secs) < (LATE_MAX + BACK_WITHIN).as_secs()
+    })
 }
 
 fn source_is_busy(cluster: &Cluster<'_>, loads: &Loads, first: &str, disk: &str) -> Option<String> {
