@@ -79,7 +79,7 @@ class Move:
         problems.check(not difference, str(difference))
         if not self.ended:
             problems.conclude()  # An incomplete replica cannot be made the leader.
-        misread = self.volume.misread_blocks(set(hosts) - set(self.old_hosts))
+        misread = self.volume.misread_blocks(hosts, set(hosts) - set(self.old_hosts))
         problems.check(not misread, f"{misread} blocks were read wrongly")
         return misread
 

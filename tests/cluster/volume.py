@@ -19,8 +19,9 @@ TINY_EXTENTS_OPEN_AFTER_S = 130
 # Raft keeps this many entries when it cuts its log.
 RETAINED_ENTRIES = 10
 # A meta node fetches the hosts every 120 s, and retries failed deletions within 160 s.
-DELETIONS_RETRIED_S = 300
-OVERWRITES_APPLIED_S = 10
+RETRIED_S = 300
+# Every follower has applied an overwrite by then.
+APPLIED_S = 10
 
 
 @dataclass(frozen=True)
@@ -120,8 +121,8 @@ class Volume:
 
         wait_for(f"{host} to lead partition {self.partition}", takes_over, 90)
 
-    def difference(self, hosts: list[str]) -> disks.Difference:
-        """Compares after writes have stopped.
+    def difference(self, hosts: list[str], patience_s: int = RETRIED_S) -> disks.Difference:
+        """Compares after writes have stopped. Holes and lengths get `patience_s` to become equal.
 
         An append or deletion that is sent to the hosts from before a move fails on the old replica,
         and succeeds on those that stay. The new one gets it by a retry or by the nodes' repair.
@@ -129,8 +130,7 @@ class Volume:
         start = time.monotonic()
         first = found = disks.compare([self.replica(host) for host in hosts])
         while found:
-            patience_s = OVERWRITES_APPLIED_S if found.blocks else DELETIONS_RETRIED_S
-            if time.monotonic() - start > patience_s:
+            if time.monotonic() - start > (APPLIED_S if found.blocks else patience_s):
                 return found
             time.sleep(10)
             found = disks.compare([self.replica(host) for host in hosts])
@@ -138,10 +138,10 @@ class Volume:
             say(f"{self.name}: {first}; equal after {time.monotonic() - start:.0f} s")
         return found
 
-    def misread_blocks(self, new_hosts: set[str]) -> int:
+    def misread_blocks(self, hosts: list[str], new_hosts: set[str]) -> int:
         """Reads through the mount while each host leads in turn: all of a new host's blocks."""
         wrong = set()
-        for host in self.hosts():
+        for host in hosts:
             self.make_leader(host)
             wrong |= self.workload.wrong_blocks(everything=host in new_hosts)
             require(self.leads(host), f"{host} lost the lead while it was read")

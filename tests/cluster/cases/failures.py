@@ -25,10 +25,11 @@ def old_host(run: Run, volume: Volume) -> None:
         _kill_and_resume(volume, victim, problems)
     hosts = volume.hosts()
     require(set(survivors) <= set(hosts), f"of {survivors}, the hosts are now {hosts}")
-    difference = volume.difference(survivors)
-    problems.check(not difference, f"between the two surviving replicas, {difference}")
-    misread = volume.workload.wrong_blocks(everything=True)
-    problems.check(not misread, f"{len(misread)} blocks were read wrongly from the survivors")
+    # A failed append or deletion cannot be evened out while a host is down. The end judges those.
+    difference = volume.difference(survivors, patience_s=0)
+    problems.check(not difference.blocks, f"between the two surviving replicas, {difference}")
+    misread = volume.misread_blocks(survivors, set(survivors))
+    problems.check(not misread, f"{misread} blocks were read wrongly from the survivors")
     with volume.workload.running():
         run.cluster.restore()
         move.wait()

@@ -78,7 +78,7 @@ def _find_and_repair(
     problems.check(victim not in hosts and len(hosts) == 3, f"the hosts are {hosts}")
     difference = volume.difference(hosts)
     problems.check(not difference, f"after the repair, {difference}")
-    misread = volume.misread_blocks(set(hosts) - set(old_hosts))
+    misread = volume.misread_blocks(hosts, set(hosts) - set(old_hosts))
     problems.check(not misread, f"{misread} blocks were read wrongly")
     code, output = run.cluster.ctl(*scrub)
     problems.check(code == 0, f"after the repair, scrub exited with {code}: {output}")
