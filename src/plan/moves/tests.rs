@@ -729,3 +729,30 @@ proptest! {
         prop_assert_eq!(stage.record.hosts.len(), wanted, "{:?}", stage.ending);
     }
 }
+
+#[test]
+fn a_report_from_the_time_of_a_reload_does_not_break_off_the_copy() {
+    let mut stage = Stage::moved_up_to(Phase::Repairing);
+    stage.hear();
+    let (copy, to) = (stage.next(), stage.mv.as_ref().unwrap().to.addr.clone());
+    assert!(matches!(copy, Next::Ask(Ask::Copy { .. })));
+    for reports in [vec![], vec![stage.report(-1, false)]] {
+        stage.pass(6);
+        stage.hear_but(&BTreeSet::from([to.clone()]));
+        stage.world.hear_data(&to, data_heartbeat(1000, 0, &reports));
+        assert_eq!(stage.next(), copy);
+    }
+}
+
+#[test]
+fn a_copy_that_stays_unavailable_is_given_up() {
+    let mut stage = Stage::moved_up_to(Phase::Verifying);
+    let to = stage.mv.as_ref().unwrap().to.addr.clone();
+    for secs in [6, 300] {
+        stage.pass(secs);
+        stage.hear();
+        let report = stage.report(-1, false);
+        stage.world.hear_data(&to, data_heartbeat(1000, 0, &[report]));
+        assert_eq!(matches!(stage.next(), Next::Change(MoveChange::Reject { .. })), secs == 300);
+    }
+}

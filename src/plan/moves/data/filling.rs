@@ -4,7 +4,9 @@
 //! group its majority. Then the attempt is given up at once, which gives the majority back.
 
 use super::View;
-use crate::model::{DataPartition, DecommissionStatus, Ending, PartitionKind, Phase};
+use crate::model::{
+    DataPartition, DecommissionStatus, Ending, PartitionKind, PartitionStatus, Phase,
+};
 use crate::mutants::mutant;
 use crate::plan::copies::is_complete;
 use crate::plan::life::Life;
@@ -51,13 +53,17 @@ pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Next {
         return give_up(format!("{lost} is down, and the raft group has no majority with {to}"));
     }
     if life(cluster, dp, to) != Life::Live {
-        let heard = view.replica(to).map(|replica| replica.heard_at()).max(view.memory.since);
-        return match cluster.now.saturating_sub(heard.unwrap_or(cluster.now)) {
-            silence if silence > cluster.rules.data_replica_timeout => {
-                give_up(format!("New replica {to} is unavailable"))
-            }
-            _ => wait(format!("{to} is down: start it, or it is given up after its time-out")),
-        };
+        // Priming and copy reopen the replica. Meanwhile its node reports it as unavailable, or not at all.
+        let reopens = mv.phase != Phase::Verifying;
+        let replica =
+            view.replica(to).filter(|it| reopens || it.status != PartitionStatus::UNAVAILABLE);
+        let heard = replica.map(|replica| replica.heard_at()).max(view.memory.since);
+        let silence = cluster.now.saturating_sub(heard.unwrap_or(cluster.now));
+        if silence > cluster.rules.data_replica_timeout {
+            return give_up(format!("New replica {to} is unavailable"));
+        } else if !reopens || !cluster.reports.data_liveness(to, cluster.now).is_active() {
+            return wait(format!("{to} is down: start it, or it is given up after its time-out"));
+        }
     }
     if dp.decommission_status == DecommissionStatus::PAUSE {
         return wait("paused: ask for the decommission again to resume it");
