@@ -14,7 +14,7 @@ pub use check::Complaint;
 use reader::Reader;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv6Addr};
 use std::path::PathBuf;
 use std::time::Duration;
 pub use tls::{Tls, TlsOfMasters};
@@ -131,6 +131,8 @@ pub struct Config {
     pub legacy_data_media_type: u32,
     /// `singleNodeMode`: new volumes get one meta replica.
     pub single_node_mode: bool,
+    /// `holdUnknownNodes`: a storage node with an unknown address waits until it is admitted.
+    pub hold_unknown_nodes: bool,
     /// `maxWritableDataPartitionCnt`.
     pub writable_data_partitions_max: u64,
 
@@ -295,7 +297,7 @@ impl Config {
             return Err(r.error("peers", format_args!("an entry for this master's own id {id}")));
         }
         let own = r.text("ip");
-        let ip = own.as_ref().and_then(|text| text.parse().ok());
+        let ip = own.as_ref().and_then(|text| text.trim_matches(['[', ']']).parse().ok());
         let host = own.filter(|_| ip.is_none());
         if let Some(host) = host.as_ref().filter(|host| !is_host_name(host)) {
             return Err(r.error("ip", format_args!("an IP address or a host name, found {host:?}")));
@@ -304,8 +306,8 @@ impl Config {
         if bind_ip && ip.is_none() && host.is_none() {
             return Err(r.error("ip", "an IP address or a host name, because bindIp is true"));
         }
-        let authenticate = r.flag("authenticate", false);
-        let auth_node_https = r.flag("authNodeEnableHTTPS", false);
+        let authenticate = r.safeguard("authenticate")?;
+        let auth_node_https = r.safeguard("authNodeEnableHTTPS")?;
         let auth_node_certificate = r.text("authNodeCertFile").map(PathBuf::from);
         if authenticate && auth_node_https && auth_node_certificate.is_none() {
             return Err(r.error(
@@ -472,6 +474,7 @@ impl Config {
             auto_meta_partition_migrate: r.flag("autoMetaPartitionMigrate", false),
             legacy_data_media_type,
             single_node_mode: r.flag("singleNodeMode", false),
+            hold_unknown_nodes: r.safeguard("holdUnknownNodes")?,
             writable_data_partitions_max: r.ranged(
                 "maxWritableDataPartitionCnt",
                 r.lenient("maxWritableDataPartitionCnt").filter(|n| *n != 0),
@@ -484,7 +487,7 @@ impl Config {
             authenticate,
             tls: tls::read(r)?,
             auth_node_certificate: auth_node_certificate.filter(|_| auth_node_https),
-            protection_off: r.flag("protectionOff", false),
+            protection_off: r.safeguard("protectionOff")?,
             service_key: service_key(r)?,
             auth_node_hosts: r
                 .text("authNodeHost")
@@ -549,19 +552,20 @@ fn peers(r: &Reader<'_>) -> Result<BTreeMap<MasterId, String>, ConfigError> {
     const FORM: &str = "\"id:ip:port,id:ip:port,…\" with the HTTP address of every master";
     let text = r.required("peers", FORM)?;
     let mut peers = BTreeMap::new();
-    for entry in text.split(',').map(str::trim) {
-        let wrong = || r.error("peers", format_args!("{FORM}, found {entry:?}"));
-        let mut parts = entry.split(':');
-        let (Some(id), Some(host), Some(port), None) =
-            (parts.next(), parts.next(), parts.next(), parts.next())
-        else {
-            return Err(wrong());
+    for entry in text.split(',').map(str::trim).filter(|entry| !entry.is_empty()) {
+        let wrong = |why: &str| r.error("peers", format_args!("{FORM}, found {entry:?}: {why}"));
+        let (id, rest) = entry.split_once(':').ok_or_else(|| wrong("it has no id and no port"))?;
+        let id = id.trim().parse().ok().filter(|id: &u64| *id > 0);
+        let id = id.ok_or_else(|| wrong("it must begin with a number from 1"))?;
+        let (host, port) = rest.rsplit_once(':').ok_or_else(|| wrong("it has no port"))?;
+        let port: u16 = port.parse().map_err(|_| wrong("it must end with a port"))?;
+        let host = match host.trim_matches(['[', ']']).parse::<Ipv6Addr>() {
+            Ok(ip) => format!("[{ip}]"),
+            Err(_) if host.is_empty() || host.contains([':', '/', ' ']) => {
+                return Err(wrong("between id and port there must be an address or a host name"))
+            }
+            Err(_) => host.to_owned(),
         };
-        let id: u64 = id.parse().map_err(|_| wrong())?;
-        let port: u16 = port.parse().map_err(|_| wrong())?;
-        if host.is_empty() {
-            return Err(wrong());
-        }
         let addr = format!("{host}:{port}");
         if peers.values().any(|known| *known == addr) {
             return Err(r.error("peers", format_args!("each address once, found {addr} again")));

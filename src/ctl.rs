@@ -1,24 +1,19 @@
 //! `cfs-master ctl`: asks a running master, and prints its answer.
 
+mod adopt;
+mod answer;
 mod scrub;
+mod waiting;
 
 use crate::asking::Asking;
-use cfs_master::env::tokio::production;
+use answer::{ask, is_good, show};
+use cfs_master::wire::reply::printable;
 use clap::{Args, Subcommand, ValueEnum};
 use percent_encoding::{utf8_percent_encode, NON_ALPHANUMERIC};
 use serde::Deserialize;
-use serde_json::Value;
 use std::io::{stdin, stdout, IsTerminal, Write};
 use std::process::ExitCode;
-use std::time::Duration;
-
-const ANSWERS_WITHIN: Duration = Duration::from_secs(30);
-const ANSWER_BYTES_MAX: usize = 256 << 20;
-const ASKS_AGAIN_AFTER: Duration = Duration::from_secs(2);
-/// Within these a new leader hears all nodes, and then those that it has found with their help.
-const ADOPTION_TRIES: usize = 20;
-/// Small partitions are replicated again within these.
-const RECOVERY_TRIES: usize = 100;
+use waiting::Patience;
 
 #[derive(Args)]
 pub struct Ctl {
@@ -37,19 +32,25 @@ enum Question {
     Health,
     /// May these storage nodes and masters stop at the same time? Ends with 1 if not.
     OkToStop {
-        /// Their addresses, HOST:PORT.
+        /// Their addresses: HOST:PORT, or HOST for all on that machine.
         #[arg(required = true)]
         nodes: Vec<String>,
-        /// Ask until they may.
+        /// Ask until they may, and every restarted node has loaded its partitions.
         #[arg(long)]
         wait: bool,
+        /// Say no if a volume would be left without a writable partition.
+        #[arg(long)]
+        keep_writable: bool,
     },
-    /// Move raft leaders off a storage node. Ends with 0 when it may restart.
+    /// Move raft leaders off a storage node, or off all on a machine. Ends with 0 when it may restart.
     PrepareRestart {
-        #[arg(value_name = "HOST:PORT")]
+        #[arg(value_name = "HOST[:PORT]")]
         node: String,
+        /// Say no if a volume would be left without a writable partition.
+        #[arg(long)]
+        keep_writable: bool,
     },
-    /// A node or a zone will be silent for a while. Nothing is repaired or reported because of it,
+    /// A node or a zone will be silent for a while. `health` does not report it, and no disk of it is decommissioned automatically,
     /// until its time is over or another node is silent too.
     Maintenance {
         place: Place,
@@ -75,15 +76,13 @@ enum Question {
         undo: Option<u64>,
     },
     /// After a restore: compare the records with what the nodes hold. Ends with 0 when they count.
-    Adopt {
-        /// Add what the records lack, until nothing is missing.
-        #[arg(long)]
-        yes: bool,
-        /// Let the records count although some nodes or partitions are lost for good.
-        #[arg(long, requires = "yes")]
-        force: bool,
+    Adopt(adopt::Adopt),
+    /// Let unknown storage nodes register. Without an address: list those that are held back.
+    Admit {
+        #[arg(value_name = "HOST:PORT")]
+        nodes: Vec<String>,
     },
-    /// Storage nodes are lost for good: what is left of partitions that had their majority there?
+    /// Storage nodes are permanently lost, or run and have lost replicas: rebuild from what is left.
     /// Ends with 0 when no data partition waits for them any more.
     Recover {
         /// Addresses of the lost nodes, HOST:PORT.
@@ -187,7 +186,7 @@ enum Token {
 
 #[derive(Args)]
 struct Role {
-    /// reader, node, owner, operator or admin.
+    /// reader, node, owner, object, operator or admin.
     #[arg(long)]
     role: String,
     /// That of an owner.
@@ -267,7 +266,7 @@ enum Place {
 
 #[derive(Args)]
 struct Quiet {
-    /// How long, such as 40m or 4h.
+    /// How long, such as 40m, 4h or 2d.
     #[arg(long = "for", value_name = "TIME", default_value = "1h")]
     time: String,
     /// What others should know.
@@ -287,6 +286,14 @@ impl Quiet {
 
 fn encoded(text: &str) -> String {
     utf8_percent_encode(text, NON_ALPHANUMERIC).to_string()
+}
+
+/// Addresses of nodes as one parameter. People also type them as URLs, and with commas.
+fn listed(addrs: &[String]) -> String {
+    let all = addrs.iter().flat_map(|it| it.split(',')).map(str::trim).filter(|it| !it.is_empty());
+    let bare =
+        all.map(|it| it.split_once("://").map_or(it, |(_, rest)| rest).trim_end_matches('/'));
+    encoded(&bare.collect::<Vec<_>>().join(","))
 }
 
 #[derive(Clone, Copy, ValueEnum)]
@@ -316,6 +323,7 @@ impl What {
 /// # Errors
 /// No master answers, or it refuses.
 pub async fn run(ctl: &Ctl) -> Result<ExitCode, String> {
+    ctl.asking.check()?;
     if let Question::Delete { thing, name, confirm, undo } = &ctl.question {
         return delete(ctl, *thing, name, confirm.as_deref(), *undo).await;
     }
@@ -326,10 +334,16 @@ pub async fn run(ctl: &Ctl) -> Result<ExitCode, String> {
     let target = |force: bool| {
         let question = match &ctl.question {
             Question::Health => "/health?".to_owned(),
-            Question::OkToStop { nodes, .. } => {
-                format!("/okToStop?addr={}&", encoded(&nodes.join(",")))
+            Question::OkToStop { nodes, keep_writable, .. } => {
+                format!("/okToStop?addr={}&keepWritable={keep_writable}&", listed(nodes))
             }
-            Question::PrepareRestart { node } => format!("/prepareRestart?addr={}&", encoded(node)),
+            Question::PrepareRestart { node, keep_writable } => {
+                format!(
+                    "/prepareRestart?addr={}&keepWritable={keep_writable}&",
+                    listed(std::slice::from_ref(node))
+                )
+            }
+            Question::Admit { nodes } => format!("/admit?addr={}&", listed(nodes)),
             Question::Maintenance { place, name, quiet } => {
                 let place = if matches!(place, Place::Node) { "node" } else { "zone" };
                 format!("/maintenance?{place}={}&{}", encoded(name), quiet.parameters())
@@ -341,9 +355,9 @@ pub async fn run(ctl: &Ctl) -> Result<ExitCode, String> {
                 format!("/settings/undo?number={number}&")
             }
             Question::Settings { changed, .. } => format!("/settings?changed={changed}&"),
-            Question::Adopt { yes, .. } => format!("/adopt?yes={yes}&force={force}&"),
+            Question::Adopt(adopt) => adopt.target(force),
             Question::Recover { lost, yes } => {
-                format!("/recover?addr={}&yes={yes}&", encoded(&lost.join(",")))
+                format!("/recover?addr={}&yes={yes}&", listed(lost))
             }
             Question::Fsck { volume: None } => "/fsck?".to_owned(),
             Question::Fsck { volume: Some(volume) } => format!("/fsck?volume={}&", encoded(volume)),
@@ -381,36 +395,27 @@ pub async fn run(ctl: &Ctl) -> Result<ExitCode, String> {
         };
         format!("{question}format={format}")
     };
-    let tries = match ctl.question {
-        Question::OkToStop { wait: true, .. } => usize::MAX,
-        Question::Adopt { yes: true, .. } => ADOPTION_TRIES,
-        Question::Recover { yes: true, .. } => RECOVERY_TRIES,
-        _ => 1,
+    let patience = match &ctl.question {
+        Question::OkToStop { wait: true, .. } => Some(Patience::STOP),
+        Question::Adopt(adopt) if adopt.yes => Some(Patience::ADOPTION),
+        Question::Recover { yes: true, .. } => Some(Patience::RECOVERY),
+        _ => None,
     };
-    if matches!(ctl.question, Question::Adopt { yes: true, .. }) {
-        eprintln!("comparing records and nodes: this takes up to a minute");
-    }
-    let env = production();
-    let mut answer = ask(&ctl.asking, &target(false)).await;
-    for _ in 1..tries {
-        if answer.as_ref().is_ok_and(|answer| is_good(answer)) {
-            break;
-        }
-        env.sleep(ASKS_AGAIN_AFTER).await;
-        answer = ask(&ctl.asking, &target(false)).await;
-    }
+    let mut answer = match patience {
+        Some(patience) => patience.ask(&ctl.asking, &target(false)).await?,
+        None => ask(&ctl.asking, &target(false)).await?,
+    };
     // Only now, when the nodes had their time.
-    if matches!(ctl.question, Question::Adopt { force: true, .. }) {
-        answer = ask(&ctl.asking, &target(true)).await;
+    if matches!(&ctl.question, Question::Adopt(adopt) if adopt.force) && !is_good(&answer) {
+        answer = Patience::ADOPTION.ask(&ctl.asking, &target(true)).await?;
     }
-    let answer = answer?;
-    println!("{}", answer.trim_end());
+    show(&answer);
     let is_yes_or_no = matches!(
         ctl.question,
         Question::Health
             | Question::OkToStop { .. }
             | Question::PrepareRestart { .. }
-            | Question::Adopt { .. }
+            | Question::Adopt(_)
             | Question::Recover { .. }
             | Question::Fsck { .. }
     );
@@ -432,11 +437,11 @@ async fn delete(
         if plan.undo.is_empty() {
             return Err(format!("the deletion of {} cannot be taken back", plan.what));
         }
-        println!("{}", ask(&ctl.asking, &plan.undo).await?.trim_matches('"'));
+        show(&unquoted(ask(&ctl.asking, &plan.undo).await?));
         return Ok(ExitCode::SUCCESS);
     }
-    eprintln!("{}", plan.what);
-    plan.hits.iter().for_each(|hit| eprintln!("  {hit}"));
+    eprintln!("{}", printable(&plan.what));
+    plan.hits.iter().for_each(|hit| eprintln!("  {}", printable(hit)));
     let typed = match confirm {
         Some(word) => word.to_owned(),
         None if stdin().is_terminal() => {
@@ -451,31 +456,11 @@ async fn delete(
     if typed.trim() != plan.word {
         return Err(format!("nothing is deleted: {} was not typed", plan.word));
     }
-    println!("{}", ask(&ctl.asking, &plan.request).await?.trim_matches('"'));
+    show(&unquoted(ask(&ctl.asking, &plan.request).await?));
     Ok(ExitCode::SUCCESS)
 }
 
-async fn ask(asking: &Asking, target: &str) -> Result<String, String> {
-    let (status, body) = asking.get(target, ANSWER_BYTES_MAX, ANSWERS_WITHIN).await?;
-    let addr = &asking.addr;
-    let text = String::from_utf8_lossy(&body).into_owned();
-    if !status.is_success() {
-        return Err(format!("{addr} answers {status}: {}", text.trim_end()));
-    }
-    // A refusal is JSON, whatever was asked for.
-    match serde_json::from_str::<Value>(&text) {
-        Ok(reply) if reply["code"] != 0 => {
-            Err(reply["msg"].as_str().unwrap_or("the master refuses").to_owned())
-        }
-        Ok(reply) => Ok(reply["data"].to_string()),
-        Err(_) => Ok(text),
-    }
-}
-
-/// The answer to a question for yes or no, as text or as JSON.
-fn is_good(answer: &str) -> bool {
-    match serde_json::from_str::<Value>(answer) {
-        Ok(data) => data["Ok"] == true || data["Status"] == "ok",
-        Err(_) => answer.starts_with("yes") || answer.starts_with("OK"),
-    }
+/// The text in a JSON string.
+fn unquoted(json: String) -> String {
+    serde_json::from_str(&json).unwrap_or(json)
 }

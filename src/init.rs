@@ -48,9 +48,12 @@ impl Init {
             .masters
             .iter()
             .map(|master| master.trim())
+            .filter(|master| !master.is_empty())
             .map(|master| match master.rsplit_once(':') {
-                Some((host, port)) => (host, port.to_owned()),
-                None => (master, PORT.to_string()),
+                Some((host, port)) if !host.contains(':') || host.ends_with(']') => {
+                    (host, port.to_owned())
+                }
+                _ => (master, PORT.to_string()),
             })
             .collect();
         let own = self.id.checked_sub(1).and_then(|at| masters.get(at));

@@ -335,8 +335,46 @@ pub const SCRUB_INTERVAL: Duration = Duration::from_secs(1);
 // ---- the group's version
 
 /// The highest version that this program supports: see `model::GroupVersion`.
-pub const GROUP_VERSION: u32 = 3;
+pub const GROUP_VERSION: u32 = 4;
 /// Interval of asking the masters for their versions while the group's is lower.
 pub const VERSION_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// Disks and nodes that are being decommissioned are checked this often.
 pub const DISKS_LOOK_INTERVAL: Duration = Duration::from_secs(2);
+
+// ---- after a restore
+
+/// New ids begin so far above the last one of a backup.
+pub const IDS_LEFT_OUT: u64 = 1_000_000;
+/// If nodes hold ids above even that, new ones begin so far above the highest: silent nodes may hold
+/// the next ones.
+pub const IDS_LEFT_OUT_AGAIN: u64 = 10_000;
+/// Inodes left out behind the last recorded range of a volume, where that has an end.
+pub const INODES_LEFT_OUT: u64 = 1 << 40;
+/// A node has loaded its replicas within this time after its start.
+pub const NODE_LOADS_WITHIN: Duration = Duration::from_secs(600);
+/// Period of the look at what nodes hold besides the records.
+pub const SURVEY_INTERVAL: Duration = Duration::from_secs(30);
+/// Unknown addresses that a leader remembers: those that it holds, and those that call it.
+pub const UNKNOWN_ADDRESSES_MAX: usize = 4_096;
+/// A node answers a heartbeat that a request waits for within this time.
+pub const REPORT_AWAITED_FOR: Duration = Duration::from_secs(8);
+/// Nodes that one request asks for such a report at a time.
+pub const REPORTS_AWAITED_AT_A_TIME: usize = 64;
+
+// ---- input
+
+/// Bytes of one text in a request that changes something.
+pub const TEXT_BYTES_MAX: usize = 4_096;
+/// The same for a parameter that is a list, a ticket or a GraphQL document.
+pub const LONG_TEXT_BYTES_MAX: usize = 256 << 10;
+/// Bytes of the name of a zone.
+pub const ZONE_NAME_BYTES_MAX: usize = 255;
+/// Directories of one quota.
+pub const QUOTA_PATHS_MAX: usize = 100;
+
+// ---- health
+
+/// The leader asks the other masters for their backups and certificates this often.
+pub const SAFEGUARDS_INTERVAL: Duration = Duration::from_secs(10);
+/// The placement of changed volumes is checked this often.
+pub const PLACEMENT_INTERVAL: Duration = Duration::from_secs(10);

@@ -5,6 +5,7 @@ mod asking;
 mod ctl;
 mod dev;
 mod init;
+mod preflight;
 mod stores;
 
 use cfs_master::config::Config;
@@ -93,10 +94,13 @@ enum Command {
         dir: PathBuf,
     },
     /// Name everything that is wrong with a configuration file. Ends with 1 if a master does not
-    /// start with it.
+    /// start with it on this machine.
     CheckConfig {
         #[arg(value_name = "FILE")]
         file: PathBuf,
+        /// It is meant for another machine: do not look at certificates, directories and addresses.
+        #[arg(long)]
+        file_only: bool,
     },
 }
 
@@ -116,7 +120,7 @@ fn main() -> ExitCode {
             let written = clap_mangen::generate_to(Arguments::command(), dir);
             return ended(written.map_err(|why| format!("{}: {why}", dir.display())));
         }
-        Some(Command::CheckConfig { file }) => return check_config(file),
+        Some(Command::CheckConfig { file, file_only }) => return check_config(file, *file_only),
         Some(Command::Ctl(ctl)) => return ask(ctl),
         Some(Command::Backup(backup)) => return ended(runtime().block_on(backup.run())),
         Some(Command::Export(export)) => return ended(export.run()),
@@ -169,16 +173,23 @@ fn runtime() -> tokio::runtime::Runtime {
 /// `cfs-master ctl`. Ends with 2 if there is no answer.
 fn ask(ctl: &Ctl) -> ExitCode {
     runtime().block_on(ctl::run(ctl)).unwrap_or_else(|why| {
-        eprintln!("cfs-master: {why}");
+        eprintln!("cfs-master: {}", cfs_master::wire::reply::printable(&why));
         ExitCode::from(2)
     })
 }
 
 /// `cfs-master check-config`.
-fn check_config(file: &Path) -> ExitCode {
+fn check_config(file: &Path, file_only: bool) -> ExitCode {
     let name = file.display();
     let complaints = match read_text(file) {
-        Ok(text) => Config::complaints(&text),
+        Ok(text) => {
+            let mut all = Config::complaints(&text);
+            if let Some((config, _)) = Config::parse("", &text).ok().filter(|_| !file_only) {
+                let log_dir = config.log_dir.as_deref().map(beside_executable);
+                all.extend(runtime().block_on(preflight::complaints(&config, log_dir.as_deref())));
+            }
+            all
+        }
         Err(why) => {
             eprintln!("cfs-master: {why}");
             return ExitCode::from(2);
@@ -191,7 +202,10 @@ fn check_config(file: &Path) -> ExitCode {
     if complaints.iter().any(|complaint| complaint.stops) {
         return ExitCode::FAILURE;
     }
-    println!("{name}: a master starts with this configuration");
+    match file_only {
+        true => println!("{name}: the file is valid; its certificates, directories and addresses were not checked"),
+        false => println!("{name}: a master starts with this configuration"),
+    }
     ExitCode::SUCCESS
 }
 
@@ -214,6 +228,7 @@ fn read_config(file: &Path) -> Result<Config, String> {
 }
 
 async fn run(config: Config, offset: UtcOffset) -> Result<(), String> {
+    preflight::refuse_go_directories(&config).map_err(|(key, why)| format!("{key} {why}"))?;
     let dir = config.log_dir.as_ref().map(|dir| beside_executable(dir));
     let options = log::Options {
         dir,
@@ -232,6 +247,10 @@ async fn run(config: Config, offset: UtcOffset) -> Result<(), String> {
     let mut interrupt = signal(SignalKind::interrupt()).map_err(|e| e.to_string())?;
     let running =
         start::start(env::tokio::production(), config).await.map_err(|e| e.to_string())?;
+    let env = &running.master.env;
+    if env.network.certificate_ends().is_some_and(|end| end <= env.wall().secs()) {
+        tracing::error!(target: ALWAYS, "tlsCert has expired, or its CA has: callers refuse it");
+    }
     let backups = tokio::spawn(stores::back_up_regularly(running.master.clone()));
     let failure = tokio::select! {
         biased;

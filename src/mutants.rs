@@ -12,7 +12,7 @@ pub struct Mutant {
 }
 
 /// All of them, by the direction of the simulated world that shows them (docs/simulation.md).
-pub const DIRECTIONS: [(&str, &[Mutant]); 10] = [
+pub const DIRECTIONS: [(&str, &[Mutant]); 11] = [
     ("core", CORE),
     ("moves", MOVES),
     ("nodes", NODES),
@@ -23,6 +23,7 @@ pub const DIRECTIONS: [(&str, &[Mutant]); 10] = [
     ("damage", DAMAGE),
     ("work", WORK),
     ("upgrades", UPGRADES),
+    ("disasters", DISASTERS),
 ];
 
 const CORE: &[Mutant] = &[
@@ -60,6 +61,7 @@ const CORE: &[Mutant] = &[
     Mutant { name: "time-out read as created", caught_by: "T2" },
     Mutant { name: "answer of another request", caught_by: "T2" },
     Mutant { name: "task sent without end", caught_by: "T1" },
+    Mutant { name: "a node may stop by old reports", caught_by: "A4" },
     Mutant { name: "a node may stop although another is down", caught_by: "A4" },
     Mutant { name: "checks doubt no partition", caught_by: "A6" },
     Mutant { name: "a former leader goes on sending", caught_by: "T1" },
@@ -166,6 +168,17 @@ const UPGRADES: &[Mutant] = &[
     Mutant { name: "a report of ports brings old members back", caught_by: "G3" },
     Mutant { name: "what an older release wrote counts as damage", caught_by: "L1" },
     Mutant { name: "messages of an older release are ignored", caught_by: "L1" },
+];
+
+const DISASTERS: &[Mutant] = &[
+    Mutant { name: "a restored list has the records alone", caught_by: "B1" },
+    Mutant { name: "partitions join the record of their name", caught_by: "B1 or B2" },
+    Mutant { name: "a replica that was being moved counts", caught_by: "B2" },
+    Mutant { name: "adopted ids are given again", caught_by: "B2" },
+    Mutant { name: "a node that came after the backup gets a new id", caught_by: "B1 or B2" },
+    Mutant { name: "an uncertain id is shown", caught_by: "B1" },
+    Mutant { name: "a move holds up the recovery", caught_by: "B2" },
+    Mutant { name: "the inodes of a missing partition are given again", caught_by: "B2" },
 ];
 
 /// Whether this process runs with the planted bug: the variable `MUTANT` names it.

@@ -15,8 +15,7 @@ use crate::model::{
 };
 use std::collections::BTreeMap;
 
-/// No cluster gives so many ids between a backup and its return.
-pub const IDS_LEFT_OUT: u64 = 1_000_000;
+pub use crate::limits::IDS_LEFT_OUT;
 
 /// Stored records by their keys.
 pub type Pairs = BTreeMap<Vec<u8>, Vec<u8>>;
@@ -28,22 +27,38 @@ pub type Pairs = BTreeMap<Vec<u8>, Vec<u8>>;
 /// The source cannot be read.
 pub fn restored(source: &dyn View, made: i64) -> Result<Pairs, ImportError> {
     let mut pairs = at_rest(source)?;
-    let last = |pairs: &Pairs, counter: Counter| {
-        let value = pairs.get(counter.key().as_bytes());
-        value.and_then(|value| std::str::from_utf8(value).ok()?.parse::<u64>().ok()).unwrap_or(0)
-    };
     let mark = Restored {
         made,
         last_data_partition: last(&pairs, Counter::DataPartition),
         last_meta_partition: last(&pairs, Counter::MetaPartition),
         ..Restored::default()
     };
-    for counter in Counter::ALL {
-        let begins = last(&pairs, counter) + IDS_LEFT_OUT;
+    pairs.insert(mark.key().into(), mark.encode());
+    leave_ids_out(&mut pairs);
+    Ok(pairs)
+}
+
+fn last(pairs: &Pairs, counter: Counter) -> u64 {
+    let value = pairs.get(counter.key().as_bytes());
+    value.and_then(|value| std::str::from_utf8(value).ok()?.parse().ok()).unwrap_or(0)
+}
+
+/// Lets all ids begin far above those that may have been given since these records were current.
+pub fn leave_ids_out(pairs: &mut Pairs) {
+    let is_ours = pairs.keys().next_back().is_some_and(|key| key.starts_with(b"~"));
+    for counter in Counter::ALL.into_iter().filter(|it| is_ours || !it.key().starts_with('~')) {
+        let begins = last(pairs, counter) + IDS_LEFT_OUT;
         pairs.insert(counter.key().into(), begins.to_string().into());
     }
-    pairs.insert(mark.key().into(), mark.encode());
-    Ok(pairs)
+}
+
+/// Lets the ids of nodes depend on the time. An earlier restore of the same backup has given ids too,
+/// and the nodes that have them may be away: raft groups would know two nodes by one id.
+pub fn stagger_node_ids(pairs: &mut Pairs, now: i64) {
+    const IDS_A_SECOND: u64 = 100;
+    let ahead = now.unsigned_abs() * IDS_A_SECOND % (IDS_LEFT_OUT / 10 * 9);
+    let begins = last(pairs, Counter::Common) + ahead;
+    pairs.insert(Counter::Common.key().into(), begins.to_string().into());
 }
 
 /// The store with which Go masters of v3.5.3 begin: they number their changes anew, and know none of
@@ -101,6 +116,8 @@ fn rested(place: &Key, value: Vec<u8>) -> Option<Vec<u8>> {
         | Key::BalancePlan
         | Key::Damage(_)
         | Key::GroupVersion
+        | Key::Survey
+        | Key::Admission(_)
         | Key::Restored => None,
         Key::DecommissionDisk(..) => {
             let disk = DecommissionDisk::decode(place, &value);

@@ -101,8 +101,11 @@ async fn put_together(mut env: Env, mut config: Config) -> Result<Running, Start
         election_ticks: config.election_tick * TICKS_PER_INTERVAL as usize * 4 / 5,
         retain_logs: config.retain_logs,
     };
+    let (states, asks_for_rights) = (published.clone(), !config.protection_off);
+    let is_guarded = Arc::new(move || asks_for_rights && states.get().guards_raft());
+    let access = raft::Access { cluster: config.cluster_name.clone(), is_guarded };
     // Requests may keep every other thread busy: heartbeats between masters must not wait for them.
-    let raft = raft::start(env.toward(Whom::Masters), options, log_store, machine);
+    let raft = raft::start_with(env.toward(Whom::Masters), options, log_store, machine, access);
     let raft = match mutant!("raft shares a thread with requests") {
         true => raft.await?,
         false => env.apart("raft", raft).await?,
@@ -121,7 +124,10 @@ async fn put_together(mut env: Env, mut config: Config) -> Result<Running, Start
         .await
         .map_err(|reason| StartError::Http { addr: addr.to_string(), reason })?;
     tracing::info!(id = config.id.0, cluster = config.cluster_name, %addr, "this master serves requests");
-    if config.direct_deletion_is_default {
+    if let Some(name) = master.safeguards().other_name {
+        tracing::error!(target: ALWAYS, "clusterName is {:?}, and the records are of the cluster {name:?}: correct the configuration", config.cluster_name);
+    }
+    if config.direct_deletion_is_default && master.deletes_at_once() {
         tracing::info!(
             target: ALWAYS,
             "enableDirectDeleteVol is not in the configuration: a volume is deleted at once and cannot be restored. With \"false\" it can be restored \
@@ -132,10 +138,13 @@ async fn put_together(mut env: Env, mut config: Config) -> Result<Running, Start
 }
 
 /// The same world, which speaks TLS where the configuration says so.
+///
+/// # Errors
+/// A certificate or a key cannot be used.
 #[cfg(feature = "production")]
-fn secure(env: Env, config: &Config) -> Result<Env, StartError> {
+pub fn secure(env: Env, config: &Config) -> Result<Env, StartError> {
     use crate::config::TlsOfMasters;
-    use crate::env::tls::{secure, Accepts, Files, Places};
+    use crate::env::tls::{secure_for, Accepts, Files, Places};
     if config.tls.is_none() && config.auth_node_certificate.is_none() {
         return Ok(env);
     }
@@ -144,9 +153,9 @@ fn secure(env: Env, config: &Config) -> Result<Env, StartError> {
     if let Some(tls) = &config.tls {
         let masters = config.peers.values().filter_map(|addr| addr.rsplit_once(':'));
         let of_masters = match tls.masters {
-            TlsOfMasters::Only => {
-                Accepts::Named(masters.map(|(host, _)| host.to_owned()).collect())
-            }
+            TlsOfMasters::Only => Accepts::Named(
+                masters.map(|(host, _)| host.trim_matches(['[', ']']).to_owned()).collect(),
+            ),
             TlsOfMasters::On | TlsOfMasters::Off => Accepts::Both,
         };
         let api = if tls.only { Accepts::Tls } else { Accepts::Both };
@@ -154,12 +163,13 @@ fn secure(env: Env, config: &Config) -> Result<Env, StartError> {
         places.ports = [(config.replica_port, of_masters), (config.listen, api)].into();
         places.ports.extend(tls.listen.map(|port| (port, Accepts::Tls)));
     }
+    let is_shown = places.to_masters && config.peers.len() > 1;
     let files = config.tls.as_ref().map(|tls| Files {
         certificate: tls.certificate.clone(),
         key: tls.key.clone(),
         ca: tls.ca.clone(),
     });
-    secure(&env, files, places).map_err(|why| StartError::Tls(why.to_string()))
+    secure_for(&env, files, places, is_shown).map_err(|why| StartError::Tls(why.to_string()))
 }
 
 /// The simulated network has no TLS.

@@ -1,32 +1,36 @@
-//! Commands on stores and backups, and the backups that a master makes by itself.
+//! Commands on stores and backups.
+
+mod backups;
+mod owner;
+
+pub use backups::back_up_regularly;
 
 use crate::asking::Asking;
+use backups::write_whole;
 use cfs_master::api::client::Client;
-use cfs_master::config::{Backups, Config};
+use cfs_master::config::Config;
 use cfs_master::env::rocks::{write_portable, StoppedStore};
 use cfs_master::env::tokio::production;
-use cfs_master::env::View;
+use cfs_master::env::{Batch, Durability, View};
 use cfs_master::ids::Index;
 use cfs_master::import::{self, Findings};
 use cfs_master::limits::SNAPSHOT_BYTES_MAX;
-use cfs_master::master::Master;
-use cfs_master::model::{MediaType, PartitionKind};
+use cfs_master::model::{
+    Imported, Key, MediaType, Mode, PartitionKind, Protection, Record, Survey,
+};
 use cfs_master::rebuild::census::{self, NodeKey};
 use cfs_master::rebuild::records::{self, Given};
 use cfs_master::restore;
 use cfs_master::state::Backup;
 use clap::Args;
+use owner::Place;
 use std::collections::BTreeMap;
-use std::fs::{self, File, OpenOptions};
-use std::io::{ErrorKind, Write};
+use std::fs;
+use std::io::ErrorKind;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::ops::Bound;
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::time::Duration;
-use time::format_description::BorrowedFormatItem;
-use time::macros::format_description;
 use time::OffsetDateTime;
 
 /// A backup of a million partitions takes a minute.
@@ -34,11 +38,13 @@ const BACKUP_WITHIN: Duration = Duration::from_secs(600);
 /// Storage nodes answer within this time when a cluster is rebuilt.
 const NODES_ANSWER_WITHIN: Duration = Duration::from_secs(30);
 const MASTER_ANSWERS_WITHIN: Duration = Duration::from_secs(3);
+/// A backup that is dated earlier has the records of a master that is cut off.
+const STALE_SECS: i64 = 120;
 const MASTER_BYTES_MAX: usize = 64 << 10;
 const ALL_ADDRESSES: IpAddr = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
 const NEXT: &str = "Start all masters, the others with empty directories. Then compare the records with the nodes: cfs-master ctl adopt";
-/// A master looks this often whether a backup is due.
-const LOOKS_EVERY: Duration = Duration::from_secs(60);
+/// A fresh file system has this directory.
+const LOST_AND_FOUND: &str = "lost+found";
 
 #[derive(Args)]
 pub struct Import {
@@ -78,6 +84,9 @@ pub struct Rebuild {
     /// Fill the storeDir. Without it the records are only shown.
     #[arg(long)]
     yes: bool,
+    /// Do that although some nodes do not answer. What they hold can be adopted when they start.
+    #[arg(long, requires = "yes")]
+    force: bool,
 }
 
 #[derive(Args)]
@@ -88,6 +97,9 @@ pub struct Export {
     /// The new storeDir of the Go masters. Each of them needs a copy, and an empty walDir.
     #[arg(long, value_name = "STORE_DIR")]
     to_go: PathBuf,
+    /// Export records that may be behind the nodes: those of a backup, or of an unfinished restore.
+    #[arg(long)]
+    force: bool,
 }
 
 #[derive(Args)]
@@ -126,7 +138,10 @@ impl Import {
         if self.check {
             return Ok(());
         }
-        self.to.fill(config, &source, &from, &findings).await?;
+        // Only cfs-masters keep notes about their group.
+        let imported = (findings.left_out == 0)
+            .then(|| Imported { at: production().wall().secs(), ..Imported::default() });
+        self.to.fill(config, &source, &from, &findings, imported).await?;
         println!("When every master's storeDir is filled or empty, start them all: the furthest one founds the group, the others take its state.");
         Ok(())
     }
@@ -143,9 +158,10 @@ impl Restore {
         are_empty(config)?;
         let source = Source::open(&self.from)?;
         let records = restore::restored(&*source.records, source.made);
-        let (records, from) = (records.map_err(|why| why.to_string())?, full(&self.from));
+        let (mut records, from) = (records.map_err(|why| why.to_string())?, full(&self.from));
+        restore::stagger_node_ids(&mut records, OffsetDateTime::now_utc().unix_timestamp());
         let findings = found(&records, &config.cluster_name, &from)?;
-        self.to.fill(config, &records, &from, &findings).await?;
+        self.to.fill(config, &records, &from, &findings, None).await?;
         println!("{NEXT}");
         Ok(())
     }
@@ -196,8 +212,16 @@ impl Rebuild {
             println!("nothing is written: --yes does it");
             return Ok(());
         }
-        let records = restore::restored(&rebuilt.pairs, now).map_err(|why| why.to_string())?;
-        fill(config, &records, "the storage nodes", Index(1)).await?;
+        if !census.silent.is_empty() && !self.force {
+            return Err(format!(
+                "nothing is written, because {} nodes do not answer. Check their addresses. A node that is down cannot start without a master: \
+                 add --force, start the masters and then the node, and run cfs-master ctl adopt",
+                census.silent.len()
+            ));
+        }
+        let mut records = restore::restored(&rebuilt.pairs, now).map_err(|why| why.to_string())?;
+        restore::stagger_node_ids(&mut records, now);
+        fill(config, &records, "the storage nodes", Index(1), None).await?;
         println!("{NEXT}");
         Ok(())
     }
@@ -210,10 +234,31 @@ impl Export {
         let source = Source::open(&self.from)?;
         let under_way = source.records.scan(Bound::Included(b"~move#"), b"~move$", usize::MAX);
         let under_way = under_way.map_err(|why| why.to_string())?.len();
-        let records = restore::for_go(&*source.records).map_err(|why| why.to_string())?;
-        let count = records.len() - 1;
+        let stored = |key: Key| {
+            source.records.get(key.to_string().as_bytes()).map_err(|why| why.to_string())
+        };
+        let survey = stored(Key::Survey)?.and_then(|it| Survey::decode(&Key::Survey, &it).ok());
+        let is_behind = !self.from.is_dir()
+            || stored(Key::Restored)?.is_some()
+            || survey.is_some_and(|it| it.has_gaps);
+        if is_behind && !self.force {
+            return Err("these records may be behind the nodes. Go masters cannot adopt what came later: nodes set it aside at their \
+                 next start, and delete it after 7 days. Export the storeDir of a stopped master, after restore and adopt if \
+                 need be. --force exports these all the same".to_owned());
+        }
+        let protection =
+            stored(Key::Protection)?.and_then(|it| Protection::decode(&Key::Protection, &it).ok());
+        let mut records = restore::for_go(&*source.records).map_err(|why| why.to_string())?;
+        if is_behind {
+            restore::leave_ids_out(&mut records);
+        }
+        let (count, place) = (records.len() - 1, Place::of(&self.to_go));
         write_portable(&self.to_go, records).map_err(|why| why.to_string())?;
+        place.hand_over()?;
         println!("{}: {count} records for the Go masters", self.to_go.display());
+        if let Some(mode) = protection.map(|it| it.mode()).filter(|mode| *mode != Mode::Off) {
+            println!("warning: protection ({}), roles and tokens are left out: the Go masters obey every caller", mode.text());
+        }
         if under_way > 0 {
             println!("{under_way} moves of replicas were under way: order them again");
         }
@@ -228,11 +273,12 @@ impl Target {
         source: &dyn View,
         from: &str,
         findings: &Findings,
+        imported: Option<Imported>,
     ) -> Result<(), String> {
         if !findings.unreadable.is_empty() && !self.keep_unreadable {
             return Err("nothing was imported, since not every record can be read; --keep-unreadable imports those too, as they are".into());
         }
-        fill(config, source, from, findings.applied).await
+        fill(config, source, from, findings.applied, imported).await
     }
 }
 
@@ -242,10 +288,19 @@ async fn fill(
     source: &dyn View,
     from: &str,
     applied: Index,
+    imported: Option<Imported>,
 ) -> Result<(), String> {
+    let place = Place::of(&config.store_dir);
     let target = production().storage.open(&config.store_dir).await;
     let target = target.map_err(|why| why.to_string())?;
     let copied = import::copy(source, &*target, from).await.map_err(|why| why.to_string())?;
+    if let Some(imported) = imported {
+        let mut batch = Batch::default();
+        batch.put(imported.key(), imported.encode());
+        target.write(batch, Durability::Synced).await.map_err(|why| why.to_string())?;
+    }
+    drop(target);
+    place.hand_over()?;
     println!(
         "{}: {copied} pairs written and compared, at applied index {applied}",
         config.store_dir.display()
@@ -266,7 +321,13 @@ impl BackUp {
             )
         })?;
         let name = self.file.display();
+        let place = Place::of(&self.file);
         write_whole(&self.file, &file).map_err(|why| format!("{name}: {why}"))?;
+        place.hand_over()?;
+        if backup.made == 0 || OffsetDateTime::now_utc().unix_timestamp() - backup.made > STALE_SECS
+        {
+            eprintln!("warning: this master knows no leader, or its clock is behind: its records may be out of date");
+        }
         println!("{name}: {} records of the cluster {}", backup.pairs.len() - 1, backup.cluster);
         Ok(())
     }
@@ -329,7 +390,10 @@ fn are_empty(config: &Config) -> Result<(), String> {
 
 /// A directory that is not there is empty.
 fn is_empty(key: &str, dir: &Path) -> Result<(), String> {
-    let why = match fs::read_dir(dir).map(|mut entries| entries.next().is_none()) {
+    let is_fresh = |entry: std::io::Result<fs::DirEntry>| {
+        entry.is_ok_and(|it| it.file_name() == LOST_AND_FOUND)
+    };
+    let why = match fs::read_dir(dir).map(|mut entries| entries.all(is_fresh)) {
         Ok(true) => return Ok(()),
         Ok(false) => {
             "is not empty. Name a new directory in the configuration, or empty this one".into()
@@ -338,113 +402,4 @@ fn is_empty(key: &str, dir: &Path) -> Result<(), String> {
         Err(why) => why.to_string(),
     };
     Err(format!("{key} {} {why}", dir.display()))
-}
-
-/// Writes a file that is either the old one or the whole new one, and that only its owner reads.
-fn write_whole(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
-    let mut unfinished = path.as_os_str().to_owned();
-    unfinished.push(".unfinished");
-    let unfinished = PathBuf::from(unfinished);
-    let mut file =
-        OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&unfinished)?;
-    file.write_all(bytes)?;
-    file.sync_all()?;
-    fs::rename(&unfinished, path)?;
-    let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty());
-    File::open(parent.unwrap_or(Path::new(".")))?.sync_all()
-}
-
-/// Makes backups of this master's records into `backupDir` as long as it runs.
-pub async fn back_up_regularly(master: Arc<Master>) {
-    let Some(backups) = master.config.backups.clone() else { return };
-    let name = backups.dir.display().to_string();
-    loop {
-        master.env.sleep(backups.interval.min(LOOKS_EVERY)).await;
-        let (state, master, backups) = (master.state(), master.clone(), backups.clone());
-        if state.cluster.is_none() {
-            continue;
-        }
-        let made = tokio::task::spawn_blocking(move || {
-            let own = format!("cfs-master-{}-", master.config.id);
-            let now = OffsetDateTime::now_utc();
-            keep(&backups, &own, now, || {
-                state.backup(&master.config.cluster_name, now.unix_timestamp())
-            })
-        });
-        match made.await.unwrap_or_else(|why| Err(std::io::Error::other(why))) {
-            Ok(None) => {}
-            Ok(Some(path)) => tracing::info!("backup written: {}", path.display()),
-            Err(why) => tracing::error!("backupDir {name}: no backup was written: {why}"),
-        }
-    }
-}
-
-/// Writes a backup, unless there is a new one of the same master, whose names begin with `own`. Then
-/// deletes the oldest ones.
-fn keep(
-    backups: &Backups,
-    own: &str,
-    now: OffsetDateTime,
-    make: impl FnOnce() -> Vec<u8>,
-) -> std::io::Result<Option<PathBuf>> {
-    const TIME: &[BorrowedFormatItem<'_>] =
-        format_description!("[year][month][day]T[hour][minute][second]Z");
-    const END: &str = ".backup.gz";
-    fs::create_dir_all(&backups.dir)?;
-    let written = |path: &PathBuf| fs::metadata(path).and_then(|file| file.modified());
-    let mut there: Vec<PathBuf> = fs::read_dir(&backups.dir)?
-        .filter_map(|entry| Some(entry.ok()?.path()))
-        .filter(|path| {
-            let name = path.file_name().unwrap_or_default().to_string_lossy();
-            name.starts_with(own) && name.ends_with(END)
-        })
-        .collect();
-    // A time that is still to come is that of a clock that was ahead.
-    let is_new =
-        |path| written(path).is_ok_and(|at| at.elapsed().is_ok_and(|age| age < backups.interval));
-    if there.iter().any(is_new) {
-        return Ok(None);
-    }
-    let time = now.format(TIME).map_err(std::io::Error::other)?;
-    let path = backups.dir.join(format!("{own}{time}{END}"));
-    write_whole(&path, &make())?;
-    there.retain(|old| *old != path);
-    there.sort_by_key(|path| written(path).ok());
-    let too_many = (there.len() + 1).saturating_sub(backups.kept);
-    there[..too_many].iter().try_for_each(fs::remove_file)?;
-    Ok(Some(path))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_master_makes_a_backup_when_its_last_one_is_old_and_keeps_the_newest() {
-        let dir = tempfile::tempdir().unwrap();
-        let interval = Duration::from_millis(50);
-        let mut backups = Backups { dir: dir.path().join("new"), interval, kept: 2 };
-        let at = |secs| OffsetDateTime::from_unix_timestamp(secs).unwrap();
-        let made = |backups: &Backups, own: &str, secs| {
-            std::thread::sleep(interval);
-            keep(backups, own, at(secs), || b"records".to_vec()).unwrap().is_some()
-        };
-        assert!(made(&backups, "cfs-master-2-", 0));
-        assert!((1..=3).all(|secs| made(&backups, "cfs-master-1-", secs)));
-        backups.interval = Duration::from_secs(3_600);
-        assert!(!made(&backups, "cfs-master-1-", 4));
-        let mut left: Vec<String> = fs::read_dir(&backups.dir)
-            .unwrap()
-            .map(|entry| entry.unwrap().file_name().into_string().unwrap())
-            .collect();
-        left.sort_unstable();
-        assert_eq!(
-            left,
-            [
-                "cfs-master-1-19700101T000002Z.backup.gz",
-                "cfs-master-1-19700101T000003Z.backup.gz",
-                "cfs-master-2-19700101T000000Z.backup.gz",
-            ]
-        );
-    }
 }

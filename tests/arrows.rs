@@ -38,7 +38,8 @@ const ARROWS: &[(&str, &[&str])] = &[
         ],
     ),
     ("asking", &["api", "env"]),
-    ("ctl", &["asking", "env"]),
+    ("ctl", &["asking", "env", "wire"]),
+    ("preflight", &["config", "env", "start"]),
     ("stand_ins", &["ids", "limits", "go", "wire", "env", "api"]),
     ("dev", &["config", "env", "observe", "start", "stand_ins"]),
     ("init", &["config"]),
@@ -46,11 +47,11 @@ const ARROWS: &[(&str, &[&str])] = &[
         "stores",
         &[
             "ids", "limits", "model", "state", "config", "env", "master", "api", "asking",
-            "import", "rebuild", "restore",
+            "import", "rebuild", "restore", "plan",
         ],
     ),
     ("import", &["ids", "env", "model", "state", "master"]),
-    ("restore", &["ids", "env", "model", "import"]),
+    ("restore", &["ids", "limits", "env", "model", "import"]),
     ("rebuild", &["ids", "limits", "wire", "model", "state", "env", "nodes", "api", "restore"]),
     (
         "start",

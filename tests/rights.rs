@@ -15,14 +15,15 @@ use std::time::{Duration, Instant};
 /// Code of `no permission`.
 const REFUSED: i64 = 57;
 
-/// The table of docs/protection.md: who has a role, and the roles of routes that he may ask.
-const MAY: [(&str, &str); 6] = [
+/// The table of docs/protection.md: each role, and the roles of the routes that it may ask.
+const MAY: [(&str, &str); 7] = [
     ("", "anyone"),
     ("reader", "anyone reader"),
     ("node", "anyone reader node"),
     ("owner", "anyone reader owner"),
-    ("operator", "anyone reader owner operator"),
-    ("admin", "anyone reader node owner operator admin"),
+    ("operator", "anyone reader owner object operator"),
+    ("admin", "anyone reader node owner object operator admin"),
+    ("object", "anyone reader node owner object"),
 ];
 /// The volume of the owner, and one of another.
 const OWN: &str = "vol1";
@@ -264,5 +265,45 @@ async fn the_audit_record_has_what_commits_nothing_and_each_request_in_one_line(
     assert!(all.lines().count() == 3 && all.contains("/dataPartition/load"), "{all}");
     let of_volume = data(&bench, "/audit", &[("volume", OWN)], None).await;
     assert_eq!(of_volume[0]["Route"], "/user/updatePolicy");
+    bench.running.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_warn_list_names_the_cure_and_a_browser_gets_no_role_by_its_address() {
+    let bench = Bench::start(102, json!({})).await;
+    let admin = token(&bench, "admin", "").await;
+    let admin = Some(admin.as_str());
+    data(&bench, "/protection/set", &[("mode", "warn")], admin).await;
+    let freeze = sent("/cluster/freeze", &[("enable", "true")], None);
+    assert_eq!(bench.ask(&freeze).await.json()["code"], 0);
+    let cure = "cfs-master ctl grant --address 127.0.0.1 --role operator";
+    assert_eq!(data(&bench, "/protection", &[], admin).await["Lacking"][0]["Cure"], cure);
+    let said = data(&bench, "/protection/set", &[("mode", "enforce"), ("force", "1")], admin).await;
+    assert!(said.as_str().unwrap().contains(cure), "{said}");
+    data(&bench, "/right/grant", &[("address", "127.0.0.1"), ("role", "admin")], admin).await;
+    assert_eq!(data(&bench, "/protection", &[], admin).await["Lacking"], json!([]));
+
+    assert_eq!(bench.ask(&freeze).await.json()["code"], 0);
+    for header in [("user-agent", "Mozilla/5.0"), ("origin", "http://other.example")] {
+        for asked in [&freeze, &Sent::get("/backup")] {
+            assert_eq!(bench.ask_with(asked, &[header]).await.json()["code"], REFUSED);
+        }
+        let read = bench.ask_with(&Sent::get("/admin/getCluster"), &[header]).await;
+        assert_eq!(read.json()["code"], 0);
+        let with_token = sent("/cluster/freeze", &[("enable", "true")], admin);
+        assert_eq!(bench.ask_with(&with_token, &[header]).await.json()["code"], 0);
+    }
+    bench.running.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_audit_record_has_no_reads_and_names_the_real_sender() {
+    let bench = Bench::start(103, json!({})).await;
+    assert_eq!(bench.ask(&sent("/admin/lcnode", &[("op", "info")], None)).await.json()["code"], 0);
+    let claims = [("x-cfs-passed-on-by", "1"), ("x-forwarded-for", "10.9.9.9")];
+    bench.ask_with(&sent("/cluster/freeze", &[("enable", "true")], None), &claims).await;
+    let all = data(&bench, "/audit", &[], None).await;
+    assert_eq!(all.as_array().unwrap().len(), 1, "{all}");
+    assert!(all[0]["From"].as_str().unwrap().contains("127.0.0.1"), "{all}");
     bench.running.stop().await;
 }

@@ -22,6 +22,24 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The master {{ $labels.instance }} does not answer"
+      - alert: CubeFSAllMastersDown
+        expr: max(up{job="cfs-master"}) == 0 or absent(up{job="cfs-master"})
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "No master answers: nothing can be mounted or changed"
+      - alert: CubeFSBackupOld
+        expr: time() - cfs_master_last_backup_timestamp_seconds > 2 * 86400
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The master {{ $labels.instance }} has written no backup for two days"
+      - alert: CubeFSCertificateExpires
+        expr: cfs_master_certificate_end_timestamp_seconds - time() < 14 * 86400
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A certificate of the master {{ $labels.instance }} expires within 14 days"
       - alert: CubeFSWithoutLeader
         expr: min(cfs_master_master_no_leader) == 1
         for: 30s

@@ -1,8 +1,7 @@
 //! What the audit record and the audit file keep of a request.
 
 use super::request::Ctx;
-use super::route::Effect;
-use super::{graphql, guard};
+use super::{graphql, guard, scrutiny};
 use crate::master::caller::{Caller, Request};
 use crate::model::Role;
 use crate::observe::AUDIT;
@@ -13,8 +12,7 @@ const NEW_VOLUME: &str = "/admin/createVol";
 
 /// The caller with his request. `ticket`: the client whose ticket he has shown.
 pub fn caller(ctx: &Ctx, state: &State, ticket: Option<&str>) -> Caller {
-    let is_audited = ctx.route.effect != Effect::Read
-        && matches!(guard::needed(ctx), Role::Owner | Role::Operator | Role::Admin);
+    let is_audited = !scrutiny::only_reads(ctx) && guard::needed(ctx) >= Role::Owner;
     let is_volume =
         |name: &String| ctx.route.path == NEW_VOLUME || state.volume_by_name(name).is_some();
     let request = is_audited.then(|| {

@@ -45,6 +45,10 @@ impl Client {
         Self { env, idle_max, idle: Mutex::default() }
     }
 
+    pub fn env(&self) -> &Env {
+        &self.env
+    }
+
     /// Sends `request`, whose target is a path, to `addr` (`host:port`). The response's head must
     /// come before `deadline`. The caller reads the body; a read without a byte for long fails.
     pub async fn send(

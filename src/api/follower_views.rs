@@ -113,12 +113,12 @@ fn take(master: &Master, changed: Changed, asked: Mono) -> Result<(), Fault> {
 /// # Errors
 /// Code 2 with the text of v3.5.3 when the reply cannot be read or is no success.
 pub fn received(reply: &[u8]) -> Result<DataPartitionsView, Fault> {
-    go::json::parse(reply).map_err(|e| Fault::param(format!("httpreply unmarshal [{e}]")))?;
+    go::json::check(reply).map_err(|e| Fault::param(format!("httpreply unmarshal [{e}]")))?;
     data_of(reply)
 }
 
 fn data_of<T: Default + DeserializeOwned>(reply: &[u8]) -> Result<T, Fault> {
-    let received: Received<T> = go::json::from_slice(reply)
+    let received: Received<T> = go::json::from_untrusted(reply)
         .map_err(|e| Fault::param(format!("httpreply unmarshal [{e}]")))?;
     if received.code != code::SUCCESS {
         let named = fault::of_code(received.code).unwrap_or(fault::INTERNAL_ERROR);

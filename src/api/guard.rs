@@ -10,21 +10,22 @@ use crate::env::{Mono, Names};
 use crate::limits;
 use crate::master::caller;
 use crate::master::rights::hash;
-use crate::model::protection::contains;
+use crate::model::protection::{contains, least_role};
 use crate::model::{Mode, Proof, Right, Role};
 use crate::mutants::mutant;
 use crate::state::State;
+use crate::view::protection::LackingView;
 use crate::wire::reply::{fault, Fault};
 use base64::engine::general_purpose::STANDARD;
 use base64::Engine;
 use hmac::{Hmac, Mac};
-use http::header::AUTHORIZATION;
+use http::header::{ACCEPT_LANGUAGE, AUTHORIZATION, USER_AGENT};
 use http::request::Parts;
 use http::{HeaderName, HeaderValue};
 use parking_lot::Mutex;
 use sha2::Sha256;
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 /// What a master has seen of the caller: address, certificate names, and the proof of it.
@@ -33,6 +34,8 @@ pub const VOUCHED: HeaderName = HeaderName::from_static("x-cfs-vouched");
 pub const A_MASTER: &str = "master";
 /// Neither an address nor a name in a certificate has it.
 const BETWEEN: &str = "\t";
+/// No volume has a longer name.
+const VOLUME_CHARS_MAX: usize = 63;
 
 /// Who asks, as far as he proves it.
 #[derive(Clone, Debug, Default)]
@@ -44,8 +47,12 @@ pub struct Asker {
     /// The master that passed the request on says so. One that has not heard yet that rights are
     /// asked for cannot.
     pub is_vouched: bool,
-    /// He shows a token that is unknown, withdrawn or past its end.
-    has_void_token: bool,
+    /// The sender that names `addr` as its caller, without proof.
+    pub relay: Option<IpAddr>,
+    /// It shows a token that is unknown, withdrawn or past its end.
+    pub has_void_token: bool,
+    /// Any web page can make a browser send requests, with its address and its certificate.
+    pub is_browser: bool,
     /// Of his token and his certificates.
     rights: Vec<Arc<Right>>,
     /// When he asked, unix seconds.
@@ -116,6 +123,15 @@ fn vouched(head: &Parts, key: Option<&str>) -> Option<Seen> {
     Some(Seen { addr: parts.next()?, certified: parts.collect(), is_vouched: true })
 }
 
+/// A script can change the `User-Agent` of some browsers, but cannot remove the other headers.
+fn is_browser(head: &Parts) -> bool {
+    head.headers.get(USER_AGENT).is_some_and(|agent| agent.as_bytes().starts_with(b"Mozilla/"))
+        || ["origin", "referer", "sec-fetch-site"]
+            .iter()
+            .any(|name| head.headers.contains_key(*name))
+        || head.headers.get(ACCEPT_LANGUAGE).is_some_and(|languages| languages != "*")
+}
+
 impl Asker {
     /// `now`: unix seconds.
     pub fn of(state: &State, now: i64, head: &Parts, peer: SocketAddr) -> Self {
@@ -125,7 +141,10 @@ impl Asker {
             right.is_valid(now).then(|| right.clone())
         };
         let token = head.headers.get(AUTHORIZATION).and_then(|value| {
-            let (name, secret) = value.to_str().ok()?.strip_prefix("Bearer ")?.split_once('.')?;
+            let (scheme, token) = std::str::from_utf8(value.as_bytes()).ok()?.split_once(' ')?;
+            let token = token.trim().trim_start_matches('\u{feff}');
+            let (name, secret) =
+                token.split_once('.').filter(|_| scheme.eq_ignore_ascii_case("bearer"))?;
             find(Proof::Token, name).filter(|right| right.hash == hash(secret))
         });
         let has_void_token = token.is_none() && head.headers.contains_key(AUTHORIZATION);
@@ -133,7 +152,9 @@ impl Asker {
         let rights: Vec<Arc<Right>> = token.into_iter().chain(certificates).collect();
         let name = rights.first().map(|right| format!("{} {}", right.proof.text(), right.name));
         let Seen { addr, is_vouched, .. } = seen;
-        Self { addr, name: name.unwrap_or_default(), is_vouched, has_void_token, rights, at: now }
+        let relay = Some(peer.ip()).filter(|peer| !is_vouched && peer.to_string() != addr);
+        let (name, is_browser) = (name.unwrap_or_default(), is_browser(head));
+        Self { addr, name, is_vouched, relay, has_void_token, is_browser, rights, at: now }
     }
 
     /// The rights of his address.
@@ -152,6 +173,12 @@ impl Asker {
 
     /// Whether he may do what `needed` may. `volume` is the one that the request names, if any.
     pub fn may(&self, state: &State, needed: Role, volume: &str) -> bool {
+        if self.is_browser && needed > Role::Reader {
+            return self
+                .rights
+                .iter()
+                .any(|it| it.proof == Proof::Token && it.allows(needed, volume));
+        }
         needed == Role::Anyone
             || self.rights.iter().any(|right| right.allows(needed, volume))
             || self.local_rights(state).any(|right| right.allows(needed, volume))
@@ -179,7 +206,37 @@ impl Asker {
             volume => format!("{} of {volume}", right.role),
         };
         let node = self.is_of_the_cluster(state).then(|| Role::Node.text().to_owned());
-        self.rights.iter().chain(self.local_rights(state)).map(right).chain(node).collect()
+        let all = self.rights.iter().chain(self.local_rights(state));
+        if self.is_browser {
+            let reader = self.may(state, Role::Reader, "").then(|| Role::Reader.text().to_owned());
+            let token = all.filter(|it| it.proof == Proof::Token).map(right).next();
+            return token.or(reader).into_iter().collect();
+        }
+        all.map(right).chain(node).collect()
+    }
+
+    /// The command that gives it the least role for all these needs.
+    fn cure(&self, state: &State, mut needs: Vec<(Role, String)>) -> String {
+        let shown = self.rights.first().map(|right| (right.proof, right.name.as_str()));
+        let (proof, name) = shown.unwrap_or((Proof::Address, &self.addr));
+        // A grant replaces the role that was there.
+        let before = state.rights.get(&(proof, name.to_owned()));
+        needs.extend(before.map(|right| (right.role(), right.volume.clone())));
+        let (role, volume) = least_role(&needs);
+        let is_plain = |text: &str| {
+            text.bytes().all(|it| it.is_ascii_alphanumeric() || b"_.:@-".contains(&it))
+        };
+        let word = |text: &str| if is_plain(text) { text.to_owned() } else { "NAME".to_owned() };
+        let volume =
+            if volume.is_empty() { String::new() } else { format!(" --volume {}", word(volume)) };
+        let whom = match proof == Proof::Token
+            || self.has_void_token
+            || (self.is_browser && role > Role::Reader)
+        {
+            true => "token create NAME".to_owned(),
+            false => format!("grant --{} {}", proof.text(), word(name)),
+        };
+        format!("cfs-master ctl {whom} --role {}{volume}", role.text())
     }
 
     /// What he shows, and his address.
@@ -196,20 +253,26 @@ pub struct Guard {
     reporters: Mutex<BTreeMap<String, (Arc<Asker>, Mono)>>,
 }
 
-#[derive(Clone, Copy)]
 struct Unentitled {
     count: u64,
     logged: Mono,
+    /// The last of these requests: when it came, from whom, and what it needed.
+    at: Mono,
+    asker: Arc<Asker>,
+    needed: (Role, String),
 }
 
 impl Guard {
     /// Counts a request that needs more than its caller may do, and logs it once a minute.
-    pub fn count(&self, ctx: &Ctx, needed: Role, mode: Mode) -> Fault {
+    pub fn count(&self, ctx: &Ctx, (needed, volume): (Role, &str), mode: Mode) -> Fault {
         let (route, caller) = (ctx.route.path, ctx.asker.text());
         let mut why =
             format!("{route} needs the role {}, and {caller} does not have it", needed.text());
         if ctx.asker.has_void_token {
             why.push_str("; the token is wrong, withdrawn or past its end");
+        }
+        if ctx.asker.is_browser {
+            why.push_str("; in a browser (User-Agent Mozilla/…) only a token gives more than the role reader");
         }
         let now = ctx.master.env.now();
         let mut all = self.unentitled.lock();
@@ -217,7 +280,17 @@ impl Guard {
         let key = (route, caller);
         let key =
             if is_full && !all.contains_key(&key) { (route, "others".to_owned()) } else { key };
-        let seen = all.entry(key).or_insert(Unentitled { count: 0, logged: Mono::default() });
+        let (count, logged) = all.get(&key).map_or((0, now), |it| (it.count, it.logged));
+        let volume = volume.chars().take(VOLUME_CHARS_MAX).collect();
+        let seen = Unentitled {
+            count,
+            logged,
+            at: now,
+            asker: ctx.asker.clone(),
+            needed: (needed, volume),
+        };
+        all.insert(key.clone(), seen);
+        let seen = all.get_mut(&key).expect("just inserted");
         if seen.count == 0 || now.since(seen.logged) >= limits::COMPLAINT_INTERVAL {
             seen.logged = now;
             match mode {
@@ -248,6 +321,30 @@ impl Guard {
         reporters.retain(|_, (_, at)| now.since(*at) < limits::COMPLAINT_INTERVAL);
         let refused = reporters.iter().filter(|(_, (asker, _))| !asker.may(state, Role::Node, ""));
         refused.map(|(node, (asker, _))| format!("{node} from {}", asker.addr)).collect()
+    }
+
+    /// The callers that still lack a right that they have needed, each with the command that gives it.
+    pub fn lacking(&self, state: &State, now: Mono) -> Vec<LackingView> {
+        let all = self.unentitled.lock();
+        let mut by_caller: BTreeMap<&str, Vec<(&'static str, &Unentitled)>> = BTreeMap::new();
+        for ((route, caller), seen) in all.iter() {
+            if !seen.asker.may(state, seen.needed.0, &seen.needed.1) {
+                by_caller.entry(caller).or_default().push((route, seen));
+            }
+        }
+        let view = |(caller, rows): (&str, Vec<(&'static str, &Unentitled)>)| {
+            let last =
+                rows.iter().map(|(_, seen)| *seen).max_by_key(|seen| seen.at).expect("one row");
+            let needs: Vec<_> = rows.iter().map(|(_, seen)| seen.needed.clone()).collect();
+            LackingView {
+                caller: caller.to_owned(),
+                count: rows.iter().map(|(_, seen)| seen.count).sum(),
+                routes: rows.iter().map(|(route, _)| *route).collect(),
+                last_secs: now.since(last.at).as_secs(),
+                cure: last.asker.cure(state, needs),
+            }
+        };
+        by_caller.into_iter().map(view).collect()
     }
 
     /// Route, caller and number of the requests without the right to them.

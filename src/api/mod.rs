@@ -27,6 +27,7 @@ pub mod reply;
 pub mod request;
 mod request_line;
 pub mod route;
+mod scrutiny;
 pub mod server;
 pub mod service;
 mod share;

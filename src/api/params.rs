@@ -180,6 +180,22 @@ impl Params {
         parse_bool(text).map_err(|e| Fault::param(format!("parse {key} bool val err, err {e}")))
     }
 
+    /// A span of time of our own routes, in seconds: `90s`, `1h30m`, `2d`, `1 week`.
+    pub fn secs(&self, key: &str) -> Result<Option<i64>, Fault> {
+        let Some(text) = self.optional(key).map(str::trim) else { return Ok(None) };
+        let secs =
+            crate::go::duration::parse(text).map(|nanos| nanos / 1_000_000_000).or_else(|| {
+                i64::try_from(humantime::parse_duration(&text.to_lowercase()).ok()?.as_secs()).ok()
+            });
+        let wrong = || {
+            format!(
+                "{key} must be a time with a unit, such as 40m, 4h or 2d, found {}",
+                quoted(text)
+            )
+        };
+        secs.filter(|secs| *secs > 0).map(Some).ok_or_else(|| Fault::param(wrong()))
+    }
+
     /// The parameter `verify`: `full` compares the bytes of a new replica in any case.
     pub fn verifies_bytes(&self) -> Result<bool, Fault> {
         match self.get("verify") {

@@ -140,6 +140,30 @@ impl Reply {
         }
     }
 
+    /// The same with a warning: the member `warning` of an envelope, or a last line of a text.
+    pub fn with_warning(mut self, warning: Option<String>) -> Self {
+        let Some(warning) = warning else { return self };
+        let within = |json: &Bytes| {
+            let text = go::json::to_vec(&warning).unwrap_or_default();
+            let open = json.trim_ascii_end().strip_suffix(b"}");
+            open.map_or_else(
+                || json.clone(),
+                |open| [open, br#","warning":"#, &text, b"}"].concat().into(),
+            )
+        };
+        match &mut self.kind {
+            Kind::Envelope(ready) => *ready = Ready::new(within(&ready.plain)),
+            Kind::Ready { body, content_type, encoding: None } if *content_type == PLAIN => {
+                *body = [body, format!("warning: {warning}\n").as_bytes()].concat().into();
+            }
+            Kind::Ready { body, encoding: None, .. } => *body = within(body),
+            Kind::Plain { text, .. } => *text += &format!("; warning: {warning}"),
+            Kind::Empty => return Self::said("success").with_warning(Some(warning)),
+            Kind::Ready { .. } => {}
+        }
+        self
+    }
+
     /// The same with one more header.
     pub fn with_header(mut self, name: HeaderName, value: HeaderValue) -> Self {
         self.headers.push((name, value));

@@ -6,16 +6,16 @@ use super::reply::Reply;
 use super::route::Route;
 use super::service::Service;
 use crate::go::form::{unread, Forms, Source};
-use crate::go::json::{self, Object};
+use crate::go::json::{self, Json, Object};
 use crate::limits;
 use crate::master::caller::Caller;
+use crate::master::masters::masters;
 use crate::master::Master;
 use crate::model::{Mode, Role};
-use crate::wire::reply::Fault;
+use crate::wire::reply::{inert, Fault};
 use bytes::Bytes;
 use http::request::Parts;
 use serde::Serialize;
-use serde_json::Value;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
@@ -85,7 +85,11 @@ impl Ctx {
                 return Err(Fault::param(format!("format must be json or text, found {other:?}")))
             }
         };
-        Ok(if is_json { Reply::ok(view) } else { Reply::raw("text/plain; charset=utf-8", text) })
+        Ok(if is_json {
+            Reply::ok(view)
+        } else {
+            Reply::raw("text/plain; charset=utf-8", inert(&text).into_owned())
+        })
     }
 
     /// A header as text; "" when missing or not ASCII.
@@ -149,10 +153,14 @@ impl Ctx {
     /// Names and values of what the request says, without its secrets.
     pub fn asked(&self) -> String {
         let mut said = String::new();
-        let of_body = serde_json::from_slice::<BTreeMap<String, Value>>(self.unread_body());
-        let of_body = of_body.unwrap_or_default().into_iter().filter_map(|(name, value)| {
-            let text = value.as_str().map(str::to_owned);
-            Some((name, text.or_else(|| (!value.is_object()).then(|| value.to_string()))?))
+        let of_body = match json::parse(self.unread_body()) {
+            Ok(Json::Object(members)) => members.into_iter().collect(),
+            _ => BTreeMap::new(),
+        };
+        let of_body = of_body.into_iter().filter_map(|(name, value)| match value {
+            Json::Object(_) => None,
+            Json::Text(text) => Some((name, text)),
+            other => Some((name, other.to_string())),
         });
         let of_form = self
             .route
@@ -178,6 +186,13 @@ impl Ctx {
 
     /// The caller's address, and whom he asks for when he says that he is a proxy.
     pub fn from(&self) -> String {
+        let is_master = |relay: &IpAddr| {
+            let all = masters(&self.master).into_values();
+            all.filter_map(|it| it.parse::<SocketAddr>().ok()).any(|it| it.ip() == *relay)
+        };
+        if let Some(relay) = self.asker.relay.filter(|relay| !is_master(relay)) {
+            return format!("{}, as {relay} says", self.asker.addr);
+        }
         let (addr, has) = (&self.asker.addr, |name| self.head.headers.contains_key(name));
         if !self.asker.is_vouched && !has("x-forwarded-for") && !has("x-real-ip") {
             return addr.clone();

@@ -5,7 +5,6 @@ use super::reply::Reply;
 use super::request::Ctx;
 use super::table::routes;
 use crate::env::BoxFuture;
-use crate::model::Role;
 use crate::wire::reply::Fault;
 use http::Method;
 use parking_lot::Mutex;
@@ -13,6 +12,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::future::Future;
 
+pub use crate::model::Role;
 pub use Effect::{Change, Read, Report};
 pub use Role::{Admin, Anyone, Node, Operator, Owner, Reader};
 pub use Served::{Any, AnyWithCache, Leader, LeaderOrView};
@@ -58,6 +58,16 @@ pub struct Route {
     pub body: Option<JsonBody>,
     /// The member of the body that names the volume, where no parameter does.
     pub volume_in_body: Option<&'static str>,
+    /// The members that its JSON body may have, with dots between the levels.
+    pub members: &'static [&'static str],
+    /// It changes something only if this parameter is given, and not false.
+    pub acts_with: Option<&'static str>,
+    /// It changes nothing if this parameter has this value.
+    pub only_reads_with: Option<(&'static str, &'static str)>,
+    /// Input that it does not know is refused: without it, it might hit more than was meant.
+    pub is_strict: bool,
+    /// Its reply is saved as a file, so a refusal has an error status.
+    pub is_download: bool,
     /// Every route has one.
     pub handler: Option<&'static dyn Handle>,
 }
@@ -209,6 +219,11 @@ pub const fn route(
         reads: [&[]; 3],
         body: None,
         volume_in_body: None,
+        members: &[],
+        acts_with: None,
+        only_reads_with: None,
+        is_strict: false,
+        is_download: false,
         handler: None,
     }
 }
@@ -261,6 +276,26 @@ impl Route {
     /// Some requests to this route only read. So the leader confirms its leadership first.
     pub const fn or_reads(self) -> Self {
         Self { may_only_read: true, ..self }
+    }
+
+    pub const fn members(self, members: &'static [&'static str]) -> Self {
+        Self { members, ..self }
+    }
+
+    pub const fn acts_with(self, param: &'static str) -> Self {
+        Self { acts_with: Some(param), ..self }
+    }
+
+    pub const fn only_reads_with(self, param: &'static str, value: &'static str) -> Self {
+        Self { only_reads_with: Some((param, value)), ..self }
+    }
+
+    pub const fn strict(self) -> Self {
+        Self { is_strict: true, ..self }
+    }
+
+    pub const fn download(self) -> Self {
+        Self { is_download: true, ..self }
     }
 
     pub const fn limiter(self, name: &'static str) -> Self {

@@ -18,6 +18,7 @@ use super::proxy::{self, Unanswered};
 use super::reply::{refusal, Reply, ACCEPT_ENCODING};
 use super::request::Ctx;
 use super::route::{Effect, Route, Served, TICKET};
+use super::scrutiny;
 use super::share::{Place, Shares};
 use super::timings::{self, Timings};
 use super::waiting::Waiting;
@@ -31,7 +32,7 @@ use crate::master::{self, Master};
 use crate::model::{Mode, Role};
 use crate::mutants::mutant;
 use crate::state::State;
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{code, fault, Fault};
 use axum::body::{Body, HttpBody};
 use axum::response::Response;
 use bytes::Bytes;
@@ -314,18 +315,21 @@ impl Service {
         let ticket = allowed.as_ref().ok().and_then(Option::as_deref);
         let by = Arc::new(audit::caller(&ctx, &state, ticket));
         ctx.caller = by.clone();
-        if let Err(refused) = allowed {
-            audit::write_line(&by, Some(&refused));
-            return refusal(&refused);
-        }
+        let warning = match allowed.and_then(|_| scrutiny::examine(&ctx)) {
+            Ok(warning) => warning,
+            Err(fault) => {
+                audit::write_line(&by, Some(&fault));
+                return refused(route, &fault);
+            }
+        };
         let (subject, began) = (timings::subject(&ctx), self.master.env.now());
         let answer = self.run(ctx, since).await;
         audit::write_line(&by, answer.as_ref().err());
         let took = self.master.env.now().since(began);
         self.timings.count(route.path, &subject, &self.master.state(), took, answer.is_ok());
         match answer {
-            Ok(reply) => reply.into_response(accept_encoding.as_ref()),
-            Err(fault) => refusal(&fault),
+            Ok(reply) => reply.with_warning(warning).into_response(accept_encoding.as_ref()),
+            Err(fault) => refused(route, &fault),
         }
     }
 
@@ -369,7 +373,7 @@ impl Service {
             if ctx.route.ticket.is_some() && has_ticket {
                 return self.check_ticket(ctx).await.map(Some);
             }
-            let refused = self.guard.count(ctx, role, mode);
+            let refused = self.guard.count(ctx, (role, &volume), mode);
             if mode == Mode::Enforce && !mutant!("rights are not asked for") {
                 return Err(refused);
             }
@@ -512,6 +516,19 @@ async fn outcome(ctx: Ctx) -> Outcome {
             fault::INTERNAL_ERROR
         )))
     })
+}
+
+/// The reply to a refusal. Its status is 200, as in v3.5.3, unless the reply would be saved as a file.
+fn refused(route: &Route, fault: &Fault) -> Response {
+    let mut response = refusal(fault);
+    if route.is_download {
+        *response.status_mut() = match fault.code {
+            code::NO_LEADER => StatusCode::SERVICE_UNAVAILABLE,
+            code::INTERNAL_ERROR => StatusCode::INTERNAL_SERVER_ERROR,
+            _ => StatusCode::FORBIDDEN,
+        };
+    }
+    response
 }
 
 fn panic_text(panic: &(dyn Any + Send)) -> &str {

@@ -165,6 +165,18 @@ impl<'a> Reader<'a> {
         }
     }
 
+    /// A switch that protects something, off by default. What is neither on nor off stops the start.
+    pub(super) fn safeguard(&self, key: &'static str) -> Result<bool, ConfigError> {
+        match self.value(key) {
+            None => Ok(false),
+            Some(Value::Bool(flag)) => Ok(*flag),
+            Some(Value::String(text)) if ["true", "false", ""].contains(&text.as_str()) => {
+                Ok(text == "true")
+            }
+            Some(other) => Err(self.error(key, format_args!("true or false, found {other}"))),
+        }
+    }
+
     /// v3.5.3 `num-str`: missing is `None`, a text that is no integer stops the start.
     pub(super) fn integer(&self, key: &'static str) -> Result<Option<i64>, ConfigError> {
         let Some(text) = self.text(key) else { return Ok(None) };

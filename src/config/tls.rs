@@ -37,7 +37,7 @@ pub(super) fn read(r: &Reader<'_>) -> Result<Option<Tls>, ConfigError> {
     let [certificate, key, ca] =
         ["tlsCert", "tlsKey", "tlsCa"].map(|key| r.text(key).map(PathBuf::from));
     let listen = r.text("tlsListen").map(|_| port(r, "tlsListen")).transpose()?;
-    let (only, text) = (r.flag("tlsOnly", false), r.text("tlsMasters").unwrap_or_default());
+    let (only, text) = (r.safeguard("tlsOnly")?, r.text("tlsMasters").unwrap_or_default());
     let masters = match text.as_str() {
         "" | "off" => TlsOfMasters::Off,
         "on" => TlsOfMasters::On,

@@ -1,6 +1,6 @@
 //! `cfs-master ctl scrub`.
 
-use super::{ask, encoded, Ctl};
+use super::{ask, encoded, show, Ctl};
 use cfs_master::env::tokio::production;
 use clap::Args;
 use serde::Deserialize;
@@ -78,7 +78,7 @@ impl Scrub {
             status(ctl, &target).await?
         };
         let format = if ctl.json { "json" } else { "text" };
-        println!("{}", ask(&ctl.asking, &format!("{target}format={format}")).await?.trim_end());
+        show(&ask(&ctl.asking, &format!("{target}format={format}")).await?);
         Ok(ExitCode::from(u8::from((self.wait || self.status) && !last.ok)))
     }
 

@@ -9,6 +9,7 @@
 pub mod disks;
 #[cfg(feature = "production")]
 pub mod rocks;
+pub mod saved;
 pub mod storage;
 #[cfg(feature = "production")]
 pub mod tls;
@@ -132,6 +133,10 @@ pub trait Network: Send + Sync {
     /// Connections that this process may have open, besides what stores and listeners need.
     fn connections_max(&self) -> usize {
         usize::MAX
+    }
+    /// When the first of this process's certificates expires, unix seconds.
+    fn certificate_ends(&self) -> Option<i64> {
+        None
     }
     /// The network to these peers, where it is another one.
     fn toward(&self, _whom: Whom) -> Option<Arc<dyn Network>> {

@@ -4,6 +4,7 @@
 //! change.
 
 mod files;
+mod pem;
 mod stream;
 
 use super::{BoxFuture, Env, Listener, Mono, Network, Stream, Whom};
@@ -48,7 +49,17 @@ pub struct Places {
 /// # Errors
 /// A certificate or a key cannot be read or used.
 pub fn secure(env: &Env, files: Option<Files>, places: Places) -> Result<Env, TlsError> {
-    let kept = files.map(|files| Kept::read(files).map(Arc::new)).transpose()?;
+    secure_for(env, files, places, false)
+}
+
+/// The same. `is_shown`: other masters must accept the certificate.
+pub(crate) fn secure_for(
+    env: &Env,
+    files: Option<Files>,
+    places: Places,
+    is_shown: bool,
+) -> Result<Env, TlsError> {
+    let kept = files.map(|files| Kept::read(files, is_shown).map(Arc::new)).transpose()?;
     if let Some(kept) = kept.clone() {
         let clock = env.clone();
         env.spawn("certificates", async move {
@@ -130,6 +141,10 @@ impl Network for TlsNetwork {
         self.env.network.connections_max()
     }
 
+    fn certificate_ends(&self) -> Option<i64> {
+        self.incoming.kept.as_ref()?.ends()
+    }
+
     fn toward(&self, whom: Whom) -> Option<Arc<dyn Network>> {
         match whom {
             Whom::Masters => {
@@ -203,7 +218,8 @@ impl Network for Outgoing {
             };
             let shaking =
                 TlsConnector::from(believes).connect(self.name(addr.ip()), Begun::new(stream));
-            let stream = TlsStream::from(self.env.until(deadline, shaking).await??);
+            let stream =
+                TlsStream::from(self.env.until(deadline, shaking).await?.map_err(pem::explained)?);
             Ok(Box::new(Open(stream)) as Stream)
         })
     }
@@ -317,7 +333,7 @@ mod tests {
     async fn changed_files_are_used_when_they_are_right() {
         let dir = tempfile::tempdir().unwrap();
         let files = issue(&ca(dir.path()), dir.path(), "master", "127.0.0.1");
-        let kept = Kept::read(files.clone()).unwrap();
+        let kept = Kept::read(files.clone(), false).unwrap();
         let first = kept.server();
         kept.read_again();
         assert!(Arc::ptr_eq(&first, &kept.server()), "nothing has changed");
@@ -337,7 +353,7 @@ mod tests {
         kept.read_again();
         assert!(!Arc::ptr_eq(&first, &kept.server()));
         std::fs::remove_file(&files.key).unwrap();
-        let why = Kept::read(files).err().unwrap().to_string();
+        let why = Kept::read(files, false).err().unwrap().to_string();
         assert!(why.contains("master.key: "), "{why}");
     }
 }

@@ -25,6 +25,9 @@ pub const ROUNDS: &[Round] = &[
     Round::new("health", limits::HEALTH_INTERVAL, |master, _| {
         Box::pin(async { drop(answers::run::health(master)) })
     }),
+    Round::new("zones", limits::PLACEMENT_INTERVAL, |master, _| {
+        Box::pin(answers::run::check_zones(master))
+    }),
     Round::new("flow limits", limits::FLOW_LIMITS_INTERVAL, |master, _| {
         Box::pin(async { flow_limits::run::tick(master) })
     }),

@@ -1,7 +1,7 @@
 //! What a leader knows for the features besides the state. Memory only, as all of
 //! [`Live`](crate::master::live::Live).
 
-use super::answers::rules::health::Onsets;
+use super::answers::rules::health::{Onsets, Outages};
 use super::answers::rules::leaders::Relieved;
 use super::balance::rules::execution;
 use super::flash::rules::Fleet;
@@ -9,9 +9,13 @@ use super::flow_limits::rules::ByVolume;
 use super::lifecycle::rules::Jobs;
 use super::versions::rules::VersionWork;
 use super::{flash, lifecycle, scrub};
+use crate::ids::VolumeId;
+use crate::model::PartitionKey;
+use crate::plan::changed::Checked;
 use crate::plan::cluster::Cluster;
 use crate::view::node::NodeView;
 use crate::wire::prometheus::Page;
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
@@ -28,6 +32,9 @@ pub struct Memory {
     pub client_ids: Range<u64>,
     /// Lc nodes and their jobs.
     pub lifecycle: Jobs,
+    /// Partitions that break the zones of their volumes, and when each volume was checked for that.
+    pub misplaced: BTreeMap<VolumeId, Vec<PartitionKey>>,
+    pub zones_checked: Checked,
     /// Since when each thing needs care.
     pub onsets: Onsets,
     /// Nodes from which raft leaders were moved before a restart.
@@ -47,6 +54,12 @@ impl Memory {
     /// The flash nodes in the view of the cluster.
     pub fn flash_nodes(&self, cluster: &Cluster<'_>) -> Vec<NodeView> {
         flash::views::in_cluster(cluster, &self.flash)
+    }
+
+    /// What does not work of the flash cache and the lifecycle scans.
+    pub fn outages(&self, cluster: &Cluster<'_>) -> Outages {
+        let (flash_nodes, flash_groups) = self.flash.outages(cluster.state, cluster.now);
+        Outages { flash_nodes, flash_groups, unscanned: lifecycle::rules::unscanned(cluster.state) }
     }
 
     /// Puts the gauges of all features onto the page.

@@ -13,6 +13,9 @@ use std::sync::Arc;
 /// A form-encoded body, bytes.
 const BODY_BYTES_MAX: usize = 10 << 20;
 
+/// Parameters that are read. More of them are an error.
+pub const PAIRS_MAX: usize = 1_000;
+
 /// The parameters of a request, in the order in which they count.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Form(Vec<(String, String)>);
@@ -21,6 +24,11 @@ impl Form {
     /// Adds a parameter behind the others.
     pub fn push(&mut self, key: String, value: String) {
         self.0.push((key, value));
+    }
+
+    /// All names and values.
+    pub fn pairs(&self) -> &[(String, String)] {
+        &self.0
     }
 
     /// The first value of a parameter, if it is there at all.
@@ -139,6 +147,9 @@ fn parse_pairs(text: &[u8], form: &mut Form) -> Option<String> {
         }
         if pair.is_empty() {
             continue;
+        }
+        if form.0.len() > PAIRS_MAX {
+            return Some(format!("more than {PAIRS_MAX} parameters"));
         }
         let mut halves = pair.splitn(2, |byte| *byte == b'=');
         let (key, value) = (halves.next().unwrap_or_default(), halves.next().unwrap_or_default());

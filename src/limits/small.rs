@@ -97,6 +97,8 @@ limits! {
     emptied_disk_kept_secs: i64 = 120 * 3_600, small: 60;
     /// How hard a backup is compressed, as gzip counts.
     backup_compression: u32 = 1, small: 0;
+    /// Partitions of each kind that a cluster may get between a backup and its return.
+    ids_since_backup_max: u64 = 100_000, small: 200;
 }
 
 /// Those that are small in this thread.

@@ -1,21 +1,65 @@
 //! Brings the records of a backup up to date with what the nodes hold (`plan/adoption.rs`).
 
+mod partitions;
+mod search;
+pub(crate) mod survey;
+mod volumes;
+
+pub use search::{has_asked_for, has_called, search};
+
 use super::Master;
 use crate::limits;
 use crate::master::heartbeat::send_heartbeat_now;
 use crate::master::leaders::ask_to_lead;
 use crate::master::register::adopt_node;
-use crate::model::{DataPartition, Few, Key, MetaPartition, PartitionKind, Restored};
-use crate::plan::adoption::{plan, Group, Plan, Step};
-use crate::state::{State, Txn};
-use crate::wire::peer::Peer;
-use crate::wire::reply::{fault, Fault};
+use crate::model::{Key, Restored, Survey};
+use crate::plan::adoption::{plan_with, Orders, Plan, Step};
+use crate::wire::reply::Fault;
+use std::collections::BTreeSet;
+
+/// A step may bring further ones to light: a volume's record goes, comes, and gets its partitions.
+const PASSES_MAX: usize = 4;
 
 /// What the records lack, as far as the nodes have told.
 pub fn missing(master: &Master) -> Plan {
-    let moment = master.moment();
-    let live = master.live();
-    plan(&moment.view(&live.reports))
+    missing_with(master, &Orders::default())
+}
+
+/// The same with an operator's decisions.
+pub fn missing_with(master: &Master, orders: &Orders) -> Plan {
+    plan_with(&master.moment().view(&master.reports()), orders)
+}
+
+/// Takes all steps that can be taken now, and lets the records count if nothing is missing any more.
+/// `hdd`: zones without a record whose data nodes have hard disks. Returns the steps, and what is left.
+///
+/// # Errors
+/// One could not be committed. Those before it stand.
+pub async fn catch_up(
+    master: &Master,
+    orders: &Orders,
+    hdd: &BTreeSet<String>,
+) -> Result<Plan, Fault> {
+    let (mut plan, mut taken) = (missing_with(master, orders), Vec::new());
+    for (of, node) in plan.to_lead.iter().take(limits::moves_at_a_time()).filter(|_| !plan.is_early)
+    {
+        ask_to_lead(master, *of, node).await;
+        send_heartbeat_now(master, of.0, node);
+    }
+    for _ in 0..PASSES_MAX {
+        if plan.steps.is_empty() {
+            break;
+        }
+        take(master, &plan.steps, hdd).await?;
+        taken.append(&mut plan.steps);
+        plan = missing_with(master, orders);
+    }
+    // The nodes confirm each change in their next reports.
+    let has_ended = taken.is_empty() && plan.is_complete(orders.force);
+    if has_ended && master.is_restored() {
+        finish(master, !plan.is_complete(false)).await?;
+    }
+    Ok(Plan { steps: taken, has_ended, ..plan })
 }
 
 /// Takes the steps of a plan.
@@ -23,23 +67,24 @@ pub fn missing(master: &Master) -> Plan {
 /// # Errors
 /// One could not be committed. Those before it stand.
 pub async fn adopt(master: &Master, plan: &Plan) -> Result<(), Fault> {
-    for step in &plan.steps {
-        if let Step::Node { kind, node } = step {
-            adopt_node(master, *kind, node).await?;
+    take(master, &plan.steps, &BTreeSet::new()).await
+}
+
+async fn take(master: &Master, steps: &[Step], hdd: &BTreeSet<String>) -> Result<(), Fault> {
+    survey::raise_counters(master).await?;
+    for step in steps {
+        match step {
+            Step::Node { kind, node } => adopt_node(master, *kind, node, hdd).await?,
+            Step::Volume(new) => volumes::create(master, new).await?,
+            Step::Keep { volume, owner, .. } => volumes::keep(master, *volume, owner).await?,
+            Step::Replicas { volume, count, .. } => {
+                volumes::set_replicas(master, *volume, *count).await?
+            }
+            Step::Forget { volume, delete, .. } => volumes::forget(master, *volume, delete).await?,
+            Step::Change { .. } | Step::New { .. } | Step::TakeBack { .. } => {}
         }
     }
-    for (of, node) in plan.to_lead.iter().take(limits::moves_at_a_time()) {
-        ask_to_lead(master, *of, node).await;
-        send_heartbeat_now(master, of.0, node);
-    }
-    for steps in plan.steps.chunks(limits::records_per_commit_max()) {
-        master
-            .commit("adopt partitions", |state, txn| {
-                steps.iter().try_for_each(|step| take(state, txn, step))
-            })
-            .await?;
-    }
-    Ok(())
+    partitions::take(master, steps).await
 }
 
 /// From now on the records count: moves, repairs and deletions go on.
@@ -47,62 +92,17 @@ pub async fn adopt(master: &Master, plan: &Plan) -> Result<(), Fault> {
 /// # Errors
 /// It could not be committed.
 pub async fn end(master: &Master) -> Result<(), Fault> {
+    finish(master, true).await
+}
+
+async fn finish(master: &Master, has_gaps: bool) -> Result<(), Fault> {
+    survey::raise_counters(master).await?;
     let ended = master.commit("end restore", |_, txn| {
         txn.delete::<Restored>(&Key::Restored.to_string());
+        txn.put(Survey { has_gaps, ..Survey::default() });
         Ok(())
     });
     ended.await?;
     master.moves.wake();
     Ok(())
-}
-
-fn take(state: &State, txn: &mut Txn<'_>, step: &Step) -> Result<(), Fault> {
-    let members = |kind, group: &Group| -> Few<Peer> {
-        let recorded =
-            |member: &Peer| state.peer(kind, &member.addr).filter(|it| it.id == member.id);
-        group.members.iter().map(|it| recorded(it).unwrap_or_else(|| it.clone())).collect()
-    };
-    match step {
-        Step::Node { .. } => {}
-        Step::Change { of: (PartitionKind::Data, id), group } => {
-            let Some(record) = txn.data_partition(*id) else { return Ok(()) };
-            let mut record = DataPartition::clone(&record);
-            record.peers = members(PartitionKind::Data, group);
-            record.hosts = hosts(&record.hosts, &record.peers);
-            record.replicas.retain(|replica| record.hosts.contains(&replica.addr));
-            txn.put(record);
-        }
-        Step::Change { of: (PartitionKind::Meta, id), group } => {
-            let Some(record) = txn.meta_partition(*id) else { return Ok(()) };
-            let mut record = MetaPartition::clone(&record);
-            record.peers = members(PartitionKind::Meta, group);
-            record.hosts = hosts(&record.hosts, &record.peers);
-            (record.start, record.end) = group.range;
-            txn.put(record);
-        }
-        Step::New { of: (kind, id), volume, group } => {
-            let volume = txn.volume(*volume).ok_or(fault::VOL_NOT_EXISTS)?;
-            let peers = members(*kind, group);
-            let (hosts, peers) = (hosts(&Few::default(), &peers).to_vec(), peers.to_vec());
-            match kind {
-                PartitionKind::Data => {
-                    let first = state.data_node_by_addr(&hosts[0]);
-                    let media = first.map(|node| node.media_type).unwrap_or_default();
-                    txn.put(DataPartition::new(*id, &volume, hosts, peers, media));
-                }
-                PartitionKind::Meta => {
-                    let (start, end) = group.range;
-                    txn.put(MetaPartition::new(*id, start, end, &volume, hosts, peers));
-                }
-            }
-        }
-    }
-    Ok(())
-}
-
-/// The hosts that stay, in their order, then the new ones.
-fn hosts(before: &Few<String>, members: &Few<Peer>) -> Few<String> {
-    let is_member = |host: &&String| members.iter().any(|member| member.addr == **host);
-    let new = members.iter().map(|member| &member.addr).filter(|addr| !before.contains(addr));
-    before.iter().filter(is_member).chain(new).cloned().collect()
 }

@@ -14,6 +14,7 @@ use crate::model::{MediaType, MetaPartition, PartitionKind};
 use crate::mutants::mutant;
 use crate::plan::meta_partition::{self, Split};
 use crate::plan::partition::Findings;
+use crate::plan::unrecorded::was_restored;
 use crate::plan::volume::{self, Facts};
 use crate::plan::{data_partition, statistics};
 use crate::wire::reply::{fault, Fault};
@@ -252,6 +253,11 @@ pub(crate) async fn split(master: &Master, id: VolumeId, split: Split) -> Result
 
 /// Sets the end of the last meta partition of a volume to 2^63-1, as it must be.
 async fn open_end(master: &Master, id: VolumeId, partition: PartitionId) -> Result<(), Fault> {
+    if was_restored(&master.state())
+        && !mutant!("the inodes of a missing partition are given again")
+    {
+        return go_on_far_behind(master, id, partition).await;
+    }
     master
         .commit("open range end", |_, txn| {
             if let Some(last) = txn.meta_partition(partition) {
@@ -262,6 +268,23 @@ async fn open_end(master: &Master, id: VolumeId, partition: PartitionId) -> Resu
         .await?;
     tell_new_end(master, id, partition, limits::INODE_MAX);
     Ok(())
+}
+
+/// After a restore the inodes behind the last range are those of partitions without a record, whose
+/// nodes may return. So a new partition begins far behind them.
+async fn go_on_far_behind(master: &Master, id: VolumeId, last: PartitionId) -> Result<(), Fault> {
+    let state = master.state();
+    let end = state.meta_partitions.get(&last).ok_or(fault::META_PARTITION_NOT_EXISTS)?.end;
+    let start = end.saturating_add(limits::INODES_LEFT_OUT).min(limits::INODE_MAX);
+    let version = state.version_lists.get(&id).map_or(0, |list| list.ver_seq);
+    let range = meta_partition::Range { start, end: limits::INODE_MAX };
+    let built = build_meta_partition(master, id, range, version).await?;
+    let committed =
+        commit_meta_partitions(master, "open range end", id, vec![built], |state, _| {
+            let is_last = state.meta_partitions_of_volume(id).all(|it| it.end <= end);
+            is_last.then_some(()).ok_or(fault::META_PARTITION_NOT_EXISTS)
+        });
+    committed.await.map(drop)
 }
 
 fn tell_new_end(master: &Master, id: VolumeId, partition: PartitionId, end: u64) {

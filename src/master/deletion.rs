@@ -10,12 +10,11 @@ use crate::master::marking::release_due_deletions;
 use crate::master::moves::changes::may_come_back;
 use crate::master::volume::volume_name;
 use crate::model::{
-    Counter, DataPartition, Key, LcConfiguration, MetaPartition, PartitionKey, PartitionKind,
-    Volume,
+    Counter, DataPartition, Key, MetaPartition, PartitionKey, PartitionKind, Volume,
 };
 use crate::mutants::mutant;
 use crate::plan::volume;
-use crate::state::State;
+use crate::state::{State, Txn};
 use futures::future::join_all;
 
 /// One round over all volumes marked deleted.
@@ -120,13 +119,7 @@ async fn delete_volume_record(master: &Master, id: VolumeId) {
     let removed = master
         .commit("delete volume", |state, txn| {
             if let Some(volume) = txn.volume(id).filter(|v| volume::may_be_removed(v)) {
-                txn.delete::<Volume>(&Key::Volume(id).to_string());
-                // The next volume of this name is somebody else's.
-                let owners = state.rights.values().filter(|right| right.volume == volume.name);
-                owners.for_each(|right| txn.remove(&**right));
-                if state.lc_configurations.contains_key(&name) {
-                    txn.delete::<LcConfiguration>(&Key::LcConfiguration(name.clone()).to_string());
-                }
+                remove_volume(state, txn, &volume);
             }
             Ok(())
         })
@@ -140,6 +133,15 @@ async fn delete_volume_record(master: &Master, id: VolumeId) {
             tracing::warn!(volume = name.as_str(), %why, "record of a deleted volume not removed: will retry")
         }
     }
+}
+
+/// Removes the record of a volume, and what goes by its name: the next volume of this name is somebody
+/// else's.
+pub(super) fn remove_volume(state: &State, txn: &mut Txn<'_>, volume: &Volume) {
+    txn.remove(volume);
+    let owners = state.rights.values().filter(|right| right.volume == volume.name);
+    owners.for_each(|right| txn.remove(&**right));
+    state.lc_configurations.get(&volume.name).into_iter().for_each(|rules| txn.remove(&**rules));
 }
 
 /// Was a replica of the partition being moved at some time between these two states?

@@ -85,7 +85,8 @@ pub(crate) async fn check_fault_domains(master: &Master) {
         }
         let found = domain::upkeep(&moment.view(&live.reports));
         for (zone, full) in &found.zones {
-            live.reports.set_zone_unavailable(zone, *full);
+            let is_closed = moment.state.zones.get(zone.as_str()).is_some_and(|it| it.closed);
+            live.reports.set_zone_unavailable(zone, *full || is_closed);
         }
         found
     };

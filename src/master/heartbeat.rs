@@ -4,6 +4,7 @@
 //! ports of peers are also in the records: the plan returns their changes, which are committed
 //! after the lock is released.
 
+use super::fresh::of_visitor;
 use super::reported::record_reported;
 use super::Master;
 use crate::features::hooks;
@@ -164,6 +165,18 @@ pub(crate) fn send_heartbeat_now(master: &Master, kind: PartitionKind, addr: &st
     }
 }
 
+/// The heartbeat of a node, also of one without a record.
+pub(super) fn heartbeat_for(master: &Master, kind: PartitionKind, addr: &str) -> Arc<RawValue> {
+    let state = master.state();
+    match (kind, state.data_node_by_addr(addr)) {
+        (PartitionKind::Data, Some(node)) => {
+            for_node(&state, node, &data_heartbeat(master, &state))
+        }
+        (PartitionKind::Data, None) => encode(&data_heartbeat(master, &state)),
+        (PartitionKind::Meta, _) => encode(&meta_heartbeat(master, &state)),
+    }
+}
+
 /// The heartbeat with what concerns a node's disks and its zone.
 fn for_node(state: &State, node: &DataNode, common: &HeartBeatRequest) -> Arc<RawValue> {
     let mut request = common.clone();
@@ -291,7 +304,29 @@ fn without_repeats(master: &Master, body: &[u8]) -> Option<(Incoming, Repeats)> 
 }
 
 /// Takes in the response to an asynchronous task.
-pub async fn task_answered(master: &Master, task: Incoming, repeats: Repeats) {
+pub async fn task_answered(master: &Master, mut task: Incoming, repeats: Repeats) {
+    let Some(awaited) = master.awaited.take(&task.request_id) else {
+        return take_answer(master, task, repeats).await;
+    };
+    let (addr, asked) = (task.operator_addr.clone(), master.env.now().0);
+    let kind = if task.opcode == Opcode::DATA_NODE_HEARTBEAT {
+        PartitionKind::Data
+    } else {
+        PartitionKind::Meta
+    };
+    let Ok(response) = task.response else { return };
+    if let Some(response) = of_visitor(master, &addr, response) {
+        task.response = Ok(response);
+        take_answer(master, task, repeats).await;
+        if master.reports().heard(kind, &addr, asked).0 < Some(asked) {
+            return;
+        }
+    }
+    // The request may have ended.
+    let _ = awaited.send(());
+}
+
+async fn take_answer(master: &Master, task: Incoming, repeats: Repeats) {
     let addr = task.operator_addr.as_str();
     if let Some(sender) = master.senders.known(addr) {
         sender.answered(&task.id);

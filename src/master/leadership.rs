@@ -10,6 +10,7 @@ use crate::env::{Mono, TaskHandle};
 use crate::features::hooks;
 use crate::ids::Term;
 use crate::limits;
+use crate::master::adoption::survey::survey_nodes;
 use crate::master::checks::{
     change_inode_ranges, check_data_partitions, check_meta_partitions,
     create_missing_data_partitions, refresh_statistics,
@@ -189,6 +190,10 @@ const ROUNDS: &[Round] = &[
     Round::new("meta partition loads", limits::META_LOAD_INTERVAL, |m, term| {
         Box::pin(load_meta_partitions(m, term))
     }),
+    Round::new("safeguards", limits::SAFEGUARDS_INTERVAL, |m, _| {
+        Box::pin(super::safeguards::ask_others(m))
+    }),
+    Round::new("survey", limits::SURVEY_INTERVAL, |m, _| Box::pin(survey_nodes(m))),
     Round::new("usage limits", limits::CHECK_INTERVAL, |m, _| Box::pin(record_all_limits(m))),
     Round::new("statistics", limits::STATISTICS_INTERVAL, |m, _| Box::pin(refresh_statistics(m))),
 ];
@@ -281,6 +286,10 @@ impl Master {
                 txn.put(ClusterValue {
                     fault_domain: self.config.fault_domain,
                     auto_mp_migrate: self.config.auto_meta_partition_migrate,
+                    data_partition_timeout_sec: self.config.data_partition_timeout.as_secs() as i64,
+                    meta_partition_timeout_sec: self.config.meta_partition_timeout.as_secs() as i64,
+                    meta_node_memory_high_per: self.config.meta_node_memory_high,
+                    meta_node_memory_low_per: self.config.meta_node_memory_low,
                     // 0 stands for the minimum of 1, until the limit is first changed.
                     decommission_disk_limit: 0,
                     ..ClusterValue::new(&name, created)

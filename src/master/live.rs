@@ -8,6 +8,7 @@ use crate::features::memory::Memory;
 use crate::go::List;
 use crate::ids::{PartitionId, VolumeId};
 use crate::limits::{self, work};
+use crate::model::topology::zone_or_default;
 use crate::model::{PartitionKey, PartitionKind};
 use crate::plan::changed::{Changed, Checked};
 use crate::plan::liveness::Liveness;
@@ -55,6 +56,8 @@ pub struct Live {
     pub tombstones_since: BTreeMap<(PartitionKind, PartitionId), Mono>,
     /// The masters that keep the version of the group from rising, and why.
     pub old_masters: Vec<String>,
+    /// What the other masters last said of their backups and certificates, by address.
+    pub safeguards: BTreeMap<String, crate::plan::safeguards::Safeguards>,
     /// Moves of replicas as this leader carries them out.
     pub moves: MoveTracker,
     /// When this leader last saw data partitions gain a replica.
@@ -75,6 +78,8 @@ pub struct Live {
     pub loaded: BTreeMap<PartitionId, List<MetaPartitionLoadResponse>>,
     /// Meta partitions whose replicas were found to differ.
     pub unlike: BTreeMap<PartitionId, Differences>,
+    /// What the survey of nodes after a restore has found.
+    pub(crate) survey: super::adoption::survey::Watch,
     /// What it knows for the features.
     pub features: Memory,
 }
@@ -124,7 +129,14 @@ impl Live {
     /// rounds: all at once, they would keep the leader from hearing that nodes live.
     pub fn new(state: &State, now: Mono) -> Self {
         let rounds = state.data_partitions.len() / limits::FIRST_REPORTS_A_ROUND;
-        let reports = Reports::new(now.0).asked_within(limits::HEARTBEAT_INTERVAL * rounds as u32);
+        let mut reports =
+            Reports::new(now.0).asked_within(limits::HEARTBEAT_INTERVAL * rounds as u32);
+        for zone in state.zones.values().filter(|zone| zone.closed) {
+            reports.set_zone_unavailable(zone_or_default(&zone.name), true);
+        }
+        for node in state.meta_nodes.values().filter(|node| node.partition_limit > 0) {
+            reports.meta_node_mut(&node.addr).partition_limit = node.partition_limit;
+        }
         Self { reports, features: Memory::new(now.0), ..Self::default() }
     }
 

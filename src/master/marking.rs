@@ -136,10 +136,7 @@ pub(crate) async fn release_due_deletions(master: &Master) {
                     txn.put(Volume { deletion_remaining_secs: Some(left), ..(*volume).clone() });
                     return Ok(());
                 }
-                match users::drop_volume(txn, &volume.name) {
-                    Err(fault) if fault != fault::HAVE_NO_POLICY => return Err(fault),
-                    _ => {}
-                }
+                users::drop_volume_if_used(txn, &volume.name)?;
                 txn.put(Volume {
                     forbidden: false,
                     deletion_remaining_secs: None,

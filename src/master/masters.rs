@@ -87,6 +87,25 @@ async fn leaves_a_quorum(master: &Master, removed: MasterId) -> Result<(), Fault
     }
 }
 
+/// Addresses of the masters that this leader does not hear from now on, within an election time-out.
+pub async fn silent_from_now(master: &Master) -> Vec<String> {
+    // What was sent before may still be under way.
+    master.env.sleep(limits::HEARD_LOOK_INTERVAL).await;
+    let began = master.env.now();
+    loop {
+        master.env.sleep(limits::HEARD_LOOK_INTERVAL).await;
+        let status = master.raft().status();
+        let is_heard = |it: &MemberStatus| {
+            it.progress.is_some_and(|it| !it.snapshot && it.heard > Some(began))
+        };
+        let silent = status.members.iter().filter(|(id, it)| **id != status.id && !is_heard(it));
+        let silent: Vec<String> = silent.map(|(_, it)| it.member.addr.clone()).collect();
+        if silent.is_empty() || master.env.now().since(began) > master.raft().election_timeout() {
+            return silent;
+        }
+    }
+}
+
 async fn change_masters(master: &Master, change: Change) -> Result<(), ProposeError> {
     let deadline = master.env.now() + limits::PROPOSAL_DEADLINE;
     master.raft().change(change, deadline).await.map(drop)

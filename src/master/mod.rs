@@ -7,10 +7,12 @@
 //!   `settings.rs`, `users.rs`, `masters.rs`, `loading.rs`, `leaders.rs`, `empty_partitions.rs`:
 //!   operations, each a plan and its execution.
 //! * `moves.rs`: moving replicas from node to node.
-//! * `adoption.rs`: comparing the records of a backup with the nodes.
+//! * `adoption.rs`: comparing the records of a backup with the nodes; `admission.rs`: which
+//!   unknown nodes may register; `fresh.rs`: reports that a request waits for.
 //! * `caller.rs`, `audit.rs`, `setting_history.rs`: who changed what; `rights.rs`: who may.
 //! * `heartbeat.rs`, `checks.rs`, `cleanup.rs`, `fault_domains.rs`, `usage_limits.rs`: background
 //!   tasks of the leader.
+//! * `safeguards.rs`: the backups and the certificate of each master.
 //! * `cached.rs`: client views kept as ready replies; `followed.rs`: those that a follower has.
 //!
 //! An operation is a function that takes the [`Master`]. The methods of `Master` are what all
@@ -18,6 +20,7 @@
 //!
 //! Invariant: nothing here knows HTTP, and no lock is held across an await.
 
+pub mod admission;
 pub mod adoption;
 mod ahead;
 pub mod audit;
@@ -32,6 +35,7 @@ pub mod deletion;
 pub mod empty_partitions;
 pub mod fault_domains;
 pub mod followed;
+pub mod fresh;
 pub mod heartbeat;
 pub mod inode_ranges;
 pub mod leaders;
@@ -50,6 +54,7 @@ pub mod register;
 pub(crate) mod replica;
 mod reported;
 pub mod rights;
+pub mod safeguards;
 pub mod senders;
 pub mod setting_history;
 pub mod settings;
@@ -92,6 +97,8 @@ pub struct Master {
     pub clients: clients::Clients,
     pub moves: moves::Moves,
     comparisons: compare::Comparisons,
+    awaited: fresh::Awaited,
+    own: safeguards::Own,
 }
 
 impl Master {
@@ -125,8 +132,16 @@ impl Master {
             clients: clients::Clients::default(),
             moves: moves::Moves::default(),
             comparisons: compare::Comparisons::default(),
+            awaited: fresh::Awaited::default(),
+            own: safeguards::Own::default(),
         });
-        compare::serve_scans(&master);
+        let (weak, scan) = (Arc::downgrade(&master), compare::scanner(&master));
+        master.raft.run_errands(Box::new(move |errand| match errand == safeguards::ERRAND {
+            true => {
+                Box::pin(std::future::ready(weak.upgrade().and_then(|it| safeguards::answer(&it))))
+            }
+            false => scan(errand),
+        }));
         master
     }
 
@@ -138,6 +153,13 @@ impl Master {
     /// The records come from a backup, and have not been compared with the nodes yet.
     pub fn is_restored(&self) -> bool {
         self.state().restored.is_some()
+    }
+
+    /// A volume is deleted at once, without the cluster's delay. Where the configuration does not say,
+    /// an imported cluster keeps the delay that it had under v3.5.3.
+    pub fn deletes_at_once(&self) -> bool {
+        let keeps_delay = self.config.direct_deletion_is_default && self.state().imported.is_some();
+        self.config.enable_direct_delete_volume && !keeps_delay
     }
 
     /// A snapshot of the leader is replacing the state right now.

@@ -14,6 +14,7 @@
 //! * `replica_meta.rs`: records and raft groups that name different hosts.
 //! * `meta.rs`, `ask_meta.rs`, `verify_meta.rs`, `meta_nodes.rs`: the same for meta partitions and meta nodes.
 
+pub mod abandon;
 pub mod adopt;
 pub mod ask;
 pub mod ask_meta;

@@ -4,6 +4,7 @@
 //! partition is committed only while its intent exists, so a deposed leader cannot commit one that
 //! is being deleted (`cleanup.rs`).
 
+use super::adoption::survey::make_room;
 use super::live::Live;
 use super::ongoing::Doing;
 use super::Master;
@@ -12,14 +13,15 @@ use crate::ids::{PartitionId, Term, VolumeId};
 use crate::master::cleanup::abandon;
 use crate::master::fault_domains::prepare_groups;
 use crate::model::{
-    Counter, CreateIntent, DataPartition, Key, MediaType, MetaPartition, PartitionKey,
-    PartitionKind, ReplicaDisk, Volume, VolumeStatus,
+    CreateIntent, DataPartition, Key, MediaType, MetaPartition, PartitionKey, PartitionKind,
+    ReplicaDisk, Volume, VolumeStatus,
 };
 use crate::mutants::mutant;
 use crate::nodes::CallError;
 use crate::plan::cluster::Moment;
 use crate::plan::meta_partition::Range;
 use crate::plan::placement::{self, Chosen, Demand};
+use crate::plan::unrecorded::counter_of;
 use crate::state::{State, Txn};
 use crate::wire::opcode::Opcode;
 use crate::wire::peer::Peer;
@@ -322,10 +324,7 @@ async fn commit_intents(
     term: Term,
 ) -> Result<Vec<Intended>, Fault> {
     let (wall, creations) = (master.env.wall().secs(), master.live().creating.clone());
-    let counter = match kind {
-        PartitionKind::Data => Counter::DataPartition,
-        PartitionKind::Meta => Counter::MetaPartition,
-    };
+    let counter = counter_of(kind);
     master
         .commit("intend partition", |state, txn| {
             // A node that left meanwhile must not be given a replica.
@@ -333,6 +332,7 @@ async fn commit_intents(
             if !all.iter().flat_map(|chosen| &chosen.peers).all(known) {
                 return Err(Fault::internal("a chosen node left the cluster"));
             }
+            make_room(master, state, txn, None)?;
             let intend = |chosen: &Chosen| {
                 let id = PartitionId(txn.alloc(counter));
                 txn.put(CreateIntent {

@@ -2,17 +2,21 @@
 //!
 //! A registration is one transaction. In v3.5.3 a failure may leave an id, zone or node set behind.
 
+use super::admission::admit;
+use super::adoption::survey::raise_ids;
 use super::Master;
 use crate::ids::{NodeId, NodeSetId};
 use crate::master::heartbeat::send_heartbeat_now;
 use crate::model::topology::zone_or_default;
 use crate::model::{Counter, DataNode, MediaType, MetaNode, NodeSet, PartitionKind, Zone};
 use crate::mutants::mutant;
-use crate::plan::adoption;
+use crate::plan::adoption::may_take_id;
 use crate::plan::node_set::{set_with_most_room, sets_to_make};
+use crate::plan::reports::Start;
 use crate::state::{State, Txn};
 use crate::wire::peer::Peer;
 use crate::wire::reply::Fault;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// What a node says of itself when it registers.
@@ -43,7 +47,7 @@ impl Registration {
 /// port, an unknown node set.
 pub async fn register_data_node(master: &Master, mut r: Registration) -> Result<NodeId, Fault> {
     r.zone = zone_or_default(&r.zone).to_owned();
-    let former = former_id(master, PartitionKind::Data, &r.addr)?;
+    let former = admit(master, PartitionKind::Data, &r.addr)?;
     let id = master
         .commit("register data node", |state, txn| {
             let legacy = state.settings.legacy_data_media_type;
@@ -73,9 +77,10 @@ pub async fn register_data_node(master: &Master, mut r: Registration) -> Result<
                     node.replica_port = r.replica_port.clone();
                     txn.put(node.clone());
                 }
-                return Ok(node.id);
+                return Ok(renumber(txn, PartitionKind::Data, &r.addr, former.unwrap_or(node.id)));
             }
             ports_needed(master, &r, "datanode", "datanode")?;
+            welcome(master, state, txn, &r.addr);
             let zone = txn.zone(&r.zone).map_or_else(|| Zone::new(&r.zone, MediaType::UNSPECIFIED), |z| (*z).clone());
             let of_zone = zone.effective_media_type(legacy);
             if !of_zone.is_valid() {
@@ -92,7 +97,7 @@ pub async fn register_data_node(master: &Master, mut r: Registration) -> Result<
             Ok(id)
         })
         .await?;
-    greet(master, PartitionKind::Data, &r.addr);
+    started(master, PartitionKind::Data, &r.addr, id);
     Ok(id)
 }
 
@@ -103,7 +108,7 @@ pub async fn register_data_node(master: &Master, mut r: Registration) -> Result<
 /// compared.
 pub async fn register_meta_node(master: &Master, mut r: Registration) -> Result<NodeId, Fault> {
     r.zone = zone_or_default(&r.zone).to_owned();
-    let former = former_id(master, PartitionKind::Meta, &r.addr)?;
+    let former = admit(master, PartitionKind::Meta, &r.addr)?;
     let id = master
         .commit("register meta node", |state, txn| {
             if let Some(node) =
@@ -127,9 +132,10 @@ pub async fn register_meta_node(master: &Master, mut r: Registration) -> Result<
                     node.replica_port = r.replica_port.clone();
                     txn.put(node.clone());
                 }
-                return Ok(node.id);
+                return Ok(renumber(txn, PartitionKind::Meta, &r.addr, former.unwrap_or(node.id)));
             }
             ports_needed(master, &r, "metanode", "metanode")?;
+            welcome(master, state, txn, &r.addr);
             let set = join_set(master, state, txn, PartitionKind::Meta, &r.zone, r.node_set)?;
             let id = former.unwrap_or_else(|| NodeId(txn.alloc(Counter::Common)));
             let (heartbeat_port, replica_port) = (r.heartbeat_port.clone(), r.replica_port.clone());
@@ -141,56 +147,88 @@ pub async fn register_meta_node(master: &Master, mut r: Registration) -> Result<
             Ok(id)
         })
         .await?;
-    greet(master, PartitionKind::Meta, &r.addr);
+    started(master, PartitionKind::Meta, &r.addr, id);
     Ok(id)
 }
 
-/// The id that a node without a record has in raft groups. Only after a restore there is one.
-///
-/// # Errors
-/// Some nodes have not reported since, and one of them may tell it.
-fn former_id(master: &Master, kind: PartitionKind, addr: &str) -> Result<Option<NodeId>, Fault> {
-    if !master.is_restored() || master.state().peer(kind, addr).is_some() {
-        return Ok(None);
-    }
-    let (moment, live) = (master.moment(), master.live());
-    let id = adoption::former_id(&moment.view(&live.reports), kind, addr);
-    if id.is_none() && live.reports.presumes(moment.now) {
-        return Err(Fault::internal("the masters were restored and have not heard all nodes yet")
-            .more("try again in 20 s"));
-    }
-    Ok(id)
+/// Prepares the record of a new node. Its admission is used up.
+fn welcome(master: &Master, state: &State, txn: &mut Txn<'_>, addr: &str) {
+    raise_ids(master, state, txn);
+    state.admissions.get(addr).into_iter().for_each(|admission| txn.remove(&**admission));
 }
 
-/// Adds the record of a node that raft groups know, beside the other nodes of its kind. Its first
-/// heartbeat tells its zone.
+/// Gives the record of a node this id, and returns it.
+fn renumber(txn: &mut Txn<'_>, kind: PartitionKind, addr: &str, id: NodeId) -> NodeId {
+    match kind {
+        PartitionKind::Data => {
+            if let Some(node) = txn.data_node_by_addr(addr).filter(|node| node.id != id) {
+                txn.remove(&*node);
+                txn.put(DataNode { id, ..DataNode::clone(&node) });
+            }
+        }
+        PartitionKind::Meta => {
+            if let Some(node) = txn.meta_node_by_addr(addr).filter(|node| node.id != id) {
+                txn.remove(&*node);
+                txn.put(MetaNode { id, ..MetaNode::clone(&node) });
+            }
+        }
+    }
+    id
+}
+
+/// Gives a node the record and the id that raft groups know. One that has not reported lies beside the
+/// other nodes of its kind until it does. `hdd`: zones without a record that have hard disks.
 pub(crate) async fn adopt_node(
     master: &Master,
     kind: PartitionKind,
     node: &Peer,
+    hdd: &BTreeSet<String>,
 ) -> Result<(), Fault> {
     let (id, addr) = (node.id, node.addr.as_str());
-    let (heartbeat_port, replica_port) = (node.raft_heartbeat.clone(), node.raft_replica.clone());
+    let visitor = master.reports().newcomers.visitors.get(&(kind, addr.to_owned())).cloned();
+    let said = visitor.as_ref().map(|it| zone_or_default(&it.zone));
     master
         .commit("adopt node", |state, txn| {
-            if state.peer(kind, addr).is_some() {
+            if !may_take_id(state, kind, addr, id) {
                 return Ok(());
             }
-            let (heartbeat_port, replica_port) = (heartbeat_port.clone(), replica_port.clone());
+            if state.peer(kind, addr).is_some() {
+                renumber(txn, kind, addr, id);
+                return Ok(());
+            }
+            let (heartbeat_port, replica_port) =
+                (node.raft_heartbeat.clone(), node.raft_replica.clone());
             match kind {
                 PartitionKind::Data => {
                     let beside = state.data_nodes.values().next().cloned().unwrap_or_default();
-                    let zone = beside.effective_zone_name();
+                    let zone = said.unwrap_or(beside.effective_zone_name());
+                    let legacy = state.settings.legacy_data_media_type;
+                    let record = txn.zone(zone).map_or_else(
+                        || Zone::new(zone, MediaType::UNSPECIFIED),
+                        |it| Zone::clone(&it),
+                    );
+                    let mut media = record.effective_media_type(legacy);
+                    if !media.is_valid() || (hdd.contains(zone) && !state.zones.contains_key(zone))
+                    {
+                        media = if hdd.contains(zone) { MediaType::HDD } else { beside.media_type };
+                        txn.put(Zone { data_media_type: media, ..record });
+                    }
                     let set = join_set(master, state, txn, kind, zone, 0)?;
-                    let new = DataNode::new(id, addr, zone, set, beside.media_type);
-                    txn.put(DataNode { heartbeat_port, replica_port, ..new });
+                    txn.put(DataNode {
+                        heartbeat_port,
+                        replica_port,
+                        ..DataNode::new(id, addr, zone, set, media)
+                    });
                 }
                 PartitionKind::Meta => {
                     let beside = state.meta_nodes.values().next().cloned().unwrap_or_default();
-                    let zone = beside.effective_zone_name();
+                    let zone = said.unwrap_or(beside.effective_zone_name());
                     let set = join_set(master, state, txn, kind, zone, 0)?;
-                    let new = MetaNode::new(id, addr, zone, set);
-                    txn.put(MetaNode { heartbeat_port, replica_port, ..new });
+                    txn.put(MetaNode {
+                        heartbeat_port,
+                        replica_port,
+                        ..MetaNode::new(id, addr, zone, set)
+                    });
                 }
             }
             Ok(())
@@ -198,6 +236,13 @@ pub(crate) async fn adopt_node(
         .await?;
     greet(master, kind, addr);
     Ok(())
+}
+
+/// The process of a node has started, and runs with this id.
+fn started(master: &Master, kind: PartitionKind, addr: &str, id: NodeId) {
+    let start = Start { at: master.env.now().0, id };
+    master.live().reports.newcomers.started((kind, addr.to_owned()), start);
+    greet(master, kind, addr);
 }
 
 /// A node that was just recorded gets its first heartbeat at once.

@@ -42,6 +42,7 @@ impl Master {
             self.env.sleep(limits::DISKS_WATCH_INTERVAL).await;
             let now = self.env.now();
             clocks = self.compare_clocks(clocks);
+            self.current_as_of();
             let Some(disk) = self.disks.hanging(now, self.raft.election_timeout()) else {
                 said = None;
                 continue;

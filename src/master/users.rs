@@ -301,6 +301,12 @@ pub fn drop_volume(txn: &mut Txn, volume: &str) -> Result<(), Fault> {
     Ok(())
 }
 
+/// The same, also for a volume without users.
+pub(super) fn drop_volume_if_used(txn: &mut Txn, volume: &str) -> Result<(), Fault> {
+    drop_volume(txn, volume)
+        .or_else(|why| if why == fault::HAVE_NO_POLICY { Ok(()) } else { Err(why) })
+}
+
 /// Creates a user. An access key that is in use is replaced by a random one, as in v3.5.3.
 ///
 /// # Errors

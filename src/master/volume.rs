@@ -3,6 +3,7 @@
 //! The record comes first, because meta nodes ask for the volume while they create its partitions.
 //! An intent exists until the volume is complete: if its creation breaks off, a leader deletes it.
 
+use super::adoption::survey::make_room;
 use super::ongoing::Doing;
 use super::settings::UNFREEZE;
 use super::{users, Master};
@@ -99,11 +100,16 @@ async fn commit_volume(
             if let Some(present) = state.volume_by_name(&record.name) {
                 let why = if present.is_deleted() {
                     "a volume of that name is being deleted, and the name is free after that"
+                } else if present.owner != record.owner {
+                    "it has another owner"
+                } else if present.capacity != record.capacity {
+                    "it has the same owner, and another capacity"
                 } else {
-                    ""
+                    "it has the same owner and capacity"
                 };
                 return Err(fault::DUPLICATE_VOL.more(why));
             }
+            make_room(master, state, txn, Some(&record.name))?;
             let id = VolumeId(txn.alloc(Counter::Common));
             let volume = Volume {
                 id,

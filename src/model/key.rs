@@ -98,6 +98,12 @@ pub enum Key {
     FlashEviction(String),
     /// Our own: the records come from a backup.
     Restored,
+    /// Our own: which nodes are known to hold nothing that restored records lack.
+    Survey,
+    /// Our own: an address that may register.
+    Admission(String),
+    /// Our own: the cluster was taken over from Go masters.
+    Imported,
     /// Our own: what operators need not be told of, by kind and name.
     Quiet(QuietKind, String),
     /// Our own: a change of the cluster's settings, by number.
@@ -151,6 +157,8 @@ impl Key {
             "#balanceTask" => return Some(Key::BalancePlan),
             "#s3qos#s3nodes" => return Some(Key::S3Nodes),
             "~restored" => return Some(Key::Restored),
+            "~restored#survey" => return Some(Key::Survey),
+            "~imported" => return Some(Key::Imported),
             "~group#version" => return Some(Key::GroupVersion),
             "~integrity" => return Some(Key::Scrub),
             "~protection" => return Some(Key::Protection),
@@ -170,6 +178,7 @@ impl Key {
                 "damage" => number(rest).map(|id| Key::Damage(PartitionId(id))),
                 "left" => replica(rest),
                 "empty" => (!rest.is_empty()).then(|| Key::EmptyNode(rest.to_owned())),
+                "admit" => (!rest.is_empty()).then(|| Key::Admission(rest.to_owned())),
                 "quiet" => quiet(rest),
                 "changed" => number(rest).map(Key::SettingChange),
                 "audit" => number(rest).map(Key::Audited),
@@ -315,6 +324,9 @@ impl fmt::Display for Key {
             Key::Scrub => f.write_str("~integrity"),
             Key::Damage(id) => write!(f, "~damage#{id}"),
             Key::Restored => f.write_str("~restored"),
+            Key::Survey => f.write_str("~restored#survey"),
+            Key::Admission(addr) => write!(f, "~admit#{addr}"),
+            Key::Imported => f.write_str("~imported"),
             Key::SettingChange(number) => write!(f, "~changed#{number}"),
             Key::Protection => f.write_str("~protection"),
             Key::Right(proof, name) => write!(f, "~grant#{}#{name}", proof.text()),
@@ -375,6 +387,9 @@ mod tests {
             (Key::EmptyNode(addr()), "~empty#10.0.0.1:17310"),
             (Key::FlashEviction(addr()), "~evict#10.0.0.1:17310"),
             (Key::Restored, "~restored"),
+            (Key::Survey, "~restored#survey"),
+            (Key::Admission(addr()), "~admit#10.0.0.1:17310"),
+            (Key::Imported, "~imported"),
             (Key::GroupVersion, "~group#version"),
             (Key::Scrub, "~integrity"),
             (Key::Damage(PartitionId(7)), "~damage#7"),

@@ -56,7 +56,8 @@ pub use moves::{
 };
 pub use nodes::{DataNode, DecommissionDisk, IgnoredPartition, MetaNode};
 pub use own::{
-    CreateIntent, FlashEviction, Quiet, QuietKind, Restored, SettingChange, Tombstone, VolumeIntent,
+    Admission, CreateIntent, FlashEviction, Imported, Quiet, QuietKind, Restored, SettingChange,
+    Survey, Tombstone, VolumeIntent,
 };
 pub use protection::{Audited, Mode, Proof, Protection, Right, Role};
 pub use record::{Extra, Record, Unreadable};

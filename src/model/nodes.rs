@@ -111,6 +111,9 @@ record! {
         replica_port: String = "ReplicaPort";
         zone_name: String = "ZoneName";
         rd_only: bool = "RdOnly";
+        /// Its own limit of partitions, 0 for the cluster's. Not in v3.5.3, which forgets it at a
+        /// change of leader.
+        partition_limit: u64 = "PartitionLimit", unless super::record::is_unset;
     }
 }
 

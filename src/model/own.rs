@@ -3,6 +3,7 @@
 use super::key::{Key, PartitionKind};
 use super::record::{record, JsonRecord};
 use crate::ids::{PartitionId, Term, VolumeId};
+use std::collections::BTreeSet;
 
 record! {
     /// `~create#<kind>#<id>`: nodes are being asked to create a partition that has no record yet.
@@ -111,6 +112,56 @@ record! {
 impl JsonRecord for Restored {
     fn place(&self) -> Key {
         Key::Restored
+    }
+}
+
+record! {
+    /// `~restored#survey`: the records came from a backup once, so nodes may hold replicas that they lack.
+    pub struct Survey {
+        /// Addresses of the nodes that are known to hold none.
+        surveyed: BTreeSet<String> = "surveyed";
+        /// The adoption has given up something, and not all nodes have been surveyed since.
+        has_gaps: bool = "hasGaps";
+    }
+}
+
+impl JsonRecord for Survey {
+    fn place(&self) -> Key {
+        Key::Survey
+    }
+}
+
+record! {
+    /// `~admit#<addr>`: a node with this address may register, although unknown nodes are held.
+    pub struct Admission keyed(addr: String) {
+        /// Unix seconds.
+        at: i64 = "at";
+    }
+}
+
+impl JsonRecord for Admission {
+    fn place(&self) -> Key {
+        Key::Admission(self.addr.clone())
+    }
+
+    fn adopt(&mut self, key: &Key) {
+        if let Key::Admission(addr) = key {
+            self.addr.clone_from(addr);
+        }
+    }
+}
+
+record! {
+    /// `~imported`: the cluster was taken over from Go masters, and keeps their defaults.
+    pub struct Imported {
+        /// Unix seconds.
+        at: i64 = "at";
+    }
+}
+
+impl JsonRecord for Imported {
+    fn place(&self) -> Key {
+        Key::Imported
     }
 }
 

@@ -38,6 +38,8 @@ named! {
         Node = "node",
         /// Reads, and changes one volume.
         Owner = "owner",
+        /// What object nodes do: as a node, and creates and changes volumes.
+        ObjectNode = "object",
         /// Changes everything but users, masters and rights.
         Operator = "operator",
         Admin = "admin",
@@ -50,11 +52,26 @@ impl Role {
         match needed {
             Role::Anyone => true,
             Role::Reader => self != Role::Anyone,
-            Role::Node => matches!(self, Role::Node | Role::Admin),
-            Role::Owner | Role::Operator => matches!(self, Role::Operator | Role::Admin),
+            Role::Node => matches!(self, Role::Node | Role::ObjectNode | Role::Admin),
+            Role::Owner | Role::ObjectNode => self >= Role::ObjectNode,
+            Role::Operator => matches!(self, Role::Operator | Role::Admin),
             Role::Admin => self == Role::Admin,
         }
     }
+}
+
+/// The least role that meets all these needs, and the volume of an owner.
+pub fn least_role(needs: &[(Role, String)]) -> (Role, &str) {
+    let owned =
+        needs.iter().find(|(role, _)| *role == Role::Owner).map_or("", |(_, volume)| volume);
+    let meets = |role: &Role| {
+        let owns = |volume: &str| *role == Role::Owner && !owned.is_empty() && volume == owned;
+        needs.iter().all(|(needed, volume)| {
+            role.covers(*needed) || (*needed == Role::Owner && owns(volume))
+        })
+    };
+    let role = Role::ALL.iter().copied().find(meets).unwrap_or(Role::Admin);
+    (role, if role == Role::Owner { owned } else { "" })
 }
 
 named! {
@@ -207,7 +224,8 @@ mod tests {
         assert_eq!(covered(Role::Reader), ["anyone", "reader"]);
         assert_eq!(covered(Role::Node), ["anyone", "reader", "node"]);
         assert_eq!(covered(Role::Owner), ["anyone", "reader"]);
-        assert_eq!(covered(Role::Operator), ["anyone", "reader", "owner", "operator"]);
+        assert_eq!(covered(Role::Operator), ["anyone", "reader", "owner", "object", "operator"]);
+        assert_eq!(covered(Role::ObjectNode), ["anyone", "reader", "node", "owner", "object"]);
         assert_eq!(covered(Role::Admin).len(), Role::ALL.len());
     }
 

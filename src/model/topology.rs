@@ -161,6 +161,8 @@ record! {
         data_nodeset_selector: String = "DataNodesetSelector";
         meta_nodeset_selector: String = "MetaNodesetSelector";
         data_media_type: MediaType = "DataMediaType";
+        /// It takes no new partitions. Not in v3.5.3, which forgets it at a change of leader.
+        closed: bool = "Closed", unless std::ops::Not::not;
     }
 }
 

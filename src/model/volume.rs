@@ -240,3 +240,12 @@ impl ClassQuota {
         Self { storage_class, ..Self::default() }
     }
 }
+
+/// The usual one of these numbers of raft members. A move adds one to a few partitions.
+pub fn usual_count(mut counts: Vec<usize>) -> Option<u8> {
+    /// No partition has more, unless it is being moved.
+    const REPLICAS_MAX: usize = 3;
+    counts.sort_unstable();
+    let median = counts.get(counts.len().checked_sub(1)? / 2)?;
+    Some(*median.clamp(&1, &REPLICAS_MAX) as u8)
+}

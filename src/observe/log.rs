@@ -220,9 +220,9 @@ impl<S: Subscriber> Layer<S> for Lines {
 }
 
 impl Lines {
-    /// One event is one line, whatever a client put into a name.
+    /// One event is one line that no terminal obeys, whatever a client put into a name.
     fn write(&self, at: usize, line: String, now: OffsetDateTime) {
-        let line = line.replace(['\n', '\r'], " ");
+        let line = line.replace(char::is_control, " ");
         if self.lines.try_send(Work::Line(at, line, now)).is_err() {
             DROPPED.fetch_add(1, Ordering::Relaxed);
         }

@@ -1,35 +1,78 @@
-//! What records from a backup lack: the members and inode ranges that raft groups have got since,
-//! and partitions and nodes that are new. The leaders of the raft groups tell it.
+//! What records from a backup lack: the members and inode ranges that raft groups have got since, and
+//! volumes, partitions and nodes that are new. The leaders of the raft groups tell it.
+//!
+//! Invariant: no step deletes data that an operator has not named.
+
+mod ranges;
+mod sightings;
+#[cfg(test)]
+mod tests;
+mod volumes;
+
+pub use super::unrecorded::former_id;
+pub use sightings::{Group, Sighting};
+pub use volumes::{Decision, Doubt};
 
 use super::cluster::Cluster;
-use super::liveness::Liveness;
-use super::partition::{leader, live_hosts, Partition};
-use super::strays::{strays, Stray};
+use super::partition::Partition;
+use super::reports::NodeKey;
+use super::unrecorded::{own_id, record_of, recorded_ids, unrecorded, was_restored};
 use crate::ids::{NodeId, PartitionId, VolumeId};
-use crate::limits::INODE_MAX;
-use crate::model::{MetaPartition, PartitionKey, PartitionKind, Volume};
+use crate::limits::{GIB, NODE_LOADS_WITHIN};
+use crate::model::{PartitionKey, PartitionKind, Volume};
+use crate::mutants::mutant;
 use crate::state::State;
 use crate::wire::peer::Peer;
+use ranges::Fit;
+use sightings::{reports, Sightings};
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
-
-/// What the leader of a raft group reports.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Group {
-    pub members: Vec<Peer>,
-    pub vol_name: String,
-    /// First and last inode of a meta partition.
-    pub range: (u64, u64),
-}
+use volumes::Held;
 
 /// A change that brings the records closer to what the nodes hold.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// A member of raft groups has no record.
+    /// A member of raft groups has no record, or one with another id.
     Node { kind: PartitionKind, node: Peer },
     /// A partition has other members, or another range, than in its record.
     Change { of: PartitionKey, group: Group },
-    /// A partition of a known volume has no record.
-    New { of: PartitionKey, volume: VolumeId, group: Group },
+    /// A partition of a known volume has no record. Its hosts are in the order of `hosts`.
+    New { of: PartitionKey, volume: VolumeId, group: Group, hosts: Vec<String> },
+    /// The lost masters had begun to move a replica to this node. Nobody knows how far it has come.
+    TakeBack { of: PartitionKey, volume: VolumeId, node: Peer },
+    /// A volume gets a record.
+    Volume(NewVolume),
+    /// A volume is not deleted, and belongs to this user.
+    Keep { volume: VolumeId, name: String, owner: String },
+    /// The data partitions of a volume have got more replicas.
+    Replicas { volume: VolumeId, name: String, count: u8 },
+    /// The records of a volume go. These nodes delete these replicas.
+    Forget {
+        volume: Option<VolumeId>,
+        name: String,
+        delete: BTreeMap<PartitionKey, BTreeSet<String>>,
+    },
+}
+
+/// What the nodes tell of a volume without a record.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NewVolume {
+    pub name: String,
+    pub owner: String,
+    pub data_replicas: u8,
+    pub meta_replicas: u8,
+    /// GiB.
+    pub capacity: u64,
+    pub data_hosts: BTreeSet<String>,
+}
+
+/// What an operator has said.
+#[derive(Clone, Debug, Default)]
+pub struct Orders {
+    /// By the name of the volume.
+    pub decisions: BTreeMap<String, Decision>,
+    /// Nodes that do not report are given up.
+    pub force: bool,
 }
 
 /// What is to be done.
@@ -38,304 +81,419 @@ pub struct Plan {
     pub steps: Vec<Step>,
     /// What is not known yet, and may need further steps.
     pub open: Vec<Open>,
-    /// Partitions of each volume that has no record: they are kept, and nothing else is done.
+    /// Volumes that wait for a decision.
+    pub doubts: BTreeMap<String, Doubt>,
+    /// Partitions of each volume that has no record: they are kept until it is decided.
     pub unknown: BTreeMap<String, usize>,
     /// Partitions whose leader does not report, each with a node that can lead instead: the leader may
     /// lie on a node without a record.
     pub to_lead: Vec<(PartitionKey, String)>,
     /// The leader is new: nodes that have not reported may be well.
     pub is_early: bool,
+    /// The records have begun to count with this plan: what is open has been given up.
+    pub has_ended: bool,
+}
+
+impl Plan {
+    /// Whether the records may count from now on. Even by `force` no deletion goes on unconfirmed,
+    /// and no volume keeps the record of another.
+    pub fn is_complete(&self, force: bool) -> bool {
+        let can_wait = |doubt: &Doubt| matches!(doubt, Doubt::Unrecorded | Doubt::Gone);
+        let is_decided = self.doubts.values().all(|doubt| force && can_wait(doubt));
+        self.steps.is_empty() && !self.is_early && is_decided && (force || self.open.is_empty())
+    }
 }
 
 /// Something that the nodes have not told.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Open {
-    /// These nodes have not reported.
+    /// These nodes hold partitions, and have not reported.
     Nodes(Vec<String>),
-    /// No raft leader of these partitions reports.
-    Leaderless(Vec<PartitionKey>),
+    /// These nodes have registered, or ask to, and have not reported: they may hold anything.
+    Starting(Vec<String>),
+    /// Nodes hold an earlier volume with the name of this one.
+    Twin(String),
+    /// No raft leader of these partitions of a volume reports.
+    Leaderless(String, Vec<PartitionKey>),
     /// The inode ranges of this volume's meta partitions do not join.
     Ranges(String),
+    /// These nodes run with another id than their raft groups know.
+    Restart(Vec<String>),
+    /// These meta nodes have not loaded all their replicas.
+    Loading(Vec<String>),
+    /// Nodes ask for these data partitions, and none that is known reports them.
+    Unseen(Vec<PartitionId>),
+    /// A replica of this volume on this node has the id of another volume's partition.
+    Clash(PartitionKey, String, String),
+    /// Raft groups know this node by the id of another one.
+    SameId(Peer),
 }
 
 /// The raft groups whose leaders report.
 pub fn groups(cluster: &Cluster<'_>) -> BTreeMap<PartitionKey, Group> {
-    let mut groups = BTreeMap::new();
-    for dp in cluster.state.data_partitions.values().filter(|dp| !dp.is_discard) {
-        if let Some((members, _)) = led(cluster, &**dp) {
-            let group = Group { members, vol_name: dp.vol_name.to_string(), range: (0, 0) };
-            groups.insert((PartitionKind::Data, dp.partition_id), group);
-        }
-    }
-    for mp in cluster.state.meta_partitions.values() {
-        if let Some((members, holds)) = led(cluster, &**mp) {
-            let range = (holds.start, holds.end);
-            let group = Group { members, vol_name: mp.vol_name.clone(), range };
-            groups.insert((PartitionKind::Meta, mp.partition_id), group);
-        }
-    }
-    // Leaders on nodes that the record of their partition does not name.
-    let lives = |stray: &Stray<'_>| {
-        cluster.reports.liveness(stray.of.0, stray.on, cluster.now) == Liveness::Active
-    };
-    for stray in strays(cluster).filter(|stray| stray.is_leader && lives(stray)) {
-        if !stray.members.is_empty() && !cluster.state.tombstones.contains_key(&stray.of) {
-            groups.entry(stray.of).or_insert_with(|| Group {
-                members: stray.members.to_vec(),
-                vol_name: stray.vol_name.into(),
-                range: stray.range,
-            });
-        }
-    }
-    groups
-}
-
-/// The members that the leader of a recorded partition reports, and what it holds.
-fn led<'a, P: Partition>(
-    cluster: &Cluster<'a>,
-    partition: &P,
-) -> Option<(Vec<Peer>, &'a P::Contents)> {
-    let leader = leader(cluster, partition)?;
-    let replica = partition.replica(cluster.reports, &leader)?;
-    let members = replica.local_peers.list(partition.peers())?;
-    Some((members.to_vec(), &replica.contents))
-}
-
-/// The id by which raft groups know a node that has no record.
-pub fn former_id(cluster: &Cluster<'_>, kind: PartitionKind, addr: &str) -> Option<NodeId> {
-    let groups = groups(cluster).into_iter().filter(|((of, _), _)| *of == kind);
-    let mut members = groups.flat_map(|(_, group)| group.members);
-    members.find(|member| member.addr == addr).map(|member| member.id)
+    let led = Sightings::of(cluster).all.into_iter().filter(|(_, seen)| seen.has_leader);
+    led.map(|(of, seen)| (of, seen.group)).collect()
 }
 
 /// Compares the records with what the nodes report.
 pub fn plan(cluster: &Cluster<'_>) -> Plan {
-    let (state, groups) = (cluster.state, groups(cluster));
-    let is_early = cluster.reports.presumes(cluster.now);
-    let mut plan = Plan {
-        open: unheard(cluster, &groups),
-        to_lead: if is_early { Vec::new() } else { unled(cluster, &groups) },
-        is_early,
-        ..Plan::default()
+    plan_with(cluster, &Orders::default())
+}
+
+/// The same with an operator's decisions. Once the records count, it looks only at volumes of which
+/// nodes hold more than the records say.
+pub fn plan_with(cluster: &Cluster<'_>, orders: &Orders) -> Plan {
+    let state = cluster.state;
+    let is_restored = state.restored.is_some();
+    let late: BTreeSet<&str> = unrecorded(cluster).map(|it| it.vol_name).collect();
+    if !was_restored(state) || (!is_restored && late.is_empty()) {
+        return Plan { open: to_restart(cluster).into_iter().collect(), ..Plan::default() };
+    }
+    let seen = Sightings::of(cluster);
+    let mut held: BTreeMap<&str, Vec<(PartitionKey, &Sighting)>> = BTreeMap::new();
+    held.extend(state.volumes.values().map(|volume| (volume.name.as_str(), Vec::new())));
+    seen.all
+        .iter()
+        .for_each(|(of, it)| held.entry(&it.group.vol_name).or_default().push((*of, it)));
+    held.retain(|name, _| is_restored || late.contains(name));
+    let plan = Plan { is_early: cluster.reports.presumes(cluster.now), ..Plan::default() };
+    let mut making =
+        Making { cluster, orders, plan, silent: BTreeSet::new(), loading: BTreeSet::new() };
+    making.nodes(held.values().flatten().copied());
+    held.iter().for_each(|(name, held)| making.volume(name, held));
+    let Making { mut plan, silent, loading, .. } = making;
+    let is_unseen = |id: &&PartitionId| {
+        let of = (PartitionKind::Data, **id);
+        is_restored && !seen.all.contains_key(&of) && !state.tombstones.contains_key(&of)
     };
-    let mut new = BTreeSet::new();
-    for ((kind, _), group) in &groups {
-        for node in group.members.iter().filter(|node| state.peer(*kind, &node.addr).is_none()) {
-            if new.insert((*kind, &node.addr)) {
-                plan.steps.push(Step::Node { kind: *kind, node: node.clone() });
-            }
-        }
-    }
-    let torn = torn_volumes(state, &groups);
-    for (of, group) in &groups {
-        let (of, group) = (*of, group.clone());
-        // A wrong range could give an inode twice.
-        let is_torn = of.0 == PartitionKind::Meta && torn.contains(&group.vol_name);
-        match (is_recorded(state, of, &group), state.volume_by_name(&group.vol_name)) {
-            (Some(true), _) => {}
-            _ if is_torn => {}
-            (Some(false), _) => plan.steps.push(Step::Change { of, group }),
-            (None, Some(volume)) => plan.steps.push(Step::New { of, volume: volume.id, group }),
-            (None, None) => *plan.unknown.entry(group.vol_name).or_default() += 1,
-        }
-    }
-    plan.open.extend(torn.into_iter().map(Open::Ranges));
+    let unseen: Vec<PartitionId> =
+        cluster.reports.newcomers.asked_for.iter().filter(is_unseen).copied().collect();
+    let newcomers = &cluster.reports.newcomers;
+    let starting = newcomers.starts.keys().chain(newcomers.held(cluster.now));
+    let starting = starting
+        .filter(|(kind, addr)| !reports(cluster, *kind, addr) && !silent.contains(addr))
+        .map(|(_, addr)| addr.clone());
+    let starting: Vec<String> = starting.filter(|_| is_restored).collect();
+    let first = [
+        (!starting.is_empty()).then_some(Open::Starting(starting)),
+        (!silent.is_empty()).then(|| Open::Nodes(silent.into_iter().collect())),
+        to_restart(cluster),
+        (!loading.is_empty()).then(|| Open::Loading(loading.into_iter().collect())),
+        (!unseen.is_empty()).then_some(Open::Unseen(unseen)),
+    ];
+    plan.open.splice(0..0, first.into_iter().flatten());
+    plan.open.extend(seen.clashes.into_iter().map(|(of, volume, on)| Open::Clash(of, volume, on)));
     plan
 }
 
-/// Whether the record of a partition says what its raft group says; `None` without a record.
-fn is_recorded(state: &State, (kind, id): PartitionKey, group: &Group) -> Option<bool> {
-    fn has<P: Partition>(partition: &P, group: &Group) -> bool {
-        let set = |peers: &[Peer]| -> BTreeSet<(NodeId, String)> {
-            peers.iter().map(|peer| (peer.id, peer.addr.clone())).collect()
+/// Nodes whose record has got another id since they started.
+pub fn with_wrong_id<'a>(cluster: &Cluster<'a>) -> impl Iterator<Item = &'a str> {
+    let (state, starts) = (cluster.state, cluster.reports.newcomers.starts.iter());
+    starts
+        .filter(move |((kind, addr), start)| {
+            was_restored(state) && state.peer(*kind, addr).is_some_and(|it| it.id != start.id)
+        })
+        .map(|((_, addr), _)| addr.as_str())
+}
+
+fn to_restart(cluster: &Cluster<'_>) -> Option<Open> {
+    let nodes: Vec<String> = with_wrong_id(cluster).map(str::to_owned).collect();
+    (!nodes.is_empty()).then_some(Open::Restart(nodes))
+}
+
+/// Whether the record of a node may get this id. A partition that was placed on it with its present id
+/// would lose the replica.
+pub fn may_take_id(state: &State, kind: PartitionKind, addr: &str, id: NodeId) -> bool {
+    let other = match kind {
+        PartitionKind::Data => state.data_nodes.get(&id).map(|it| &it.addr),
+        PartitionKind::Meta => state.meta_nodes.get(&id).map(|it| &it.addr),
+    };
+    let is_free = state.restored.is_some()
+        || state.peer(kind, addr).is_none()
+        || recorded_ids(state, kind, addr).all(|recorded| recorded == id);
+    other.is_none_or(|other| other == addr) && is_free
+}
+
+/// A plan under construction.
+struct Making<'a> {
+    cluster: &'a Cluster<'a>,
+    orders: &'a Orders,
+    plan: Plan,
+    silent: BTreeSet<String>,
+    loading: BTreeSet<String>,
+}
+
+impl Making<'_> {
+    fn nodes<'s>(&mut self, seen: impl Iterator<Item = (PartitionKey, &'s Sighting)>) {
+        let (cluster, state) = (self.cluster, self.cluster.state);
+        let mut newest: BTreeMap<NodeKey, &Peer> = BTreeMap::new();
+        for ((kind, _), seen) in seen {
+            // A replica without a leader may count members that have left long ago.
+            let counts = |it: &&Peer| seen.has_leader || seen.on.contains_key(&it.addr);
+            for member in seen.group.members.iter().filter(counts) {
+                let known = newest.entry((kind, member.addr.clone())).or_insert(member);
+                *known = if member.id > known.id { member } else { known };
+            }
+        }
+        for ((kind, addr), member) in newest {
+            let node =
+                Peer { id: own_id(cluster, kind, &addr).unwrap_or(member.id), ..member.clone() };
+            if state.peer(kind, &addr).is_some_and(|recorded| recorded.id == node.id) {
+                continue;
+            }
+            match may_take_id(state, kind, &addr, node.id) {
+                true => self.plan.steps.push(Step::Node { kind, node }),
+                false => self.plan.open.push(Open::SameId(node)),
+            }
+        }
+    }
+
+    fn volume(&mut self, name: &str, held: &Held<'_>) {
+        let state = self.cluster.state;
+        let record = state.volume_by_name(name).map(|it| &**it);
+        let is_restored = state.restored.is_some();
+        if !is_restored && record.is_some_and(Volume::is_deleted) {
+            return;
+        }
+        if !is_restored && record.is_some() && volumes::has_earlier_root(held) {
+            return self.plan.open.push(Open::Twin(name.to_owned()));
+        }
+        let doubt = volumes::doubt(self.cluster, record, held).filter(|doubt| {
+            *doubt == Doubt::Unrecorded || !mutant!("partitions join the record of their name")
+        });
+        let decision = self.orders.decisions.get(name).filter(|_| !self.plan.is_early);
+        let is_intact = volumes::root(held).is_some_and(|(_, root)| root.has_leader);
+        let forget =
+            |delete| Step::Forget { volume: record.map(|it| it.id), name: name.to_owned(), delete };
+        let keep = |volume: &Volume, owner: &str| Step::Keep {
+            volume: volume.id,
+            name: name.to_owned(),
+            owner: owner.to_owned(),
         };
-        let hosts =
-            partition.hosts().iter().all(|host| group.members.iter().any(|m| m.addr == *host));
-        set(&partition.peers().to_vec()) == set(&group.members)
-            && hosts
-            && partition.hosts().len() == group.members.len()
+        let step = match (doubt, decision, record) {
+            (Some(Doubt::Unrecorded), Some(Decision::Owner(owner)), _) => {
+                Step::Volume(new_volume(name, owner, held))
+            }
+            (Some(Doubt::Recreated), Some(Decision::Owner(_)), _)
+            | (Some(Doubt::Gone), Some(Decision::Drop), _) => forget(BTreeMap::new()),
+            (Some(Doubt::Marked | Doubt::Revived), Some(Decision::Owner(owner)), Some(volume)) => {
+                keep(volume, owner)
+            }
+            (Some(Doubt::Marked | Doubt::Revived), Some(Decision::Keep), Some(volume)) => {
+                keep(volume, &volume.owner)
+            }
+            (Some(Doubt::Marked), Some(Decision::Delete), _) => {
+                forget(replicas(state, record, held))
+            }
+            // What is left of a deletion under way. A volume that works is adopted, and deleted as usual.
+            (None | Some(Doubt::Unrecorded), Some(Decision::Delete), _)
+                if !is_intact && self.has_all_meta_nodes() && (is_restored || record.is_none()) =>
+            {
+                forget(replicas(state, record, held))
+            }
+            (Some(doubt), ..) => {
+                self.plan.doubts.insert(name.to_owned(), doubt);
+                self.plan.unknown.extend(record.is_none().then(|| (name.to_owned(), held.len())));
+                return;
+            }
+            (None, _, Some(volume)) if !volume.is_deleted() || !held.is_empty() => {
+                return self.partitions(volume, held)
+            }
+            (None, ..) => return,
+        };
+        self.plan.steps.push(step);
+    }
+
+    /// No meta node that could hold the first partition of a volume is silent, unless it is given up.
+    fn has_all_meta_nodes(&self) -> bool {
+        let is_meta = |(kind, _): (PartitionKind, &str)| kind == PartitionKind::Meta;
+        self.orders.force || !super::unrecorded::silent_hosts(self.cluster).any(is_meta)
+    }
+
+    /// The partitions of a volume whose record is the right one.
+    fn partitions(&mut self, volume: &Volume, held: &Held<'_>) {
+        let (cluster, state, force) = (self.cluster, self.cluster.state, self.orders.force);
+        let (id, name) = (volume.id, volume.name.clone());
+        let is_restored = state.restored.is_some();
+        if is_restored && !volume.is_deleted() && !state.volume_users.contains_key(&name) {
+            // The backup was made while it was being created, or the records were rebuilt.
+            self.plan.steps.push(Step::Keep {
+                volume: id,
+                name: name.clone(),
+                owner: volume.owner.clone(),
+            });
+        }
+        let usual = volumes::usual_replicas(held, PartitionKind::Data).unwrap_or_default();
+        if is_restored && usual > volume.dp_replica_num {
+            return self.plan.steps.push(Step::Replicas { volume: id, name, count: usual });
+        }
+        let (ranges, fit) = ranges::of(state, id, held, force);
+        let mut leaderless = Vec::new();
+        for (of, seen) in held.iter().filter(|(of, _)| is_at_rest(cluster, *of)) {
+            let (kind, is_recorded) = (of.0, record_of(state, *of, "").is_some());
+            let members = seen.group.members.iter();
+            self.silent.extend(
+                members.filter(|it| !reports(cluster, kind, &it.addr)).map(|it| it.addr.clone()),
+            );
+            let mut group = seen.group.clone();
+            // Most of its members lack it, so it elects no leader: `recover` makes it work again.
+            let is_remnant = seen.lacking(cluster, kind).count() * 2 >= group.members.len();
+            let takes_any =
+                kind == PartitionKind::Data && (force || is_remnant) && !group.members.is_empty();
+            if !seen.has_leader && (is_recorded || !takes_any) {
+                if !is_remnant || (kind == PartitionKind::Meta && is_recorded) {
+                    leaderless.push(*of);
+                    self.plan.to_lead.extend(seen.on.keys().next().map(|on| (*of, on.clone())));
+                }
+                continue;
+            }
+            if kind == PartitionKind::Meta {
+                let Some(range) = ranges.get(&of.1) else { continue };
+                if fit == Fit::Overlap || (fit == Fit::Gap && !force) {
+                    continue;
+                }
+                group.range = *range;
+            }
+            let wanted = match kind {
+                PartitionKind::Data => volume.dp_replica_num,
+                PartitionKind::Meta => volume.replica_num,
+            };
+            // Its leader tells later whether the member that has joined last is complete.
+            if !seen.has_leader && !is_remnant {
+                group.members.truncate(wanted.into());
+            }
+            // A record with another id than the node's would make its raft group remove it.
+            if self
+                .plan
+                .open
+                .iter()
+                .any(|it| matches!(it, Open::SameId(node) if group.members.contains(node)))
+            {
+                continue;
+            }
+            let agrees = agrees(state, *of, &group);
+            let unfinished =
+                unfinished(cluster, kind, seen, wanted, agrees).filter(|_| is_restored || !agrees);
+            if kind == PartitionKind::Meta {
+                let loading = seen.lacking(cluster, kind).filter(|it| Some(*it) != unfinished);
+                self.loading.extend(loading.map(|it| it.addr.clone()));
+            }
+            if !is_recorded {
+                let mut hosts: Vec<String> =
+                    group.members.iter().map(|it| it.addr.clone()).collect();
+                // Clients write to the first host, and it repairs the others.
+                hosts.sort_by_key(|host| {
+                    (unfinished.is_some_and(|it| it.addr == *host), Reverse(seen.on.get(host)))
+                });
+                self.plan.steps.push(Step::New { of: *of, volume: id, group, hosts });
+            } else if !agrees {
+                self.plan.steps.push(Step::Change { of: *of, group });
+            }
+            self.plan.steps.extend(unfinished.map(|node| Step::TakeBack {
+                of: *of,
+                volume: id,
+                node: node.clone(),
+            }));
+        }
+        let is_discarded = |of: PartitionKey| {
+            of.0 == PartitionKind::Data
+                && state.data_partitions.get(&of.1).is_some_and(|it| it.is_discard)
+        };
+        let seen: BTreeSet<PartitionKey> = held.iter().map(|(of, _)| *of).collect();
+        for (of, hosts) in
+            volumes::recorded(state, id).filter(|(of, _)| is_restored && !seen.contains(of))
+        {
+            self.silent.extend(
+                hosts.into_iter().filter(|it| !is_discarded(of) && !reports(cluster, of.0, it)),
+            );
+            leaderless.push(of);
+        }
+        leaderless.retain(|of| !is_discarded(*of));
+        leaderless.sort_unstable();
+        self.plan
+            .open
+            .extend((!leaderless.is_empty()).then(|| Open::Leaderless(name.clone(), leaderless)));
+        self.plan.open.extend((fit != Fit::Whole).then_some(Open::Ranges(name)));
+    }
+}
+
+/// No move of these masters explains why record and reports differ.
+fn is_at_rest(cluster: &Cluster<'_>, of: PartitionKey) -> bool {
+    let state = cluster.state;
+    let lately = cluster.wall_secs.saturating_sub(NODE_LOADS_WITHIN.as_secs() as i64);
+    let mut past = state.past_moves.values().rev().take_while(|it| it.ended > lately);
+    !state.moves.contains_key(&of)
+        && (state.restored.is_some()
+            || (state.leftovers_of(of.0, of.1).next().is_none()
+                && !past.any(|it| (it.kind, it.partition) == of)))
+}
+
+/// The member that a move of the lost masters had added and not finished. It has joined last.
+fn unfinished<'a>(
+    cluster: &Cluster<'_>,
+    kind: PartitionKind,
+    seen: &'a Sighting,
+    wanted: u8,
+    is_recorded: bool,
+) -> Option<&'a Peer> {
+    let members = &seen.group.members;
+    let last = members.last().filter(|_| members.len() > 1 && seen.has_leader)?;
+    let is_empty =
+        kind == PartitionKind::Data && !is_recorded && seen.lacking(cluster, kind).eq([last]);
+    let is_unfinished =
+        members.len() > usize::from(wanted) || seen.filling.contains(&last.addr) || is_empty;
+    (is_unfinished && !mutant!("a replica that was being moved counts")).then_some(last)
+}
+
+/// Whether the record of a partition says what its raft group says.
+fn agrees(state: &State, (kind, id): PartitionKey, group: &Group) -> bool {
+    fn has<P: Partition>(partition: &P, group: &Group) -> bool {
+        let is_recorded = |it: &Peer| {
+            partition.has_host(&it.addr)
+                && partition.peers().iter().any(|peer| (peer.id, &peer.addr) == (it.id, &it.addr))
+        };
+        let count = group.members.len();
+        (partition.hosts().len(), partition.peers().len()) == (count, count)
+            && group.members.iter().all(is_recorded)
     }
     match kind {
-        PartitionKind::Data => state.data_partitions.get(&id).map(|dp| has(&**dp, group)),
-        PartitionKind::Meta => {
-            let same_range = |mp: &MetaPartition| (mp.start, mp.end) == group.range;
-            state.meta_partitions.get(&id).map(|mp| has(&**mp, group) && same_range(mp))
-        }
+        // The discard of a partition that works may have been taken back.
+        PartitionKind::Data => state
+            .data_partitions
+            .get(&id)
+            .is_some_and(|dp| has(&**dp, group) && !(dp.is_discard && state.restored.is_some())),
+        PartitionKind::Meta => state
+            .meta_partitions
+            .get(&id)
+            .is_some_and(|mp| has(&**mp, group) && (mp.start, mp.end) == group.range),
     }
 }
 
-/// Nodes that have not reported, and partitions without a leader that does.
-fn unheard(cluster: &Cluster<'_>, groups: &BTreeMap<PartitionKey, Group>) -> Vec<Open> {
-    let state = cluster.state;
-    let nodes = cluster.nodes().filter(|(kind, addr, _)| {
-        cluster.reports.liveness(*kind, addr, cluster.now) != Liveness::Active
-    });
-    let nodes: Vec<String> = nodes.map(|(_, addr, _)| addr.to_owned()).collect();
-    let is_there = |id: VolumeId| state.volumes.get(&id).is_some_and(|it| !it.is_deleted());
-    let data = state.data_partitions.values().filter(|dp| !dp.is_discard && is_there(dp.vol_id));
-    let meta = state.meta_partitions.values().filter(|mp| is_there(mp.vol_id));
-    let leaderless: Vec<PartitionKey> = data
-        .map(|dp| (PartitionKind::Data, dp.partition_id))
-        .chain(meta.map(|mp| (PartitionKind::Meta, mp.partition_id)))
-        .filter(|of| !groups.contains_key(of))
-        .collect();
-    let nodes = (!nodes.is_empty()).then_some(Open::Nodes(nodes));
-    let leaderless = (!leaderless.is_empty()).then_some(Open::Leaderless(leaderless));
-    nodes.into_iter().chain(leaderless).collect()
+fn new_volume(name: &str, owner: &str, held: &Held<'_>) -> NewVolume {
+    let data = held.iter().filter(|(of, _)| of.0 == PartitionKind::Data).map(|(_, seen)| seen);
+    let bytes = super::reports::sum(data.clone().map(|seen| seen.fill.1));
+    NewVolume {
+        name: name.to_owned(),
+        owner: owner.to_owned(),
+        data_replicas: volumes::usual_replicas(held, PartitionKind::Data).unwrap_or(3),
+        meta_replicas: volumes::usual_replicas(held, PartitionKind::Meta).unwrap_or(3),
+        capacity: bytes.div_ceil(GIB).max(1),
+        data_hosts: data.flat_map(|seen| &seen.group.members).map(|it| it.addr.clone()).collect(),
+    }
 }
 
-/// Partitions that are reported, but not by a leader, each with a node that reports it.
-fn unled(
-    cluster: &Cluster<'_>,
-    groups: &BTreeMap<PartitionKey, Group>,
-) -> Vec<(PartitionKey, String)> {
-    let mut told: BTreeMap<PartitionKey, &str> = BTreeMap::new();
-    for dp in cluster.state.data_partitions.values() {
-        let host = live_hosts(cluster, &**dp).into_iter().next();
-        told.extend(host.map(|host| ((PartitionKind::Data, dp.partition_id), host)));
+/// The nodes that may hold each partition of a volume.
+fn replicas(
+    state: &State,
+    record: Option<&Volume>,
+    held: &Held<'_>,
+) -> BTreeMap<PartitionKey, BTreeSet<String>> {
+    let recorded = record.into_iter().flat_map(|it| volumes::recorded(state, it.id));
+    let mut all: BTreeMap<_, BTreeSet<String>> =
+        recorded.map(|(of, hosts)| (of, hosts.into_iter().collect())).collect();
+    for (of, seen) in held {
+        let members = seen.group.members.iter().map(|it| &it.addr);
+        all.entry(*of).or_default().extend(members.chain(seen.on.keys()).cloned());
     }
-    for mp in cluster.state.meta_partitions.values() {
-        let host = live_hosts(cluster, &**mp).into_iter().next();
-        told.extend(host.map(|host| ((PartitionKind::Meta, mp.partition_id), host)));
-    }
-    for stray in strays(cluster) {
-        told.entry(stray.of).or_insert(stray.on);
-    }
-    let is_unled =
-        |of: &PartitionKey| !groups.contains_key(of) && !cluster.state.tombstones.contains_key(of);
-    told.into_iter().filter(|(of, _)| is_unled(of)).map(|(of, on)| (of, on.to_owned())).collect()
-}
-
-/// Volumes whose inode ranges would not join: some meta partition has not been told of.
-fn torn_volumes(state: &State, groups: &BTreeMap<PartitionKey, Group>) -> BTreeSet<String> {
-    let mut told: BTreeMap<&str, BTreeMap<PartitionId, (u64, u64)>> = BTreeMap::new();
-    for ((kind, id), group) in groups {
-        if *kind == PartitionKind::Meta {
-            told.entry(&group.vol_name).or_default().insert(*id, group.range);
-        }
-    }
-    let is_torn = |volume: &Volume| {
-        let recorded = state.meta_partitions_of_volume(volume.id);
-        let mut ranges: BTreeMap<PartitionId, (u64, u64)> =
-            recorded.map(|mp| (mp.partition_id, (mp.start, mp.end))).collect();
-        ranges.extend(told.get(volume.name.as_str()).into_iter().flatten());
-        let mut ranges: Vec<(u64, u64)> = ranges.into_values().collect();
-        ranges.sort_unstable();
-        let begins = ranges.first().is_some_and(|first| first.0 == 0);
-        let ends = ranges.last().is_some_and(|last| last.1 == INODE_MAX);
-        let joins = ranges.windows(2).all(|two| two[0].1.checked_add(1) == Some(two[1].0));
-        !(begins && joins && ends)
-    };
-    let there = state.volumes.values().filter(|volume| !volume.is_deleted());
-    there.filter(|volume| is_torn(volume)).map(|volume| volume.name.clone()).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::model::DataPartition;
-    use crate::plan::world::{
-        data_addr, data_heartbeat, data_report, meta_addr, meta_heartbeat, meta_report, World,
-    };
-    use crate::wire::report::{DataPartitionReport, MetaPartitionReport};
-
-    /// A cluster with one volume that was restored. Its data partition 1 has moved from node 3 to
-    /// node 4 since, its meta partition 1 was split at inode 99, and data partition 9 is new.
-    fn world() -> World {
-        let mut world = World::one_zone(4);
-        let volume = world.volume(8);
-        let mut dp = world.data_partition(&volume, 1);
-        let mut mp = world.meta_partition(&volume, 1, 0, INODE_MAX);
-        let peer =
-            |world: &World, i| world.state.data_node_by_addr(&data_addr(1, i)).unwrap().peer();
-        dp.peers = vec![peer(&world, 1), peer(&world, 2), peer(&world, 4)].into();
-        let other = DataPartition { partition_id: PartitionId(9), ..dp.clone() };
-        for (i, leads) in [(1, false), (2, false), (3, false), (4, true)] {
-            let mut reports: Vec<DataPartitionReport> = Vec::new();
-            if i != 3 {
-                reports = vec![data_report(&dp, leads), data_report(&other, leads)];
-            }
-            world.hear_data(&data_addr(1, i), data_heartbeat(1000, 0, &reports));
-        }
-        mp.end = 99;
-        let next = MetaPartition {
-            partition_id: PartitionId(2),
-            start: 100,
-            end: INODE_MAX,
-            ..mp.clone()
-        };
-        for i in 1..=3 {
-            let reports: Vec<MetaPartitionReport> =
-                vec![meta_report(&mp, i == 1, 50), meta_report(&next, i == 2, 150)];
-            world.hear_meta(&meta_addr(1, i), meta_heartbeat(64, 1, &reports));
-        }
-        world
-    }
-
-    fn addrs(group: &Group) -> Vec<&str> {
-        group.members.iter().map(|member| member.addr.as_str()).collect()
-    }
-
-    #[test]
-    fn members_ranges_and_partitions_that_came_later_are_found() {
-        let world = world();
-        let plan = plan(&world.view());
-        assert_eq!((plan.open.len(), plan.unknown.len()), (0, 0), "{plan:?}");
-        let found: Vec<(PartitionKey, bool, (u64, u64))> = plan
-            .steps
-            .iter()
-            .map(|step| match step {
-                Step::Change { of, group } => (*of, false, group.range),
-                Step::New { of, group, .. } => (*of, true, group.range),
-                Step::Node { .. } => panic!("every node is known"),
-            })
-            .collect();
-        let (data, meta) = (PartitionKind::Data, PartitionKind::Meta);
-        assert_eq!(
-            found,
-            [
-                ((data, PartitionId(1)), false, (0, 0)),
-                ((data, PartitionId(9)), true, (0, 0)),
-                ((meta, PartitionId(1)), false, (0, 99)),
-                ((meta, PartitionId(2)), true, (100, INODE_MAX)),
-            ]
-        );
-        let groups = groups(&world.view());
-        assert_eq!(
-            addrs(&groups[&(data, PartitionId(1))]),
-            [data_addr(1, 1), data_addr(1, 2), data_addr(1, 4)]
-        );
-    }
-
-    #[test]
-    fn a_node_without_a_record_keeps_the_id_that_raft_groups_know() {
-        let mut world = world();
-        let node = world.state.data_node_by_addr(&data_addr(1, 2)).unwrap().clone();
-        world.delete(&*node);
-        let plan = plan(&world.view());
-        assert_eq!(plan.steps[0], Step::Node { kind: PartitionKind::Data, node: node.peer() },);
-        let id = former_id(&world.view(), PartitionKind::Data, &node.addr);
-        assert_eq!(id, Some(node.id));
-    }
-
-    #[test]
-    fn a_range_is_not_taken_before_the_next_one_is_known() {
-        let mut world = world();
-        // The meta node that leads the new partition is silent.
-        world.pass(30);
-        let plan = plan(&world.view());
-        assert!(matches!(plan.open[0], Open::Nodes(_)) && plan.steps.is_empty(), "{plan:?}");
-
-        let volume = world.state.volume_by_name("vol8").unwrap().clone();
-        let mut world = World::one_zone(4);
-        world.put((*volume).clone());
-        let mut mp = world.meta_partition(&volume, 1, 0, INODE_MAX);
-        mp.end = 99;
-        for i in 1..=3 {
-            let report = meta_report(&mp, i == 1, 50);
-            world.hear_meta(&meta_addr(1, i), meta_heartbeat(64, 1, &[report]));
-        }
-        let plan = super::plan(&world.view());
-        assert_eq!((plan.open, plan.steps), (vec![Open::Ranges("vol8".into())], vec![]));
-    }
+    all
 }

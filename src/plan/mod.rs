@@ -10,7 +10,7 @@
 //! * `empty_partitions`: which meta partitions may be frozen and cleaned.
 //! * `moves`: moving replicas between nodes, one step at a time.
 //! * `adoption`: what records from a backup lack of what the nodes hold.
-//! * `strays`: replicas that no record names.
+//! * `strays`: replicas that no record names. `unrecorded`: which of them must be kept.
 //! * `maintenance`: nodes that are down on purpose.
 //! * `usage_limits`: whether directories and users hold too much.
 //! * `leaders`: spreading the leaders of meta partitions over nodes.
@@ -42,9 +42,11 @@ pub mod placement;
 pub mod read_only;
 pub mod reports;
 pub mod rules;
+pub mod safeguards;
 pub mod statistics;
 pub mod storage_class;
 pub mod strays;
+pub mod unrecorded;
 pub mod usable;
 pub mod usage_limits;
 pub mod volume;

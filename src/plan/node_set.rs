@@ -7,7 +7,7 @@ use crate::plan::cluster::Cluster;
 use std::sync::Arc;
 
 /// The set of the zone with most room for a node of this kind; among equals for a meta node the one
-/// with most nodes. `None`: make one.
+/// with most nodes. During a restore the one with least. `None`: make one.
 pub fn set_with_most_room(
     cluster: &Cluster<'_>,
     zone: &str,
@@ -23,6 +23,10 @@ pub fn set_with_most_room(
         let room = capacity.checked_sub(count as u64).filter(|room| *room > 0)?;
         Some((id, room, if kind == PartitionKind::Meta { count } else { 0 }))
     });
+    // Nodes that restored records lack were in a set together, and a partition needs three of one set.
+    if cluster.state.restored.is_some() && !cluster.rules.fault_domain {
+        return roomy.min_by_key(|(id, room, _)| (*room, *id)).map(|(id, _, _)| id);
+    }
     // Among equals v3.5.3 takes any; the oldest keeps the choice the same on every master.
     roomy
         .min_by_key(|(id, room, count)| (std::cmp::Reverse(*room), std::cmp::Reverse(*count), *id))

@@ -201,6 +201,20 @@ pub(super) fn life_of<P: Partition>(
     Life::of(report, liveness, timeout)
 }
 
+/// The node is up, and its last report has a replica of the partition, in whatever state.
+pub fn is_reported<P: Partition>(cluster: &Cluster<'_>, partition: &P, addr: &str) -> bool {
+    let (heard, liveness) = cluster.reports.heard(P::KIND, addr, cluster.now);
+    let replica = partition.replica(cluster.reports, addr).filter(|it| !it.assumed);
+    liveness.is_active() && replica.is_some_and(|it| Some(it.heard_at()) >= heard)
+}
+
+/// The node is up and reports, but no replica of the partition.
+pub fn is_lost<P: Partition>(cluster: &Cluster<'_>, partition: &P, addr: &str) -> bool {
+    cluster.reports.liveness(P::KIND, addr, cluster.now).is_active()
+        && life(cluster, partition, addr) == Life::Dead
+        && !is_reported(cluster, partition, addr)
+}
+
 /// The hosts in the order of the record, and whether their replicas live.
 pub fn lives<'a, 'c, P: Partition>(
     cluster: &Cluster<'c>,
@@ -354,6 +368,10 @@ pub struct Findings {
     pub checked: usize,
     /// How many data partitions take writes, by medium.
     pub writable: BTreeMap<MediaType, usize>,
+    /// How many partitions of either kind take writes.
+    pub take_writes: usize,
+    /// The nodes that all writable data partitions lie on: appends need all hosts.
+    pub needed: Vec<String>,
     /// All partitions of which record, raft group and nodes do not agree, and perhaps some more.
     pub doubtful: Vec<PartitionId>,
 }
@@ -372,6 +390,13 @@ impl Findings {
         let id = partition.id();
         let wanted = usize::from(partition.replica_num());
         self.checked += 1;
+        if seen.status == PartitionStatus::READ_WRITE {
+            if self.take_writes == 0 && P::KIND == PartitionKind::Data {
+                self.needed = partition.hosts().to_vec();
+            }
+            self.needed.retain(|host| partition.has_host(host));
+            self.take_writes += 1;
+        }
         if is_doubtful(reports, partition, &seen) {
             self.doubtful.push(id);
         }

@@ -1,11 +1,13 @@
 //! Replicas that nodes report, and that no record names.
 
 use super::cluster::Cluster;
+use crate::limits::NODE_TIMEOUT;
 use crate::model::{PartitionKey, PartitionKind};
 use crate::wire::peer::Peer;
 use crate::wire::report::ReplicaReport;
 
 /// Such a replica.
+#[derive(Clone, Copy)]
 pub struct Stray<'a> {
     pub of: PartitionKey,
     pub vol_name: &'a str,
@@ -16,6 +18,9 @@ pub struct Stray<'a> {
     pub members: &'a [Peer],
     /// First and last inode of a meta partition.
     pub range: (u64, u64),
+    /// As [`ReplicaReport::fill`].
+    pub fill: (u64, u64),
+    pub is_filling: bool,
 }
 
 fn stray<'a>(kind: PartitionKind, on: &'a str, report: &'a impl ReplicaReport) -> Stray<'a> {
@@ -26,19 +31,47 @@ fn stray<'a>(kind: PartitionKind, on: &'a str, report: &'a impl ReplicaReport) -
         is_leader: report.leads(),
         members: report.members(),
         range: report.range(),
+        fill: report.fill(),
+        is_filling: report.is_filling(),
     }
 }
 
-/// All of them, those of data partitions first.
+/// Those in the last report of one node.
+pub fn strays_on<'a>(
+    cluster: &Cluster<'a>,
+    kind: PartitionKind,
+    addr: &'a str,
+) -> impl Iterator<Item = Stray<'a>> {
+    let (data, meta) = match kind {
+        PartitionKind::Data => (&cluster.data_node(addr).strays[..], &[][..]),
+        PartitionKind::Meta => (&[][..], &cluster.meta_node(addr).strays[..]),
+    };
+    let data = data.iter().map(move |it| stray(kind, addr, it));
+    data.chain(meta.iter().map(move |it| stray(kind, addr, it)))
+}
+
+/// Those on all recorded nodes, of data partitions first.
 pub fn strays<'a>(cluster: &Cluster<'a>) -> impl Iterator<Item = Stray<'a>> {
     let cluster = *cluster;
-    let data = cluster.state.data_nodes.values().flat_map(move |node| {
-        let strays = cluster.data_node(&node.addr).strays.iter();
-        strays.map(|it| stray(PartitionKind::Data, &node.addr, it))
-    });
-    let meta = cluster.state.meta_nodes.values().flat_map(move |node| {
-        let strays = cluster.meta_node(&node.addr).strays.iter();
-        strays.map(|it| stray(PartitionKind::Meta, &node.addr, it))
-    });
-    data.chain(meta)
+    cluster.nodes().flat_map(move |(kind, addr, _)| strays_on(&cluster, kind, addr))
+}
+
+/// Whether a node without a record has just reported, or one that has got its record since.
+pub fn is_visitor(cluster: &Cluster<'_>, kind: PartitionKind, addr: &str) -> bool {
+    let visitor = cluster.reports.newcomers.visitors.get(&(kind, addr.to_owned()));
+    visitor.is_some_and(|it| cluster.now <= it.heard_at + NODE_TIMEOUT)
+        && cluster.reports.heard(kind, addr, cluster.now).0.is_none()
+}
+
+/// Those on nodes that are up, with or without a record.
+pub fn live_strays<'a>(cluster: &Cluster<'a>) -> impl Iterator<Item = Stray<'a>> {
+    let cluster = *cluster;
+    let is_up =
+        move |it: &Stray<'_>| cluster.reports.liveness(it.of.0, it.on, cluster.now).is_active();
+    let visitors = cluster.reports.newcomers.visitors.iter();
+    let visitors = visitors.filter(move |((kind, addr), _)| is_visitor(&cluster, *kind, addr));
+    strays(&cluster).filter(is_up).chain(visitors.flat_map(|((kind, addr), visitor)| {
+        let data = visitor.data.iter().map(|it| stray(*kind, addr, it));
+        data.chain(visitor.meta.iter().map(|it| stray(*kind, addr, it)))
+    }))
 }

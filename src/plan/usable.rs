@@ -4,8 +4,10 @@ use super::liveness::Liveness;
 use super::placement::Fit;
 use super::reports::{DataNodeReport, MetaNodeReport};
 use super::rules::Rules;
+use crate::ids::NodeId;
 use crate::limits::DATA_NODE_RESERVED;
 use crate::model::{DataNode, MetaNode};
+use crate::wire::report::ReplicaReport;
 
 /// Most meta partitions of a node, whatever its limit.
 const META_PARTITIONS_PER_NODE_MAX: u32 = 10_000;
@@ -28,6 +30,16 @@ pub fn data_node_has_room(
 /// views).
 pub fn data_node_writable(node: &DataNode, report: &DataNodeReport, liveness: Liveness) -> bool {
     data_node_has_room(node, report, liveness, DATA_NODE_RESERVED)
+}
+
+/// Its disks lack that room. `available` does not tell: a node leaves out the disks that a decommission
+/// has marked, and the master what it has reserved.
+pub fn data_node_is_full(report: &DataNodeReport) -> bool {
+    let disks = &report.disk_stats;
+    let has_no_room =
+        !disks.is_empty() && disks.iter().all(|disk| disk.available <= DATA_NODE_RESERVED);
+    report.total.saturating_sub(report.used) <= DATA_NODE_RESERVED
+        || (has_no_room && report.available <= DATA_NODE_RESERVED)
 }
 
 /// Data partitions that the node may have: its own limit or the cluster's.
@@ -78,7 +90,9 @@ pub fn data_node_fit(
     match (liveness, report) {
         (Liveness::Unknown, _) if !node.rd_only && !data_node_offline(node) => Fit::Presumed,
         (Liveness::Active, Some(report))
-            if data_node_writable(node, report, liveness) && data_count_ok(node, report, rules) =>
+            if data_node_writable(node, report, liveness)
+                && data_count_ok(node, report, rules)
+                && !has_other_id(&report.strays, node.id, &node.addr) =>
         {
             Fit::Yes
         }
@@ -136,12 +150,19 @@ pub fn meta_node_fit(
     match (liveness, report) {
         (Liveness::Unknown, _) if !node.rd_only && !leaving => Fit::Presumed,
         (Liveness::Active, Some(report))
-            if meta_node_can_allocate(node, report, liveness, rules) =>
+            if meta_node_can_allocate(node, report, liveness, rules)
+                && !has_other_id(&report.strays, node.id, &node.addr) =>
         {
             Fit::Yes
         }
         _ => Fit::No,
     }
+}
+
+/// Replicas without a record know their node by another id. It may get that id back, which would take
+/// it out of the raft groups that it has joined meanwhile.
+fn has_other_id(strays: &[impl ReplicaReport], id: NodeId, addr: &str) -> bool {
+    strays.iter().flat_map(ReplicaReport::members).any(|peer| peer.addr == addr && peer.id != id)
 }
 
 fn or(own: u64, cluster: u64) -> u64 {

@@ -3,7 +3,7 @@
 use super::data_partition;
 use super::reports::{sum, MetaPartitionReports};
 use crate::limits::{deletion_count_interval, GIB};
-use crate::model::{MediaType, PartitionStatus, StorageClass, Volume, VolumeType};
+use crate::model::{DataPartition, MediaType, PartitionStatus, StorageClass, Volume, VolumeType};
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
 use crate::wire::report::StatOfStorageClass;
@@ -185,6 +185,19 @@ fn writable<'a>(cluster: &'a Cluster<'_>, volume: &Volume) -> impl Iterator<Item
     .map(|p| p.effective_media_type(cluster.rules.legacy_media_type))
 }
 
+/// The data partition takes writes, or will as soon as its raft group has reported its next leader.
+pub fn is_writable_soon(cluster: &Cluster<'_>, partition: &DataPartition, facts: &Facts) -> bool {
+    let seen = data_partition::assess(cluster, partition, facts);
+    let is_between_leaders = || {
+        seen.leader.is_none()
+            && seen.live == usize::from(partition.replica_num)
+            && seen.replicas.iter().all(|it| it.status == PartitionStatus::READ_WRITE)
+            && !partition.is_recover
+            && !data_partition::lost_its_leader(cluster, partition)
+    };
+    !partition.is_discard && (seen.status == PartitionStatus::READ_WRITE || is_between_leaders())
+}
+
 // ---- automatic creation
 
 /// Data partitions to create for a volume now, by medium. `last`: the last time in this term.
@@ -236,7 +249,12 @@ fn missing_writable(cluster: &Cluster<'_>, volume: &Volume, media: MediaType) ->
     let main = volume.effective_storage_class(cluster.rules.legacy_media_type).media_type();
     let large = media == main && volume.capacity > LARGE_CAPACITY_GB;
     let enough = if large { LARGE_WRITABLE_WANTED } else { WRITABLE_WANTED };
-    let writable = writable(cluster, volume).filter(|on| *on == media).take(enough).count();
+    let (facts, legacy) = (Facts::of(cluster, volume), cluster.rules.legacy_media_type);
+    let all = cluster.state.data_partitions_of_volume(volume.id).rev();
+    let writable = all.filter(|p| {
+        p.effective_media_type(legacy) == media && is_writable_soon(cluster, p, &facts)
+    });
+    let writable = writable.take(enough).count();
     if large && writable < LARGE_WRITABLE_WANTED {
         // A tenth of the capacity in partitions of the default size.
         let tenth = volume.capacity / 10 / (crate::limits::DATA_PARTITION_SIZE_DEFAULT / GIB);

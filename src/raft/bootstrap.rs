@@ -44,6 +44,8 @@ pub enum Reason {
     Stranger,
     /// This master's configuration and that of another do not name the same masters.
     OtherPeers(MasterId),
+    /// That master has this other `clusterName`.
+    OtherCluster(MasterId, String),
     /// Another master answers at the address of this one.
     WrongMaster(MasterId),
     /// The disk of this master was in a group that no configured master knows.
@@ -64,6 +66,7 @@ impl Reason {
                 .into(),
             Reason::Stranger => "there is a group and this master is not in it. Add it with /raftNode/add".into(),
             Reason::OtherPeers(id) => format!("master {id} has other peers in its configuration file than this one"),
+            Reason::OtherCluster(id, name) => format!("master {id} has the clusterName {name:?}, and this one has another"),
             Reason::WrongMaster(id) => format!("another master answers at the address of master {id}"),
             Reason::Lost(id) => format!(
                 "the disk of master {id} was in a group that no configured master knows: bring back their directories, or import one \
@@ -96,6 +99,9 @@ pub fn decide(
     for (id, reply) in replies {
         if reply.id != id.0 {
             return Decision::Wait(Reason::WrongMaster(*id));
+        }
+        if !reply.cluster.is_empty() && reply.cluster != identity.cluster {
+            return Decision::Wait(Reason::OtherCluster(*id, reply.cluster.clone()));
         }
         if !reply.same_peers {
             return Decision::Wait(Reason::OtherPeers(*id));
@@ -139,15 +145,20 @@ pub async fn wait_for_group(
         let ask_one = |(id, addr): (&MasterId, &String)| {
             let (id, addr) = (*id, addr.clone());
             async move {
-                ask(env, identity, &addr, options.replica_port).await.ok().map(|reply| (id, reply))
+                let reply = ask(env, identity, &addr, options.replica_port).await;
+                reply
+                    .map(|reply| (id, reply))
+                    .map_err(|why| format!("master {id} at {addr}: {why}"))
             }
         };
         let others = options.peers.iter().filter(|(id, _)| **id != options.id);
-        let replies = join_all(others.map(ask_one)).await.into_iter().flatten().collect();
+        let answers = join_all(others.map(ask_one)).await;
+        let causes: Vec<String> = answers.iter().filter_map(|it| it.clone().err()).collect();
+        let replies = answers.into_iter().flatten().collect();
         match decide(identity, applied, options, &replies) {
             Decision::Join => return None,
             Decision::Found(membership) => return Some(membership),
-            Decision::Wait(reason) => complaints.report(env.now(), &reason),
+            Decision::Wait(reason) => complaints.report(env.now(), &reason, &causes),
         }
         env.sleep(limits::HELLO_INTERVAL).await;
     }
@@ -160,7 +171,7 @@ struct Complaints {
 }
 
 impl Complaints {
-    fn report(&mut self, now: Mono, reason: &Reason) {
+    fn report(&mut self, now: Mono, reason: &Reason, causes: &[String]) {
         if matches!(&self.last, Some((said, at)) if said == reason && now.since(*at) < limits::COMPLAINT_INTERVAL)
         {
             return;
@@ -169,7 +180,7 @@ impl Complaints {
         match reason.complaint() {
             // Only a warning: the others may just be starting too.
             Some(complaint) if matches!(reason, Reason::Silent(_)) => {
-                tracing::warn!(target: ALWAYS, "{complaint}")
+                tracing::warn!(target: ALWAYS, "{complaint}: {}", causes.join("; "))
             }
             Some(complaint) => tracing::error!("{complaint}"),
             None => {}
@@ -204,6 +215,7 @@ mod tests {
             standing: Standing::Fresh as i32,
             applied,
             group: None,
+            ..HelloReply::default()
         }
     }
 
@@ -301,10 +313,10 @@ mod tests {
     #[test]
     fn the_same_complaint_is_not_repeated_within_a_minute() {
         let mut complaints = Complaints::default();
-        complaints.report(Mono(Duration::ZERO), &Reason::OtherDisk);
-        complaints.report(Mono(Duration::from_secs(59)), &Reason::OtherDisk);
+        complaints.report(Mono(Duration::ZERO), &Reason::OtherDisk, &[]);
+        complaints.report(Mono(Duration::from_secs(59)), &Reason::OtherDisk, &[]);
         assert_eq!(complaints.last, Some((Reason::OtherDisk, Mono(Duration::ZERO))));
-        complaints.report(Mono(Duration::from_secs(60)), &Reason::OtherDisk);
+        complaints.report(Mono(Duration::from_secs(60)), &Reason::OtherDisk, &[]);
         assert_eq!(complaints.last, Some((Reason::OtherDisk, Mono(Duration::from_secs(60)))));
     }
 }

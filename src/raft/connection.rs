@@ -34,7 +34,12 @@ pub async fn raft_addr(
 pub async fn dial(env: &Env, http_addr: &str, replica_port: u16) -> io::Result<Stream> {
     let deadline = env.now() + limits::RAFT_CONNECT_TIMEOUT;
     let addr = raft_addr(env, http_addr, replica_port, deadline).await?;
-    env.network.connect(addr, deadline).await
+    let named = |why: io::Error| {
+        let is_local = addr.ip().is_loopback() && !http_addr.contains(&addr.ip().to_string());
+        let hint = if is_local { " (its name resolves to this machine's loopback)" } else { "" };
+        io::Error::new(why.kind(), format!("{addr}{hint}: {why}"))
+    };
+    env.network.connect(addr, deadline).await.map_err(named)
 }
 
 /// Writes encoded frames.

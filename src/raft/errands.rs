@@ -3,6 +3,7 @@
 
 use super::connection::{dial, read_frame, write_frame};
 use super::frame::Frame;
+use super::message::Claim;
 use super::{hello, Raft};
 use crate::env::{BoxFuture, Mono};
 use bytes::Bytes;
@@ -32,6 +33,10 @@ impl<O: Clone + Send + Sync + 'static> Raft<O> {
     ) -> io::Result<Bytes> {
         let env = &self.shared.env;
         let mut stream = dial(env, addr, self.shared.replica_port).await?;
+        // An errand has no place for the sender's secret.
+        let hello = self.shared.identity.hello(Some(Claim::default()));
+        write_frame(env, &mut stream, &Frame::Hello(hello)).await?;
+        read_frame(env, &mut stream, deadline).await?;
         write_frame(env, &mut stream, &Frame::Errand(errand)).await?;
         match read_frame(env, &mut stream, deadline).await? {
             Frame::Errand(answer) => Ok(answer),

@@ -3,13 +3,15 @@
 
 use super::connection::{dial, read_frame, write_frame};
 use super::frame::Frame;
-use super::message::{Hello, HelloReply, Standing};
+use super::message::{Claim, Hello, HelloReply, Standing};
 use super::{Membership, Options};
 use crate::env::Env;
 use crate::ids::MasterId;
 use crate::limits;
 use parking_lot::Mutex;
+use std::collections::BTreeMap;
 use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// What this master tells others of its disk.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,6 +32,11 @@ pub struct Identity {
     pub addr: String,
     pub peers: Vec<String>,
     pub own: Mutex<Own>,
+    /// The secret of this process (see `trust`).
+    pub token: u64,
+    pub cluster: String,
+    /// A master that it has asked guards its replica port.
+    pub has_met_guard: AtomicBool,
 }
 
 impl Identity {
@@ -41,6 +48,9 @@ impl Identity {
             addr: options.peers[&options.id].clone(),
             peers,
             own: Mutex::new(own),
+            token: 0,
+            cluster: String::new(),
+            has_met_guard: AtomicBool::new(false),
         }
     }
 
@@ -49,25 +59,43 @@ impl Identity {
         *self.own.lock() = own;
     }
 
-    fn group(&self) -> Option<u64> {
+    /// The group that its disk belongs to.
+    pub fn group(&self) -> Option<u64> {
         match &*self.own.lock() {
             Own::Member(membership) => Some(membership.group),
             Own::Fresh { .. } | Own::Waiting => None,
         }
     }
 
-    fn hello(&self) -> Hello {
+    /// HTTP addresses of the members; of the configured masters while it is in no group.
+    pub fn members(&self) -> BTreeMap<MasterId, String> {
+        if let Own::Member(membership) = &*self.own.lock() {
+            return membership.members.iter().map(|(id, it)| (*id, it.addr.clone())).collect();
+        }
+        self.configured()
+    }
+
+    /// HTTP addresses of the masters in its configuration.
+    pub fn configured(&self) -> BTreeMap<MasterId, String> {
+        let peers = self.peers.iter().filter_map(|peer| peer.split_once(':'));
+        peers.filter_map(|(id, addr)| Some((MasterId(id.parse().ok()?), addr.to_owned()))).collect()
+    }
+
+    pub fn hello(&self, about: Option<Claim>) -> Hello {
         Hello {
             from: self.id.0,
             incarnation: self.incarnation,
             addr: self.addr.clone(),
             peers: self.peers.clone(),
             group: self.group(),
+            token: self.token,
+            about,
         }
     }
 
     /// The answer to another master's question.
     pub fn answer(&self, hello: &Hello) -> HelloReply {
+        let member_addr = hello.about.and_then(|claim| self.members().remove(&MasterId(claim.id)));
         let own = self.own.lock();
         let (standing, applied, group) = match &*own {
             Own::Fresh { applied } => (Standing::Fresh, *applied, None),
@@ -83,6 +111,10 @@ impl Identity {
             applied,
             group,
             version: Some(limits::GROUP_VERSION),
+            confirms: hello.about == Some(Claim { id: self.id.0, token: self.token }),
+            member_addr: member_addr.unwrap_or_default(),
+            cluster: self.cluster.clone(),
+            guards: false,
         }
     }
 }
@@ -106,12 +138,26 @@ pub async fn ask(
     addr: &str,
     replica_port: u16,
 ) -> io::Result<HelloReply> {
+    ask_about(env, identity, addr, replica_port, None).await
+}
+
+/// The same, or with a claim what it knows of that.
+pub async fn ask_about(
+    env: &Env,
+    identity: &Identity,
+    addr: &str,
+    replica_port: u16,
+    about: Option<Claim>,
+) -> io::Result<HelloReply> {
     let deadline = env.now() + limits::HELLO_TIMEOUT;
     let exchange = async {
         let mut stream = dial(env, addr, replica_port).await?;
-        write_frame(env, &mut stream, &Frame::Hello(identity.hello())).await?;
+        write_frame(env, &mut stream, &Frame::Hello(identity.hello(about))).await?;
         match read_frame(env, &mut stream, deadline).await? {
-            Frame::HelloReply(reply) => Ok(reply),
+            Frame::HelloReply(reply) => {
+                identity.has_met_guard.fetch_or(reply.guards, Ordering::Relaxed);
+                Ok(reply)
+            }
             _ => Err(io::ErrorKind::InvalidData.into()),
         }
     };

@@ -1,17 +1,19 @@
 //! What comes in on the replica port: messages and snapshots for the driver, and questions that are
 //! answered at once.
 //!
-//! Malformed input closes its connection and gets no further.
+//! Malformed input closes its connection and gets no further. So does a sender that is not trusted.
 
 use super::connection::{read_frame, write_frame};
 use super::errands::Errands;
 use super::frame::Frame;
 use super::hello::Identity;
-use super::message::{is_sound, Envelope, Hello};
+use super::message::{is_sound, Claim, Envelope, Hello, HelloReply};
 use super::snapshot::{self, Received};
+use super::trust::Trust;
 use crate::env::{Env, Listener, Stream};
 use crate::limits;
 use std::io;
+use std::net::SocketAddr;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::Arc;
 use std::time::Duration;
@@ -31,6 +33,7 @@ pub struct Server {
     pub env: Env,
     pub identity: Arc<Identity>,
     pub errands: Errands,
+    pub trust: Trust,
     pub inbox: mpsc::Sender<Incoming>,
     pub closing: watch::Receiver<bool>,
 }
@@ -56,12 +59,12 @@ impl Server {
                 accepted = listener.accept() => accepted,
             };
             match accepted {
-                Ok((stream, _)) => {
+                Ok((stream, peer)) => {
                     let slot = Slot(open.clone());
                     if open.fetch_add(1, Ordering::Relaxed) < limits::RAFT_CONNECTIONS_MAX {
                         let server = server.clone();
                         server.env.clone().spawn("raft connection", async move {
-                            server.serve(stream, slot).await
+                            server.serve(stream, peer, slot).await
                         });
                     }
                 }
@@ -73,13 +76,14 @@ impl Server {
         }
     }
 
-    async fn serve(&self, stream: Stream, _slot: Slot) {
+    async fn serve(&self, stream: Stream, peer: SocketAddr, _slot: Slot) {
         let mut closing = self.closing.clone();
         tokio::select! {
             biased;
             _ = closing.wait_for(|closing| *closing) => {}
             ended = self.exchange(BufReader::new(stream)) => match ended {
                 Err(e) if e.kind() == io::ErrorKind::InvalidData => tracing::warn!("connection to replicaPort closed: {e}"),
+                Err(e) if e.kind() == io::ErrorKind::PermissionDenied => tracing::warn!(%peer, "connection to replicaPort refused: {e}"),
                 _ => {}
             }
         }
@@ -87,28 +91,37 @@ impl Server {
 
     /// Returns only with an error; an orderly end is one too.
     async fn exchange(&self, mut stream: BufReader<Stream>) -> io::Result<()> {
+        let mut greeted = Claim::default();
+        let claim_of = |envelope: &Envelope| Claim { id: envelope.from, token: envelope.token };
         loop {
             let frame =
                 read_frame(&self.env, &mut stream, self.env.now() + limits::RAFT_IDLE_TIMEOUT)
                     .await?;
             match frame {
                 Frame::Message(envelope) if is_sound(&envelope) => {
+                    self.admit(claim_of(&envelope)).await?;
                     self.deliver(Incoming::Message(Box::new(envelope))).await?
                 }
                 Frame::Ping(number) => {
                     write_frame(&self.env, &mut stream, &Frame::Pong(number)).await?
                 }
                 Frame::Hello(hello) => {
-                    let reply = self.identity.answer(&hello);
+                    let guards = self.trust.is_guarded();
+                    let reply = HelloReply { guards, ..self.identity.answer(&hello) };
                     write_frame(&self.env, &mut stream, &Frame::HelloReply(reply)).await?;
-                    self.deliver(Incoming::Hello(hello)).await?;
+                    greeted = Claim { id: hello.from, token: hello.token };
+                    if hello.about.is_none() && self.trust.admits(greeted).await {
+                        self.deliver(Incoming::Hello(hello)).await?;
+                    }
                 }
                 Frame::Errand(errand) => {
+                    self.admit(greeted).await?;
                     let run = self.errands.get().ok_or(io::ErrorKind::Unsupported)?;
                     let answer = run(errand).await.ok_or(io::ErrorKind::ResourceBusy)?;
                     write_frame(&self.env, &mut stream, &Frame::Errand(answer)).await?;
                 }
                 Frame::SnapshotBegin(begin) => {
+                    self.admit(begin.envelope.as_ref().map(claim_of).unwrap_or_default()).await?;
                     let received =
                         snapshot::receive(&self.env, &mut stream, begin, &self.identity).await?;
                     self.deliver(Incoming::Snapshot(received)).await?;
@@ -122,6 +135,17 @@ impl Server {
                 }
             }
         }
+    }
+
+    async fn admit(&self, claim: Claim) -> io::Result<()> {
+        if self.trust.admits(claim).await {
+            return Ok(());
+        }
+        let why = format!(
+            "rights are enforced, and master {} does not confirm that it is the sender",
+            claim.id
+        );
+        Err(io::Error::new(io::ErrorKind::PermissionDenied, why))
     }
 
     /// Waits for room in the inbox. Nothing more is read meanwhile, so the sender waits too.

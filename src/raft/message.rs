@@ -32,6 +32,9 @@ pub struct Envelope {
     /// The sender's wall clock when it was sent, nanoseconds since 1970; 0: not told.
     #[prost(int64, tag = "9")]
     pub wall: i64,
+    /// The secret of the sender's process (see `trust`).
+    #[prost(fixed64, tag = "10")]
+    pub token: u64,
 }
 
 /// A master asks another one for its identity.
@@ -50,6 +53,21 @@ pub struct Hello {
     /// The group that the asking master's disk belongs to.
     #[prost(fixed64, optional, tag = "5")]
     pub group: Option<u64>,
+    /// As in an envelope.
+    #[prost(fixed64, tag = "6")]
+    pub token: u64,
+    /// With it, the hello asks only for that and has no effect.
+    #[prost(message, optional, tag = "7")]
+    pub about: Option<Claim>,
+}
+
+/// A sender says that it is this master.
+#[derive(Clone, Copy, PartialEq, prost::Message)]
+pub struct Claim {
+    #[prost(uint64, tag = "1")]
+    pub id: u64,
+    #[prost(fixed64, tag = "2")]
+    pub token: u64,
 }
 
 /// The identity of the master that was asked, and what it knows of the asking one.
@@ -73,6 +91,18 @@ pub struct HelloReply {
     /// The highest version of the group that its program supports.
     #[prost(uint32, optional, tag = "7")]
     pub version: Option<u32>,
+    /// The claim that was asked about is its own.
+    #[prost(bool, tag = "8")]
+    pub confirms: bool,
+    /// HTTP address of the member that the claim names, if it knows one.
+    #[prost(string, tag = "9")]
+    pub member_addr: String,
+    /// `clusterName` of its configuration; empty: not told.
+    #[prost(string, tag = "10")]
+    pub cluster: String,
+    /// It takes frames only from confirmed members.
+    #[prost(bool, tag = "11")]
+    pub guards: bool,
 }
 
 /// What the master that was asked knows of the asking one. Zero: the reply cannot be read.

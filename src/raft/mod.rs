@@ -41,12 +41,14 @@ mod start;
 mod states;
 mod status;
 mod transport;
+mod trust;
 
 pub use course::{Course, Guess};
 pub use handle::Raft;
 pub use membership::{Change, Member, Membership, MembershipError};
-pub use start::{start, StartError};
+pub use start::{start, start_with, StartError};
 pub use status::{MemberStatus, Progress, Role, State, Status};
+pub use trust::Access;
 
 use crate::env::storage::Pair;
 use crate::env::{BoxFuture, StoreError};

@@ -285,6 +285,7 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
             digest: self.states.agreement.newest(),
             outvoted: self.states.outvoted.get(&to).copied().unwrap_or(0),
             wall: self.env.wall().0,
+            token: self.identity.token,
         };
         Some((addr.clone(), envelope))
     }

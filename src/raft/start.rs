@@ -9,8 +9,9 @@ use super::hello::{Identity, Own};
 use super::listener::{Incoming, Server};
 use super::log::{Log, Point};
 use super::reads::Read;
+use super::trust::{Access, Trust};
 use super::{Entry, Member, Membership, Options, Payload, Role, StateMachine, Status, Stopped};
-use crate::env::{Batch, Durability, Env, Store, StoreError};
+use crate::env::{Batch, Durability, Env, Purpose, Store, StoreError};
 use crate::ids::{Index, Term};
 use crate::limits;
 use crate::mutants::mutant;
@@ -50,7 +51,18 @@ pub async fn start<M: StateMachine>(
     env: Env,
     options: Options,
     store: Arc<dyn Store>,
+    machine: M,
+) -> Result<Raft<M::Outcome>, StartError> {
+    start_with(env, options, store, machine, Access::default()).await
+}
+
+/// As [`start`], for senders that `access` allows.
+pub async fn start_with<M: StateMachine>(
+    env: Env,
+    options: Options,
+    store: Arc<dyn Store>,
     mut machine: M,
+    access: Access,
 ) -> Result<Raft<M::Outcome>, StartError> {
     check(&options)?;
     let mut log = Log::open(&env, store.clone()).await?;
@@ -60,7 +72,11 @@ pub async fn start<M: StateMachine>(
         Begin::Ask { applied: Some(applied) } => Own::Fresh { applied: *applied },
         Begin::Ask { applied: None } => Own::Waiting,
     };
-    let identity = Arc::new(Identity::new(&options, log.incarnation(), own));
+    let identity = Arc::new(Identity {
+        token: env.entropy.next_u64(Purpose::Secret).max(1),
+        cluster: access.cluster.clone(),
+        ..Identity::new(&options, log.incarnation(), own)
+    });
     let addr = SocketAddr::new(
         options.bind.unwrap_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED)),
         options.replica_port,
@@ -73,6 +89,7 @@ pub async fn start<M: StateMachine>(
     let errands = super::errands::Errands::default();
     let server = Server {
         errands: errands.clone(),
+        trust: Trust::new(env.clone(), identity.clone(), options.replica_port, access),
         env: env.clone(),
         identity: identity.clone(),
         inbox: inbox_in,

@@ -8,6 +8,7 @@ use super::groups::{groups, Group};
 use crate::ids::{NodeSetId, PartitionId, VolumeId};
 use crate::limits::{GIB, INODE_MAX};
 use crate::model::topology::zone_or_default;
+use crate::model::volume::usual_count;
 use crate::model::{
     key, ClusterValue, Counter, DataNode, DataPartition, MediaType, MetaNode, MetaPartition,
     NodeSet, PartitionKind, Record, ReplicaDisk, Volume, Zone,
@@ -141,7 +142,8 @@ impl Making<'_> {
         meta: BTreeMap<String, Peer>,
     ) {
         let ids = data.values().chain(meta.values()).map(|peer| peer.id.0);
-        self.last_id = ids.max().unwrap_or_default();
+        // Nodes that no group has named may have the next ids.
+        self.last_id = ids.max().unwrap_or_default() + crate::limits::IDS_LEFT_OUT_AGAIN;
         let said = census.data.values().map(|node| &node.zone_name);
         let fallback = said.chain(census.meta.values().map(|node| &node.zone_name)).next();
         let fallback = fallback.cloned().unwrap_or_default();
@@ -199,9 +201,9 @@ impl Making<'_> {
         let owner = self.given.owners.get(name).map_or(name, String::as_str);
         let class = self.given.media.storage_class();
         let mut volume = Volume::new(VolumeId(self.next_id()), name, owner, self.given.now, class);
-        let replicas = |most: Option<usize>| most.unwrap_or(3) as u8;
-        volume.dp_replica_num = replicas(data.iter().map(|it| it.best.members().len()).max());
-        volume.replica_num = replicas(meta.iter().map(|it| it.best.members().len()).max());
+        let replicas = |counts: Vec<usize>| usual_count(counts).unwrap_or(3);
+        volume.dp_replica_num = replicas(data.iter().map(|it| it.best.members().len()).collect());
+        volume.replica_num = replicas(meta.iter().map(|it| it.best.members().len()).collect());
         volume.capacity = data.iter().map(|it| it.best.total).sum::<u64>().div_ceil(GIB).max(1);
         let hosts = data.iter().flat_map(|group| group.best.members());
         let zones: BTreeSet<&str> =
@@ -228,7 +230,9 @@ impl Making<'_> {
     }
 
     fn add_data_partition(&mut self, volume: &Volume, group: &Group<'_, DataPartitionReport>) {
-        let peers = group.best.members().to_vec();
+        let mut peers = group.best.members().to_vec();
+        // One more was being moved, and may be incomplete: the adoption takes it back.
+        peers.truncate(volume.dp_replica_num.into());
         let mut hosts: Vec<String> = peers.iter().map(|peer| peer.addr.clone()).collect();
         // Clients write to the first host, and it repairs the others.
         hosts.sort_by_key(|addr| Reverse(group.replicas.get(addr.as_str()).map(|it| it.used)));

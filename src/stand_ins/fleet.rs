@@ -197,6 +197,10 @@ pub(super) struct Node {
     pub is_cut_off: bool,
     /// It listens, and has not decided yet which of its replicas it keeps.
     pub is_loading: bool,
+    /// How long it takes to open its replicas after that. See [`Fleet::load_slowly`].
+    pub loads_for: Option<Duration>,
+    /// Replicas on its disks that its process has not opened.
+    pub unloaded: BTreeSet<u64>,
     /// Wakes the task that writes the partitions to disk.
     pub changed: Arc<tokio::sync::Notify>,
     /// Ends its process ([`Mishap::Restart`], [`Mishap::Crash`]).
@@ -410,6 +414,30 @@ impl Fleet {
         Some((now - node.down_since) / 1_000_000_000)
     }
 
+    /// From its next start on, the node takes so long to open its replicas. A meta node also asks for the
+    /// volume of each, and opens none whose volume the masters do not know.
+    pub fn load_slowly(&self, addr: &str, time: Duration) {
+        self.lock().node(addr).into_iter().for_each(|node| node.loads_for = Some(time));
+    }
+
+    /// The replicas that each node has open now, and when its process started.
+    pub fn working(&self) -> BTreeMap<String, (i64, BTreeSet<u64>)> {
+        let open = |node: &Node| {
+            let all =
+                node.view.parts.keys().filter(|pid| node.view.up && !node.unloaded.contains(pid));
+            (node.view.addr.clone(), (node.started, all.copied().collect()))
+        };
+        self.lock().nodes.iter().map(open).collect()
+    }
+
+    /// A replica vanishes from a running node.
+    pub fn lose_replica(&self, addr: &str, pid: u64) {
+        if let Some(node) = self.lock().node(addr) {
+            node.view.parts.remove(&pid);
+            node.replicas.remove(&pid);
+        }
+    }
+
     /// What the nodes were called and held before they start.
     pub fn inherit(&self, nodes: &[NodeView]) {
         let mut state = self.lock();
@@ -605,6 +633,8 @@ impl Node {
             down_since: 0,
             is_cut_off: false,
             is_loading: false,
+            loads_for: None,
+            unloaded: BTreeSet::new(),
             changed: Arc::default(),
             restarts: Arc::default(),
         }

@@ -13,15 +13,12 @@ const NO_LEADER: &str = "no leader";
 impl State {
     /// The members of a partition's raft group, as a new one sees them; `None` if `own_id` is none.
     pub fn members(&self, kind: Kind, pid: u64, own_id: u64) -> Option<Vec<Peer>> {
-        let groups = self
-            .nodes
-            .iter()
-            .filter(|node| node.view.kind == kind)
-            .filter_map(|node| node.view.parts.get(&pid));
-        groups
-            .map(|part| &part.peers)
-            .find(|peers| peers.iter().any(|peer| peer.id.0 == own_id))
-            .cloned()
+        let of_kind = self.nodes.iter().filter(|node| node.view.kind == kind);
+        let groups =
+            of_kind.filter_map(|node| Some((node.view.up, &node.view.parts.get(&pid)?.peers)));
+        let naming = groups.filter(|(_, peers)| peers.iter().any(|peer| peer.id.0 == own_id));
+        // The list of a node that is down may be that of an earlier membership.
+        naming.min_by_key(|(is_up, _)| !is_up).map(|(_, peers)| peers.clone())
     }
 
     /// Members whose nodes are up, can be reached, and have their replica.
@@ -35,7 +32,9 @@ impl State {
             self.nodes.iter().any(|node| {
                 let view = &node.view;
                 let is_up = view.id == *id && view.kind == kind && view.up && !node.is_cut_off;
-                is_up && view.parts.get(&pid).is_some_and(Part::is_member)
+                is_up
+                    && !node.unloaded.contains(&pid)
+                    && view.parts.get(&pid).is_some_and(Part::is_member)
             })
         })
     }

@@ -90,6 +90,7 @@ pub(super) fn handle(
         |state: &mut State| state.node(addr).is_some_and(|node| node.view.parts.contains_key(&pid));
     let repairing = request["RepairingStatus"] == true;
     match opcode {
+        Opcode::DATA_NODE_HEARTBEAT if is_loading => refuse("the data node has not started".into()),
         Opcode::DATA_NODE_HEARTBEAT | Opcode::META_NODE_HEARTBEAT => {
             let now = state.now;
             state.node(addr).into_iter().for_each(|node| node.heard = now);
@@ -326,6 +327,7 @@ fn needs_pid(opcode: Opcode) -> bool {
 fn keep(state: &mut State, addr: &str, pid: u64, part: Part) {
     if let Some(node) = state.node(addr) {
         node.view.parts.insert(pid, part);
+        node.unloaded.remove(&pid);
         node.changed.notify_one();
     }
 }

@@ -72,15 +72,44 @@ impl Fleet {
             let mut state = self.lock();
             let open = state.node(addr).map(|node| Vec::from_iter(node.replicas.keys().copied()));
             open.into_iter().flatten().for_each(|pid| state.reload(addr, pid));
+            if let Some(node) = state.node(addr).filter(|node| node.loads_for.is_some()) {
+                node.unloaded = node.view.parts.keys().copied().collect();
+            }
         }
         loop {
             self.register(env, addr).await;
             self.up(env, addr).await.expect("a fresh host's address is free");
             if self.load(env, addr).await.is_ok() {
+                self.open_replicas(env, addr).await;
                 return loads(false);
             }
             self.down(addr);
             env.sleep(SUPERVISOR_WAITS).await;
+        }
+    }
+
+    /// See [`Fleet::load_slowly`].
+    async fn open_replicas(&self, env: &Env, addr: &str) {
+        let Some(time) = self.lock().node(addr).and_then(|node| node.loads_for) else { return };
+        env.sleep(time).await;
+        let volumes: BTreeSet<String> = {
+            let mut state = self.lock();
+            let meta = state.node(addr).filter(|node| node.view.kind == Kind::Meta);
+            meta.into_iter()
+                .flat_map(|node| node.view.parts.values())
+                .map(|part| part.vol.clone())
+                .collect()
+        };
+        let mut unknown = Vec::new();
+        for volume in volumes {
+            if !self.call_back(env, addr, &volume).await {
+                unknown.push(volume);
+            }
+        }
+        if let Some(node) = self.lock().node(addr) {
+            let parts = &node.view.parts;
+            node.unloaded
+                .retain(|pid| parts.get(pid).is_some_and(|part| unknown.contains(&part.vol)));
         }
     }
 

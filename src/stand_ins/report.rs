@@ -31,7 +31,7 @@ enum Report<'a> {
 /// The last report of a replica, with what it was made from. Most reports repeat the last one.
 pub(super) struct Said {
     part: Part,
-    leads: bool,
+    leader: Option<u64>,
     cursor: Option<u64>,
     text: Box<RawValue>,
 }
@@ -66,7 +66,7 @@ struct MetaPartition<'a> {
     partition_id: u64,
     start: u64,
     end: u64,
-    status: u8,
+    status: i8,
     size: u64,
     #[serde(rename = "MaxInodeID")]
     max_inode_id: u64,
@@ -111,16 +111,18 @@ pub(super) fn heartbeat(state: &mut State, addr: &str) -> Option<Vec<u8>> {
     let mut before = std::mem::take(&mut state.node(addr)?.said);
     let node = state.nodes.iter().find(|node| node.view.addr == addr)?;
     let say = |(pid, part): (&u64, &Part)| {
-        let (leads, cursor) = (leads(state, node, *pid, part), state.files.cursor(*pid));
+        let (leader, cursor) =
+            (state.leader(node.view.kind, *pid, &part.peers), state.files.cursor(*pid));
         let is_plain = node.over_part.is_empty() && part.vol != LIMITED_VOLUME;
-        let holds = |said: &Said| (said.leads, said.cursor, &said.part) == (leads, cursor, part);
+        let holds = |said: &Said| (said.leader, said.cursor, &said.part) == (leader, cursor, part);
         let said = before.remove(pid).filter(|said| is_plain && holds(said)).unwrap_or_else(|| {
             let text = to_raw_value(&report(state, node, (pid, part))).expect("a report is JSON");
-            Said { part: part.clone(), leads, cursor, text }
+            Said { part: part.clone(), leader, cursor, text }
         });
         (*pid, said)
     };
-    let said: BTreeMap<u64, Said> = node.view.parts.iter().map(say).collect();
+    let said: BTreeMap<u64, Said> =
+        node.view.parts.iter().filter(|(pid, _)| !node.unloaded.contains(pid)).map(say).collect();
     let (head, name) = match node.view.kind {
         Kind::Data => (data(node), "PartitionReports"),
         Kind::Meta => (meta(node), "MetaPartitionReports"),
@@ -226,8 +228,12 @@ fn meta_partition<'a>(
         partition_id: *pid,
         start: part.start,
         end: part.end,
-        // Read-only when no inode number is left.
-        status: if cursor >= Some(part.end) { 1 } else { 2 },
+        // Unavailable without a leader, read-only when no inode number is left.
+        status: match state.leader(Kind::Meta, *pid, &part.peers) {
+            None if state.repairs => -1,
+            _ if cursor >= Some(part.end) => 1,
+            _ => 2,
+        },
         size: 100,
         max_inode_id: cursor.unwrap_or(part.start.max(1)),
         is_leader: leads(state, node, *pid, part),

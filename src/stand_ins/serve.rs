@@ -134,7 +134,7 @@ impl Fleet {
 
     /// What a v3.5.3 meta node asks its master while it creates a partition. False: the volume does
     /// not exist.
-    async fn call_back(&self, env: &Env, addr: &str, volume: &str) -> bool {
+    pub(super) async fn call_back(&self, env: &Env, addr: &str, volume: &str) -> bool {
         let target = format!("/admin/getVol?{}", http::query(&[("name", volume)]));
         for _ in 0..CALL_BACKS_MAX {
             let reply = self.ask::<Code>(env, addr, Method::GET, &target, Bytes::new()).await;

@@ -79,16 +79,27 @@ impl Lines {
 }
 
 impl Backup {
-    /// Reads the file.
+    /// Reads the file, compressed or not.
     ///
     /// # Errors
     /// It is another file, is not whole, or has a form that this release does not know.
     pub fn read(file: &[u8]) -> Result<Self, NoBackup> {
         let damaged = |what: &str| NoBackup::Damaged(what.to_owned());
         let mut text = Vec::new();
-        let mut plain = GzDecoder::new(file).take(limits::SNAPSHOT_BYTES_MAX as u64);
-        let read = plain.read_to_end(&mut text);
-        let mut lines = text.split(|byte| *byte == b'\n');
+        let plain = file.strip_prefix("\u{feff}".as_bytes()).unwrap_or(file);
+        let is_plain = plain.starts_with(KIND_OF_ANY_FORM.as_bytes());
+        let read = match is_plain {
+            true => Ok(0),
+            false => {
+                GzDecoder::new(file).take(limits::SNAPSHOT_BYTES_MAX as u64).read_to_end(&mut text)
+            }
+        };
+        let text = if is_plain { plain } else { &text };
+        let mut lines = text.split(|byte| *byte == b'\n').peekable();
+        // An editor has changed every line break, or none.
+        let has_returns = lines.peek().is_some_and(|first| first.ends_with(b"\r"));
+        let mut lines =
+            lines.map(|line| line.strip_suffix(b"\r").filter(|_| has_returns).unwrap_or(line));
         let head: Vec<Vec<u8>> = fields(lines.next().unwrap_or_default()).collect();
         match head.as_slice() {
             [kind, made, cluster] if kind == KIND.as_bytes() => {

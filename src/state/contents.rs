@@ -3,12 +3,13 @@
 
 use crate::ids::{Index, NodeId, NodeSetId, PartitionId, Term, VolumeId};
 use crate::model::{
-    AccessKey, Acl, ApiLimits, Audited, BalancePlan, ClusterValue, Counter, CounterValue,
-    CreateIntent, Damage, DataNode, DataPartition, DecommissionDisk, EmptyNode, FlashEviction,
-    FlashGroup, FlashNode, FlashTask, GroupVersion, LcConfiguration, LcNode, LcResult, LcTask,
-    Leftover, MetaNode, MetaPartition, Move, NodeSet, NodeSetGroup, PartitionKind, PastMove, Proof,
-    Protection, Quiet, QuietKind, Quota, Restored, Right, S3Limit, S3Nodes, Scrub, SettingChange,
-    Tombstone, UidSpace, User, VersionList, Volume, VolumeIntent, VolumeUsers, Zone, ZoneDomain,
+    AccessKey, Acl, Admission, ApiLimits, Audited, BalancePlan, ClusterValue, Counter,
+    CounterValue, CreateIntent, Damage, DataNode, DataPartition, DecommissionDisk, EmptyNode,
+    FlashEviction, FlashGroup, FlashNode, FlashTask, GroupVersion, Imported, LcConfiguration,
+    LcNode, LcResult, LcTask, Leftover, MetaNode, MetaPartition, Move, NodeSet, NodeSetGroup,
+    PartitionKind, PastMove, Proof, Protection, Quiet, QuietKind, Quota, Restored, Right, S3Limit,
+    S3Nodes, Scrub, SettingChange, Survey, Tombstone, UidSpace, User, VersionList, Volume,
+    VolumeIntent, VolumeUsers, Zone, ZoneDomain,
 };
 use bytes::Bytes;
 use imbl::OrdMap;
@@ -84,6 +85,10 @@ pub struct Contents {
     pub flash_evictions: OrdMap<String, Arc<FlashEviction>>,
     /// The records come from a backup, and have not been compared with the nodes yet.
     pub restored: Option<Arc<Restored>>,
+    pub survey: Option<Arc<Survey>>,
+    /// By address.
+    pub admissions: OrdMap<String, Arc<Admission>>,
+    pub imported: Option<Arc<Imported>>,
     /// By number.
     pub setting_changes: OrdMap<u64, Arc<SettingChange>>,
     pub protection: Option<Arc<Protection>>,
@@ -120,6 +125,12 @@ impl Contents {
     /// Replicas can be moved with verification, and scrubbed.
     pub fn verifies(&self) -> bool {
         self.group_version() >= GroupVersion::VERIFIED_MOVES
+    }
+
+    /// The raft port takes frames from masters only.
+    pub fn guards_raft(&self) -> bool {
+        self.protection.as_ref().is_some_and(|it| it.mode() == crate::model::Mode::Enforce)
+            && self.group_version() >= GroupVersion::PROVEN_MASTERS
     }
 
     /// The last id that a counter handed out.

@@ -134,6 +134,9 @@ tables! {
     Scrub = Key::Scrub => scrub;
     Damage = Key::Damage(id) => damage[*id];
     Restored = Key::Restored => restored;
+    Survey = Key::Survey => survey;
+    Admission = Key::Admission(addr) => admissions[addr.clone()];
+    Imported = Key::Imported => imported;
     SettingChange = Key::SettingChange(number) => setting_changes[*number];
     Protection = Key::Protection => protection;
     Right = Key::Right(proof, name) => rights[(*proof, name.clone())];

@@ -1,8 +1,10 @@
-//! What the records of a backup lack, as text for people and as JSON.
+//! What the records of a backup lack, and which nodes wait to be admitted, as text for people and as
+//! JSON.
 
 use crate::model::{PartitionKey, PartitionKind, Restored};
-use crate::plan::adoption::{Group, Open, Plan, Step};
-use crate::wire::reply::quoted;
+use crate::plan::adoption::{Doubt, Group, Open, Plan, Step};
+use crate::plan::cluster::Cluster;
+use crate::wire::reply::{printable, quoted};
 use serde::Serialize;
 use std::fmt::Write;
 
@@ -13,16 +15,22 @@ const NAMED_MAX: usize = 20;
 #[derive(Clone, Debug, Serialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct AdoptionView {
-    /// The records count.
+    /// The records count, and nothing waits to be adopted.
     pub ok: bool,
+    /// The records do not count yet.
+    pub restored: bool,
     /// When the backup was made, unix seconds; 0 when that is not known.
     pub made: i64,
     /// Changes of the records: to be made, or made by this request.
     pub changes: Vec<String>,
+    /// What an operator has to decide, each with the option that does it.
+    pub decisions: Vec<String>,
     /// What is not known yet.
     pub open: Vec<String>,
-    /// What stays on the nodes and gets no record.
+    /// What stays on the nodes without a record.
     pub kept: Vec<String>,
+    /// Asking again changes nothing before an operator has acted.
+    pub needs_operator: bool,
 }
 
 impl AdoptionView {
@@ -30,35 +38,56 @@ impl AdoptionView {
         let kept = |(volume, partitions): (&String, &usize)| {
             format!("{partitions} partitions of volume {}, which has no record", quoted(volume))
         };
+        let is_stuck = |open: &Open| matches!(open, Open::Restart(_) | Open::Twin(_));
+        let mut open: Vec<String> = plan.open.iter().map(open).collect();
+        if plan.is_early && restored.is_some() {
+            open.insert(0, "the leader is new: wait 20 s until all nodes have reported".to_owned());
+        }
+        let is_due = !plan.open.is_empty() || !plan.doubts.is_empty() || !plan.steps.is_empty();
         Self {
-            ok: restored.is_none(),
+            ok: restored.is_none() && (!is_due || plan.has_ended),
+            restored: restored.is_some(),
             made: restored.map_or(0, |restored| restored.made),
             changes: plan.steps.iter().map(change).collect(),
-            open: plan.open.iter().map(open).collect(),
+            decisions: plan.doubts.iter().map(|(name, doubt)| decision(name, *doubt)).collect(),
+            open,
             kept: plan.unknown.iter().map(kept).collect(),
+            needs_operator: plan.steps.is_empty()
+                && !plan.is_early
+                && (plan.open.iter().any(is_stuck)
+                    || (plan.open.is_empty() && !plan.doubts.is_empty())),
         }
     }
 
     /// `has_changed`: the changes are made.
     pub fn text(&self, has_changed: bool) -> String {
         let mut text = match (self.ok, has_changed) {
-            (true, _) => "OK: the records count, and the masters move and repair replicas\n",
+            (true, _) => "OK: the records are active, and the masters move and repair replicas\n",
+            _ if self.needs_operator => "action needed: do what is named below, then run cfs-master ctl adopt --yes again\n",
             (_, true) => "not done yet: ask again; --force gives up nodes that do not come back\n",
-            _ => "the records come from a backup: until they are compared with the nodes, nothing is moved, repaired or deleted\n",
+            _ if self.restored => "the records come from a backup: until they are compared with the nodes, nothing is moved, repaired or deleted\n",
+            _ => "nodes hold replicas that the records lack: --yes adopts them\n",
         }
         .to_owned();
         let changes = if has_changed { "changed" } else { "to change" };
         let open = if self.ok { "given up" } else { "not known yet" };
-        for (title, lines) in
-            [(changes, &self.changes), (open, &self.open), ("kept as it is", &self.kept)]
-        {
+        for (title, lines, most) in [
+            (changes, &self.changes, NAMED_MAX),
+            ("to decide", &self.decisions, usize::MAX),
+            (open, &self.open, NAMED_MAX),
+            (
+                "kept on the nodes, and unreachable for clients until it is decided",
+                &self.kept,
+                NAMED_MAX,
+            ),
+        ] {
             if lines.is_empty() {
                 continue;
             }
             let _ = writeln!(text, "{title}:");
-            lines.iter().take(NAMED_MAX).for_each(|line| text += &format!("  {line}\n"));
-            if lines.len() > NAMED_MAX {
-                let _ = writeln!(text, "  and {} more", lines.len() - NAMED_MAX);
+            lines.iter().take(most).for_each(|line| text += &format!("  {line}\n"));
+            if lines.len() > most {
+                let _ = writeln!(text, "  and {} more", lines.len() - most);
             }
         }
         text
@@ -79,35 +108,141 @@ fn change(step: &Step) -> String {
             PartitionKind::Data => String::new(),
             PartitionKind::Meta => format!(", inodes {} to {}", group.range.0, group.range.1),
         };
-        format!("{}{range}", hosts.join(", "))
+        format!("{}{range}", printable(&hosts.join(", ")))
     };
     match step {
-        Step::Node { node, .. } => format!("node {} has no record yet", node.addr),
-        Step::Change { of, group } => format!("{} lies on {}", name(*of), lies(*of, group)),
+        Step::Node { node, .. } => {
+            format!("node {} gets a record with id {}", printable(&node.addr), node.id)
+        }
+        Step::Change { of, group } => format!("{} is on {}", name(*of), lies(*of, group)),
         Step::New { of, group, .. } => {
             let volume = quoted(&group.vol_name);
             format!("{} of volume {volume} is new: {}", name(*of), lies(*of, group))
         }
+        Step::TakeBack { of, node, .. } => {
+            format!(
+                "{} was being moved to {}: that unfinished replica is removed",
+                name(*of),
+                printable(&node.addr)
+            )
+        }
+        Step::Volume(new) => format!(
+            "volume {} gets a record: owner {}, {} GiB, default settings",
+            quoted(&new.name),
+            new.owner,
+            new.capacity
+        ),
+        Step::Keep { name, owner, .. } => {
+            format!("volume {} is kept for {}", quoted(name), printable(owner))
+        }
+        Step::Replicas { name, count, .. } => {
+            format!("volume {} has {count} data replicas", quoted(name))
+        }
+        Step::Forget { name, delete, .. } if delete.is_empty() => {
+            format!("the old records of volume {} are dropped; no replica is deleted", quoted(name))
+        }
+        Step::Forget { name, delete, .. } => {
+            format!("volume {} is DELETED with its {} partitions", quoted(name), delete.len())
+        }
     }
 }
 
+/// A name as a word of a command: a node may report any text as the name of a volume.
+fn word(name: &str) -> &str {
+    let is_plain = name.bytes().all(|it| it.is_ascii_alphanumeric() || b"_.-".contains(&it));
+    if is_plain && name.len() < 64 {
+        name
+    } else {
+        "VOLUME"
+    }
+}
+
+fn decision(name: &str, doubt: Doubt) -> String {
+    let (volume, word) = (quoted(name), word(name));
+    match doubt {
+        Doubt::Unrecorded => format!("volume {volume} was created after the backup: keep it with --owner {word}=USER. If these are the remains of a deleted one: --delete {word}"),
+        Doubt::Recreated => format!("volume {volume} was deleted and created again after the backup: keep the new one with --owner {word}=USER"),
+        Doubt::Marked => format!("volume {volume} was being deleted at the time of the backup, and nodes may still hold it: --keep {word}, or --delete {word}"),
+        Doubt::Revived => format!("volume {volume} was being deleted at the time of the backup, and has been in use since: keep it with --keep {word}, or --owner {word}=USER"),
+        Doubt::Gone => format!("volume {volume} was deleted after the backup: remove its records with --drop {word}"),
+    }
+}
+
+fn some(names: impl ExactSizeIterator<Item = String>) -> String {
+    let more = if names.len() > NAMED_MAX { ", …" } else { "" };
+    format!("{}{more}", names.take(NAMED_MAX).collect::<Vec<_>>().join(", "))
+}
+
 fn open(open: &Open) -> String {
-    let some = |names: &mut dyn Iterator<Item = String>, all: usize| {
-        let more = if all > NAMED_MAX { ", …" } else { "" };
-        format!("{}{more}", names.take(NAMED_MAX).collect::<Vec<_>>().join(", "))
-    };
+    let nodes = |nodes: &[String]| some(nodes.iter().map(|it| printable(it)));
     match open {
-        Open::Nodes(nodes) => {
-            let named = some(&mut nodes.iter().cloned(), nodes.len());
-            format!("{} nodes do not report: {named}", nodes.len())
-        }
-        Open::Leaderless(partitions) => {
-            let named = some(&mut partitions.iter().copied().map(name), partitions.len());
-            format!("{} partitions have no raft leader that reports: {named}", partitions.len())
-        }
-        Open::Ranges(volume) => {
-            let volume = quoted(volume);
-            format!("the inode ranges of volume {volume} do not join: a meta partition is missing")
+        Open::Nodes(all) => format!("{} nodes do not report, start them: {}", all.len(), nodes(all)),
+        Open::Starting(all) => format!(
+            "these nodes are starting or held back (cfs-master ctl admit), and have not reported: {}",
+            nodes(all)
+        ),
+        Open::Twin(volume) => format!(
+            "nodes hold an earlier volume {}, whose name is in use again: it stays on the nodes. To adopt it, empty and delete the later one",
+            quoted(volume)
+        ),
+        Open::Leaderless(volume, all) => format!(
+            "{} partitions of volume {} have no raft leader that reports: {}. Start or restart their nodes, or name unknown ones with --data-node and --meta-node. If the volume was being deleted: --delete {}",
+            all.len(),
+            quoted(volume),
+            some(all.iter().copied().map(name)),
+            word(volume),
+        ),
+        Open::Ranges(volume) => format!(
+            "the inode ranges of volume {} do not join: restart the meta nodes that started while it had no record, or name an unknown one with --meta-node",
+            quoted(volume)
+        ),
+        Open::Restart(all) => format!("restart these nodes, which run with a provisional id: {}", nodes(all)),
+        Open::Loading(all) => format!(
+            "these meta nodes have not loaded all their replicas; restart those that started while a volume had no record: {}",
+            nodes(all)
+        ),
+        Open::Unseen(ids) => format!(
+            "unknown nodes ask for the data partitions {}: name one of them with --data-node",
+            some(ids.iter().map(ToString::to_string))
+        ),
+        Open::Clash(of, volume, on) => format!(
+            "{} holds {} for volume {}, and another volume has that id: it stays on the node",
+            printable(on),
+            name(*of),
+            quoted(volume)
+        ),
+        Open::SameId(node) => format!(
+            "raft groups know {} by the id {}, which its record cannot get: it may have changed its address",
+            printable(&node.addr),
+            node.id
+        ),
+    }
+}
+
+/// The reply of `/admit`.
+#[derive(Clone, Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub struct AdmissionView {
+    /// Addresses of nodes that ask to register, and are held back.
+    pub held: Vec<String>,
+    /// Addresses that may register, and have not yet.
+    pub admitted: Vec<String>,
+}
+
+impl AdmissionView {
+    pub fn of(cluster: &Cluster<'_>) -> Self {
+        let admitted: Vec<String> = cluster.state.admissions.keys().cloned().collect();
+        let held = cluster.reports.newcomers.held(cluster.now).map(|(_, addr)| addr.clone());
+        Self { held: held.filter(|addr| !admitted.contains(addr)).collect(), admitted }
+    }
+
+    pub fn text(&self) -> String {
+        let mut text = String::new();
+        self.held.iter().for_each(|addr| _ = writeln!(text, "held: {}", printable(addr)));
+        self.admitted.iter().for_each(|addr| _ = writeln!(text, "admitted: {}", printable(addr)));
+        text + match self.held.is_empty() {
+            true => "no node is held back\n",
+            false => "Admit only new, empty nodes: one that is admitted sets aside the replicas that it brings. A node that has changed its address needs the old one back.\n",
         }
     }
 }

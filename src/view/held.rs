@@ -8,13 +8,15 @@ use crate::ids::PartitionId;
 use crate::model::key::Key;
 use crate::model::{DataPartition, PartitionKind};
 use crate::mutants::mutant;
+use crate::plan::cluster::Cluster;
+use crate::plan::strays::strays_on;
+use crate::plan::unrecorded::{
+    has_moved_away, ids_in_doubt, is_surveyed, is_unrecorded, was_restored,
+};
 use crate::state::State;
 use serde::Serialize;
 use std::collections::BTreeSet;
 use std::sync::Arc;
-
-/// Partitions of each kind that a cluster may get between a backup and its return.
-const NEW_SINCE_BACKUP_MAX: u64 = 100_000;
 
 /// A data partition and the disk that holds it.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
@@ -46,21 +48,31 @@ pub fn meta_partitions(state: &State, addr: &str) -> Vec<u64> {
     ids.into_iter().map(|id| id.0).collect()
 }
 
-/// The same after a restore. Replicas have moved and partitions have come since the backup: each node
-/// may hold any of those that are recorded, and of the next ones.
-pub fn and_unknown(state: &State, kind: PartitionKind, mut held: Vec<u64>) -> Vec<u64> {
-    let Some(restored) = &state.restored else { return held };
-    let last = match kind {
-        PartitionKind::Data => {
-            held.extend(state.data_partitions.keys().map(|id| id.0));
-            restored.last_data_partition
-        }
-        PartitionKind::Meta => {
-            held.extend(state.meta_partitions.keys().map(|id| id.0));
-            restored.last_meta_partition
-        }
-    };
-    held.extend(last + 1..=last + NEW_SINCE_BACKUP_MAX);
+/// Adds what the node may hold without a record: what it has reported, and until it is surveyed after
+/// a restore, all that lost masters may have put there.
+pub fn and_unknown(
+    cluster: &Cluster<'_>,
+    kind: PartitionKind,
+    addr: &str,
+    mut held: Vec<u64>,
+) -> Vec<u64> {
+    let state = cluster.state;
+    let reported = strays_on(cluster, kind, addr).filter(|it| is_unrecorded(cluster, it));
+    held.extend(reported.map(|it| it.of.1 .0));
+    // A meta node never reports a replica whose volume has no record: it cannot load it.
+    let may_hide = kind == PartitionKind::Meta && was_restored(state);
+    if (may_hide || !is_surveyed(state, addr)) && !mutant!("a restored list has the records alone")
+    {
+        let recorded: Vec<PartitionId> = match kind {
+            PartitionKind::Data => state.data_partitions.keys().copied().collect(),
+            PartitionKind::Meta => state.meta_partitions.keys().copied().collect(),
+        };
+        let is_gone = |id: &PartitionId| {
+            state.restored.is_none() && has_moved_away(cluster, (kind, *id), addr)
+        };
+        let all = recorded.into_iter().chain(ids_in_doubt(state, kind));
+        held.extend(all.filter(|id| !is_gone(id)).map(|id| id.0));
+    }
     held.sort_unstable();
     held.dedup();
     held
@@ -127,7 +139,10 @@ fn unsettled<'a>(
 mod tests {
     use super::*;
     use crate::ids::VolumeId;
-    use crate::model::{CreateIntent, Move, Record, ReplicaDisk, Restored};
+    use crate::model::{
+        Counter, CounterValue, CreateIntent, Move, Record, ReplicaDisk, Restored, Survey,
+    };
+    use crate::plan::world::World;
     use crate::wire::peer::Peer;
 
     const NODE: &str = "10.0.0.1:17310";
@@ -182,11 +197,20 @@ mod tests {
 
     #[test]
     fn after_a_restore_no_node_sets_anything_aside() {
-        let restored = Restored { last_data_partition: 8, ..Restored::default() };
-        let state = State::from_pairs([pair(&partition(7, "/disk1")), pair(&restored)]).unwrap();
-        let held = and_unknown(&state, PartitionKind::Data, Vec::new());
-        assert_eq!((held[0], held[1], held.len()), (7, 9, 100_001));
-        assert_eq!(disks(records(&state, NODE), NODE, &held), []);
+        let mut world = World::one_zone(1);
+        world.put(partition(7, "/disk1"));
+        world.put(CounterValue { counter: Counter::DataPartition, last: 1_000_008 });
+        world.put(Restored::default());
+        let told = |world: &World| and_unknown(&world.view(), PartitionKind::Data, NODE, vec![7]);
+        // Before the backup, behind it, and behind an earlier and a later restore.
+        let all = told(&world);
+        assert!([1, 7, 100_008, 1_000_001, 1_100_008, 2_000_001].iter().all(|id| all.contains(id)));
+        assert_eq!(disks(records(&world.state, NODE), NODE, &all), []);
+        world.delete(&Restored::default());
+        world.put(Survey::default());
+        assert_eq!(told(&world), all, "the node has not been surveyed");
+        world.put(Survey { surveyed: [NODE.to_owned()].into(), ..Survey::default() });
+        assert_eq!(told(&world), [7]);
     }
 
     #[test]

@@ -5,7 +5,9 @@ use super::replica_report::ReplicaReport;
 use crate::go::{GoTime, List};
 use crate::ids::{NodeId, PartitionId};
 use crate::model::{DataNode, MetaNode, MetaPartition, PartitionKind};
+use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
+use crate::plan::unrecorded::is_id_certain;
 use crate::plan::usable;
 use crate::wire::peer::Peer;
 use crate::wire::report::{MetaPartitionReport, OpLog};
@@ -173,6 +175,15 @@ impl NodeView {
         cluster.state.data_nodes.values().map(|node| Self::of_data_node(cluster, node)).collect()
     }
 
+    /// The same without those whose raft groups may know another id, after a restore.
+    pub fn data_nodes_with_certain_ids(cluster: &Cluster<'_>) -> Vec<Self> {
+        let all = cluster.state.data_nodes.values();
+        let certain = all.filter(|it| {
+            is_id_certain(cluster, it.id, &it.addr) || mutant!("an uncertain id is shown")
+        });
+        certain.map(|node| Self::of_data_node(cluster, node)).collect()
+    }
+
     /// All meta nodes, by id.
     pub fn meta_nodes(cluster: &Cluster<'_>) -> Vec<Self> {
         cluster.state.meta_nodes.values().map(|node| Self::of_meta_node(cluster, node)).collect()
@@ -271,7 +282,7 @@ impl<'a> DataNodeInfo<'a> {
         let (report, liveness) = cluster.heard_data_node(&node.addr);
         let held = held::data_partitions(cluster.state, &node.addr, shows_discarded);
         let record_of = held::records(cluster.state, &node.addr);
-        let held = held::and_unknown(cluster.state, PartitionKind::Data, held);
+        let held = held::and_unknown(cluster, PartitionKind::Data, &node.addr, held);
         Self {
             raft_heartbeat_port: node.heartbeat_port.clone(),
             raft_replica_port: node.replica_port.clone(),
@@ -338,7 +349,7 @@ impl MetaNodeInfo {
     pub fn of(cluster: &Cluster<'_>, node: &MetaNode, selected: u64) -> Self {
         let (report, liveness) = cluster.heard_meta_node(&node.addr);
         let held = held::meta_partitions(cluster.state, &node.addr);
-        let held = held::and_unknown(cluster.state, PartitionKind::Meta, held);
+        let held = held::and_unknown(cluster, PartitionKind::Meta, &node.addr, held);
         Self {
             raft_heartbeat_port: node.heartbeat_port.clone(),
             raft_replica_port: node.replica_port.clone(),

@@ -3,7 +3,6 @@
 use crate::go::GoTime;
 use crate::model::{Audited, Right};
 use serde::Serialize;
-use std::fmt::Write;
 
 /// `/protection`.
 #[derive(Clone, Debug, Serialize)]
@@ -15,6 +14,30 @@ pub struct ProtectionView {
     pub off_here: bool,
     /// Requests without the right to them, since this master leads or runs.
     pub unentitled: Vec<UnentitledView>,
+    /// Those of their callers that still lack the right.
+    pub lacking: Vec<LackingView>,
+}
+
+#[derive(Clone, Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub struct LackingView {
+    pub caller: String,
+    pub count: u64,
+    pub routes: Vec<&'static str>,
+    /// Since its last such request.
+    pub last_secs: u64,
+    /// The command that gives it the right.
+    pub cure: String,
+}
+
+impl LackingView {
+    pub fn lines(&self) -> String {
+        let Self { caller, count, routes, last_secs, cure } = self;
+        format!(
+            "{count} times {} by {caller}, last {last_secs} s ago\n  to allow it: {cure}\n",
+            routes.join(", ")
+        )
+    }
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -37,8 +60,9 @@ impl ProtectionView {
         if self.off_here {
             text += "protectionOff is in the configuration of this master: it asks for no rights\n";
         }
-        for UnentitledView { route, caller, count } in &self.unentitled {
-            let _ = writeln!(text, "{count} times {route} by {caller}");
+        text.extend(self.lacking.iter().map(LackingView::lines));
+        if self.lacking.is_empty() && self.mode != "off" {
+            text += "every caller that this leader has seen has the rights that it needs\n";
         }
         text
     }
@@ -51,12 +75,19 @@ pub struct AskerView {
     pub address: String,
     pub name: String,
     pub roles: Vec<String>,
+    /// It has shown a token that is not valid.
+    pub has_invalid_token: bool,
 }
 
 impl AskerView {
     pub fn text(&self) -> String {
-        let Self { address, name, roles } = self;
-        let name = if name.is_empty() { "neither token nor certificate" } else { name };
+        let Self { address, name, roles, has_invalid_token } = self;
+        let name = match (name.as_str(), has_invalid_token) {
+            ("", false) => "neither token nor certificate".to_owned(),
+            ("", true) => "a token that is wrong, withdrawn or expired".to_owned(),
+            (name, true) => format!("{name}, and a token that is wrong, withdrawn or expired"),
+            (name, false) => name.to_owned(),
+        };
         let roles = if roles.is_empty() { "none".to_owned() } else { roles.join(", ") };
         format!("address: {address}\nshown: {name}\nroles: {roles}\n")
     }

@@ -104,6 +104,30 @@ pub fn quoted(text: &str) -> String {
     }
 }
 
+/// A text of a caller or a node as one line for a terminal: control characters are escaped, and the
+/// rest of a long text is cut.
+pub fn printable(text: &str) -> String {
+    const SHOWN_MAX: usize = 1_000;
+    let mut chars = text.chars();
+    let shown = inert(&chars.by_ref().take(SHOWN_MAX).collect::<String>()).replace('\n', "\\n");
+    shown + if chars.next().is_some() { "…" } else { "" }
+}
+
+/// Lines that a terminal shows and does not obey: all control characters but line feeds are escaped,
+/// and those that change the direction of writing.
+pub fn inert(text: &str) -> Cow<'_, str> {
+    let acts = |c: char| {
+        (c.is_control() && c != '\n')
+            || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+    };
+    if !text.contains(acts) {
+        return Cow::Borrowed(text);
+    }
+    text.chars()
+        .map(|c| if acts(c) { c.escape_default().to_string() } else { c.to_string() })
+        .collect()
+}
+
 /// v3.5.3's text alone.
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -8,7 +8,7 @@ use super::http::{call, Request};
 use super::masters::Masters;
 use super::signal::signal;
 use cfs_master::env::tokio::production;
-use serde_json::{json, Map};
+use serde_json::Map;
 use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
@@ -141,17 +141,13 @@ async fn a_leader_whose_disk_is_full_says_so_ends_and_is_followed_by_another() {
         while std::io::Write::write_all(&mut file, &vec![1; bytes]).is_ok() {}
     }
     // The files that it writes have room for some 32 MiB more.
-    let (addr, long) = (lab.addr(full), "x".repeat(1 << 20));
+    let nodes: Vec<String> = (1..=1_000).map(|port| format!("127.0.78.9:{port}")).collect();
+    let (addr, body) = (lab.addr(full), format!("addr={}", nodes.join(",")));
     let ends = || async {
-        let id = format!("u{}", lab.printed(full).len());
-        for (target, body) in [
-            ("/user/create", json!({"id": id, "type": 3, "description": long})),
-            ("/user/update", json!({"user_id": "u0", "description": long})),
-        ] {
-            let body = Some(body.to_string());
-            let request = Request { method: "POST", target, headers: Vec::new(), body };
-            call(&production(), &addr, &request, CALL_WITHIN).await;
-        }
+        let form = ("Content-Type".to_owned(), "application/x-www-form-urlencoded".to_owned());
+        let (headers, body) = (vec![form], Some(body.clone()));
+        let request = Request { method: "POST", target: "/admit", headers, body };
+        call(&production(), &addr, &request, CALL_WITHIN).await;
         lab.printed(full).contains("No space left on device").then_some(())
     };
     until(

@@ -70,8 +70,15 @@ impl Bench {
     }
 
     pub async fn ask(&self, sent: &Sent) -> Answer {
+        self.ask_with(sent, &[]).await
+    }
+
+    pub async fn ask_with(&self, sent: &Sent, headers: &[(&str, &str)]) -> Answer {
         let route = table::find(&sent.path).expect("a path of the table");
         let mut request = Request::builder().method(sent.method.clone()).uri(sent.target());
+        for (name, value) in headers {
+            request = request.header(*name, *value);
+        }
         if let Some(token) = &sent.token {
             request = request.header("authorization", format!("Bearer {token}"));
         }

@@ -18,11 +18,13 @@ pub const ROUTES: &[Route] = &[
         .body("graphql.httpPostBody", r#"{"query": "query { clusterView { name } }"}"#)
         .awaited()
         .or_reads()
+        .members(&["query", "variables", "operationName"])
         .to(&cluster),
     open("/api/user", GET_POST, Leader, Change, Admin, "GraphQL")
         .body("graphql.httpPostBody", r#"{"query": "query { listUserInfo { user_id } }"}"#)
         .awaited()
         .or_reads()
+        .members(&["query", "variables", "operationName"])
         .to(&user),
 ];
 
@@ -106,6 +108,9 @@ fn read(body: &[u8]) -> Result<(String, Map<String, Value>), String> {
     let query = object.text("query");
     object.member("variables", "map[string]interface {}").map_err(text)?;
     let query = object.finish(query).map_err(text)?;
+    if query.len() > crate::limits::LONG_TEXT_BYTES_MAX {
+        return Err(format!("query may have {} bytes", crate::limits::LONG_TEXT_BYTES_MAX));
+    }
     #[derive(serde::Deserialize, Default)]
     #[serde(default)]
     struct Body {

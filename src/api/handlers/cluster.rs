@@ -6,6 +6,7 @@ use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::master;
+use crate::master::adoption::has_called;
 use crate::master::leadership::Leadership;
 use crate::view::cluster::{
     About, ClusterInfo, ClusterStatInfo, ClusterView, UpgradeCompatibleSettings,
@@ -81,6 +82,7 @@ pub const ROUTES: &[Route] = &[
 /// `/admin/getIp`: answered by every master.
 pub async fn get_ip(ctx: Ctx) -> Result<Reply, Fault> {
     let ip = ctx.real_ip();
+    has_called(&ctx.master, &ctx.asker.addr);
     Ok(Reply::ok(&look(&ctx, |cluster| ClusterInfo::of(cluster, &ctx.master.config, ip))))
 }
 
@@ -126,9 +128,10 @@ pub async fn upgrade_compatible_settings(ctx: Ctx) -> Result<Reply, Fault> {
     Ok(Reply::ok(&look(&ctx, UpgradeCompatibleSettings::of)))
 }
 
-/// `/admin/cluster/getAllDataNodes`.
+/// `/admin/cluster/getAllDataNodes`: every data node asks it every 10 s.
 pub async fn all_data_nodes(ctx: Ctx) -> Result<Reply, Fault> {
-    kept(&ctx, || Ok(Reply::ok(&look(&ctx, NodeView::data_nodes))))
+    has_called(&ctx.master, &ctx.asker.addr);
+    kept(&ctx, || Ok(Reply::ok(&look(&ctx, NodeView::data_nodes_with_certain_ids))))
 }
 
 /// `/admin/cluster/getAllMetaNodes`.

@@ -86,6 +86,7 @@ pub const ROUTES: &[Route] = &[
             may("plan", Bool),
         ])
         .awaited()
+        .strict()
         .to(&decommission),
     open("/dataNode/queryDecommissionProgress", GET_POST, Leader, Read, Reader, "its progress")
         .reads(&[must("addr", Text)])
@@ -103,6 +104,7 @@ pub const ROUTES: &[Route] = &[
             may("plan", Bool),
         ])
         .awaited()
+        .strict()
         .to(&migrate),
     route("/dataNode/pauseDecommission", GET_POST, Leader, Change, Operator, "pause")
         .ticket(0xd0400, "master:canceldecommissiondatannode")

@@ -88,6 +88,7 @@ pub const ROUTES: &[Route] = &[
         may("decommissionType", I32),
         may("plan", Bool),
     ])
+    .strict()
     .to(&decommission),
     open("/dataPartition/diagnose", GET_POST, Leader, Read, Reader, "data partitions in trouble")
         .limiter("admindiagnosedatapartition")
@@ -217,7 +218,11 @@ pub async fn get(ctx: Ctx) -> Result<Reply, Fault> {
     kept(&ctx, || {
         let p = ctx.form()?;
         let id = p.value::<u64>("id")?;
-        let partition = known(&ctx, id)?;
+        let partition = known(&ctx, id).inspect_err(|_| {
+            if p.has("name") {
+                master::adoption::has_asked_for(&ctx.master, PartitionId(id));
+            }
+        })?;
         if p.optional("name").is_some_and(|name| name != *partition.vol_name) {
             return Err(fault::DATA_PARTITION_NOT_EXISTS.more(format!(
                 "partition {id} belongs to another volume: {}",

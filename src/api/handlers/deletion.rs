@@ -54,7 +54,7 @@ fn of_volume(ctx: &Ctx, name: &str) -> Result<DeletionView, Fault> {
     let partitions = state.data_partitions_of_volume(record.id).count();
     let target =
         format!("/vol/delete?name={}&authKey={}", encoded(name), volume::auth_key(&record.owner));
-    let is_direct = ctx.master.config.enable_direct_delete_volume;
+    let is_direct = ctx.master.deletes_at_once();
     let hours = state.settings.deletion_delay_hours();
     Ok(DeletionView {
         what: format!("volume {name} of {}", record.owner),

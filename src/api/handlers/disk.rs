@@ -95,6 +95,7 @@ pub const ROUTES: &[Route] = &[
             may("weight", I64),
             may("plan", Bool),
         ])
+        .strict()
         .to(&decommission),
     route("/disk/recommission", GET_POST, Leader, Change, Operator, "take a disk back")
         .ticket(0xd0a00, "master:recommissiondisk")

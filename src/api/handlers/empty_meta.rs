@@ -23,6 +23,7 @@ pub const ROUTES: &[Route] = &[
         "freeze empty meta partitions",
     )
     .reads(&[must("name", Text), may("count", U32)])
+    .strict()
     .to(&freeze),
     open("/metaPartition/cleanEmpty", GET_POST, Leader, Change, Operator, "clean frozen ones")
         .reads(&[must("name", Text)])

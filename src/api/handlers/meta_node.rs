@@ -41,6 +41,7 @@ pub const ROUTES: &[Route] = &[
         .limiter("decommissionmetanode")
         .reads(&[must("addr", Text), may("count", I32), may("plan", Bool)])
         .awaited()
+        .strict()
         .to(&decommission),
     route("/metaNode/migrate", GET_POST, Leader, Change, Operator, "migrate a meta node")
         .ticket(0xc0300, "master:migratemetanode")
@@ -52,6 +53,7 @@ pub const ROUTES: &[Route] = &[
             may("plan", Bool),
         ])
         .awaited()
+        .strict()
         .to(&migrate),
     open(
         "/metaNode/migratePartition",
@@ -111,13 +113,18 @@ pub async fn get(ctx: Ctx) -> Result<Reply, Fault> {
     })
 }
 
-/// `/metaNode/setMpCntLimit`: in memory only, because the record has no place for it; 0 means the
-/// cluster's limit.
+/// `/metaNode/setMpCntLimit`: 0 means the cluster's limit. v3.5.3 forgets it with its leader.
 pub async fn set_partition_limit(ctx: Ctx) -> Result<Reply, Fault> {
     let p = ctx.form()?;
     let addr = ctx.addr(&p).await?;
     known(&ctx.master.state(), &addr)?;
     let limit = parse::<u64>("maxMpCntLimit", p.get("maxMpCntLimit"))?;
+    let stored = ctx.master.commit(ctx.route.path, |_, txn| {
+        let node = txn.meta_node_by_addr(&addr).ok_or(fault::META_NODE_NOT_EXISTS)?;
+        txn.put(MetaNode { partition_limit: limit, ..MetaNode::clone(&node) });
+        Ok(())
+    });
+    stored.await?;
     ctx.master.live().reports.meta_node_mut(&addr).partition_limit = limit;
     Ok(Reply::text(format!("set MpCntLimit to {limit} successfully")))
 }

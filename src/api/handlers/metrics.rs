@@ -31,6 +31,13 @@ pub async fn page(ctx: Ctx) -> Result<Reply, Fault> {
     for (route, caller, count) in ctx.service.guard.all() {
         page.counter("unentitled_requests", &[("route", route), ("caller", &caller)], count as f64);
     }
+    let own = master.safeguards();
+    if let Some(backups) = own.backups {
+        page.gauge("last_backup_timestamp_seconds", &[], backups.last.unwrap_or_default() as f64);
+    }
+    if let Some(ends) = own.certificate_ends {
+        page.gauge("certificate_end_timestamp_seconds", &[], ends as f64);
+    }
     page.gauge("start_time", &[], (ctx.service.started.secs() * 1_000) as f64);
     page.counter(
         "version",

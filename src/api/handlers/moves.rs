@@ -5,6 +5,7 @@ use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::master;
+use crate::master::moves::abandon::abandon;
 use crate::model::{Move, PartitionKind};
 use crate::view::moves::MoveView;
 use crate::wire::reply::Fault;
@@ -15,7 +16,7 @@ pub const ROUTES: &[Route] = &[
         .reads(&[may("history", Bool), may("number", U64), may("id", U64), may("count", U64)])
         .to(&list),
     open("/moves/cancel", GET_POST, Leader, Change, Operator, "end a move")
-        .reads(&[must("number", U64)])
+        .reads(&[must("number", U64), may("force", Bool)])
         .to(&cancel),
 ];
 
@@ -58,22 +59,29 @@ pub async fn list(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// Cancels a move. One that has begun is rolled back, or finished if its source is gone already.
+/// With `force=true` it ends at once, also where its raft group does not answer.
 pub async fn cancel(ctx: Ctx) -> Result<Reply, Fault> {
     let p = ctx.form()?;
-    let number = p.value::<u64>("number")?;
+    let (number, force) = (p.value::<u64>("number")?, p.bool_val_or("force", false)?);
     let state = ctx.master.state();
     let found: Option<&Arc<Move>> = state.moves.values().find(|mv| mv.number == number);
     let mv =
         found.ok_or_else(|| Fault::param(format!("no move under way has the number {number}")))?;
-    master::moves::decommission::cancel_moves_of(
-        &ctx.master,
-        ctx.route.path,
-        &[(mv.kind, mv.partition)],
-    )
-    .await?;
+    let (master, actor, key) = (&ctx.master, ctx.route.path, (mv.kind, mv.partition));
+    match force {
+        true => abandon(master, actor, mv).await?,
+        false => master::moves::decommission::cancel_moves_of(master, actor, &[key]).await?,
+    }
+    let rest = match master.state().moves.get(&key).is_some_and(|now| now.number == number) {
+        true => ", and has not ended yet: it is being rolled back, or completed if its old replica is gone. If that cannot be done, force=true ends it",
+        false => "",
+    };
     let kind = match mv.kind {
         PartitionKind::Data => "data",
         PartitionKind::Meta => "meta",
     };
-    Ok(Reply::text(format!("move {number} of {kind} partition {} is cancelled", mv.partition)))
+    Ok(Reply::text(format!(
+        "move {number} of {kind} partition {} is cancelled{rest}",
+        mv.partition
+    )))
 }

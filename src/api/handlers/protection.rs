@@ -4,12 +4,13 @@ use crate::api::params::Params;
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
-use crate::go::duration;
 use crate::ids::Index;
 use crate::master::rights::{self, Grant};
-use crate::model::{Key, Mode, Proof, Right, Role};
+use crate::model::{GroupVersion, Key, Mode, Proof, Right, Role};
 use crate::state::{State, Txn};
-use crate::view::protection::{AskerView, AuditView, ProtectionView, RightView, UnentitledView};
+use crate::view::protection::{
+    AskerView, AuditView, LackingView, ProtectionView, RightView, UnentitledView,
+};
 use crate::wire::reply::{quoted, Fault};
 
 pub const ROUTES: &[Route] = &[
@@ -58,6 +59,7 @@ pub const ROUTES: &[Route] = &[
     .reads(SHOWN)
     .reads(&[must("role", Text), may("volume", Text), may("days", U64), FORMAT])
     .own_ticket("master:rightgrant")
+    .strict()
     .to(&grant),
     route("/right/revoke", GET_POST, Leader, Change, Admin, "take a role back")
         .reads(SHOWN)
@@ -102,6 +104,7 @@ pub async fn whoami(ctx: Ctx) -> Result<Reply, Fault> {
         address: ctx.asker.addr.clone(),
         name: ctx.asker.name.clone(),
         roles: ctx.asker.roles(&ctx.master.state()),
+        has_invalid_token: ctx.asker.has_void_token,
     };
     ctx.answer(&view, view.text())
 }
@@ -116,6 +119,7 @@ pub async fn protection(ctx: Ctx) -> Result<Reply, Fault> {
         unentitled: unentitled
             .map(|(route, caller, count)| UnentitledView { route, caller, count })
             .collect(),
+        lacking: ctx.service.guard.lacking(&state, ctx.master.env.now()),
     };
     ctx.answer(&view, view.text())
 }
@@ -152,7 +156,15 @@ pub async fn protect(ctx: Ctx) -> Result<Reply, Fault> {
         silences_no_node(&ctx, &state)?;
     }
     rights::protect(&ctx.master, ctx.route.path, mode).await?;
-    let said = format!("the mode is {} now", mode.text());
+    let mut said = format!("the mode is {} now", mode.text());
+    let lacking = ctx.service.guard.lacking(&state, ctx.master.env.now());
+    if mode == Mode::Enforce && !lacking.is_empty() {
+        said += "\nwarning: these callers are refused from now on:\n";
+        said += lacking.iter().map(LackingView::lines).collect::<String>().trim_end();
+    }
+    if mode == Mode::Enforce && state.group_version() < GroupVersion::PROVEN_MASTERS {
+        said += "\nwarning: the raft port stays open to all until every master is upgraded: see cfs-master ctl health";
+    }
     ctx.answer(&said, format!("{said}\n"))
 }
 
@@ -183,9 +195,13 @@ pub async fn grant(ctx: Ctx) -> Result<Reply, Fault> {
     };
     let volume = p.optional("volume").unwrap_or_default().to_owned();
     let grant = Grant { proof, name: name.to_owned(), role, volume, until };
+    let before = ctx.master.state().rights.get(&(proof, name.to_owned())).cloned();
+    let before = before.filter(|it| (it.role(), &it.volume) != (role, &grant.volume));
+    let replaced =
+        before.map(|it| format!(", in place of {} {}", it.role, it.volume)).unwrap_or_default();
     let said = match rights::grant(&ctx.master, ctx.route.path, &grant).await? {
         Some(token) => token,
-        None => format!("{} {name} has the role {text} now", proof.text()),
+        None => format!("{} {name} has the role {text} now{}", proof.text(), replaced.trim_end()),
     };
     ctx.answer(&said, format!("{said}\n"))
 }
@@ -209,16 +225,7 @@ pub async fn revoke(ctx: Ctx) -> Result<Reply, Fault> {
 /// `/audit`: since a time ago, such as `24h`, of one caller, of one volume; the last `count`.
 pub async fn audited(ctx: Ctx) -> Result<Reply, Fault> {
     let p = ctx.form()?;
-    let since = match p.optional("since") {
-        None => 0,
-        Some(text) => {
-            let nanos = duration::parse(text).filter(|nanos| *nanos > 0);
-            let nanos = nanos.ok_or_else(|| {
-                Fault::param(format!("since must be a time such as 24h, found {}", quoted(text)))
-            })?;
-            ctx.master.env.wall().secs() - nanos / 1_000_000_000
-        }
-    };
+    let since = p.secs("since")?.map_or(0, |ago| ctx.master.env.wall().secs().saturating_sub(ago));
     let (who, volume) = (p.optional("who"), p.optional("volume"));
     let state = ctx.master.state();
     let count = p.valid_or("count", u32::MAX)? as usize;

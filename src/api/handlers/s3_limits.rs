@@ -16,10 +16,12 @@ pub const ROUTES: &[Route] = &[
             "S3QosRequest",
             r#"{"api": "getobject", "uid": "user1", "type": "q", "quota": 100, "nodes": 3}"#,
         )
+        .members(&["api", "uid", "type", "quota", "nodes"])
         .to(&set),
     open("/s3/qos/get", GET_POST, Leader, Read, Reader, "read all").to(&get),
     open("/s3/qos/delete", DELETE_POST, Leader, Change, Operator, "delete one")
         .body("S3QosRequest", r#"{"api": "getobject", "uid": "user1", "type": "q"}"#)
+        .members(&["api", "uid", "type", "quota", "nodes"])
         .to(&delete),
 ];
 

@@ -10,7 +10,7 @@ use crate::go::number::parse_uint;
 use crate::ids::NodeSetId;
 use crate::master::settings::Selectors;
 use crate::model::topology::DEFAULT_ZONE;
-use crate::model::{DataNode, Key, MetaNode, NodeSet, ZoneDomain};
+use crate::model::{DataNode, Key, MediaType, MetaNode, NodeSet, Zone, ZoneDomain};
 use crate::plan::cluster::Cluster;
 use crate::plan::placement::Selectors as Chosen;
 use crate::state::State;
@@ -163,7 +163,7 @@ pub async fn zones(ctx: Ctx) -> Result<Reply, Fault> {
     Ok(Reply::ok(&zones))
 }
 
-/// `/zone/update`: a zone's status, in memory only as in v3.5.3, and its selectors.
+/// `/zone/update`: a zone's status and its selectors. v3.5.3 forgets the status with its leader.
 pub async fn update_zone(ctx: Ctx) -> Result<Reply, Fault> {
     let p = ctx.params();
     let name = p.required("name")?;
@@ -175,6 +175,12 @@ pub async fn update_zone(ctx: Ctx) -> Result<Reply, Fault> {
     ctx.master
         .commit(ctx.route.path, |state, txn| {
             selectors.apply_to_zone(state, txn, name);
+            let zone = txn
+                .zone(name)
+                .map_or_else(|| Zone::new(name, MediaType::UNSPECIFIED), |it| Zone::clone(&it));
+            if zone.closed == on {
+                txn.put(Zone { closed: !on, ..zone });
+            }
             Ok(())
         })
         .await?;

@@ -15,6 +15,7 @@ pub const ROUTES: &[Route] = &[
         .ticket(0xe0100, "master:usercreate")
         .limiter("usercreate")
         .body("UserCreateParam", r#"{"id": "user1", "type": 3, "description": "an application"}"#)
+        .members(&["id", "pwd", "ak", "sk", "type", "description"])
         .to(&create),
     route("/user/delete", GET_POST, Leader, Change, Admin, "delete a user")
         .ticket(0xe0200, "master:userdelete")
@@ -32,6 +33,7 @@ pub const ROUTES: &[Route] = &[
     .ticket(0xe0300, "master:userupdate")
     .limiter("userupdate")
     .body("UserUpdateParam", r#"{"user_id": "user1", "description": "another application"}"#)
+    .members(&["user_id", "access_key", "secret_key", "type", "password", "description"])
     .to(&update),
     route("/user/updatePolicy", GET_POST, Leader, Change, Admin, "grant permissions on a volume")
         .ticket(0xe0400, "master:userupdatepolicy")
@@ -41,12 +43,15 @@ pub const ROUTES: &[Route] = &[
             r#"{"user_id": "user1", "volume": "vol1", "policy": ["perm:builtin:ReadOnly"]}"#,
         )
         .volume_in_body("volume")
+        .strict()
+        .members(&["user_id", "volume", "policy"])
         .to(&update_policy),
     route("/user/removePolicy", GET_POST, Leader, Change, Admin, "revoke them")
         .ticket(0xe0500, "master:userremotepolicy")
         .limiter("userremovepolicy")
         .body("UserPermRemoveParam", r#"{"user_id": "user1", "volume": "vol1"}"#)
         .volume_in_body("volume")
+        .members(&["user_id", "volume"])
         .to(&remove_policy),
     route("/user/deleteVolPolicy", GET_POST, Leader, Change, Admin, "drop a volume from all users")
         .ticket(0xe0600, "master:userdeletevolpolicy")
@@ -76,6 +81,7 @@ pub const ROUTES: &[Route] = &[
             ),
         )
         .volume_in_body("volume")
+        .members(&["volume", "user_src", "user_dst", "force"])
         .to(&transfer_volume),
     open("/vol/users", GET, Leader, Read, Reader, "users of a volume")
         .limiter("usersofvol")

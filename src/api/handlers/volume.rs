@@ -48,7 +48,7 @@ pub const ROUTES: &[Route] = &[
     )
     .reads(&[must("name", Text), must("enable", Bool)])
     .to(&set_audit_log),
-    route("/admin/createVol", GET_POST, Leader, Change, Operator, "create a volume")
+    route("/admin/createVol", GET_POST, Leader, Change, Role::ObjectNode, "create a volume")
         .ticket(0x90100, "master:createvol")
         .limiter("admincreatevol")
         .waits_for_nodes()
@@ -100,6 +100,7 @@ pub const ROUTES: &[Route] = &[
             may("delete", Bool),
             may("forceDelVol", Bool),
         ])
+        .strict()
         .to(&delete),
     route("/vol/update", GET_POST, Leader, Change, Owner, "change volume attributes")
         .ticket(0x90300, "master:updatevol")
@@ -513,7 +514,7 @@ pub async fn delete(ctx: Ctx) -> Result<Reply, Fault> {
             "undelete vol: unforbid vol[{name}] successfully,from[{from}]"
         )));
     }
-    if ctx.master.config.enable_direct_delete_volume {
+    if ctx.master.deletes_at_once() {
         may_be_deleted(&ctx, &volume).await?;
         master::marking::mark_volume_deleted(&ctx.master, ctx.route.path, name, is_key)
             .await

@@ -6,6 +6,8 @@
 use super::super::StoreError;
 use rocksdb::{Options, WriteBatch, WriteOptions, DB};
 use std::collections::BTreeMap;
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 const BUFFER_BYTES_MIN: usize = 64 << 20;
@@ -29,6 +31,11 @@ pub fn write_portable(dir: &Path, pairs: BTreeMap<Vec<u8>, Vec<u8>>) -> Result<(
     options.set_error_if_exists(true);
     // A buffer that is full becomes a table.
     options.set_write_buffer_size(BUFFER_BYTES_MIN + 2 * bytes);
+    // The records have the secret keys of all users.
+    let private = fs::create_dir_all(dir)
+        .and_then(|()| fs::set_permissions(dir, fs::Permissions::from_mode(0o700)));
+    private
+        .map_err(|why| StoreError { path: dir.display().to_string(), reason: why.to_string() })?;
     let db = DB::open(&options, dir).map_err(failed)?;
     let mut batch = WriteBatch::default();
     for (key, value) in pairs {

@@ -1,9 +1,9 @@
 //! Certificates and keys in PEM files.
 #![allow(clippy::disallowed_types, reason = "the age of a file of the operating system")]
 
+use super::pem::{self, certificates};
 use parking_lot::Mutex;
 use rustls::crypto::{ring, CryptoProvider};
-use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::WebPkiClientVerifier;
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
@@ -20,7 +20,7 @@ pub struct TlsError {
     pub reason: String,
 }
 
-fn wrong<E: Display>(file: &Path) -> impl FnOnce(E) -> TlsError + '_ {
+pub(super) fn wrong<E: Display>(file: &Path) -> impl FnOnce(E) -> TlsError + '_ {
     move |why| TlsError { file: file.display().to_string(), reason: why.to_string() }
 }
 
@@ -36,7 +36,16 @@ pub struct Files {
 /// What the files hold, as it was when it was last right.
 pub struct Kept {
     files: Files,
-    held: Mutex<(Stamp, Arc<ServerConfig>, Arc<ClientConfig>)>,
+    /// The certificate is shown to other masters.
+    to_masters: bool,
+    held: Mutex<(Stamp, Loaded)>,
+}
+
+struct Loaded {
+    server: Arc<ServerConfig>,
+    client: Arc<ClientConfig>,
+    /// When the own chain or the last CA expires, unix seconds.
+    ends: Option<i64>,
 }
 
 /// When the files were changed.
@@ -49,9 +58,12 @@ impl Files {
         all.into_iter().flatten().map(changed).collect()
     }
 
-    fn load(&self) -> Result<(Arc<ServerConfig>, Arc<ClientConfig>), TlsError> {
+    fn load(&self, to_masters: bool) -> Result<Loaded, TlsError> {
         let own = (self.certificate.as_path(), self.key.as_path());
-        let (certificates, key) = identity(own)?;
+        let (certificates, key) = identity(own, to_masters)?;
+        let trusted = self.ca.as_deref().map(pem::certificates).transpose()?.unwrap_or_default();
+        let last_ca = trusted.iter().filter_map(pem::end_of).max();
+        let ends = certificates.iter().filter_map(pem::end_of).chain(last_ca).min();
         let server = ServerConfig::builder_with_provider(provider())
             .with_safe_default_protocol_versions()
             .map_err(wrong(own.0))?;
@@ -65,22 +77,27 @@ impl Files {
                 server.with_client_cert_verifier(verifier.map_err(wrong(ca))?)
             }
         };
-        let server = server.with_single_cert(certificates, key).map_err(wrong(own.1))?;
+        let server = server.with_single_cert(certificates, key).map_err(|why| {
+            wrong(own.1)(format!(
+                "the key does not belong to the first certificate in {} ({why})",
+                own.0.display()
+            ))
+        })?;
         let client = match &self.ca {
             Some(ca) => client(ca, Some(own))?,
             None => Arc::new(believer(own.0, RootCertStore::empty(), None)?),
         };
-        Ok((Arc::new(server), client))
+        Ok(Loaded { server: Arc::new(server), client, ends })
     }
 }
 
 impl Kept {
     /// # Errors
     /// A file cannot be read, or does not fit the others.
-    pub fn read(files: Files) -> Result<Self, TlsError> {
+    pub fn read(files: Files, to_masters: bool) -> Result<Self, TlsError> {
         let stamp = files.stamp();
-        let (server, client) = files.load()?;
-        Ok(Self { files, held: Mutex::new((stamp, server, client)) })
+        let held = Mutex::new((stamp, files.load(to_masters)?));
+        Ok(Self { files, to_masters, held })
     }
 
     /// Reads the files again if they have changed. What cannot be used changes nothing.
@@ -89,10 +106,10 @@ impl Kept {
         if self.held.lock().0 == stamp {
             return;
         }
-        match self.files.load() {
-            Ok((server, client)) => {
+        match self.files.load(self.to_masters) {
+            Ok(loaded) => {
                 tracing::info!(file = %self.files.certificate.display(), "the certificate has changed, and is used from now on");
-                *self.held.lock() = (stamp, server, client);
+                *self.held.lock() = (stamp, loaded);
             }
             Err(why) => {
                 tracing::error!(
@@ -104,11 +121,15 @@ impl Kept {
     }
 
     pub fn server(&self) -> Arc<ServerConfig> {
-        self.held.lock().1.clone()
+        self.held.lock().1.server.clone()
     }
 
     pub fn client(&self) -> Arc<ClientConfig> {
-        self.held.lock().2.clone()
+        self.held.lock().1.client.clone()
+    }
+
+    pub fn ends(&self) -> Option<i64> {
+        self.held.lock().1.ends
     }
 }
 
@@ -119,18 +140,10 @@ fn provider() -> Arc<CryptoProvider> {
 
 type Identity = (Vec<CertificateDer<'static>>, PrivateKeyDer<'static>);
 
-fn certificates(file: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
-    let all = CertificateDer::pem_file_iter(file).map_err(wrong(file))?;
-    let all: Vec<_> = all.collect::<Result<_, _>>().map_err(wrong(file))?;
-    match all.is_empty() {
-        true => Err(wrong(file)("expected a certificate as PEM, found none")),
-        false => Ok(all),
-    }
-}
-
-fn identity((certificate, key): (&Path, &Path)) -> Result<Identity, TlsError> {
+fn identity((certificate, key): (&Path, &Path), to_masters: bool) -> Result<Identity, TlsError> {
     let certificates = certificates(certificate)?;
-    Ok((certificates, PrivateKeyDer::from_pem_file(key).map_err(wrong(key))?))
+    pem::check_own(certificate, &certificates[0], to_masters)?;
+    Ok((certificates, pem::key(key, &provider())?))
 }
 
 fn roots(ca: &Path) -> Result<RootCertStore, TlsError> {
@@ -160,6 +173,6 @@ fn believer(
 
 /// For connections to servers that `ca` vouches for.
 pub fn client(ca: &Path, own: Option<(&Path, &Path)>) -> Result<Arc<ClientConfig>, TlsError> {
-    let shown = own.map(identity).transpose()?;
+    let shown = own.map(|own| identity(own, false)).transpose()?;
     believer(own.map_or(ca, |own| own.0), roots(ca)?, shown).map(Arc::new)
 }

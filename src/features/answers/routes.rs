@@ -1,16 +1,18 @@
 //! The routes of the answers. Each gives text, or JSON with `format=json` or a header `Accept` for
 //! JSON.
 
-use super::rules::{self, fsck, health, stops, why};
+mod stopping;
+
+pub use stopping::{ok_to_stop, prepare_restart};
+
+use super::rules::why::Answer;
+use super::rules::{self, fsck, health, why};
 use super::run;
-use super::views::{
-    voters_without, BlockedView, FsckView, HealthView, Overview, RestartView, StopView, ZoneView,
-};
+use super::views::{FsckView, HealthView, Overview, ZoneView};
 use crate::api::handlers::look;
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
-use crate::go::duration;
 use crate::ids::PartitionId;
 use crate::model::{Move, Quiet, QuietKind};
 use crate::state::State;
@@ -37,7 +39,7 @@ pub const ROUTES: &[Route] = &[
         Reader,
         "may these nodes or masters stop at the same time",
     )
-    .reads(&[must("addr", Text), FORMAT])
+    .reads(STOPPING)
     .to(&ok_to_stop),
     open("/why", GET, Leader, Read, Reader, "why something is as it is: name one thing")
         .reads(&[
@@ -68,7 +70,7 @@ pub const ROUTES: &[Route] = &[
         "move raft leaders off a storage node",
     )
     .waits_for_nodes()
-    .reads(&[must("addr", Text), FORMAT])
+    .reads(STOPPING)
     .own_ticket("master:preparerestart")
     .to(&prepare_restart),
     open(
@@ -91,6 +93,9 @@ pub const ROUTES: &[Route] = &[
     open("/", GET, Any, Read, Anyone, "a page that shows the cluster in a browser").to(&page),
 ];
 
+/// With `keepWritable` the answer is no where a volume would be left without a writable partition.
+const STOPPING: &[Input] = &[must("addr", Text), may("keepWritable", Bool), FORMAT];
+
 /// How long, why, and whether it is over.
 const QUIET: &[Input] = &[may("for", Text), may("reason", Text), may("end", Bool), FORMAT];
 
@@ -105,58 +110,9 @@ pub async fn health(ctx: Ctx) -> Result<Reply, Fault> {
     ctx.answer(&view, view.text())
 }
 
-/// `/okToStop`: of several addresses, separated by commas, all at the same time.
-pub async fn ok_to_stop(ctx: Ctx) -> Result<Reply, Fault> {
-    let addrs = ctx.addrs(&ctx.form()?).await?;
-    let view = may_stop(&ctx, &addrs)?;
-    ctx.answer(&view, view.text())
-}
-
 /// A storage node has this address.
 fn is_node(state: &State, addr: &str) -> bool {
     state.data_node_by_addr(addr).is_some() || state.meta_node_by_addr(addr).is_some()
-}
-
-fn may_stop(ctx: &Ctx, addrs: &[String]) -> Result<StopView, Fault> {
-    let (moment, masters) = (ctx.master.moment(), ctx.master.members());
-    let state = &moment.state;
-    let is_master = |addr: &&str| masters.iter().any(|master| master.addr == **addr);
-    let stopping: Vec<&str> = addrs.iter().map(String::as_str).collect();
-    if let Some(unknown) = stopping.iter().find(|addr| !is_master(addr) && !is_node(state, addr)) {
-        return Err(Fault::param(format!("no storage node or master has the address {unknown:?}"))
-            .more("addresses have the form HOST:PORT"));
-    }
-    let (left, voters) = voters_without(&masters, &stopping);
-    let masters_blocked = stopping.iter().any(is_master) && left < voters / 2 + 1;
-    let reports = ctx.master.reports();
-    let cluster = moment.view(&reports);
-    let (partitions, blocked) = stops::blocked(&cluster, &stopping);
-    let ok = blocked.is_empty() && !masters_blocked;
-    let could_alone = |addr: &&&str| stops::blocked(&cluster, &[**addr]).1.is_empty();
-    let alone = match ok || stopping.len() == 1 || masters_blocked {
-        true => Vec::new(),
-        false => stopping.iter().filter(could_alone).map(|addr| (*addr).to_owned()).collect(),
-    };
-    Ok(StopView {
-        ok,
-        partitions,
-        blocked: blocked.into_iter().map(|one| BlockedView::of(&cluster, one)).collect(),
-        masters_blocked,
-        alone,
-        others: if ok { stops::others(&cluster, &stopping) } else { Vec::new() },
-    })
-}
-
-/// `/prepareRestart`: moves raft leaders off a node, and says whether it may restart.
-pub async fn prepare_restart(ctx: Ctx) -> Result<Reply, Fault> {
-    let addr = [ctx.addr(&ctx.form()?).await?];
-    if !is_node(&ctx.master.state(), &addr[0]) {
-        return Err(Fault::param(format!("no storage node has the address {:?}", addr[0])));
-    }
-    let (led, leads) = run::relieve_of_leaders(&ctx.master, &addr[0]).await;
-    let stop = may_stop(&ctx, &addr)?;
-    let view = RestartView { ok: stop.ok && leads == 0, led, leads, stop };
-    ctx.answer(&view, view.text())
 }
 
 /// `/maintenance`.
@@ -191,18 +147,10 @@ pub async fn mute(ctx: Ctx) -> Result<Reply, Fault> {
 
 async fn be_quiet(ctx: &Ctx, kind: QuietKind, name: String) -> Result<Reply, Fault> {
     let p = ctx.form()?;
-    let secs = match (p.bool_val_or("end", false)?, p.optional("for")) {
-        (true, _) => 0,
-        (_, None) => QUIET_SECS,
-        (_, Some(text)) => {
-            let secs = duration::parse(text).map(|nanos| nanos / 1_000_000_000);
-            secs.filter(|secs| (1..=QUIET_SECS_MAX).contains(secs)).ok_or_else(|| {
-                Fault::param(format!(
-                    "for must be a time such as 40m, 720h at most, found {text:?}"
-                ))
-            })?
-        }
-    };
+    let secs = if p.bool_val_or("end", false)? { 0 } else { p.secs("for")?.unwrap_or(QUIET_SECS) };
+    if secs > QUIET_SECS_MAX {
+        return Err(Fault::param(format!("for must be 30 days at most, found {:?}", p.get("for"))));
+    }
     let reason = p.optional("reason").unwrap_or_default().to_owned();
     let said = match (secs, kind) {
         (0, _) => format!("{name} counts again"),
@@ -263,7 +211,7 @@ pub async fn why(ctx: Ctx) -> Result<Reply, Fault> {
     };
     let number = if matches!(key, "volume" | "node") { 0 } else { p.value::<u64>(key)? };
     let addr = if key == "node" { ctx.resolved(p.get(key)).await } else { String::new() };
-    let moment = ctx.master.moment();
+    let (moment, masters) = (ctx.master.moment(), ctx.master.members());
     let answer = {
         let live = ctx.master.live();
         let (cluster, state) = (moment.view(&live.reports), &moment.state);
@@ -278,14 +226,18 @@ pub async fn why(ctx: Ctx) -> Result<Reply, Fault> {
                 .meta_partitions
                 .get(&PartitionId(number))
                 .map(|mp| why::meta_partition(&cluster, mp, &waits)),
-            "volume" => {
-                state.volume_by_name(p.get(key)).map(|volume| why::volume(&cluster, volume))
-            }
-            "node" => {
-                state.data_node_by_addr(&addr).map(|node| why::data_node(&cluster, node)).or_else(
-                    || state.meta_node_by_addr(&addr).map(|node| why::meta_node(&cluster, node)),
-                )
-            }
+            "volume" => state.volume_by_name(p.get(key)).map(|volume| {
+                let misplaced = live.features.misplaced.get(&volume.id);
+                why::volume(&cluster, volume).with_misplaced(misplaced.map_or(&[], Vec::as_slice))
+            }),
+            "node" => state
+                .data_node_by_addr(&addr)
+                .map(|node| why::data_node(&cluster, node))
+                .or_else(|| {
+                    state.meta_node_by_addr(&addr).map(|node| why::meta_node(&cluster, node))
+                })
+                .or_else(|| why::other_node(&cluster, &addr, &live.features.outages(&cluster)))
+                .or_else(|| masters.iter().find(|it| it.addr == addr).map(Answer::of_master)),
             _ => why::move_numbered(&cluster, number).map(|mv| why::a_move(&cluster, mv, &waits)),
         }
     };

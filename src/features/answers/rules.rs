@@ -5,6 +5,7 @@ pub mod health;
 pub mod leaders;
 pub mod stops;
 pub mod why;
+pub mod zones;
 
 /// A time span in its largest unit.
 pub fn age(secs: u64) -> String {

@@ -1,18 +1,25 @@
 //! Watches the health of the cluster, and prepares a node for its restart.
 
-use super::rules::health::{self, Health, Masters};
+use super::rules::health::{self, Health, Known, Masters};
 use super::rules::leaders::led_by;
+use super::rules::stops;
+use super::rules::zones::Zones;
 use crate::limits;
+use crate::master::fresh::report_now;
 use crate::master::heartbeat::send_heartbeat_now;
 use crate::master::leaders::ask_to_lead;
 use crate::master::Master;
 use crate::model::{PartitionKind, Quiet};
+use crate::mutants::mutant;
+use crate::plan::liveness::Liveness;
+use crate::plan::reports::NodeKey;
 use crate::wire::reply::Fault;
 use futures::stream::{self, StreamExt};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// Clients wait no longer for a reply.
-const WITHIN: Duration = Duration::from_secs(20);
+/// With the checks before and after, clients wait no longer for a reply.
+const WITHIN: Duration = Duration::from_secs(14);
 const AT_A_TIME: usize = 16;
 /// A node has reported its leaders again by then.
 const LOOKS_AGAIN_AFTER: Duration = Duration::from_secs(2);
@@ -27,9 +34,66 @@ pub fn health(master: &Master) -> Health {
     let clocks = master.members().into_iter().filter_map(|it| Some((it.addr, it.clock_ahead?)));
     let old = master.live().old_masters.clone();
     let others = Masters { silent: master.silent_masters(), clocks: clocks.collect(), old };
-    let mut health = health::of(&moment.view(&reports), &found, &others);
+    let (cluster, own) = (moment.view(&reports), (master.own_addr(), master.safeguards()));
+    let known = {
+        let live = master.live();
+        Known {
+            safeguards: live.safeguards.clone().into_iter().chain([own]).collect(),
+            outages: live.features.outages(&cluster),
+            misplaced: live.features.misplaced.clone(),
+            had_unrecorded: live.survey.is_some_and(|(had, _)| had),
+        }
+    };
+    let mut health = health::with(&cluster, &found, &others, &known);
     master.live().features.onsets.date(&mut health.problems, moment.now);
     health
+}
+
+/// Finds the partitions of changed volumes that break their zones.
+pub async fn check_zones(master: &Master) {
+    let (moment, reports) = (master.moment(), master.reports());
+    if moment.state.zone_names().nth(1).is_none() && master.live().features.misplaced.is_empty() {
+        return;
+    }
+    let due = {
+        let live = &mut *master.live();
+        live.features.misplaced.retain(|id, _| moment.state.volumes.contains_key(id));
+        live.features.zones_checked.due(&moment, &live.changed)
+    };
+    let cluster = moment.view(&reports);
+    let zones = Zones::of(&cluster);
+    for volume in due.iter().filter_map(|id| moment.state.volumes.get(id)) {
+        match zones.misplaced(&cluster, volume) {
+            none if none.is_empty() => drop(master.live().features.misplaced.remove(&volume.id)),
+            some => drop(master.live().features.misplaced.insert(volume.id, some)),
+        }
+        master.env.give_way().await;
+    }
+}
+
+/// Asks the nodes for a report whose word it takes to let these stop, and those that are restarting.
+/// Returns the ones that were up until now and do not answer, and why.
+pub async fn hear_witnesses(master: &Master, stopping: &[&str]) -> BTreeMap<NodeKey, String> {
+    /// A second round asks the hosts of another writable partition.
+    const ROUNDS: usize = 2;
+    let (mut asked, mut failed) = (BTreeSet::new(), BTreeMap::<NodeKey, String>::new());
+    for _ in (0..ROUNDS).filter(|_| !mutant!("a node may stop by old reports")) {
+        let (moment, reports) = (master.moment(), master.reports());
+        let cluster = moment.view(&reports);
+        let gone: Vec<&str> =
+            stopping.iter().copied().chain(failed.keys().map(|(_, addr)| addr.as_str())).collect();
+        let mut nodes = stops::witnesses(&cluster, stopping, &gone);
+        let restarting = master.live().features.relieved.restarting(&cluster);
+        let is_prepared = |node: &NodeKey| master.live().features.relieved.is_prepared(&node.1);
+        nodes.extend(restarting.into_iter().filter(is_prepared));
+        // One that counts as down needs no proof, and would cost a time-out.
+        nodes.retain(|node| {
+            reports.liveness(node.0, &node.1, cluster.now) != Liveness::Inactive
+                && asked.insert(node.clone())
+        });
+        failed.extend(report_now(master, nodes).await);
+    }
+    failed
 }
 
 /// Asks other replicas to lead what this node leads, until it leads nothing or time is up. Returns
@@ -52,6 +116,10 @@ pub async fn relieve_of_leaders(master: &Master, addr: &str) -> (usize, usize) {
         send_heartbeat_now(master, PartitionKind::Data, addr);
         send_heartbeat_now(master, PartitionKind::Meta, addr);
         master.env.sleep(LOOKS_AGAIN_AFTER).await;
+        // Until the new leaders have reported, clients are told that these partitions are read-only.
+        let heirs: BTreeSet<_> =
+            left.iter().filter_map(|one| Some((one.kind, one.to.as_ref()?))).collect();
+        heirs.into_iter().for_each(|(kind, heir)| send_heartbeat_now(master, kind, heir));
         left = led();
     }
     (before, left.len())

@@ -10,6 +10,7 @@ use crate::plan::cluster::Cluster;
 use crate::plan::liveness::Liveness;
 use crate::plan::margin::{Margin, Margins};
 use crate::view::masters::MasterView;
+use crate::wire::reply::printable;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
@@ -48,6 +49,8 @@ pub struct HealthView {
     data_nodes: MayFail,
     meta_nodes: MayFail,
     zones: MayFail,
+    /// The volumes that keep these numbers low.
+    limits: Vec<String>,
     problems: Vec<Problem>,
     quiet: Vec<QuietView>,
 }
@@ -68,7 +71,7 @@ impl HealthView {
             working: margin.working.min(all),
             whole: margin.whole.min(all),
         };
-        let Health { problems, quiet, data, meta } = health;
+        let Health { problems, quiet, data, meta, limits } = health;
         let Margins { zones, .. } = data.min(meta);
         let lives = |(kind, addr, _): &(PartitionKind, &str, &str)| {
             cluster.reports.liveness(*kind, addr, cluster.now) != Liveness::Inactive
@@ -92,6 +95,7 @@ impl HealthView {
             data_nodes: within(data.nodes, count(PartitionKind::Data)),
             meta_nodes: within(meta.nodes, count(PartitionKind::Meta)),
             zones: within(zones, alive_zones.len()),
+            limits,
             problems,
             quiet: quiet
                 .into_iter()
@@ -117,6 +121,7 @@ impl HealthView {
             line(|fail| fail.working),
             line(|fail| fail.whole),
         );
+        self.limits.iter().for_each(|limit| _ = writeln!(text, "  {limit}"));
         let _ = writeln!(text, "version of the group of masters: {}", self.group_version);
         for QuietView { what, left_secs, reason } in &self.quiet {
             let reason = if reason.is_empty() { String::new() } else { format!(": {reason}") };
@@ -170,20 +175,36 @@ pub struct StopView {
     pub blocked: Vec<BlockedView>,
     /// The masters would lack a majority.
     pub masters_blocked: bool,
+    /// The records lack partitions that the nodes may be needed for.
+    pub unadopted: bool,
     /// Of the nodes in question, those that could stop alone.
     pub alone: Vec<String>,
     /// Nodes that could stop together with these.
     pub others: Vec<String>,
+    /// Volumes that would be left without a writable data partition.
+    pub unwritable: Vec<String>,
+    /// Nodes that have just stopped, or have not loaded their partitions since their start.
+    pub starting: Vec<String>,
 }
 
 impl StopView {
     pub fn text(&self) -> String {
         let mut text = if self.ok && self.partitions == 0 {
             "yes: no partition has a replica there\n".to_owned()
+        } else if self.ok && !self.unwritable.is_empty() {
+            format!(
+                "yes, but appends stop: {} partitions keep a majority of their replicas\n",
+                self.partitions
+            )
         } else if self.ok {
             format!("yes: {} partitions keep a majority of their replicas\n", self.partitions)
         } else if self.masters_blocked {
             "no: the masters would lack a majority\n".to_owned()
+        } else if self.unadopted {
+            "no: the nodes may hold partitions that the records lack. See cfs-master ctl adopt\n"
+                .to_owned()
+        } else if self.blocked.is_empty() {
+            "no: appends would stop\n".to_owned()
         } else {
             let (blocked, all) = (self.blocked.len(), self.partitions);
             format!("no: {blocked} of {all} partitions would lack a majority of their replicas\n")
@@ -199,6 +220,15 @@ impl StopView {
         if self.blocked.len() > NAMED_MAX {
             let _ = writeln!(text, "  and {} more", self.blocked.len() - NAMED_MAX);
         }
+        if !self.unwritable.is_empty() {
+            let more = if self.unwritable.len() > NAMED_MAX { ", …" } else { "" };
+            let names = self.unwritable[..self.unwritable.len().min(NAMED_MAX)].join(", ");
+            let _ = writeln!(text, "volumes left without a writable partition: {names}{more}");
+        }
+        self.starting
+            .iter()
+            .take(NAMED_MAX)
+            .for_each(|node| _ = writeln!(text, "not ready: {node}"));
         if !self.alone.is_empty() {
             let _ = writeln!(text, "could stop alone: {}", self.alone.join(", "));
         }
@@ -227,7 +257,7 @@ impl RestartView {
         let ready = match (self.ok, self.stop.ok) {
             (true, _) => "yes: it may restart",
             (_, true) => "no: some raft leaders have not left yet, ask again",
-            _ => "no: it may not stop",
+            _ => return format!("no: it may not stop\n{}", self.stop.text()),
         };
         format!(
             "{ready}\nraft leaders: {} before, {} now\n{}",
@@ -282,7 +312,7 @@ impl FsckView {
         }
         let mut text = format!("{mismatches} things do not agree in {partitions} partitions\n");
         for MismatchView { kind, partition_id, what } in found {
-            let _ = writeln!(text, "  {kind} {partition_id} {what}");
+            let _ = writeln!(text, "  {kind} {partition_id} {}", printable(what));
         }
         if found.len() < *mismatches {
             let _ = writeln!(text, "  and {} more", mismatches - found.len());
@@ -355,9 +385,27 @@ impl ZoneView {
 }
 
 impl Answer {
+    /// About a master.
+    pub fn of_master(master: &MasterView) -> Self {
+        let state = match (master.leads, master.active, master.votes) {
+            (true, ..) => "is the leader",
+            (_, false, _) => "does not answer the leader",
+            (.., true) => "follows the leader",
+            _ => "is catching up, and does not vote yet",
+        };
+        let behind =
+            (master.behind > 0).then(|| format!("it is {} log entries behind", master.behind));
+        let clock = master.clock_ahead.map(|secs| format!("its clock differs by {secs:+} s"));
+        Self {
+            about: format!("master {}", master.addr),
+            state: state.into(),
+            because: behind.into_iter().chain(clock).collect(),
+        }
+    }
+
     pub fn text(&self) -> String {
-        let mut text = format!("{}: {}\n", self.about, self.state);
-        self.because.iter().for_each(|why| text += &format!("  {why}\n"));
+        let mut text = format!("{}: {}\n", printable(&self.about), printable(&self.state));
+        self.because.iter().for_each(|why| text += &format!("  {}\n", printable(why)));
         text
     }
 }

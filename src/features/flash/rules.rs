@@ -121,6 +121,18 @@ impl Fleet {
             && self.groups.get(&group.id).is_some_and(|watch| watch.lost_since.is_some())
     }
 
+    /// The enabled nodes that do not report, and the active groups in which no node serves.
+    pub fn outages(&self, state: &State, now: Duration) -> (Vec<String>, Vec<u64>) {
+        if now.saturating_sub(self.began) <= limits::NODE_TIMEOUT {
+            return Default::default();
+        }
+        let silent =
+            state.flash_nodes.values().filter(|it| it.is_enable && !self.is_active(&it.addr, now));
+        let unserved =
+            active_groups(state).filter(|it| self.serving(state, it.id, now).next().is_none());
+        (silent.map(|it| it.addr.clone()).collect(), unserved.map(|it| it.id).collect())
+    }
+
     /// The node is active and enabled.
     pub fn serves(&self, node: &FlashNode, now: Duration) -> bool {
         node.is_enable && self.is_active(&node.addr, now)

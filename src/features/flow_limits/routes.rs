@@ -29,6 +29,7 @@ pub const ROUTES: &[Route] = &[
                 r#""3": {"Used": 60000000, "Need": 9000000}, "4": {}}}"#
             ),
         )
+        .members(&["ID", "FactorMap", "Host", "Status", "Version"])
         .to(&upload),
     open("/qos/getStatus", GET, Leader, Read, Reader, "QoS state of a volume")
         .limiter("qosgetstatus")
@@ -163,14 +164,14 @@ pub async fn update(ctx: Ctx) -> Result<Reply, Fault> {
     Ok(Reply::text("success"))
 }
 
-/// `/qos/updateClientParam`: in memory only, as in v3.5.3. A missing value becomes 0.
+/// `/qos/updateClientParam`: in memory only, as in v3.5.3. A missing value stays.
 pub async fn update_client_param(ctx: Ctx) -> Result<Reply, Fault> {
     let p = ctx.params();
     let record = volume::named(&ctx, p.name().map_err(Fault::into_internal)?)?;
     let number = |key: &str, what: &str| match p.optional(key) {
-        None => Ok(0),
+        None => Ok(None),
         Some(text) => match parse_uint(text, 32) {
-            Ok(n) if n > 0 => Ok(n as u32),
+            Ok(n) if n > 0 => Ok(Some(n as u32)),
             _ => Err(Fault::internal(format!("wrong param of {what}"))
                 .more(format!("{key} must be a whole number above 0"))),
         },
@@ -178,7 +179,8 @@ pub async fn update_client_param(ctx: Ctx) -> Result<Reply, Fault> {
     let period = number("reqPeriod", "peroid")?;
     let trigger = number("triggerCnt", "triggerCnt")?;
     run::with_limits(&ctx.master, &record, |limits| {
-        (limits.req_period, limits.hit_trigger_cnt) = (period, trigger)
+        limits.req_period = period.unwrap_or(limits.req_period);
+        limits.hit_trigger_cnt = trigger.unwrap_or(limits.hit_trigger_cnt);
     });
     Ok(Reply::text("success"))
 }
@@ -186,7 +188,7 @@ pub async fn update_client_param(ctx: Ctx) -> Result<Reply, Fault> {
 /// The report in a body; `None` where it is no JSON object or does not fit.
 fn report(body: &[u8]) -> Option<ClientReportLimitInfo> {
     let is_object = body.trim_ascii_start().starts_with(b"{");
-    is_object.then(|| go::json::from_slice(body).ok()).flatten()
+    is_object.then(|| go::json::from_untrusted(body).ok()).flatten()
 }
 
 /// `/admin/qosUpload`: a client's report and its new limits. v3.5.3 panics on a missing factor.

@@ -20,6 +20,16 @@ use serde::Serialize;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+/// Volumes with enabled rules while there is no lc node. One that falls silent is removed.
+pub fn unscanned(state: &State) -> Vec<String> {
+    let all = state.lc_configurations.values().filter(|_| state.lc_nodes.is_empty());
+    let is_due = |it: &&std::sync::Arc<LcConfiguration>| {
+        state.volume_by_name(&it.vol_name).is_some_and(|volume| !volume.is_deleted())
+            && it.rules.iter().any(|rule| rule.status == "Enabled")
+    };
+    all.filter(is_due).map(|it| it.vol_name.clone()).collect()
+}
+
 /// What the leader knows of lc nodes and their jobs besides the records.
 #[derive(Clone, Debug, Default)]
 pub struct Jobs {

@@ -10,6 +10,7 @@ use crate::features::quotas::run::{no_quota, QuotaMaximum};
 use crate::features::quotas::views::{ListMasterQuotaResponse, QuotaInfo};
 use crate::go;
 use crate::go::json::{Json, Object};
+use crate::limits::QUOTA_PATHS_MAX;
 use crate::model::{Quota, QuotaPath};
 use crate::plan::usage_limits;
 use crate::view::volume::VolInfo;
@@ -19,6 +20,8 @@ pub const ROUTES: &[Route] = &[
     open("/quota/create", GET_POST, Leader, Change, Owner, "create a directory quota")
         .reads(&[must("name", Text), may("maxFiles", U64), may("maxBytes", U64)])
         .body("QuotaPathInfo", r#"[{"FullPath": "/dir", "RootInode": 100, "PartitionId": 1}]"#)
+        .strict()
+        .members(&["FullPath", "RootInode", "PartitionId"])
         .to(&create),
     open("/quota/update", GET_POST, Leader, Change, Owner, "change its limits")
         .reads(&[
@@ -27,6 +30,7 @@ pub const ROUTES: &[Route] = &[
             may("maxFiles", U64),
             may("maxBytes", U64),
         ])
+        .strict()
         .to(&update),
     open("/quota/delete", GET_POST, Leader, Change, Owner, "delete it")
         .reads(&[must("name", Text), must("quotaId", U32)])
@@ -40,11 +44,13 @@ pub const ROUTES: &[Route] = &[
     open("/quota/listAll", GET, Leader, Read, Reader, "volumes that have quotas").to(&volumes),
 ];
 
-/// `maxFiles` and `maxBytes`; what is missing is unlimited.
-fn maximum(p: &Params) -> Result<QuotaMaximum, Fault> {
+const UNLIMITED: QuotaMaximum = QuotaMaximum { files: u64::MAX, bytes: u64::MAX };
+
+/// `maxFiles` and `maxBytes`; what is missing is as in `or`.
+fn maximum(p: &Params, or: QuotaMaximum) -> Result<QuotaMaximum, Fault> {
     Ok(QuotaMaximum {
-        files: p.valid_or("maxFiles", u64::MAX)?,
-        bytes: p.valid_or("maxBytes", u64::MAX)?,
+        files: p.valid_or("maxFiles", or.files)?,
+        bytes: p.valid_or("maxBytes", or.bytes)?,
     })
 }
 
@@ -72,20 +78,23 @@ fn paths(body: &[u8]) -> Result<Vec<QuotaPath>, go::json::Error> {
 pub async fn create(ctx: Ctx) -> Result<Reply, Fault> {
     let p = ctx.form()?;
     let name = p.name()?;
-    let maximum = maximum(&p)?;
+    let maximum = maximum(&p, UNLIMITED)?;
     let paths = paths(ctx.unread_body())?;
+    if paths.len() > QUOTA_PATHS_MAX {
+        return Err(Fault::param(format!("a quota may have {QUOTA_PATHS_MAX} directories")));
+    }
     let id = run::create(&ctx.master, ctx.route.path, name, paths, maximum).await?;
     Ok(Reply::ok(&id))
 }
 
-/// `/quota/update`: both limits; what is missing becomes unlimited.
+/// `/quota/update`: a limit that is missing stays. v3.5.3 lifts it.
 pub async fn update(ctx: Ctx) -> Result<Reply, Fault> {
     let p = ctx.form()?;
     let name = p.name()?;
     let id = p.value::<u32>("quotaId")?;
-    let maximum = maximum(&p)?;
-    run::update(&ctx.master, ctx.route.path, name, id, maximum).await?;
-    let QuotaMaximum { files, bytes } = maximum;
+    maximum(&p, UNLIMITED)?;
+    let changed = run::change(&ctx.master, ctx.route.path, name, id, |now| maximum(&p, now));
+    let QuotaMaximum { files, bytes } = changed.await?;
     Ok(Reply::text(format!("update quota successfully, req &{{{name} {id} {files} {bytes}}}")))
 }
 

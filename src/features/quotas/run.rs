@@ -80,7 +80,18 @@ pub async fn update(
     id: u32,
     maximum: QuotaMaximum,
 ) -> Result<(), Fault> {
-    let volume = master
+    change(master, actor, volume, id, |_| Ok(maximum)).await.map(drop)
+}
+
+/// The same with limits that follow from the present ones. Returns them.
+pub(super) async fn change(
+    master: &Master,
+    actor: &str,
+    volume: &str,
+    id: u32,
+    wanted: impl Fn(QuotaMaximum) -> Result<QuotaMaximum, Fault> + Sync,
+) -> Result<QuotaMaximum, Fault> {
+    let (volume, maximum) = master
         .commit(actor, |_, txn| {
             let record = txn.volume_by_name(volume).ok_or(fault::VOL_NOT_EXISTS)?;
             if !record.enable_quota {
@@ -88,15 +99,16 @@ pub async fn update(
             }
             let quota: Arc<Quota> =
                 txn.read(&Key::Quota(record.id, id).to_string()).ok_or_else(no_quota)?;
+            let maximum = wanted(QuotaMaximum { files: quota.max_files, bytes: quota.max_bytes })?;
             txn.put(Quota {
                 max_files: maximum.files,
                 max_bytes: maximum.bytes,
                 ..(*quota).clone()
             });
-            Ok(record.id)
+            Ok((record.id, maximum))
         })
         .await?;
-    record_limits(master, volume).await
+    record_limits(master, volume).await.map(|()| maximum)
 }
 
 /// Removes a quota.

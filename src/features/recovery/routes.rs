@@ -1,14 +1,16 @@
 //! The route of the recovery.
 
-use super::rules::{broken, incomplete};
-use super::run;
+use super::rules::{broken, has_left, incomplete, incomplete_meta, missing};
+use super::run::{self, Work};
 use super::views::RecoveryView;
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
+use crate::master::fresh::{report_now, STARTING};
 use crate::model::PartitionKind;
 use crate::plan::liveness::Liveness;
 use crate::wire::reply::Fault;
+use std::collections::BTreeMap;
 
 pub const ROUTES: &[Route] = &[route(
     "/recover",
@@ -21,36 +23,64 @@ pub const ROUTES: &[Route] = &[route(
 .waits_for_nodes()
 .reads(&[must("addr", Text), may("yes", Bool), may("format", Text)])
 .own_ticket("master:recover")
+.acts_with("yes")
 .to(&recover)];
 
-/// `/recover`: `addr` names nodes that are lost for good, separated by commas. Only `yes=true` changes
-/// something.
+/// `/recover`: `addr` names nodes that are permanently lost, or that run and have lost replicas,
+/// separated by commas. Only `yes=true` changes something.
 pub async fn recover(ctx: Ctx) -> Result<Reply, Fault> {
-    let p = ctx.form()?;
+    let (p, master) = (ctx.form()?, &ctx.master);
     let yes = p.bool_val_or("yes", false)?;
-    let lost = ctx.addrs(&p).await?;
-    let look = || {
-        let moment = ctx.master.moment();
-        let live = ctx.master.live();
-        let cluster = moment.view(&live.reports);
-        for addr in &lost {
-            let kinds = [PartitionKind::Data, PartitionKind::Meta];
-            let kind = kinds.into_iter().find(|kind| moment.state.peer(*kind, addr).is_some());
-            let kind = kind
-                .ok_or_else(|| Fault::param(format!("no storage node has the address {addr:?}")))?;
-            if cluster.reports.liveness(kind, addr, cluster.now) != Liveness::Inactive {
+    let named = ctx.addrs(&p).await?;
+    let state = master.state();
+    if yes && state.restored.is_some() {
+        return Err(Fault::param("the records come from a backup, and may name the wrong hosts")
+            .more("finish the restore first: cfs-master ctl adopt --yes --force"));
+    }
+    let mut nodes = Vec::new();
+    for addr in &named {
+        let kind = [PartitionKind::Data, PartitionKind::Meta]
+            .into_iter()
+            .find(|kind| state.peer(*kind, addr).is_some());
+        let kind =
+            kind.ok_or_else(|| Fault::param(format!("no storage node has the address {addr:?}")))?;
+        nodes.push((kind, addr.clone()));
+    }
+    // A node may have just come back, or loaded more.
+    let silent = report_now(master, nodes.iter().cloned().collect()).await;
+    if let Some(((_, addr), _)) = silent.iter().find(|(_, why)| *why == STARTING) {
+        return Err(Fault::param(format!("{addr} is not lost: {STARTING}"))
+            .more("wait until it has loaded its partitions"));
+    }
+    let mut work = look(&ctx, &nodes)?;
+    let mut failed = BTreeMap::new();
+    if yes {
+        failed = run::carry_out(master, ctx.route.path, &work).await;
+        work = look(&ctx, &nodes)?;
+    }
+    let mut view = RecoveryView::of(&master.state(), &work.broken, work.incomplete.len());
+    view.add(&master.state(), &work.missing, work.incomplete_meta.len(), &failed);
+    ctx.answer(&view, view.text())
+}
+
+fn look(ctx: &Ctx, nodes: &[(PartitionKind, String)]) -> Result<Work, Fault> {
+    let (moment, reports, actor) = (ctx.master.moment(), ctx.master.reports(), ctx.route.path);
+    let (cluster, state) = (moment.view(&reports), &moment.state);
+    let named: Vec<String> = nodes.iter().map(|(_, addr)| addr.clone()).collect();
+    let (broken, missing) = (broken(&cluster, &named), missing(&cluster, &named));
+    for (kind, addr) in nodes {
+        let has_lost = broken.iter().chain(&missing).any(|it| it.lost.contains(addr))
+            || state.moves.values().any(|mv| mv.actor == actor && mv.from == *addr)
+            || state.past_moves.values().any(|past| has_left(past, actor, addr));
+        match reports.liveness(*kind, addr, cluster.now) {
+            Liveness::Inactive => {}
+            Liveness::Active if has_lost => {}
+            _ => {
                 return Err(Fault::param(format!("{addr} is not known to be silent"))
-                    .more("name only nodes that are lost for good"));
+                    .more("name only nodes that are permanently lost, or that have lost replicas"))
             }
         }
-        let (broken, incomplete) = (broken(&cluster, &lost), incomplete(&moment.state));
-        let view = RecoveryView::of(&moment.state, &broken, incomplete.len());
-        Ok((broken, incomplete, view))
-    };
-    let (broken, incomplete, mut view) = look()?;
-    if yes {
-        run::go_on(&ctx.master, ctx.route.path, &broken, &incomplete).await;
-        view = look()?.2;
     }
-    ctx.answer(&view, view.text())
+    let incomplete_meta = incomplete_meta(&cluster, actor, &named);
+    Ok(Work { broken, missing, incomplete: incomplete(state), incomplete_meta, named })
 }

@@ -1,14 +1,18 @@
 //! Which partitions cannot go on without the lost nodes, and what is left of them.
 
 use crate::ids::{PartitionId, VolumeId};
-use crate::model::{DataPartition, PartitionKey, PartitionKind};
+use crate::model::{
+    DataPartition, DecommissionStatus, Move, PartitionKey, PartitionKind, PastMove, Phase,
+};
 use crate::plan::cluster::Cluster;
+use crate::plan::copies::unverified;
 use crate::plan::life::Life;
 use crate::plan::margin::majority;
 use crate::plan::moves::allowed::lacks_replica;
-use crate::plan::partition::{life, Partition};
+use crate::plan::partition::{is_lost, is_reported, life, Partition};
 use crate::state::State;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// A partition without a majority.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,18 +27,41 @@ pub struct Broken {
 
 /// The partitions that have no majority without these nodes.
 pub fn broken(cluster: &Cluster<'_>, lost: &[String]) -> Vec<Broken> {
+    hit(cluster, lost)
+        .into_iter()
+        .filter(|(_, has_majority)| !has_majority)
+        .map(|(it, _)| it)
+        .collect()
+}
+
+/// The partitions that have a majority, and whose replica one of these nodes has lost although it runs.
+pub fn missing(cluster: &Cluster<'_>, lost: &[String]) -> Vec<Broken> {
+    let mut all: Vec<Broken> = hit(cluster, lost)
+        .into_iter()
+        .filter(|(_, has_majority)| *has_majority)
+        .map(|(it, _)| it)
+        .collect();
+    for it in &mut all {
+        it.lost.retain(|host| cluster.reports.liveness(it.of.0, host, cluster.now).is_active());
+    }
+    all.retain(|it| !it.lost.is_empty());
+    all
+}
+
+/// The partitions that have lost a replica on these nodes, and whether they keep a majority.
+fn hit(cluster: &Cluster<'_>, lost: &[String]) -> Vec<(Broken, bool)> {
     let mut found = BTreeMap::new();
     for addr in lost {
-        for partition in cluster.state.data_partitions_on(addr).filter(|it| !it.is_discard) {
+        for it in cluster.state.data_partitions_on(addr).filter(|it| !it.is_discard) {
             found.insert(
-                (PartitionKind::Data, partition.partition_id),
-                look(cluster, &**partition, partition.vol_id, lost),
+                (PartitionKind::Data, it.partition_id),
+                look(cluster, &**it, it.vol_id, lost),
             );
         }
-        for partition in cluster.state.meta_partitions_on(addr) {
+        for it in cluster.state.meta_partitions_on(addr) {
             found.insert(
-                (PartitionKind::Meta, partition.partition_id),
-                look(cluster, &**partition, partition.vol_id, lost),
+                (PartitionKind::Meta, it.partition_id),
+                look(cluster, &**it, it.vol_id, lost),
             );
         }
     }
@@ -45,27 +72,71 @@ fn look<P: Partition>(
     cluster: &Cluster<'_>,
     partition: &P,
     volume: VolumeId,
-    lost: &[String],
-) -> Option<Broken> {
-    let (lost, stay): (Vec<&String>, Vec<&String>) =
-        partition.hosts().iter().partition(|host| lost.contains(host));
-    if stay.len() >= majority(partition) {
-        return None;
-    }
-    let lives = |host: &&&String| life(cluster, partition, host) == Life::Live;
-    Some(Broken {
-        of: (P::KIND, partition.id()),
-        volume,
-        lost: lost.into_iter().cloned().collect(),
-        left: stay.iter().filter(lives).map(|host| (*host).clone()).collect(),
-    })
+    named: &[String],
+) -> Option<(Broken, bool)> {
+    let of = (P::KIND, partition.id());
+    let new = unverified(cluster.state, of);
+    // A node that runs keeps the replicas that it has, and those that it is just being given.
+    let is_gone =
+        |host: &&String| match cluster.reports.liveness(P::KIND, host, cluster.now).is_active() {
+            true => named.contains(host) && new != Some(host) && is_lost(cluster, partition, host),
+            false => named.contains(host),
+        };
+    let (lost, mut stay): (Vec<&String>, Vec<&String>) =
+        partition.hosts().iter().partition(is_gone);
+    stay.retain(|host| P::KIND == PartitionKind::Meta || new != Some(host));
+    // A meta replica without a leader calls itself unavailable.
+    let lives = |host: &&&String| match P::KIND {
+        PartitionKind::Data => life(cluster, partition, host) == Life::Live,
+        PartitionKind::Meta => is_reported(cluster, partition, host),
+    };
+    let left = stay.iter().filter(lives).map(|host| (*host).clone()).collect();
+    let broken = Broken { of, volume, lost: lost.into_iter().cloned().collect(), left };
+    (!broken.lost.is_empty()).then(|| (broken, stay.len() >= majority(partition)))
 }
 
-/// Data partitions that have fewer hosts than their volumes want.
+/// The move keeps a partition that works from getting its missing replica.
+pub fn holds_up(dp: &DataPartition, mv: &Move, lost: &[String]) -> bool {
+    let is_in_vain = mv.phase == Phase::Waiting && mv.failures > 0 && mv.task.is_decommission();
+    dp.decommission_status == DecommissionStatus::PAUSE
+        || (is_in_vain && (lost.contains(&mv.to.addr) || !dp.has_host(&mv.from)))
+}
+
+/// The recovery has taken a replica off this node.
+pub fn has_left(past: &PastMove, actor: &str, addr: &str) -> bool {
+    past.last.actor == actor && past.last.from == addr
+}
+
+/// Meta partitions whose lost replica the recovery has removed, and the node that is to get it again.
+pub fn incomplete_meta(
+    cluster: &Cluster<'_>,
+    actor: &str,
+    named: &[String],
+) -> BTreeMap<PartitionId, String> {
+    let state = cluster.state;
+    let past = state.past_moves.values().filter(|past| past.kind == PartitionKind::Meta);
+    let ours = past.filter(|past| named.iter().any(|addr| has_left(past, actor, addr)));
+    let is_short = |past: &&Arc<PastMove>| {
+        state
+            .meta_partitions
+            .get(&past.partition)
+            .is_some_and(|mp| mp.hosts.len() < usize::from(mp.replica_num))
+    };
+    ours.filter(is_short).map(|past| (past.partition, past.last.from.clone())).collect()
+}
+
+/// Data partitions that have fewer verified replicas than their volumes want.
 pub fn incomplete(state: &State) -> Vec<PartitionId> {
+    let is_filling = |dp: &DataPartition, wanted: u8| {
+        let new = unverified(state, (PartitionKind::Data, dp.partition_id));
+        new.is_some_and(|new| dp.has_host(new)) && dp.hosts.len() <= usize::from(wanted)
+    };
     let is_incomplete = |dp: &DataPartition| {
         let volume = state.volumes.get(&dp.vol_id).filter(|volume| !volume.is_deleted());
-        !dp.is_discard && volume.is_some_and(|volume| lacks_replica(dp, volume.dp_replica_num))
+        !dp.is_discard
+            && volume.is_some_and(|volume| {
+                lacks_replica(dp, volume.dp_replica_num) || is_filling(dp, volume.dp_replica_num)
+            })
     };
     let all = state.data_partitions.values().filter(|dp| is_incomplete(dp));
     all.map(|dp| dp.partition_id).collect()
@@ -85,9 +156,13 @@ mod tests {
             world.hear_data(host, data_heartbeat(1000, 0, &[data_report(&dp, i == 0)]));
         }
         let hosts = dp.hosts.to_vec();
-        assert_eq!(broken(&world.view(), &hosts[..1]), []);
+        assert_eq!(broken(&world.view(), &hosts), [], "they run, and have their replicas");
+        world.pass(30);
+        world.hear_data(&hosts[0], data_heartbeat(1000, 0, &[data_report(&dp, false)]));
+        assert_eq!(broken(&world.view(), &hosts[1..2]), []);
         let found = broken(&world.view(), &hosts[1..]);
         assert_eq!((&found[0].lost[..], &found[0].left[..]), (&hosts[1..], &hosts[..1]));
+        world.pass(30);
         assert_eq!(broken(&world.view(), &hosts)[0].left.len(), 0);
         assert_eq!(incomplete(&world.state), []);
 

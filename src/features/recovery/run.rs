@@ -1,42 +1,133 @@
-//! Lets what is left of a data partition go on alone, and gives it new replicas.
+//! Lets what is left of a partition go on without its lost replicas, and gives it new ones.
 
-use super::rules::Broken;
+use super::rules::{holds_up, Broken};
 use crate::ids::PartitionId;
 use crate::master::heartbeat::send_heartbeat_now;
+use crate::master::moves::abandon::abandon;
+use crate::master::moves::meta::{add_meta_replica, delete_meta_replica};
 use crate::master::moves::replica_meta::add_one;
 use crate::master::moves::replicas::{delete_data_replica, Deletion};
 use crate::master::Master;
-use crate::model::PartitionKind;
+use crate::model::{PartitionKey, PartitionKind, Task};
+use crate::mutants::mutant;
+use crate::wire::reply::Fault;
 use futures::stream::{self, StreamExt};
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
+use std::future::Future;
 use std::time::Duration;
 
 /// Clients wait no longer for a reply. What is not done by then is done at the next request.
 const WITHIN: Duration = Duration::from_secs(20);
 const AT_A_TIME: usize = 16;
 
-/// Takes the lost hosts off these partitions, one after the other, and begins one more replica of each
-/// incomplete one.
+/// What there is to do.
+#[derive(Default)]
+pub struct Work {
+    /// The nodes that the operator has named.
+    pub named: Vec<String>,
+    pub broken: Vec<Broken>,
+    pub missing: Vec<Broken>,
+    pub incomplete: Vec<PartitionId>,
+    pub incomplete_meta: BTreeMap<PartitionId, String>,
+}
+
+/// As [`carry_out`], for partitions without a majority and those that lack a replica.
 pub async fn go_on(master: &Master, actor: &str, broken: &[Broken], incomplete: &[PartitionId]) {
-    let until = master.env.now() + WITHIN;
-    // The survivors may hold less than the lost ones did: nothing better is left.
-    let how = Deletion { raft_force: true, force: true };
-    let usable = broken.iter().filter(|it| it.of.0 == PartitionKind::Data && !it.left.is_empty());
-    let taking_off = stream::iter(usable).for_each_concurrent(AT_A_TIME, |broken| async move {
-        let id = broken.of.1;
-        for addr in &broken.lost {
-            if let Err(why) = delete_data_replica(master, actor, id, addr, how).await {
-                tracing::warn!(partition = id.0, addr, %why, "a lost replica is still counted");
-                return;
-            }
+    let work = Work { broken: broken.to_vec(), incomplete: incomplete.to_vec(), ..Work::default() };
+    carry_out(master, actor, &work).await;
+}
+
+/// Takes the lost hosts off the partitions, one after the other, and begins one more replica of each
+/// incomplete one. Returns why steps failed.
+pub async fn carry_out(master: &Master, actor: &str, work: &Work) -> BTreeMap<PartitionKey, Fault> {
+    let (until, failed) = (master.env.now() + WITHIN, Mutex::new(BTreeMap::new()));
+    let usable =
+        work.broken.iter().filter(|it| it.of.0 == PartitionKind::Data && !it.left.is_empty());
+    let forced = usable.map(|it| (it, true)).chain(work.missing.iter().map(|it| (it, false)));
+    let all = async {
+        each(
+            &failed,
+            forced.map(|(it, is_forced)| (it.of, take_off(master, actor, it, is_forced))).collect(),
+        )
+        .await;
+        let data = work
+            .incomplete
+            .iter()
+            .map(|id| ((PartitionKind::Data, *id), add(master, actor, *id, &work.named)));
+        each(&failed, data.collect()).await;
+        let meta = work.incomplete_meta.iter();
+        each(
+            &failed,
+            meta.map(|(id, on)| {
+                ((PartitionKind::Meta, *id), add_meta_replica(master, actor, *id, on))
+            })
+            .collect(),
+        )
+        .await;
+    };
+    let _ = master.env.until(until, all).await;
+    failed.into_inner()
+}
+
+async fn each<F: Future<Output = Result<(), Fault>>>(
+    failed: &Mutex<BTreeMap<PartitionKey, Fault>>,
+    steps: Vec<(PartitionKey, F)>,
+) {
+    let take = |(of, step): (PartitionKey, F)| async move {
+        if let Err(why) = step.await {
+            failed.lock().insert(of, why);
         }
-        // It leads alone now, and says so in its next report.
-        broken.left.iter().for_each(|left| send_heartbeat_now(master, PartitionKind::Data, left));
-    });
-    let _ = master.env.until(until, taking_off).await;
-    let adding = stream::iter(incomplete).for_each_concurrent(AT_A_TIME, |id| async move {
-        if let Err(why) = add_one(master, *id).await {
-            tracing::info!(partition = id.0, %why, "no new replica yet");
+    };
+    stream::iter(steps).for_each_concurrent(AT_A_TIME, take).await;
+}
+
+/// `is_forced`: the raft group has no majority. The survivors may hold less than the lost ones did, but
+/// nothing better is left.
+async fn take_off(
+    master: &Master,
+    actor: &str,
+    broken: &Broken,
+    is_forced: bool,
+) -> Result<(), Fault> {
+    let (kind, id) = broken.of;
+    let mut lost = broken.lost.clone();
+    let under_way = || master.state().moves.get(&broken.of).cloned();
+    // Its own removal of an earlier request comes first.
+    lost.sort_by_key(|addr| under_way().is_none_or(|mv| mv.from != *addr));
+    for addr in &lost {
+        if kind == PartitionKind::Meta {
+            delete_meta_replica(master, actor, id, addr, false).await?;
+            continue;
         }
-    });
-    let _ = master.env.until(until, adding).await;
+        let is_own =
+            |mv: &crate::model::Move| mv.task == Task::Remove && mv.from == *addr && mv.raft_force;
+        let in_the_way = under_way().filter(|mv| is_forced && !is_own(mv));
+        if let Some(mv) = in_the_way.filter(|_| !mutant!("a move holds up the recovery")) {
+            abandon(master, actor, &mv).await?;
+        }
+        if master.state().data_partitions.get(&id).is_some_and(|dp| dp.has_host(addr)) {
+            delete_data_replica(
+                master,
+                actor,
+                id,
+                addr,
+                Deletion { raft_force: is_forced, force: true },
+            )
+            .await?;
+        }
+    }
+    // They may lead alone now, and say so in their next reports.
+    broken.left.iter().for_each(|left| send_heartbeat_now(master, kind, left));
+    Ok(())
+}
+
+async fn add(master: &Master, actor: &str, id: PartitionId, named: &[String]) -> Result<(), Fault> {
+    let state = master.state();
+    match state.data_partitions.get(&id).zip(state.moves.get(&(PartitionKind::Data, id))) {
+        Some((dp, mv)) if holds_up(dp, mv, named) => abandon(master, actor, mv).await?,
+        Some(_) => return Ok(()),
+        None => {}
+    }
+    add_one(master, id).await
 }

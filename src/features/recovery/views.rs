@@ -1,10 +1,11 @@
 //! What is lost and what is left, as text for people and as JSON.
 
 use super::rules::Broken;
-use crate::model::PartitionKind;
+use crate::model::{PartitionKey, PartitionKind};
 use crate::state::State;
-use crate::wire::reply::quoted;
+use crate::wire::reply::{printable, quoted, Fault};
 use serde::Serialize;
+use std::collections::BTreeMap;
 use std::fmt::Write;
 
 /// Partitions of each group that the text names.
@@ -24,6 +25,10 @@ pub struct RecoveryView {
     pub lost: Vec<String>,
     /// Meta partitions without a majority.
     pub meta: Vec<String>,
+    /// Partitions that work, and whose replica a running node has lost.
+    pub missing: Vec<String>,
+    /// What keeps the recovery of each partition from going on.
+    pub waits: Vec<String>,
 }
 
 impl RecoveryView {
@@ -46,15 +51,45 @@ impl RecoveryView {
         view
     }
 
+    /// Adds the replicas that running nodes have lost, and why steps have failed.
+    pub fn add(
+        &mut self,
+        state: &State,
+        missing: &[Broken],
+        incomplete_meta: usize,
+        failed: &BTreeMap<PartitionKey, Fault>,
+    ) {
+        let line = |it: &Broken| {
+            let volume = state.volumes.get(&it.volume).map_or("", |volume| &volume.name);
+            format!(
+                "{} {} of volume {}, lost on {}",
+                it.of.0.text(),
+                it.of.1,
+                quoted(volume),
+                it.lost.join(", ")
+            )
+        };
+        self.missing = missing.iter().map(line).collect();
+        self.incomplete += incomplete_meta;
+        self.ok &= missing.is_empty() && incomplete_meta == 0;
+        let why = |((kind, id), why): (&PartitionKey, &Fault)| {
+            format!("{} {id}: {}", kind.text(), printable(&why.text()))
+        };
+        self.waits = failed.iter().filter(|_| !self.ok).map(why).collect();
+    }
+
     pub fn text(&self) -> String {
         let mut text = match self.ok {
-            true => "OK: no data partition waits for these nodes\n".to_owned(),
+            true if self.lost.is_empty() && self.meta.is_empty() => "OK: no data partition waits for these nodes\n".to_owned(),
+            true => "OK: no data partition waits for these nodes, but the partitions below cannot be recovered\n".to_owned(),
             false => "not done: with --yes, what is left of each partition goes on without the lost nodes. Changes that only these had are gone\n".to_owned(),
         };
         for (title, lines) in [
             ("data partitions that go on with what is left", &self.usable),
             ("data partitions of which nothing is left", &self.lost),
             ("meta partitions without a majority: start one of their nodes with its old directories", &self.meta),
+            ("replicas that are rebuilt from the others", &self.missing),
+            ("what holds partitions up", &self.waits),
         ] {
             if !lines.is_empty() {
                 let _ = writeln!(text, "{title}: {}", lines.len());

@@ -27,6 +27,7 @@ pub const ROUTES: &[Route] = &[
         may("format", Text),
     ])
     .own_ticket("master:scrub")
+    .strict()
     .to(&start),
     open("/scrub/status", GET, Leader, Read, Reader, "progress and findings of scrubs")
         .reads(&[may("number", U64), may("format", Text)])

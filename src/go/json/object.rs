@@ -10,7 +10,11 @@ use super::read::{Reader, END};
 use super::Error;
 use crate::go::date::parse_json_time;
 use crate::go::Time;
-use serde::de::Error as _;
+use serde::de::{Deserialize, Error as _, IgnoredAny};
+use std::fmt;
+
+/// Values in one tree. Each takes far more memory than its text.
+pub const VALUES_MAX: usize = 50_000;
 
 /// A JSON value; numbers keep their text.
 #[derive(Clone, Debug, PartialEq)]
@@ -37,13 +41,43 @@ impl Json {
     }
 }
 
+/// As compact JSON.
+impl fmt::Display for Json {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let quoted = |text: &str| serde_json::Value::from(text).to_string();
+        match self {
+            Json::Null => f.write_str("null"),
+            Json::Bool(flag) => write!(f, "{flag}"),
+            Json::Number(text) => f.write_str(text),
+            Json::Text(text) => f.write_str(&quoted(text)),
+            Json::Array(items) => {
+                write!(f, "[{}]", items.iter().map(Json::to_string).collect::<Vec<_>>().join(","))
+            }
+            Json::Object(members) => {
+                let members =
+                    members.iter().map(|(name, value)| format!("{}:{value}", quoted(name)));
+                write!(f, "{{{}}}", members.collect::<Vec<_>>().join(","))
+            }
+        }
+    }
+}
+
+/// Checks the syntax of a text of any length, and keeps nothing.
+///
+/// # Errors
+/// Go's words for a syntax error.
+pub fn check(text: &[u8]) -> Result<(), Error> {
+    let mut reader = Reader::new(text);
+    IgnoredAny::deserialize(&mut reader).and_then(|_| reader.end())
+}
+
 /// Reads a whole text.
 ///
 /// # Errors
 /// Go's words for a syntax error.
 pub fn parse(text: &[u8]) -> Result<Json, Error> {
     let mut reader = Reader::new(text);
-    let json = value(&mut reader)?;
+    let json = value(&mut reader, &mut 0)?;
     reader.end().map(|()| json)
 }
 
@@ -56,25 +90,29 @@ pub fn parse_start(text: &[u8]) -> Result<Json, Error> {
     if reader.next_visible().is_none() {
         return Err(Error::custom("EOF"));
     }
-    value(&mut reader).map_err(|error| match error.to_string().as_str() {
+    value(&mut reader, &mut 0).map_err(|error| match error.to_string().as_str() {
         END => Error::custom("unexpected EOF"),
         _ => error,
     })
 }
 
-fn value(reader: &mut Reader<'_>) -> Result<Json, Error> {
+fn value(reader: &mut Reader<'_>, count: &mut usize) -> Result<Json, Error> {
+    *count += 1;
+    if *count > VALUES_MAX {
+        return Err(Error::custom(format_args!("the JSON text has more than {VALUES_MAX} values")));
+    }
     Ok(match reader.begins()? {
         b'{' => reader.inside(&[], |object| {
             let mut members = Vec::new();
             while object.more()? {
-                members.push((object.key()?.into_owned(), value(object.reader)?));
+                members.push((object.key()?.into_owned(), value(object.reader, count)?));
             }
             Ok(Json::Object(members))
         })?,
         b'[' => reader.inside(&[], |array| {
             let mut items = Vec::new();
             while array.more()? {
-                items.push(value(array.reader)?);
+                items.push(value(array.reader, count)?);
             }
             Ok(Json::Array(items))
         })?,

@@ -22,29 +22,37 @@ use std::marker::PhantomData;
 
 /// A text that is nested deeper is refused. Go allows 10,000; no known text needs 100.
 const DEPTH_MAX: usize = 200;
+/// Memory for the items of an untrusted text. Lists grow by doubling, so they take twice that at most.
+const ROOM_PER_BYTE: usize = 3;
+const ROOM_MIN: usize = 256 << 10;
 
 /// Reads one document. Bytes that are no UTF-8 become U+FFFD, as in Go.
 pub fn from_slice<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Error> {
     Reader::new(bytes).whole(PhantomData)
 }
 
-/// Reads one document, from which `T` may borrow.
-pub fn from_str<'de, T: Deserialize<'de>>(text: &'de str) -> Result<T, Error> {
-    seed_from_str(PhantomData, text)
+/// The same for a text of any sender. Its lists may take only a few times its length in memory.
+pub fn from_untrusted<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Error> {
+    Reader::bounded(bytes).whole(PhantomData)
 }
 
-/// Reads one document into what `seed` makes of it.
+/// Reads one document, from which `T` may borrow.
+pub fn from_str<'de, T: Deserialize<'de>>(text: &'de str) -> Result<T, Error> {
+    Reader::new(text.as_bytes()).whole(PhantomData)
+}
+
+/// Reads one document into what `seed` makes of it, bounded as by [`from_untrusted`].
 pub fn seed_from_str<'de, S: DeserializeSeed<'de>>(
     seed: S,
     text: &'de str,
 ) -> Result<S::Value, Error> {
-    Reader::new(text.as_bytes()).whole(seed)
+    Reader::bounded(text.as_bytes()).whole(seed)
 }
 
 /// Reads the document at the beginning of a text, as Go's `Decoder` does: what follows it is not
-/// looked at.
+/// looked at. It is bounded as by [`from_untrusted`].
 pub fn from_start_of<'de, T: Deserialize<'de>>(text: &'de str) -> Result<T, Error> {
-    let mut reader = Reader::new(text.as_bytes());
+    let mut reader = Reader::bounded(text.as_bytes());
     T::deserialize(&mut reader).map_err(|error| reader.placed(&error))
 }
 
@@ -66,6 +74,8 @@ pub struct Reader<'de> {
     text: Option<&'de str>,
     at: usize,
     depth: usize,
+    /// Bytes that further items of lists and maps may take.
+    room: usize,
 }
 
 pub(super) const END: &str = "unexpected end of JSON input";
@@ -90,7 +100,19 @@ fn quoted(c: u8) -> String {
 impl<'de> Reader<'de> {
     /// At the beginning of a text.
     pub fn new(bytes: &'de [u8]) -> Self {
-        Self { bytes, text: std::str::from_utf8(bytes).ok(), at: 0, depth: 0 }
+        Self { bytes, text: std::str::from_utf8(bytes).ok(), at: 0, depth: 0, room: usize::MAX }
+    }
+
+    fn bounded(bytes: &'de [u8]) -> Self {
+        Self { room: ROOM_MIN + ROOM_PER_BYTE * bytes.len(), ..Self::new(bytes) }
+    }
+
+    /// Takes room for one more item.
+    #[inline]
+    fn take_room(&mut self, bytes: usize) -> Result<(), Error> {
+        let full = || Error::custom("too many items for the length of the text");
+        self.room = self.room.checked_sub(bytes).ok_or_else(full)?;
+        Ok(())
     }
 
     fn whole<S: DeserializeSeed<'de>>(mut self, seed: S) -> Result<S::Value, Error> {
@@ -375,6 +397,7 @@ impl<'de> SeqAccess<'de> for &mut Items<'_, 'de> {
         if !self.more()? {
             return Ok(None);
         }
+        self.reader.take_room(size_of::<S::Value>())?;
         seed.deserialize(&mut *self.reader).map(Some)
     }
 }
@@ -393,6 +416,9 @@ impl<'de> MapAccess<'de> for &mut Items<'_, 'de> {
     }
 
     fn next_value_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<S::Value, Error> {
+        if self.keys.is_empty() && size_of::<S::Value>() > 0 {
+            self.reader.take_room(size_of::<(String, S::Value)>())?;
+        }
         seed.deserialize(&mut *self.reader)
     }
 }

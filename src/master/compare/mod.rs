@@ -169,10 +169,12 @@ async fn hand_out(master: &Master, scan: Scan) -> Result<Scanned, Fault> {
     scan.run_apart(&master.env).await
 }
 
-/// Lets this master do scans for the leader. It reads only hosts that its own records name.
-pub(super) fn serve_scans(master: &Arc<Master>) {
+/// Does scans for the leader. It reads only hosts that its own records name.
+pub(super) fn scanner(
+    master: &Arc<Master>,
+) -> impl Fn(Bytes) -> crate::env::BoxFuture<'static, Option<Bytes>> {
     let (weak, places) = (Arc::downgrade(master), Arc::new(Semaphore::new(limits::SCANS_MAX)));
-    master.raft().run_errands(Box::new(move |errand: Bytes| {
+    move |errand: Bytes| {
         let (weak, places) = (weak.clone(), places.clone());
         Box::pin(async move {
             let _place = places.try_acquire().ok()?;
@@ -184,7 +186,7 @@ pub(super) fn serve_scans(master: &Arc<Master>) {
             })?;
             serde_json::to_vec(&scan.run_apart(&env).await.ok()?).ok().map(Bytes::from)
         })
-    }));
+    }
 }
 
 #[cfg(test)]

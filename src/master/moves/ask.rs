@@ -24,6 +24,7 @@ use crate::wire::request::{
 use crate::wire::task::Subject;
 use bytes::Bytes;
 use futures::future::join_all;
+use serde::Serialize;
 
 impl From<Result<Bytes, CallError>> for Answer {
     fn from(result: Result<Bytes, CallError>) -> Self {
@@ -36,6 +37,22 @@ impl From<Result<Bytes, CallError>> for Answer {
             }
             Err(why) => Answer::No(why.into()),
         }
+    }
+}
+
+/// Sends one request. A refusal names the node, as the other errors do by themselves.
+pub(super) async fn call(
+    master: &Master,
+    node: &str,
+    opcode: Opcode,
+    subject: Subject<'_>,
+    request: impl Serialize,
+) -> Answer {
+    match master.call(node, opcode, subject, request).await {
+        Err(why @ CallError::Refused { .. }) => {
+            Answer::No(Fault::from(why).more(format!("refused by {node}")))
+        }
+        outcome => outcome.into(),
     }
 }
 
@@ -154,10 +171,8 @@ async fn add_member(
         add_peer: peer.clone(),
         repairing_status: repairing,
     };
-    master
-        .call(host, Opcode::ADD_DATA_PARTITION_RAFT_MEMBER, Subject::DataPartition(id), request)
+    call(master, host, Opcode::ADD_DATA_PARTITION_RAFT_MEMBER, Subject::DataPartition(id), request)
         .await
-        .into()
 }
 
 /// Removes a member by force. Each host forgets it alone, so all are asked; done when one has. `of`:
@@ -204,10 +219,14 @@ async fn remove_member(
         force,
         auto_remove: false,
     };
-    master
-        .call(host, Opcode::REMOVE_DATA_PARTITION_RAFT_MEMBER, Subject::DataPartition(id), request)
-        .await
-        .into()
+    call(
+        master,
+        host,
+        Opcode::REMOVE_DATA_PARTITION_RAFT_MEMBER,
+        Subject::DataPartition(id),
+        request,
+    )
+    .await
 }
 
 /// Has a node create its replica, on a disk that has room for it. It does not start raft.
@@ -239,7 +258,7 @@ async fn create_replica(master: &Master, on: &str, dp: &DataPartition) -> Answer
         decommissioned_disks: if avoided.is_empty() { decommissioned } else { avoided.into() },
         ..Default::default()
     };
-    master.call(on, Opcode::CREATE_DATA_PARTITION, Subject::DataPartition(id), request).await.into()
+    call(master, on, Opcode::CREATE_DATA_PARTITION, Subject::DataPartition(id), request).await
 }
 
 /// Has a node restore its replica from the backup on `disk`.
@@ -250,17 +269,11 @@ pub(crate) async fn restore_replica(
     disk: &str,
 ) -> Answer {
     let request = RecoverBackupDataReplicaRequest { partition_id: id, disk: disk.to_owned() };
-    master
-        .call(on, Opcode::RECOVER_BACKUP_DATA_REPLICA, Subject::DataPartition(id), request)
-        .await
-        .into()
+    call(master, on, Opcode::RECOVER_BACKUP_DATA_REPLICA, Subject::DataPartition(id), request).await
 }
 
 async fn lead(master: &Master, on: &str, id: PartitionId) -> Answer {
-    master
-        .call(on, Opcode::DATA_PARTITION_TRY_TO_LEADER, Subject::DataPartition(id), ())
-        .await
-        .into()
+    call(master, on, Opcode::DATA_PARTITION_TRY_TO_LEADER, Subject::DataPartition(id), ()).await
 }
 
 async fn delete_one(master: &Master, on: &str, id: PartitionId, force: bool) -> Answer {
@@ -271,7 +284,7 @@ async fn delete_one(master: &Master, on: &str, id: PartitionId, force: bool) -> 
         decommission_type: kind,
         ..Default::default()
     };
-    master.call(on, Opcode::DELETE_DATA_PARTITION, Subject::DataPartition(id), request).await.into()
+    call(master, on, Opcode::DELETE_DATA_PARTITION, Subject::DataPartition(id), request).await
 }
 
 /// What it takes to remove a node that is no host from the raft group: the replicas to ask,

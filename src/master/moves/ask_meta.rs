@@ -1,7 +1,7 @@
 //! Sends the requests of moves to meta nodes.
 
 use crate::ids::PartitionId;
-use crate::master::moves::ask::ask_each;
+use crate::master::moves::ask::{ask_each, call};
 use crate::master::Master;
 use crate::model::Move;
 use crate::plan::moves::{Answer, Ask};
@@ -48,10 +48,8 @@ pub(crate) async fn ask_meta(master: &Master, mv: &Move, ask: &Ask) -> Answer {
 
 async fn add_meta_member(master: &Master, host: &str, id: PartitionId, peer: &Peer) -> Answer {
     let request = AddMetaPartitionRaftMemberRequest { partition_id: id, add_peer: peer.clone() };
-    master
-        .call(host, Opcode::ADD_META_PARTITION_RAFT_MEMBER, Subject::MetaPartition(id), request)
+    call(master, host, Opcode::ADD_META_PARTITION_RAFT_MEMBER, Subject::MetaPartition(id), request)
         .await
-        .into()
 }
 
 pub(crate) async fn remove_meta_member(
@@ -62,10 +60,14 @@ pub(crate) async fn remove_meta_member(
 ) -> Answer {
     let request =
         RemoveMetaPartitionRaftMemberRequest { partition_id: id, remove_peer: peer.clone() };
-    master
-        .call(host, Opcode::REMOVE_META_PARTITION_RAFT_MEMBER, Subject::MetaPartition(id), request)
-        .await
-        .into()
+    call(
+        master,
+        host,
+        Opcode::REMOVE_META_PARTITION_RAFT_MEMBER,
+        Subject::MetaPartition(id),
+        request,
+    )
+    .await
 }
 
 /// Has a node create its replica. Never repeated: a node that has one would move it away.
@@ -83,23 +85,20 @@ async fn create_meta_replica(master: &Master, on: &str, id: PartitionId) -> Answ
         ver_seq: state.version_lists.get(&mp.vol_id).map_or(0, |list| list.ver_seq),
         ..Default::default()
     };
-    master.call(on, Opcode::CREATE_META_PARTITION, Subject::MetaPartition(id), request).await.into()
+    call(master, on, Opcode::CREATE_META_PARTITION, Subject::MetaPartition(id), request).await
 }
 
 /// Asks a node for a replica. It refuses when it has none.
 async fn find_meta_replica(master: &Master, on: &str, id: PartitionId) -> Answer {
     let request = MetaPartitionRequest { partition_id: id };
-    master.call(on, Opcode::LOAD_META_PARTITION, Subject::MetaPartition(id), request).await.into()
+    call(master, on, Opcode::LOAD_META_PARTITION, Subject::MetaPartition(id), request).await
 }
 
 async fn lead_meta(master: &Master, on: &str, id: PartitionId) -> Answer {
-    master
-        .call(on, Opcode::META_PARTITION_TRY_TO_LEADER, Subject::MetaPartition(id), ())
-        .await
-        .into()
+    call(master, on, Opcode::META_PARTITION_TRY_TO_LEADER, Subject::MetaPartition(id), ()).await
 }
 
 pub(crate) async fn delete_meta_replica_on(master: &Master, on: &str, id: PartitionId) -> Answer {
     let request = MetaPartitionRequest { partition_id: id };
-    master.call(on, Opcode::DELETE_META_PARTITION, Subject::MetaPartition(id), request).await.into()
+    call(master, on, Opcode::DELETE_META_PARTITION, Subject::MetaPartition(id), request).await
 }

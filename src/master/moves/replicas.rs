@@ -17,6 +17,7 @@ use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
 use crate::plan::moves::room::{size_of, Incoming};
 use crate::plan::moves::{allowed, Answer, ASK_AGAIN_AFTER};
+use crate::plan::partition::is_lost;
 use crate::state::{State, Txn};
 use crate::wire::reply::{fault, Fault};
 use std::time::Duration;
@@ -131,6 +132,12 @@ async fn join(
             let rules = master.rules_of(state);
             allowed::may_gain(&master.view_of(state, &rules, &master.live().reports), &dp, addr)?;
             if dp.has_host(addr) {
+                if is_lost(&master.view_of(state, &rules, &master.live().reports), &*dp, addr) {
+                    return Err(Fault::internal(format!(
+                        "{addr} is a host of data partition {id}, and has lost its replica"
+                    ))
+                    .more(format!("rebuild it: cfs-master ctl recover {addr} --yes")));
+                }
                 return Ok(None);
             }
             if dp.restore_replica != RestoreReplica::STOP {

@@ -252,7 +252,9 @@ fn the_check_reports_a_change_once_and_missing_replicas_as_long_as_they_are() {
     let same = check(&mut world);
     let (margins, writable) = (same.margins, same.writable.clone());
     assert_eq!(writable.values().sum::<usize>(), 1);
-    assert_eq!(same, Findings { margins, checked: 1, writable, ..Findings::default() });
+    assert_eq!(same.needed, partition.hosts.to_vec());
+    let calm = Findings { margins, checked: 1, writable, take_writes: 1, ..Findings::default() };
+    assert_eq!(same, Findings { needed: same.needed.clone(), ..calm });
     world.rules.missing_data_replica_after = std::time::Duration::from_secs(100);
     world.pass(101);
     hear(&mut world, &partition, 0, |_| ());

@@ -297,7 +297,12 @@ fn the_check_names_a_change_once() {
     let same = check(&mut world);
     assert_eq!(
         same,
-        Findings { margins: same.margins, checked: same.checked, ..Findings::default() }
+        Findings {
+            margins: same.margins,
+            checked: same.checked,
+            take_writes: 3,
+            ..Findings::default()
+        }
     );
     hear_each(&mut world, &partitions[..1], |report, host| {
         report.status = if host == 3 { -1 } else { 2 }

@@ -6,7 +6,7 @@
 
 use super::{Wait, LATE_MAX};
 use crate::ids::Term;
-use crate::model::{Leftover, Move, Phase};
+use crate::model::{Leftover, Move, PartitionKind, Phase};
 use std::time::Duration;
 
 /// Pause after a failed request.
@@ -113,6 +113,10 @@ pub fn next(leftover: &Leftover, known: &Known, at: &Now) -> Step {
             "the last request to copy may still be running",
             Some(known.since + COPY_ENDS_WITHIN),
         );
+    }
+    // Without a leader nobody knows whether it votes, and no command forces a meta group.
+    if leftover.kind == PartitionKind::Meta && leftover.doubtful && at.is_member.is_none() {
+        return wait("no host has reported the members of the raft group yet", None);
     }
     if at.down {
         return wait("the node is down", None);

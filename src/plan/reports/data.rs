@@ -34,7 +34,7 @@ pub fn apply_data_heartbeat(
     }
     let mut changes = Vec::new();
     let zone = zone_or_default(&response.zone_name);
-    if zone != node.effective_zone_name() {
+    if zone != node.effective_zone_name() && zone.len() <= crate::limits::ZONE_NAME_BYTES_MAX {
         if !media_fits(state, rules, node, zone) {
             return vec![Change::ZoneRefused { addr: addr.to_owned(), zone: zone.to_owned() }];
         }

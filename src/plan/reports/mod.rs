@@ -12,6 +12,7 @@ mod data;
 mod data_partition;
 mod meta;
 mod meta_partition;
+mod newcomers;
 mod node;
 mod partition;
 mod peers;
@@ -25,6 +26,7 @@ pub use data::apply_data_heartbeat;
 pub use data_partition::{DataContents, DataPartitionReports, DataReplica, DataTimes};
 pub use meta::apply_meta_heartbeat;
 pub use meta_partition::{MetaContents, MetaPartitionReports, MetaReplica, MetaUsage};
+pub use newcomers::{Newcomers, NodeKey, Start, Visitor};
 pub use node::{DataNodeReport, MetaNodeReport};
 pub use partition::{PartitionReports, Replica};
 pub use peers::LocalPeers;
@@ -58,12 +60,13 @@ pub struct Reports {
     meta_partitions: OrdMap<PartitionId, Arc<MetaPartitionReports>>,
     /// Bytes in the data partitions of each volume, by the medium in their records.
     used: OrdMap<(VolumeId, MediaType), u128>,
-    /// Zones set unavailable. A new leader does not know of them, as in v3.5.3.
+    /// Zones that are closed or full.
     zones_unavailable: OrdSet<String>,
     /// When a node last did not answer a request to create a partition.
     unanswered: OrdMap<String, Duration>,
     /// Disk paths, each kept once.
     texts: OrdSet<Arc<str>>,
+    pub newcomers: Newcomers,
 }
 
 impl Reports {
@@ -153,11 +156,13 @@ impl Reports {
     /// The record of a data node is gone.
     pub fn forget_data_node(&mut self, addr: &str) {
         self.data_nodes.remove(addr);
+        self.newcomers.starts.remove(&(PartitionKind::Data, addr.to_owned()));
     }
 
     /// The record of a meta node is gone.
     pub fn forget_meta_node(&mut self, addr: &str) {
         self.meta_nodes.remove(addr);
+        self.newcomers.starts.remove(&(PartitionKind::Meta, addr.to_owned()));
     }
 
     /// Liveness of a data node.

@@ -114,7 +114,7 @@ pub struct MetaNodeReport {
     /// Percent.
     pub cpu_util: f64,
     pub forbids_proto_0: bool,
-    /// Its own limit of meta partitions, 0 for the cluster's. In memory only, as in v3.5.3.
+    /// Its own limit of meta partitions, 0 for the cluster's, as in its record.
     pub partition_limit: u64,
     /// It is being decommissioned: its heartbeats are ignored. In memory only, as in v3.5.3.
     pub to_be_offline: bool,

@@ -13,10 +13,14 @@ pub trait ReplicaReport {
     fn members(&self) -> &[Peer];
     /// First and last inode of a meta partition.
     fn range(&self) -> (u64, u64);
+    /// What it holds and may hold: bytes of a data partition, the highest inode of a meta partition.
+    fn fill(&self) -> (u64, u64);
+    /// A data replica says that it is being repaired.
+    fn is_filling(&self) -> bool;
 }
 
 macro_rules! replica_report {
-    ($report:ty, $range:expr) => {
+    ($report:ident { $($own:tt)* }) => {
         impl ReplicaReport for $report {
             fn id(&self) -> PartitionId {
                 self.partition_id
@@ -34,13 +38,35 @@ macro_rules! replica_report {
                 &self.local_peers
             }
 
-            fn range(&self) -> (u64, u64) {
-                let range: fn(&Self) -> (u64, u64) = $range;
-                range(self)
-            }
+            $($own)*
         }
     };
 }
 
-replica_report!(DataPartitionReport, |_| (0, 0));
-replica_report!(MetaPartitionReport, |report| (report.start, report.end));
+replica_report!(DataPartitionReport {
+    fn range(&self) -> (u64, u64) {
+        (0, 0)
+    }
+
+    fn fill(&self) -> (u64, u64) {
+        (self.used, self.total)
+    }
+
+    fn is_filling(&self) -> bool {
+        self.partition_status == 0 && self.is_repairing
+    }
+});
+
+replica_report!(MetaPartitionReport {
+    fn range(&self) -> (u64, u64) {
+        (self.start, self.end)
+    }
+
+    fn fill(&self) -> (u64, u64) {
+        (self.max_inode_id, self.end)
+    }
+
+    fn is_filling(&self) -> bool {
+        false
+    }
+});

@@ -1,23 +1,32 @@
 //! What needs care, worst first, and how much may fail before something stands still.
 
-use crate::ids::PartitionId;
-use crate::model::{DataNode, DecommissionStatus, PartitionKind, Phase, Quiet, QuietKind};
+mod masters;
+mod nodes;
+mod services;
+mod volumes;
+
+pub use services::Outages;
+
+use crate::ids::{PartitionId, VolumeId};
+use crate::model::PartitionKey;
+use crate::model::{PartitionKind, Phase, Quiet, QuietKind};
 use crate::plan::cluster::Cluster;
 use crate::plan::copies::describe;
 use crate::plan::liveness::Liveness;
 use crate::plan::maintenance::{maintained, quiet};
 use crate::plan::margin::Margins;
 use crate::plan::partition::{Found, Trouble, Troubled};
-use crate::plan::usable::{data_node_writable, meta_node_over_threshold};
+use crate::plan::safeguards::Safeguards;
+use crate::wire::reply::printable;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
 
-/// A node's clock may be ahead by this much, seconds: it tells only when its process started.
-const CLOCK_AHEAD_MAX: i64 = 5;
 /// A move that has waited for longer is named.
 const MOVE_WAITS_MAX: i64 = 600;
+/// A volume or a disk is nearly full from this use on.
+const NEARLY_FULL_PERCENT: u64 = 90;
 /// Names of a problem that are shown.
 const NAMED_MAX: usize = 10;
 
@@ -48,7 +57,7 @@ pub struct Problem {
 }
 
 /// Every code, for requests that mute one.
-pub const CODES: [&str; 15] = [
+pub const CODES: [&str; 31] = [
     "PARTITION_NO_MAJORITY",
     "PARTITION_NO_LEADER",
     "PARTITION_SHORT",
@@ -64,6 +73,22 @@ pub const CODES: [&str; 15] = [
     "REPLICA_DAMAGED",
     "REPLICAS_DIFFER",
     "MASTER_VERSION",
+    "VOLUME_NO_WRITES",
+    "VOLUME_FULL",
+    "VOLUME_NEARLY_FULL",
+    "VOLUME_ZONES",
+    "DISK_FULL",
+    "REPLICA_LOST",
+    "REPLICA_UNRECORDED",
+    "NODE_HELD",
+    "NODE_WRONG_ID",
+    "FLASH_NODE_DOWN",
+    "FLASH_GROUP_DOWN",
+    "LC_NODE_DOWN",
+    "BACKUP_OLD",
+    "CERTIFICATE_EXPIRES",
+    "CERTIFICATE_EXPIRED",
+    "CLUSTER_NAME",
 ];
 
 /// The cluster's health.
@@ -74,6 +99,20 @@ pub struct Health {
     pub quiet: Vec<(String, u64, String)>,
     pub data: Margins,
     pub meta: Margins,
+    /// The volumes that keep these margins low.
+    pub limits: Vec<String>,
+}
+
+/// What the leader knows besides records, reports and its checks of partitions.
+#[derive(Default)]
+pub struct Known {
+    /// Of each master, by address.
+    pub safeguards: BTreeMap<String, Safeguards>,
+    pub outages: Outages,
+    /// Partitions that break the zones of their volumes.
+    pub misplaced: BTreeMap<VolumeId, Vec<PartitionKey>>,
+    /// Nodes held replicas without a record at the last survey.
+    pub had_unrecorded: bool,
 }
 
 /// Things of one kind that need care.
@@ -87,11 +126,17 @@ struct Cases {
 }
 
 impl Cases {
+    fn of(names: impl Iterator<Item = impl fmt::Display>) -> Self {
+        let mut cases = Self::default();
+        names.for_each(|name| cases.add(name, None));
+        cases
+    }
+
     fn add(&mut self, name: impl fmt::Display, age: Option<Duration>) {
         self.count += 1;
         self.age = self.age.max(age);
         if self.names.len() < NAMED_MAX {
-            self.names.push(name.to_string());
+            self.names.push(printable(&name.to_string()));
         }
     }
 
@@ -141,6 +186,11 @@ impl Onsets {
 
 /// The health of the cluster.
 pub fn of(cluster: &Cluster<'_>, found: &Found, others: &Masters) -> Health {
+    with(cluster, found, others, &Known::default())
+}
+
+/// The same with all that the leader knows.
+pub fn with(cluster: &Cluster<'_>, found: &Found, others: &Masters, known: &Known) -> Health {
     let margins = |kind: PartitionKind| {
         let of_kind = found.iter().filter(|((of, _), _)| *of == kind);
         of_kind.fold(Margins::default(), |least, (_, found)| least.min(found.margins))
@@ -148,9 +198,13 @@ pub fn of(cluster: &Cluster<'_>, found: &Found, others: &Masters) -> Health {
     let maintained = maintained(cluster);
     let mut problems: Vec<Problem> = partitions(cluster, found, &maintained)
         .into_iter()
-        .chain(nodes(cluster, &maintained))
+        .chain(volumes::problems(cluster, found, known))
+        .chain(nodes::problems(cluster, &maintained))
+        .chain(nodes::replicas(cluster, found, known))
         .chain(damage(cluster))
-        .chain(masters(others))
+        .chain(masters::problems(others))
+        .chain(masters::safeguards(cluster, known))
+        .chain(services::problems(&known.outages))
         .chain([moves(cluster), new_leader(cluster), restored(cluster)])
         .flatten()
         .collect();
@@ -158,11 +212,14 @@ pub fn of(cluster: &Cluster<'_>, found: &Found, others: &Masters) -> Health {
         |code| quiet(cluster).any(|it| it.kind == QuietKind::Code && it.name.as_str() == code);
     problems.retain(|problem| !is_muted(problem.code));
     problems.sort_by_key(|problem| problem.severity);
+    let (mut data, meta) = (margins(PartitionKind::Data), margins(PartitionKind::Meta));
+    let limits = volumes::limits(cluster, found, &mut data);
     Health {
         problems,
+        limits,
         quiet: quiet(cluster).map(|it| left_out(cluster, it, maintained.is_empty())).collect(),
-        data: margins(PartitionKind::Data),
-        meta: margins(PartitionKind::Meta),
+        data,
+        meta,
     }
 }
 
@@ -177,7 +234,7 @@ fn left_out(cluster: &Cluster<'_>, quiet: &Quiet, suspended: bool) -> (String, u
     };
     let left = u64::try_from(quiet.until.saturating_sub(cluster.wall_secs)).unwrap_or_default();
     let why = [quiet.reason.as_str(), but].into_iter().filter(|text| !text.is_empty());
-    (what, left, why.collect::<Vec<_>>().join("; "))
+    (printable(&what), left, printable(&why.collect::<Vec<_>>().join("; ")))
 }
 
 /// Partitions without a majority, without a leader, or short of a replica.
@@ -189,10 +246,10 @@ fn partitions(
     let (mut dead, mut leaderless, mut short) =
         (Cases::default(), Cases::default(), Cases::default());
     let mut under_way = 0;
-    for ((kind, _), findings) in found {
+    for ((kind, volume), findings) in found {
         for troubled in &findings.troubled {
             let age = troubled.since.map(|at| cluster.now.saturating_sub(at));
-            let name = Name(*kind, troubled.id);
+            let name = Name(*kind, troubled.id, volume_name(cluster, *volume));
             match troubled.trouble {
                 Trouble::NoMajority => dead.add(name, age),
                 Trouble::NoLeader => leaderless.add(name, None),
@@ -206,7 +263,7 @@ fn partitions(
         }
     }
     let being_moved = match under_way {
-        0 => "start the silent nodes, or decommission them".to_owned(),
+        0 => "nothing repairs them by itself: see NODE_DOWN, DISK_BROKEN or REPLICA_LOST; else add replicas with /dataReplica/add or /metaReplica/add".to_owned(),
         moves => format!("{moves} of them are being moved: /moves"),
     };
     [
@@ -214,13 +271,13 @@ fn partitions(
             "PARTITION_NO_MAJORITY",
             Severity::Error,
             "partitions without a majority of their replicas, which take no writes",
-            "start the silent nodes",
+            "start their nodes; if these are permanently lost: cfs-master ctl recover ADDR ...",
         ),
         leaderless.problem(
             "PARTITION_NO_LEADER",
             Severity::Error,
             "partitions without a raft leader",
-            "their nodes elect one; if not, ask /why for one of them",
+            "their nodes elect one; if not: cfs-master ctl why data-partition ID (or meta-partition)",
         ),
         short.problem(
             "PARTITION_SHORT",
@@ -254,110 +311,17 @@ fn is_on_purpose(
     hosts.is_some_and(|hosts| hosts.iter().filter(is_silent).count() >= troubled.lacks)
 }
 
-struct Name(PartitionKind, PartitionId);
+/// A partition, and the name of its volume.
+struct Name<'a>(PartitionKind, PartitionId, &'a str);
 
-impl fmt::Display for Name {
+impl fmt::Display for Name<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.0 {
-            PartitionKind::Data => write!(f, "{}", self.1),
-            PartitionKind::Meta => write!(f, "{} (meta)", self.1),
-        }
+        write!(f, "{} {} of {}", self.0.text(), self.1, self.2)
     }
 }
 
-/// Nodes that are silent, full or wrong in time, and broken disks.
-fn nodes(cluster: &Cluster<'_>, maintained: &Maintained<'_>) -> [Option<Problem>; 4] {
-    let is_on_purpose = |kind, addr: &str| maintained.contains(&(kind, addr));
-    let (mut silent, mut full, mut ahead, mut disks) =
-        (Cases::default(), Cases::default(), Cases::default(), Cases::default());
-    let mut leaving = 0;
-    let age = |at: Option<Duration>| at.map(|at| cluster.now.saturating_sub(at));
-    for node in cluster.state.data_nodes.values() {
-        let (report, liveness) = cluster.heard_data_node(&node.addr);
-        if liveness == Liveness::Inactive && is_on_purpose(PartitionKind::Data, &node.addr) {
-            continue;
-        }
-        if liveness == Liveness::Inactive {
-            silent.add(&node.addr, age(report.heard_at));
-            leaving += usize::from(is_leaving(node));
-        } else if report.heard_at.is_some() {
-            if !node.rd_only
-                && report.total > 0
-                && !data_node_writable(node, report, Liveness::Active)
-            {
-                full.add(&node.addr, None);
-            }
-            let secs = report.start_time.saturating_sub(report.heard_wall_secs);
-            if secs > CLOCK_AHEAD_MAX {
-                ahead.add(format!("{} by {secs} s or more", node.addr), None);
-            }
-        }
-        let broken = node.bad_disks.iter().chain(report.lost_disks.iter());
-        broken.for_each(|disk| disks.add(format!("{} {disk}", node.addr), None));
-    }
-    for node in cluster.state.meta_nodes.values() {
-        let (report, liveness) = cluster.heard_meta_node(&node.addr);
-        if liveness == Liveness::Inactive && is_on_purpose(PartitionKind::Meta, &node.addr) {
-            continue;
-        }
-        if liveness == Liveness::Inactive {
-            silent.add(&node.addr, age(report.heard_at));
-        } else if report.heard_at.is_some() && meta_node_over_threshold(report, cluster.rules) {
-            full.add(&node.addr, None);
-        }
-    }
-    let to_do = match leaving {
-        0 => "start them, or decommission them".to_owned(),
-        leaving => format!("{leaving} of them are being decommissioned: /moves"),
-    };
-    [
-        silent.problem("NODE_DOWN", Severity::Warning, "silent storage nodes", to_do),
-        disks.problem(
-            "DISK_BROKEN",
-            Severity::Warning,
-            "broken or lost disks",
-            "decommission them with /disk/decommission, then replace them",
-        ),
-        full.problem(
-            "NODE_FULL",
-            Severity::Warning,
-            "full storage nodes",
-            "add nodes, or delete data",
-        ),
-        ahead.problem(
-            "NODE_CLOCK",
-            Severity::Warning,
-            "storage nodes whose clock is ahead of the leader's",
-            "set their time, for example with NTP",
-        ),
-    ]
-}
-
-fn masters(others: &Masters) -> [Option<Problem>; 3] {
-    let (mut silent, mut clocks, mut old) = (Cases::default(), Cases::default(), Cases::default());
-    others.old.iter().for_each(|why| old.add(why, None));
-    others.silent.iter().for_each(|addr| silent.add(addr, None));
-    others.clocks.iter().for_each(|(addr, by)| clocks.add(format!("{addr} by {by:+} s"), None));
-    [
-        silent.problem(
-            "MASTER_DOWN",
-            Severity::Warning,
-            "masters that do not answer the leader",
-            "start them, or replace them",
-        ),
-        clocks.problem(
-            "MASTER_CLOCK",
-            Severity::Warning,
-            "masters whose clock differs from the leader's",
-            "set the time of all masters, for example with NTP",
-        ),
-        old.problem(
-            "MASTER_VERSION",
-            Severity::Warning,
-            "masters that keep the version of the group from rising, so that no replica is moved",
-            "upgrade and start them, or remove them",
-        ),
-    ]
+fn volume_name<'a>(cluster: &Cluster<'a>, id: VolumeId) -> &'a str {
+    cluster.state.volumes.get(&id).map_or("", |volume| &volume.name)
 }
 
 /// The findings of the scrubber.
@@ -402,7 +366,7 @@ fn moves(cluster: &Cluster<'_>) -> Option<Problem> {
         "MOVE_WAITS",
         Severity::Warning,
         "moves of replicas that have failed or wait for long",
-        "the master goes on trying; /why says what one waits for",
+        "the master retries; cfs-master ctl why move NUMBER says what one waits for",
     )
 }
 
@@ -418,17 +382,6 @@ fn new_leader(cluster: &Cluster<'_>) -> Option<Problem> {
         "a leader that has not heard all nodes yet",
         "ask again in 20 s",
     )
-}
-
-/// The node is being emptied, or is empty and about to be removed.
-fn is_leaving(node: &DataNode) -> bool {
-    match node.decommission_status {
-        DecommissionStatus::MARKED | DecommissionStatus::PREPARE | DecommissionStatus::RUNNING => {
-            true
-        }
-        DecommissionStatus::SUCCESS => node.to_be_offline,
-        _ => false,
-    }
 }
 
 fn restored(cluster: &Cluster<'_>) -> Option<Problem> {
@@ -468,7 +421,7 @@ mod tests {
     #[test]
     fn a_data_node_that_has_not_measured_its_disks_is_not_full() {
         let mut world = World::one_zone(3);
-        for (total, used, problems) in [(0, 0, 0), (1000, 0, 0), (1000, 1000, 1)] {
+        for (total, used, problems) in [(0, 0, 0), (1000, 0, 0), (1000, 1000, 2)] {
             world.hear_data(&data_addr(1, 1), data_heartbeat(total, used, &[]));
             assert_eq!(codes(&mut world).len(), problems, "{used} of {total}");
         }
@@ -489,8 +442,56 @@ mod tests {
     }
 
     #[test]
+    fn what_users_feel_is_named_although_all_nodes_report() {
+        let named = |world: &mut World| codes(world).iter().map(|it| it.0).collect::<Vec<_>>();
+        let mut world = World::one_zone(3);
+        let volume = world.volume(1);
+        let partition = world.data_partition(&volume, 1);
+        let hear = |world: &mut World, disk_used: u64, used: u64, holders: usize| {
+            for (i, host) in partition.hosts.iter().enumerate() {
+                let mut report = crate::plan::world::data_report(&partition, i == 0);
+                report.used = used * crate::limits::GIB;
+                let held = if i < holders { vec![report] } else { Vec::new() };
+                world.hear_data(host, data_heartbeat(1000, disk_used, &held));
+            }
+        };
+        hear(&mut world, 950, 1, 3);
+        assert_eq!(named(&mut world), ["DISK_FULL"]);
+        hear(&mut world, 0, 95, 3);
+        assert_eq!(named(&mut world), ["VOLUME_NEARLY_FULL"]);
+        world.put(crate::model::Volume { dp_read_only_when_vol_full: true, ..volume.clone() });
+        hear(&mut world, 0, 101, 3);
+        assert_eq!(named(&mut world), ["VOLUME_FULL"]);
+        for _ in 0..100 {
+            world.pass(10);
+            hear(&mut world, 0, 1, 2);
+        }
+        assert!(named(&mut world).contains(&"REPLICA_LOST"));
+    }
+
+    #[test]
+    fn dead_flash_and_lc_nodes_are_named() {
+        let outages = Outages {
+            flash_nodes: vec!["f:1".into()],
+            flash_groups: vec![7],
+            unscanned: vec!["vol1".into()],
+        };
+        let (world, known) = (World::one_zone(3), Known { outages, ..Known::default() });
+        let health = with(&world.view(), &Found::new(), &Masters::default(), &known);
+        let codes: Vec<_> = health.problems.iter().map(|it| it.code).collect();
+        assert_eq!(codes, ["FLASH_NODE_DOWN", "FLASH_GROUP_DOWN", "LC_NODE_DOWN"]);
+    }
+
+    #[test]
     fn every_code_can_be_muted() {
-        let source = include_str!("health.rs").split("mod tests").next().unwrap();
+        let source = [
+            include_str!("health.rs").split("mod tests").next().unwrap(),
+            include_str!("health/masters.rs"),
+            include_str!("health/nodes.rs"),
+            include_str!("health/services.rs"),
+            include_str!("health/volumes.rs"),
+        ]
+        .concat();
         let quoted = source.split('"').skip(1).step_by(2);
         let is_code = |word: &&str| {
             word.contains('_') && word.chars().all(|c| c == '_' || c.is_ascii_uppercase())
@@ -522,10 +523,15 @@ mod tests {
         reports(&mut world, &[1, 2]);
         assert_eq!(
             codes(&mut world),
-            [("PARTITION_SHORT", 1, Some(20)), ("NODE_DOWN", 1, Some(20))]
+            [
+                ("VOLUME_NO_WRITES", 1, None),
+                ("PARTITION_SHORT", 1, Some(20)),
+                ("NODE_DOWN", 1, Some(20))
+            ]
         );
-        // What is done on purpose is no problem.
         let until = world.wall() + 3_600;
+        world.put(Quiet { name: "VOLUME_NO_WRITES".into(), until, ..Quiet::default() });
+        // What is done on purpose is no problem.
         let (kind, name) = (QuietKind::Node, data_addr(1, 3));
         world.put(Quiet { kind, name, until, ..Quiet::default() });
         assert_eq!(codes(&mut world), []);

@@ -5,17 +5,24 @@ use crate::model::{PartitionKey, PartitionKind};
 use crate::plan::cluster::Cluster;
 use crate::plan::liveness::Liveness;
 use crate::plan::partition::{leader, live_hosts, Partition};
-use std::collections::BTreeMap;
+use crate::plan::reports::NodeKey;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// Leaders come back to a node when it has worked for so long.
 const BACK_AFTER: Duration = Duration::from_secs(300);
+/// A node that has not loaded its partitions by then is no longer waited for.
+const RESTARTS_WITHIN: Duration = Duration::from_secs(1_800);
 /// So many come back in each round: clients of these partitions wait for a moment.
 const BACK_PER_ROUND: usize = 4;
 
 /// Nodes from which leaders were moved, and what they led.
 #[derive(Debug, Default)]
-pub struct Relieved(BTreeMap<String, Relief>);
+pub struct Relieved {
+    nodes: BTreeMap<String, Relief>,
+    /// When each was last prepared for a restart.
+    prepared: BTreeMap<String, Duration>,
+}
 
 #[derive(Debug)]
 struct Relief {
@@ -27,16 +34,34 @@ struct Relief {
 impl Relieved {
     /// Leaders are being moved off a node.
     pub fn note(&mut self, addr: &str, led: &[Transfer], now: Duration) {
+        self.prepared.retain(|_, at| now < *at + RESTARTS_WITHIN);
+        self.prepared.insert(addr.to_owned(), now);
         let relief =
-            self.0.entry(addr.to_owned()).or_insert(Relief { led: Vec::new(), since: now });
+            self.nodes.entry(addr.to_owned()).or_insert(Relief { led: Vec::new(), since: now });
         relief.since = now;
         relief.led.extend(led.iter().map(|one| (one.kind, one.id)));
+    }
+
+    pub fn is_prepared(&self, addr: &str) -> bool {
+        self.prepared.contains_key(addr)
+    }
+
+    /// The nodes that have lately been prepared for a restart, or have started.
+    pub fn restarting(&self, cluster: &Cluster<'_>) -> BTreeSet<NodeKey> {
+        let is_recent = |at: &Duration| cluster.now < *at + RESTARTS_WITHIN;
+        let started = |node: &NodeKey| cluster.reports.newcomers.starts.get(node).map(|it| &it.at);
+        let nodes = cluster.nodes().map(|(kind, addr, _)| (kind, addr.to_owned()));
+        nodes
+            .filter(|node| {
+                self.prepared.get(&node.1).into_iter().chain(started(node)).any(is_recent)
+            })
+            .collect()
     }
 
     /// The next ones that should lead again on their old nodes.
     pub fn due(&mut self, cluster: &Cluster<'_>) -> Vec<(PartitionKey, String)> {
         let mut due = Vec::new();
-        for (addr, relief) in &mut self.0 {
+        for (addr, relief) in &mut self.nodes {
             let kinds = [PartitionKind::Data, PartitionKind::Meta];
             let lives = |kind| cluster.reports.liveness(kind, addr, cluster.now);
             if !kinds.into_iter().any(|kind| lives(kind) == Liveness::Active) {
@@ -47,7 +72,7 @@ impl Relieved {
                 due.extend(relief.led.drain(next..).map(|of| (of, addr.clone())));
             }
         }
-        self.0.retain(|_, relief| !relief.led.is_empty());
+        self.nodes.retain(|_, relief| !relief.led.is_empty());
         due
     }
 }

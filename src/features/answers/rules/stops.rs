@@ -1,14 +1,18 @@
-//! May these nodes stop? Not if a partition would lack a majority of its replicas then.
+//! May these nodes stop? Not if a partition would lack a majority of its replicas then. And which volumes
+//! would take no appends, which need all hosts of a partition?
 
 use crate::ids::{PartitionId, VolumeId};
-use crate::model::PartitionKind;
+use crate::model::{Few, PartitionKind, VolumeType};
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
 use crate::plan::copies::is_complete;
 use crate::plan::life::Life;
 use crate::plan::margin::majority;
-use crate::plan::partition::{lives, Partition};
-use std::collections::BTreeSet;
+use crate::plan::partition::{life, lives, Partition};
+use crate::plan::reports::NodeKey;
+use crate::plan::unrecorded::{unrecorded, was_restored};
+use crate::plan::volume::{is_writable_soon, Facts};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// How many further nodes are named that could stop too.
 const OTHERS_MAX: usize = 10;
@@ -30,17 +34,26 @@ pub struct Blocked {
 
 /// Looks at what `stopping` nodes hold. Also returns the number of these partitions.
 pub fn blocked(cluster: &Cluster<'_>, stopping: &[&str]) -> (usize, Vec<Blocked>) {
+    blocked_without(cluster, stopping, stopping)
+}
+
+/// The same when all nodes in `gone` are down: those that stop, and those that have just failed.
+pub fn blocked_without(
+    cluster: &Cluster<'_>,
+    stopping: &[&str],
+    gone: &[&str],
+) -> (usize, Vec<Blocked>) {
     let mut seen = BTreeSet::new();
     let mut found = Vec::new();
     for addr in stopping {
         for partition in cluster.state.data_partitions_on(addr) {
             if seen.insert((PartitionKind::Data, partition.partition_id)) {
-                found.extend(look(cluster, &**partition, partition.vol_id, stopping));
+                found.extend(look(cluster, &**partition, partition.vol_id, stopping, gone));
             }
         }
         for partition in cluster.state.meta_partitions_on(addr) {
             if seen.insert((PartitionKind::Meta, partition.partition_id)) {
-                found.extend(look(cluster, &**partition, partition.vol_id, stopping));
+                found.extend(look(cluster, &**partition, partition.vol_id, stopping, gone));
             }
         }
     }
@@ -52,8 +65,9 @@ fn look<P: Partition>(
     partition: &P,
     volume: VolumeId,
     stopping: &[&str],
+    gone: &[&str],
 ) -> Option<Blocked> {
-    let left = left(cluster, partition, stopping).len();
+    let left = left(cluster, partition, gone).len();
     let goes = |host: &&String| stopping.contains(&host.as_str());
     // Also where the replicas in question seem to be down: they may be back, and are needed.
     (left < majority(partition)).then(|| Blocked {
@@ -77,6 +91,87 @@ fn left<'a, P: Partition>(
     let is_live = |life| life == Life::Live || mutant!("a node may stop although another is down");
     let left = lives(cluster, partition).filter(|(host, life)| stays(host) && is_live(*life));
     left.map(|(host, _)| host).collect()
+}
+
+/// Whether the records cannot tell what these nodes are needed for: they come from a backup, or a
+/// partition that they lack would lose its majority.
+pub fn is_in_doubt(cluster: &Cluster<'_>, stopping: &[&str], gone: &[&str]) -> bool {
+    let mut holders: BTreeMap<_, (usize, Vec<&str>)> = BTreeMap::new();
+    for replica in unrecorded(cluster) {
+        let (members, on) = holders.entry(replica.of).or_default();
+        *members = replica.members.len().max(*members);
+        on.push(replica.on);
+    }
+    let loses_majority = |(members, on): &(usize, Vec<&str>)| {
+        let left = on.iter().filter(|addr| !gone.contains(addr)).count();
+        on.iter().any(|addr| stopping.contains(addr))
+            && on.len() * 2 > *members
+            && left * 2 <= *members
+    };
+    cluster.state.restored.is_some()
+        || (was_restored(cluster.state) && holders.values().any(loses_majority))
+}
+
+/// Each volume on the `stopping` nodes that is meant to take writes, with the hosts of a data partition
+/// that would still take them without the nodes in `gone`.
+pub fn writable<'a>(
+    cluster: &Cluster<'a>,
+    stopping: &[&str],
+    gone: &[&str],
+) -> Vec<(&'a str, Option<&'a Few<String>>)> {
+    let state = cluster.state;
+    let ids: BTreeSet<VolumeId> = stopping
+        .iter()
+        .flat_map(|addr| state.data_partitions_on(addr))
+        .map(|it| it.vol_id)
+        .collect();
+    let volumes = ids.iter().filter_map(|id| state.volumes.get(id));
+    let in_use = volumes
+        .filter(|it| !it.is_deleted() && it.vol_type == VolumeType::HOT)
+        .map(|it| (it, Facts::of(cluster, it)));
+    let found =
+        in_use.filter(|(_, facts)| !facts.forbidden && !facts.full).map(|(volume, facts)| {
+            let mut apart = state
+                .data_partitions_of_volume(volume.id)
+                .rev()
+                .filter(|it| !gone.iter().any(|addr| it.has_host(addr)));
+            (
+                volume.name.as_str(),
+                apart.find(|it| is_writable_soon(cluster, it, &facts)).map(|it| &it.hosts),
+            )
+        });
+    found.collect()
+}
+
+/// The nodes whose word the answer rests on.
+pub fn witnesses(cluster: &Cluster<'_>, stopping: &[&str], gone: &[&str]) -> BTreeSet<NodeKey> {
+    let state = cluster.state;
+    let data = stopping.iter().flat_map(|addr| state.data_partitions_on(addr)).map(|it| &it.hosts);
+    let data =
+        data.chain(writable(cluster, stopping, gone).into_iter().filter_map(|(_, hosts)| hosts));
+    let meta = stopping.iter().flat_map(|addr| state.meta_partitions_on(addr)).map(|it| &it.hosts);
+    let data = data.flat_map(|hosts| hosts.iter()).map(|host| (PartitionKind::Data, host));
+    let meta = meta.flat_map(|hosts| hosts.iter()).map(|host| (PartitionKind::Meta, host));
+    let all: BTreeSet<_> = data.chain(meta).collect();
+    all.into_iter().map(|(kind, host)| (kind, host.clone())).collect()
+}
+
+/// The node reports, and each of its replicas works.
+pub fn has_loaded(cluster: &Cluster<'_>, kind: PartitionKind, addr: &str) -> bool {
+    fn works<P: Partition>(cluster: &Cluster<'_>, partition: &P, addr: &str) -> bool {
+        life(cluster, partition, addr) == Life::Live
+            || cluster.state.moves.contains_key(&(P::KIND, partition.id()))
+    }
+    let state = cluster.state;
+    cluster.reports.liveness(kind, addr, cluster.now).is_active()
+        && match kind {
+            PartitionKind::Data => state
+                .data_partitions_on(addr)
+                .all(|it| it.is_discard || works(cluster, &**it, addr)),
+            PartitionKind::Meta => {
+                state.meta_partitions_on(addr).all(|it| works(cluster, &**it, addr))
+            }
+        }
 }
 
 /// Nodes that could stop together with these and each other, those of the same zones first.

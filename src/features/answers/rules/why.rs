@@ -1,7 +1,9 @@
 //! Why a partition, a volume, a node or a move is as it is.
 
 use super::age;
+use super::health::Outages;
 use crate::limits::GIB;
+use crate::model::PartitionKey;
 use crate::model::{
     DataNode, DataPartition, MetaNode, MetaPartition, Move, PartitionKind, PartitionStatus, Phase,
     Volume,
@@ -37,6 +39,18 @@ pub struct Answer {
     pub about: String,
     pub state: String,
     pub because: Vec<String>,
+}
+
+impl Answer {
+    /// The same about a volume with these partitions in the wrong zones.
+    pub fn with_misplaced(mut self, misplaced: &[PartitionKey]) -> Self {
+        const NAMED_MAX: usize = 50;
+        let line = |(of, id): &PartitionKey| {
+            format!("{} {id} lies in other zones, or in fewer, than it asks for", kind(*of))
+        };
+        self.because.extend(misplaced.iter().take(NAMED_MAX).map(line));
+        self
+    }
 }
 
 /// What the leader knows of the wait of a move, besides its record.
@@ -132,7 +146,13 @@ fn replicas<P: Partition>(
                 None => say("its node is silent".into()),
             },
             (Life::Dead, Some(replica)) if replica.status == PartitionStatus::UNAVAILABLE => {
-                say("its node cannot use it".into())
+                let is_leaderless = P::KIND == PartitionKind::Meta && seen.leader.is_none();
+                say(if is_leaderless {
+                    "it knows no raft leader"
+                } else {
+                    "its node cannot use it"
+                }
+                .into())
             }
             (Life::Dead, _) => say("its node does not report it".into()),
             (Life::Live, _) => {
@@ -240,17 +260,15 @@ pub fn data_node(cluster: &Cluster<'_>, node: &DataNode) -> Answer {
     let (report, liveness) = cluster.heard_data_node(&node.addr);
     let rules = cluster.rules;
     let held = cluster.state.data_partition_count_on(&node.addr);
-    let has_room = usable::data_node_has_room(
-        &DataNode { rd_only: false, ..node.clone() },
-        report,
-        Liveness::Active,
-        crate::limits::DATA_NODE_RESERVED,
-    );
+    let is_full = report.heard_at.is_some() && usable::data_node_is_full(report);
+    let is_withheld =
+        report.heard_at.is_some() && report.available <= crate::limits::DATA_NODE_RESERVED;
     let reasons = [
         (node.rd_only, "it is set read-only".to_owned()),
+        (is_full, format!("{} GiB are left, and 10 must stay free", report.available / GIB)),
         (
-            report.heard_at.is_some() && !has_room,
-            format!("{} GiB are left, and 10 must stay free", report.available / GIB),
+            is_withheld && !is_full,
+            "its free space is reserved, or on disks that a decommission has marked".to_owned(),
         ),
         (
             usable::data_node_offline(node),
@@ -322,11 +340,41 @@ fn about_node(
         PartitionKind::Data => "data node",
         PartitionKind::Meta => "meta node",
     };
+    let unrepaired = (
+        liveness == Liveness::Inactive
+            && held > 0
+            && !cluster.state.moves.values().any(|mv| mv.from == addr),
+        format!("its replicas are not rebuilt until you run: cfs-master ctl delete node {addr}"),
+    );
+    let holding = reasons.iter().chain([&unrepaired]).filter(|(holds, _)| *holds);
     Answer {
         about: format!("{kind} {addr} with {held} partitions"),
         state,
-        because: reasons.iter().filter(|(holds, _)| *holds).map(|(_, why)| why.clone()).collect(),
+        because: holding.map(|(_, why)| why.clone()).collect(),
     }
+}
+
+/// About a flash node or an lc node.
+pub fn other_node(cluster: &Cluster<'_>, addr: &str, outages: &Outages) -> Option<Answer> {
+    let Some(node) = cluster.state.flash_node_by_addr(addr) else {
+        let because = vec!["an lc node that is unreachable for 18 s is removed".to_owned()];
+        let answer = Answer { about: format!("lc node {addr}"), state: "reports".into(), because };
+        return cluster.state.lc_nodes.contains_key(addr).then_some(answer);
+    };
+    let state = match node.flash_group_id {
+        _ if !node.is_enable => "is disabled".to_owned(),
+        _ if outages.flash_nodes.contains(&node.addr) => "is unreachable".to_owned(),
+        0 => "is in no flash group".to_owned(),
+        group => format!("serves in flash group {group}"),
+    };
+    let is_unserved = outages.flash_groups.contains(&node.flash_group_id);
+    let because =
+        is_unserved.then(|| format!("no node serves its flash group {}", node.flash_group_id));
+    Some(Answer {
+        about: format!("flash node {addr}"),
+        state,
+        because: because.into_iter().collect(),
+    })
 }
 
 /// The move with this number.

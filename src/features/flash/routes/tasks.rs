@@ -28,9 +28,28 @@ pub const ROUTES: &[Route] = &[
             r#""ManualTaskConfig": {"Prefix": "hot/"}}"#
         ),
     )
+    .members(&[
+        "Id",
+        "Action",
+        "VolName",
+        "Status",
+        "StartTime",
+        "UpdateTime",
+        "EndTime",
+        "Done",
+        "ManualTaskStatistics",
+        "ManualTaskConfig.Prefix",
+        "ManualTaskConfig.TraverseFileConcurrency",
+        "ManualTaskConfig.HandlerFileConcurrency",
+        "ManualTaskConfig.TotalFileSizeLimit",
+        "ManualTaskConfig.MinFileSizeLimit",
+        "ManualTaskConfig.MaxFileSizeLimit",
+        "ManualTaskConfig.WarmUpPathExpire",
+    ])
     .to(&create),
     open("/flashNode/manualTask", GET, Leader, Change, Operator, "list/stop tasks")
         .reads(&[must("op", Text), may("vol", Text), may("tid", Text), may("total_limit", I32)])
+        .only_reads_with("op", "info")
         .to(&admin),
 ];
 

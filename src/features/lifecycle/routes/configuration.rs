@@ -21,6 +21,19 @@ pub const ROUTES: &[Route] = &[
             ),
         )
         .volume_in_body("VolName")
+        .strict()
+        .members(&[
+            "VolName",
+            "Rules.ID",
+            "Rules.Status",
+            "Rules.Filter.Prefix",
+            "Rules.Filter.MinSize",
+            "Rules.Expiration.Date",
+            "Rules.Expiration.Days",
+            "Rules.Transition.Date",
+            "Rules.Transition.Days",
+            "Rules.Transition.StorageClass",
+        ])
         .to(&set),
     open("/s3/getLifecycle", GET_POST, Leader, Read, Reader, "read them")
         .reads(&[must("name", Text)])

@@ -18,6 +18,8 @@ pub const ROUTES: &[Route] = &[
         .to(&add),
     open("/admin/lcnode", GET_POST, Leader, Change, Operator, "lifecycle info/start/stop")
         .reads(&[must("op", Text), may("vol", Text), may("ruleid", Text), may("done", Bool)])
+        .strict()
+        .only_reads_with("op", "info")
         .to(&admin),
 ];
 

@@ -1,0 +1,140 @@
+//! `/okToStop` and `/prepareRestart`. Both judge by reports that are newer than the question.
+
+use super::is_node;
+use crate::api::reply::Reply;
+use crate::api::request::Ctx;
+use crate::features::answers::rules::stops;
+use crate::features::answers::run;
+use crate::features::answers::views::{voters_without, BlockedView, RestartView, StopView};
+use crate::master::masters::silent_from_now;
+use crate::wire::reply::{printable, quoted, Fault};
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+/// `/okToStop`: of several addresses, separated by commas, all at the same time.
+pub async fn ok_to_stop(ctx: Ctx) -> Result<Reply, Fault> {
+    let view = may_stop(&ctx, &named(&ctx).await?).await?;
+    ctx.answer(&view, view.text())
+}
+
+/// `/prepareRestart`: if the nodes may stop, moves raft leaders off them.
+pub async fn prepare_restart(ctx: Ctx) -> Result<Reply, Fault> {
+    let (addrs, state) = (named(&ctx).await?, ctx.master.state());
+    let nodes: Vec<&String> = addrs.iter().filter(|addr| is_node(&state, addr)).collect();
+    if nodes.is_empty() {
+        return Err(Fault::param(format!("no storage node has the address {:?}", addrs[0])));
+    }
+    let mut view = RestartView { ok: false, led: 0, leads: 0, stop: may_stop(&ctx, &addrs).await? };
+    if view.stop.ok {
+        let relieved = nodes.into_iter().map(|addr| run::relieve_of_leaders(&ctx.master, addr));
+        for (led, leads) in futures::future::join_all(relieved).await {
+            (view.led, view.leads) = (view.led + led, view.leads + leads);
+        }
+        view.stop = may_stop(&ctx, &addrs).await?;
+        view.ok = view.stop.ok && view.leads == 0;
+    }
+    ctx.answer(&view, view.text())
+}
+
+/// The storage nodes and masters in `addr`. A host without a port stands for all on that machine.
+async fn named(ctx: &Ctx) -> Result<Vec<String>, Fault> {
+    let (state, masters) = (ctx.master.state(), ctx.master.members());
+    let data = state.data_nodes.values().map(|it| &it.addr);
+    let all = data
+        .chain(state.meta_nodes.values().map(|it| &it.addr))
+        .chain(masters.iter().map(|it| &it.addr));
+    let all: Vec<&String> = all.collect();
+    let host_of = |addr: &str| {
+        addr.rsplit_once(':').map_or("", |(host, _)| host).trim_matches(['[', ']']).to_owned()
+    };
+    // Masters may be recorded by their names.
+    let mut by_address = Vec::new();
+    for master in &masters {
+        by_address.push((ctx.resolved(&master.addr).await, &master.addr));
+    }
+    let known = || {
+        all.iter()
+            .map(|addr| (addr.as_str(), *addr))
+            .chain(by_address.iter().map(|(at, addr)| (at.as_str(), *addr)))
+    };
+    let mut found = BTreeSet::new();
+    for asked in ctx.addrs(&ctx.form()?).await? {
+        let bare = asked.trim_matches(['[', ']']);
+        let host = match bare.parse::<IpAddr>().is_ok() || !asked.contains(':') {
+            true => Some(host_of(&ctx.resolved(&format!("{bare}:0")).await)),
+            false => None,
+        };
+        let is_meant = |at: &str| {
+            at == asked || host.as_ref().is_some_and(|host| [host, bare].contains(&&*host_of(at)))
+        };
+        let meant: Vec<&String> =
+            known().filter(|(at, _)| is_meant(at)).map(|(_, addr)| addr).collect();
+        if meant.is_empty() {
+            return Err(Fault::param(format!(
+                "no storage node or master has the address {}",
+                quoted(&asked)
+            ))
+            .more("name HOST:PORT, or HOST for all on that machine"));
+        }
+        found.extend(meant.into_iter().cloned());
+    }
+    Ok(found.into_iter().collect())
+}
+
+async fn may_stop(ctx: &Ctx, addrs: &[String]) -> Result<StopView, Fault> {
+    let (master, keeps_writable) = (&ctx.master, ctx.form()?.bool_val_or("keepWritable", false)?);
+    let stopping: Vec<&str> = addrs.iter().map(String::as_str).collect();
+    let has_master = master.members().iter().any(|it| addrs.contains(&it.addr));
+    let masters = async {
+        if has_master {
+            silent_from_now(master).await
+        } else {
+            Vec::new()
+        }
+    };
+    let (failed, silent_masters) =
+        futures::future::join(run::hear_witnesses(master, &stopping), masters).await;
+    let down = failed.keys().map(|(_, addr)| addr).chain(&silent_masters).map(String::as_str);
+    let down: Vec<&str> = down.filter(|addr| !stopping.contains(addr)).collect();
+    let gone = [&stopping[..], &down].concat();
+
+    let (moment, reports) = (master.moment(), master.reports());
+    let cluster = moment.view(&reports);
+    let (left, voters) = voters_without(&master.members(), &gone);
+    let masters_blocked = has_master && left < voters / 2 + 1;
+    let (partitions, blocked) = stops::blocked_without(&cluster, &stopping, &gone);
+    let unwritable = stops::writable(&cluster, &stopping, &gone)
+        .into_iter()
+        .filter(|(_, hosts)| hosts.is_none());
+    let unwritable: Vec<String> = unwritable.map(|(volume, _)| volume.to_owned()).collect();
+    let has_node = addrs.iter().any(|addr| is_node(&moment.state, addr));
+    let unadopted = has_node && stops::is_in_doubt(&cluster, &stopping, &gone);
+    let ok = blocked.is_empty()
+        && !masters_blocked
+        && !unadopted
+        && (unwritable.is_empty() || !keeps_writable);
+    let could_alone = |addr: &&&str| {
+        stops::blocked_without(&cluster, &[**addr], &[&down[..], &[**addr]].concat()).1.is_empty()
+    };
+    let alone = match blocked.is_empty() || stopping.len() == 1 || masters_blocked {
+        true => Vec::new(),
+        false => stopping.iter().filter(could_alone).map(|addr| (*addr).to_owned()).collect(),
+    };
+    let restarting = master.live().features.relieved.restarting(&cluster);
+    let loading = restarting
+        .iter()
+        .filter(|node| !failed.contains_key(node) && !stops::has_loaded(&cluster, node.0, &node.1));
+    let loading = loading.map(|(_, addr)| format!("{addr}: it has not loaded all its partitions"));
+    let silent = failed.iter().map(|((_, addr), why)| format!("{addr}: {}", printable(why)));
+    Ok(StopView {
+        ok,
+        partitions,
+        blocked: blocked.into_iter().map(|one| BlockedView::of(&cluster, one)).collect(),
+        masters_blocked,
+        unadopted,
+        alone,
+        others: if ok { stops::others(&cluster, &gone) } else { Vec::new() },
+        unwritable,
+        starting: silent.chain(loading).collect(),
+    })
+}

@@ -1,0 +1,91 @@
+//! What is wrong with the masters themselves.
+
+use super::{Cases, Known, Masters, Problem, Severity};
+use crate::features::answers::rules::age;
+use crate::plan::cluster::Cluster;
+
+/// A certificate is named so many seconds before it expires.
+const CERTIFICATE_NOTICE_SECS: i64 = 14 * 86_400;
+
+pub(super) fn problems(others: &Masters) -> [Option<Problem>; 3] {
+    let (mut silent, mut clocks, mut old) = (Cases::default(), Cases::default(), Cases::default());
+    others.old.iter().for_each(|why| old.add(why, None));
+    others.silent.iter().for_each(|addr| silent.add(addr, None));
+    others.clocks.iter().for_each(|(addr, by)| clocks.add(format!("{addr} by {by:+} s"), None));
+    [
+        silent.problem(
+            "MASTER_DOWN",
+            Severity::Warning,
+            "masters that do not answer the leader",
+            "start them, or replace them",
+        ),
+        clocks.problem(
+            "MASTER_CLOCK",
+            Severity::Warning,
+            "masters whose clock differs from the leader's",
+            "set the time of all masters, for example with NTP",
+        ),
+        old.problem(
+            "MASTER_VERSION",
+            Severity::Warning,
+            "masters that keep the version of the group from rising, so that moves or the guard of the raft port are off",
+            "upgrade and start them, or remove them",
+        ),
+    ]
+}
+
+/// Backups, certificates and cluster names.
+pub(super) fn safeguards(cluster: &Cluster<'_>, known: &Known) -> [Option<Problem>; 4] {
+    let [mut backups, mut expiring, mut expired, mut names] =
+        std::array::from_fn(|_| Cases::default());
+    let since = |at: i64| age(cluster.wall_secs.abs_diff(at));
+    for (addr, own) in &known.safeguards {
+        if let Some(it) = own.backups.as_ref().filter(|it| it.is_overdue || !it.error.is_empty()) {
+            let last = it
+                .last
+                .map_or("has none".to_owned(), |at| format!("has one from {} ago", since(at)));
+            let error =
+                if it.error.is_empty() { String::new() } else { format!(" ({})", it.error) };
+            backups.add(format!("{addr} {last}{error}"), None);
+        }
+        match own.certificate_ends {
+            Some(end) if end <= cluster.wall_secs => {
+                expired.add(format!("{addr} {} ago", since(end)), None)
+            }
+            Some(end) if end - cluster.wall_secs <= CERTIFICATE_NOTICE_SECS => {
+                expiring.add(format!("{addr} in {}", since(end)), None)
+            }
+            _ => {}
+        }
+        own.other_name
+            .iter()
+            .for_each(|name| names.add(format!("{addr} has records of {name:?}"), None));
+    }
+    let renew = "replace the files of tlsCert and tlsKey, or of tlsCa: the master reads them again by itself";
+    [
+        backups.problem(
+            "BACKUP_OLD",
+            Severity::Warning,
+            "masters whose backups fail or are overdue",
+            "repair their backupDir; until then: cfs-master backup FILE",
+        ),
+        expired.problem(
+            "CERTIFICATE_EXPIRED",
+            Severity::Error,
+            "masters whose certificate has expired",
+            renew,
+        ),
+        expiring.problem(
+            "CERTIFICATE_EXPIRES",
+            Severity::Warning,
+            "masters whose certificate expires soon",
+            renew,
+        ),
+        names.problem(
+            "CLUSTER_NAME",
+            Severity::Warning,
+            "masters whose clusterName is not that of their records",
+            "correct clusterName in their configuration, and restart them",
+        ),
+    ]
+}

@@ -1,0 +1,183 @@
+//! What is wrong with storage nodes, their disks and what they hold.
+
+use super::{Cases, Known, Maintained, Problem, Severity, NEARLY_FULL_PERCENT};
+use crate::limits::IDS_LEFT_OUT;
+use crate::model::{DataNode, DecommissionStatus, PartitionKind};
+use crate::plan::adoption::with_wrong_id;
+use crate::plan::cluster::Cluster;
+use crate::plan::liveness::Liveness;
+use crate::plan::partition::{is_lost, Found, Partition};
+use crate::plan::strays::Stray;
+use crate::plan::unrecorded::{counter_of, unrecorded};
+use crate::plan::usable::{data_node_is_full, meta_node_over_threshold};
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// A node's clock may be ahead by this much, seconds: it tells only when its process started.
+const CLOCK_AHEAD_MAX: i64 = 5;
+
+/// Nodes that are silent, full or wrong in time, and broken disks.
+pub(super) fn problems(cluster: &Cluster<'_>, maintained: &Maintained<'_>) -> [Option<Problem>; 5] {
+    let is_on_purpose = |kind, addr: &str| maintained.contains(&(kind, addr));
+    let (mut silent, mut full, mut ahead, mut disks) =
+        (Cases::default(), Cases::default(), Cases::default(), Cases::default());
+    let (mut filling, mut leaving, mut empty) = (Cases::default(), 0, 0);
+    let age = |at: Option<Duration>| at.map(|at| cluster.now.saturating_sub(at));
+    for node in cluster.state.data_nodes.values() {
+        let (report, liveness) = cluster.heard_data_node(&node.addr);
+        if liveness == Liveness::Inactive && is_on_purpose(PartitionKind::Data, &node.addr) {
+            continue;
+        }
+        if liveness == Liveness::Inactive {
+            silent.add(&node.addr, age(report.heard_at));
+            let is_empty = cluster.state.data_partition_count_on(&node.addr) == 0;
+            leaving += usize::from(is_leaving(node) && !is_empty);
+            empty += usize::from(is_leaving(node) && is_empty);
+        } else if report.heard_at.is_some() {
+            if report.total > 0 && data_node_is_full(report) {
+                full.add(&node.addr, None);
+            }
+            let disks = report
+                .disk_stats
+                .iter()
+                .map(|disk| (disk.disk_path.as_str(), disk.used, disk.total));
+            let whole =
+                report.disk_stats.is_empty().then_some(("as a whole", report.used, report.total));
+            for (disk, used, total) in disks.chain(whole).filter(|(_, _, total)| *total > 0) {
+                let percent = u128::from(used) * 100 / u128::from(total);
+                if percent >= NEARLY_FULL_PERCENT.into() {
+                    filling.add(format!("{} {disk} ({percent} %)", node.addr), None);
+                }
+            }
+            let secs = report.start_time.saturating_sub(report.heard_wall_secs);
+            if secs > CLOCK_AHEAD_MAX {
+                ahead.add(format!("{} by {secs} s or more", node.addr), None);
+            }
+        }
+        let broken = node.bad_disks.iter().chain(report.lost_disks.iter());
+        broken.for_each(|disk| disks.add(format!("{} {disk}", node.addr), None));
+    }
+    for node in cluster.state.meta_nodes.values() {
+        let (report, liveness) = cluster.heard_meta_node(&node.addr);
+        if liveness == Liveness::Inactive && is_on_purpose(PartitionKind::Meta, &node.addr) {
+            continue;
+        }
+        if liveness == Liveness::Inactive {
+            silent.add(&node.addr, age(report.heard_at));
+        } else if report.heard_at.is_some() && meta_node_over_threshold(report, cluster.rules) {
+            full.add(&node.addr, None);
+        }
+    }
+    let to_do = match (leaving, empty) {
+        (0, 0) => "start them. Their replicas are not rebuilt until you decommission them: cfs-master ctl delete node ADDR".to_owned(),
+        (0, empty) => format!("{empty} of them are decommissioned and empty, and will be removed from the cluster"),
+        (leaving, _) => format!("{leaving} of them are being decommissioned: /moves"),
+    };
+    [
+        silent.problem("NODE_DOWN", Severity::Warning, "silent storage nodes", to_do),
+        disks.problem(
+            "DISK_BROKEN",
+            Severity::Warning,
+            "broken or lost disks",
+            "decommission them with /disk/decommission, then replace them",
+        ),
+        full.problem(
+            "NODE_FULL",
+            Severity::Warning,
+            "full storage nodes",
+            "add nodes, or delete data",
+        ),
+        filling.problem(
+            "DISK_FULL",
+            Severity::Warning,
+            "disks that are full or nearly full",
+            "delete data, or move partitions away: /disk/decommission?addr=ADDR&disk=DISK&count=N",
+        ),
+        ahead.problem(
+            "NODE_CLOCK",
+            Severity::Warning,
+            "storage nodes whose clock is ahead of the leader's",
+            "set their time, for example with NTP",
+        ),
+    ]
+}
+
+/// The node is being emptied, or is empty and about to be removed.
+fn is_leaving(node: &DataNode) -> bool {
+    match node.decommission_status {
+        DecommissionStatus::MARKED | DecommissionStatus::PREPARE | DecommissionStatus::RUNNING => {
+            true
+        }
+        DecommissionStatus::SUCCESS => node.to_be_offline,
+        _ => false,
+    }
+}
+
+/// Replicas that running nodes lack or hold without a record, and nodes that are not what they were.
+pub(super) fn replicas(
+    cluster: &Cluster<'_>,
+    found: &Found,
+    known: &Known,
+) -> [Option<Problem>; 4] {
+    let state = cluster.state;
+    let mut lost: BTreeMap<&str, usize> = BTreeMap::new();
+    for ((kind, _), findings) in found.iter().filter(|_| state.restored.is_none()) {
+        for id in findings.troubled.iter().map(|it| it.id) {
+            let hosts = match kind {
+                PartitionKind::Data => {
+                    state.data_partitions.get(&id).map(|it| lacking(cluster, &**it))
+                }
+                PartitionKind::Meta => {
+                    state.meta_partitions.get(&id).map(|it| lacking(cluster, &**it))
+                }
+            };
+            hosts.into_iter().flatten().for_each(|host| *lost.entry(host).or_default() += 1);
+        }
+    }
+    // A report may be older than the deletion of a partition that these masters have made.
+    let may_be_deleted = |it: &Stray<'_>| {
+        let last = state.counter(counter_of(it.of.0));
+        !known.had_unrecorded && (last - last % IDS_LEFT_OUT..=last).contains(&it.of.1 .0)
+    };
+    let mut strays: BTreeMap<&str, usize> = BTreeMap::new();
+    if state.survey.is_some() && state.restored.is_none() {
+        unrecorded(cluster)
+            .filter(|it| !may_be_deleted(it))
+            .for_each(|it| *strays.entry(it.vol_name).or_default() += 1);
+    }
+    let held = cluster.reports.newcomers.held(cluster.now).map(|(_, addr)| addr);
+    [
+        Cases::of(lost.iter().map(|(addr, count)| format!("{addr} ({count})"))).problem(
+            "REPLICA_LOST",
+            Severity::Warning,
+            "running nodes that lack replicas",
+            "unless the node is still loading them or has set them aside (docs/failures.md), rebuild them: cfs-master ctl recover ADDR --yes",
+        ),
+        Cases::of(strays.iter().map(|(volume, count)| format!("{volume} ({count})"))).problem(
+            "REPLICA_UNRECORDED",
+            Severity::Error,
+            "volumes with replicas that the restored records lack, so that clients cannot reach them",
+            "adopt them, or decide about them: cfs-master ctl adopt",
+        ),
+        Cases::of(held).problem(
+            "NODE_HELD",
+            Severity::Warning,
+            "unknown nodes that wait to register",
+            "give a known node its old address back; let a new one in: cfs-master ctl admit ADDR",
+        ),
+        Cases::of(with_wrong_id(cluster)).problem(
+            "NODE_WRONG_ID",
+            Severity::Warning,
+            "nodes that run with another id than their raft groups know",
+            "restart them",
+        ),
+    ]
+}
+
+/// The running hosts without a replica, but for those that a move explains.
+fn lacking<'a, P: Partition>(cluster: &Cluster<'_>, partition: &'a P) -> Vec<&'a str> {
+    let mv = cluster.state.moves.get(&(P::KIND, partition.id()));
+    let is_moved = |host: &str| mv.is_some_and(|mv| mv.from == host || mv.to.addr == host);
+    let hosts = partition.hosts().iter().map(String::as_str);
+    hosts.filter(|host| !is_moved(host) && is_lost(cluster, partition, host)).collect()
+}

@@ -1,0 +1,37 @@
+//! What is wrong with the flash cache and with lifecycle scans.
+
+use super::{Cases, Problem, Severity};
+
+/// What their features know.
+#[derive(Default)]
+pub struct Outages {
+    /// Addresses of enabled flash nodes that do not report.
+    pub flash_nodes: Vec<String>,
+    /// Active flash groups in which no node serves.
+    pub flash_groups: Vec<u64>,
+    /// Volumes with lifecycle rules, while there is no lc node.
+    pub unscanned: Vec<String>,
+}
+
+pub(super) fn problems(outages: &Outages) -> [Option<Problem>; 3] {
+    [
+        Cases::of(outages.flash_nodes.iter()).problem(
+            "FLASH_NODE_DOWN",
+            Severity::Warning,
+            "flash nodes that do not report",
+            "start them, or remove them: /flashNode/remove?addr=ADDR",
+        ),
+        Cases::of(outages.flash_groups.iter()).problem(
+            "FLASH_GROUP_DOWN",
+            Severity::Warning,
+            "flash groups without a working node, whose reads go to the data nodes",
+            "start their nodes, or add one: /flashGroup/addFlashNode?id=ID&addr=ADDR",
+        ),
+        Cases::of(outages.unscanned.iter()).problem(
+            "LC_NODE_DOWN",
+            Severity::Warning,
+            "volumes whose lifecycle rules no lc node carries out",
+            "start an lc node",
+        ),
+    ]
+}

@@ -1,0 +1,118 @@
+//! What the users of volumes feel.
+
+use super::{volume_name, Cases, Known, Problem, Severity, NEARLY_FULL_PERCENT};
+use crate::limits::GIB;
+use crate::model::{PartitionKind, Volume, VolumeType};
+use crate::plan::cluster::Cluster;
+use crate::plan::margin::Margins;
+use crate::plan::partition::Found;
+use crate::plan::volume::{is_writable_soon, used_bytes, Facts};
+
+/// Volumes that one line about the margins names.
+const NAMED_MAX: usize = 3;
+
+/// Users expect it to take writes.
+fn is_in_use(cluster: &Cluster<'_>, volume: &Volume) -> bool {
+    !volume.is_deleted()
+        && !volume.forbidden
+        && !cluster.state.volume_intents.contains_key(&volume.id)
+}
+
+pub(super) fn problems(
+    cluster: &Cluster<'_>,
+    found: &Found,
+    known: &Known,
+) -> [Option<Problem>; 4] {
+    let [mut stopped, mut full, mut filling, mut misplaced] =
+        std::array::from_fn(|_| Cases::default());
+    let is_settled = !cluster.reports.presumes(cluster.now);
+    for volume in cluster.state.volumes.values().filter(|it| is_in_use(cluster, it)) {
+        let (facts, name) = (Facts::of(cluster, volume), &volume.name);
+        let used = u128::from(used_bytes(cluster, volume)) * 100;
+        let percent =
+            used.checked_div(u128::from(volume.capacity) * u128::from(GIB)).unwrap_or_default();
+        if facts.full || !facts.full_media.is_empty() {
+            full.add(name, None);
+            continue;
+        } else if percent >= NEARLY_FULL_PERCENT.into() {
+            filling.add(format!("{name} ({percent} %)"), None);
+        }
+        let has_none = |kind| {
+            found.get(&(kind, volume.id)).is_some_and(|it| it.checked > 0 && it.take_writes == 0)
+        };
+        let mut data = cluster.state.data_partitions_of_volume(volume.id);
+        let lacks_data = volume.vol_type == VolumeType::HOT
+            && has_none(PartitionKind::Data)
+            && !data.any(|it| is_writable_soon(cluster, it, &facts));
+        let has_trouble = found
+            .get(&(PartitionKind::Meta, volume.id))
+            .is_some_and(|it| !it.troubled.is_empty() || it.changed.is_empty());
+        if is_settled && (lacks_data || (has_none(PartitionKind::Meta) && has_trouble)) {
+            stopped.add(name, None);
+        }
+    }
+    for (id, all) in &known.misplaced {
+        let Some((kind, first)) = all.first().filter(|_| cluster.state.volumes.contains_key(id))
+        else {
+            continue;
+        };
+        misplaced.add(
+            format!(
+                "{} ({}, such as {} {first})",
+                volume_name(cluster, *id),
+                all.len(),
+                kind.text()
+            ),
+            None,
+        );
+    }
+    let expand = "delete files, or raise the capacity: cfs-cli volume expand NAME GIB";
+    [
+        stopped.problem(
+            "VOLUME_NO_WRITES",
+            Severity::Error,
+            "volumes without a writable partition",
+            "appends need all hosts of a partition: cfs-master ctl why volume NAME",
+        ),
+        full.problem("VOLUME_FULL", Severity::Error, "volumes that are read-only because they or a storage class are full", expand),
+        filling.problem("VOLUME_NEARLY_FULL", Severity::Warning, "volumes near or above their capacity", expand),
+        misplaced.problem(
+            "VOLUME_ZONES",
+            Severity::Warning,
+            "volumes with partitions in other zones, or in fewer, than they ask for",
+            "add a replica in the right zone (/dataReplica/add, /metaReplica/add), then delete the surplus one; cfs-master ctl why volume NAME lists them",
+        ),
+    ]
+}
+
+/// Says which volumes keep the margins low. A node that every writable partition of a volume needs
+/// cannot fail without a standstill, whatever the majorities are.
+pub(super) fn limits(cluster: &Cluster<'_>, found: &Found, data: &mut Margins) -> Vec<String> {
+    let some = |names: &[&str]| {
+        let more = if names.len() > NAMED_MAX { ", …" } else { "" };
+        format!("{}{more}", names[..names.len().min(NAMED_MAX)].join(", "))
+    };
+    let mut limits = Vec::new();
+    for (kind, nodes) in [(PartitionKind::Data, "data"), (PartitionKind::Meta, "meta")] {
+        let all = found.iter().filter(|((of, _), it)| *of == kind && it.checked > 0);
+        let tight = all.filter(|(_, it)| it.margins.nodes.working == 0);
+        let names: Vec<&str> = tight.map(|((_, id), _)| volume_name(cluster, *id)).collect();
+        limits.extend(
+            (!names.is_empty())
+                .then(|| format!("no {nodes} replica to spare in: {}", some(&names))),
+        );
+    }
+    let exposed = found.iter().filter(|((_, id), it)| {
+        !it.needed.is_empty()
+            && cluster.state.volumes.get(id).is_some_and(|it| is_in_use(cluster, it))
+    });
+    let names: Vec<&str> = exposed.map(|((_, id), _)| volume_name(cluster, *id)).collect();
+    if !names.is_empty() {
+        (data.nodes.working, data.zones.working) = (0, 0);
+        limits.push(format!(
+            "one failed data node would leave no writable partition in: {}",
+            some(&names)
+        ));
+    }
+    limits
+}

@@ -1,0 +1,123 @@
+//! Gives partitions the records that their raft groups call for.
+
+use crate::ids::Term;
+use crate::limits;
+use crate::master::moves::replicas::{asked_now, start};
+use crate::master::Master;
+use crate::model::{
+    DataPartition, Few, Key, MetaPartition, Move, PartitionKey, PartitionKind, Phase, Task,
+};
+use crate::plan::adoption::{Group, Step};
+use crate::state::{State, Txn};
+use crate::wire::peer::Peer;
+use crate::wire::reply::{fault, Fault};
+
+const ACTOR: &str = "adopt partitions";
+
+/// Takes the steps that concern partitions. Those of one partition are one transaction, so that an
+/// unfinished replica never counts.
+pub(super) async fn take(master: &Master, steps: &[Step]) -> Result<(), Fault> {
+    let term = master.ready_term().ok_or(fault::NO_LEADER)?;
+    let together: Vec<&[Step]> = steps
+        .chunk_by(|a, b| subject(a) == subject(b))
+        .filter(|it| subject(&it[0]).is_some())
+        .collect();
+    for steps in together.chunks(limits::records_per_commit_max()) {
+        let wall = master.env.wall().secs();
+        let taken = master.commit(ACTOR, |state, txn| {
+            steps
+                .iter()
+                .copied()
+                .flatten()
+                .try_for_each(|step| take_one(state, txn, step, wall, term))
+        });
+        taken.await?;
+    }
+    master.moves.wake();
+    Ok(())
+}
+
+fn subject(step: &Step) -> Option<PartitionKey> {
+    match step {
+        Step::Change { of, .. } | Step::New { of, .. } | Step::TakeBack { of, .. } => Some(*of),
+        _ => None,
+    }
+}
+
+fn take_one(
+    state: &State,
+    txn: &mut Txn<'_>,
+    step: &Step,
+    wall: i64,
+    term: Term,
+) -> Result<(), Fault> {
+    let members = |kind, group: &Group| -> Few<Peer> {
+        let recorded =
+            |member: &Peer| state.peer(kind, &member.addr).filter(|it| it.id == member.id);
+        group.members.iter().map(|it| recorded(it).unwrap_or_else(|| it.clone())).collect()
+    };
+    // A move that has begun since the plan was made knows better.
+    if let Some((kind, id)) = subject(step) {
+        if txn.read::<Move>(&Key::Move(kind, id).to_string()).is_some() {
+            return Ok(());
+        }
+    }
+    match step {
+        Step::Change { of: (PartitionKind::Data, id), group } => {
+            let Some(record) = txn.data_partition(*id) else { return Ok(()) };
+            let mut record = DataPartition::clone(&record);
+            record.peers = members(PartitionKind::Data, group);
+            record.hosts = hosts(&record.hosts, &record.peers);
+            record.replicas.retain(|replica| record.hosts.contains(&replica.addr));
+            record.is_discard &= state.restored.is_none();
+            txn.put(record);
+        }
+        Step::Change { of: (PartitionKind::Meta, id), group } => {
+            let Some(record) = txn.meta_partition(*id) else { return Ok(()) };
+            let mut record = MetaPartition::clone(&record);
+            record.peers = members(PartitionKind::Meta, group);
+            record.hosts = hosts(&record.hosts, &record.peers);
+            (record.start, record.end) = group.range;
+            txn.put(record);
+        }
+        Step::New { of: (kind, id), volume, group, hosts } => {
+            let volume = txn.volume(*volume).ok_or(fault::VOL_NOT_EXISTS)?;
+            let (hosts, peers) = (hosts.clone(), members(*kind, group).to_vec());
+            match kind {
+                PartitionKind::Data => {
+                    let first = hosts.iter().find_map(|host| state.data_node_by_addr(host));
+                    let media = first.map(|node| node.media_type).unwrap_or_default();
+                    txn.put(DataPartition::new(*id, &volume, hosts, peers, media));
+                }
+                PartitionKind::Meta => {
+                    let (start, end) = group.range;
+                    txn.put(MetaPartition::new(*id, start, end, &volume, hosts, peers));
+                }
+            }
+        }
+        Step::TakeBack { of: (kind, id), node, volume } => {
+            let mv = Move {
+                kind: *kind,
+                partition: *id,
+                volume: *volume,
+                task: Task::Add,
+                phase: Phase::Retracting,
+                to: node.clone(),
+                why: "the lost masters had not finished this replica".into(),
+                doubtful: true,
+                cancelled: true,
+                ..asked_now(ACTOR, wall, term)
+            };
+            start(txn, mv).map_err(|()| Fault::internal("a replica is being moved"))?;
+        }
+        _ => {}
+    }
+    Ok(())
+}
+
+/// The hosts that stay, in their order, then the new ones.
+fn hosts(before: &Few<String>, members: &Few<Peer>) -> Few<String> {
+    let is_member = |host: &&String| members.iter().any(|member| member.addr == **host);
+    let new = members.iter().map(|member| &member.addr).filter(|addr| !before.contains(addr));
+    before.iter().filter(is_member).chain(new).cloned().collect()
+}

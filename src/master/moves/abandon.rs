@@ -1,0 +1,65 @@
+//! Ends a move that cannot go on, without the help of its raft group.
+//!
+//! Invariant: a replica that was never verified does not stay a host. Its node keeps a backup of it.
+
+use super::changes::{make, stamp};
+use super::replicas::stray;
+use crate::master::Master;
+use crate::model::{DataPartition, Ending, Key, Leftover, Move, PartitionKind, Phase};
+use crate::plan::moves::allowed::is_healthy;
+use crate::plan::moves::MoveChange;
+use crate::plan::partition::Partition;
+use crate::wire::reply::{fault, Fault};
+
+/// Ends this move now.
+///
+/// # Errors
+/// Its new replica may be all that is left of the partition, or nothing could be committed.
+pub async fn abandon(master: &Master, actor: &str, mv: &Move) -> Result<(), Fault> {
+    let term = master.ready_term().ok_or(fault::NO_LEADER)?;
+    let (id, stamp) = (mv.partition, stamp(master, term, true, 0));
+    let before = master.state().data_partitions.get(&id).map(|dp| dp.peers.clone());
+    let ended = master.commit(actor, |state, txn| {
+        let now = txn.read::<Move>(&Key::Move(mv.kind, id).to_string());
+        let Some(mv) = now.filter(|now| now.number == mv.number) else { return Ok(None) };
+        let mut taken_off = None;
+        match (mv.kind, mv.unverified()) {
+            (PartitionKind::Data, Some(new)) => {
+                let dp = txn.data_partition(id).ok_or(fault::DATA_PARTITION_NOT_EXISTS)?;
+                let (rules, reports) = (master.rules_of(state), master.reports());
+                let cluster = master.view_of(state, &rules, &reports);
+                let has_copy = dp.hosts.iter().any(|host| is_healthy(&cluster, &dp, host));
+                if dp.has_host(new) && !has_copy && !dp.is_discard {
+                    return Err(Fault::internal(format!("the unfinished replica on {new} may be all that is left"))
+                        .more("start another node of the partition, or give its data up with /admin/setDpDiscard"));
+                }
+                let mut rest = DataPartition::clone(&dp);
+                rest.remove_host(new);
+                rest.replicas.retain(|replica| replica.addr != new);
+                rest.is_recover = false;
+                txn.put(rest);
+                let may_copy = mv.phase == Phase::Repairing;
+                txn.put(Leftover { force: true, may_copy, ..stray(&dp, new, stamp.secs, term) });
+                taken_off = Some(new.to_owned());
+            }
+            // A meta replica is filled by raft, so one that is a host can stay.
+            (PartitionKind::Meta, Some(new)) if txn.meta_partition(id).is_some_and(|mp| !mp.has_host(new)) => {
+                let (kind, addr, volume, since) = (mv.kind, new.to_owned(), mv.volume, stamp.secs);
+                txn.put(Leftover { kind, partition: id, addr, volume, term, doubtful: true, since, ..Leftover::default() });
+            }
+            _ => {}
+        }
+        let why = Some(Fault::internal(format!("ended by {actor}")));
+        let change = MoveChange::Finish { ending: Ending::Cancelled, why, confirmed: false };
+        make(state, txn, &change, &mv, &stamp);
+        Ok(taken_off)
+    });
+    if let Some((addr, before)) = ended.await?.zip(before) {
+        let mut live = master.live();
+        let reported = live.reports.data_partition_mut(id);
+        reported.replicas.iter_mut().for_each(|replica| replica.local_peers.pin(&before));
+        reported.remove_replica(&addr);
+    }
+    master.moves.tell();
+    Ok(())
+}

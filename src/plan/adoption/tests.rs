@@ -1,0 +1,121 @@
+//! Plans for a small restored cluster. The simulation has the cases that need running nodes.
+
+use super::*;
+use crate::limits::INODE_MAX;
+use crate::model::{DataPartition, MetaPartition, Restored, VolumeUsers};
+use crate::plan::world::{
+    data_addr, data_heartbeat, data_report, meta_addr, meta_heartbeat, meta_report, World,
+};
+use crate::wire::report::{DataPartitionReport, MetaPartitionReport};
+
+/// A cluster with one volume that was restored. Its data partition 1 has moved from node 3 to
+/// node 4 since, its meta partition 1 was split at inode 99, and data partition 9 is new.
+fn world() -> World {
+    let mut world = World::one_zone(4);
+    let volume = world.volume(8);
+    restore(&mut world);
+    let mut dp = world.data_partition(&volume, 1);
+    let mut mp = world.meta_partition(&volume, 1, 0, INODE_MAX);
+    let peer = |world: &World, i| world.state.data_node_by_addr(&data_addr(1, i)).unwrap().peer();
+    dp.peers = vec![peer(&world, 1), peer(&world, 2), peer(&world, 4)].into();
+    let other = DataPartition { partition_id: PartitionId(9), ..dp.clone() };
+    for (i, leads) in [(1, false), (2, false), (3, false), (4, true)] {
+        let mut reports: Vec<DataPartitionReport> = Vec::new();
+        if i != 3 {
+            reports = vec![data_report(&dp, leads), data_report(&other, leads)];
+        }
+        world.hear_data(&data_addr(1, i), data_heartbeat(1000, 0, &reports));
+    }
+    mp.end = 99;
+    let next =
+        MetaPartition { partition_id: PartitionId(2), start: 100, end: INODE_MAX, ..mp.clone() };
+    for i in 1..=3 {
+        let reports: Vec<MetaPartitionReport> =
+            vec![meta_report(&mp, i == 1, 50), meta_report(&next, i == 2, 150)];
+        world.hear_meta(&meta_addr(1, i), meta_heartbeat(64, 1, &reports));
+    }
+    world
+}
+
+fn restore(world: &mut World) {
+    world.put(Restored::default());
+    world.put(VolumeUsers { volume: "vol8".into(), ..VolumeUsers::default() });
+}
+
+fn addrs(group: &Group) -> Vec<&str> {
+    group.members.iter().map(|member| member.addr.as_str()).collect()
+}
+
+#[test]
+fn members_ranges_and_partitions_that_came_later_are_found() {
+    let world = world();
+    let plan = plan(&world.view());
+    assert_eq!((plan.open.len(), plan.unknown.len()), (0, 0), "{plan:?}");
+    let found: Vec<(PartitionKey, bool, (u64, u64))> = plan
+        .steps
+        .iter()
+        .map(|step| match step {
+            Step::Change { of, group } => (*of, false, group.range),
+            Step::New { of, group, .. } => (*of, true, group.range),
+            other => panic!("{other:?}"),
+        })
+        .collect();
+    let (data, meta) = (PartitionKind::Data, PartitionKind::Meta);
+    assert_eq!(
+        found,
+        [
+            ((data, PartitionId(1)), false, (0, 0)),
+            ((data, PartitionId(9)), true, (0, 0)),
+            ((meta, PartitionId(1)), false, (0, 99)),
+            ((meta, PartitionId(2)), true, (100, INODE_MAX)),
+        ]
+    );
+    let groups = groups(&world.view());
+    assert_eq!(
+        addrs(&groups[&(data, PartitionId(1))]),
+        [data_addr(1, 1), data_addr(1, 2), data_addr(1, 4)]
+    );
+}
+
+#[test]
+fn a_node_without_a_record_keeps_the_id_that_raft_groups_know() {
+    let mut world = world();
+    let node = world.state.data_node_by_addr(&data_addr(1, 2)).unwrap().clone();
+    world.delete(&*node);
+    let plan = plan(&world.view());
+    assert_eq!(plan.steps[0], Step::Node { kind: PartitionKind::Data, node: node.peer() },);
+    let id = former_id(&world.view(), PartitionKind::Data, &node.addr);
+    assert_eq!(id, Some(node.id));
+}
+
+#[test]
+fn a_range_is_not_taken_before_the_next_one_is_known() {
+    let mut world = world();
+    // The meta node that leads the new partition is silent.
+    world.pass(30);
+    let plan = plan(&world.view());
+    assert!(matches!(plan.open[0], Open::Nodes(_)) && plan.steps.is_empty(), "{plan:?}");
+
+    let volume = world.state.volume_by_name("vol8").unwrap().clone();
+    let mut world = World::one_zone(4);
+    world.put((*volume).clone());
+    restore(&mut world);
+    let mut mp = world.meta_partition(&volume, 1, 0, INODE_MAX);
+    mp.end = 99;
+    for i in 1..=3 {
+        let report = meta_report(&mp, i == 1, 50);
+        world.hear_meta(&meta_addr(1, i), meta_heartbeat(64, 1, &[report]));
+    }
+    let plan = super::plan(&world.view());
+    assert_eq!((plan.open, plan.steps), (vec![Open::Ranges("vol8".into())], vec![]));
+}
+
+#[test]
+fn a_marked_volume_with_later_partitions_is_not_deleted() {
+    let mut world = world();
+    let volume = Volume::clone(world.state.volume_by_name("vol8").unwrap());
+    world.put(Volume { status: crate::model::VolumeStatus::MARK_DELETE, ..volume });
+    let decisions = [("vol8".to_owned(), Decision::Delete)].into();
+    let plan = plan_with(&world.view(), &Orders { decisions, force: true });
+    assert_eq!((plan.steps, plan.doubts["vol8"]), (vec![], Doubt::Revived));
+}

@@ -1,0 +1,27 @@
+//! What a master does for the day when it is needed: backups, and a certificate that is valid.
+
+use serde::{Deserialize, Serialize};
+
+/// What one master says of itself.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Safeguards {
+    /// `None`: it has no `backupDir`.
+    pub backups: Option<Backups>,
+    /// Unix seconds.
+    pub certificate_ends: Option<i64>,
+    /// The name of the cluster in its records, if its configuration has another.
+    pub other_name: Option<String>,
+}
+
+/// The backups that it makes by itself.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Backups {
+    /// When the newest was written, unix seconds.
+    pub last: Option<i64>,
+    /// It has missed a backup, and there is no newer one.
+    pub is_overdue: bool,
+    /// Why the last attempt failed, if it did.
+    pub error: String,
+}

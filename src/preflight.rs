@@ -1,0 +1,120 @@
+//! What keeps a master from starting on this machine although its configuration reads well.
+
+use cfs_master::config::{Complaint, Config};
+use cfs_master::env::rocks::StoppedStore;
+use cfs_master::env::tokio::production;
+use cfs_master::env::View;
+use cfs_master::start;
+use rustix::fs::{access, Access};
+use std::fs;
+use std::net::UdpSocket;
+use std::ops::Bound;
+use std::path::Path;
+
+/// RocksDB writes its options into the directory. Only cfs-master has this one.
+const OWN_OPTION: &str = "keep_log_file_num=4\n";
+const IMPORT: &str = "is a Go master's. It is not opened, because the Go master could not read it afterwards. Name new directories, \
+    and fill them with cfs-master import (docs/takeover.md)";
+
+/// Refuses the directories of a Go master, and reads them only.
+pub fn refuse_go_directories(config: &Config) -> Result<(), (&'static str, String)> {
+    if is_foreign_store(&config.store_dir) {
+        return Err(("storeDir", format!("{} {IMPORT}", config.store_dir.display())));
+    }
+    // It has one directory for each raft group.
+    let has_go_log = entries(&config.wal_dir).any(|it| it.join("META").is_file());
+    if has_go_log && !config.wal_dir.join("CURRENT").exists() {
+        return Err(("walDir", format!("{} {IMPORT}", config.wal_dir.display())));
+    }
+    Ok(())
+}
+
+fn entries(dir: &Path) -> impl Iterator<Item = std::path::PathBuf> {
+    fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path())
+}
+
+fn is_foreign_store(dir: &Path) -> bool {
+    let is_options = |path: &Path| {
+        path.file_name().is_some_and(|it| it.to_string_lossy().starts_with("OPTIONS-"))
+    };
+    let mut options = entries(dir)
+        .filter(|it| is_options(it))
+        .filter_map(|it| fs::read_to_string(it).ok())
+        .peekable();
+    let has_options = options.peek().is_some();
+    if !dir.join("CURRENT").exists() || options.any(|text| text.contains(OWN_OPTION)) {
+        return false;
+    }
+    // The options may be missing in a copy, or after a crash in the first start.
+    let Ok(store) = StoppedStore::open(dir) else { return has_options };
+    let has = |from: &[u8], to: &[u8]| {
+        store.scan(Bound::Included(from), to, 1).is_ok_and(|it| !it.is_empty())
+    };
+    !has(b"~", b"\x7f") && has(b"#", b"~")
+}
+
+/// Errors and warnings. `log_dir`: where the log goes.
+pub async fn complaints(config: &Config, log_dir: Option<&Path>) -> Vec<Complaint> {
+    let mut found = Vec::new();
+    let mut add = |stops: bool, key: &str, text: String| {
+        found.push(Complaint { line: None, stops, key: key.to_owned(), text })
+    };
+    if let Err((key, why)) = refuse_go_directories(config) {
+        add(true, key, why);
+    }
+    let backups = config.backups.as_ref().map(|it| it.dir.as_path());
+    let dirs = [
+        ("storeDir", Some(&*config.store_dir)),
+        ("walDir", Some(&*config.wal_dir)),
+        ("logDir", log_dir),
+        ("backupDir", backups),
+    ];
+    for (key, dir) in dirs {
+        dir.and_then(why_unusable).into_iter().for_each(|why| add(key != "backupDir", key, why));
+    }
+    if config.store_dir.components().eq(config.wal_dir.components()) {
+        add(true, "walDir", "expected another directory than storeDir".to_owned());
+    }
+    let https = config.tls.as_ref().and_then(|tls| tls.listen);
+    let ports = [
+        ("replicaPort", Some(config.replica_port)),
+        ("listen", Some(config.listen)),
+        ("tlsListen", https),
+        ("prof", config.prof),
+        ("exporterPort", config.exporter_port),
+    ];
+    for (at, (key, port)) in
+        ports.iter().enumerate().filter(|(_, (_, port))| port.is_some_and(|port| port > 0))
+    {
+        if let Some((other, _)) = ports[..at].iter().find(|(_, other)| other == port) {
+            add(
+                !["prof", "exporterPort"].contains(key),
+                key,
+                format!("expected another port than {other}"),
+            );
+        }
+    }
+    let own = config.host.clone().or(config.ip.map(|ip| ip.to_string())).filter(|_| config.bind_ip);
+    if let Some((Err(why), own)) = own.map(|own| (UdpSocket::bind((own.as_str(), 0)), own)) {
+        add(true, "ip", format!("bindIp is true, and this machine cannot listen on {own}: {why}"));
+    }
+    match start::secure(production(), config) {
+        Err(why) => add(true, "", why.to_string()),
+        Ok(env) if env.network.certificate_ends().is_some_and(|end| end <= env.wall().secs()) => {
+            add(false, "tlsCert", "it has expired, or its CA has: callers refuse it".to_owned());
+        }
+        Ok(_) => {}
+    }
+    found
+}
+
+/// Why this user cannot make the directory, or write in it.
+fn why_unusable(dir: &Path) -> Option<String> {
+    let full = std::path::absolute(dir).ok()?;
+    let there = full.ancestors().find(|it| it.exists())?;
+    if !there.is_dir() {
+        return Some(format!("{} is not a directory", there.display()));
+    }
+    let why = access(there, Access::WRITE_OK | Access::EXEC_OK).err()?;
+    Some(format!("this user cannot write in {}: {why}", there.display()))
+}

@@ -1,0 +1,162 @@
+//! The backups that a master makes by itself.
+
+use cfs_master::config::Backups;
+use cfs_master::master::Master;
+use cfs_master::plan::safeguards;
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, Write};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+use time::format_description::BorrowedFormatItem;
+use time::macros::format_description;
+use time::OffsetDateTime;
+
+/// A master looks this often whether a backup is due.
+const LOOKS_EVERY: Duration = Duration::from_secs(60);
+/// And this often whether a restore has ended.
+const WAKES_EVERY: Duration = Duration::from_secs(2);
+const END: &str = ".backup.gz";
+
+/// Writes a file that is either the old one or the whole new one, and that only its owner reads.
+pub fn write_whole(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    let mut unfinished = path.as_os_str().to_owned();
+    unfinished.push(".unfinished");
+    let unfinished = PathBuf::from(unfinished);
+    let mut file =
+        OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&unfinished)?;
+    file.write_all(bytes)?;
+    file.sync_all()?;
+    fs::rename(&unfinished, path)?;
+    let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty());
+    File::open(parent.unwrap_or(Path::new(".")))?.sync_all()
+}
+
+/// Makes backups of this master's records into `backupDir` as long as it runs: none while they may be
+/// out of date, and one as soon as a restore has ended.
+pub async fn back_up_regularly(master: Arc<Master>) {
+    let Some(backups) = master.config.backups.clone() else { return };
+    let (own, env) = (format!("cfs-master-{}-", master.config.id), &master.env);
+    let (started, every) = (env.now(), backups.interval.min(LOOKS_EVERY));
+    let (mut looked, mut was_restored) = (None, false);
+    loop {
+        let state = master.state();
+        let can = state.cluster.is_some() && state.restored.is_none() && master.is_current();
+        let is_urgent = can && std::mem::take(&mut was_restored);
+        was_restored |= state.restored.is_some();
+        if is_urgent || looked.is_none_or(|at| env.now().since(at) >= every) {
+            let writes = looked.replace(env.now()).is_some() && can;
+            let interval = if is_urgent { Duration::ZERO } else { backups.interval };
+            let (now, own, cluster) = (
+                Backups { interval, ..backups.clone() },
+                own.clone(),
+                master.config.cluster_name.clone(),
+            );
+            let done = tokio::task::spawn_blocking(move || {
+                let time = OffsetDateTime::now_utc();
+                let made = if writes {
+                    keep(&now, &own, time, || state.backup(&cluster, time.unix_timestamp()))
+                } else {
+                    fs::create_dir_all(&now.dir).map(|()| None)
+                };
+                let all = listed(&now.dir, &own).unwrap_or_default();
+                (made, all.iter().filter_map(|path| written(path).ok()).max())
+            });
+            let (made, last) = done.await.unwrap_or_else(|why| (Err(io::Error::other(why)), None));
+            let mut error = String::new();
+            match made {
+                Ok(None) => {}
+                Ok(Some(path)) => tracing::info!("backup written: {}", path.display()),
+                Err(why) => {
+                    error = format!("backupDir {}: {why}", backups.dir.display());
+                    tracing::error!("no backup was written: {error}");
+                    was_restored |= is_urgent;
+                    env.sleep(if is_urgent { every } else { Duration::ZERO }).await;
+                }
+            }
+            let age = last.and_then(|at| at.elapsed().ok()).unwrap_or(Duration::MAX);
+            let is_overdue = age > backups.interval + 2 * LOOKS_EVERY
+                && env.now().since(started) > 2 * LOOKS_EVERY;
+            let last = last.map(|at| OffsetDateTime::from(at).unix_timestamp());
+            master.note_backups(safeguards::Backups { last, is_overdue, error });
+        }
+        env.sleep(every.min(WAKES_EVERY)).await;
+    }
+}
+
+fn written(path: &Path) -> io::Result<SystemTime> {
+    fs::metadata(path)?.modified()
+}
+
+/// The backups whose names begin with `own`.
+fn listed(dir: &Path, own: &str) -> io::Result<Vec<PathBuf>> {
+    let is_own = |path: &PathBuf| {
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        name.starts_with(own) && name.ends_with(END)
+    };
+    Ok(fs::read_dir(dir)?.filter_map(|entry| Some(entry.ok()?.path())).filter(is_own).collect())
+}
+
+/// Writes a backup, unless there is a new one of the same master, whose names begin with `own`. Then
+/// deletes the oldest ones.
+fn keep(
+    backups: &Backups,
+    own: &str,
+    now: OffsetDateTime,
+    make: impl FnOnce() -> Vec<u8>,
+) -> io::Result<Option<PathBuf>> {
+    const TIME: &[BorrowedFormatItem<'_>] =
+        format_description!("[year][month][day]T[hour][minute][second]Z");
+    fs::create_dir_all(&backups.dir)?;
+    let mut there = listed(&backups.dir, own)?;
+    // A time that is still to come is that of a clock that was ahead.
+    let is_new = |path: &PathBuf| {
+        written(path).is_ok_and(|at| at.elapsed().is_ok_and(|age| age < backups.interval))
+    };
+    if there.iter().any(is_new) {
+        return Ok(None);
+    }
+    let time = now.format(TIME).map_err(io::Error::other)?;
+    let path = backups.dir.join(format!("{own}{time}{END}"));
+    write_whole(&path, &make())?;
+    there.retain(|old| *old != path);
+    there.sort_by_key(|path| written(path).ok());
+    let too_many = (there.len() + 1).saturating_sub(backups.kept);
+    there[..too_many].iter().try_for_each(fs::remove_file)?;
+    Ok(Some(path))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_master_makes_a_backup_when_its_last_one_is_old_and_keeps_the_newest() {
+        let dir = tempfile::tempdir().unwrap();
+        let interval = Duration::from_millis(50);
+        let mut backups = Backups { dir: dir.path().join("new"), interval, kept: 2 };
+        let at = |secs| OffsetDateTime::from_unix_timestamp(secs).unwrap();
+        let made = |backups: &Backups, own: &str, secs| {
+            std::thread::sleep(interval);
+            keep(backups, own, at(secs), || b"records".to_vec()).unwrap().is_some()
+        };
+        assert!(made(&backups, "cfs-master-2-", 0));
+        assert!((1..=3).all(|secs| made(&backups, "cfs-master-1-", secs)));
+        backups.interval = Duration::from_secs(3_600);
+        assert!(!made(&backups, "cfs-master-1-", 4));
+        let mut left: Vec<String> = fs::read_dir(&backups.dir)
+            .unwrap()
+            .map(|entry| entry.unwrap().file_name().into_string().unwrap())
+            .collect();
+        left.sort_unstable();
+        assert_eq!(
+            left,
+            [
+                "cfs-master-1-19700101T000002Z.backup.gz",
+                "cfs-master-1-19700101T000003Z.backup.gz",
+                "cfs-master-2-19700101T000000Z.backup.gz",
+            ]
+        );
+    }
+}
