@@ -1,4 +1,4 @@
-//! A2: every reply is one envelope `{code, msg, data}`, or one of the plain replies that v3.5.3
+//! A2: every reply is one envelope `{code, msg, data}`, perhaps with a `warning`, or one of the plain replies that v3.5.3
 //! has.
 
 use super::Violation;
@@ -38,7 +38,9 @@ pub fn has_another_form(path: &str) -> bool {
 pub fn check(target: &str, answer: &Answer) -> Result<(), Violation> {
     let text = || String::from_utf8_lossy(&answer.body[..answer.body.len().min(300)]).into_owned();
     if answer.status != StatusCode::OK {
-        return match PLAIN.contains(&answer.status) {
+        let is_refused_file =
+            target.starts_with(BACKUP) && answer.status == StatusCode::SERVICE_UNAVAILABLE;
+        return match PLAIN.contains(&answer.status) || is_refused_file {
             true => Ok(()),
             false => Err(Violation::new(
                 "A2",
@@ -67,8 +69,9 @@ pub fn check(target: &str, answer: &Answer) -> Result<(), Violation> {
         .as_ref()
         .and_then(Value::as_object)
         .map(|object| object.keys().map(String::as_str).collect::<Vec<_>>());
-    let good = keys.is_some_and(|keys| keys == ["code", "data", "msg"])
-        && value.is_some_and(|value| value["code"].is_i64() && value["msg"].is_string());
+    let good = keys.is_some_and(|keys| {
+        keys == ["code", "data", "msg"] || keys == ["code", "data", "msg", "warning"]
+    }) && value.is_some_and(|value| value["code"].is_i64() && value["msg"].is_string());
     match good {
         true => Ok(()),
         false => {

@@ -32,6 +32,7 @@ pub mod replies;
 pub mod settings;
 pub mod stops;
 pub mod successes;
+pub mod survival;
 pub mod tasks;
 pub mod times;
 pub mod transitions;

@@ -2,7 +2,7 @@
 
 use super::Violation;
 
-/// Judges one partition on `hosts`. `is_gone`: the node was down long before the master answered.
+/// Judges one partition on `hosts`. `is_gone`: the replica there did not work when the master was asked.
 pub fn judge(
     partition: &str,
     hosts: &[String],

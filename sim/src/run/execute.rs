@@ -71,6 +71,10 @@ pub fn execute(options: &Options) -> Finished {
             // The times in a compressed backup would decide its length, and with it the run (G8).
             let always = ["backup_compression".to_owned()];
             cfs_master::limits::chosen::set([&drawn.limits[..], &always].concat());
+            if let Some(kind) = drawn.disaster {
+                let (verdict, marks) = super::disaster::play(world, &drawn, kind).await;
+                return Ended { verdict, marks, ..Ended::default() };
+            }
             let run = Run::new(world, history, drawn, observer);
             if let Some(inherited) = inherited {
                 inherited.lay(&run.cluster).await;

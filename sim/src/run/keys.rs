@@ -99,6 +99,7 @@ mod tests {
         "startLcScanTime",
         "storeDir",
         "tlsCa",
+        "holdUnknownNodes",
         "tlsCert",
         "tlsKey",
         "tlsListen",

@@ -16,6 +16,8 @@ mod decommissioned;
 #[cfg(madsim)]
 mod diagnosis;
 #[cfg(madsim)]
+mod disaster;
+#[cfg(madsim)]
 mod disks;
 mod draw;
 #[cfg(madsim)]

@@ -10,6 +10,7 @@ use super::workload::{self, Step};
 use super::worst;
 use crate::world::entropy::Stream;
 use cfs_master::limits::NAMES;
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use std::fmt;
 use std::time::Duration;
@@ -34,6 +35,18 @@ impl Profile {
     pub fn of_word(word: &str) -> Option<Self> {
         [Profile::Survivable, Profile::Storm].into_iter().find(|profile| profile.word() == word)
     }
+}
+
+/// A run of its own kind, in which operators have to act (`disaster.rs`).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Disaster {
+    /// All masters are lost, and there is a backup.
+    Restore,
+    /// There is none.
+    Rebuild,
+    /// Storage nodes or replicas are lost.
+    Recover,
 }
 
 /// A survivable run needs this many acknowledged writes, and fewer if the leader is paused for a
@@ -82,6 +95,8 @@ pub struct Options {
     pub faults: Vec<Planned>,
     /// What never comes back.
     pub loss: Option<Loss>,
+    /// It takes the place of faults and operations.
+    pub disaster: Option<Disaster>,
     /// The operations of the clients.
     pub steps: Vec<Step>,
 }
@@ -282,6 +297,7 @@ impl Options {
             writes_min: 0,
             faults: Vec::new(),
             loss: None,
+            disaster: None,
             steps: Vec::new(),
         }
     }

@@ -109,8 +109,9 @@ fn rewrite(frames: &[u8], out: &mut Vec<u8>) -> usize {
     if let Frame::Message(envelope)
     | Frame::SnapshotBegin(SnapshotBegin { envelope: Some(envelope), .. }) = &mut frame
     {
-        let Envelope { from, from_addr, from_incarnation, to, to_incarnation, message, .. } =
-            std::mem::take(envelope);
+        let Envelope {
+            from, from_addr, from_incarnation, to, to_incarnation, message, token, ..
+        } = std::mem::take(envelope);
         *envelope = Envelope {
             from,
             from_addr,
@@ -118,6 +119,8 @@ fn rewrite(frames: &[u8], out: &mut Vec<u8>) -> usize {
             to,
             to_incarnation,
             message,
+            // It names the version of today's program, so the others ask for it.
+            token,
             ..Envelope::default()
         };
     }

@@ -44,6 +44,9 @@ pub fn write(options: &Options) -> String {
     if let Some(loss) = &options.loss {
         let _ = writeln!(out, "loss {}", json(loss));
     }
+    if let Some(disaster) = &options.disaster {
+        let _ = writeln!(out, "disaster {}", json(disaster));
+    }
     for Step { at, client, master, op } in &options.steps {
         let _ = writeln!(out, "op {} {client} {master} {}", secs(*at), json(op));
     }
@@ -125,6 +128,7 @@ fn take(options: &mut Options, line: &str) -> Result<(), String> {
         "limits" => options.limits = limits(rest)?,
         "connections" => options.connections = number(rest)?,
         "loss" => options.loss = Some(from_json(rest)?),
+        "disaster" => options.disaster = Some(from_json(rest)?),
         "fault" => {
             let [at, lasts, fault] = words(rest)?;
             options.faults.push(Planned {

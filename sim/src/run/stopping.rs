@@ -11,18 +11,14 @@ use cfs_master::env::Env;
 use serde_json::Value;
 use std::time::Duration;
 
-const ANSWER_WITHIN: Duration = Duration::from_secs(5);
-/// A master knows by then that a node is down: it is silent for 18 s, and clocks drift.
-const KNOWN_AFTER_SECS: i64 = 25;
+const ANSWER_WITHIN: Duration = Duration::from_secs(20);
 
 /// Asks once, about one or two nodes.
 pub async fn ask(env: &Env, stream: &mut Stream, cluster: &Cluster, watch: &Watch) {
     let Some((_, before)) = cluster.ready_leader() else { return };
     let nodes: Vec<&str> = cluster.nodes().iter().map(|(_, addr)| addr.as_str()).collect();
     let fleet = cluster.fleet();
-    let is_down = |addr: &str| fleet.down_for(addr).is_some_and(|secs| secs > KNOWN_AFTER_SECS);
-    let gone: Vec<&str> = nodes.iter().copied().filter(|addr| is_down(addr)).collect();
-    let is_gone = |host: &str| gone.contains(&host);
+    let (worked, is_gone) = (fleet.working(), |host: &str| fleet.down_for(host).is_some());
     // Where a partition lacks a node already, its other nodes are the question.
     let data = before.data_partitions.values().map(|dp| &dp.hosts);
     let hosts = data.chain(before.meta_partitions.values().map(|mp| &mp.hosts));
@@ -49,6 +45,14 @@ pub async fn ask(env: &Env, stream: &mut Stream, cluster: &Cluster, watch: &Watc
         return;
     }
     let Some((_, after)) = cluster.ready_leader() else { return };
+    // The replica did not work at any time between question and answer.
+    let works = fleet.working();
+    let lacks = |id: u64, host: &str| {
+        let both = worked.get(host).zip(works.get(host));
+        both.is_some_and(|(then, now)| {
+            then.0 == now.0 && !then.1.contains(&id) && !now.1.contains(&id)
+        })
+    };
     // Those whose replicas were moved meanwhile are left out.
     for (id, dp) in &after.data_partitions {
         if before.data_partitions.get(id).is_some_and(|then| then.hosts == dp.hosts) {
@@ -56,7 +60,7 @@ pub async fn ask(env: &Env, stream: &mut Stream, cluster: &Cluster, watch: &Watc
                 &format!("data partition {id}"),
                 &dp.hosts.to_vec(),
                 &stopping,
-                is_gone,
+                |host| lacks(id.0, host),
             ));
         }
     }
@@ -66,7 +70,7 @@ pub async fn ask(env: &Env, stream: &mut Stream, cluster: &Cluster, watch: &Watc
                 &format!("meta partition {id}"),
                 &mp.hosts.to_vec(),
                 &stopping,
-                is_gone,
+                |host| lacks(id.0, host),
             ));
         }
     }

@@ -4,11 +4,12 @@
 use super::draw::CHANGES;
 use super::fault::{Fault, Planned, Target};
 use super::history::Op;
-use super::options::{Options, Profile, BUFFER_BYTES, QUIET_START};
+use super::options::{Disaster, Options, Profile, BUFFER_BYTES, QUIET_START};
 use super::routes;
 use super::workload::{self, Step};
 use crate::nodes::Mishap;
 use crate::world::entropy::Stream;
+use serde_json::json;
 use std::time::Duration;
 
 /// The data partitions of a large run. At its price of work they weigh as much as 100,000.
@@ -35,8 +36,33 @@ pub fn add(options: &mut Options) {
         10..=17 => slow_down(options, &mut stream),
         18..=19 => enlarge(options),
         20..=39 => unseal(options, &mut stream),
+        40..=46 => strike(options, Disaster::Restore, &mut stream),
+        47..=48 => strike(options, Disaster::Rebuild, &mut stream),
+        49..=51 => strike(options, Disaster::Recover, &mut stream),
         _ => {}
     }
+}
+
+/// The run becomes a disaster. In small node sets, nodes that join later share nothing with the others.
+fn strike(options: &mut Options, disaster: Disaster, stream: &mut Stream) {
+    let config = json!({
+        "nodeSetCap": if matches!(disaster, Disaster::Recover | Disaster::Rebuild) { 18 } else { *stream.pick(&[3, 3, 18]) },
+        "enableDirectDeleteVol": stream.chance(500),
+        "disableAutoCreate": true,
+    });
+    *options = Options {
+        seed: options.seed,
+        profile: options.profile,
+        masters: *stream.pick(&[1, 1, 1, 3]),
+        data_nodes: stream.range(6, 9) as usize,
+        meta_nodes: stream.range(4, 6) as usize,
+        length: options.length,
+        retain_logs: 20_000,
+        config: config.as_object().cloned().unwrap_or_default(),
+        limits: vec!["ids_since_backup_max".to_owned()],
+        disaster: Some(disaster),
+        ..Options::empty()
+    };
 }
 
 /// A long fault of the masters becomes damage that a follower cannot notice by itself. Until the others
@@ -102,7 +128,7 @@ fn enlarge(options: &mut Options) {
 }
 
 /// Each direction of docs/simulation.md, and whether it is open in this run.
-pub fn directions(options: &Options) -> [(&'static str, bool); 8] {
+pub fn directions(options: &Options) -> [(&'static str, bool); 9] {
     let has = |names: &[&str]| options.faults.iter().any(|it| names.contains(&it.fault.class().1));
     [
         ("nodes", options.files || has(&["kill node", "kill zone"])),
@@ -113,5 +139,6 @@ pub fn directions(options: &Options) -> [(&'static str, bool); 8] {
         ("damage", has(&["bad value", "lost record"])),
         ("work", !options.work.is_zero()),
         ("upgrades", options.mixed || options.inherits),
+        ("disasters", options.disaster.is_some()),
     ]
 }

@@ -1,0 +1,207 @@
+//! Runs in which all masters are lost, or the majority of a partition, and an operator follows the
+//! manual. Nodes start at any time, and take their time.
+
+mod daily;
+mod recovery;
+mod restoring;
+mod rolling;
+
+use super::cluster::{master_addr, Cluster};
+use super::options::{Disaster, Options};
+use super::report::Verdict;
+use crate::checks::survival::Estate;
+use crate::checks::Violation;
+use crate::http;
+use crate::nodes::Kind;
+use crate::world::entropy::Stream;
+use crate::world::trace::What;
+use crate::world::{Crash, World};
+use ::http::Method;
+use bytes::Bytes;
+use cfs_master::env::Env;
+use cfs_master::state::State;
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+const SEC: Duration = Duration::from_secs(1);
+/// Whatever the operator waits for is done within this time.
+const DONE_WITHIN: Duration = Duration::from_secs(900);
+/// A node opens its replicas within this time.
+const LOADS_WITHIN: Duration = Duration::from_secs(40);
+
+/// Plays a run to its verdict. Also returns how often each rare thing happened.
+pub async fn play(
+    world: World,
+    options: &Options,
+    kind: Disaster,
+) -> (Verdict, BTreeMap<&'static str, u64>) {
+    let cluster = Cluster::new(world.clone(), options);
+    let env = world.enter(world.add_host("operator", IpAddr::from([10, 0, 9, 200]))).await;
+    let watch: Arc<Mutex<Watch>> = Arc::default();
+    let sentry = watch.clone();
+    cluster.fleet().before_deletions(Box::new(move |deletion| {
+        let watch = &mut *sentry.lock().expect("lock");
+        watch.found = watch.found.take().or(watch.estate.may_lose(deletion).err());
+    }));
+    let stream = world.stream(&["disaster"]);
+    let mut scene = Scene { cluster, env, stream, watch, marks: BTreeMap::new() };
+    let played = match kind {
+        Disaster::Recover => scene.recover().await,
+        _ => scene.restore(kind).await,
+    };
+    let verdict = scene.judge().and(played).err().unwrap_or_default();
+    world.note(None, What::Mark(verdict.to_string()));
+    (verdict, scene.marks)
+}
+
+#[derive(Default)]
+struct Watch {
+    estate: Estate,
+    found: Option<Violation>,
+}
+
+/// A cluster and its operator.
+struct Scene {
+    cluster: Cluster,
+    env: Env,
+    stream: Stream,
+    watch: Arc<Mutex<Watch>>,
+    marks: BTreeMap<&'static str, u64>,
+}
+
+impl Scene {
+    fn mark(&mut self, what: &'static str) {
+        self.say(what);
+        *self.marks.entry(what).or_default() += 1;
+    }
+
+    fn say(&self, what: &str) {
+        self.cluster.world().note(None, What::Mark(what.to_owned()));
+    }
+
+    fn now(&self) -> Duration {
+        self.cluster.world().now()
+    }
+
+    async fn sleep(&self, time: Duration) {
+        self.cluster.world().sleep(time).await;
+    }
+
+    /// Up to `most`, and often just a moment.
+    async fn pause(&mut self, most: Duration) {
+        let most = if self.stream.chance(400) { most / 200 } else { most };
+        let time = self.stream.millis(Duration::ZERO, most);
+        self.sleep(time).await;
+    }
+
+    fn estate(&self) -> Estate {
+        self.watch.lock().expect("lock").estate.clone()
+    }
+
+    fn protect(&self, estate: Estate) {
+        self.watch.lock().expect("lock").estate = estate;
+    }
+
+    /// B1, and what breaks a node. A node may run with a provisional id: B2 judges the last one.
+    fn judge(&self) -> Result<(), Verdict> {
+        let breach = self
+            .cluster
+            .fleet()
+            .breaches()
+            .into_iter()
+            .find(|it| !it.what.starts_with("registered as"));
+        let breach = breach.map(|it| Violation::new("B1", format!("{}: {}", it.node, it.what)));
+        self.watch
+            .lock()
+            .expect("lock")
+            .found
+            .clone()
+            .or(breach)
+            .map_or(Ok(()), |it| Err(Verdict::Safety(it)))
+    }
+
+    /// Fails when something has lasted too long.
+    fn is_in_time(&self, since: Duration, what: impl FnOnce() -> String) -> Result<(), Verdict> {
+        self.judge()?;
+        match self.now() < since + DONE_WITHIN {
+            true => Ok(()),
+            false => Err(Verdict::Progress(Violation::new("B2", what()))),
+        }
+    }
+
+    async fn state(&self) -> Arc<State> {
+        loop {
+            match self.cluster.ready_leader() {
+                Some((_, state)) if state.cluster.is_some() => return state,
+                _ => self.sleep(SEC).await,
+            }
+        }
+    }
+
+    async fn get(&self, target: &str) -> Option<Bytes> {
+        self.state().await;
+        let (server, by) = (master_addr(self.cluster.leader()?), self.env.now() + SEC * 60);
+        Some(
+            http::call(&self.env, &server, Method::GET, target, Bytes::new(), by, by)
+                .await
+                .ok()?
+                .body,
+        )
+    }
+
+    /// The whole reply.
+    async fn ask(&self, target: &str) -> Value {
+        let reply: Value = self
+            .get(target)
+            .await
+            .and_then(|body| serde_json::from_slice(&body).ok())
+            .unwrap_or_default();
+        self.say(&format!("{target}: {:.600}", reply.to_string()));
+        reply
+    }
+
+    /// Positions of the nodes of one kind.
+    fn nodes(&self, kind: Kind) -> Vec<usize> {
+        let all = self.cluster.fleet().kinds().into_iter().enumerate();
+        all.filter(|(_, (of, _))| *of == kind).map(|(n, _)| n).collect()
+    }
+
+    fn addr(&self, node: usize) -> String {
+        self.cluster.nodes()[node].1.clone()
+    }
+
+    fn is_up(&self, node: usize) -> bool {
+        self.cluster.world().is_up(self.cluster.nodes()[node].0)
+    }
+
+    /// Ends a node's process, and starts it again after a while.
+    fn restart(&mut self, node: usize, after: Duration) {
+        let most = if self.stream.chance(500) { SEC } else { LOADS_WITHIN };
+        self.cluster
+            .fleet()
+            .load_slowly(&self.addr(node), self.stream.millis(Duration::ZERO, most));
+        self.cluster.kill_node(node, Crash::Process);
+        let cluster = self.cluster.clone();
+        self.cluster.world().call(self.now() + after, move || cluster.start_node(node));
+    }
+
+    /// B2, as soon as the last moves have ended.
+    async fn all_is_reachable(&self) -> Result<(), Verdict> {
+        let (fleet, since) = (self.cluster.fleet(), self.now());
+        loop {
+            let lost = |host: &str, pid| fleet.lost_write(Kind::Data, host, pid);
+            let state = self.state().await;
+            match self.estate().is_reachable(&state, &fleet.dump(), lost) {
+                Ok(()) => return Ok(()),
+                Err(why) if state.moves.is_empty() && state.leftovers.is_empty() => {
+                    return Err(Verdict::Safety(why))
+                }
+                Err(why) => self.is_in_time(since, || why.text)?,
+            }
+            self.sleep(SEC * 5).await;
+        }
+    }
+}

@@ -1,0 +1,75 @@
+//! A day's work on a cluster.
+
+use super::{Scene, SEC};
+use crate::checks::copies::counted;
+use crate::nodes::Write;
+use cfs_master::model::PartitionKind;
+
+/// Few names, so that they are used again.
+pub const VOLUMES: [&str; 3] = ["vol1", "vol2", "vol3"];
+pub const OWNER: &str = "alice";
+/// MD5 of the owner's name.
+const AUTH_KEY: &str = "6384e2b2184bcbf58eccf10ca7a6563c";
+
+impl Scene {
+    pub(super) async fn create(&self, volume: &str) -> bool {
+        let target = format!(
+            "/admin/createVol?name={volume}&owner={OWNER}&capacity=100&dpCount=3&mpCount=2"
+        );
+        self.ask(&target).await["code"] == 0
+    }
+
+    /// Clients write to every data partition that takes it.
+    pub(super) async fn write(&mut self) {
+        let state = self.state().await;
+        for id in state.data_partitions.keys() {
+            let hosts = counted(&state, (PartitionKind::Data, *id));
+            for write in [Write::Append, Write::Overwrite] {
+                self.cluster.fleet().write(
+                    self.env.wall().0,
+                    id.0,
+                    &hosts,
+                    write,
+                    self.stream.next_u64(),
+                );
+            }
+        }
+    }
+
+    /// One thing that operators do. It may be refused, or still be under way afterwards.
+    pub(super) async fn work(&mut self) {
+        let (state, volume) = (self.state().await, *self.stream.pick(&VOLUMES));
+        let delete = format!("/vol/delete?name={volume}&authKey={AUTH_KEY}");
+        let Some(record) = state.volume_by_name(volume) else {
+            self.create(volume).await;
+            return self.write().await;
+        };
+        let number = self.stream.next_u64() as usize;
+        let data: Vec<_> = state
+            .data_partitions_of_volume(record.id)
+            .map(|it| (it.partition_id, it.hosts.to_vec()))
+            .collect();
+        let meta: Vec<_> = state
+            .meta_partitions_of_volume(record.id)
+            .map(|it| (it.partition_id, it.hosts.to_vec()))
+            .collect();
+        let target = match self.stream.below(8) {
+            _ if record.is_deleted() => format!("{delete}&delete=false"),
+            0 | 1 => delete,
+            2 | 3 => format!("/dataPartition/create?name={volume}&count=3&force=true"),
+            4 => format!("/metaPartition/create?name={volume}&count=1"),
+            kind => {
+                let (route, all) =
+                    if kind == 5 { ("metaPartition", meta) } else { ("dataPartition", data) };
+                let Some((id, hosts)) = all.get(number % all.len().max(1)) else { return };
+                format!("/{route}/decommission?id={id}&addr={}", self.stream.pick(hosts))
+            }
+        };
+        self.ask(&target).await;
+        // A move of a data replica begins by then.
+        if target.starts_with("/dataPartition/decommission") {
+            self.sleep(SEC * 5).await;
+        }
+        self.write().await;
+    }
+}

@@ -1,0 +1,49 @@
+//! The manual's rolling restart.
+
+use super::{Scene, SEC};
+use crate::checks::{copies, stops};
+use crate::run::report::Verdict;
+use cfs_master::wire::reply::code;
+use std::time::Duration;
+
+impl Scene {
+    /// Restarts each running node as soon as the masters say yes (A4). A start shows whether the masters
+    /// name all that the node holds (B1).
+    pub(super) async fn restart_all_in_turn(&mut self) -> Result<(), Verdict> {
+        let nodes: Vec<usize> =
+            (0..self.cluster.nodes().len()).filter(|node| self.is_up(*node)).collect();
+        for node in nodes {
+            let (addr, since) = (self.addr(node), self.now());
+            // The remains of a deleted volume may never have a majority again.
+            loop {
+                let reply = self.ask(&format!("/okToStop?addr={addr}&format=json")).await;
+                let estate = self.estate();
+                // One that came after the backup and holds nothing is unknown until it restarts.
+                let is_empty = self.cluster.fleet().dump()[node].parts.is_empty();
+                if is_empty && reply["code"] == code::PARAM_ERROR {
+                    break;
+                }
+                let blocked = reply["data"]["Blocked"].as_array();
+                if blocked.is_some_and(|all| {
+                    !all.iter()
+                        .any(|it| estate.has_volume(it["VolName"].as_str().unwrap_or_default()))
+                }) {
+                    break;
+                }
+                self.is_in_time(since, || format!("{addr} may never stop: {reply}"))?;
+                self.sleep(SEC * 3).await;
+            }
+            let (state, working) = (self.state().await, self.cluster.fleet().working());
+            for of in self.estate().0.keys() {
+                let lacks = |host: &str| !working[host].1.contains(&of.1 .0);
+                stops::judge(&format!("{of:?}"), &copies::counted(&state, *of), &[&addr], lacks)
+                    .map_err(Verdict::Safety)?;
+            }
+            let after = self.stream.millis(Duration::ZERO, SEC * 3);
+            self.restart(node, after);
+            self.cluster.fleet().load_slowly(&addr, self.stream.millis(Duration::ZERO, SEC * 10));
+        }
+        self.sleep(SEC * 25).await;
+        Ok(())
+    }
+}
