@@ -12,6 +12,7 @@ from .verdict import Failure, wait_for
 MASTERS = [f"127.0.0.{i}:17010" for i in range(1, 4)]
 META_NODES = [f"127.0.0.{i}:17210" for i in range(11, 15)]
 DATA_NODES = [f"127.0.0.{i}:17310" for i in range(21, 26)]
+LATE_DATA_NODE = "127.0.0.26:17310"  # It joins after a backup.
 OWNER = "owner1"
 GIB = 1 << 30
 # A restarted master that cannot load its store or a snapshot exits within this time.
@@ -75,7 +76,7 @@ class Cluster:
             self.require_alive()
             view = self.masters.get("/admin/getCluster")
             nodes = (view["MetaNodes"] or []) + (view["DataNodes"] or [])
-            return sum(node["IsWritable"] for node in nodes) == len(META_NODES + DATA_NODES)
+            return sum(node["IsWritable"] for node in nodes) >= len(META_NODES + DATA_NODES)
 
         wait_for("all nodes to be writable", are_writable, 180)
 
@@ -117,17 +118,20 @@ class Cluster:
         point = self.directory(volume) / "mnt"
         subprocess.run(["umount", "--lazy", point], capture_output=True, check=False)
 
-    def ctl(self, *arguments: str) -> tuple[int, str]:
-        """Runs `cfs-master ctl`. Returns its exit code and its output."""
+    def command(self, *arguments: str | Path) -> tuple[int, str]:
+        """Runs `cfs-master`. Returns its exit code and its output."""
         assert self.programs.master is not None
         done = subprocess.run(
-            [self.programs.master, "ctl", "--addr", self.masters.leader(), *arguments],
+            [self.programs.master, *arguments],
             capture_output=True,
             text=True,
             timeout=600,
             check=False,
         )
         return done.returncode, done.stdout + done.stderr
+
+    def ctl(self, *arguments: str) -> tuple[int, str]:
+        return self.command("ctl", "--addr", self.masters.leader(), *arguments)
 
     def require_alive(self) -> None:
         """Fails if a master or node has exited without being killed."""

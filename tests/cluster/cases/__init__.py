@@ -9,13 +9,14 @@ from dataclasses import dataclass
 
 from ..run import Run
 from ..volume import MIB, Layout, Volume
-from . import failures, leader, meta, moves, scrub
+from . import failures, leader, meta, moves, restarts, scrub
 
 YOUNG = Layout("young", 1, 100 * MIB)
 IDLE = Layout("idle", 1, 1100 * MIB)
 FULL = Layout("full", 1, 100 * MIB)
 META = Layout("meta", 1, 2 * MIB)
 LEADER = Layout("leader", 1, 16 * MIB)
+ROLLING = Layout("rolling", 1, 16 * MIB)
 SCRUB = Layout("scrub", 8, 8 * MIB)
 LARGE = Layout("large", 1, 1100 * MIB, aged=True)
 MEDIUM = Layout("medium", 1, 800 * MIB, aged=True)
@@ -48,4 +49,6 @@ CASES = [
     Case("kill-target", "kill the target during the copy", FAULTS, failures.target, False),
     Case("kill-host", "kill an old host during the copy", FAULTS, failures.old_host, False),
     Case("scrub-removed", "find and repair a removed extent", SCRUB, scrub.removed_file, False),
+    Case("rolling", "restart all nodes as the manual says", ROLLING, restarts.rolling, False),
+    Case("backup", "lose the masters, restore an old backup", ROLLING, restarts.old_backup, False),
 ]
