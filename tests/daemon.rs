@@ -13,14 +13,20 @@ mod faults;
 mod http;
 #[path = "support/masters.rs"]
 mod masters;
+#[path = "daemon/preflight.rs"]
+mod preflight;
 #[path = "daemon/protection.rs"]
 mod protection;
+#[path = "daemon/raft_port.rs"]
+mod raft_port;
 #[path = "daemon/rebuilt.rs"]
 mod rebuilt;
 #[path = "daemon/recovered.rs"]
 mod recovered;
 #[path = "support/signal.rs"]
 mod signal;
+#[path = "daemon/stores.rs"]
+mod stores;
 #[path = "daemon/tls.rs"]
 mod tls;
 
