@@ -8,8 +8,9 @@ use super::http::{call, Request};
 use super::masters::Masters;
 use super::signal::signal;
 use cfs_master::env::tokio::production;
+use rustix::fs::{fallocate, FallocateFlags};
 use serde_json::Map;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 use tokio::process::Child;
@@ -131,6 +132,7 @@ async fn a_leader_whose_disk_is_full_says_so_ends_and_is_followed_by_another() {
     }
     let mut lab = started(lab).await;
     let full = leader(&lab).await;
+    release_preallocated(&directory(&lab, full));
     // Down to the last block.
     for bytes in [1 << 20, 1 << 10, 1] {
         let mut file = std::fs::File::options()
@@ -140,8 +142,7 @@ async fn a_leader_whose_disk_is_full_says_so_ends_and_is_followed_by_another() {
             .unwrap();
         while std::io::Write::write_all(&mut file, &vec![1; bytes]).is_ok() {}
     }
-    // The files that it writes have room for some 32 MiB more.
-    let nodes: Vec<String> = (1..=1_000).map(|port| format!("127.0.78.9:{port}")).collect();
+    let nodes: Vec<String> = (2_000..3_000).map(|port| format!("127.0.78.9:{port}")).collect();
     let (addr, body) = (lab.addr(full), format!("addr={}", nodes.join(",")));
     let ends = || async {
         let form = ("Content-Type".to_owned(), "application/x-www-form-urlencoded".to_owned());
@@ -163,4 +164,17 @@ async fn a_leader_whose_disk_is_full_says_so_ends_and_is_followed_by_another() {
     assert_eq!(ended.code(), Some(1), "{}", lab.printed(full));
     lab.running.remove(&full);
     done(&lab, "/cluster/freeze?enable=false").await;
+}
+
+/// RocksDB reserves some 32 MiB behind the end of its logs. This leaves each file 256 KiB of it.
+fn release_preallocated(dir: &Path) {
+    for path in std::fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path()) {
+        if path.is_dir() {
+            release_preallocated(&path);
+        } else if let Ok(file) = std::fs::File::options().write(true).open(&path) {
+            let from = file.metadata().unwrap().len() + (256 << 10);
+            let punch = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
+            fallocate(&file, punch, from, 1 << 30).unwrap();
+        }
+    }
 }
