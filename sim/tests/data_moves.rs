@@ -37,7 +37,11 @@ fn a_disk_or_a_node_is_emptied_with_a_comparison_of_bytes_if_that_is_asked_for()
             let from = &dp.hosts[2];
             let disk = dp.disk_on(from).unwrap();
             let to = &state.data_nodes.values().find(|node| !dp.has_host(&node.addr)).unwrap().addr;
-            let places = format!("addr={from}&disk={disk}&srcAddr={from}&targetAddr={to}");
+            let places = match route {
+                "/disk/decommission" => format!("addr={from}&disk={disk}"),
+                "/dataNode/decommission" => format!("addr={from}"),
+                _ => format!("srcAddr={from}&targetAddr={to}"),
+            };
             it.ask(&format!("{route}?{places}&verify=full")).await;
             it.until(Phase::Priming, false).await;
             it.until_moved(false).await;
