@@ -382,7 +382,8 @@ mod tests {
                 .expect("no master starts on it")
                 .to_string();
             assert!(
-                refused.contains("part of /go/store") && refused.contains("run the import again"),
+                refused.contains("import from /go/store")
+                    && refused.contains("run the import again"),
                 "{refused}"
             );
         }

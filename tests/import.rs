@@ -324,7 +324,7 @@ async fn a_master_does_not_start_on_half_an_import() {
     let said = lab.printed(1);
     assert_eq!(ended.code(), Some(1), "{said}");
     assert!(
-        said.contains("it holds part of /old/store") && said.contains("run the import again"),
+        said.contains("incomplete import from /old/store") && said.contains("run the import again"),
         "{said}"
     );
     assert!(!dir_of(&lab, 1, "walDir").exists(), "it made nothing");
@@ -376,7 +376,7 @@ async fn a_backup_of_a_running_master_becomes_a_new_cluster() {
 fn a_file_that_is_no_backup_is_named() {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("Cargo.toml");
     let said = ended(run(&["check", file.to_str().unwrap()]), 1);
-    assert!(said.contains("Cargo.toml: it is no backup of cfs-master"), "{said}");
+    assert!(said.contains("Cargo.toml: it is not a cfs-master backup"), "{said}");
     let said = ended(run(&["check", "/nowhere"]), 1);
     assert!(said.contains("/nowhere: No such file"), "{said}");
 }

@@ -140,10 +140,10 @@ async fn lists_and_texts_are_bounded_and_texts_stay_text() {
     let mute = |reason| sent("/mute", &[("code", "NODE_DOWN"), ("for", "2d"), reason]);
     let long = "x".repeat(limits::TEXT_BYTES_MAX + 1);
     let said = refusal(&bench, &mute(("reason", &long))).await;
-    assert!(said.contains("may have 4096"), "{said}");
+    assert!(said.contains("the limit is 4096"), "{said}");
     let zone = "z".repeat(limits::ZONE_NAME_BYTES_MAX + 1);
     let node = sent("/metaNode/add", &[("addr", "127.0.93.9:17210"), ("zoneName", &zone)]);
-    assert!(refusal(&bench, &node).await.contains("may have 255"));
+    assert!(refusal(&bench, &node).await.contains("the limit is 255"));
 
     bench.ask(&mute(("reason", "late\x1b[2J\nOK: forged"))).await;
     let health = bench.ask(&sent("/health", &[("format", "text")])).await.body;

@@ -405,20 +405,20 @@ async fn where_tickets_are_asked_for_no_route_with_one_does_anything_without_it(
     bench.running.stop().await;
 }
 
-/// docs/routes.md.
+/// docs/reference/routes.md.
 fn page() -> String {
     let mut page = "# Routes
 
-The HTTP API by topic. Parameters stand in the query or, of a POST or PUT, in a form. Those in
-brackets may be left out. `=N` is a number, `=BOOL` is `true` or `false`, all others are text.
-`/openapi.json` says more: ranges, tickets, limits and replies. The [role](../docs/protection.md#roles) is
-asked for where rights are enforced.
+The HTTP API by topic. Pass parameters in the query string or, for POST and PUT, as form data.
+Parameters in brackets are optional. `=N` is a number and `=BOOL` is `true` or `false`; all others are
+strings. The listed [role](../operating/access-control.md#roles) is required when access control is enforced.
+`/openapi.json` also describes value ranges, auth tickets, rate limits and responses.
 "
     .to_owned();
     for (topic, routes) in TOPICS {
         let rows: String = routes.iter().map(row).collect();
         page += &format!(
-            "\n## {topic}\n\n| path | methods | role | what it does | parameters |\n|---|---|---|---|---|\n{rows}"
+            "\n## {topic}\n\n| Path | Methods | Role | Description | Parameters |\n|---|---|---|---|---|\n{rows}"
         );
     }
     page
@@ -459,10 +459,13 @@ fn row(route: &Route) -> String {
 
 #[test]
 fn the_page_of_routes_says_what_they_declare() {
-    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/routes.md");
+    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/reference/routes.md");
     if std::env::var_os("WRITE").is_some() {
         std::fs::write(&file, page()).unwrap();
     }
     let written = std::fs::read_to_string(&file).unwrap_or_default();
-    assert!(written == page(), "write docs/routes.md anew: WRITE=1 cargo test --test openapi page");
+    assert!(
+        written == page(),
+        "regenerate docs/reference/routes.md: WRITE=1 cargo test --test openapi page"
+    );
 }

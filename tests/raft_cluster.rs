@@ -468,7 +468,7 @@ async fn a_master_with_the_disk_of_another_does_not_start() {
     group.nodes.extend([(1, one), (2, two)]);
     for (id, owner) in [(1, 2), (2, 1)] {
         let refused = group.try_start(id).await.unwrap_err().to_string();
-        assert!(refused.starts_with(&format!("walDir is that of master {owner}: ")), "{refused}");
+        assert!(refused.starts_with(&format!("walDir belongs to master {owner}: ")), "{refused}");
     }
 }
 

@@ -57,7 +57,7 @@ async fn is_refused(bench: &Bench, route: &Route, volume: &str, token: Option<&s
     let answer = bench.ask(&asked).await;
     let is_json = answer.content_type == "application/json";
     let reply = if is_json { answer.json() } else { Value::Null };
-    reply["code"] == REFUSED && reply["msg"].as_str().is_some_and(|msg| msg.contains("the role"))
+    reply["code"] == REFUSED && reply["msg"].as_str().is_some_and(|msg| msg.contains("role, which"))
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

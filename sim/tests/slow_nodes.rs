@@ -75,6 +75,6 @@ fn the_wait_for_a_leader_counts_into_the_time_for_an_answer() {
         };
         // At least one of the two passes its request on.
         let (said, ()) = join(join_all([0, 1].map(|n| create(&env, n, n))), majority).await;
-        assert!(said.iter().all(|said| said.contains("not done after 25 s")), "{said:?}");
+        assert!(said.iter().all(|said| said.contains("timed out after 25 s")), "{said:?}");
     });
 }

@@ -29,7 +29,7 @@ pub struct Bodies {
 pub enum Missing {
     #[error(transparent)]
     Bad(#[from] BodyError),
-    #[error("the body came too slowly")]
+    #[error("timed out reading the request body")]
     TooSlow,
 }
 

@@ -11,9 +11,9 @@ use hyper::body::Body;
 /// Why a body could not be read.
 #[derive(Debug, thiserror::Error)]
 pub enum BodyError {
-    #[error("a body of more than {0} bytes")]
+    #[error("request body exceeds {0} bytes")]
     TooLarge(usize),
-    #[error("the body broke off: {0}")]
+    #[error("request body is incomplete: {0}")]
     Broken(String),
 }
 

@@ -144,7 +144,8 @@ impl Client {
         if let Ok(addr) = addr.parse() {
             return Ok(addr);
         }
-        let wrong = || io::Error::new(io::ErrorKind::InvalidInput, "not host:port");
+        let wrong =
+            || io::Error::new(io::ErrorKind::InvalidInput, "address is not of the form host:port");
         let (host, port) = addr.rsplit_once(':').ok_or_else(wrong)?;
         let port: u16 = port.parse().map_err(|_| wrong())?;
         let found = self.env.network.resolve(host, deadline).await?;

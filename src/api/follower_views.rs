@@ -146,7 +146,7 @@ pub async fn keep_fresh(master: Arc<Master>, client: Arc<Client>) {
             }
             Leadership::Follower { leader: Some(leader) } => {
                 if let Err(why) = fetch(&master, &client, &leader, &mut last).await {
-                    tracing::debug!(leader, why, "leader gave no views");
+                    tracing::debug!(leader, why, "failed to fetch partition views from the leader");
                 }
             }
             Leadership::Follower { leader: None } => {}

@@ -267,12 +267,14 @@ impl Guard {
     pub fn count(&self, ctx: &Ctx, (needed, volume): (Role, &str), mode: Mode) -> Fault {
         let (route, caller) = (ctx.route.path, ctx.asker.text());
         let mut why =
-            format!("{route} needs the role {}, and {caller} does not have it", needed.text());
+            format!("{route} requires the {} role, which {caller} does not have", needed.text());
         if ctx.asker.has_void_token {
-            why.push_str("; the token is wrong, withdrawn or past its end");
+            why.push_str("; the token is invalid, revoked or expired");
         }
         if ctx.asker.is_browser {
-            why.push_str("; in a browser (User-Agent Mozilla/…) only a token gives more than the role reader");
+            why.push_str(
+                "; a browser (User-Agent Mozilla/…) needs a token for any role above reader",
+            );
         }
         let now = ctx.master.env.now();
         let mut all = self.unentitled.lock();
@@ -295,7 +297,9 @@ impl Guard {
             seen.logged = now;
             match mode {
                 Mode::Enforce => tracing::warn!("request refused: {why}"),
-                _ => tracing::warn!("request will be refused when rights are enforced: {why}"),
+                _ => tracing::warn!(
+                    "request would be refused if access control were enforced: {why}"
+                ),
             }
         }
         seen.count += 1;

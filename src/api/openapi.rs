@@ -26,23 +26,25 @@ pub fn document() -> Value {
             "title": "cfs-master",
             "version": env!("CARGO_PKG_VERSION"),
             "license": {"name": "Apache-2.0", "url": "https://www.apache.org/licenses/LICENSE-2.0"},
-            "description": "The HTTP API of the master of a CubeFS v3.5.3 cluster. Parameters may stand in the query or, of a POST or PUT, in a \
-                form; the first value counts, that of the form before that of the query, and an empty one counts as missing. A reply is an \
-                envelope with status 200, also a refusal: its code says which. A follower passes a request on to the leader.",
+            "description": "The HTTP API of a CubeFS v3.5.3 master. Pass parameters in the query \
+                string or, for POST and PUT, as form data. If a parameter is repeated, the first \
+                value is used, and form data takes precedence over the query string. An empty \
+                value is treated as missing. Responses, including errors, are JSON envelopes \
+                with HTTP status 200: check `code`. Followers forward requests to the leader.",
         },
         "servers": [{"url": "/"}],
         "paths": paths,
         "components": {
             "schemas": {"Code": code_schema(), "Envelope": envelope_schema()},
             "responses": {
-                "NotNow": plain_response("No leader is known (`no leader`), or another master has to be asked: its address. Also data that has no JSON."),
-                "TooMany": plain_response("The rate limit of this API (`/admin/setApiQpsLimit`) is used up."),
-                "TooLarge": {"description": "The body is too large."},
+                "NotNow": plain_response("There is no known leader (`no leader`), or the request must be sent to another master, whose address is in the body. Also returned if the data cannot be encoded as JSON."),
+                "TooMany": plain_response("The rate limit of this API (`/admin/setApiQpsLimit`) was exceeded."),
+                "TooLarge": {"description": "The request body is too large."},
             },
             "securitySchemes": {"ticket": {
                 "type": "apiKey", "in": "query", "name": "clientIDKey",
-                "description": "Asked for when the configuration says `authenticate`: a key of the auth nodes whose capabilities name the \
-                    resource in `x-resource`.",
+                "description": "Required if `authenticate` is enabled in the configuration: an \
+                    auth node key whose capabilities include the resource in `x-resource`.",
             }},
         },
     })
@@ -90,23 +92,25 @@ fn titled(mut schema: Value, title: &str) -> Value {
 fn description(route: &Route, method: &Method) -> String {
     let mut parts = vec![match route.effect {
         Effect::Read => "Reads.",
-        Effect::Change => "Changes the cluster.",
-        Effect::Report => "Tells this master something that no other one needs to agree on.",
+        Effect::Change => "Modifies the cluster.",
+        Effect::Report => "Gives this master information that does not need raft consensus.",
     }
     .to_owned()];
     parts.push(
         match route.served {
-            Served::Leader => "The leader answers.",
-            Served::Any => "Every master answers for itself.",
+            Served::Leader => "Served by the leader.",
+            Served::Any => "Served locally by any master.",
             Served::AnyWithCache => {
-                "Every master answers for itself while `enableFollowerCache` is on."
+                "Served locally by any master if `enableFollowerCache` is enabled."
             }
-            Served::LeaderOrView => "The leader answers, or a follower that holds a ready view.",
+            Served::LeaderOrView => {
+                "Served by the leader, or by a follower that has a cached view."
+            }
         }
         .to_owned(),
     );
     if let Some(body) = route.body.filter(|_| *method == Method::GET || *method == Method::DELETE) {
-        parts.push(format!("The body is a {} as JSON: `{}`.", body.title, body.example));
+        parts.push(format!("The body is a JSON-encoded {}: `{}`.", body.title, body.example));
     }
     parts.join(" ")
 }
@@ -193,19 +197,19 @@ fn example(input: &Input) -> Value {
 fn responses(route: &Route) -> Value {
     let success = match route.path {
         "/metrics" => {
-            json!({"description": "The metrics in Prometheus' text form.", "content": {PLAIN: {"schema": {"type": "string"}}}})
+            json!({"description": "Metrics in the Prometheus text format.", "content": {PLAIN: {"schema": {"type": "string"}}}})
         }
         "/api/cluster" | "/api/user" => {
-            json!({"description": "GraphQL's own reply, with `data` and `errors`.", "content": {JSON: {"schema": {"type": "object"}}}})
+            json!({"description": "A GraphQL response with `data` and `errors`.", "content": {JSON: {"schema": {"type": "object"}}}})
         }
         "/openapi.json" => {
             json!({"description": "This document.", "content": {JSON: {"schema": {"type": "object"}}}})
         }
         "/" => {
-            json!({"description": "The page.", "content": {"text/html": {"schema": {"type": "string"}}}})
+            json!({"description": "The status page.", "content": {"text/html": {"schema": {"type": "string"}}}})
         }
         "/backup" => json!({
-            "description": "The file, or a refusal.",
+            "description": "The backup file, or an error.",
             "content": {
                 "application/gzip": {"schema": {"type": "string", "format": "binary"}},
                 JSON: {"schema": {"type": "object"}},
@@ -213,12 +217,12 @@ fn responses(route: &Route) -> Value {
         }),
         // Text for people, or an envelope for programs.
         _ if route.params().any(|input| input.name == "format") => {
-            json!({"description": "The answer as text; with `format=json`, code 0 and data.", "content": {
+            json!({"description": "Plain text or, with `format=json`, code 0 and data.", "content": {
                 PLAIN: {"schema": {"type": "string"}}, JSON: {"schema": {"type": "object"}},
             }})
         }
         _ => json!({
-            "description": "The outcome: code 0 and data, or a refusal.",
+            "description": "Code 0 and data on success, otherwise an error.",
             "content": {JSON: {"schema": {"$ref": "#/components/schemas/Envelope"}, "examples": {
                 "done": {"value": {"code": code::SUCCESS, "msg": "success", "data": Value::Null}},
                 "refused": {"value": {"code": code::PARAM_ERROR, "msg": "parameter name not found", "data": Value::Null}},
@@ -234,7 +238,7 @@ fn responses(route: &Route) -> Value {
         responses["429"] = json!({"$ref": "#/components/responses/TooMany"});
     }
     if route.path == "/metrics" {
-        responses["404"] = plain_response("`exporterEnable` is off.");
+        responses["404"] = plain_response("`exporterEnable` is disabled.");
     }
     responses
 }
@@ -250,8 +254,8 @@ fn envelope_schema() -> Value {
         "additionalProperties": false,
         "properties": {
             "code": {"$ref": "#/components/schemas/Code"},
-            "msg": {"type": "string", "description": "`success`, another word of success, or why the request is refused"},
-            "data": {"description": "as v3.5.3 answers this path; null in a refusal, unless that shows the balance plan it is about"},
+            "msg": {"type": "string", "description": "`success`, another success message, or the error message"},
+            "data": {"description": "the data that v3.5.3 returns for this path; null on error, except for errors that include a balance plan"},
         },
     })
 }

@@ -148,7 +148,7 @@ impl Params {
         i32::read(text)
             .ok()
             .and_then(|n| u32::try_from(n).ok())
-            .ok_or_else(|| not_legal(key, text, "a whole number from 0 to 2147483647"))
+            .ok_or_else(|| not_legal(key, text, "an integer from 0 to 2147483647"))
     }
 
     /// Missing gives 0.
@@ -189,7 +189,7 @@ impl Params {
             });
         let wrong = || {
             format!(
-                "{key} must be a time with a unit, such as 40m, 4h or 2d, found {}",
+                "{key} must be a duration with a unit, such as 40m, 4h or 2d, found {}",
                 quoted(text)
             )
         };
@@ -295,12 +295,12 @@ pub fn is_volume_name(name: &str) -> bool {
 fn why_no_volume_name(name: &str) -> String {
     let ends = [name.bytes().next(), name.bytes().last()];
     let why = match name.len() {
-        0..3 => "is too short: a name has 3 to 63 characters",
-        64.. => "is too long: a name has 3 to 63 characters",
+        0..3 => "is too short: a name must have 3 to 63 characters",
+        64.. => "is too long: a name must have 3 to 63 characters",
         _ if ends.iter().flatten().all(u8::is_ascii_alphanumeric) => {
-            "has other characters than letters, digits, '_', '.' and '-'"
+            "may contain only letters, digits, '_', '.' and '-'"
         }
-        _ => "does not begin and end with a letter or a digit",
+        _ => "must begin and end with a letter or a digit",
     };
     format!("{} {why}", quoted(name))
 }
@@ -446,18 +446,18 @@ mod tests {
         assert_eq!(more(params("x").value::<bool>("k")), "k must be true or false");
         assert_eq!(
             more(params("4294967296").value_or("k", 0u32)),
-            "k must be a whole number from 0 to 4294967295"
+            "k must be an integer from 0 to 4294967295"
         );
         assert_eq!(
             more(params("maybe").valid_or("k", true)),
             "\"maybe\" is neither true nor false"
         );
-        assert_eq!(more(params("-2").valid_int_or("k", 1)), "k must be a whole number, 0 or more");
+        assert_eq!(more(params("-2").valid_int_or("k", 1)), "k must be a non-negative integer");
         assert_eq!(
             more(params("2147483648").legal_u32("k")),
-            "k must be a whole number from 0 to 2147483647"
+            "k must be an integer from 0 to 2147483647"
         );
-        assert_eq!(more(params("x").arg_or("k", 1i64)), "k must be a whole number");
+        assert_eq!(more(params("x").arg_or("k", 1i64)), "k must be an integer");
     }
 
     #[test]
@@ -467,11 +467,10 @@ mod tests {
             Arc::make_mut(&mut params.form).push("name".into(), name.into());
             params.name().unwrap_err().text().into_owned()
         };
-        assert_eq!(why("ab"), "name can only be number and letters; \"ab\" is too short: a name has 3 to 63 characters");
-        assert!(why(&"a".repeat(64)).ends_with("is too long: a name has 3 to 63 characters"));
-        assert!(why("_ab").ends_with("\"_ab\" does not begin and end with a letter or a digit"));
-        assert!(why("a b")
-            .ends_with("\"a b\" has other characters than letters, digits, '_', '.' and '-'"));
+        assert_eq!(why("ab"), "name can only be number and letters; \"ab\" is too short: a name must have 3 to 63 characters");
+        assert!(why(&"a".repeat(64)).ends_with("is too long: a name must have 3 to 63 characters"));
+        assert!(why("_ab").ends_with("\"_ab\" must begin and end with a letter or a digit"));
+        assert!(why("a b").ends_with("\"a b\" may contain only letters, digits, '_', '.' and '-'"));
     }
 
     #[test]

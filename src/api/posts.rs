@@ -35,7 +35,7 @@ async fn answer(
     answers: &UnboundedSender<Incoming>,
 ) -> Response {
     if !request.uri().path().ends_with("Node/response") {
-        let why = "the records of this cluster are being rebuilt";
+        let why = "the cluster metadata is being rebuilt";
         return Reply::plain(StatusCode::SERVICE_UNAVAILABLE, why).into_response(None);
     }
     let body = body::read(request.into_body(), limits::HTTP_REPORT_BYTES_MAX).await;

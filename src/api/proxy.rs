@@ -103,7 +103,7 @@ pub async fn pass_on(
     let answer = tokio::select! {
         biased;
         answer = client.send(leader, Request::from_parts(head, body), deadline) => answer,
-        () = given_up => return Err(Unanswered::InDoubt("it is no longer leader".to_owned())),
+        () = given_up => return Err(Unanswered::InDoubt("it is no longer the leader".to_owned())),
     };
     match answer {
         Ok(response) if response.headers().contains_key(NOT_SERVED) => Err(Unanswered::NothingDone),
@@ -114,7 +114,7 @@ pub async fn pass_on(
             Ok(response)
         }
         Err(error) => {
-            tracing::warn!(leader, %error, "this master cannot pass a request on to the leader");
+            tracing::warn!(leader, %error, "failed to forward a request to the leader");
             Err(match error {
                 ClientError::Connect { .. } => Unanswered::NothingDone,
                 ClientError::Exchange { reason, .. } => Unanswered::InDoubt(reason),

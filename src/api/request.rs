@@ -109,7 +109,7 @@ impl Ctx {
             addrs.push(self.resolved(addr.trim()).await);
         }
         if addrs.len() > ADDRS_MAX {
-            return Err(Fault::param(format!("addr has more than {ADDRS_MAX} addresses")));
+            return Err(Fault::param(format!("addr lists more than {ADDRS_MAX} addresses")));
         }
         Ok(addrs)
     }

@@ -1,5 +1,6 @@
 //! How a route is declared. Each file of `handlers` imports all names of this one, and declares its
-//! routes at its top. Router, limiter, authentication, `/openapi.json` and docs/routes.md read that.
+//! routes at its top. The router, the limiter, authentication, `/openapi.json` and
+//! docs/reference/routes.md are derived from these declarations.
 
 use super::reply::Reply;
 use super::request::Ctx;
@@ -145,12 +146,12 @@ impl Type {
     /// What a value must be, for refusals whose own text does not say it.
     pub fn words(self) -> &'static str {
         match self {
-            Text => "a text",
+            Text => "a string",
             Bool => "true or false",
-            U32 => "a whole number from 0 to 4294967295",
-            U64 => "a whole number, 0 or more",
-            I32 => "a whole number of 32 bits",
-            I64 => "a whole number",
+            U32 => "an integer from 0 to 4294967295",
+            U64 => "a non-negative integer",
+            I32 => "a 32-bit integer",
+            I64 => "an integer",
             F64 => "a number",
         }
     }

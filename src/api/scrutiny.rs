@@ -81,11 +81,11 @@ pub fn examine(ctx: &Ctx) -> Result<Option<String>, Fault> {
         let Item { name, value, place, is_read } = &item;
         if acts && asks_for_a_dry_run(route, &item) {
             let how = match (declares(route, PLAN), route.acts_with) {
-                (true, _) => "say plan=true in the query, once".to_owned(),
-                (_, Some(param)) => format!("leave out {param}"),
-                _ => format!("{} has none", route.path),
+                (true, _) => "pass plan=true exactly once, in the query string".to_owned(),
+                (_, Some(param)) => format!("omit {param}"),
+                _ => format!("{} does not support dry runs", route.path),
             };
-            return unchanged(format!("{} asks for a dry run: {how}", quoted(name)));
+            return unchanged(format!("{} requests a dry run: {how}", quoted(name)));
         }
         let most = match name.as_str() {
             "zoneName" if route.role == Role::Node => limits::ZONE_NAME_BYTES_MAX,
@@ -94,7 +94,7 @@ pub fn examine(ctx: &Ctx) -> Result<Option<String>, Fault> {
         };
         if *is_read && value.len() > most {
             return unchanged(format!(
-                "{} has {} bytes, and may have {most}",
+                "{} is {} bytes long; the limit is {most}",
                 quoted(name),
                 value.len()
             ));
@@ -177,9 +177,9 @@ fn meant(ctx: &Ctx, item: &Item) -> Option<&'static str> {
 fn described(route: &Route, item: &Item) -> String {
     let name = quoted(&item.name);
     match item.place {
-        Place::Member => format!("the member {name} of the body"),
+        Place::Member => format!("the body field {name}"),
         Place::Body => format!("{name} in the body"),
-        _ if declares(route, &item.name) => format!("a second or malformed {name}"),
+        _ if declares(route, &item.name) => format!("a duplicate or malformed {name}"),
         _ => format!("the unknown parameter {name}"),
     }
 }

@@ -104,7 +104,7 @@ impl Server {
         }
         let deadline = env.now() + limits::HTTP_STOP_TIMEOUT;
         if env.until(deadline, alive.recv()).await.is_err() {
-            tracing::warn!("this master stops before all requests are answered");
+            tracing::warn!("shutting down with requests still in flight");
         }
     }
 }
@@ -159,7 +159,7 @@ impl Acceptor {
                         .until(self.env.now() + ACCEPT_PAUSE, free.clone().acquire_owned())
                         .await;
                     let Ok(Ok(place)) = place else {
-                        tracing::warn!(%peer, "HTTP connection refused: {most} are open, all with a request under way");
+                        tracing::warn!(%peer, "HTTP connection refused: all {most} connections have a request in flight");
                         continue;
                     };
                     let connection =
@@ -170,7 +170,7 @@ impl Acceptor {
                     });
                 }
                 Err(error) => {
-                    tracing::warn!(%error, "HTTP port cannot accept a connection: will retry");
+                    tracing::warn!(%error, "failed to accept an HTTP connection: will retry");
                     self.env.sleep(ACCEPT_PAUSE).await;
                 }
             }

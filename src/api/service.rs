@@ -230,7 +230,7 @@ impl Service {
             Err(Unanswered::InDoubt(_)) if route.effect != Effect::Change || route.asked_at_start => Err(NotServed::no_leader()),
             // With any other status a client would repeat the change at the next master.
             Err(Unanswered::InDoubt(why)) => Ok(refusal(&Fault::internal(format!(
-                "the leader {leader} did not answer ({why}): the change may have been made, look before you ask for it again"
+                "the leader {leader} did not respond ({why}): the change may have been applied; check the outcome before retrying"
             )))),
         }
     }
@@ -294,7 +294,7 @@ impl Service {
         let asker = Arc::new(Asker::of(&state, now, &head, peer));
         let is_known = asker.is_vouched || !proxy::was_passed_on(&head.headers);
         if self.mode(&state) == Mode::Enforce && !is_known {
-            return proxy::not_served("the caller is not known".to_owned());
+            return proxy::not_served("cannot verify the caller of a forwarded request".to_owned());
         }
         let mut ctx = Ctx {
             master: self.master.clone(),
@@ -308,7 +308,7 @@ impl Service {
             body,
         };
         let Ok(_place) = self.place(&ctx).await else {
-            let text = format!("too many requests under way from {}", ctx.asker.text());
+            let text = format!("too many requests in flight from {}", ctx.asker.text());
             return Reply::plain(StatusCode::TOO_MANY_REQUESTS, text).into_response(None);
         };
         let allowed = self.authorize(&ctx, &state).await;
@@ -417,7 +417,7 @@ impl Service {
             return Err(status_only(StatusCode::PAYLOAD_TOO_LARGE));
         }
         self.bodies.read(&self.master.env, body, bytes_max).await.map_err(|missing| {
-            tracing::debug!(%missing, "request refused: its body did not arrive as a whole");
+            tracing::debug!(%missing, "request refused: its body was not fully received");
             status_only(match missing {
                 Missing::Bad(BodyError::TooLarge(_)) => StatusCode::PAYLOAD_TOO_LARGE,
                 Missing::Bad(BodyError::Broken(_)) => StatusCode::BAD_REQUEST,
@@ -428,7 +428,7 @@ impl Service {
 
     /// Runs the request, or joins the same one under way, and returns the outcome.
     async fn run(&self, ctx: Ctx, since: Mono) -> Outcome {
-        let stops = || Err(Fault::internal("the master stops"));
+        let stops = || Err(Fault::internal("the master is shutting down"));
         let route = ctx.route;
         let due = since + limits::ANSWER_WITHIN.saturating_sub(proxy::waited(&ctx.head.headers));
         let Some(words) = joined::words(&ctx) else {
@@ -444,7 +444,7 @@ impl Service {
             // The client may have gone away.
             self.begin(ctx, move |outcome| drop(done.send(outcome)));
             let outcome =
-                self.in_time(route, due, outcome, "so look before you ask for it again").await?;
+                self.in_time(route, due, outcome, "so check the outcome before retrying").await?;
             return outcome.unwrap_or_else(|_| stops());
         };
         let (mut outcome, begins) = self.joined.join(&words, self.master.env.now());
@@ -452,8 +452,9 @@ impl Service {
             self.begin(ctx, move |outcome| drop(begins.send_replace(Some(outcome))));
         }
         let outcome = async { outcome.wait_for(Option::is_some).await.ok()?.clone() };
-        let outcome =
-            self.in_time(route, due, outcome, "and the same request will tell the outcome").await?;
+        let outcome = self
+            .in_time(route, due, outcome, "so repeat the same request to get the outcome")
+            .await?;
         self.joined.answered(&words);
         outcome.unwrap_or_else(stops)
     }
@@ -471,8 +472,11 @@ impl Service {
         }
         let (env, secs) = (&self.master.env, limits::ANSWER_WITHIN.as_secs());
         let outcome = env.until(due, outcome).await;
-        outcome
-            .map_err(|_| Fault::internal(format!("not done after {secs} s; it goes on, {advice}")))
+        outcome.map_err(|_| {
+            Fault::internal(format!(
+                "timed out after {secs} s; the operation is still running, {advice}"
+            ))
+        })
     }
 
     /// Runs the handler as its own task: a change goes on when its client disconnects.

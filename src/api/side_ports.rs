@@ -70,7 +70,7 @@ async fn log_level(
     head: Parts,
 ) -> Response {
     if !service.allows(&head, peer, Role::Operator) {
-        let text = "/loglevel/set needs the role operator";
+        let text = "/loglevel/set requires the operator role";
         return Reply::plain(StatusCode::FORBIDDEN, text).into_response(None);
     }
     set_level(head.uri.query().unwrap_or_default())

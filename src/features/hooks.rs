@@ -65,7 +65,7 @@ pub async fn answered(master: &Master, addr: &str, response: Response) {
         Response::SnapshotVerDel(said) => {
             lifecycle::run::version_deletion_answered(master, addr, *said).await
         }
-        other => tracing::debug!(node = addr, ?other, "unexpected answer of a node ignored"),
+        other => tracing::debug!(node = addr, ?other, "ignored an unexpected response from a node"),
     }
 }
 
@@ -73,7 +73,7 @@ pub async fn answered(master: &Master, addr: &str, response: Response) {
 pub async fn compare_replicas(master: &Master, actor: &str, id: PartitionId) {
     let order = scrub::rules::Order { partition: Some(id), ..Default::default() };
     if let Err(why) = scrub::run::start(master, actor, order).await {
-        tracing::warn!(partition = id.0, %why, "replicas of a data partition not compared");
+        tracing::warn!(partition = id.0, %why, "failed to start comparing the replicas of a data partition");
     }
 }
 

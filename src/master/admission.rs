@@ -33,14 +33,15 @@ pub(super) fn admit(
     let may_be_named =
         reports.presumes(moment.now) || silent_hosts(&cluster).any(|(of, _)| of == kind);
     let why = if state.restored.is_some() && may_be_named && is_asked {
-        "the masters were restored and have not heard all nodes yet"
+        "the masters were restored, and not all nodes have reported yet"
     } else if master.config.hold_unknown_nodes {
-        "the masters hold unknown nodes back"
+        "registration of unknown nodes is on hold"
     } else {
         return Ok(None);
     };
     master.live().reports.newcomers.hold((kind, addr.to_owned()), moment.now);
-    Err(Fault::new(code::NO_LEADER, why).more(format!("to let it in: cfs-master ctl admit {addr}")))
+    Err(Fault::new(code::NO_LEADER, why)
+        .more(format!("to admit the node, run: cfs-master ctl admit {addr}")))
 }
 
 /// Lets nodes with these addresses register.

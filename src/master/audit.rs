@@ -66,6 +66,6 @@ pub async fn succeeded(master: &Master) {
         Ok(())
     });
     if let Err(why) = noted.await {
-        tracing::warn!(actor, %why, "a change was made, and the audit record lacks it");
+        tracing::warn!(actor, %why, "a change was applied, but could not be written to the audit log");
     }
 }

@@ -55,7 +55,7 @@ impl Troubles {
                 volumes,
                 without_leader,
                 wrong_replica_number,
-                "{what} have no leader or a wrong number of live replicas; their volumes: {}",
+                "{what} have no leader or the wrong number of live replicas; affected volumes: {}",
                 named.join(", ")
             );
         }
@@ -169,7 +169,7 @@ async fn create_wanted(master: &Master, id: VolumeId, media: MediaType, count: u
             return;
         }
         if let Some(why) = create_data_partitions(master, id, media, 1).await.failed {
-            tracing::warn!(volume = volume_name(master, id), %why, "data partition not created: will retry");
+            tracing::warn!(volume = volume_name(master, id), %why, "failed to create a data partition: will retry");
             return;
         }
     }
@@ -213,12 +213,12 @@ pub(crate) async fn change_inode_ranges(master: &Master, term: Term) {
         }
         if let Some(full) = full {
             split(master, id, full).await.unwrap_or_else(
-                |why| tracing::warn!(volume = volume_name(master, id), %why, "meta partition not split: will retry"),
+                |why| tracing::warn!(volume = volume_name(master, id), %why, "failed to split a meta partition: will retry"),
             );
         }
         if let Some(partition) = open {
             open_end(master, id, partition).await.unwrap_or_else(
-                |why| tracing::warn!(volume = volume_name(master, id), %why, "end of the last inode range not removed: will retry"),
+                |why| tracing::warn!(volume = volume_name(master, id), %why, "failed to make the last inode range open-ended: will retry"),
             );
         }
         // A check may have asked for this again, on the basis of the old range.

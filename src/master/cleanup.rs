@@ -23,14 +23,14 @@ pub(crate) async fn cleanup_round(master: &Master, term: Term) {
     let state = master.state();
     for intent in state.create_intents.values() {
         if intent.term != term || !master.live().creating.contains((intent.kind, intent.id)) {
-            tracing::info!(partition = intent.id.0, kind = ?intent.kind, "creation of a partition given up: its hosts delete their replicas");
+            tracing::info!(partition = intent.id.0, kind = ?intent.kind, "partition creation aborted: its hosts will delete their replicas");
             abandon(master, intent.kind, intent.id).await;
         }
     }
     for intent in state.volume_intents.values() {
         let unseen = intent.term != term || !master.live().creating_volumes.contains(intent.volume);
         if unseen && !mutant!("unfinished volume stays") {
-            tracing::info!(volume = intent.name.as_str(), "creation of a volume given up");
+            tracing::info!(volume = intent.name.as_str(), "volume creation aborted");
             remove_unborn_volume(master, intent.volume).await;
         }
     }
@@ -59,7 +59,7 @@ pub(crate) async fn abandon(master: &Master, kind: PartitionKind, id: PartitionI
         })
         .await;
     if let Err(why) = done {
-        tracing::warn!(partition = id.0, ?kind, %why, "creation of a partition not given up yet: will retry");
+        tracing::warn!(partition = id.0, ?kind, %why, "failed to abort a partition creation: will retry");
     }
 }
 
@@ -204,7 +204,7 @@ pub(crate) async fn delete_replica(
         Ok(_) => true,
         Err(CallError::Unknown { .. }) if mutant!("time-out read as deleted") => true,
         Err(why) => {
-            tracing::debug!(partition = id.0, ?kind, host, %why, "node did not confirm that it deleted a replica: will retry");
+            tracing::debug!(partition = id.0, ?kind, host, %why, "node did not confirm the deletion of a replica: will retry");
             false
         }
     }

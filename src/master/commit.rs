@@ -124,41 +124,40 @@ impl Master {
                     return Ok(())
                 }
                 Ok((_, Outcome::Conflict { key })) => {
-                    tracing::debug!(actor, key, "change prepared again: another one came first");
+                    tracing::debug!(actor, key, "retrying transaction after a conflict");
                     conflicts += 1;
                 }
                 Err(ProposeError::Refused(Refusal::Displaced)) => conflicts += 1,
                 Ok((_, Outcome::Invalid { key, reason })) => {
                     return Err(Fault::internal(format!(
-                        "the change of {key} was refused: {reason}"
+                        "the change to {key} was rejected: {reason}"
                     )))
                 }
                 Err(why) => return self.not_committed(actor, &why),
             }
         }
-        tracing::warn!(actor, "change given up after many conflicts: nothing was changed");
-        Err(fault::PERSISTENCE_BY_RAFT.more(
-            "nothing was changed, and the request can be repeated: other changes took too long",
-        ))
+        tracing::warn!(actor, "transaction aborted: too many conflicts; nothing was changed");
+        Err(fault::PERSISTENCE_BY_RAFT
+            .more("nothing was changed, and it is safe to retry: other changes took too long"))
     }
 
     /// The answer to a change that was not committed, or may not have been.
     fn not_committed(&self, actor: &str, why: &ProposeError) -> Result<(), Fault> {
         match why {
             ProposeError::Refused(Refusal::TooLarge { bytes }) => Err(Fault::internal(format!(
-                "the change takes {bytes} bytes, more than {}",
+                "the change is {bytes} bytes, which exceeds the limit of {}",
                 limits::COMMAND_BYTES_MAX
             ))),
             ProposeError::Refused(why) => {
-                tracing::warn!(actor, %why, "change refused by raft: nothing was changed");
+                tracing::warn!(actor, %why, "transaction rejected by raft: nothing was changed");
                 Err(fault::PERSISTENCE_BY_RAFT
-                    .more(format!("nothing was changed, and the request can be repeated: {why}")))
+                    .more(format!("nothing was changed, and it is safe to retry: {why}")))
             }
             ProposeError::Unknown if mutant!("unknown outcome answered as done") => Ok(()),
             ProposeError::Unknown => {
-                tracing::warn!(actor, "outcome of a change unknown: it may have been made");
+                tracing::warn!(actor, "transaction outcome unknown: it may have been committed");
                 Err(fault::PERSISTENCE_BY_RAFT
-                    .more("the change may have been made: check before you repeat it"))
+                    .more("the change may have been applied: check the outcome before retrying"))
             }
         }
     }

@@ -89,7 +89,7 @@ async fn delete_partitions_of(master: &Master, id: VolumeId, term: Term) {
             })
             .await;
         if let Err(why) = removed {
-            tracing::warn!(volume = id.0, %why, "partitions of a deleted volume not removed: will retry");
+            tracing::warn!(volume = id.0, %why, "failed to remove the partitions of a deleted volume: will retry");
             return;
         }
         let mut live = master.live();
@@ -130,7 +130,7 @@ async fn delete_volume_record(master: &Master, id: VolumeId) {
             master.cached.forget_volume(id);
         }
         Err(why) => {
-            tracing::warn!(volume = name.as_str(), %why, "record of a deleted volume not removed: will retry")
+            tracing::warn!(volume = name.as_str(), %why, "failed to remove the record of a deleted volume: will retry")
         }
     }
 }

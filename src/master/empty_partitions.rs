@@ -176,7 +176,7 @@ pub async fn remove_backups(master: &Master) {
         if let Err(why) =
             master.call(&node.addr, Opcode::REMOVE_BACKUP_META_PARTITION, Subject::Node, ()).await
         {
-            tracing::info!(node = node.addr.as_str(), %why, "meta node did not delete its backups of emptied partitions");
+            tracing::info!(node = node.addr.as_str(), %why, "meta node failed to delete its backups of empty partitions");
         }
     });
     join_all(asks).await;
@@ -268,7 +268,7 @@ async fn freeze_one(master: &Master, id: PartitionId) -> Outcome {
     match ask_to_freeze(master, id, true).await {
         Some(Ok(())) => set_freeze(master, id, Freeze::FREEZING, Freeze::FROZEN).await,
         Some(Err(why @ CallError::Refused { .. })) => {
-            tracing::info!(partition = id.0, %why, "meta partition not frozen: its leader refused");
+            tracing::info!(partition = id.0, %why, "failed to freeze a meta partition: its leader refused");
             set_freeze(master, id, Freeze::FREEZING, Freeze::NONE).await
         }
         _ => Outcome::Again,
@@ -305,7 +305,7 @@ async fn back_up(master: &Master, mp: &MetaPartition) -> Option<Vec<String>> {
     let asks = up.iter().map(|host| async move {
         let request = MetaPartitionRequest { partition_id: id };
         let done = master.call(host, Opcode::BACKUP_EMPTY_META_PARTITION, Subject::MetaPartition(id), request).await;
-        done.map_err(|why| tracing::info!(partition = id.0, host = host.as_str(), %why, "empty meta partition stays: a node did not back up its replica")).is_ok()
+        done.map_err(|why| tracing::info!(partition = id.0, host = host.as_str(), %why, "empty meta partition not removed: a node failed to back up its replica")).is_ok()
     });
     let done = join_all(asks).await;
     (done.iter().all(|done| *done) && up.len() > down.len()).then_some(down)

@@ -100,6 +100,6 @@ pub(crate) async fn check_fault_domains(master: &Master) {
         })
         .await;
     if let Err(why) = recorded {
-        tracing::warn!(need_fault_domain, %why, "need for fault domains not recorded: will retry");
+        tracing::warn!(need_fault_domain, %why, "failed to commit whether fault domains are needed: will retry");
     }
 }

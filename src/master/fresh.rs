@@ -66,7 +66,7 @@ async fn ask(master: &Master, (kind, addr): &NodeKey) -> Result<(), String> {
         // The cause stands behind the text of v3.5.3.
         why => why.to_string().rsplit(": ").next().unwrap_or_default().to_owned(),
     })?;
-    told.await.map_err(|_| "its report is not accepted".to_owned())
+    told.await.map_err(|_| "its report was rejected".to_owned())
 }
 
 /// Keeps the awaited report of a node that has no record. Returns any other response.

@@ -29,6 +29,6 @@ pub(crate) async fn ask_to_lead(master: &Master, (kind, id): PartitionKey, addr:
         PartitionKind::Meta => (Opcode::META_PARTITION_TRY_TO_LEADER, Subject::MetaPartition(id)),
     };
     if let Err(why) = master.call(addr, opcode, subject, ()).await {
-        tracing::info!(partition = id.0, ?kind, addr, %why, "node did not agree to lead a partition");
+        tracing::info!(partition = id.0, ?kind, addr, %why, "node did not accept leadership of a partition");
     }
 }

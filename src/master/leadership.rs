@@ -51,8 +51,8 @@ impl Leadership {
     pub fn why_not_ready(&self) -> Option<&'static str> {
         match self {
             Self::Leader { ready: true, .. } | Self::Follower { leader: Some(_) } => None,
-            Self::Leader { .. } => Some("leads, and has not begun to serve yet"),
-            Self::Follower { leader: None } => Some("no leader is known"),
+            Self::Leader { .. } => Some("elected leader, but not serving yet"),
+            Self::Follower { leader: None } => Some("no known leader"),
         }
     }
 }
@@ -98,7 +98,7 @@ impl Master {
             };
             // A task panicked: another master takes over, or this one starts anew.
             if let Some(task) = lost.filter(|_| !mutant!("a task that panics is not missed")) {
-                tracing::error!(task, "task of the leader panicked: another master takes over");
+                tracing::error!(task, "leader task panicked: handing over leadership");
                 let now = self.env.now();
                 if handed_over
                     .is_none_or(|at| now.since(at) > limits::HANDOVER_AFTER_PANIC_INTERVAL)
@@ -218,14 +218,14 @@ impl Drop for Lasting {
 
 impl LeaderTasks {
     async fn begin(master: &Arc<Master>, role: &Role) -> Option<Self> {
-        tracing::info!(term = role.term.0, "this master has become leader");
+        tracing::info!(term = role.term.0, "this master is now the leader");
         let before =
             std::mem::replace(&mut *master.live(), Live::new(&master.state(), master.env.now()));
         // No request waits until millions of old reports are freed.
         master.env.tasks.spawn_apart("old reports", Box::pin(async move { drop(before) }));
         master.cached.clear();
         if let Err(why) = master.found_cluster().await {
-            tracing::warn!(term = role.term.0, %why, "this leader cannot write the first records of the cluster: will retry");
+            tracing::warn!(term = role.term.0, %why, "leader failed to initialize the cluster metadata: will retry");
             return None;
         }
         let term = role.term;
@@ -263,7 +263,7 @@ impl LeaderTasks {
     }
 
     async fn end(self, master: &Master) {
-        tracing::info!(term = self.term.0, "this master is no longer leader");
+        tracing::info!(term = self.term.0, "this master is no longer the leader");
         for task in &self.tasks {
             task.abort();
         }

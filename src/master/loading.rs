@@ -132,7 +132,7 @@ pub async fn count_dentries(master: &Master, volume: VolumeId) -> Result<u64, Fa
             .filter(|reported| reported.replicas.iter().any(|replica| !replica.assumed));
         let reported = reported.map(MetaPartitionReports::dentry_count);
         loaded.chain(reported).max().ok_or_else(|| {
-            Fault::internal(format!("meta partition {id} does not say what it holds"))
+            Fault::internal(format!("meta partition {id} has not reported its contents"))
         })
     });
     counts.collect::<Result<Vec<_>, _>>().map(sum)
@@ -162,7 +162,7 @@ fn read(host: &str, body: &[u8]) -> Option<MetaPartitionLoadResponse> {
     match serde_json::from_slice::<MetaPartitionLoadResponse>(body) {
         Ok(answer) => Some(MetaPartitionLoadResponse { addr: host.to_owned(), ..answer }),
         Err(why) => {
-            tracing::warn!(host, %why, "contents of a meta replica ignored: the answer of its node cannot be read");
+            tracing::warn!(host, %why, "ignored the contents of a meta replica: cannot parse the node's response");
             None
         }
     }

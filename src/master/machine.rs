@@ -49,7 +49,7 @@ pub enum MachineError {
     #[error(transparent)]
     State(#[from] LoadError),
     /// `cfs-master import` was stopped half-way.
-    #[error("it holds part of {from}: an import was begun and has not finished. Empty storeDir and walDir, then run the import again")]
+    #[error("it holds an incomplete import from {from}. Empty storeDir and walDir, then run the import again")]
     HalfImported { from: String },
 }
 
@@ -76,7 +76,7 @@ impl Machine {
         let mut state = State::new();
         each_piece(&*store, |pairs| state.load_more(pairs).map_err(MachineError::from))?;
         for (key, bad) in &state.unreadable {
-            tracing::error!(key = %String::from_utf8_lossy(key), reason = bad.reason, "stored record cannot be read: it is kept, and ignored");
+            tracing::error!(key = %String::from_utf8_lossy(key), reason = bad.reason, "cannot decode a stored record: it is kept but ignored");
         }
         let published = Published::default();
         published.set(state.clone());
@@ -158,7 +158,7 @@ impl StateMachine for Machine {
             if digest_of_stored(&all) != digest {
                 return Err(StoreError {
                     path: "storeDir".into(),
-                    reason: "what is read of it is not what was written to it".into(),
+                    reason: "the data read back differs from the data written".into(),
                 });
             }
             if mutant!("snapshot without its last pair") {

@@ -78,8 +78,9 @@ async fn leaves_a_quorum(master: &Master, removed: MasterId) -> Result<(), Fault
                 .map(|(id, member)| format!("{id} ({})", member.member.addr))
                 .collect();
             return Err(Fault::internal(format!(
-                "without master {removed} the group would have no quorum: not heard: {}. Bring them back first, or remove them; \
-                 force=true removes master {removed} all the same",
+                "removing master {removed} would leave the group without a quorum; unreachable \
+                 masters: {}. Bring them back or remove them first, or use force=true to remove \
+                 master {removed} anyway",
                 silent.join(", ")
             )));
         }

@@ -369,7 +369,7 @@ async fn ask_and_change(master: &Master, mv: &Move, ask: Ask, term: Term) -> boo
         }
         // The plan says when it is asked again.
         AfterAnswer::Again(why) | AfterAnswer::InDoubt(why) => {
-            tracing::info!(partition = mv.partition.0, phase = ?mv.phase, %why, "step of a move not done yet: will retry");
+            tracing::info!(partition = mv.partition.0, phase = ?mv.phase, %why, "move step not complete yet: will retry");
             true
         }
     }

@@ -134,7 +134,7 @@ async fn build_data_partition(
                 disks.push((host.clone(), String::new()))
             }
             Err(why) => {
-                tracing::warn!(partition = id.0, host, %why, "data node did not create its replica of a new partition");
+                tracing::warn!(partition = id.0, host, %why, "data node failed to create its replica of a new partition");
                 remember_silence(master, host, &why);
                 failed.get_or_insert(why);
             }
@@ -211,7 +211,7 @@ pub async fn build_meta_partition(
     let mut failed = None;
     for (host, answer) in chosen.hosts.iter().zip(join_all(sends).await) {
         if let Err(why) = answer {
-            tracing::warn!(partition = id.0, host, %why, "meta node did not create its replica of a new partition");
+            tracing::warn!(partition = id.0, host, %why, "meta node failed to create its replica of a new partition");
             remember_silence(master, host, &why);
             failed.get_or_insert(why);
         }
@@ -330,7 +330,7 @@ async fn commit_intents(
             // A node that left meanwhile must not be given a replica.
             let known = |p: &Peer| state.peer(kind, &p.addr).is_some_and(|node| node.id == p.id);
             if !all.iter().flat_map(|chosen| &chosen.peers).all(known) {
-                return Err(Fault::internal("a chosen node left the cluster"));
+                return Err(Fault::internal("a selected node has left the cluster"));
             }
             make_room(master, state, txn, None)?;
             let intend = |chosen: &Chosen| {

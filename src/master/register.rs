@@ -57,12 +57,12 @@ pub async fn register_data_node(master: &Master, mut r: Registration) -> Result<
                     "invalid mediaType({}) in req when adding datanode({}), and cluster LegacyDataMediaType not set",
                     r.media_type.0, r.addr
                 ))
-                .more("mediaType in the data node's configuration must be 1 for SSD or 2 for HDD"));
+                .more("mediaType in the data node's configuration must be 1 (SSD) or 2 (HDD)"));
             }
             if let Some(node) = txn.data_node_by_addr(&r.addr) {
                 let mut node = (*node).clone();
                 if r.node_set > 0 && r.node_set != node.node_set_id.0 {
-                    let why = format!("the node is in node set {}: /admin/updateNodeSetId moves it", node.node_set_id);
+                    let why = format!("the node is in node set {}: move it with /admin/updateNodeSetId", node.node_set_id);
                     return Err(Fault::internal(format!("addr already in nodeset [{}]", r.addr)).more(why));
                 }
                 if r.zone != node.zone_name {
@@ -87,7 +87,7 @@ pub async fn register_data_node(master: &Master, mut r: Registration) -> Result<
                 txn.put(Zone { data_media_type: media, ..zone });
             } else if of_zone != media {
                 let text = format!("zone mediaType not equalt old, new {}, old {}", media.0, of_zone.0);
-                let why = format!("the data nodes of zone {} have {} disks: give this one another zone", r.zone, of_zone.text());
+                let why = format!("the data nodes in zone {} have {} disks: assign this node to another zone", r.zone, of_zone.text());
                 return Err(Fault::internal(text).more(why));
             }
             let set = join_set(master, state, txn, PartitionKind::Data, &r.zone, r.node_set)?;
@@ -119,7 +119,7 @@ pub async fn register_meta_node(master: &Master, mut r: Registration) -> Result<
                 // rely on the refusal.
                 if r.node_set > 0 && r.node_set != node.id.0 {
                     let why = format!(
-                        "the node is known, in node set {}: leave out id",
+                        "the node is already registered in node set {}: omit id",
                         node.node_set_id
                     );
                     return Err(
@@ -274,7 +274,7 @@ pub(crate) async fn move_data_node(master: &Master, addr: &str, zone: &str) -> R
                 txn.put(Zone { data_media_type: of_node, ..record });
             } else if of_zone != of_node {
                 return Err(Fault::internal(format!(
-                    "zone {zone} has another media type than {addr}"
+                    "the media type of zone {zone} differs from that of {addr}"
                 )));
             }
             let node_set_id = join_set(master, state, txn, PartitionKind::Data, zone, 0)?;

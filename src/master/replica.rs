@@ -47,7 +47,7 @@ impl Replicas<'_> {
         let request = Packet::request(Opcode::GET_APPLIED_ID, 0, self.id, Bytes::new());
         let reply = self.master.call_plain(host, request).await.map_err(on(host))?;
         let index = reply.first_chunk().map(|bytes| u64::from_be_bytes(*bytes));
-        index.ok_or_else(|| Fault::internal(format!("{host} names no applied index")))
+        index.ok_or_else(|| Fault::internal(format!("{host} did not return an applied index")))
     }
 
     /// The lowest and the highest of them.
@@ -88,8 +88,10 @@ impl Replicas<'_> {
     /// applied one. Returns how many were committed for certain.
     pub async fn pass_markers(&self, hosts: &[String]) -> Result<u64, Fault> {
         let mut committed = 0;
-        let mut why =
-            Fault::internal(format!("not all of {} follow the raft log", hosts.join(", ")));
+        let mut why = Fault::internal(format!(
+            "some replicas on {} are behind the raft log",
+            hosts.join(", ")
+        ));
         for _ in 0..MARKERS_MAX {
             match ask_each(self.master, None, hosts, |host| self.remove_nobody(host, false)).await {
                 Answer::No(failure) | Answer::Unknown(failure) => {

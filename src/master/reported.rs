@@ -25,7 +25,7 @@ pub(super) async fn record_reported(master: &Master, node: &str, changes: &[Chan
             Ok(())
         });
         if let Err(why) = recorded.await {
-            return tracing::warn!(node, %why, "what a node reported is not recorded: will retry");
+            return tracing::warn!(node, %why, "failed to commit changes from a node's report: will retry");
         }
     }
 }

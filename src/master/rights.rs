@@ -52,18 +52,18 @@ pub async fn grant(master: &Master, actor: &str, grant: &Grant) -> Result<Option
             let is_new = !state.rights.contains_key(&(*proof, name.clone()));
             if is_new && state.rights.len() >= limits::RIGHTS_MAX {
                 return Err(Fault::param(format!(
-                    "{} roles are given already",
+                    "the limit of {} role grants has been reached",
                     limits::RIGHTS_MAX
                 ))
-                .more("take back those that nobody needs"));
+                .more("revoke unused roles first"));
             }
             if *proof == Proof::Token && !is_new {
-                return Err(Fault::param(format!("there is a token {}", quoted(name)))
-                    .more("withdraw it first, or choose another name"));
+                return Err(Fault::param(format!("token {} already exists", quoted(name)))
+                    .more("revoke it first, or choose another name"));
             }
             if !volume.is_empty() && txn.volume_by_name(volume).is_none_or(|it| it.is_deleted()) {
                 return Err(
-                    fault::VOL_NOT_EXISTS.more(format!("there is no volume {}", quoted(volume)))
+                    fault::VOL_NOT_EXISTS.more(format!("volume {} does not exist", quoted(volume)))
                 );
             }
             let right = Right {
@@ -98,18 +98,20 @@ fn check(grant: &Grant) -> Result<(), Fault> {
     };
     if name.is_empty() || name.len() > NAME_BYTES_MAX || !fits {
         let expected = match proof {
-            Proof::Token => "letters, digits, '-' and '_'",
+            Proof::Token => "made of letters, digits, '-' and '_'",
             Proof::Address => "an address, or a range such as 10.0.1.0/24",
-            Proof::Certificate => "a name as it stands in the certificate",
+            Proof::Certificate => "a name exactly as it appears in the certificate",
         };
         let (proof, found) = (proof.text(), quoted(name));
         return Err(Fault::param(format!("{proof} must be {expected}, found {found}")));
     }
     match (role, volume.is_empty()) {
-        (Role::Anyone, _) => Err(Fault::param("everybody has the role anyone")),
-        (Role::Owner, true) => Err(Fault::param("an owner needs a volume")),
+        (Role::Anyone, _) => {
+            Err(Fault::param("the anyone role cannot be granted: every caller has it"))
+        }
+        (Role::Owner, true) => Err(Fault::param("the owner role requires a volume")),
         (Role::Owner, false) | (_, true) => Ok(()),
-        _ => Err(Fault::param("only an owner has a volume")),
+        _ => Err(Fault::param("only the owner role takes a volume")),
     }
 }
 
@@ -185,8 +187,10 @@ fn has_an_admin(
         right.role() == Role::Admin && right.is_valid(now) && Some(key) != without
     });
     let Some((_, key)) = others.next() else {
-        return Err(Fault::param("there would be no admin, and nobody could change that")
-            .more("give the role admin to a token first"));
+        return Err(Fault::param(
+            "this would leave the cluster without an admin, and nobody could grant the role again",
+        )
+        .more("grant the admin role to a token first"));
     };
     // Another request may take it away meanwhile.
     txn.expect(&key.to_string());

@@ -55,12 +55,12 @@ pub async fn undo(master: &Master, route: &str, number: u64) -> Result<SettingCh
         .commit(route, |state, txn| {
             let change = state.setting_changes.get(&number);
             let change =
-                change.ok_or_else(|| Fault::param(format!("no change has the number {number}")))?;
+                change.ok_or_else(|| Fault::param(format!("change {number} not found")))?;
             let cluster = txn.cluster().ok_or(fault::INTERNAL_ERROR)?;
             let mut values = settings(&cluster.effective());
             let name = &change.setting;
             if values.get(name).map_or("", String::as_str) != change.after {
-                return Err(Fault::param(format!("{name} has been changed again since")));
+                return Err(Fault::param(format!("{name} has been modified since that change")));
             }
             values.insert(name.clone(), change.before.clone());
             let members = values.iter().filter(|(_, value)| !value.is_empty());

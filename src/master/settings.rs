@@ -68,7 +68,7 @@ impl Selectors {
 }
 
 /// Hint behind an error of a frozen cluster.
-pub const UNFREEZE: &str = "/cluster/freeze with enable=false unfreezes the cluster";
+pub const UNFREEZE: &str = "to unfreeze the cluster, call /cluster/freeze with enable=false";
 
 /// The cluster record with the defaults of v3.5.3 in place of what is missing, for changing it.
 ///
@@ -171,14 +171,14 @@ fn check_media_type(
             "setClusterMediaType: mediaType is not vailid, type {}",
             wanted.0
         ))
-        .more("the media type is 1 for SSD, 2 for HDD"));
+        .more("the media type must be 1 (SSD) or 2 (HDD)"));
     }
     if wanted != configured {
         let (wanted, configured) = (wanted.0, configured.0);
         return Err(Fault::internal(format!(
             "setClusterMediaType: mediaType should equal to cfg media type, req {wanted}, cfg {configured}"
         ))
-        .more("legacyDataMediaType in the configuration of the masters decides"));
+        .more("it must match legacyDataMediaType in the master configuration"));
     }
     if present.is_valid() && present != wanted {
         return Err(Fault::internal(format!(

@@ -19,7 +19,7 @@ impl Master {
         hanging.map(|disk| disk.to_string()).or_else(|| {
             self.raft
                 .stands_still()
-                .map(|since| format!("raft has stood still for {} s", since.as_secs()))
+                .map(|since| format!("raft has been stalled for {} s", since.as_secs()))
         })
     }
 
@@ -29,7 +29,7 @@ impl Master {
         let passed = i64::try_from(now.since(then).as_nanos()).unwrap_or(i64::MAX);
         let jump = wall.0.saturating_sub(wall_then.0).saturating_sub(passed);
         if jump.unsigned_abs() > limits::CLOCK_JUMP_MIN.as_nanos() as u64 {
-            tracing::warn!(target: ALWAYS, "the wall clock of this machine has jumped by {} s", jump / 1_000_000_000);
+            tracing::warn!(target: ALWAYS, "the system clock jumped by {} s", jump / 1_000_000_000);
         }
         (now, wall)
     }
@@ -49,7 +49,7 @@ impl Master {
             };
             if said.is_none_or(|at| now.since(at) > limits::COMPLAINT_INTERVAL) {
                 said = Some(now);
-                tracing::error!(target: ALWAYS, "{disk}: this master answers no request as leader until the disk does");
+                tracing::error!(target: ALWAYS, "{disk}: this master will not serve as leader until the disk responds");
             }
             if disk.since > limits::DISK_HANGS_FOR {
                 given_up.send_replace(Some(disk.to_string()));

@@ -16,7 +16,7 @@ pub(crate) async fn record_all_limits(master: &Master) {
     let limited: BTreeSet<VolumeId> = with_quotas.chain(state.uid_spaces.keys()).copied().collect();
     for volume in limited {
         if let Err(why) = record_limits(master, volume).await {
-            tracing::warn!(volume = volume.0, %why, "limits that are reached not recorded: will retry");
+            tracing::warn!(volume = volume.0, %why, "failed to commit which usage limits are exceeded: will retry");
         }
         master.env.give_way().await;
     }

@@ -126,11 +126,11 @@ pub fn is_user_id(id: &str) -> bool {
 
 /// What is wrong with an id that [`is_user_id`] refuses.
 pub fn why_no_user_id(id: &str) -> String {
-    let rule = "a user's id begins with a letter and has up to 21 letters, digits and '_'";
+    let rule = "a user ID must begin with a letter and have at most 21 letters, digits or '_'";
     if id.is_empty() {
         return rule.to_owned();
     }
-    format!("{} is none: {rule}", quoted(id))
+    format!("{} is invalid: {rule}", quoted(id))
 }
 
 /// Whether a text has the form of an access key.
@@ -197,16 +197,16 @@ fn known_user(txn: &mut Txn, id: &str) -> Result<User, Fault> {
 }
 
 fn no_user(id: &str) -> Fault {
-    fault::USER_NOT_EXISTS.more(format!("there is no user {}", quoted(id)))
+    fault::USER_NOT_EXISTS.more(format!("user {} does not exist", quoted(id)))
 }
 
 /// The error for a volume that has no list of users.
 pub fn no_policy(volume: &str) -> Fault {
-    fault::HAVE_NO_POLICY.more(format!("no user has a volume {}", quoted(volume)))
+    fault::HAVE_NO_POLICY.more(format!("no user has a policy for volume {}", quoted(volume)))
 }
 
 fn wrong_type() -> Fault {
-    fault::INVALID_USER_TYPE.more("the type is 2 for an administrator, 3 for any other user")
+    fault::INVALID_USER_TYPE.more("the type must be 2 (administrator) or 3 (normal user)")
 }
 
 fn root_stays(id: &str) -> Fault {
@@ -220,7 +220,7 @@ fn owns_volumes(volumes: &[String]) -> Fault {
     let named: Vec<&str> = volumes.iter().take(NAMED_MAX).map(String::as_str).collect();
     let rest = if volumes.len() > NAMED_MAX { ", …" } else { "" };
     fault::OWN_VOL_EXISTS.more(format!(
-        "delete these volumes first, or give them away by /user/transferVol: {}{rest}",
+        "delete these volumes first, or transfer them with /user/transferVol: {}{rest}",
         named.join(", ")
     ))
 }
@@ -483,7 +483,7 @@ pub async fn transfer_volume(master: &Master, transfer: &Transfer) -> Result<Use
             // The error must not name the owner: the volume's authKey is made of that name.
             let no_owner = || {
                 fault::HAVE_NO_POLICY.more(format!(
-                    "{} does not own {name}; force=true moves it all the same",
+                    "{} does not own {name}; force=true transfers it anyway",
                     quoted(from)
                 ))
             };
@@ -524,11 +524,11 @@ fn not_owner(txn: &mut Txn, id: &str, volume: &str) -> Result<User, Fault> {
 fn check_keys(access: Option<&str>, secret: Option<&str>) -> Result<(), Fault> {
     if access.is_some_and(|key| !is_access_key(key)) {
         return Err(fault::INVALID_ACCESS_KEY
-            .more(format!("an access key has {ACCESS_KEY_CHARS} letters and digits")));
+            .more(format!("an access key must be {ACCESS_KEY_CHARS} letters or digits")));
     }
     if secret.is_some_and(|key| !is_key(key, SECRET_KEY_CHARS)) {
         return Err(fault::INVALID_SECRET_KEY
-            .more(format!("a secret key has {SECRET_KEY_CHARS} letters and digits")));
+            .more(format!("a secret key must be {SECRET_KEY_CHARS} letters or digits")));
     }
     Ok(())
 }
@@ -596,23 +596,22 @@ mod tests {
     fn a_refusal_names_the_user_and_the_reason() {
         let mut state = State::new();
         let unknown = apply(&mut state, |txn| known_user(txn, "bob")).unwrap_err();
-        assert_eq!(unknown.text(), "user not exists; there is no user \"bob\"");
+        assert_eq!(unknown.text(), "user not exists; user \"bob\" does not exist");
         let unlisted = apply(&mut state, |txn| drop_volume(txn, "vol1")).unwrap_err();
-        assert_eq!(unlisted.text(), "no vol policy; no user has a volume \"vol1\"");
+        assert_eq!(unlisted.text(), "no vol policy; no user has a policy for volume \"vol1\"");
         let volumes: Vec<String> = (1..=11).map(|n| format!("v{n}")).collect();
         assert!(owns_volumes(&volumes[..2]).text().ends_with("transferVol: v1, v2"));
         assert!(owns_volumes(&volumes).text().ends_with("v10, …"));
-        assert!(
-            why_no_user_id("1a").starts_with("\"1a\" is none: a user's id begins with a letter")
-        );
-        assert!(why_no_user_id("").starts_with("a user's id begins with a letter"));
+        assert!(why_no_user_id("1a")
+            .starts_with("\"1a\" is invalid: a user ID must begin with a letter"));
+        assert!(why_no_user_id("").starts_with("a user ID must begin with a letter"));
     }
 
     #[test]
     fn a_refused_key_is_not_repeated() {
         for refused in [check_keys(Some("abc"), None), check_keys(None, Some("abc"))] {
             let text = refused.unwrap_err().text().into_owned();
-            assert!(text.ends_with("letters and digits") && !text.contains("abc"), "{text}");
+            assert!(text.ends_with("letters or digits") && !text.contains("abc"), "{text}");
         }
     }
 

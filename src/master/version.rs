@@ -43,7 +43,7 @@ pub(crate) async fn raise_version(master: &Master) {
     let since = master.env.wall().secs();
     let raised = master.commit("raise version", |state, txn| {
         if members() != asked {
-            return Err(Fault::internal("the masters have changed"));
+            return Err(Fault::internal("the set of masters has changed"));
         }
         let last_data_partition = state.counter(Counter::DataPartition);
         let first = || GroupVersion { since, last_data_partition, ..GroupVersion::default() };
@@ -53,7 +53,7 @@ pub(crate) async fn raise_version(master: &Master) {
         Ok(())
     });
     if raised.await.is_ok() {
-        tracing::info!(version = limits::GROUP_VERSION, "the version of the group has risen");
+        tracing::info!(version = limits::GROUP_VERSION, "group version raised");
         master.moves.wake();
     }
 }
@@ -64,7 +64,7 @@ pub(super) async fn check_newcomer(master: &Master, addr: &str) -> Result<(), Fa
     let needed = master.state().group_version();
     match supported_by(master, addr).await {
         Ok(version) if version < needed => Err(Fault::internal(format!(
-            "{addr} supports version {version}, and the group has version {needed}: upgrade it first"
+            "{addr} supports version {version}, but the group is at version {needed}: upgrade it first"
         ))),
         _ => Ok(()),
     }

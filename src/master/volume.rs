@@ -99,11 +99,11 @@ async fn commit_volume(
         .commit("create volume", |state, txn| {
             if let Some(present) = state.volume_by_name(&record.name) {
                 let why = if present.is_deleted() {
-                    "a volume of that name is being deleted, and the name is free after that"
+                    "a volume with that name is being deleted; the name can be reused afterwards"
                 } else if present.owner != record.owner {
-                    "it has another owner"
+                    "it has a different owner"
                 } else if present.capacity != record.capacity {
-                    "it has the same owner, and another capacity"
+                    "it has the same owner but a different capacity"
                 } else {
                     "it has the same owner and capacity"
                 };
@@ -238,7 +238,7 @@ pub(crate) async fn remove_unborn_volume(master: &Master, id: VolumeId) {
         })
         .await;
     if let Err(why) = removed {
-        tracing::warn!(volume = id.0, %why, "unfinished volume not removed: will retry");
+        tracing::warn!(volume = id.0, %why, "failed to remove an incomplete volume: will retry");
     }
 }
 

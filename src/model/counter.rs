@@ -66,7 +66,7 @@ impl Record for CounterValue {
     fn decode(key: &Key, value: &[u8]) -> Result<Self, Unreadable> {
         match key {
             Key::Counter(counter) => Ok(Self { counter: *counter, last: decimal(value)? }),
-            _ => Err(Unreadable("not a counter's key".into())),
+            _ => Err(Unreadable("not a counter key".into())),
         }
         .and_then(|record| belongs(record, key))
     }

@@ -65,7 +65,7 @@ impl Record for S3Limit {
                 kind: *kind,
                 limit: decimal(value)?,
             }),
-            _ => Err(Unreadable("not the key of an S3 limit".into())),
+            _ => Err(Unreadable("not an S3 limit key".into())),
         }
         .and_then(|record| belongs(record, key))
     }

@@ -81,7 +81,7 @@ pub enum CallError {
     #[error("{reason}")]
     NotSent { reason: String },
     /// Commands to other nodes took every place. This node was not asked.
-    #[error("task {task} is not sent: too many commands wait for their nodes")]
+    #[error("task {task} was not sent: too many commands are in flight")]
     NoTurn { task: String },
     /// The node answered with another result than OK.
     #[error("{}", code.refusal_text(message.as_bytes()))]
@@ -304,7 +304,7 @@ impl NodeClient {
                 tracing::warn!(
                     node = self.addr.as_str(),
                     task = id.as_str(),
-                    "admin task given up: the node did not answer it"
+                    "admin task abandoned: the node did not respond"
                 );
             }
             queue.due(now.0)
@@ -321,7 +321,7 @@ impl NodeClient {
                 tracing::debug!(
                     node = self.addr.as_str(),
                     task = id.as_str(),
-                    "admin task not delivered to the node: {why}"
+                    "failed to deliver an admin task to the node: {why}"
                 );
             }
             let reached = !matches!(sent, Err(Failure::Connect(_)));

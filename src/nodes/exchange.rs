@@ -96,7 +96,7 @@ async fn write_packet(
     while !left.is_empty() {
         let write = |cx: &mut Context<'_>| {
             if !leads() && !mutant!("a former leader goes on sending") {
-                return Poll::Ready(Err(io::Error::other("this master no longer leads")));
+                return Poll::Ready(Err(io::Error::other("this master is no longer the leader")));
             }
             Pin::new(&mut *stream).poll_write_vectored(cx, left)
         };

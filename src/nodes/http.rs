@@ -32,7 +32,7 @@ pub async fn ask(env: &Env, addr: &str, method: &str, target: &str) -> io::Resul
         stream.flush().await?;
         let mut reply = Vec::new();
         stream.take(limits::NODE_HTTP_BYTES_MAX as u64).read_to_end(&mut reply).await?;
-        parse(&reply).ok_or_else(|| invalid("the answer is no HTTP".into()))
+        parse(&reply).ok_or_else(|| invalid("the response is not valid HTTP".into()))
     };
     env.until(deadline, exchange).await.unwrap_or_else(|elapsed: Elapsed| Err(elapsed.into()))
 }

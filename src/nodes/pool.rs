@@ -59,8 +59,12 @@ impl Pool {
     }
 
     async fn resolve(&self, env: &Env, by: Mono) -> io::Result<SocketAddr> {
-        let bad =
-            || io::Error::new(io::ErrorKind::InvalidInput, format!("{} is no address", self.addr));
+        let bad = || {
+            io::Error::new(
+                io::ErrorKind::InvalidInput,
+                format!("{} is not a valid address", self.addr),
+            )
+        };
         let (host, port) = self.addr.rsplit_once(':').ok_or_else(bad)?;
         let port = port.parse().map_err(|_| bad())?;
         let ips = env.network.resolve(host, by).await?;

@@ -36,7 +36,7 @@ pub struct Contents {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {
     /// The node has the partition, but not these bytes of the extent.
-    #[error("the extent is absent or too short")]
+    #[error("the extent is missing or too short")]
     Missing,
     #[error("{0}")]
     Failed(String),

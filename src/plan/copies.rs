@@ -34,7 +34,7 @@ pub fn describe(Finding { extent, offset, kind, nodes, certain }: &Finding) -> S
         (FindingKind::Missing, _) => format!("is missing from offset {offset}"),
         (FindingKind::Differs, _) => format!("differs at offset {offset}"),
     };
-    let doubt = if *certain { "" } else { "; it is not certain which replica is right" };
+    let doubt = if *certain { "" } else { "; it is unclear which replica is correct" };
     format!("extent {extent} {what} on {}{doubt}", nodes.join(" and "))
 }
 

@@ -42,7 +42,7 @@ pub fn to_freeze(
     let kept = keep.max(KEPT_MIN);
     match empty.len().saturating_sub(kept) {
         0 => {
-            let why = format!("{} partitions are empty, and {kept} must stay", empty.len());
+            let why = format!("{} partitions are empty, and {kept} must be kept", empty.len());
             Err(Fault::param("reserve mp number is larger than or equal empty number").more(why))
         }
         count => Ok(empty[..count]

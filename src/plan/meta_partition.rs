@@ -235,7 +235,7 @@ pub fn split_allowed(cluster: &Cluster<'_>, volume: &Volume, split: Split) -> Re
     }
     if volume.forbidden {
         return Err(Fault::internal("volume is forbidden")
-            .more("/vol/forbidden with forbidden=false allows writes again"));
+            .more("to allow writes again, call /vol/forbidden with forbidden=false"));
     }
     new_end_allowed(cluster, last, split.end, split.needs_leader)
 }
@@ -257,7 +257,7 @@ pub fn new_end_allowed(
         .map_or(0, MetaPartitionReports::max_inode_id);
     if end < partition.start {
         let why = if largest < partition.start {
-            "the replicas have not reported their inodes: does the partition have a leader?"
+            "the replicas have not reported their inodes: check that the partition has a leader"
         } else {
             ""
         };

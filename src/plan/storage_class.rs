@@ -101,7 +101,7 @@ pub fn zones_exist(cluster: &Cluster<'_>, zone_name: &str) -> Result<(), Fault> 
     if unknown.is_empty() {
         return Ok(());
     }
-    let comma = if unknown.contains(&"") { "zoneName has a comma too many" } else { "" };
+    let comma = if unknown.contains(&"") { "zoneName contains an extra comma" } else { "" };
     Err(Fault::param(format!("assigned zone name not exist: [{}]", unknown.join(" "))).more(comma))
 }
 
@@ -127,7 +127,7 @@ pub fn of_new_volume(cluster: &Cluster<'_>, request: &Request) -> Result<Classes
         );
     }
     let lacking = |text: String| {
-        Fault::param(text).more(format!("storage classes there: {}", class_names(&available)))
+        Fault::param(text).more(format!("available storage classes: {}", class_names(&available)))
     };
     if !has(&class) {
         return Err(lacking(format!(

@@ -18,7 +18,7 @@ pub fn zone_name(cluster: &Cluster<'_>, volume: &Volume) -> Result<String, Fault
         if !name.is_empty() {
             if zones.len() == 1 {
                 let way_out =
-                    "name several zones, separated by commas, or leave out zoneName or crossZone";
+                    "specify several zones separated by commas, or omit zoneName or crossZone";
                 return Err(refused(
                     "vol use specified single zoneName conflit with cross zone flag",
                 )
@@ -29,12 +29,12 @@ pub fn zone_name(cluster: &Cluster<'_>, volume: &Volume) -> Result<String, Fault
         if cluster.rules.fault_domain {
             if !name.is_empty() && (!volume.default_priority || volume.domain_id > 0) {
                 return Err(refused("vol need FaultDomain but set zone name")
-                    .more("leave out zoneName: fault domains choose the zones"));
+                    .more("omit zoneName: the fault domain determines the zones"));
             }
             if name.is_empty() && volume.domain_id > 0 && !domain::exists(cluster, volume.domain_id)
             {
                 let text = format!("cluster can't find oomainId [{}]", volume.domain_id);
-                return Err(refused(&text).more("/admin/getDomainInfo shows the fault domains"));
+                return Err(refused(&text).more("/admin/getDomainInfo lists the fault domains"));
             }
         } else if cluster.state.zone_names().nth(1).is_none() {
             return Err(refused("cluster has one zone,can't cross zone"));
@@ -44,7 +44,7 @@ pub fn zone_name(cluster: &Cluster<'_>, volume: &Volume) -> Result<String, Fault
     if name.is_empty() {
         if !fault_domain_needed(cluster) && !zone_exists(cluster, DEFAULT_ZONE) {
             let zones: Vec<&str> = cluster.state.zone_names().collect();
-            let way_out = format!("name one in zoneName: {}", zones.join(", "));
+            let way_out = format!("specify one of these in zoneName: {}", zones.join(", "));
             return Err(refused(
                 "the vol is not cross zone and didn't set zone name,but there's no default zone",
             )
@@ -54,7 +54,7 @@ pub fn zone_name(cluster: &Cluster<'_>, volume: &Volume) -> Result<String, Fault
     }
     if zones.len() > 1 {
         return Err(refused("vol specified zoneName need cross zone")
-            .more("several zones need crossZone=true"));
+            .more("multiple zones require crossZone=true"));
     }
     known(cluster, name)?;
     Ok(name.to_owned())
@@ -74,7 +74,7 @@ pub(crate) fn known(cluster: &Cluster<'_>, zone: &str) -> Result<(), Fault> {
         return Ok(());
     }
     let why = if zone_exists(cluster, zone) {
-        "the zone lies in a fault domain, and a volume can name only zones outside of them"
+        "the zone is in a fault domain, and a volume can only specify zones outside fault domains"
     } else {
         ""
     };

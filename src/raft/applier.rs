@@ -133,7 +133,9 @@ pub async fn run<M: StateMachine>(
                     }
                     machine.snapshot().await.map(made)
                 }
-                None => Ok(Done::Failed(Stopped::Failed("the state holds no membership".into()))),
+                None => {
+                    Ok(Done::Failed(Stopped::Failed("the state has no raft membership".into())))
+                }
             },
             Work::Sync => {
                 let index = machine.applied();
@@ -159,7 +161,7 @@ pub async fn run<M: StateMachine>(
         reading.join().await;
     }
     if let Err(e) = machine.sync().await {
-        tracing::error!("storeDir not synced when raft ended: {e}");
+        tracing::error!("failed to sync storeDir when raft stopped: {e}");
     }
 }
 
@@ -213,7 +215,7 @@ async fn install<M: StateMachine>(
     match machine.membership() {
         Some(membership) if machine.applied() == index => Ok((membership, digest(machine))),
         _ => Err(format!(
-            "a snapshot of index {index} stands at {} after it was installed",
+            "after installing the snapshot at index {index}, the applied index is {}",
             machine.applied()
         )),
     }

@@ -59,18 +59,32 @@ impl Reason {
             Reason::Soon => return None,
             Reason::Silent(silent) => {
                 let silent: Vec<String> = silent.iter().map(ToString::to_string).collect();
-                format!("waiting for the masters {} to answer on their replica port", silent.join(", "))
+                format!(
+                    "waiting for masters {} to respond on their replica port",
+                    silent.join(", ")
+                )
             }
-            Reason::OtherDisk => "the group knows this master with another disk: its directories were emptied or replaced. It may have \
-                forgotten its votes and stays out. Remove it with /raftNode/remove, then add it again with /raftNode/add"
+            Reason::OtherDisk => "the group knows this master with a different disk: its \
+                directories were emptied or replaced. It may have lost its votes, so it will not \
+                join. Remove it with /raftNode/remove, then add it again with /raftNode/add"
                 .into(),
-            Reason::Stranger => "there is a group and this master is not in it. Add it with /raftNode/add".into(),
-            Reason::OtherPeers(id) => format!("master {id} has other peers in its configuration file than this one"),
-            Reason::OtherCluster(id, name) => format!("master {id} has the clusterName {name:?}, and this one has another"),
-            Reason::WrongMaster(id) => format!("another master answers at the address of master {id}"),
+            Reason::Stranger => {
+                "a raft group exists, but this master is not a member. Add it with /raftNode/add"
+                    .into()
+            }
+            Reason::OtherPeers(id) => format!(
+                "master {id} has different peers in its configuration file than this master"
+            ),
+            Reason::OtherCluster(id, name) => {
+                format!("master {id} has clusterName {name:?}, which differs from this master's")
+            }
+            Reason::WrongMaster(id) => {
+                format!("a different master responds at the address of master {id}")
+            }
             Reason::Lost(id) => format!(
-                "the disk of master {id} was in a group that no configured master knows: bring back their directories, or import one \
-                 store into new directories (cfs-master import) to found a new group"
+                "the disk of master {id} belonged to a group that no configured master knows: \
+                 restore their directories, or import one store into new directories (cfs-master \
+                 import) to bootstrap a new group"
             ),
         })
     }

@@ -48,7 +48,7 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
         self.clocks.found = self.clocks.differing().into_iter().collect();
         for (id, &ahead) in &self.clocks.found {
             let than = if ahead < 0 { "behind" } else { "ahead of" };
-            tracing::warn!(target: ALWAYS, "the wall clock of master {id} is {} s {than} this one's: set the clocks", ahead.abs());
+            tracing::warn!(target: ALWAYS, "clock skew: master {id} is {} s {than} this master; synchronize the clocks", ahead.abs());
         }
     }
 }

@@ -298,7 +298,7 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
             Input::ReadsAreDue => {}
             Input::Done(Some(done)) => self.take_done(done)?,
             Input::Done(None) => {
-                return Err(Stopped::Failed("the state machine's task has ended".into()))
+                return Err(Stopped::Failed("the state machine task has exited".into()))
             }
             Input::Event(event) => self.take_event(event),
             Input::Incoming(Incoming::Message(envelope)) => self.take_message(*envelope),
@@ -466,14 +466,14 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
         if message.msg_type() == MessageType::MsgHeartbeat
             && message.commit > self.node.raft.raft_log.last_index()
         {
-            self.complain("the leader says that this log was longer: an old copy of walDir? What is missing is fetched again");
+            self.complain("the leader expects a longer raft log than this master has; walDir may be an old copy. Fetching the missing entries");
             message.commit = 0;
         }
         if message.msg_type() == MessageType::MsgTimeoutNow && self.states.distrusted.is_some() {
             return;
         }
         if let Err(e) = self.node.step(message) {
-            tracing::debug!(from = from.0, "raft message of another master ignored: {e}");
+            tracing::debug!(from = from.0, "ignored a raft message from another master: {e}");
         }
     }
 
@@ -490,7 +490,10 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
         self.heard.retain(|id, _| membership.members.contains_key(id));
         self.transport.retain(|id| membership.members.contains_key(&id));
         for id in self.options.peers.keys().filter(|id| !membership.members.contains_key(id)) {
-            tracing::warn!(master = id.0, "master is in peers but not in the group: /raftNode/add");
+            tracing::warn!(
+                master = id.0,
+                "master is listed in peers but is not a group member: add it with /raftNode/add"
+            );
         }
         self.node.mut_store().stage_members(&mut self.deferred, &membership);
         self.identity.set(Own::Member(membership.clone()));

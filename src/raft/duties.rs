@@ -105,11 +105,11 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
         let silent: Vec<String> = voters.iter().filter(silent).map(ToString::to_string).collect();
         let (secs, all, quorum) = (now.since(since).as_secs(), voters.len(), voters.len() / 2 + 1);
         let silent = if silent.is_empty() {
-            "all are heard".into()
+            "all are reachable".into()
         } else {
-            format!("not heard: {}", silent.join(", "))
+            format!("unreachable: {}", silent.join(", "))
         };
-        tracing::warn!(target: ALWAYS, "no leader for {secs} s: an election takes {quorum} of {all} masters; {silent}");
+        tracing::warn!(target: ALWAYS, "no leader for {secs} s: an election needs a quorum of {quorum} of {all} masters; {silent}");
     }
 
     /// This master has the group's state, and the disk that the membership names.

@@ -22,17 +22,17 @@ const VERSION: u8 = 1;
 /// What is wrong with a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FrameError {
-    #[error("not a frame of a master")]
+    #[error("not a cfs-master frame")]
     Magic,
-    #[error("frame of unknown version {0}")]
+    #[error("unknown frame version {0}")]
     Version(u8),
-    #[error("frame of unknown kind {0}")]
+    #[error("unknown frame kind {0}")]
     Kind(u8),
     #[error("frame of {0} bytes is too long")]
     TooLong(usize),
-    #[error("frame with a wrong checksum")]
+    #[error("frame checksum mismatch")]
     Checksum,
-    #[error("frame whose body cannot be read")]
+    #[error("cannot decode the frame body")]
     Body,
 }
 

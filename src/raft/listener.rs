@@ -69,7 +69,7 @@ impl Server {
                     }
                 }
                 Err(e) => {
-                    tracing::warn!("replicaPort cannot accept a connection, will retry: {e}");
+                    tracing::warn!("failed to accept a connection on replicaPort, will retry: {e}");
                     server.env.sleep(Duration::from_millis(100)).await;
                 }
             }
@@ -127,12 +127,7 @@ impl Server {
                     self.deliver(Incoming::Snapshot(received)).await?;
                     write_frame(&self.env, &mut stream, &Frame::SnapshotReceived).await?;
                 }
-                _ => {
-                    return Err(io::Error::new(
-                        io::ErrorKind::InvalidData,
-                        "a frame that does not belong here",
-                    ))
-                }
+                _ => return Err(io::Error::new(io::ErrorKind::InvalidData, "unexpected frame")),
             }
         }
     }
@@ -142,7 +137,7 @@ impl Server {
             return Ok(());
         }
         let why = format!(
-            "rights are enforced, and master {} does not confirm that it is the sender",
+            "access control is enforced, and master {} did not confirm that it is the sender",
             claim.id
         );
         Err(io::Error::new(io::ErrorKind::PermissionDenied, why))

@@ -64,15 +64,15 @@ pub enum MembershipError {
     NotMember(MasterId),
     #[error("master {0} is the last voter")]
     LastVoter(MasterId),
-    #[error("master {0} already votes")]
+    #[error("master {0} is already a voter")]
     AlreadyVoter(MasterId),
-    #[error("master {0} is already tied to a disk, or not yet")]
+    #[error("master {0} is already bound to a disk, or is not bound yet")]
     Binding(MasterId),
     #[error("address {0} is not of the form ip:port")]
     BadAddress(String),
-    #[error("master id 0 cannot be used")]
+    #[error("master ID 0 is not allowed")]
     ZeroId,
-    #[error("a group has at most {MEMBERS_MAX} members")]
+    #[error("a group can have at most {MEMBERS_MAX} members")]
     TooMany,
     #[error("address {addr} belongs to master {id}")]
     OtherMaster { addr: String, id: MasterId },

@@ -155,10 +155,10 @@ pub enum Refusal {
     #[error("not leader")]
     NotLeader { leader: Option<MasterId> },
     /// Too many or too large proposals are waiting.
-    #[error("too many proposals are waiting")]
+    #[error("too many pending proposals")]
     Busy,
     /// Another master is about to take over.
-    #[error("leadership is being handed over")]
+    #[error("a leadership transfer is in progress")]
     HandingOver,
     /// A command above [`crate::limits::COMMAND_BYTES_MAX`].
     #[error("a command of {bytes} bytes is too large")]
@@ -167,10 +167,10 @@ pub enum Refusal {
     #[error("leadership was lost before the proposal was replicated")]
     Superseded,
     /// The commands that it was prepared on did not get the log indexes that were guessed.
-    #[error("other entries came between the proposal and those that it builds on")]
+    #[error("other entries were appended between the proposal and those it depends on")]
     Displaced,
     /// The deadline passed before the request had an effect.
-    #[error("deadline passed")]
+    #[error("deadline exceeded")]
     Deadline,
     /// The membership does not allow the change.
     #[error("{0}")]
@@ -187,7 +187,7 @@ pub enum ProposeError {
     #[error(transparent)]
     Refused(#[from] Refusal),
     /// It may have been applied, or may still be: leadership was lost or the deadline passed.
-    #[error("the outcome of the proposal is not known")]
+    #[error("the outcome of the proposal is unknown")]
     Unknown,
 }
 

@@ -128,7 +128,7 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
             ..Default::default()
         };
         self.node.step(message).map_err(|why| {
-            tracing::debug!("changes refused by raft: {why}");
+            tracing::debug!("raft rejected the proposals: {why}");
             match self.node.raft.lead_transferee {
                 Some(_) => Refusal::HandingOver,
                 None => Refusal::Busy,

@@ -165,7 +165,10 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
             });
         }
         let unknown = || {
-            Stopped::Failed(format!("entry {} is of a later version of this program", entry.index))
+            Stopped::Failed(format!(
+                "log entry {} was written by a newer version of cfs-master",
+                entry.index
+            ))
         };
         let change = Change::decode(&entry.context).ok_or_else(unknown)?;
         Ok(match self.membership.after(&change) {
@@ -194,11 +197,11 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
             });
             if !agrees || kind != EntryType::EntryConfChangeV2 {
                 return Err(Stopped::Failed(format!(
-                    "{change:?} gave {applied:?} instead of {membership:?}"
+                    "{change:?} resulted in {applied:?} instead of {membership:?}"
                 )));
             }
         }
-        tracing::info!("membership of the masters has changed: {change:?}");
+        tracing::info!("master membership changed: {change:?}");
         let gone = !membership.members.contains_key(&self.options.id);
         self.set_membership(membership);
         if gone && self.node.raft.state == StateRole::Leader {
@@ -221,7 +224,7 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
     async fn install(&mut self, meta: &SnapshotMetadata, batch: &mut Batch) -> Result<(), Stopped> {
         let received = self.received.take().filter(|(index, _)| *index == meta.index);
         let (_, pairs) =
-            received.ok_or_else(|| Stopped::Failed("a snapshot without its contents".into()))?;
+            received.ok_or_else(|| Stopped::Failed("snapshot data is missing".into()))?;
         let point = Point { index: meta.index, term: meta.term };
         let mut mark = std::mem::take(batch);
         if !mutant!("install without a mark") {
@@ -233,7 +236,7 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
         self.give(Work::Install { index: Index(point.index), pairs, done });
         let (membership, digest) = installed
             .await
-            .unwrap_or_else(|_| Err("the state machine's task has ended".into()))
+            .unwrap_or_else(|_| Err("the state machine task has exited".into()))
             .map_err(Stopped::Failed)?;
         self.node.mut_store().stage_base(batch, point);
         self.applied = point.index;
@@ -299,14 +302,14 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
             self.outgoing.failed.push(to);
             return;
         };
-        tracing::info!(to = to.0, index, pairs = pairs.len(), "a master is sent a snapshot");
+        tracing::info!(to = to.0, index, pairs = pairs.len(), "sending a snapshot to a master");
         let (env, port) = (self.env.clone(), self.options.replica_port);
         let sending = Sending { to, arrived: false, events: self.events.clone() };
         let send = async move {
             let mut sending = sending;
             let sent = super::snapshot::send(&env, &addr, port, envelope, &pairs).await;
             if let Err(e) = &sent {
-                tracing::warn!(to = to.0, index, "snapshot did not arrive at the master: {e}");
+                tracing::warn!(to = to.0, index, "failed to send a snapshot to a master: {e}");
             }
             sending.arrived = sent.is_ok();
         };

@@ -94,7 +94,7 @@ pub async fn receive(
 ) -> io::Result<Received> {
     let bad = |what: &'static str| io::Error::new(io::ErrorKind::InvalidData, what);
     let envelope =
-        begin.envelope.filter(is_sound).ok_or_else(|| bad("a snapshot without a message"))?;
+        begin.envelope.filter(is_sound).ok_or_else(|| bad("snapshot has no raft message"))?;
     let is_snapshot = envelope
         .message
         .as_ref()
@@ -102,7 +102,7 @@ pub async fn receive(
     if !is_snapshot
         || (envelope.to, envelope.to_incarnation) != (identity.id.0, identity.incarnation)
     {
-        return Err(bad("a snapshot that is not for this disk"));
+        return Err(bad("snapshot is not addressed to this master's disk"));
     }
     let mut checksum = crc32fast::Hasher::new();
     let (mut pairs, mut bytes) = (Vec::new(), 0);
@@ -116,7 +116,7 @@ pub async fn receive(
                     pairs.push((key, value));
                 }
                 if pairs.len() as u64 > begin.pairs || bytes > limits::SNAPSHOT_BYTES_MAX {
-                    return Err(bad("a snapshot that is too large"));
+                    return Err(bad("snapshot is too large"));
                 }
             }
             Frame::SnapshotEnd(end)
@@ -125,7 +125,7 @@ pub async fn receive(
             {
                 return Ok(Received { envelope: Box::new(envelope), pairs });
             }
-            _ => return Err(bad("a snapshot that is not whole")),
+            _ => return Err(bad("snapshot is incomplete or corrupt")),
         }
     }
 }

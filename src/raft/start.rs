@@ -128,10 +128,8 @@ pub async fn start_with<M: StateMachine>(
         requests,
         reads,
     };
-    let ending = Ending {
-        shared: shared.clone(),
-        reason: Stopped::Failed("raft's task has panicked".into()),
-    };
+    let ending =
+        Ending { shared: shared.clone(), reason: Stopped::Failed("the raft task panicked".into()) };
     env.spawn("raft driver", async move {
         let mut ending = ending;
         let reason = life.run().await;
@@ -144,14 +142,14 @@ pub async fn start_with<M: StateMachine>(
 
 fn check(options: &Options) -> Result<(), StartError> {
     if options.id.0 == 0 || options.peers.keys().any(|id| id.0 == 0) {
-        return Err(StartError::Options("0 is no id of a master"));
+        return Err(StartError::Options("0 is not a valid master ID"));
     }
     if !options.peers.contains_key(&options.id) {
-        return Err(StartError::Options("this master is not among the peers"));
+        return Err(StartError::Options("this master is not listed in peers"));
     }
     if options.tick.is_zero() || options.election_ticks < 2 {
         return Err(StartError::Options(
-            "an election takes at least two ticks, and a tick some time",
+            "the election timeout must be at least two ticks, and the tick interval must not be zero",
         ));
     }
     Ok(())
@@ -195,7 +193,7 @@ async fn examine<M: StateMachine>(
         let last = log.last();
         let Some(membership) = &membership else {
             return Err(StartError::Disks(format!(
-                "walDir holds a log from index {} and storeDir holds no group",
+                "walDir holds a log starting at index {}, but storeDir has no raft membership",
                 base.index + 1
             )));
         };
@@ -204,12 +202,12 @@ async fn examine<M: StateMachine>(
         });
         if let Some((id, _)) = owner.filter(|_| !mutant!("disk of another master")) {
             return Err(StartError::Disks(format!(
-                "walDir is that of master {id}: empty walDir and storeDir, then remove and add this master"
+                "walDir belongs to master {id}: empty walDir and storeDir, then remove this master and add it again"
             )));
         }
         if applied < base.index || applied > last {
             return Err(StartError::Disks(format!(
-                "storeDir is at index {applied} and the log in walDir holds {} to {last}: they are not of the same master or time",
+                "storeDir is at index {applied}, but the log in walDir covers {} to {last}: they come from different masters or different points in time",
                 base.index + 1
             )));
         }
@@ -309,7 +307,7 @@ impl<M: StateMachine> Life<M> {
         let found = tokio::select! {
             biased;
             () = async { drop(stop.wait_for(|stop| *stop).await) } => return Err(Stopped::Requested),
-            () = discard(&mut self.inbox, &mut self.requests) => return Err(Stopped::Failed("raft's listener has ended".into())),
+            () = discard(&mut self.inbox, &mut self.requests) => return Err(Stopped::Failed("the raft listener has exited".into())),
             found = wait_for_group(&self.env, &self.shared.identity, applied, &self.options) => found,
         };
         let failed = |error: StoreError| Stopped::Failed(error.to_string());
@@ -324,7 +322,7 @@ impl<M: StateMachine> Life<M> {
         }
         let founded = self.log.base().is_some();
         if !founded {
-            tracing::info!("this master is a member of the group and waits for a snapshot");
+            tracing::info!("this master is a group member and is waiting for a snapshot");
             self.shared.identity.set(Own::Waiting);
         }
         Ok(founded)
@@ -333,7 +331,7 @@ impl<M: StateMachine> Life<M> {
     /// The state is written first: no other master is told of the group before the log begins.
     async fn found(&mut self, membership: Membership) -> Result<(), StoreError> {
         let members: BTreeMap<_, &Member> = membership.members.iter().collect();
-        tracing::info!("this master founds a group of {members:?}");
+        tracing::info!("bootstrapping a raft group with members {members:?}");
         let index = self.machine.applied().0 + 1;
         let term = founding_term(&self.machine);
         let entry = Entry { index: Index(index), term: Term(term), payload: Payload::Membership };
@@ -371,7 +369,7 @@ struct Ending<O> {
 impl<O> Drop for Ending<O> {
     fn drop(&mut self) {
         if let Stopped::Failed(reason) = &self.reason {
-            tracing::error!("raft has ended, so this master stops: {reason}");
+            tracing::error!("raft has stopped, so this master is shutting down: {reason}");
         }
         let term = self.shared.role.borrow().term;
         self.shared.role.send_replace(Role { term, ..Role::default() });

@@ -66,7 +66,7 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
 
     fn distrust(&mut self, index: u64) {
         self.states.distrusted.get_or_insert_with(|| {
-            format!("at index {index} the majority of the masters has another state")
+            format!("this master's state has diverged from the majority at index {index}")
         });
     }
 
@@ -91,13 +91,13 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
             for (id, index) in
                 others.iter().filter(|(id, _)| !self.states.outvoted.contains_key(id))
             {
-                tracing::error!("master {id} has another state than the majority at index {index}: it gets a snapshot. Check its disk");
+                tracing::error!("master {id} has diverged from the majority at index {index}: it will be sent a snapshot. Check its disk");
             }
             self.states.outvoted = others;
         }
         let Some(why) = self.states.distrusted.clone() else { return };
         self.complain(&format!(
-            "{why}. This master does not lead until another one has sent it the state"
+            "{why}. This master will not become leader until it has received a snapshot from another master"
         ));
         if self.leads() {
             self.hand_over();

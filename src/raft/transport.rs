@@ -161,7 +161,7 @@ impl Sender {
                 tracing::debug!(
                     peer = self.id.0,
                     addr = self.addr.as_str(),
-                    "raft connection to another master ended: {e}"
+                    "raft connection to another master closed: {e}"
                 );
                 was_closed = is_closed(&e);
                 let event = match e.kind() {

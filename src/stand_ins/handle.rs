@@ -84,7 +84,7 @@ pub(super) fn handle(
         .or(Some(header_pid))
         .filter(|pid| *pid > 0 || !needs_pid(opcode))
     else {
-        return refuse("the request names no partition".into());
+        return refuse("the request specifies no partition".into());
     };
     let holds =
         |state: &mut State| state.node(addr).is_some_and(|node| node.view.parts.contains_key(&pid));

@@ -135,7 +135,7 @@ impl Fleet {
             }
             if let Err(Failure::Refused(why)) = reply {
                 if kind == Kind::Data && why.contains(FINAL_REFUSAL) {
-                    self.breach(addr, format!("the process ends for good because of {why:?}"));
+                    self.breach(addr, format!("the process exits permanently because of {why:?}"));
                 }
             }
             env.sleep(REGISTER_AGAIN).await;
@@ -151,7 +151,7 @@ impl Fleet {
         let begun = env.now();
         let own = self.own(env, addr, kind).await.inspect_err(|failure| {
             if let Some(why) = failure.could_be_helped(env.now().since(begun)) {
-                self.breach(addr, format!("the process ends for good because of {why:?}"));
+                self.breach(addr, format!("the process exits permanently because of {why:?}"));
             }
         })?;
         if kind == Kind::Meta {
@@ -223,7 +223,7 @@ impl Fleet {
             .map(|(pid, _)| *pid)
             .filter(|pid| !listed.contains(pid) || misplaced(pid));
         for pid in given_up {
-            tracing::debug!(node = addr, partition = pid, "a replica is set aside");
+            tracing::debug!(node = addr, partition = pid, "replica set aside");
             self.announce_deletion(addr, kind, pid, false);
             let mut state = self.lock();
             state.set_aside.insert((addr.to_owned(), pid));
@@ -279,13 +279,13 @@ impl Fleet {
             }
         }
         for what in dropped {
-            self.breach(addr, format!("{what}: the masters show another id for it"));
+            self.breach(addr, format!("{what}: the masters report a different ID for it"));
         }
     }
 
     /// Notes that the masters broke something on a node.
     fn breach(&self, addr: &str, what: String) {
-        tracing::info!(node = addr, what, "no master may do this");
+        tracing::info!(node = addr, what, "a master violated a safety rule");
         self.lock().breaches.push(Breach { node: addr.to_owned(), what });
     }
 }

@@ -62,7 +62,7 @@ impl Fleet {
                 master = master.as_str(),
                 target,
                 ?status,
-                "a master was asked"
+                "sent a request to a master"
             );
             let Ok(answer) = answer else { continue };
             match serde_json::from_slice(&answer.body) {

@@ -155,7 +155,7 @@ impl State {
             .map(|other| other.place())
             .filter(|other| *other != place)
         {
-            return Err(format!("the id belongs to {other}"));
+            return Err(format!("the ID belongs to {other}"));
         }
         let old = record.clone().insert(&mut self.contents, &place);
         self.indexes.change(old.as_ref(), Some(&record));
@@ -210,9 +210,9 @@ impl State {
 /// Refuses keys that no command may write: those kept by apply itself, and counters.
 fn writable(key: &str) -> Result<(), String> {
     if key.is_empty() || key == key::APPLIED || key::is_note(key.as_bytes()) {
-        Err("not a record's key".into())
+        Err("not a record key".into())
     } else if Counter::with_key(key).is_some() {
-        Err("a counter is raised, not written".into())
+        Err("a counter can only be raised, not written".into())
     } else {
         Ok(())
     }

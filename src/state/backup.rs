@@ -33,9 +33,9 @@ pub struct Backup {
 /// Why a file is no backup that can be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NoBackup {
-    #[error("it is no backup of cfs-master")]
+    #[error("it is not a cfs-master backup")]
     OtherFile,
-    #[error("it was made by a newer cfs-master: use that one, or a newer one still")]
+    #[error("it was created by a newer cfs-master: use that version or a later one")]
     Newer,
     #[error("it is damaged: {0}")]
     Damaged(String),
@@ -105,7 +105,7 @@ impl Backup {
             [kind, made, cluster] if kind == KIND.as_bytes() => {
                 read.map_err(|why| damaged(&why.to_string()))?;
                 let number = |text: &[u8]| std::str::from_utf8(text).ok()?.parse().ok();
-                let made = number(made).ok_or_else(|| damaged("its first line"))?;
+                let made = number(made).ok_or_else(|| damaged("invalid first line"))?;
                 let cluster = String::from_utf8_lossy(cluster).into_owned();
                 let (mut pairs, mut records) = (BTreeMap::new(), 0);
                 for line in lines {
@@ -114,15 +114,15 @@ impl Backup {
                         (Some(end), Some(all)) if end == END.as_bytes() => {
                             return match number(&all) == Some(records) {
                                 true => Ok(Self { cluster, made, pairs }),
-                                false => Err(damaged("it lacks records")),
+                                false => Err(damaged("records are missing")),
                             };
                         }
                         (Some(key), Some(value)) => pairs.insert(key, value),
-                        _ => return Err(damaged("a line without a value")),
+                        _ => return Err(damaged("a line has no value")),
                     };
                     records += 1;
                 }
-                Err(damaged("it has no end"))
+                Err(damaged("the end marker is missing"))
             }
             [kind, ..] if kind.starts_with(KIND_OF_ANY_FORM.as_bytes()) => Err(NoBackup::Newer),
             _ => Err(NoBackup::OtherFile),
@@ -209,7 +209,7 @@ mod tests {
         assert_eq!(of("cfs-master backup 2\t5\n"), NoBackup::Newer);
         assert!(of("cfs-master backup 1\t5\tc\napplied\t7\n").to_string().contains("value"));
         let cut = of("cfs-master backup 1\t5\tc\napplied\t7\nend\t2\n");
-        assert!(cut.to_string().contains("lacks records"), "{cut}");
+        assert!(cut.to_string().contains("records are missing"), "{cut}");
     }
 
     proptest! {

@@ -1,4 +1,4 @@
-//! The invariants G1 to G6 (docs/simulation.md) as predicates, each with a case that must fail it.
+//! Invariants G1 to G6 (docs/internals/simulation.md) as predicates, each with a failing case.
 //!
 //! They read one state and nothing else. Where changes are seen, more is checked.
 
@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{invariant}: {what}")]
 pub struct Violation {
-    /// Its number in docs/simulation.md.
+    /// Its number in docs/internals/simulation.md.
     pub invariant: &'static str,
     /// Where and how.
     pub what: String,
@@ -65,7 +65,7 @@ pub fn counters_cover_ids(state: &State) -> Result<(), Violation> {
     ];
     used.into_iter().try_for_each(|(counter, id)| {
         let last = state.counter(counter);
-        check("G1", last >= id, || format!("{} is {last}, but id {id} is in use", counter.key()))
+        check("G1", last >= id, || format!("{} is {last}, but ID {id} is in use", counter.key()))
     })
 }
 
@@ -111,11 +111,13 @@ fn belongs(
     let named = state.volumes.get(&volume).is_some_and(|volume| volume.name == name);
     let kind_text = if kind == PartitionKind::Data { "data" } else { "meta" };
     check("G2", named, || {
-        format!("{kind_text} partition {id} is of volume {volume} {name:?}, which is not there")
+        format!(
+            "{kind_text} partition {id} belongs to volume {volume} {name:?}, which does not exist"
+        )
     })?;
     let stray = hosts.iter().find(|host| state.peer(kind, host).is_none());
     check("G2", stray.is_none(), || {
-        format!("{kind_text} partition {id} is on {stray:?}, which is no {kind_text} node")
+        format!("{kind_text} partition {id} is on {stray:?}, which is not a {kind_text} node")
     })
 }
 
@@ -134,14 +136,14 @@ pub fn hosts_are_distinct(state: &State) -> Result<(), Violation> {
         let distinct: BTreeSet<&str> = hosts.iter().map(String::as_str).collect();
         let of_peers: BTreeSet<&str> = peers.iter().map(|peer: &Peer| peer.addr.as_str()).collect();
         check("G3", distinct.len() == hosts.len(), || {
-            format!("{kind} partition {id} has a host twice: {hosts:?}")
+            format!("{kind} partition {id} has a duplicate host: {hosts:?}")
         })?;
         let count = (1..=usize::from(replicas) + 1).contains(&hosts.len());
         check("G3", count, || {
-            format!("{kind} partition {id} of {replicas} replicas has {} hosts", hosts.len())
+            format!("{kind} partition {id} has {} hosts for {replicas} replicas", hosts.len())
         })?;
         check("G3", distinct == of_peers && peers.len() == hosts.len(), || {
-            format!("{kind} partition {id} is on {hosts:?}, its peers are {of_peers:?}")
+            format!("{kind} partition {id} is on {hosts:?}, but its peers are {of_peers:?}")
         })?;
     }
     Ok(())
@@ -151,7 +153,9 @@ pub fn hosts_are_distinct(state: &State) -> Result<(), Violation> {
 /// v3.5.3's cleaning of empty meta partitions takes some away, so that there may be gaps.
 pub fn meta_ranges_tile(state: &State) -> Result<(), Violation> {
     each_meta_range(state, |at, end, start| {
-        check("G4", start > end, || format!("{at} starts at {start}, the one before ends at {end}"))
+        check("G4", start > end, || {
+            format!("{at} starts at {start}, but the previous one ends at {end}")
+        })
     })
 }
 
@@ -160,7 +164,7 @@ pub fn meta_ranges_tile(state: &State) -> Result<(), Violation> {
 pub fn meta_ranges_leave_no_gap(state: &State) -> Result<(), Violation> {
     each_meta_range(state, |at, end, start| {
         check("G4", Some(start) == end.checked_add(1), || {
-            format!("{at} starts at {start}, the one before ends at {end}")
+            format!("{at} starts at {start}, but the previous one ends at {end}")
         })
     })
 }
@@ -207,11 +211,11 @@ pub fn users_equal_recount(state: &State) -> Result<(), Violation> {
             (&listed.volume, listed.user_ids.iter().map(String::as_str).collect::<BTreeSet<_>>());
         let counted = users.remove(&**volume).unwrap_or_default();
         check("G6", ids == counted, || {
-            format!("volume {volume} lists the users {ids:?}, and {counted:?} have it")
+            format!("volume {volume} lists the users {ids:?}, but the users with a policy for it are {counted:?}")
         })?;
     }
     check("G6", users.is_empty(), || {
-        format!("volumes that list no users are had by some: {users:?}")
+        format!("users have policies for volumes that list no users: {users:?}")
     })
 }
 
@@ -220,7 +224,7 @@ pub fn keys_belong_to_users(state: &State) -> Result<(), Violation> {
     state.access_keys.values().try_for_each(|key| {
         let user = state.users.get(&key.user_id);
         check("G6", user.is_some_and(|user| user.access_key == key.access_key), || {
-            format!("an access key that user {} has no more is still stored", key.user_id)
+            format!("a former access key of user {} is still stored", key.user_id)
         })
     })
 }
@@ -354,23 +358,23 @@ mod tests {
 
     #[test]
     fn a_counter_behind_an_id_is_found() {
-        assert_breaks(counters_cover_ids, "G1", "#max_common_id is 8, but id 9", |txn| {
+        assert_breaks(counters_cover_ids, "G1", "#max_common_id is 8, but ID 9", |txn| {
             txn.put(NodeSet::new(NodeSetId(9), 18, "z"))
         });
-        assert_breaks(counters_cover_ids, "G1", "#quota_id is 0, but id 1", |txn| {
+        assert_breaks(counters_cover_ids, "G1", "#quota_id is 0, but ID 1", |txn| {
             txn.put(Quota { quota_id: 1, volume: VolumeId(8), ..Quota::default() })
         });
     }
 
     #[test]
     fn a_reference_to_nothing_is_found() {
-        assert_breaks(references_hold, "G2", "data partition 1 is of volume 8", |txn| {
+        assert_breaks(references_hold, "G2", "data partition 1 belongs to volume 8", |txn| {
             txn.delete::<Volume>("#vol#8")
         });
-        assert_breaks(references_hold, "G2", "\"n3\"), which is no data node", |txn| {
+        assert_breaks(references_hold, "G2", "\"n3\"), which is not a data node", |txn| {
             txn.delete::<DataNode>("#dn#3#n3")
         });
-        assert_breaks(references_hold, "G2", "\"n6\"), which is no meta node", |txn| {
+        assert_breaks(references_hold, "G2", "\"n6\"), which is not a meta node", |txn| {
             txn.delete::<MetaNode>("#mn#6#n6")
         });
         assert_breaks(references_hold, "G2", "not in zone z", |txn| {
@@ -383,7 +387,7 @@ mod tests {
 
     #[test]
     fn hosts_that_are_not_its_replicas_are_found() {
-        assert_breaks(hosts_are_distinct, "G3", "has a host twice", |txn| {
+        assert_breaks(hosts_are_distinct, "G3", "has a duplicate host", |txn| {
             edit_data(txn, |partition| partition.hosts.edit(|hosts| hosts[2] = "n2".into()))
         });
         assert_breaks(hosts_are_distinct, "G3", "has 0 hosts", |txn| {
@@ -399,9 +403,12 @@ mod tests {
 
     #[test]
     fn ranges_that_do_not_tile_are_found() {
-        assert_breaks(meta_ranges_tile, "G4", "starts at 99, the one before ends at 99", |txn| {
-            edit_meta(txn, 2, |partition| partition.start = 99)
-        });
+        assert_breaks(
+            meta_ranges_tile,
+            "G4",
+            "starts at 99, but the previous one ends at 99",
+            |txn| edit_meta(txn, 2, |partition| partition.start = 99),
+        );
         assert_breaks(meta_ranges_tile, "G4", "is the first and starts at 1", |txn| {
             edit_meta(txn, 1, |partition| partition.start = 1)
         });
@@ -411,13 +418,13 @@ mod tests {
         assert_breaks(
             meta_ranges_tile,
             "G4",
-            "starts at 100, the one before ends at 9223372036854775807",
+            "starts at 100, but the previous one ends at 9223372036854775807",
             |txn| edit_meta(txn, 1, |partition| partition.end = INODE_MAX),
         );
         assert_breaks(
             meta_ranges_leave_no_gap,
             "G4",
-            "starts at 101, the one before ends at 99",
+            "starts at 101, but the previous one ends at 99",
             |txn| edit_meta(txn, 2, |partition| partition.start = 101),
         );
     }
@@ -427,7 +434,7 @@ mod tests {
         assert_breaks(
             users_equal_recount,
             "G6",
-            "volume v lists the users {\"o\"}, and {} have it",
+            "volume v lists the users {\"o\"}, but the users with a policy for it are {}",
             |txn| txn.put(owner(&[])),
         );
         assert_breaks(users_equal_recount, "G6", "{\"w\": {\"o\"}}", |txn| {
@@ -437,7 +444,7 @@ mod tests {
 
     #[test]
     fn a_key_without_its_user_is_found() {
-        assert_breaks(keys_belong_to_users, "G6", "has no more", |txn| {
+        assert_breaks(keys_belong_to_users, "G6", "a former access key", |txn| {
             txn.put(AccessKey {
                 access_key: "k".into(),
                 user_id: "gone".into(),

@@ -33,7 +33,7 @@ impl State {
         if outdated || stored == self.seal() || stored == self.seal_of(self.digest) {
             return Ok(());
         }
-        Err(format!("records are missing, or are not those that were written: they give {}, and {stored} was stored", self.seal()))
+        Err(format!("records are missing or differ from those written: their checksum is {}, but {stored} was stored", self.seal()))
     }
 }
 

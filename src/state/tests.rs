@@ -209,10 +209,10 @@ fn a_command_that_makes_no_sense_is_refused_whole() {
     for (bad, reason) in [
         (op("#vol#13", Some("{")), "EOF while parsing an object at line 1 column 1"),
         (op("#vol#13", Some(r#"{"ID":14}"#)), "the record says its key is #vol#14"),
-        (op("#dp#14#1", Some(r#"{"PartitionID":1,"VolID":14}"#)), "the id belongs to #dp#13#1"),
-        (op("#max_dp_id", Some("1")), "a counter is raised, not written"),
-        (op("~rev##vol#13", None), "not a record's key"),
-        (op("applied", Some("1")), "not a record's key"),
+        (op("#dp#14#1", Some(r#"{"PartitionID":1,"VolID":14}"#)), "the ID belongs to #dp#13#1"),
+        (op("#max_dp_id", Some("1")), "a counter can only be raised, not written"),
+        (op("~rev##vol#13", None), "not a record key"),
+        (op("applied", Some("1")), "not a record key"),
         (op("#vol#14", Some("{}")), "written twice"),
     ] {
         let command = Command { ops: vec![op("#vol#14", None), bad.clone()], ..Command::default() };
@@ -271,7 +271,7 @@ fn unknown_and_unreadable_pairs_are_kept() {
     store.insert(b"\xff\xfe".to_vec(), b"z".to_vec());
     let mut master = Master { state: State::from_pairs(pairs(&store)).unwrap(), store };
     assert_eq!((master.state.raw.len(), master.state.unreadable.len()), (3, 2));
-    assert_eq!(master.state.unreadable[&b"#dp#9#1"[..]].reason, "the id belongs to #dp#8#1");
+    assert_eq!(master.state.unreadable[&b"#dp#9#1"[..]].reason, "the ID belongs to #dp#8#1");
     let digest = master.state.digest;
 
     // Once the id is free, the other record is read, as it would be after a restart.

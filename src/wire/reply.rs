@@ -84,7 +84,7 @@ impl Fault {
         self.more(inner.more.clone())
     }
 
-    /// The whole text for the client (docs/differences.md, 22).
+    /// The whole text for the client (docs/reference/differences.md, 22).
     pub fn text(&self) -> Cow<'_, str> {
         if self.more.is_empty() {
             return Cow::Borrowed(&self.msg);

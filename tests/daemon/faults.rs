@@ -56,7 +56,7 @@ async fn no_change_is_refused_because_others_are_made_at_the_same_time() {
                         let reply = get(&addr, &target).await;
                         if !reply["msg"]
                             .as_str()
-                            .is_some_and(|said| said.starts_with("not done after"))
+                            .is_some_and(|said| said.starts_with("timed out after"))
                         {
                             return reply;
                         }

@@ -71,7 +71,7 @@ async fn rights_are_enforced_behind_every_master_and_changes_have_a_name() {
         assert_eq!(answer("/dataNode/get?addr=127.0.0.1:17310", "").await["body"]["code"], 12);
     }
     let said = ctl(&follower, &token, &["token", "withdraw", "anna"]).1;
-    assert!(said.contains("there would be no admin"), "{said}");
+    assert!(said.contains("without an admin"), "{said}");
     done(&token, &["grant", "--address", "127.0.0.0/8", "--role", "reader"]);
     assert!(done("", &["settings", "--changed"]).contains("by token anna from 10.9.8.7, as 127.0."));
     let audit = done("", &["whoami"]) + &done(&token, &["audit", "--who", "anna"]);

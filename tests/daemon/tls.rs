@@ -56,7 +56,7 @@ async fn masters_reach_each_other_and_callers_over_tls() {
     let (cert, key) = (dir.join("web.cert"), dir.join("web.key"));
     let web = ["--cert", cert.to_str().unwrap(), "--key", key.to_str().unwrap()];
     let granted = ctl(PORT, &["grant", "--certificate", "web1.example", "--role", "operator"]);
-    assert!(granted.contains("has the role operator now"), "{granted}");
+    assert!(granted.contains("now has the operator role"), "{granted}");
     for port in [PORT, 17010] {
         let said = ctl(port, &[&["whoami"][..], &web].concat());
         assert!(said.contains("shown: certificate web1.example\nroles: operator"), "{said}");

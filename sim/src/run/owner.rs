@@ -32,8 +32,8 @@ const USER: &str = "open_owner";
 pub(super) const DIRECTORY: &str = r#"[{"FullPath": "/dir", "RootInode": 100, "PartitionId": 1}]"#;
 const CHANGES_EVERY: Duration = Duration::from_secs(2);
 const GROWS_EVERY: Duration = Duration::from_secs(10);
-/// By these words a master says that a request goes on.
-const GOES_ON: &str = "the same request will tell the outcome";
+/// A master uses these words when a request is still running.
+const GOES_ON: &str = "repeat the same request to get the outcome";
 /// He repeats a request so often: masters keep its outcome for two minutes at least.
 const REPEATS_MAX: usize = 3;
 

@@ -43,7 +43,7 @@ pub fn answer(types: &Types, asked: &Asked) -> Option<Result<Value, String>> {
             None => mirror.schema(fields),
         };
         if mirror.left.get() == 0 {
-            return Err(format!("more than {MEMBERS_MAX} members are asked for"));
+            return Err(format!("the query selects more than {MEMBERS_MAX} fields"));
         }
         Ok(shown)
     }))
@@ -223,6 +223,6 @@ mod tests {
             "{fields{type".repeat(12),
             "}}".repeat(12)
         );
-        assert_eq!(asked(&deep).unwrap_err(), "more than 200000 members are asked for");
+        assert_eq!(asked(&deep).unwrap_err(), "the query selects more than 200000 fields");
     }
 }

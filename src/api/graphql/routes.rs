@@ -109,7 +109,10 @@ fn read(body: &[u8]) -> Result<(String, Map<String, Value>), String> {
     object.member("variables", "map[string]interface {}").map_err(text)?;
     let query = object.finish(query).map_err(text)?;
     if query.len() > crate::limits::LONG_TEXT_BYTES_MAX {
-        return Err(format!("query may have {} bytes", crate::limits::LONG_TEXT_BYTES_MAX));
+        return Err(format!(
+            "query exceeds the limit of {} bytes",
+            crate::limits::LONG_TEXT_BYTES_MAX
+        ));
     }
     #[derive(serde::Deserialize, Default)]
     #[serde(default)]

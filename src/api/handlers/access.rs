@@ -20,7 +20,7 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Change,
         Reader,
-        "per-volume IP deny list: list/add/delete/check",
+        "list, add, delete or check entries of a volume's IP deny list",
     )
     .reads(&[must("name", Text), must("op", U64), may("ip", Text)])
     .unless("op", &["0", "3"], Owner)
@@ -32,7 +32,7 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Change,
         Reader,
-        "per-volume uid space limits: list/add/delete/get",
+        "list, add, delete or get a volume's per-UID space limits",
     )
     .reads(&[must("name", Text), must("op", U64), may("uid", U32), may("capacity", U64)])
     .unless("op", &["0", "3"], Owner)
@@ -143,7 +143,7 @@ pub async fn uid(ctx: Ctx) -> Result<Reply, Fault> {
     } else {
         p.valid_or("uid", 0).map_err(|_| missing("uid").more(must_be("uid", Type::U32)))?
     };
-    let no_capacity = || missing("capacity").more("capacity must be a whole number above 0");
+    let no_capacity = || missing("capacity").more("capacity must be a positive integer");
     let limit_size = if op == 1 {
         p.value::<u64>("capacity").ok().filter(|c| *c > 0).ok_or_else(no_capacity)?
     } else {

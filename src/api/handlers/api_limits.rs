@@ -16,7 +16,7 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Read,
         Reader,
-        "map api name -> path of all rate-limitable APIs",
+        "list the names and paths of all APIs that can be rate-limited",
     )
     .limiter("admingetmasterapilist")
     .to(&list),
@@ -31,7 +31,7 @@ pub const ROUTES: &[Route] = &[
     .limiter("adminsetapiqpslimit")
     .reads(&[must("name", Text), may("limit", U32), must("timeout", U32)])
     .to(&set),
-    open("/admin/getApiQpsLimit", GET, Leader, Read, Reader, "list the rate limits in force")
+    open("/admin/getApiQpsLimit", GET, Leader, Read, Reader, "list the active rate limits")
         .to(&get),
     open("/admin/rmApiQpsLimit", GET_POST, Leader, Change, Operator, "remove one rate limit")
         .reads(&[must("name", Text)])
@@ -97,7 +97,7 @@ fn api(name: &str) -> Result<(String, &'static str), Fault> {
     let lower = name.to_lowercase();
     let unknown = || {
         Fault::internal(format!("api name [{name}] is not valid"))
-            .more("/admin/getMasterApiList shows the names")
+            .more("/admin/getMasterApiList lists the valid names")
     };
     let path = path_of_limiter(&lower).ok_or_else(unknown)?;
     Ok((lower, path))

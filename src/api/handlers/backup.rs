@@ -16,33 +16,33 @@ use crate::wire::reply::{fault, quoted, Fault};
 use std::collections::BTreeSet;
 
 pub const ROUTES: &[Route] = &[
-    route("/backup", GET, Any, Read, Admin, "all records as one file, as this master has them")
-        .own_ticket("master:backup")
-        .download()
-        .to(&backup),
     route(
-        "/adopt",
-        GET_POST,
-        Leader,
-        Change,
+        "/backup",
+        GET,
+        Any,
+        Read,
         Admin,
-        "compare the records of a backup with the nodes",
+        "download this master's copy of the metadata as a backup file",
     )
-    .reads(&[may("yes", Bool), may("force", Bool), may("format", Text)])
-    .reads(&[may("owner", Text), may("keep", Text), may("drop", Text), may("delete", Text)])
-    .reads(&[may("dataNode", Text), may("metaNode", Text), may("hdd", Text)])
-    .acts_with("yes")
-    .own_ticket("master:adopt")
-    .awaited()
-    .strict()
-    .to(&adoption),
+    .own_ticket("master:backup")
+    .download()
+    .to(&backup),
+    route("/adopt", GET_POST, Leader, Change, Admin, "reconcile restored metadata with the nodes")
+        .reads(&[may("yes", Bool), may("force", Bool), may("format", Text)])
+        .reads(&[may("owner", Text), may("keep", Text), may("drop", Text), may("delete", Text)])
+        .reads(&[may("dataNode", Text), may("metaNode", Text), may("hdd", Text)])
+        .acts_with("yes")
+        .own_ticket("master:adopt")
+        .awaited()
+        .strict()
+        .to(&adoption),
     route(
         "/admit",
         GET_POST,
         Leader,
         Change,
         Operator,
-        "let unknown nodes register; without addr: list those that wait",
+        "allow unknown nodes to register; without addr, list the waiting nodes",
     )
     .reads(&[may("addr", Text), may("format", Text)])
     .acts_with("addr")
@@ -54,7 +54,7 @@ pub const ROUTES: &[Route] = &[
 pub async fn backup(ctx: Ctx) -> Result<Reply, Fault> {
     let (state, made) = (ctx.master.state(), ctx.master.current_as_of());
     if state.cluster.is_none() {
-        return Err(fault::NO_LEADER.more("this master has no records yet"));
+        return Err(fault::NO_LEADER.more("this master has no metadata yet"));
     }
     let cluster = ctx.master.config.cluster_name.clone();
     // It takes seconds, which no other request waits for.
@@ -70,7 +70,9 @@ fn items<'a>(p: &'a Params, key: &str) -> impl Iterator<Item = &'a str> {
 fn orders(p: &Params) -> Result<Orders, Fault> {
     let mut decisions = Vec::new();
     for item in items(p, "owner") {
-        let wrong = || Fault::param(format!("owner takes VOLUME=USER, found {}", quoted(item)));
+        let wrong = || {
+            Fault::param(format!("owner must have the form VOLUME=USER, found {}", quoted(item)))
+        };
         let (volume, user) = item.split_once('=').ok_or_else(wrong)?;
         if !is_user_id(user) {
             return Err(wrong().more(why_no_user_id(user)));
@@ -89,10 +91,7 @@ fn orders(p: &Params) -> Result<Orders, Fault> {
             .insert(volume.to_owned(), decision.clone())
             .is_some_and(|it| it != decision)
         {
-            return Err(Fault::param(format!(
-                "there are two decisions about the volume {}",
-                quoted(volume)
-            )));
+            return Err(Fault::param(format!("conflicting options for volume {}", quoted(volume))));
         }
     }
     Ok(orders)

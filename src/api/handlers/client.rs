@@ -17,7 +17,7 @@ pub const ROUTES: &[Route] = &[
         .limiter("clientvol")
         .reads(&[must("name", Text), may("authKey", Text), may("Token", Text)])
         .to(&vol),
-    open("/client/volStat", GET, Leader, Read, Reader, "capacity and usage (statfs)")
+    open("/client/volStat", GET, Leader, Read, Reader, "capacity and usage of a volume (statfs)")
         .limiter("clientvolstat")
         .reads(&[
             must("name", Text),
@@ -61,7 +61,7 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Read,
         Node,
-        "views of data partitions that have changed, for the other masters",
+        "changed data partition views, polled by follower masters",
     )
     .reads(&[may("term", U64), may("since", U64)])
     .to(&changed_partitions),
@@ -71,7 +71,7 @@ pub const ROUTES: &[Route] = &[
 pub async fn vol(ctx: Ctx) -> Result<Reply, Fault> {
     let skip = match ctx.header("Skip-Owner-Validation") {
         "" => false,
-        text => parse::<bool>("the header Skip-Owner-Validation", text)?,
+        text => parse::<bool>("the Skip-Owner-Validation header", text)?,
     };
     let p = ctx.params();
     let name = p.name()?;
@@ -126,7 +126,7 @@ pub async fn volume_stat(ctx: Ctx) -> Result<Reply, Fault> {
     ctx.master.clients.saw(client_text(&ctx, &p, name), ctx.master.env.wall().secs());
     if record.vol_type == VolumeType::COLD && version != 1 {
         return Err(Fault::param("ec-vol is supported by LF client only")
-            .more("a client that can read from the blobstore asks with version=1"));
+            .more("clients that can read from the blobstore must send version=1"));
     }
     kept(&ctx, || {
         let record = volume::named(&ctx, name)?;

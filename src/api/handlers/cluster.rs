@@ -64,7 +64,7 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Read,
         Reader,
-        "settings data and meta nodes read at start",
+        "settings that data and meta nodes read at startup",
     )
     .to(&upgrade_compatible_settings),
     open(
@@ -73,7 +73,7 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Read,
         Reader,
-        "nodes whose id differs from their partitions' peers",
+        "nodes whose ID differs from the ID in their partitions' peer lists",
     )
     .limiter("admingetinvalidnodes")
     .to(&invalid_nodes),
@@ -164,7 +164,7 @@ pub async fn get_op_log(ctx: Ctx) -> Result<Reply, Fault> {
     let view = look(&ctx, |cluster| op_log::of(cluster, &question));
     let unknown = || Fault::internal(format!("Invalid dimension: {}", question.dimension));
     let view = view.ok_or_else(|| {
-        unknown().more("opLogDimension is one of dpop, diskop, datanodeop and volop")
+        unknown().more("opLogDimension must be one of dpop, diskop, datanodeop or volop")
     })?;
     Ok(Reply::ok(&view))
 }

@@ -34,7 +34,7 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Change,
         Operator,
-        "limit of parallel repairs per source node",
+        "set the limit on parallel repairs from a source node",
     )
     .reads(&[must("addr", Text), must("decommissionFirstHostParallelLimit", U64)])
     .to(&update_first_host_limit),
@@ -44,7 +44,7 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Read,
         Reader,
-        "read it",
+        "get the limit on parallel repairs from a source node",
     )
     .reads(&[must("addr", Text)])
     .to(&query_first_host_limit),
@@ -57,7 +57,7 @@ pub const ROUTES: &[Route] = &[
         "running repairs per source node",
     )
     .to(&first_host_repairs),
-    open("/dataNode/update", GET_POST, Leader, Change, Operator, "change the id of a data node")
+    open("/dataNode/update", GET_POST, Leader, Change, Operator, "change the ID of a data node")
         .limiter("adminupdatedatanode")
         .reads(&[must("addr", Text), must("id", U64)])
         .to(&update_id),
@@ -88,9 +88,16 @@ pub const ROUTES: &[Route] = &[
         .awaited()
         .strict()
         .to(&decommission),
-    open("/dataNode/queryDecommissionProgress", GET_POST, Leader, Read, Reader, "its progress")
-        .reads(&[must("addr", Text)])
-        .to(&progress),
+    open(
+        "/dataNode/queryDecommissionProgress",
+        GET_POST,
+        Leader,
+        Read,
+        Reader,
+        "progress of a data node decommission",
+    )
+    .reads(&[must("addr", Text)])
+    .to(&progress),
     route("/dataNode/migrate", GET_POST, Leader, Change, Operator, "migrate a data node")
         .ticket(0xd0300, "master:migratedatannode")
         .limiter("migratedatanode")
@@ -106,27 +113,48 @@ pub const ROUTES: &[Route] = &[
         .awaited()
         .strict()
         .to(&migrate),
-    route("/dataNode/pauseDecommission", GET_POST, Leader, Change, Operator, "pause")
-        .ticket(0xd0400, "master:canceldecommissiondatannode")
-        .reads(&[must("addr", Text)])
-        .to(&pause_decommission),
-    open("/dataNode/cancelDecommission", GET_POST, Leader, Change, Operator, "cancel")
-        .limiter("canceldecommissiondatanode")
-        .reads(&[must("addr", Text)])
-        .to(&cancel_decommission),
+    route(
+        "/dataNode/pauseDecommission",
+        GET_POST,
+        Leader,
+        Change,
+        Operator,
+        "pause a data node decommission",
+    )
+    .ticket(0xd0400, "master:canceldecommissiondatannode")
+    .reads(&[must("addr", Text)])
+    .to(&pause_decommission),
+    open(
+        "/dataNode/cancelDecommission",
+        GET_POST,
+        Leader,
+        Change,
+        Operator,
+        "cancel a data node decommission",
+    )
+    .limiter("canceldecommissiondatanode")
+    .reads(&[must("addr", Text)])
+    .to(&cancel_decommission),
     open(
         "/dataNode/queryDecommissionFailedDps",
         GET_POST,
         Leader,
         Read,
         Reader,
-        "failed partitions",
+        "partitions that failed in a data node decommission",
     )
     .reads(&[must("addr", Text)])
     .to(&failed_partitions),
-    open("/dataNode/resetDecommissionStatus", GET_POST, Leader, Change, Operator, "reset state")
-        .reads(&[must("addr", Text)])
-        .to(&reset_decommission),
+    open(
+        "/dataNode/resetDecommissionStatus",
+        GET_POST,
+        Leader,
+        Change,
+        Operator,
+        "reset the decommission status of a data node",
+    )
+    .reads(&[must("addr", Text)])
+    .to(&reset_decommission),
     open("/dataNode/get", GET, Leader, Read, Anyone, "details of a data node")
         .limiter("getdatanode")
         .asked_at_start()
@@ -138,7 +166,7 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Change,
         Operator,
-        "partition limit of a data node",
+        "set the partition limit of a data node",
     )
     .reads(&[must("addr", Text), must("maxDpCntLimit", U64)])
     .to(&set_partition_limit),
@@ -151,11 +179,11 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Read,
         Reader,
-        "disks decommissioned with success",
+        "successfully decommissioned disks of a node",
     )
     .reads(&[must("addr", Text)])
     .to(&success_disks),
-    route("/admin/setNodeRdOnly", GET_POST, Leader, Change, Operator, "mark a node read only")
+    route("/admin/setNodeRdOnly", GET_POST, Leader, Change, Operator, "mark a node read-only")
         .ticket(0x80500, "master:sernoderdonly")
         .limiter("adminsetnoderdonly")
         .reads(&[must("addr", Text), must("nodeType", U32), must("rdOnly", Bool)])
@@ -169,8 +197,8 @@ pub(super) fn not_found(kind: &str, addr: &str) -> String {
 
 /// Why an address is unknown: no node has it, or its port is missing.
 pub(crate) fn unregistered(addr: &str) -> String {
-    let port = if addr.contains(':') { "" } else { ", and an address has a port" };
-    format!("none is registered as {}{port}", quoted(addr))
+    let port = if addr.contains(':') { "" } else { "; the address must include a port" };
+    format!("no node is registered as {}{port}", quoted(addr))
 }
 
 /// The data node of that address.
@@ -271,9 +299,9 @@ pub(super) fn id_known_to_partitions<'a>(
     }
     let known: Vec<_> = known.iter().map(ToString::to_string).collect();
     Err(Fault::internal(match known.is_empty() {
-        true => format!("no partition knows {addr} as {id}: it keeps its id"),
+        true => format!("no partition lists {addr} with ID {id}: the node ID was not changed"),
         false => format!(
-            "the partitions of {addr} know it as {}: with the id {id} it would lose them",
+            "the partitions on {addr} list it with ID {}: with ID {id} the node would lose them",
             known.join(" and ")
         ),
     }))
@@ -282,7 +310,7 @@ pub(super) fn id_known_to_partitions<'a>(
 /// The id that an operator gives to a node is not given to another one later.
 pub(super) fn keep_counter_above(txn: &mut Txn, NodeId(id): NodeId) -> Result<(), Fault> {
     if id > NODE_ID_MAX {
-        return Err(Fault::internal(format!("id {id} is too high: the highest is {NODE_ID_MAX}")));
+        return Err(Fault::internal(format!("node ID {id} exceeds the maximum of {NODE_ID_MAX}")));
     }
     txn.raise(Counter::Common, id);
     Ok(())
@@ -302,7 +330,7 @@ pub async fn update_id(ctx: Ctx) -> Result<Reply, Fault> {
                 return Ok(());
             }
             if state.data_nodes.contains_key(&id) {
-                return Err(Fault::internal(format!("id {id} is that of another node")));
+                return Err(Fault::internal(format!("node ID {id} is already in use")));
             }
             let peers = state.data_partitions_on(&addr).flat_map(|dp| &dp.peers);
             id_known_to_partitions(peers, &addr, id)?;
@@ -328,7 +356,7 @@ pub async fn set_read_only(ctx: Ctx) -> Result<Reply, Fault> {
         parse_uint(kind, 64).map_err(|e| wrong(&format!("nodeType is not number, err {e}")))?;
     if kind != DATA && kind != META {
         return Err(wrong("nodeType is not legal, must be 2 or 1")
-            .more("nodeType is 1 for a meta node, 2 for a data node"));
+            .more("nodeType must be 1 (meta node) or 2 (data node)"));
     }
     let word = p.optional("rdOnly").ok_or_else(|| empty("rdOnly"))?;
     let on = parse_bool(word).map_err(|_| wrong(&format!("rdOnly is not bool value {word}")))?;
@@ -428,12 +456,12 @@ pub(super) fn other_node_set(
 ) -> Fault {
     let text =
         format!("src {source} and target {target} must exist in the same nodeSet when migrate");
-    Fault::internal(text).more(format!("the two nodes are in the node sets {from} and {to}"))
+    Fault::internal(text).more(format!("the nodes are in different node sets, {from} and {to}"))
 }
 
 pub(super) fn unusable_target(addr: &str) -> Fault {
     Fault::internal(format!("[{addr}] is not writable, can't used as target addr for migrate"))
-        .more("the target is down, read-only, full, or at its limit of partitions")
+        .more("the target is down, read-only, full, or at its partition limit")
 }
 
 /// `/dataNode/migrate`.
@@ -488,7 +516,7 @@ pub async fn pause_decommission(ctx: Ctx) -> Result<Reply, Fault> {
             "action[decommissionDataNodePause] dataNode[{addr}] status[{}] donot support cancel",
             status.0
         ))
-        .more(format!("no decommission of the node is under way: {}", status.text())));
+        .more(format!("the node has no decommission in progress: {}", status.text())));
     }
     let failed = go::text::list(
         master::moves::nodes::pause_data_node(&ctx.master, ctx.route.path, &addr).await?,
@@ -600,7 +628,7 @@ mod tests {
         let peers = [peer(5, "a"), peer(6, "b"), peer(5, "a")];
         assert_eq!(id_known_to_partitions(peers.iter(), "a", NodeId(5)), Ok(()));
         assert!(id_known_to_partitions(peers.iter(), "a", NodeId(9))
-            .is_err_and(|why| why.msg.contains("know it as 5")));
+            .is_err_and(|why| why.msg.contains("list it with ID 5")));
         assert!(id_known_to_partitions(peers.iter(), "c", NodeId(9)).is_err());
     }
 }

@@ -50,7 +50,7 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Change,
         Operator,
-        "raft leader change of a data partition",
+        "change the raft leader of a data partition",
     )
     .ticket(0xb0200, "master:changedatapartitionleader")
     .limiter("admindatapartitionchangeleader")
@@ -62,7 +62,7 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Change,
         Operator,
-        "load and compare its replicas",
+        "load and compare the replicas of a data partition",
     )
     .ticket(0xb0300, "master:loaddatapartition")
     .limiter("adminloaddatapartition")
@@ -74,7 +74,7 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Change,
         Operator,
-        "decommission one replica",
+        "decommission one replica of a data partition",
     )
     .ticket(0xb0400, "master:decommissiondatapartition")
     .limiter("admindecommissiondatapartition")
@@ -90,10 +90,17 @@ pub const ROUTES: &[Route] = &[
     ])
     .strict()
     .to(&decommission),
-    open("/dataPartition/diagnose", GET_POST, Leader, Read, Reader, "data partitions in trouble")
-        .limiter("admindiagnosedatapartition")
-        .reads(&[may("ignoreDiscard", Bool)])
-        .to(&diagnose),
+    open(
+        "/dataPartition/diagnose",
+        GET_POST,
+        Leader,
+        Read,
+        Reader,
+        "list unhealthy data partitions",
+    )
+    .limiter("admindiagnosedatapartition")
+    .reads(&[may("ignoreDiscard", Bool)])
+    .to(&diagnose),
     open(
         "/client/disk/partitions",
         GET,
@@ -110,20 +117,27 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Change,
         Operator,
-        "reset decommission state",
+        "reset the decommission status of a data partition",
     )
     .reads(&[must("id", U64)])
     .to(&reset_decommission),
-    open("/dataPartition/queryDecommissionStatus", GET, Leader, Read, Reader, "read it")
-        .reads(&[must("id", U64)])
-        .to(&decommission_status),
+    open(
+        "/dataPartition/queryDecommissionStatus",
+        GET,
+        Leader,
+        Read,
+        Reader,
+        "decommission status of a data partition",
+    )
+    .reads(&[must("id", U64)])
+    .to(&decommission_status),
     open(
         "/dataPartition/queryDecommissionStatusUpdateRecords",
         GET,
         Leader,
         Read,
         Reader,
-        "its history",
+        "decommission status history of a data partition",
     )
     .reads(&[must("id", U64)])
     .to(&decommission_records),
@@ -133,19 +147,26 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Read,
         Reader,
-        "replica membership differences",
+        "find mismatches between hosts and raft members",
     )
     .to(&check_replica_meta),
-    open("/dataPartition/recoverReplicaMeta", GET, Leader, Change, Operator, "repair them")
-        .reads(&[must("id", U64)])
-        .to(&recover_replica_meta),
+    open(
+        "/dataPartition/recoverReplicaMeta",
+        GET,
+        Leader,
+        Change,
+        Operator,
+        "repair a mismatch between hosts and raft members",
+    )
+    .reads(&[must("id", U64)])
+    .to(&recover_replica_meta),
     open(
         "/admin/resetDataPartitionRestoreStatus",
         GET_POST,
         Leader,
         Change,
         Operator,
-        "reset replica restore state",
+        "reset the replica restore status of a data partition",
     )
     .reads(&[must("id", U64)])
     .to(&reset_restore),
@@ -155,7 +176,7 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Change,
         Operator,
-        "mark a data partition read only",
+        "mark a data partition read-only",
     )
     .ticket(0xb0700, "master:setdprdonly")
     .limiter("adminsetdprdonly")
@@ -167,12 +188,12 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Change,
         Operator,
-        "mark a data partition discarded",
+        "mark a data partition as discarded",
     )
     .limiter("adminsetdpdiscard")
     .reads(&[must("id", U64), must("dpDiscard", Bool), may("force", Bool)])
     .to(&set_discard),
-    open("/admin/getDiscardDp", GET_POST, Leader, Read, Reader, "list them")
+    open("/admin/getDiscardDp", GET_POST, Leader, Read, Reader, "list discarded data partitions")
         .limiter("admingetdiscarddp")
         .to(&discarded),
 ];
@@ -238,7 +259,7 @@ pub async fn create(ctx: Ctx) -> Result<Reply, Fault> {
     let p = ctx.form()?;
     let count = match atoi(p.required("count")?) {
         Ok(count) if count != 0 => count,
-        _ => return Err(Fault::bad_key("count").more("count must be a whole number other than 0")),
+        _ => return Err(Fault::bad_key("count").more("count must be a non-zero integer")),
     };
     let name = p.name()?;
     let media = MediaType(p.value_or("mediaType", 0)?);
@@ -266,7 +287,7 @@ pub async fn create(ctx: Ctx) -> Result<Reply, Fault> {
     }
     if record.capacity == 0 || is_full(&ctx, &record) {
         return Err(fault::VOL_NO_AVAILABLE_SPACE.more(format!(
-            "the volume has used up its {} GB: /vol/expand gives it more",
+            "the volume has reached its capacity of {} GB: increase it with /vol/expand",
             record.capacity
         )));
     }
@@ -285,7 +306,7 @@ pub async fn create(ctx: Ctx) -> Result<Reply, Fault> {
         }
         if state.volumes.get(&record.id).is_some_and(|volume| volume.forbidden) {
             return Err(Fault::internal("volume is forbidden")
-                .more("/vol/forbidden with forbidden=false allows writes again"));
+                .more("to allow writes again, call /vol/forbidden with forbidden=false"));
         }
         let created = create_data_partitions(&ctx.master, record.id, media, left).await;
         if let Some(why) = created.failed {
@@ -306,13 +327,13 @@ fn creatable_media(record: &Volume, media: MediaType, ctx: &Ctx) -> Result<Media
     let class = record.effective_storage_class(legacy);
     if !class.is_replica() {
         return Err(Fault::internal("low frequency vol can't create dp")
-            .more("the volume keeps its data in the blobstore"));
+            .more("the volume stores its data in the blobstore"));
     }
     match media {
         MediaType::UNSPECIFIED => Ok(class.media_type()),
         media if media.is_valid() => Ok(media),
         MediaType(other) => Err(Fault::param(format!("invalid param mediaType({other})"))
-            .more("mediaType is 1 for SSD, 2 for HDD")),
+            .more("mediaType must be 1 (SSD) or 2 (HDD)")),
     }
 }
 
@@ -341,12 +362,12 @@ pub async fn change_leader(ctx: Ctx) -> Result<Reply, Fault> {
     check_ip(&addr)?;
     if !partition.has_host(&addr) {
         return Err(Fault::param(format!("host not found[{addr}]"))
-            .more(format!("the hosts of the partition are {}", partition.hosts.join(", "))));
+            .more(format!("the partition's hosts are {}", partition.hosts.join(", "))));
     }
     let key = (crate::model::PartitionKind::Data, partition.partition_id);
     if !crate::plan::copies::is_complete(&ctx.master.state(), key, &addr) {
-        return Err(Fault::param(format!("the replica on {addr} must not lead"))
-            .more("it is not verified yet, or the scrubber has found it damaged"));
+        return Err(Fault::param(format!("the replica on {addr} cannot become leader"))
+            .more("it has not been verified yet, or a scrub found it damaged"));
     }
     let subject = Subject::DataPartition(partition.partition_id);
     let sent = ctx.master.call(&addr, Opcode::DATA_PARTITION_TRY_TO_LEADER, subject, ()).await;
@@ -525,7 +546,7 @@ pub async fn set_discard(ctx: Ctx) -> Result<Reply, Fault> {
         assessment(cluster, &partition).status == PartitionStatus::UNAVAILABLE
     });
     if on && !force && !lost {
-        let way_out = "force=true gives the partition up all the same, and loses its data";
+        let way_out = "force=true discards the partition anyway, and its data is lost";
         return Err(Fault::param(format!("data partition {id} is not unavailable")).more(way_out));
     }
     let term = ctx.master.ready_term();
@@ -542,11 +563,13 @@ pub async fn set_discard(ctx: Ctx) -> Result<Reply, Fault> {
     change(&ctx, PartitionId(id), |dp| dp.is_discard = on).await?;
     let done = format!("[setDpDiscardHandler] set dpid {id} to discard({on}) success");
     Ok(Reply::text(if on {
-        format!("{done}; it can be taken back until its data nodes restart: they set its replicas aside then")
+        format!(
+            "{done}; this can be undone until its data nodes restart and set its replicas aside"
+        )
     } else if missing.is_empty() {
         done
     } else {
-        format!("{done}; decommission it on {}, where its replica is gone", missing.join(", "))
+        format!("{done}; decommission it on {}, where its replica is missing", missing.join(", "))
     }))
 }
 
@@ -566,8 +589,9 @@ async fn without_replica(ctx: &Ctx, partition: &DataPartition) -> Result<Vec<Str
         return Ok(missing);
     }
     Err(Fault::param(format!(
-        "data partition {id} stays discarded: {} do not report their replica. Start the nodes that are down; one that has restarted since the \
-         discard has the replica in expired_datapartition_{id}_… on its disk",
+        "data partition {id} remains discarded: no replica is reported by {}. Start any nodes \
+         that are down. A node that has restarted since the discard keeps the replica in \
+         expired_datapartition_{id}_… on its disk",
         missing.join(", ")
     )))
 }

@@ -18,7 +18,7 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Change,
         Operator,
-        "restore a backed up replica",
+        "restore a data replica from its backup directory",
     )
     .reads(&[must("id", U64), must("addr", Text)])
     .to(&restore),

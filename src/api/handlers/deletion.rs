@@ -17,7 +17,7 @@ pub const ROUTES: &[Route] = &[open(
     Leader,
     Read,
     Reader,
-    "what the deletion of one thing will hit, and how to ask for it",
+    "preview the impact of a deletion, and show the request that performs it",
 )
 .reads(&[may("volume", Text), may("user", Text), may("node", Text), may("master", Text)])
 .reads(&[may("format", Text)])
@@ -36,7 +36,7 @@ pub async fn deletion(ctx: Ctx) -> Result<Reply, Fault> {
         }
         [None, None, Some(addr), None] => of_node(&state, &ctx.resolved(addr).await)?,
         [None, None, None, Some(addr)] => of_master(&ctx, addr)?,
-        _ => return Err(Fault::param("name one volume, user, node or master")),
+        _ => return Err(Fault::param("specify exactly one of volume, user, node or master")),
     };
     ctx.answer(&view, view.text())
 }
@@ -57,16 +57,16 @@ fn of_volume(ctx: &Ctx, name: &str) -> Result<DeletionView, Fault> {
     let is_direct = ctx.master.deletes_at_once();
     let hours = state.settings.deletion_delay_hours();
     Ok(DeletionView {
-        what: format!("volume {name} of {}", record.owner),
+        what: format!("volume {name}, owned by {}", record.owner),
         hits: vec![
             format!(
                 "{inodes} files and directories, {} in {partitions} data partitions",
                 size(used)
             ),
-            format!("{clients} clients have asked for it within the last hour"),
+            format!("{clients} clients requested it in the last hour"),
             match is_direct {
-                true => "it is deleted at once, and nothing brings it back".to_owned(),
-                false => format!("it can be had back for {hours} hours"),
+                true => "it will be deleted immediately and cannot be recovered".to_owned(),
+                false => format!("the deletion can be undone for {hours} hours"),
             },
         ],
         word: name.to_owned(),
@@ -78,15 +78,15 @@ fn of_volume(ctx: &Ctx, name: &str) -> Result<DeletionView, Fault> {
 fn of_user(user: &User) -> DeletionView {
     let policy = &user.policy;
     let owned = match policy.own_vols.join(", ") {
-        owned if owned.is_empty() => "owns no volume".to_owned(),
-        owned => format!("owns {owned}: a user who owns volumes is not deleted"),
+        owned if owned.is_empty() => "owns no volumes".to_owned(),
+        owned => format!("owns {owned}: a user that owns volumes cannot be deleted"),
     };
     DeletionView {
         what: format!("user {}", user.user_id),
         hits: vec![
             owned,
-            format!("may use {} volumes of others", policy.authorized_vols.len()),
-            "programs that use this access key are refused from then on".to_owned(),
+            format!("has access to {} volumes of other users", policy.authorized_vols.len()),
+            "applications that use this user's access key will lose access".to_owned(),
         ],
         word: user.user_id.clone(),
         request: format!("/user/delete?user={}", encoded(&user.user_id)),
@@ -106,7 +106,7 @@ fn of_node(state: &State, addr: &str) -> Result<DeletionView, Fault> {
     };
     Ok(DeletionView {
         what: format!("{kind} node {addr}"),
-        hits: vec![format!("{partitions} replicas are moved to other nodes first")],
+        hits: vec![format!("{partitions} replicas will be moved to other nodes first")],
         word: addr.to_owned(),
         request: format!("/{path}/decommission?addr={}", encoded(addr)),
         undo,
@@ -122,8 +122,11 @@ fn of_master(ctx: &Ctx, addr: &str) -> Result<DeletionView, Fault> {
     Ok(DeletionView {
         what: format!("master {id} at {addr}"),
         hits: vec![
-            format!("{left} masters are left, and {} of them may fail", left.saturating_sub(1) / 2),
-            "its directories must be emptied before it can come back".to_owned(),
+            format!(
+                "{left} masters will remain, of which {} can fail without downtime",
+                left.saturating_sub(1) / 2
+            ),
+            "its directories must be emptied before it can rejoin".to_owned(),
         ],
         word: addr.to_owned(),
         request: format!("/raftNode/remove?id={id}&addr={}", encoded(addr)),

@@ -44,7 +44,7 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Read,
         Reader,
-        "running decommission by disk",
+        "running decommissions by disk",
     )
     .to(&disk_repairs),
     open(
@@ -53,7 +53,7 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Read,
         Reader,
-        "running decommission by data node",
+        "running decommissions by data node",
     )
     .to(&node_repairs),
     open(
@@ -62,7 +62,7 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Read,
         Reader,
-        "token state of all node sets",
+        "decommission tokens of all node sets",
     )
     .to(&tokens),
     open(
@@ -97,66 +97,117 @@ pub const ROUTES: &[Route] = &[
         ])
         .strict()
         .to(&decommission),
-    route("/disk/recommission", GET_POST, Leader, Change, Operator, "take a disk back")
-        .ticket(0xd0a00, "master:recommissiondisk")
-        .reads(DISK)
-        .to(&recommission),
+    route(
+        "/disk/recommission",
+        GET_POST,
+        Leader,
+        Change,
+        Operator,
+        "return a decommissioned disk to service",
+    )
+    .ticket(0xd0a00, "master:recommissiondisk")
+    .reads(DISK)
+    .to(&recommission),
     open(
         "/disk/restoreStoppedAutoDecommissionDisk",
         GET_POST,
         Leader,
         Change,
         Operator,
-        "resume a stopped automatic decommission",
+        "resume a stopped automatic decommission (always fails, as in v3.5.3)",
     )
     .reads(OPTIONS)
     .to(&restore_stopped),
-    open("/disk/queryDecommissionProgress", GET_POST, Leader, Read, Reader, "progress")
-        .reads(OPTIONS)
-        .to(&progress),
+    open(
+        "/disk/queryDecommissionProgress",
+        GET_POST,
+        Leader,
+        Read,
+        Reader,
+        "progress of a disk decommission",
+    )
+    .reads(OPTIONS)
+    .to(&progress),
     open(
         "/disk/deleteDecommissionDiskRecord",
         GET_POST,
         Leader,
         Change,
         Operator,
-        "drop the record",
+        "delete the decommission record of a disk",
     )
     .reads(OPTIONS)
     .to(&delete_decommission_record),
-    open("/disk/pauseDecommission", GET_POST, Leader, Change, Operator, "pause")
-        .reads(OPTIONS)
-        .to(&pause),
-    open("/disk/queryDecommissionFailedDps", GET_POST, Leader, Read, Reader, "failed partitions")
-        .reads(OPTIONS)
-        .to(&failed_partitions),
-    open("/disk/queryBadDisks", GET_POST, Leader, Read, Reader, "bad disks").to(&bad),
-    open("/disk/queryDisks", GET_POST, Leader, Read, Reader, "all disks")
+    open(
+        "/disk/pauseDecommission",
+        GET_POST,
+        Leader,
+        Change,
+        Operator,
+        "pause a disk decommission",
+    )
+    .reads(OPTIONS)
+    .to(&pause),
+    open(
+        "/disk/queryDecommissionFailedDps",
+        GET_POST,
+        Leader,
+        Read,
+        Reader,
+        "partitions that failed in a disk decommission",
+    )
+    .reads(OPTIONS)
+    .to(&failed_partitions),
+    open("/disk/queryBadDisks", GET_POST, Leader, Read, Reader, "list bad disks").to(&bad),
+    open("/disk/queryDisks", GET_POST, Leader, Read, Reader, "list all disks")
         .reads(&[may("addr", Text)])
         .to(&list),
-    open("/disk/detail", GET_POST, Leader, Read, Reader, "one disk").reads(DISK).to(&detail),
+    open("/disk/detail", GET_POST, Leader, Read, Reader, "details of a disk")
+        .reads(DISK)
+        .to(&detail),
     open(
         "/disk/queryAllDecommissionDisk",
         GET_POST,
         Leader,
         Read,
         Reader,
-        "all decommission records",
+        "list all disk decommission records",
     )
     .reads(&[may("decommissionType", I32), may("showAll", Bool)])
     .to(&all_records),
-    open("/disk/cancelDecommission", GET_POST, Leader, Change, Operator, "cancel")
-        .reads(OPTIONS)
-        .to(&cancel),
+    open(
+        "/disk/cancelDecommission",
+        GET_POST,
+        Leader,
+        Change,
+        Operator,
+        "cancel a disk decommission",
+    )
+    .reads(OPTIONS)
+    .to(&cancel),
     open("/disk/recoverBadDisk", GET_POST, Leader, Change, Operator, "recover a bad disk")
         .reads(OPTIONS)
         .to(&recover_bad),
-    open("/disk/queryBadDiskRecoverProgress", GET_POST, Leader, Read, Reader, "progress")
-        .reads(OPTIONS)
-        .to(&recover_progress),
-    open("/disk/deleteLostDisk", GET_POST, Leader, Change, Operator, "forget a lost disk")
-        .reads(DISK)
-        .to(&delete_lost),
+    open(
+        "/disk/queryBadDiskRecoverProgress",
+        GET_POST,
+        Leader,
+        Read,
+        Reader,
+        "progress of a bad disk recovery",
+    )
+    .reads(OPTIONS)
+    .to(&recover_progress),
+    open(
+        "/disk/deleteLostDisk",
+        GET_POST,
+        Leader,
+        Change,
+        Operator,
+        "remove a lost disk from its node",
+    )
+    .reads(DISK)
+    .to(&delete_lost),
     open("/disk/reloadDisk", GET_POST, Leader, Change, Operator, "reload a lost disk")
         .reads(DISK)
         .to(&reload),
@@ -166,13 +217,20 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Change,
         Operator,
-        "delete backup directories",
+        "delete the replica backup directories on a disk",
     )
     .reads(OPTIONS)
     .to(&delete_backups),
-    open("/disk/queryBackupDirectories", GET_POST, Leader, Read, Reader, "list them")
-        .reads(OPTIONS)
-        .to(&backups),
+    open(
+        "/disk/queryBackupDirectories",
+        GET_POST,
+        Leader,
+        Read,
+        Reader,
+        "list the replica backup directories on a disk",
+    )
+    .reads(OPTIONS)
+    .to(&backups),
 ];
 
 /// `decommissionType` that stands for every type.
@@ -291,7 +349,7 @@ pub async fn detail(ctx: Ctx) -> Result<Reply, Fault> {
 fn no_disk(node: &DataNode) -> Fault {
     let disks =
         if node.all_disks.is_empty() { "none".to_owned() } else { node.all_disks.join(", ") };
-    Fault::internal("disk not exists").more(format!("the node has reported {disks}"))
+    Fault::internal("disk not exists").more(format!("disks reported by the node: {disks}"))
 }
 
 /// `/disk/decommission`.
@@ -426,7 +484,7 @@ pub async fn abort(ctx: Ctx) -> Result<Reply, Fault> {
 pub async fn restore_stopped(ctx: Ctx) -> Result<Reply, Fault> {
     let place = Place::read_with_options(&ctx).await?;
     Err(Fault::internal(format!("cannot find auto decommission disk {}", place.name()))
-        .more("/disk/decommission begins a decommission by hand"))
+        .more("to start a decommission manually, call /disk/decommission"))
 }
 
 /// `/disk/pauseDecommission`.
@@ -456,7 +514,7 @@ pub async fn cancel(ctx: Ctx) -> Result<Reply, Fault> {
         return Err(Fault::param(format!(
             "action[{ACTION}] disk {name} status {status} do not support cancel"
         ))
-        .more("the decommission has ended"));
+        .more("the decommission has already finished"));
     }
     master::moves::disks::cancel_disk(&ctx.master, ctx.route.path, &place.addr, &place.disk)
         .await?;
@@ -559,7 +617,7 @@ async fn lost(ctx: &Ctx, place: &Place, left: &str, opcode: Opcode) -> Result<()
         .filter(|dp| !dp.is_discard && dp.disk_on(&node.addr) == Some(disk));
     if there.next().is_some() {
         return Err(Fault::internal(format!("disk {disk} still has partitions{left}"))
-            .more("/disk/decommission moves the partitions away"));
+            .more("drain the disk with /disk/decommission first"));
     }
     place.ask(ctx, opcode).await?;
     let forgotten = ctx.master.commit(ctx.route.path, |_, txn| {

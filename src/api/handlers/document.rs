@@ -7,7 +7,8 @@ use crate::api::route::*;
 use crate::wire::reply::Fault;
 
 pub const ROUTES: &[Route] =
-    &[open("/openapi.json", GET, Any, Read, Anyone, "this document").to(&openapi)];
+    &[open("/openapi.json", GET, Any, Read, Anyone, "OpenAPI description of this API")
+        .to(&openapi)];
 
 /// `/openapi.json`.
 pub async fn openapi(_: Ctx) -> Result<Reply, Fault> {

@@ -12,7 +12,7 @@ use crate::wire::reply::Fault;
 use std::sync::Arc;
 
 pub const ROUTES: &[Route] = &[
-    open("/metaPartition/emptyStatus", GET, Leader, Read, Reader, "empty meta partitions")
+    open("/metaPartition/emptyStatus", GET, Leader, Read, Reader, "list empty meta partitions")
         .to(&status),
     open(
         "/metaPartition/freezeEmpty",
@@ -25,21 +25,35 @@ pub const ROUTES: &[Route] = &[
     .reads(&[must("name", Text), may("count", U32)])
     .strict()
     .to(&freeze),
-    open("/metaPartition/cleanEmpty", GET_POST, Leader, Change, Operator, "clean frozen ones")
-        .reads(&[must("name", Text)])
-        .to(&clean),
+    open(
+        "/metaPartition/cleanEmpty",
+        GET_POST,
+        Leader,
+        Change,
+        Operator,
+        "remove frozen empty meta partitions",
+    )
+    .reads(&[must("name", Text)])
+    .to(&clean),
     open(
         "/metaPartition/removeBackup",
         GET_POST,
         Leader,
         Change,
         Operator,
-        "drop backups of cleaned ones",
+        "delete the backups of removed meta partitions",
     )
     .to(&remove_backup),
-    open("/metaPartition/getCleanTask", GET, Leader, Read, Reader, "state of those tasks")
-        .reads(&[may("name", Text)])
-        .to(&tasks),
+    open(
+        "/metaPartition/getCleanTask",
+        GET,
+        Leader,
+        Read,
+        Reader,
+        "status of the cleanup of empty meta partitions",
+    )
+    .reads(&[may("name", Text)])
+    .to(&tasks),
 ];
 
 /// `/metaPartition/emptyStatus`.

@@ -14,7 +14,7 @@ pub const ROUTES: &[Route] = &[
         Any,
         Report,
         Operator,
-        "ask the answering master to become leader",
+        "start an election to make this master the leader",
     )
     .to(&change_leader),
     open(
@@ -23,7 +23,7 @@ pub const ROUTES: &[Route] = &[
         AnyWithCache,
         Report,
         Node,
-        "check switch of the follower partition cache",
+        "set the follower partition cache check (no effect, as in v3.5.3)",
     )
     .reads(&[must("enable", Bool)])
     .to(&check_follower_reads),
@@ -33,7 +33,7 @@ pub const ROUTES: &[Route] = &[
         AnyWithCache,
         Report,
         Node,
-        "leader pushes a volume's partition view to a follower",
+        "accept a partition view pushed by a v3.5.3 leader (not stored)",
     )
     .reads(&[must("name", Text)])
     .body("DataPartitionsView", r#"{"DataPartitions": []}"#)
@@ -61,7 +61,7 @@ pub async fn set_data_partitions(ctx: Ctx) -> Result<Reply, Fault> {
     ctx.form()?;
     if matches!(ctx.master.leadership(), Leadership::Leader { .. }) {
         // The text is v3.5.3's, and says the opposite of what it means.
-        let why = "this master leads, and makes its view by itself";
+        let why = "this master is the leader and builds its own view";
         return Err(
             Fault::param("current node isn't raft leader,it cann't be grant dps info").more(why)
         );

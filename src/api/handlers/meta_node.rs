@@ -76,11 +76,11 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Change,
         Operator,
-        "partition limit of a meta node",
+        "set the partition limit of a meta node",
     )
     .reads(&[must("addr", Text), must("maxMpCntLimit", U64)])
     .to(&set_partition_limit),
-    route("/metaNode/update", GET_POST, Leader, Change, Operator, "change the id of a meta node")
+    route("/metaNode/update", GET_POST, Leader, Change, Operator, "change the ID of a meta node")
         .ticket(0xc0500, "master:updatemetanode")
         .limiter("adminupdatemetanode")
         .reads(&[must("addr", Text), must("id", U64)])
@@ -143,7 +143,7 @@ pub async fn update_id(ctx: Ctx) -> Result<Reply, Fault> {
                 return Ok(());
             }
             if state.meta_nodes.contains_key(&id) {
-                return Err(Fault::internal(format!("id {id} is that of another node")));
+                return Err(Fault::internal(format!("node ID {id} is already in use")));
             }
             let peers = state.meta_partitions_on(&addr).flat_map(|mp| &mp.peers);
             id_known_to_partitions(peers, &addr, id)?;

@@ -39,7 +39,7 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Change,
         Operator,
-        "raft leader change of a meta partition",
+        "change the raft leader of a meta partition",
     )
     .ticket(0xa0300, "master:changemetapartitionleader")
     .limiter("adminchangemetapartitionleader")
@@ -74,10 +74,17 @@ pub const ROUTES: &[Route] = &[
     .waits_for_nodes()
     .reads(&[must("name", Text), must("count", I64)])
     .to(&create),
-    open("/metaPartition/diagnose", GET_POST, Leader, Read, Reader, "meta partitions in trouble")
-        .limiter("admindiagnosemetapartition")
-        .reads(&[may("v1", Text)])
-        .to(&diagnose),
+    open(
+        "/metaPartition/diagnose",
+        GET_POST,
+        Leader,
+        Read,
+        Reader,
+        "list unhealthy meta partitions",
+    )
+    .limiter("admindiagnosemetapartition")
+    .reads(&[may("v1", Text)])
+    .to(&diagnose),
 ];
 
 /// Meta partitions that one request may create.
@@ -111,7 +118,7 @@ pub async fn create(ctx: Ctx) -> Result<Reply, Fault> {
     let p = ctx.form()?;
     let count = match atoi(p.required("count")?) {
         Ok(count) if count != 0 => count,
-        _ => return Err(Fault::bad_key("count").more("count must be a whole number other than 0")),
+        _ => return Err(Fault::bad_key("count").more("count must be a non-zero integer")),
     };
     if count > COUNT_MAX {
         return Err(Fault::param(format!("count[{count}] exceeds maximum limit[{COUNT_MAX}]")));
@@ -149,12 +156,12 @@ pub async fn change_leader(ctx: Ctx) -> Result<Reply, Fault> {
     check_ip(&addr)?;
     if !partition.has_host(&addr) {
         return Err(Fault::param(format!("host not found[{addr}]"))
-            .more(format!("the hosts of the partition are {}", partition.hosts.join(", "))));
+            .more(format!("the partition's hosts are {}", partition.hosts.join(", "))));
     }
     let key = (crate::model::PartitionKind::Meta, partition.partition_id);
     if !crate::plan::copies::is_complete(&ctx.master.state(), key, &addr) {
-        return Err(Fault::param(format!("the replica on {addr} must not lead"))
-            .more("it is not verified yet"));
+        return Err(Fault::param(format!("the replica on {addr} cannot become leader"))
+            .more("it has not been verified yet"));
     }
     let subject = Subject::MetaPartition(partition.partition_id);
     let sent = ctx.master.call(&addr, Opcode::META_PARTITION_TRY_TO_LEADER, subject, ()).await;
@@ -176,7 +183,7 @@ pub async fn balance_leader(ctx: Ctx) -> Result<Reply, Fault> {
     let zones = list("zoneName");
     let mut sets = Vec::new();
     for part in list("nodesetId") {
-        sets.push(parse::<u64>("each part of nodesetId", &part)?);
+        sets.push(parse::<u64>("each item of nodesetId", &part)?);
     }
     let state = ctx.master.state();
     let wanted = |node: &crate::model::MetaNode| match (sets.is_empty(), zones.is_empty()) {

@@ -76,8 +76,9 @@ pub async fn delete(ctx: Ctx) -> Result<Reply, Fault> {
 /// Refuses moves of meta partitions while the cluster forbids them.
 pub fn allowed(ctx: &Ctx) -> Result<(), Fault> {
     match ctx.master.state().settings.forbid_mp_decommission {
-        true => Err(Fault::internal("cluster mataPartition decommission switch is disabled")
-            .more("/cluster/forbidMetaPartitionDecommission with enable=false allows it again")),
+        true => Err(Fault::internal("cluster mataPartition decommission switch is disabled").more(
+            "to allow it again, call /cluster/forbidMetaPartitionDecommission with enable=false",
+        )),
         false => Ok(()),
     }
 }

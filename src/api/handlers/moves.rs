@@ -12,10 +12,10 @@ use crate::wire::reply::Fault;
 use std::sync::Arc;
 
 pub const ROUTES: &[Route] = &[
-    open("/moves", GET, Leader, Read, Reader, "moves of replicas: under way, or over")
+    open("/moves", GET, Leader, Read, Reader, "list replica moves, in progress or finished")
         .reads(&[may("history", Bool), may("number", U64), may("id", U64), may("count", U64)])
         .to(&list),
-    open("/moves/cancel", GET_POST, Leader, Change, Operator, "end a move")
+    open("/moves/cancel", GET_POST, Leader, Change, Operator, "cancel a replica move")
         .reads(&[must("number", U64), may("force", Bool)])
         .to(&cancel),
 ];
@@ -42,9 +42,8 @@ pub async fn list(ctx: Ctx) -> Result<Reply, Fault> {
             .find(|mv| mv.number == number)
             .map(|mv| MoveView::of(&cluster, mv, live.moves.waits_for(mv)));
         let then = || state.past_moves.get(&number).map(|past| MoveView::of_past(&cluster, past));
-        let found = now
-            .or_else(then)
-            .ok_or_else(|| Fault::param(format!("no move has the number {number}")))?;
+        let found =
+            now.or_else(then).ok_or_else(|| Fault::param(format!("move {number} not found")))?;
         return Ok(Reply::ok(&found));
     }
     let wanted = |id: u64| partition.is_none_or(|wanted| wanted == id);
@@ -65,15 +64,14 @@ pub async fn cancel(ctx: Ctx) -> Result<Reply, Fault> {
     let (number, force) = (p.value::<u64>("number")?, p.bool_val_or("force", false)?);
     let state = ctx.master.state();
     let found: Option<&Arc<Move>> = state.moves.values().find(|mv| mv.number == number);
-    let mv =
-        found.ok_or_else(|| Fault::param(format!("no move under way has the number {number}")))?;
+    let mv = found.ok_or_else(|| Fault::param(format!("move {number} is not in progress")))?;
     let (master, actor, key) = (&ctx.master, ctx.route.path, (mv.kind, mv.partition));
     match force {
         true => abandon(master, actor, mv).await?,
         false => master::moves::decommission::cancel_moves_of(master, actor, &[key]).await?,
     }
     let rest = match master.state().moves.get(&key).is_some_and(|now| now.number == number) {
-        true => ", and has not ended yet: it is being rolled back, or completed if its old replica is gone. If that cannot be done, force=true ends it",
+        true => ", but has not finished yet: it is being rolled back, or completed if its old replica is gone. If it is stuck, abort it with force=true",
         false => "",
     };
     let kind = match mv.kind {

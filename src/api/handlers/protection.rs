@@ -14,23 +14,16 @@ use crate::view::protection::{
 use crate::wire::reply::{quoted, Fault};
 
 pub const ROUTES: &[Route] = &[
-    open(
-        "/whoami",
-        GET,
-        Leader,
-        Read,
-        Anyone,
-        "what the caller shows, and the roles that it gives him",
-    )
-    .reads(&[FORMAT])
-    .to(&whoami),
+    open("/whoami", GET, Leader, Read, Anyone, "the caller's identity and roles")
+        .reads(&[FORMAT])
+        .to(&whoami),
     open(
         "/protection",
         GET,
         Leader,
         Read,
         Operator,
-        "whether rights are asked for, and who would need them",
+        "access control mode, and callers that lack a required role",
     )
     .reads(&[FORMAT])
     .to(&protection),
@@ -40,12 +33,12 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Change,
         Admin,
-        "ask for rights: off, warn or enforce",
+        "set the access control mode: off, warn or enforce",
     )
     .reads(&[must("mode", Text), may("force", Bool), FORMAT])
     .own_ticket("master:protectionset")
     .to(&protect),
-    open("/right/list", GET, Leader, Read, Operator, "all roles that are given")
+    open("/right/list", GET, Leader, Read, Operator, "list granted roles")
         .reads(&[FORMAT])
         .to(&list),
     route(
@@ -54,19 +47,19 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Change,
         Admin,
-        "give a role to a token, an address or a certificate",
+        "grant a role to a token, an address or a certificate",
     )
     .reads(SHOWN)
     .reads(&[must("role", Text), may("volume", Text), may("days", U64), FORMAT])
     .own_ticket("master:rightgrant")
     .strict()
     .to(&grant),
-    route("/right/revoke", GET_POST, Leader, Change, Admin, "take a role back")
+    route("/right/revoke", GET_POST, Leader, Change, Admin, "revoke a role")
         .reads(SHOWN)
         .reads(&[may("force", Bool), FORMAT])
         .own_ticket("master:rightrevoke")
         .to(&revoke),
-    open("/audit", GET, Leader, Read, Operator, "who changed what, the newest last")
+    open("/audit", GET, Leader, Read, Operator, "audit log of changes, newest last")
         .reads(&[
             may("since", Text),
             may("who", Text),
@@ -89,7 +82,7 @@ fn shown(p: &Params) -> Result<(Proof, &str), Fault> {
     let mut all = Proof::ALL.iter().filter_map(given);
     match (all.next(), all.next()) {
         (Some(shown), None) => Ok(shown),
-        _ => Err(Fault::param("name one token, address or certificate")),
+        _ => Err(Fault::param("specify exactly one of token, address or certificate")),
     }
 }
 
@@ -135,9 +128,10 @@ fn silences_no_node(ctx: &Ctx, state: &State) -> Result<(), Fault> {
     }
     let (count, first) =
         (silenced.len(), silenced[..silenced.len().min(SILENCED_NAMED_MAX)].join(", "));
-    let text = format!("{count} storage nodes would be refused and count as silent: {first}");
+    let text =
+        format!("{count} storage nodes would be denied access and considered unreachable: {first}");
     Err(Fault::param(text)
-        .more("give the addresses from which they report the role node, or force it"))
+        .more("grant the node role to the addresses that they report from, or use force=true"))
 }
 
 /// `/protection/set`. To enforce rights, the caller must be an admin himself, and the storage nodes must
@@ -149,21 +143,21 @@ pub async fn protect(ctx: Ctx) -> Result<Reply, Fault> {
         .ok_or_else(|| one_of("mode", text, Mode::ALL.iter().map(|mode| mode.text())))?;
     let (state, force) = (ctx.master.state(), p.bool_val_or("force", false)?);
     if mode == Mode::Enforce && !ctx.asker.may(&state, Admin, "") {
-        return Err(Fault::param("you are no admin yourself, and could not take it back")
-            .more("ask again with a token that has the role admin"));
+        return Err(Fault::param("you do not have the admin role and could not undo this change")
+            .more("retry with a token that has the admin role"));
     }
     if mode == Mode::Enforce && !force {
         silences_no_node(&ctx, &state)?;
     }
     rights::protect(&ctx.master, ctx.route.path, mode).await?;
-    let mut said = format!("the mode is {} now", mode.text());
+    let mut said = format!("access control mode is now {}", mode.text());
     let lacking = ctx.service.guard.lacking(&state, ctx.master.env.now());
     if mode == Mode::Enforce && !lacking.is_empty() {
-        said += "\nwarning: these callers are refused from now on:\n";
+        said += "\nwarning: these callers are now denied access:\n";
         said += lacking.iter().map(LackingView::lines).collect::<String>().trim_end();
     }
     if mode == Mode::Enforce && state.group_version() < GroupVersion::PROVEN_MASTERS {
-        said += "\nwarning: the raft port stays open to all until every master is upgraded: see cfs-master ctl health";
+        said += "\nwarning: the raft port remains unauthenticated until every master is upgraded: see cfs-master ctl health";
     }
     ctx.answer(&said, format!("{said}\n"))
 }
@@ -198,10 +192,10 @@ pub async fn grant(ctx: Ctx) -> Result<Reply, Fault> {
     let before = ctx.master.state().rights.get(&(proof, name.to_owned())).cloned();
     let before = before.filter(|it| (it.role(), &it.volume) != (role, &grant.volume));
     let replaced =
-        before.map(|it| format!(", in place of {} {}", it.role, it.volume)).unwrap_or_default();
+        before.map(|it| format!(", replacing {} {}", it.role, it.volume)).unwrap_or_default();
     let said = match rights::grant(&ctx.master, ctx.route.path, &grant).await? {
         Some(token) => token,
-        None => format!("{} {name} has the role {text} now{}", proof.text(), replaced.trim_end()),
+        None => format!("{} {name} now has the {text} role{}", proof.text(), replaced.trim_end()),
     };
     ctx.answer(&said, format!("{said}\n"))
 }
@@ -218,7 +212,7 @@ pub async fn revoke(ctx: Ctx) -> Result<Reply, Fault> {
         silences_no_node(&ctx, &after)?;
     }
     rights::revoke(&ctx.master, ctx.route.path, proof, name).await?;
-    let said = format!("{} {name} has no role any more", proof.text());
+    let said = format!("{} {name} no longer has a role", proof.text());
     ctx.answer(&said, format!("{said}\n"))
 }
 
@@ -245,7 +239,7 @@ pub async fn audited(ctx: Ctx) -> Result<Reply, Fault> {
         .collect();
     all.reverse();
     let text = match all.is_empty() {
-        true => "no change\n".to_owned(),
+        true => "no changes\n".to_owned(),
         false => all.iter().map(AuditView::line).collect(),
     };
     ctx.answer(&all, text)

@@ -20,20 +20,48 @@ macro_rules! heartbeat {
 }
 
 pub const ROUTES: &[Route] = &[
-    open("/dataNode/response", GET_POST, Leader, Report, Node, "data node task replies")
-        .limiter("getdatanodetaskresponse")
-        .body("AdminTask", heartbeat!("10.0.0.21:17310"))
-        .to(&take),
-    open("/metaNode/response", GET_POST, Leader, Report, Node, "meta node task replies")
-        .limiter("getmetanodetaskresponse")
-        .body("AdminTask", heartbeat!("10.0.0.11:17210"))
-        .to(&take),
-    open("/lcNode/response", GET_POST, Leader, Report, Node, "lifecycle node task replies")
-        .body("AdminTask", heartbeat!("10.0.0.31:17510"))
-        .to(&take),
-    open("/flashNode/response", GET_POST, Leader, Report, Node, "flash node task replies")
-        .body("AdminTask", heartbeat!("10.0.0.41:17510"))
-        .to(&take),
+    open(
+        "/dataNode/response",
+        GET_POST,
+        Leader,
+        Report,
+        Node,
+        "receive task responses from data nodes",
+    )
+    .limiter("getdatanodetaskresponse")
+    .body("AdminTask", heartbeat!("10.0.0.21:17310"))
+    .to(&take),
+    open(
+        "/metaNode/response",
+        GET_POST,
+        Leader,
+        Report,
+        Node,
+        "receive task responses from meta nodes",
+    )
+    .limiter("getmetanodetaskresponse")
+    .body("AdminTask", heartbeat!("10.0.0.11:17210"))
+    .to(&take),
+    open(
+        "/lcNode/response",
+        GET_POST,
+        Leader,
+        Report,
+        Node,
+        "receive task responses from lifecycle nodes",
+    )
+    .body("AdminTask", heartbeat!("10.0.0.31:17510"))
+    .to(&take),
+    open(
+        "/flashNode/response",
+        GET_POST,
+        Leader,
+        Report,
+        Node,
+        "receive task responses from flash nodes",
+    )
+    .body("AdminTask", heartbeat!("10.0.0.41:17510"))
+    .to(&take),
 ];
 
 /// `/dataNode/response` and those of the other nodes. Acknowledges every answer that can be read.

@@ -18,8 +18,8 @@ pub const ROUTES: &[Route] = &[
         )
         .members(&["api", "uid", "type", "quota", "nodes"])
         .to(&set),
-    open("/s3/qos/get", GET_POST, Leader, Read, Reader, "read all").to(&get),
-    open("/s3/qos/delete", DELETE_POST, Leader, Change, Operator, "delete one")
+    open("/s3/qos/get", GET_POST, Leader, Read, Reader, "list S3 API limits").to(&get),
+    open("/s3/qos/delete", DELETE_POST, Leader, Change, Operator, "delete an S3 API limit")
         .body("S3QosRequest", r#"{"api": "getobject", "uid": "user1", "type": "q"}"#)
         .members(&["api", "uid", "type", "quota", "nodes"])
         .to(&delete),
@@ -44,19 +44,18 @@ fn request(body: &[u8]) -> Result<Request, Fault> {
     let (quota, nodes) = (object.number("quota", "uint64"), object.number("nodes", "uint64"));
     object.finish(())?;
     let wrong = |why: &'static str| Fault::param("s3 qos param err").more(why);
-    let kind = match kind.as_str() {
-        "f" => 'f',
-        "q" => 'q',
-        "c" => 'c',
-        _ => {
-            return Err(wrong(
-                "type is f for bandwidth, q for requests a second, c for requests at a time",
-            ))
-        }
-    };
+    let kind =
+        match kind.as_str() {
+            "f" => 'f',
+            "q" => 'q',
+            "c" => 'c',
+            _ => return Err(wrong(
+                "type must be f (bandwidth), q (requests per second) or c (concurrent requests)",
+            )),
+        };
     // `#` separates the parts of the record's key.
     if UNLIMITED.contains(&api.as_str()) || api.contains('#') {
-        return Err(wrong("this api cannot be limited"));
+        return Err(wrong("this API cannot be limited"));
     }
     let user = if uid.eq_ignore_ascii_case(EVERYONE) { EVERYONE.to_owned() } else { uid };
     Ok(Request { limit: S3Limit { api, user, kind, limit: quota }, nodes })

@@ -27,24 +27,17 @@ pub const ROUTES: &[Route] = &[
     )
     .reads(&[may("changed", Bool), may("format", Text)])
     .to(&settings),
-    route(
-        "/settings/undo",
-        GET_POST,
-        Leader,
-        Change,
-        Operator,
-        "give a setting its last value back",
-    )
-    .reads(&[must("number", U64), may("format", Text)])
-    .own_ticket("master:settingsundo")
-    .to(&undo),
+    route("/settings/undo", GET_POST, Leader, Change, Operator, "revert a change to a setting")
+        .reads(&[must("number", U64), may("format", Text)])
+        .own_ticket("master:settingsundo")
+        .to(&undo),
     open(
         "/admin/setClusterInfo",
         GET_POST,
         Leader,
         Change,
         Operator,
-        "limit of directory children",
+        "set the maximum number of entries in a directory",
     )
     .limiter("adminsetclusterinfo")
     .reads(&[may("dirSizeLimit", U32), may("dirQuota", U32)])
@@ -55,7 +48,7 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Change,
         Operator,
-        "turn automatic partition allocation off/on",
+        "disable or enable automatic partition allocation",
     )
     .ticket(0x80100, "master:clusterfreeze")
     .limiter("adminclusterfreeze")
@@ -78,7 +71,7 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Change,
         Operator,
-        "switch of the data replica check",
+        "enable or disable the data replica check",
     )
     .reads(&[must("enable", Bool)])
     .to(&set_check_data_replicas),
@@ -88,7 +81,7 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Change,
         Operator,
-        "set a few run-time configuration values",
+        "set runtime configuration values",
     )
     .reads(&[
         may("metaPartitionInodeIdStep", U64),
@@ -102,7 +95,7 @@ pub const ROUTES: &[Route] = &[
         may("flashWriteFlowLimit", I64),
     ])
     .to(&set_config),
-    open("/admin/getConfig", GET_POST, Leader, Read, Reader, "read one of them")
+    open("/admin/getConfig", GET_POST, Leader, Read, Reader, "get a runtime configuration value")
         .reads(&[must("config", Text)])
         .to(&get_config),
     open(
@@ -111,7 +104,7 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Change,
         Operator,
-        "limit of parallel repairs per source disk",
+        "set the limit on parallel repairs from a source disk",
     )
     .reads(&[must("decommissionFirstHostDiskParallelLimit", U64)])
     .to(&update_first_host_disk_limit),
@@ -121,7 +114,7 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Read,
         Reader,
-        "read it",
+        "get the limit on parallel repairs from a source disk",
     )
     .to(&query_first_host_disk_limit),
     open(
@@ -130,43 +123,66 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Change,
         Operator,
-        "decommission token limit of every node set",
+        "set the decommission token limit of every node set",
     )
     .reads(&[must("decommissionLimit", U32)])
     .to(&update_decommission_limit),
-    open("/admin/queryDecommissionLimit", GET, Leader, Read, Reader, "read it")
-        .to(&query_decommission_limit),
+    open(
+        "/admin/queryDecommissionLimit",
+        GET,
+        Leader,
+        Read,
+        Reader,
+        "get the decommission token limit",
+    )
+    .to(&query_decommission_limit),
     open(
         "/admin/setFileStats",
         GET_POST,
         Leader,
         Change,
         Operator,
-        "file size statistics switch and thresholds",
+        "enable or disable file size statistics, and set their thresholds",
     )
     .reads(&[may("enable", Bool), may("threshold", Text)])
     .to(&set_file_stats),
-    open("/admin/getFileStats", GET, Leader, Read, Reader, "read them").to(&get_file_stats),
+    open("/admin/getFileStats", GET, Leader, Read, Reader, "get the file size statistics settings")
+        .to(&get_file_stats),
     open(
         "/admin/setClusterUuidEnable",
         GET_POST,
         Leader,
         Change,
         Operator,
-        "enable/disable the cluster uuid",
+        "enable or disable the cluster UUID",
     )
     .reads(&[must("enable", Bool)])
     .to(&set_uuid_enable),
-    open("/admin/getClusterUuid", GET, Leader, Read, Reader, "read uuid and switch").to(&get_uuid),
-    open("/admin/generateClusterUuid", GET_POST, Leader, Change, Operator, "create the uuid once")
-        .to(&generate_uuid),
+    open(
+        "/admin/getClusterUuid",
+        GET,
+        Leader,
+        Read,
+        Reader,
+        "get the cluster UUID and whether it is enabled",
+    )
+    .to(&get_uuid),
+    open(
+        "/admin/generateClusterUuid",
+        GET_POST,
+        Leader,
+        Change,
+        Operator,
+        "generate the cluster UUID (only once)",
+    )
+    .to(&generate_uuid),
     open(
         "/admin/updateDecommissionDiskLimit",
         GET_POST,
         Leader,
         Change,
         Operator,
-        "limit of disks decommissioned in parallel",
+        "set the limit on disks decommissioned in parallel",
     )
     .reads(&[must("decommissionDiskLimit", U32)])
     .to(&update_decommission_disk_limit),
@@ -176,56 +192,77 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Change,
         Operator,
-        "switch of automatic disk decommission",
+        "enable or disable automatic disk decommission",
     )
     .reads(&[must("enable", Bool)])
     .to(&enable_auto_decommission_disk),
-    open("/admin/queryAutoDecommissionDisk", GET_POST, Leader, Read, Reader, "read it")
-        .to(&query_auto_decommission_disk),
+    open(
+        "/admin/queryAutoDecommissionDisk",
+        GET_POST,
+        Leader,
+        Read,
+        Reader,
+        "get whether automatic disk decommission is enabled",
+    )
+    .to(&query_auto_decommission_disk),
     open(
         "/admin/setDiskBrokenThreshold",
         GET_POST,
         Leader,
         Change,
         Operator,
-        "ratio of broken partitions that marks a disk broken",
+        "set the ratio of broken partitions at which a disk is marked broken",
     )
     .reads(&[must("markDiskBrokenThreshold", F64)])
     .to(&set_disk_broken_threshold),
-    open("/admin/queryDiskBrokenThreshold", GET_POST, Leader, Read, Reader, "read it")
-        .to(&query_disk_broken_threshold),
+    open(
+        "/admin/queryDiskBrokenThreshold",
+        GET_POST,
+        Leader,
+        Read,
+        Reader,
+        "get the ratio of broken partitions at which a disk is marked broken",
+    )
+    .to(&query_disk_broken_threshold),
     route(
         "/qos/masterLimit",
         GET,
         Leader,
         Change,
         Operator,
-        "rate of QoS uploads the master accepts",
+        "set how many client QoS reports the master accepts per second",
     )
     .ticket(0xa0900, "master:qosupdatemasterlimit")
     .limiter("qosupdatemasterlimit")
     .reads(&[must("qosLimit", U64)])
     .to(&set_qos_master_limit),
-    route("/threshold/set", GET_POST, Leader, Change, Operator, "meta node memory threshold")
-        .ticket(0xc0400, "master:setmetanodethreshold")
-        .limiter("adminsetmetanodethreshold")
-        .reads(&[must("threshold", F64)])
-        .to(&set_threshold),
+    route(
+        "/threshold/set",
+        GET_POST,
+        Leader,
+        Change,
+        Operator,
+        "set the memory threshold of meta nodes",
+    )
+    .ticket(0xc0400, "master:setmetanodethreshold")
+    .limiter("adminsetmetanodethreshold")
+    .reads(&[must("threshold", F64)])
+    .to(&set_threshold),
     open(
         "/volDeletionDelayTime/set",
         GET_POST,
         Leader,
         Change,
         Operator,
-        "hours before a deleted volume is really deleted",
+        "set the delay in hours before a deleted volume is permanently removed",
     )
     .limiter("adminsetmastervoldeletiondelaytime")
     .reads(&[must("volDeletionDelayTime", I64)])
     .to(&set_volume_deletion_delay),
-    open("/metaNodeGOGC/set", GET_POST, Leader, Change, Operator, "GOGC sent to meta nodes")
+    open("/metaNodeGOGC/set", GET_POST, Leader, Change, Operator, "set GOGC for meta nodes")
         .reads(&[must("metaNodeGOGC", I64)])
         .to(&set_meta_node_gogc),
-    open("/dataNodeGOGC/set", GET_POST, Leader, Change, Operator, "GOGC sent to data nodes")
+    open("/dataNodeGOGC/set", GET_POST, Leader, Change, Operator, "set GOGC for data nodes")
         .reads(&[must("dataNodeGOGC", I64)])
         .to(&set_data_node_gogc),
     route(
@@ -271,9 +308,16 @@ pub const ROUTES: &[Route] = &[
     ])
     .reads(SELECTORS)
     .to(&set_node_info),
-    open("/admin/getNodeInfo", GET_POST, Leader, Read, Reader, "read some of them")
-        .limiter("admingetnodeinfo")
-        .to(&get_node_info),
+    open(
+        "/admin/getNodeInfo",
+        GET_POST,
+        Leader,
+        Read,
+        Reader,
+        "get a subset of the cluster and node parameters",
+    )
+    .limiter("admingetnodeinfo")
+    .to(&get_node_info),
 ];
 
 const GOGC_MIN: i64 = 30;
@@ -314,7 +358,7 @@ pub async fn settings(ctx: Ctx) -> Result<Reply, Fault> {
 pub async fn undo(ctx: Ctx) -> Result<Reply, Fault> {
     let number = ctx.form()?.value::<u64>("number")?;
     let change = setting_history::undo(&ctx.master, ctx.route.path, number).await?;
-    let said = format!("{} is {} again", change.setting, change.before);
+    let said = format!("{} reverted to {}", change.setting, change.before);
     ctx.answer(&said, format!("{said}\n"))
 }
 
@@ -452,7 +496,7 @@ pub async fn get_uuid(ctx: Ctx) -> Result<Reply, Fault> {
 pub async fn set_uuid_enable(ctx: Ctx) -> Result<Reply, Fault> {
     if ctx.master.state().settings.cluster_uuid.is_empty() {
         return Err(Fault::internal("no ClusterUuid, generate it first")
-            .more("/admin/generateClusterUuid does that"));
+            .more("call /admin/generateClusterUuid"));
     }
     let on = ctx.form()?.enable()?;
     set(&ctx, |c| c.cluster_uuid_enable = on).await?;
@@ -590,7 +634,7 @@ pub async fn set_node_info(ctx: Ctx) -> Result<Reply, Fault> {
     }
     if shown.is_empty() {
         return Err(Fault::param("no key assigned")
-            .more("the request names no setting: /admin/getNodeInfo shows some"));
+            .more("no setting was specified: see /admin/getNodeInfo for examples"));
     }
     let created = p.optional("clusterCreateTime").map(go::date::parse_date_time);
     let created = created.transpose().map_err(Fault::internal)?;
@@ -639,7 +683,7 @@ pub async fn set_config(ctx: Ctx) -> Result<Reply, Fault> {
     let given: BTreeMap<&str, String> =
         CONFIG.iter().filter_map(|(key, _)| Some((*key, p.optional(key)?.to_owned()))).collect();
     if given.is_empty() {
-        let why = format!("the request names none of {}", config_keys());
+        let why = format!("specify at least one of {}", config_keys());
         return Err(Fault::no_key("config").more(why));
     }
     master::settings::change_settings(&ctx.master, ctx.route.path, |c| {
@@ -684,7 +728,7 @@ pub async fn get_config(ctx: Ctx) -> Result<Reply, Fault> {
         return Ok(Reply::text(settings.remote_client_flow_limit.to_string()));
     }
     let Some((_, show)) = CONFIG.iter().find(|(name, _)| *name == key) else {
-        let why = format!("{} is none of {}, remoteClientFlowLimit", quoted(key), config_keys());
+        let why = format!("{} is not one of {}, remoteClientFlowLimit", quoted(key), config_keys());
         return Err(Fault::no_key("config").more(why));
     };
     Ok(Reply::text(show(&mut settings, &Params::default(), key)?))

@@ -31,9 +31,16 @@ pub const ROUTES: &[Route] = &[
     open("/topo/get", GET, Leader, Read, Reader, "zones, node sets and nodes")
         .limiter("gettopologyview")
         .to(&get),
-    open("/admin/getIsDomainOn", GET_POST, Leader, Read, Reader, "is the fault domain on")
-        .limiter("admingetisdomainon")
-        .to(&is_domain_on),
+    open(
+        "/admin/getIsDomainOn",
+        GET_POST,
+        Leader,
+        Read,
+        Reader,
+        "get whether fault domains are enabled",
+    )
+    .limiter("admingetisdomainon")
+    .to(&is_domain_on),
     open(
         "/admin/getDomainInfo",
         GET_POST,
@@ -44,17 +51,24 @@ pub const ROUTES: &[Route] = &[
     )
     .limiter("admingetallnodesetgrpinfo")
     .to(&domains),
-    open("/admin/getDomainNodeSetGrpInfo", GET_POST, Leader, Read, Reader, "one node set group")
-        .limiter("admingetnodesetgrpinfo")
-        .reads(&[may("id", U64), may("domainId", U64)])
-        .to(&domain_group),
+    open(
+        "/admin/getDomainNodeSetGrpInfo",
+        GET_POST,
+        Leader,
+        Read,
+        Reader,
+        "details of a node set group",
+    )
+    .limiter("admingetnodesetgrpinfo")
+    .reads(&[may("id", U64), may("domainId", U64)])
+    .to(&domain_group),
     route(
         "/admin/updateNodeSetCapcity",
         GET_POST,
         Leader,
         Change,
         Operator,
-        "capacity of a node set",
+        "set the capacity of a node set",
     )
     .ticket(0xd0600, "master:updatenodesetcapcity")
     .limiter("adminupdatenodesetcapcity")
@@ -78,7 +92,7 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Change,
         Operator,
-        "node selectors of a node set",
+        "set the node selectors of a node set",
     )
     .reads(&[must("id", U64), may("zoneName", Text)])
     .reads(SELECTORS)
@@ -89,7 +103,7 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Change,
         Operator,
-        "data usage ratio of domains",
+        "set the data usage ratio of fault domains",
     )
     .ticket(0xd0800, "master:updatedomaindatauseratio")
     .limiter("adminupdatedomaindatauseratio")
@@ -101,33 +115,47 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Change,
         Operator,
-        "usage ratio of zones outside domains",
+        "set the usage ratio of zones outside fault domains",
     )
     .ticket(0xd0900, "master:updatezoneexcluderatio")
     .limiter("adminupdatezoneexcluderatio")
     .reads(&[must("ratio", F64)])
     .to(&update_exclude_ratio),
-    route("/zone/update", GET_POST, Leader, Change, Operator, "zone status and selectors")
-        .ticket(0xf0100, "master:updatezone")
-        .limiter("updatezone")
-        .reads(&[must("name", Text), must("enable", Bool)])
-        .reads(SELECTORS)
-        .to(&update_zone),
-    open("/zone/list", GET, Leader, Read, Reader, "zones").limiter("getallzones").to(&zones),
-    open("/nodeSet/list", GET, Leader, Read, Reader, "node sets")
+    route(
+        "/zone/update",
+        GET_POST,
+        Leader,
+        Change,
+        Operator,
+        "set the status and selectors of a zone",
+    )
+    .ticket(0xf0100, "master:updatezone")
+    .limiter("updatezone")
+    .reads(&[must("name", Text), must("enable", Bool)])
+    .reads(SELECTORS)
+    .to(&update_zone),
+    open("/zone/list", GET, Leader, Read, Reader, "list zones").limiter("getallzones").to(&zones),
+    open("/nodeSet/list", GET, Leader, Read, Reader, "list node sets")
         .reads(&[may("zoneName", Text)])
         .to(&node_sets),
-    open("/nodeSet/get", GET, Leader, Read, Reader, "one node set with its nodes")
+    open("/nodeSet/get", GET, Leader, Read, Reader, "details of a node set and its nodes")
         .reads(&[must("nodesetId", U64)])
         .to(&node_set),
-    open("/nodeSet/update", GET_POST, Leader, Change, Operator, "node selectors of a node set")
-        .reads(&[must("nodesetId", U64)])
-        .reads(SELECTORS)
-        .to(&update_node_set),
+    open(
+        "/nodeSet/update",
+        GET_POST,
+        Leader,
+        Change,
+        Operator,
+        "set the node selectors of a node set",
+    )
+    .reads(&[must("nodesetId", U64)])
+    .reads(SELECTORS)
+    .to(&update_node_set),
 ];
 
 /// What `nodeType` says.
-const NODE_TYPES: &str = "nodeType is 1 for a meta node, 2 for a data node";
+const NODE_TYPES: &str = "nodeType must be 1 (meta node) or 2 (data node)";
 /// Range of a node set's capacity, in nodes of each kind.
 const NODE_SET_CAPACITY: std::ops::RangeInclusive<u64> = 3..=100;
 
@@ -247,14 +275,14 @@ fn zone_of(p: &Params) -> String {
 
 /// Names the zone that was searched: a request without `zoneName` means the default zone.
 fn searched(zone: &str) -> String {
-    format!("zoneName says in which zone to look, here {}", quoted(zone))
+    format!("zoneName selects the zone to search; searched {}", quoted(zone))
 }
 
 fn known_zone(state: &State, zone: &str) -> Result<(), Fault> {
     if has_zone(state, zone) {
         Ok(())
     } else {
-        Err(Fault::param(format!("zonename [{zone}] not found")).more("/zone/list shows the zones"))
+        Err(Fault::param(format!("zonename [{zone}] not found")).more("/zone/list lists the zones"))
     }
 }
 
@@ -275,8 +303,11 @@ pub async fn update_capacity(ctx: Ctx) -> Result<Reply, Fault> {
     let zone = zone_of(&p);
     let id = number("id")?;
     if !NODE_SET_CAPACITY.contains(&capacity) {
-        let range =
-            format!("count must be {} to {}", NODE_SET_CAPACITY.start(), NODE_SET_CAPACITY.end());
+        let range = format!(
+            "count must be between {} and {}",
+            NODE_SET_CAPACITY.start(),
+            NODE_SET_CAPACITY.end()
+        );
         return Err(Fault::param(format!("capcity [{capacity}] value out of scope")).more(range));
     }
     ctx.master
@@ -419,7 +450,7 @@ pub async fn domain_group(ctx: Ctx) -> Result<Reply, Fault> {
     let group = groups().find(|group| group.domain_id == domain && group.id == id);
     let unknown = || {
         Fault::internal("id not found")
-            .more(format!("domain {domain} has no group of node sets with the id {id}"))
+            .more(format!("domain {domain} has no node set group with ID {id}"))
     };
     let group = group.cloned().ok_or_else(unknown)?;
     let capacity = ctx.master.config.node_set_cap;

@@ -28,7 +28,7 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Change,
         Admin,
-        "change keys, type, password, description",
+        "change a user's keys, type, password or description",
     )
     .ticket(0xe0300, "master:userupdate")
     .limiter("userupdate")
@@ -46,23 +46,30 @@ pub const ROUTES: &[Route] = &[
         .strict()
         .members(&["user_id", "volume", "policy"])
         .to(&update_policy),
-    route("/user/removePolicy", GET_POST, Leader, Change, Admin, "revoke them")
+    route("/user/removePolicy", GET_POST, Leader, Change, Admin, "revoke permissions on a volume")
         .ticket(0xe0500, "master:userremotepolicy")
         .limiter("userremovepolicy")
         .body("UserPermRemoveParam", r#"{"user_id": "user1", "volume": "vol1"}"#)
         .volume_in_body("volume")
         .members(&["user_id", "volume"])
         .to(&remove_policy),
-    route("/user/deleteVolPolicy", GET_POST, Leader, Change, Admin, "drop a volume from all users")
-        .ticket(0xe0600, "master:userdeletevolpolicy")
-        .limiter("userdeletevolpolicy")
-        .reads(&[must("name", Text)])
-        .to(&delete_volume_policy),
-    open("/user/akInfo", GET, Leader, Read, Node, "user by access key")
+    route(
+        "/user/deleteVolPolicy",
+        GET_POST,
+        Leader,
+        Change,
+        Admin,
+        "remove a volume from the policies of all users",
+    )
+    .ticket(0xe0600, "master:userdeletevolpolicy")
+    .limiter("userdeletevolpolicy")
+    .reads(&[must("name", Text)])
+    .to(&delete_volume_policy),
+    open("/user/akInfo", GET, Leader, Read, Node, "get a user by access key")
         .limiter("usergetakinfo")
         .reads(&[must("ak", Text)])
         .to(&of_access_key),
-    open("/user/info", GET, Leader, Read, Admin, "user by id")
+    open("/user/info", GET, Leader, Read, Admin, "get a user by ID")
         .limiter("usergetinfo")
         .reads(&[must("user", Text)])
         .to(&info),
@@ -141,7 +148,7 @@ pub async fn of_access_key(ctx: Ctx) -> Result<Reply, Fault> {
     let key = p.required("ak")?;
     if !is_access_key(key) {
         return Err(Fault::param("accesskey can only be number and letters")
-            .more("an access key has 16 letters and digits"));
+            .more("an access key must be 16 letters or digits"));
     }
     let state = ctx.master.state();
     let record = state.access_keys.get(key).ok_or(fault::ACCESS_KEY_NOT_EXISTS)?;

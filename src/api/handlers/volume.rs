@@ -35,7 +35,7 @@ const TRANSACTIONS: &[Input] = &[
 ];
 
 pub const ROUTES: &[Route] = &[
-    open("/vol/forbidden", GET_POST, Leader, Change, Owner, "forbid/allow writes of a volume")
+    open("/vol/forbidden", GET_POST, Leader, Change, Owner, "forbid or allow writes to a volume")
         .reads(&[must("name", Text), must("forbidden", Bool)])
         .to(&set_forbidden),
     open(
@@ -44,7 +44,7 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Change,
         Owner,
-        "turn the audit log of a volume on its meta nodes off (enable=true) or on",
+        "disable (enable=true) or enable a volume's audit log on its meta nodes",
     )
     .reads(&[must("name", Text), must("enable", Bool)])
     .to(&set_audit_log),
@@ -91,17 +91,24 @@ pub const ROUTES: &[Route] = &[
         .limiter("admingetvol")
         .reads(&[must("name", Text)])
         .to(&get),
-    route("/vol/delete", GET_POST, Leader, Change, Owner, "delete, delayed delete, undelete")
-        .ticket(0x90200, "master:deletevol")
-        .limiter("admindeletevol")
-        .reads(&[
-            must("name", Text),
-            must("authKey", Text),
-            may("delete", Bool),
-            may("forceDelVol", Bool),
-        ])
-        .strict()
-        .to(&delete),
+    route(
+        "/vol/delete",
+        GET_POST,
+        Leader,
+        Change,
+        Owner,
+        "delete a volume, or cancel a delayed deletion",
+    )
+    .ticket(0x90200, "master:deletevol")
+    .limiter("admindeletevol")
+    .reads(&[
+        must("name", Text),
+        must("authKey", Text),
+        may("delete", Bool),
+        may("forceDelVol", Bool),
+    ])
+    .strict()
+    .to(&delete),
     route("/vol/update", GET_POST, Leader, Change, Owner, "change volume attributes")
         .ticket(0x90300, "master:updatevol")
         .limiter("adminupdatevol")
@@ -140,12 +147,12 @@ pub const ROUTES: &[Route] = &[
         .reads(TRANSACTIONS)
         .reads(shared::ATTRIBUTES)
         .to(&update),
-    route("/vol/shrink", GET_POST, Leader, Change, Owner, "lower the capacity")
+    route("/vol/shrink", GET_POST, Leader, Change, Owner, "reduce the capacity of a volume")
         .ticket(0x90400, "master:volshrink")
         .limiter("adminvolshrink")
         .reads(&[must("name", Text), must("authKey", Text), may("capacity", U32)])
         .to(&shrink),
-    route("/vol/expand", GET_POST, Leader, Change, Owner, "raise the capacity")
+    route("/vol/expand", GET_POST, Leader, Change, Owner, "increase the capacity of a volume")
         .ticket(0x90500, "master:volexpand")
         .limiter("adminvolexpand")
         .reads(&[must("name", Text), must("authKey", Text), must("capacity", U32)])
@@ -160,7 +167,7 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Change,
         Owner,
-        "repair block size of a volume",
+        "set the repair block size of a volume",
     )
     .reads(&[must("name", Text), must("dpRepairBlockSize", U64)])
     .to(&set_repair_block_size),
@@ -182,9 +189,16 @@ pub const ROUTES: &[Route] = &[
         may("force", Bool),
     ])
     .to(&add_storage_class),
-    open("/vol/setTrashInterval", GET_POST, Leader, Change, Owner, "trash interval of a volume")
-        .reads(&[must("name", Text), must("authKey", Text), may("trashInterval", I64)])
-        .to(&set_trash_interval),
+    open(
+        "/vol/setTrashInterval",
+        GET_POST,
+        Leader,
+        Change,
+        Owner,
+        "set the trash interval of a volume",
+    )
+    .reads(&[must("name", Text), must("authKey", Text), may("trashInterval", I64)])
+    .to(&set_trash_interval),
 ];
 
 /// Bytes that data nodes repair at a time: the range, and what 0 means.
@@ -196,7 +210,7 @@ pub(crate) fn named(ctx: &Ctx, name: &str) -> Result<Arc<Volume>, Fault> {
 }
 
 fn unknown(name: &str) -> Fault {
-    fault::VOL_NOT_EXISTS.more(format!("there is no volume {}", quoted(name)))
+    fault::VOL_NOT_EXISTS.more(format!("volume {} does not exist", quoted(name)))
 }
 
 /// `/admin/createVol`.
@@ -327,9 +341,9 @@ pub async fn expand(ctx: Ctx) -> Result<Reply, Fault> {
 
 fn no_shrink(new: u64, old: u64, least: u64) -> Option<Fault> {
     let range = match old.saturating_sub(1) {
-        largest if least > largest => "it holds too much to be smaller".to_owned(),
-        largest if least == largest => format!("{least} GB is possible"),
-        largest => format!("{least} to {largest} GB are possible"),
+        largest if least > largest => "the volume holds too much data to shrink".to_owned(),
+        largest if least == largest => format!("the only valid capacity is {least} GB"),
+        largest => format!("valid capacities are {least} to {largest} GB"),
     };
     (new >= old).then(|| {
         Fault::param(format!("shrink capacity[{new}] should be less than the old capacity[{old}]"))
@@ -431,8 +445,7 @@ pub async fn add_storage_class(ctx: Ctx) -> Result<Reply, Fault> {
     p.required("authKey")?;
     let force = p.valid_or("force", false)?;
     if !crate::view::cluster::media_types_known(&ctx.master.state()) {
-        let way_out =
-            "/admin/setNodeInfo sets the media type with dataMediaType: 1 is SSD, 2 is HDD";
+        let way_out = "set it with /admin/setNodeInfo and dataMediaType=1 (SSD) or 2 (HDD)";
         return Err(
             Fault::param("cluster media type still not set, can't add storage class").more(way_out)
         );
@@ -444,9 +457,9 @@ pub async fn add_storage_class(ctx: Ctx) -> Result<Reply, Fault> {
     change(&ctx, &p, &name, |cluster, present| {
         if !forbids_old_clients(cluster, present, force) {
             let way_out = match present.forbid_write_op_of_proto_ver0 {
-                true => "wait until all its partitions have reported that, or force=true",
+                true => "wait until all of the volume's partitions have reported this setting, or use force=true",
                 false => {
-                    "clients of protocol version 0 must be kept from writing first: /vol/update with forbidWriteOpOfProtoVersion0=true"
+                    "first block writes from protocol version 0 clients: call /vol/update with forbidWriteOpOfProtoVersion0=true"
                 }
             };
             return Err(Fault::new(code::VOL_NOT_EXISTS, "there is still some dp or mp not forbidden write").more(way_out));
@@ -456,7 +469,7 @@ pub async fn add_storage_class(ctx: Ctx) -> Result<Reply, Fault> {
         if !available.contains(&class) {
             let (scope, class, cross) = (scope(&present.zone_name), class_name(class), present.cross_zone);
             let text = format!("{scope} has no resoure to support storageClass({class}), and be sure crossZone({cross}) enabled");
-            return Err(Fault::param(text).more(format!("storage classes there: {}", class_names(&available))));
+            return Err(Fault::param(text).more(format!("available storage classes: {}", class_names(&available))));
         }
         if fault_domain {
             return Err(Fault::internal("cluster fault domain is on, not support multiple allowedStorageClass at the same time"));
@@ -546,14 +559,14 @@ async fn may_be_deleted(ctx: &Ctx, volume: &Volume) -> Result<(), Fault> {
             return Err(Fault::internal(format!(
                 "vol {name} is not empty ! it's dentry count {dentries} > dentry count deletion threshold {most}, deletion not permitted ! "
             ))
-            .more("remove its files first, or set volForceDeletion in the configuration of the masters"));
+            .more("delete its files first, or set volForceDeletion in the master configuration"));
         }
     }
     if volume.vol_type == VolumeType::COLD {
         let used = look(ctx, |cluster| volume::used_bytes(cluster, volume));
         if used > 0 {
             let text = format!("ec-vol can't be deleted if ec used size not equal 0, now({used})");
-            return Err(Fault::internal(text).more("remove its files first"));
+            return Err(Fault::internal(text).more("delete its files first"));
         }
     }
     Ok(())
@@ -569,8 +582,11 @@ mod tests {
             |new, old, least| no_shrink(new, old, least).map(|why| why.text().into_owned());
         assert_eq!(refused(9, 10, 3), None);
         let text = "shrink capacity[10] should be less than the old capacity[10]";
-        assert_eq!(refused(10, 10, 3), Some(format!("{text}; 3 to 9 GB are possible")));
-        assert_eq!(refused(10, 10, 9), Some(format!("{text}; 9 GB is possible")));
-        assert_eq!(refused(10, 10, 10), Some(format!("{text}; it holds too much to be smaller")));
+        assert_eq!(refused(10, 10, 3), Some(format!("{text}; valid capacities are 3 to 9 GB")));
+        assert_eq!(refused(10, 10, 9), Some(format!("{text}; the only valid capacity is 9 GB")));
+        assert_eq!(
+            refused(10, 10, 10),
+            Some(format!("{text}; the volume holds too much data to shrink"))
+        );
     }
 }

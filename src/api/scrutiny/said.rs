@@ -62,7 +62,7 @@ pub fn by(ctx: &Ctx) -> Result<Vec<Item>, Fault> {
         );
     }
     if all.len() > PAIRS_MAX {
-        return Err(Fault::param(format!("a request may have {PAIRS_MAX} parameters")));
+        return Err(Fault::param(format!("a request can have at most {PAIRS_MAX} parameters")));
     }
     // The handler says what is wrong with a body that it reads.
     match is_json.then(|| json::parse(body)) {

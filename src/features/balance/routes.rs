@@ -16,20 +16,35 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Change,
         Operator,
-        "create a meta balance plan",
+        "create a meta node balance plan",
     )
     .to(&create_balance_task),
-    open("/metaNode/getBalanceTask", GET, Leader, Read, Reader, "read it").to(&get_balance_task),
-    open("/metaNode/runBalanceTask", GET_POST, Leader, Change, Operator, "run it")
+    open("/metaNode/getBalanceTask", GET, Leader, Read, Reader, "get the balance plan")
+        .to(&get_balance_task),
+    open("/metaNode/runBalanceTask", GET_POST, Leader, Change, Operator, "run the balance plan")
         .to(&run_balance_task),
-    open("/metaNode/stopBalanceTask", GET_POST, Leader, Change, Operator, "stop it")
+    open("/metaNode/stopBalanceTask", GET_POST, Leader, Change, Operator, "stop the balance plan")
         .to(&stop_balance_task),
-    open("/metaNode/deleteBalanceTask", GET_POST, Leader, Change, Operator, "delete it")
-        .to(&delete_balance_task),
-    open("/metaNode/offline", GET_POST, Leader, Change, Operator, "plan to empty a meta node")
-        .reads(&[must("addr", Text)])
-        .awaited()
-        .to(&offline),
+    open(
+        "/metaNode/deleteBalanceTask",
+        GET_POST,
+        Leader,
+        Change,
+        Operator,
+        "delete the balance plan",
+    )
+    .to(&delete_balance_task),
+    open(
+        "/metaNode/offline",
+        GET_POST,
+        Leader,
+        Change,
+        Operator,
+        "create a plan that drains a meta node",
+    )
+    .reads(&[must("addr", Text)])
+    .awaited()
+    .to(&offline),
 ];
 
 /// A refusal shows the plan that it is about.
@@ -98,7 +113,7 @@ pub async fn offline(ctx: Ctx) -> Result<Reply, Fault> {
     }
     if !master::moves::meta_nodes::remove_meta_node_if_empty(&ctx.master, &addr).await? {
         return Err(Fault::internal(format!(
-            "meta node {addr} is needed by moves of meta partitions"
+            "meta node {addr} is still needed by meta partition moves"
         )));
     }
     Ok(Reply::text(format!("Offline metanode {addr} successfully")))

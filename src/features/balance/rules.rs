@@ -62,7 +62,7 @@ struct Loaded<'a> {
 /// No node has room.
 fn not_enough() -> Fault {
     Fault::internal("not enough resource")
-        .more("no other meta node has room for what would have to move")
+        .more("no other meta node has room for the replicas to be moved")
 }
 
 /// A plan for all nodes whose process or machine uses too much memory; empty if there are none.
@@ -125,7 +125,7 @@ fn unheard(cluster: &Cluster<'_>) -> Option<Fault> {
         cluster.reports.meta_liveness(&node.addr, cluster.now)
             == crate::plan::liveness::Liveness::Unknown
     })?;
-    Some(Fault::internal(format!("this leader has not heard meta node {} yet", unknown.addr)))
+    Some(Fault::internal(format!("meta node {} has not reported to this leader yet", unknown.addr)))
 }
 
 /// May the node take more replicas? Not one that is being emptied itself.

@@ -21,8 +21,8 @@ use std::sync::Arc;
 const ACTOR: &str = "balance meta nodes";
 
 /// Hints that follow an error text: how to create a plan, and how to delete the present one.
-pub const DRAW_UP: &str = "/metaNode/createBalanceTask creates a plan";
-const REMOVE: &str = "/metaNode/deleteBalanceTask deletes the plan";
+pub const DRAW_UP: &str = "create a plan with /metaNode/createBalanceTask";
+const REMOVE: &str = "delete the plan with /metaNode/deleteBalanceTask";
 
 /// Why no plan was created, with the existing plan or the incomplete draft.
 #[derive(Debug)]
@@ -162,7 +162,7 @@ pub async fn delete_plan(master: &Master, actor: &str) -> Result<(), Fault> {
             let Some(plan) = stored_plan(txn) else { return Ok(()) };
             if plan.status == status::RUNNING {
                 return Err(Fault::internal("Please stop the running task before deleting it.")
-                    .more("/metaNode/stopBalanceTask stops the plan"));
+                    .more("stop the plan with /metaNode/stopBalanceTask"));
             }
             txn.remove(&*plan);
             Ok(())
@@ -231,7 +231,7 @@ async fn record_plan(master: &Master, seen: &BalancePlan, next: BalancePlan, ter
     match recorded {
         Ok(recorded) => recorded,
         Err(why) => {
-            tracing::info!(%why, "step of the balance plan for meta nodes not recorded: will retry");
+            tracing::info!(%why, "failed to commit a step of the meta node balance plan: will retry");
             false
         }
     }
@@ -246,7 +246,7 @@ async fn migrate(master: &Master, plan: &BalancePlan, request: MetaMove, term: T
     if goes_on || left || master.ready_term() != Some(term) {
         return false;
     }
-    tracing::warn!(partition = request.partition.0, from = request.from, to = request.to, %why, "meta replica not moved: see /metaNode/getBalanceTask");
+    tracing::warn!(partition = request.partition.0, from = request.from, to = request.to, %why, "failed to move a meta replica: see /metaNode/getBalanceTask");
     match execution::could_not_begin(plan, request.partition, &request.from, &why) {
         Some(next) => record_plan(master, plan, next, term).await,
         None => false,
@@ -279,7 +279,7 @@ pub(crate) async fn keep_plan(master: &Master) {
                 Ok(plan) => {
                     tracing::info!(
                         partitions = plan.total,
-                        "meta nodes are too full: a balance plan moves replicas away"
+                        "meta nodes are overloaded: started a balance plan to move replicas off them"
                     );
                     Ok(())
                 }
@@ -289,6 +289,6 @@ pub(crate) async fn keep_plan(master: &Master) {
         _ => return,
     };
     if let Err(why) = done {
-        tracing::debug!(%why, "balance plan for meta nodes neither created nor deleted");
+        tracing::debug!(%why, "meta node balance plan was not created or deleted");
     }
 }

@@ -18,44 +18,58 @@ use crate::wire::reply::{fault, Fault};
 use std::sync::Arc;
 
 pub const ROUTES: &[Route] = &[
-    open("/admin/qosUpload", GET, Leader, Change, Reader, "client QoS report and assignment")
-        .limiter("qosupload")
-        .reads(&[must("name", Text), must("qosEnable", Bool)])
-        .body(
-            "ClientReportLimitInfo",
-            concat!(
-                r#"{"ID": 0, "Host": "10.0.0.51", "Status": 0, "#,
-                r#""FactorMap": {"1": {"Used": 300, "Need": 200}, "2": {"Used": 90}, "#,
-                r#""3": {"Used": 60000000, "Need": 9000000}, "4": {}}}"#
-            ),
-        )
-        .members(&["ID", "FactorMap", "Host", "Status", "Version"])
-        .to(&upload),
+    open(
+        "/admin/qosUpload",
+        GET,
+        Leader,
+        Change,
+        Reader,
+        "receive a client's QoS report and assign its limits",
+    )
+    .limiter("qosupload")
+    .reads(&[must("name", Text), must("qosEnable", Bool)])
+    .body(
+        "ClientReportLimitInfo",
+        concat!(
+            r#"{"ID": 0, "Host": "10.0.0.51", "Status": 0, "#,
+            r#""FactorMap": {"1": {"Used": 300, "Need": 200}, "2": {"Used": 90}, "#,
+            r#""3": {"Used": 60000000, "Need": 9000000}, "4": {}}}"#
+        ),
+    )
+    .members(&["ID", "FactorMap", "Host", "Status", "Version"])
+    .to(&upload),
     open("/qos/getStatus", GET, Leader, Read, Reader, "QoS state of a volume")
         .limiter("qosgetstatus")
         .reads(&[must("name", Text)])
         .to(&status),
-    open("/qos/getClientsInfo", GET, Leader, Read, Reader, "QoS state of its clients")
+    open("/qos/getClientsInfo", GET, Leader, Read, Reader, "QoS state of a volume's clients")
         .limiter("qosgetclientslimitinfo")
         .reads(&[must("name", Text), may("id", U64), may("addr", Text)])
         .to(&clients),
-    route("/qos/update", GET, Leader, Change, Operator, "QoS switch and flow limits of a volume")
-        .ticket(0xa0700, "master:qosupdate")
-        .limiter("qosupdate")
-        .reads(&[
-            must("name", Text),
-            may("qosEnable", Bool),
-            may("flowRKey", I64),
-            may("flowWKey", I64),
-        ])
-        .to(&update),
+    route(
+        "/qos/update",
+        GET,
+        Leader,
+        Change,
+        Operator,
+        "enable or disable QoS for a volume, and set its limits",
+    )
+    .ticket(0xa0700, "master:qosupdate")
+    .limiter("qosupdate")
+    .reads(&[
+        must("name", Text),
+        may("qosEnable", Bool),
+        may("flowRKey", I64),
+        may("flowWKey", I64),
+    ])
+    .to(&update),
     route(
         "/qos/updateZoneLimit",
         GET,
         Leader,
         Change,
         Operator,
-        "data node disk QoS limits of a zone",
+        "set the disk QoS limits of a zone's data nodes",
     )
     .ticket(0xa0800, "master:qosupdatezonelimit")
     .limiter("qosupdatezonelimit")
@@ -68,17 +82,24 @@ pub const ROUTES: &[Route] = &[
         may("flowWKey", I64),
     ])
     .to(&update_zone_limit),
-    open("/qos/getZoneLimit", GET, Leader, Read, Reader, "read them")
-        .limiter("qosgetzonelimitinfo")
-        .reads(&[may("zoneName", Text)])
-        .to(&zone_limit),
+    open(
+        "/qos/getZoneLimit",
+        GET,
+        Leader,
+        Read,
+        Reader,
+        "get the disk QoS limits of a zone's data nodes",
+    )
+    .limiter("qosgetzonelimitinfo")
+    .reads(&[may("zoneName", Text)])
+    .to(&zone_limit),
     route(
         "/qos/updateClientParam",
         GET,
         Leader,
         Change,
         Operator,
-        "report period and trigger of QoS clients",
+        "set the reporting period and trigger of QoS clients",
     )
     .ticket(0xa0a00, "master:qosupdateclientparam")
     .limiter("qosupdateclientparam")
@@ -115,7 +136,7 @@ pub async fn clients(ctx: Ctx) -> Result<Reply, Fault> {
     };
     let known = run::with_limits(&ctx.master, &record, |limits| limits.clients().clone());
     let not_found =
-        || Fault::internal("not found").more("no such client has reported its use of the volume");
+        || Fault::internal("not found").more("no such client has reported usage of this volume");
     if id > 0 {
         let client = known.get(&id).ok_or_else(not_found)?;
         if !host.is_empty() && client.host != host {
@@ -173,7 +194,7 @@ pub async fn update_client_param(ctx: Ctx) -> Result<Reply, Fault> {
         Some(text) => match parse_uint(text, 32) {
             Ok(n) if n > 0 => Ok(Some(n as u32)),
             _ => Err(Fault::internal(format!("wrong param of {what}"))
-                .more(format!("{key} must be a whole number above 0"))),
+                .more(format!("{key} must be a positive integer"))),
         },
     };
     let period = number("reqPeriod", "peroid")?;
@@ -203,7 +224,7 @@ pub async fn upload(ctx: Ctx) -> Result<Reply, Fault> {
     let Some(body) = report(&ctx.body) else { return Ok(Reply::ok(&())) };
     let (host, version) = (body.host.clone(), body.version.clone());
     let report = views::read_report(body)
-        .ok_or_else(|| Fault::param("a report names the limits 1, 2, 3 and 4"))?;
+        .ok_or_else(|| Fault::param("a report must include limits 1, 2, 3 and 4"))?;
     let (given, is_first) = run::take_report(&ctx.master, &record, host, report).await?;
     Ok(Reply::ok(&views::reply(&given, version.filter(|_| is_first))))
 }

@@ -38,7 +38,7 @@ pub async fn take_report(
         let known = limits.clients().contains_key(&report.id);
         if !known && !limits.has_room() {
             return Err(Fault::internal(format!(
-                "volume {} has {CLIENTS_MAX} clients already",
+                "volume {} has reached the limit of {CLIENTS_MAX} clients",
                 volume.name
             )));
         }
@@ -66,7 +66,7 @@ async fn next_client_id(master: &Master) -> Result<u64, Fault> {
         .await?;
     let mut live = master.live();
     live.features.client_ids = first..first + Counter::CLIENT_STEP;
-    live.features.client_ids.next().ok_or_else(|| Fault::internal("no client id"))
+    live.features.client_ids.next().ok_or_else(|| Fault::internal("no client ID is available"))
 }
 
 /// Recomputes the limits of all clients, every half second.

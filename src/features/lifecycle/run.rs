@@ -73,7 +73,7 @@ pub(crate) async fn send_heartbeats(master: &Master, state: &State) {
     for addr in state.lc_nodes.keys() {
         if silent.contains(addr) {
             remove_node(master, addr).await.unwrap_or_else(
-                |why| tracing::warn!(node = addr.as_str(), %why, "silent lc node not removed: will retry"),
+                |why| tracing::warn!(node = addr.as_str(), %why, "failed to remove an unresponsive lifecycle node: will retry"),
             );
             continue;
         }
@@ -87,7 +87,7 @@ pub(crate) async fn send_heartbeats(master: &Master, state: &State) {
 }
 
 async fn remove_node(master: &Master, addr: &str) -> Result<(), Fault> {
-    tracing::warn!(node = addr, "silent lc node is removed from the cluster");
+    tracing::warn!(node = addr, "removing an unresponsive lifecycle node from the cluster");
     let key = Key::LcNode(addr.to_owned()).to_string();
     master
         .commit("lc node silent", |_, txn| {
@@ -112,7 +112,7 @@ pub(crate) async fn heard(master: &Master, addr: &str, said: LcNodeHeartbeatResp
         return tracing::warn!(
             node = addr,
             result = said.result,
-            "lc node reports that its heartbeat failed"
+            "lifecycle node reported a heartbeat failure"
         );
     }
     let (now, wall) = (master.env.now().0, time_now(master));
@@ -127,7 +127,7 @@ pub(crate) async fn heard(master: &Master, addr: &str, said: LcNodeHeartbeatResp
     if room.scan {
         if let Some(task) = state.lc_tasks.values().next() {
             give_scan(master, addr, task).await.unwrap_or_else(
-                |why| tracing::warn!(node = addr, task = task.id, %why, "lifecycle scan not given to this lc node: it stays in the queue"),
+                |why| tracing::warn!(node = addr, task = task.id, %why, "failed to assign a lifecycle scan to this node: it stays queued"),
             );
         }
     }
@@ -208,7 +208,7 @@ pub(crate) async fn scan_answered(master: &Master, addr: &str, said: LcNodeRuleT
         Ok(()) => master.live().features.lifecycle.scan_closed(&said.id),
         // Without news for twenty minutes the scan counts as lost, and is repeated.
         Err(why) => {
-            tracing::warn!(node = addr, task = said.id, %why, "result of a lifecycle scan not recorded: the scan is repeated")
+            tracing::warn!(node = addr, task = said.id, %why, "failed to commit the result of a lifecycle scan: the scan will be repeated")
         }
     }
 }
@@ -227,7 +227,7 @@ pub(crate) async fn version_deletion_answered(
     if said.status == status::SUCCEEDED {
         if let Some(task) = &said.snapshot_ver_del_task {
             if let Err(why) = drop_version(master, task).await {
-                return tracing::warn!(node = addr, task = said.id, %why, "deletion of a volume's version not recorded");
+                return tracing::warn!(node = addr, task = said.id, %why, "failed to commit the deletion of a volume version");
             }
         }
     }
@@ -357,7 +357,9 @@ pub(crate) async fn check(master: &Master) {
                 tracing::info!(added = started.added, "daily lifecycle scans started");
                 master.live().features.lifecycle.daily_started(wall, hour);
             }
-            Err(why) => tracing::warn!(%why, "daily lifecycle scans not started: will retry"),
+            Err(why) => {
+                tracing::warn!(%why, "failed to start the daily lifecycle scans: will retry")
+            }
         }
     }
     let gone = master.live().features.lifecycle.volumes_gone(&master.state());
@@ -365,15 +367,15 @@ pub(crate) async fn check(master: &Master) {
         match stop_scans(master, ACTOR, Scope::Volume(&volume)).await {
             Ok(stopped) if stopped.errors.is_empty() => {}
             Ok(stopped) => {
-                tracing::warn!(volume, errors = ?stopped.errors, "lifecycle scans of a deleted volume not stopped: will retry")
+                tracing::warn!(volume, errors = ?stopped.errors, "failed to stop the lifecycle scans of a deleted volume: will retry")
             }
             Err(why) => {
-                tracing::warn!(volume, %why, "lifecycle scans of a deleted volume not stopped: will retry")
+                tracing::warn!(volume, %why, "failed to stop the lifecycle scans of a deleted volume: will retry")
             }
         }
     }
     requeue_lost_scans(master, ACTOR).await.unwrap_or_else(
-        |why| tracing::warn!(%why, "lost lifecycle scans not queued again: will retry"),
+        |why| tracing::warn!(%why, "failed to requeue lost lifecycle scans: will retry"),
     );
     let (state, time) = (master.state(), time_now(master));
     let mut live = master.live();
@@ -408,7 +410,7 @@ async fn requeue_lost_scans(master: &Master, actor: &str) -> Result<(), Fault> {
         tracing::warn!(
             node = result.lc_node,
             task = result.id,
-            "lifecycle scan queued again: its lc node did not report it for 20 minutes"
+            "lifecycle scan requeued: its node has not reported it for 20 minutes"
         );
         live.features.lifecycle.scan_closed(&result.id);
     }

@@ -23,25 +23,27 @@ pub const ROUTES: &[Route] = &[
         .strict()
         .members(&["FullPath", "RootInode", "PartitionId"])
         .to(&create),
-    open("/quota/update", GET_POST, Leader, Change, Owner, "change its limits")
-        .reads(&[
-            must("name", Text),
-            must("quotaId", U32),
-            may("maxFiles", U64),
-            may("maxBytes", U64),
-        ])
-        .strict()
-        .to(&update),
-    open("/quota/delete", GET_POST, Leader, Change, Owner, "delete it")
+    open(
+        "/quota/update",
+        GET_POST,
+        Leader,
+        Change,
+        Owner,
+        "change the limits of a directory quota",
+    )
+    .reads(&[must("name", Text), must("quotaId", U32), may("maxFiles", U64), may("maxBytes", U64)])
+    .strict()
+    .to(&update),
+    open("/quota/delete", GET_POST, Leader, Change, Owner, "delete a directory quota")
         .reads(&[must("name", Text), must("quotaId", U32)])
         .to(&delete),
-    open("/quota/list", GET, Leader, Read, Reader, "quotas of a volume")
+    open("/quota/list", GET, Leader, Read, Reader, "list the quotas of a volume")
         .reads(&[must("name", Text)])
         .to(&list),
-    open("/quota/get", GET, Leader, Read, Reader, "one quota")
+    open("/quota/get", GET, Leader, Read, Reader, "details of a quota")
         .reads(&[must("name", Text), must("quotaId", U32)])
         .to(&get),
-    open("/quota/listAll", GET, Leader, Read, Reader, "volumes that have quotas").to(&volumes),
+    open("/quota/listAll", GET, Leader, Read, Reader, "list volumes that have quotas").to(&volumes),
 ];
 
 const UNLIMITED: QuotaMaximum = QuotaMaximum { files: u64::MAX, bytes: u64::MAX };
@@ -81,7 +83,9 @@ pub async fn create(ctx: Ctx) -> Result<Reply, Fault> {
     let maximum = maximum(&p, UNLIMITED)?;
     let paths = paths(ctx.unread_body())?;
     if paths.len() > QUOTA_PATHS_MAX {
-        return Err(Fault::param(format!("a quota may have {QUOTA_PATHS_MAX} directories")));
+        return Err(Fault::param(format!(
+            "a quota can have at most {QUOTA_PATHS_MAX} directories"
+        )));
     }
     let id = run::create(&ctx.master, ctx.route.path, name, paths, maximum).await?;
     Ok(Reply::ok(&id))

@@ -37,7 +37,7 @@ pub async fn create(
             if state.quotas_of_volume(record.id).count() as u64 >= most {
                 let text = format!("the number of quota has reached the upper limit {most}");
                 return Err(Fault::internal(text)
-                    .more("the limit is maxQuotaNumPerVol in the configuration of the masters"));
+                    .more("the limit is maxQuotaNumPerVol in the master configuration"));
             }
             for quota in state.quotas_of_volume(record.id) {
                 if let Some(found) = clash(&quota.paths, &paths) {
@@ -53,7 +53,7 @@ pub async fn create(
             }
             // New quotas move this counter: two at once conflict, and are checked again.
             let id = u32::try_from(txn.alloc(Counter::Quota))
-                .map_err(|_| Fault::internal("no quota id is left"))?;
+                .map_err(|_| Fault::internal("quota IDs are exhausted"))?;
             txn.put(Quota {
                 volume: record.id,
                 vol_name: volume.to_owned(),
@@ -129,10 +129,10 @@ pub async fn delete(master: &Master, actor: &str, volume: &str, id: u32) -> Resu
 
 /// A volume has no quota of that id.
 pub fn no_quota() -> Fault {
-    Fault::internal("quota is not exist.").more("/quota/list shows the quotas of the volume")
+    Fault::internal("quota is not exist.").more("/quota/list lists the volume's quotas")
 }
 
 fn switched_off(volume: &str) -> Fault {
     Fault::internal(format!("vol {volume} disableQuota."))
-        .more("/vol/update with enableQuota=true allows quotas")
+        .more("to enable quotas, call /vol/update with enableQuota=true")
 }

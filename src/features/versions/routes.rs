@@ -17,31 +17,45 @@ pub const ROUTES: &[Route] = &[
     open("/multiVer/del", GET, Leader, Change, Owner, "delete a snapshot version")
         .reads(&[must("name", Text), must("verSeq", U64), may("force", Bool)])
         .to(&delete),
-    open("/multiVer/get", GET, Leader, Read, Reader, "one snapshot version")
+    open("/multiVer/get", GET, Leader, Read, Reader, "details of a snapshot version")
         .reads(&[must("name", Text), may("verSeq", U64)])
         .to(&get),
-    open("/multiVer/getAll", GET, Leader, Read, Reader, "all snapshot versions and strategy")
-        .reads(&[must("name", Text)])
-        .to(&get_all),
+    open(
+        "/multiVer/getAll",
+        GET,
+        Leader,
+        Read,
+        Reader,
+        "list the snapshot versions and the snapshot strategy",
+    )
+    .reads(&[must("name", Text)])
+    .to(&get_all),
     open(
         "/vol/getVer",
         GET_POST,
         Leader,
         Read,
         Reader,
-        "version state of a volume (meta nodes, clients)",
+        "version state of a volume, for meta nodes and clients",
     )
     .reads(&[must("name", Text)])
     .to(&of_volume),
-    open("/vol/SetVerStrategy", GET_POST, Leader, Change, Owner, "periodic snapshot strategy")
-        .reads(&[
-            must("name", Text),
-            may("enable", Bool),
-            may("periodic", I32),
-            may("count", I32),
-            may("force", Bool),
-        ])
-        .to(&set_strategy),
+    open(
+        "/vol/SetVerStrategy",
+        GET_POST,
+        Leader,
+        Change,
+        Owner,
+        "set the periodic snapshot strategy",
+    )
+    .reads(&[
+        must("name", Text),
+        may("enable", Bool),
+        may("periodic", I32),
+        may("count", I32),
+        may("force", Bool),
+    ])
+    .to(&set_strategy),
 ];
 
 /// A version as clients and nodes see it.
@@ -102,7 +116,8 @@ fn versions(ctx: &Ctx, volume: &Volume) -> Arc<VersionList> {
 
 fn hot(volume: &Volume, code: i32) -> Result<(), Fault> {
     let cold = || {
-        Fault::new(code, "vol need be hot one").more("a volume in the blobstore has no versions")
+        Fault::new(code, "vol need be hot one")
+            .more("blobstore volumes do not support snapshot versions")
     };
     (volume.vol_type == VolumeType::HOT).then_some(()).ok_or_else(cold)
 }
@@ -117,7 +132,7 @@ pub async fn get(ctx: Ctx) -> Result<Reply, Fault> {
     match list.versions.iter().find(|v| v.ver == wanted) {
         Some(version) => Ok(Reply::ok(&VersionView::from(version))),
         None => Err(Fault::new(code::VERSION_OP_ERROR, format!("ver [{wanted}] not found"))
-            .more("/multiVer/getAll shows the versions of the volume")),
+            .more("/multiVer/getAll lists the volume's versions")),
     }
 }
 
@@ -224,7 +239,7 @@ pub async fn delete(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 fn snapshots_enabled(ctx: &Ctx) -> Result<(), Fault> {
-    let way_out = "enableSnapshot in the configuration of the masters switches snapshots on";
+    let way_out = "to enable snapshots, set enableSnapshot in the master configuration";
     ctx.master
         .config
         .enable_snapshot

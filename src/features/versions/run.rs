@@ -100,7 +100,7 @@ async fn create(master: &Master, volume: VolumeId, ver: u64) -> Result<(), Fault
             let present = txn.read::<VersionList>(&Key::VersionList(volume).to_string());
             let mut list = present.map_or_else(|| VersionList::new(volume), |list| (*list).clone());
             if list.ver_seq >= ver {
-                return Err(failed("a newer version is there"));
+                return Err(failed("a newer version exists"));
             }
             list.versions.push(VolumeVersion {
                 ver,
@@ -182,7 +182,7 @@ pub(crate) fn answered(master: &Master, said: &MultiVersionOpResponse) {
         None => tracing::warn!(
             volume = said.volume_id,
             result = said.result,
-            "answer of a node about a version ignored: it names no known volume"
+            "ignored a node's version response: unknown volume"
         ),
     }
 }
@@ -207,17 +207,19 @@ pub(crate) async fn follow_strategies(master: &Master, term: Term) {
                     tracing::info!(volume = volume.name, ver, "volume version created")
                 }
                 Err(why) => {
-                    tracing::warn!(volume = volume.name, ver, %why, "volume version not created")
+                    tracing::warn!(volume = volume.name, ver, %why, "failed to create a volume version")
                 }
             },
-            Err(why) => tracing::warn!(volume = volume.name, why, "volume version not created"),
+            Err(why) => {
+                tracing::warn!(volume = volume.name, why, "failed to create a volume version")
+            }
         }
         let list = list_of(master, id);
         if let Some(ver) = deletion_due(&volume, &list) {
             if let Err(why) =
                 delete(master, "version strategy", id, ver, list.strategy.force_update).await
             {
-                tracing::warn!(volume = volume.name, ver, %why, "volume version not deleted");
+                tracing::warn!(volume = volume.name, ver, %why, "failed to delete a volume version");
             }
         }
     }

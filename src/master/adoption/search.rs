@@ -67,8 +67,9 @@ pub async fn search(master: &Master, named: &BTreeSet<NodeKey>) -> Result<(), Fa
         .iter()
         .find(|(node, _)| named.contains(node) && state.peer(node.0, &node.1).is_none())
     {
-        Some(((_, addr), why)) => Err(Fault::param(format!("{addr} does not report: {why}"))
-            .more("name running nodes only: one that starts is found when it registers")),
+        Some(((_, addr), why)) => Err(Fault::param(format!("{addr} did not report: {why}")).more(
+            "specify only running nodes: a node that starts later is found when it registers",
+        )),
         None => Ok(()),
     }
 }

@@ -52,7 +52,7 @@ pub(crate) async fn survey_nodes(master: &Master) {
         Ok(())
     });
     if let Err(why) = stored.await {
-        tracing::warn!(%why, "survey of the nodes not recorded: will retry");
+        tracing::warn!(%why, "failed to commit the node survey: will retry");
     }
 }
 
@@ -107,7 +107,7 @@ pub(crate) fn make_room(
     };
     if let Some(name) = name.filter(is_held) {
         return Err(Fault::internal(format!(
-            "nodes hold a volume {} that has no record",
+            "nodes hold a volume {} that is missing from the metadata",
             quoted(name)
         ))
         .more("adopt or delete it first: cfs-master ctl adopt"));

@@ -162,7 +162,7 @@ async fn hand_out(master: &Master, scan: Scan) -> Result<Scanned, Fault> {
         match answer.and_then(|answer| Ok(serde_json::from_slice(&answer)?)) {
             Ok(scanned) => return Ok(scanned),
             Err(why) => {
-                tracing::debug!(master = other.member.addr, %why, "scan of replicas not done by another master")
+                tracing::debug!(master = other.member.addr, %why, "failed to delegate a replica scan to another master")
             }
         }
     }

@@ -30,8 +30,8 @@ pub async fn abandon(master: &Master, actor: &str, mv: &Move) -> Result<(), Faul
                 let cluster = master.view_of(state, &rules, &reports);
                 let has_copy = dp.hosts.iter().any(|host| is_healthy(&cluster, &dp, host));
                 if dp.has_host(new) && !has_copy && !dp.is_discard {
-                    return Err(Fault::internal(format!("the unfinished replica on {new} may be all that is left"))
-                        .more("start another node of the partition, or give its data up with /admin/setDpDiscard"));
+                    return Err(Fault::internal(format!("the incomplete replica on {new} may be the only copy left"))
+                        .more("start another of the partition's nodes, or discard its data with /admin/setDpDiscard"));
                 }
                 let mut rest = DataPartition::clone(&dp);
                 rest.remove_host(new);
@@ -49,7 +49,7 @@ pub async fn abandon(master: &Master, actor: &str, mv: &Move) -> Result<(), Faul
             }
             _ => {}
         }
-        let why = Some(Fault::internal(format!("ended by {actor}")));
+        let why = Some(Fault::internal(format!("aborted by {actor}")));
         let change = MoveChange::Finish { ending: Ending::Cancelled, why, confirmed: false };
         make(state, txn, &change, &mv, &stamp);
         Ok(taken_off)

@@ -60,7 +60,7 @@ pub(crate) async fn adopt_decommissions(master: &Master, term: Term) {
             })
             .await;
         if let Err(why) = done {
-            return tracing::warn!(%why, "decommissions of a v3.5.3 master not resumed: change the leader to retry");
+            return tracing::warn!(%why, "failed to resume the decommissions of a v3.5.3 master: change the leader to retry");
         }
     }
 }
@@ -126,7 +126,7 @@ fn adopt(state: &State, dp: &DataPartition, wall: i64, term: Term) -> Option<Ado
         to_set: dp.decommission_dst_node_set,
         raft_force: dp.decommission_raft_force,
         weight: dp.decommission_weight,
-        why: "found in the record of another master".into(),
+        why: "inherited from another master".into(),
         doubtful: true,
         ..asked(dp, "adopted", wall, term)
     })))

@@ -98,9 +98,11 @@ pub(crate) async fn ask_nodes(master: &Master, mv: &Move, ask: &Ask) -> Answer {
         }
         Ask::Create { on } => match master.state().data_partitions.get(&id) {
             Some(dp) => create_replica(master, on, dp).await,
-            None => Answer::No(Fault::internal("the partition is gone")),
+            None => Answer::No(Fault::internal("the partition no longer exists")),
         },
-        Ask::Find { .. } => Answer::No(Fault::internal("data nodes are asked to create it again")),
+        Ask::Find { .. } => {
+            Answer::No(Fault::internal("data replicas are created again instead of looked up"))
+        }
         Ask::Restore { on, disk } => restore_replica(master, on, id, disk).await,
         Ask::Prime { from } => prime::prime(Target { master, mv, from }).await.into(),
         Ask::Copy { from } => copy::copy(Target { master, mv, from }).await.into(),
@@ -117,7 +119,7 @@ pub(crate) async fn ask_nodes(master: &Master, mv: &Move, ask: &Ask) -> Answer {
             let answer = delete_one(master, on, id, *force).await;
             if let Some(first) = first {
                 if let Answer::No(why) | Answer::Unknown(why) = lead(master, first, id).await {
-                    tracing::info!(partition = id.0, host = first.as_str(), %why, "data node did not agree to lead a partition");
+                    tracing::info!(partition = id.0, host = first.as_str(), %why, "data node did not accept leadership of a partition");
                 }
             }
             answer
@@ -138,7 +140,7 @@ where
     F: std::future::Future<Output = Answer>,
 {
     let decided_at = master.env.now().0;
-    let mut last = Answer::No(Fault::internal("no host can be asked"));
+    let mut last = Answer::No(Fault::internal("no host is available for the request"));
     for (i, host) in via.iter().enumerate() {
         if i > 0 {
             master.env.sleep(limits::MEMBER_ASK_PAUSE).await;
@@ -190,7 +192,7 @@ async fn forget_member(
         Answer::Done(_) | Answer::Reached(_) => 2,
     };
     let best = forget_on_each(master, of, via, id, peer).await.into_iter().max_by_key(rank);
-    best.unwrap_or_else(|| Answer::No(Fault::internal("no host can be asked")))
+    best.unwrap_or_else(|| Answer::No(Fault::internal("no host is available for the request")))
 }
 
 async fn forget_on_each(
@@ -329,7 +331,7 @@ pub(crate) async fn expel_leftover(master: &Master, key: &LeftoverKey, left: &Le
         known.lost = Some(now);
     }
     if let Answer::No(why) | Answer::Unknown(why) = answer {
-        tracing::info!(partition = left.partition.0, host = left.addr.as_str(), %why, "former host not removed from the raft group of its partition: will retry");
+        tracing::info!(partition = left.partition.0, host = left.addr.as_str(), %why, "failed to remove a former host from the partition's raft group: will retry");
     }
     true
 }
@@ -346,11 +348,11 @@ pub(crate) async fn ask_leftover(master: &Master, key: &LeftoverKey, left: &Left
     match answer {
         Answer::Done(_) | Answer::Reached(_) => known.confirmed = Some(now),
         Answer::No(why) => {
-            tracing::debug!(partition = left.partition.0, host = left.addr.as_str(), %why, "node did not confirm that it deleted its former replica: will retry");
+            tracing::debug!(partition = left.partition.0, host = left.addr.as_str(), %why, "node did not confirm the deletion of its former replica: will retry");
             known.failed_at = Some(now);
         }
         Answer::Unknown(why) => {
-            tracing::debug!(partition = left.partition.0, host = left.addr.as_str(), %why, "node did not confirm that it deleted its former replica: will retry");
+            tracing::debug!(partition = left.partition.0, host = left.addr.as_str(), %why, "node did not confirm the deletion of its former replica: will retry");
             known.lost = Some(now);
             known.failed_at = Some(now);
         }

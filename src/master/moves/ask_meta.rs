@@ -33,12 +33,14 @@ pub(crate) async fn ask_meta(master: &Master, mv: &Move, ask: &Ask) -> Answer {
         | Ask::Prime { .. }
         | Ask::Copy { .. }
         | Ask::Repair { .. }
-        | Ask::EndRepair { .. } => Answer::No(Fault::internal("meta nodes do that by themselves")),
+        | Ask::EndRepair { .. } => {
+            Answer::No(Fault::internal("meta nodes perform this step themselves"))
+        }
         Ask::Lead { on } => lead_meta(master, on, id).await,
         Ask::Delete { on, lead, .. } => {
             if let Some(first) = lead {
                 if let Answer::No(why) | Answer::Unknown(why) = lead_meta(master, first, id).await {
-                    tracing::info!(partition = id.0, host = first.as_str(), %why, "meta node did not agree to lead a partition");
+                    tracing::info!(partition = id.0, host = first.as_str(), %why, "meta node did not accept leadership of a partition");
                 }
             }
             delete_meta_replica_on(master, on, id).await
@@ -74,7 +76,7 @@ pub(crate) async fn remove_meta_member(
 async fn create_meta_replica(master: &Master, on: &str, id: PartitionId) -> Answer {
     let state = master.state();
     let Some(mp) = state.meta_partitions.get(&id) else {
-        return Answer::No(Fault::internal("the partition is gone"));
+        return Answer::No(Fault::internal("the partition no longer exists"));
     };
     let request = CreateMetaPartitionRequest {
         vol_name: mp.vol_name.clone(),

@@ -24,7 +24,7 @@ pub(crate) async fn begin_moves(master: &Master, term: Term) {
     }
     for batch in changes.chunks(limits::records_per_commit_max()) {
         if let Err(why) = change_together(master, batch, term).await {
-            tracing::info!(%why, "start of waiting decommissions not recorded: will retry");
+            tracing::info!(%why, "failed to commit the start of queued decommissions: will retry");
             return master.env.sleep(limits::MOVES_REST).await;
         }
     }

@@ -17,7 +17,7 @@ use crate::wire::reply::Fault;
 use std::sync::Arc;
 
 /// The move has changed since the decision.
-const OVERTAKEN: &str = "the move has gone on meanwhile";
+const OVERTAKEN: &str = "the move has changed in the meantime";
 
 /// The time and term of a change.
 pub(crate) fn stamp(master: &Master, term: Term, in_doubt: bool, wanted: u8) -> Stamp {
@@ -55,7 +55,7 @@ pub(crate) async fn change_move(
             true
         }
         Err(why) => {
-            tracing::info!(partition = mv.partition.0, phase = ?mv.phase, %why, "step of a move not recorded: will retry");
+            tracing::info!(partition = mv.partition.0, phase = ?mv.phase, %why, "failed to commit a move step: will retry");
             false
         }
     }
@@ -84,7 +84,7 @@ pub(crate) async fn change_together(
             partition = mv.partition.0,
             number = mv.number,
             ?change,
-            "waiting move of a replica changed"
+            "queued replica move updated"
         );
     }
     Ok(())
@@ -124,7 +124,7 @@ fn after_change(
     effect: &Effect,
     peers_before: &Few<Peer>,
 ) {
-    tracing::info!(partition = mv.partition.0, number = mv.number, phase = ?mv.phase, ?change, "move of a replica went on");
+    tracing::info!(partition = mv.partition.0, number = mv.number, phase = ?mv.phase, ?change, "replica move advanced");
     let now = master.env.now().0;
     let mut live = master.live();
     live.moves.full_until = None;

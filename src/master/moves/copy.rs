@@ -41,7 +41,7 @@ pub(super) async fn copy(target: Target<'_>) -> Result<Reached, Fault> {
             break all;
         } else if env.now().since(progressed_at) > STUCK_AFTER {
             let (to, id, source) = (target.addr(), first.id, &first.source);
-            let why = format!("{to} does not copy extent {id} from {source}: see its log, and whether its auto repair is off");
+            let why = format!("{to} is not copying extent {id} from {source}: check its log, and whether its auto repair is disabled");
             return Ok(Reached::Flawed(Fault::internal(why)));
         } else {
             env.sleep(STUCK_PAUSE).await;

@@ -176,7 +176,7 @@ pub(crate) async fn pause_move(master: &Master, actor: &str, id: PartitionId) ->
     match mv.phase {
         Phase::Waiting | Phase::Priming | Phase::Verifying => {}
         Phase::Repairing => stop_repair(master, id, &mv.to.addr, true).await?,
-        _ => return Err(Fault::internal("a step of the move is under way")),
+        _ => return Err(Fault::internal("a step of the move is in progress")),
     }
     master
         .commit(actor, |_, txn| {

@@ -32,7 +32,7 @@ pub(crate) async fn extents(
             return Ok(extents);
         }
     }
-    Err(unclear(host, "some are deleted during every listing"))
+    Err(unclear(host, "extents were deleted during every listing attempt"))
 }
 
 /// `None`: one was deleted meanwhile.
@@ -74,7 +74,7 @@ async fn list_once(
         }
         questions += 1;
         if questions > limits::EXTENT_QUESTIONS_MAX {
-            return Err(unclear(host, "too many are new"));
+            return Err(unclear(host, "too many new extents"));
         }
         let number = after.0 + (last.0 - after.0) / 2;
         let middle = (number, bytes_up_to(master, host, id, number).await?);
@@ -152,7 +152,7 @@ async fn sizes(
 fn two_numbers(host: &str, reply: &[u8]) -> Result<(u64, u64), CallError> {
     match (reply.first_chunk(), reply.get(8..).and_then(|rest| rest.first_chunk())) {
         (Some(one), Some(other)) => Ok((u64::from_be_bytes(*one), u64::from_be_bytes(*other))),
-        _ => Err(unclear(host, "two numbers are wanted")),
+        _ => Err(unclear(host, "expected two numbers in the response")),
     }
 }
 

@@ -103,8 +103,8 @@ fn is_new_host(mp: &MetaPartition, addr: &str) -> Result<(), Fault> {
 }
 
 fn moving() -> Fault {
-    Fault::internal("one replica of the meta partition is being moved")
-        .more("/moves shows the move, and /moves/cancel ends it")
+    Fault::internal("a replica of the meta partition is already being moved")
+        .more("see /moves, or cancel the move with /moves/cancel")
 }
 
 /// Adds a replica of a meta partition. Returns when it is created; it catches up after that.
@@ -328,7 +328,7 @@ pub(crate) async fn end_meta_recoveries(master: &Master) {
             Ok(())
         });
         if let Err(why) = done.await {
-            return tracing::info!(%why, "recovery of meta partitions not recorded: will retry");
+            return tracing::info!(%why, "failed to commit the recovery of meta partitions: will retry");
         }
     }
 }

@@ -71,7 +71,7 @@ impl<'a> Working<'a> {
     fn on(master: &'a Master, addr: &'a str) -> Result<Self, Fault> {
         match master.live().moves.emptied_by_request.insert(addr.to_owned()) {
             true => Ok(Self { master, addr }),
-            false => Err(Fault::internal(format!("meta node {addr} is being emptied"))),
+            false => Err(Fault::internal(format!("meta node {addr} is being drained"))),
         }
     }
 }
@@ -128,7 +128,7 @@ pub async fn migrate_meta_node(
     while !remove_meta_node_if_empty(master, addr).await? {
         if master.ready_term() != Some(term) || master.env.now() >= deadline {
             return Err(Fault::internal(format!(
-                "meta node {addr} is removed when what it held is in place elsewhere"
+                "meta node {addr} will be removed once its replicas have been moved to other nodes"
             )));
         }
         let _ = master
@@ -218,7 +218,7 @@ pub(crate) async fn look_at_meta_nodes(master: &Master, term: Term) {
             _ => keep_meta_node(master, addr).await,
         };
         if let Err(why) = done {
-            tracing::info!(addr, %why, "decommission of a meta node does not go on: will retry");
+            tracing::info!(addr, %why, "meta node decommission cannot proceed: will retry");
         }
     }
 }

@@ -82,7 +82,7 @@ pub fn preview_decommission(
             match mark::judge(&cluster, dp, under_way.map(|mv| &**mv), request) {
                 Verdict::Mark { from, raft_force, weight, .. } => (from, raft_force, weight),
                 Verdict::Resume => {
-                    return planned(&request.from, "", "move, resumed after its pause".into())
+                    return planned(&request.from, "", "resume the paused move".into())
                 }
                 Verdict::Performing { why, .. } | Verdict::Refuse(why) => {
                     return planned(&request.from, "", why.to_string())
@@ -96,7 +96,7 @@ pub fn preview_decommission(
         let mut marked = dp.clone();
         let mv = mark::mark(&cluster, &mut marked, request, &from, force, weight, &stamp);
         match queue::start(&cluster, &mut selectors, &mut loads, &marked, &mv, &mut random) {
-            Start::Wait(why) => planned(&from, "", format!("waits: {why}")),
+            Start::Wait(why) => planned(&from, "", format!("waiting: {why}")),
             Start::Change(MoveChange::Begin { to, .. }) if to.addr.is_empty() => {
                 planned(&from, "", "remove: the partition has one replica too many".into())
             }

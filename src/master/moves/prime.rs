@@ -57,7 +57,10 @@ pub(super) async fn prime(target: Target<'_>) -> Result<Reached, Fault> {
     // The sources must have all that the snapshot stands for.
     let (_, applied) = replicas.applied_range(from).await?;
     if !replicas.reach(from, applied).await? {
-        return Err(Fault::internal(format!("not all of {} follow the raft log", from.join(", "))));
+        return Err(Fault::internal(format!(
+            "some replicas on {} are behind the raft log",
+            from.join(", ")
+        )));
     }
     let mut is_empty = target.bytes(1, u64::MAX).await? == 0;
     if needs_snapshot && !mutant!("tiny extents are not locked") {
@@ -66,7 +69,7 @@ pub(super) async fn prime(target: Target<'_>) -> Result<Reached, Fault> {
             match target.peek(extent.id, 0).await {
                 Ok(_) if is_empty => {
                     let why = format!(
-                        "tiny extent {} on {} was written before its copy",
+                        "tiny extent {} on {} was written before it was copied",
                         extent.id,
                         target.addr()
                     );

@@ -30,7 +30,7 @@ pub(crate) async fn end_repairing(master: &Master, id: PartitionId) {
     if let Answer::No(why) | Answer::Unknown(why) =
         ask_each(master, None, &via, |host| clear(master, host, id)).await
     {
-        tracing::debug!(partition = id.0, %why, "repairing flag of a data partition not cleared: will retry");
+        tracing::debug!(partition = id.0, %why, "failed to clear the repairing flag of a data partition: will retry");
     }
 }
 

@@ -30,10 +30,14 @@ pub(crate) async fn repair_replica_meta(master: &Master, term: Term) {
     for (id, repair) in due {
         match repair_one(master, id, &repair, term).await {
             Ok(()) => {
-                tracing::info!(partition = id.0, ?repair, "hosts and raft group agree again")
+                tracing::info!(
+                    partition = id.0,
+                    ?repair,
+                    "hosts and raft members of a data partition match again"
+                )
             }
             Err(why) => {
-                tracing::info!(partition = id.0, ?repair, %why, "hosts and raft group of a data partition disagree: will retry")
+                tracing::info!(partition = id.0, ?repair, %why, "hosts and raft members of a data partition do not match: will retry")
             }
         }
     }
@@ -63,7 +67,7 @@ pub(crate) async fn remove_forgotten_members(master: &Master, term: Term) {
     }
     for (id, addr) in found {
         if let Err(why) = repair_one(master, id, &Repair::Expel(addr), term).await {
-            tracing::info!(partition = id.0, %why, "a replica counts a raft member that has left: will retry");
+            tracing::info!(partition = id.0, %why, "a replica still lists a removed raft member: will retry");
         }
     }
     master.moves.tell();

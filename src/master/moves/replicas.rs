@@ -134,7 +134,7 @@ async fn join(
             if dp.has_host(addr) {
                 if is_lost(&master.view_of(state, &rules, &master.live().reports), &*dp, addr) {
                     return Err(Fault::internal(format!(
-                        "{addr} is a host of data partition {id}, and has lost its replica"
+                        "{addr} is a host of data partition {id}, but has lost its replica"
                     ))
                     .more(format!("rebuild it: cfs-master ctl recover {addr} --yes")));
                 }
@@ -284,7 +284,7 @@ pub(crate) async fn wait_for_move(
     let patient_until = master.env.now() + limits::META_MOVE_AWAITED_FOR;
     let mut changed = master.moves.changed.subscribe();
     master.moves.wake();
-    let mut last = Fault::internal("the move of the replica is still under way");
+    let mut last = Fault::internal("the replica move is still in progress");
     loop {
         let state = master.state();
         match state.moves.get(&key).filter(|mv| mv.number == number) {
@@ -365,7 +365,7 @@ pub(crate) fn asked_now(actor: &str, wall: i64, term: Term) -> Move {
         asked: wall,
         since: wall,
         term,
-        steps: vec![StepTaken { step: "asked for".into(), at: wall, error: String::new() }],
+        steps: vec![StepTaken { step: "requested".into(), at: wall, error: String::new() }],
         ..Move::default()
     }
 }
@@ -401,7 +401,7 @@ pub(crate) fn start(txn: &mut Txn, mv: Move) -> Result<u64, ()> {
 /// Another change of the partition's replicas came first.
 fn taken() -> Fault {
     Fault::internal("set RestoreReplicaMetaForbidden failed")
-        .more("another change of its replicas is under way: /moves shows it")
+        .more("another change to its replicas is in progress: see /moves")
 }
 
 fn check_deletion(

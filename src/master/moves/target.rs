@@ -139,7 +139,7 @@ impl<'a> Target<'a> {
         let wanted = wanted(lists, if is_condemned { "" } else { &mv.from }, is_bad);
         match wanted.iter().find(|extent| is_bad(extent) && !self.has_all_hosts()) {
             Some(Extent { id, source, .. }) => Err(Fault::internal(format!(
-                "extent {id} is damaged on {source}, and no other replica that has it is up"
+                "extent {id} is damaged on {source}, and no other live replica has it"
             ))),
             None => Ok(wanted),
         }

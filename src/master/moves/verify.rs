@@ -88,7 +88,7 @@ async fn wrong_extents(target: Target<'_>, wanted: &[Extent]) -> Result<Option<S
     let surplus =
         target.bytes(1, u64::MAX).await?.saturating_sub(sum(wanted.iter().map(Extent::bytes)));
     Ok((is_exact && surplus > 0)
-        .then(|| format!("{to} has {surplus} bytes that the others have deleted")))
+        .then(|| format!("{to} has {surplus} bytes that the other replicas have deleted")))
 }
 
 async fn has_holes(target: Target<'_>) -> Result<bool, Fault> {
@@ -107,7 +107,7 @@ async fn compare_with_sources(
     let (all, done) = (sum(wanted.iter().map(Extent::bytes)), AtomicU64::new(0));
     let progress = |bytes| {
         target.note_progress(
-            "is compared",
+            "is being verified",
             all.min(done.fetch_add(bytes, Ordering::Relaxed) + bytes),
             all,
         )

@@ -47,7 +47,7 @@ pub(super) async fn verify(master: &Master, mv: &Move, from: &[String]) -> Resul
         } else if look == COUNTS_MAX {
             let (ours, theirs) = (counts(&new), counts(&old[0]));
             let why = format!(
-                "at index {} {to} has {ours:?} inodes and dentries, and {} has {theirs:?}",
+                "at index {}, {to} has {ours:?} inodes and dentries, but {} has {theirs:?}",
                 new.apply_id, from[0]
             );
             return Ok(Reached::Flawed(Fault::internal(why)));

@@ -163,7 +163,7 @@ pub fn majority_is_left(
     match staying().count() < holders * 2 || members.is_empty() {
         true => Ok(()),
         false => Err(Fault::internal(format!(
-            "without {addr} only {holders} of {} raft members had a replica: the others are removed first",
+            "without {addr}, only {holders} of {} raft members would have a replica: the members without one are removed first",
             staying().count()
         ))),
     }
@@ -218,7 +218,7 @@ pub fn may_lose(
             dp.hosts.len(),
             volume.dp_replica_num
         );
-        return Err(fault::HAS_ONE_MISSING_REPLICA.more(why + ": /dataReplica/add adds one"));
+        return Err(fault::HAS_ONE_MISSING_REPLICA.more(why + ": add one with /dataReplica/add"));
     }
     let live = live_hosts(cluster, dp);
     let others: Vec<&str> = live.iter().copied().filter(|host| *host != addr).collect();
@@ -314,13 +314,15 @@ pub fn may_gain(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> Result
     }
     if dp.hosts.len() > usize::from(dp.replica_num) {
         let hosts = dp.hosts.join(" ");
-        return Err(Fault::internal(format!("action[addDataReplica] [{id}] has hosts [{hosts}] already, one more than replicas wanted")));
+        return Err(Fault::internal(format!("action[addDataReplica] [{id}] already has hosts [{hosts}], one more than its replica count")));
     }
     if keeps_majority(cluster, dp) == Some(false) {
         return Err(Fault::internal(format!(
-            "action[addDataReplica] [{id}] most members of the raft group would be silent"
+            "action[addDataReplica] [{id}] the raft group would have no quorum"
         ))
-        .more("start the nodes of the others, or decommission a replica that does not come back"));
+        .more(
+            "start the other replicas' nodes, or decommission a replica that is permanently lost",
+        ));
     }
     let left = state.leftovers.contains_key(&(PartitionKind::Data, id, addr.to_owned()));
     if left && !mutant!("a node hosts again before its old replica is settled") {

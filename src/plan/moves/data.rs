@@ -47,8 +47,8 @@ impl Movable for DataPartition {
             (Ask::RemoveMember { .. }, Answer::No(why)) if !may_have_left => failed(view, why),
             (Ask::RemoveMember { .. }, Answer::No(why)) if is_blocked(view) => {
                 let why = format!(
-                    "{} cannot leave while the other old host is down: delete the replica of that \
-                     one, and then its own: {why}",
+                    "{} cannot be removed while the other old host is down: delete that host's \
+                     replica first, then this one: {why}",
                     mv.from
                 );
                 let why = Some(Fault::internal(why));
@@ -60,7 +60,7 @@ impl Movable for DataPartition {
                 not_joined(view, why)
             }
             (Ask::Forget { peer, .. }, Answer::Done(_)) if mv.phase == Phase::Joining => {
-                let why = format!("some replicas still counted {} as a member", peer.addr);
+                let why = format!("some replicas still listed {} as a raft member", peer.addr);
                 return AfterAnswer::Again(Fault::internal(why));
             }
             (Ask::Create { .. }, Answer::Done(disk)) => MoveChange::Created { disk },
@@ -68,8 +68,9 @@ impl Movable for DataPartition {
                 MoveChange::Created { disk: disk.clone() }
             }
             (_, Answer::Reached(Reached::Primed(baseline))) => MoveChange::Primed { baseline },
-            (_, Answer::Reached(Reached::RaftRuns)) if mv.transfer.skips_priming => view
-                .give_up(Fault::internal(format!("{} started raft before its copy", mv.to.addr))),
+            (_, Answer::Reached(Reached::RaftRuns)) if mv.transfer.skips_priming => view.give_up(
+                Fault::internal(format!("{} started raft before its data was copied", mv.to.addr)),
+            ),
             (_, Answer::Reached(Reached::RaftRuns)) => MoveChange::Restart,
             (_, Answer::Reached(Reached::Copied { bytes, baseline })) => {
                 MoveChange::Copied { bytes, baseline }
@@ -97,7 +98,7 @@ fn waiting(view: &View<'_>, dp: &DataPartition) -> Next {
         return finish(Ending::Done, None);
     }
     if dp.decommission_status == DecommissionStatus::PAUSE {
-        return wait("paused: ask for the decommission again to resume it");
+        return wait("paused: request the decommission again to resume it");
     }
     if !cluster.state.verifies() {
         return wait(UPGRADE_FIRST);
@@ -105,7 +106,7 @@ fn waiting(view: &View<'_>, dp: &DataPartition) -> Next {
     let begin = secs_left(mv.asked, BEGIN_AFTER_SECS, cluster.wall_secs);
     if begin > 0 {
         return wait_until(
-            "the move begins within 5 s: moves requested together are sorted by weight",
+            "the move starts within 5 s: moves requested together are sorted by weight",
             in_secs(begin),
         );
     }
@@ -113,21 +114,26 @@ fn waiting(view: &View<'_>, dp: &DataPartition) -> Next {
         if from_is_gone { RETRY_LACKING_AFTER.as_secs() as i64 } else { RETRY_AFTER_SECS };
     let again = secs_left(dp.decommission_retry_time, between, cluster.wall_secs);
     if again > 0 {
-        return wait_until(format!("the move restarts in {again} s: {}", mv.error), in_secs(again));
+        return wait_until(format!("retrying the move in {again} s: {}", mv.error), in_secs(again));
     }
     if allowed::has_unheard_hosts(cluster, dp) {
-        return wait("the leader is new: all hosts report to it within seconds");
+        return wait("the master leader has just changed: waiting for all hosts to report");
     }
     let mut left = cluster.state.leftovers_of(PartitionKind::Data, dp.partition_id);
     let is_wanted = |addr: &&String| **addr == mv.to.addr || mv.transfer.skips_priming;
     if let Some(addr) = left.find(is_wanted) {
         if (mv.failures > 0 || mv.transfer.skips_priming) && view.lasted() < LATE_MAX + BACK_WITHIN
         {
-            return wait(format!("the replica of the last attempt is being deleted on {addr}"));
+            return wait(format!(
+                "the replica from the previous attempt is being deleted on {addr}"
+            ));
         }
     }
     if !from_is_gone && allowed::may_come_back(cluster, dp, &mv.from) && !mv.raft_force {
-        return wait(format!("{} is down: it leaves first unless it is back within 60 s", mv.from));
+        return wait(format!(
+            "{} is down: it will be removed first unless it is back within 60 s",
+            mv.from
+        ));
     }
     if !mv.raft_force && !from_is_gone {
         if let Err(why) =
@@ -137,7 +143,7 @@ fn waiting(view: &View<'_>, dp: &DataPartition) -> Next {
                 if mv.failures == 0 { mv.asked } else { dp.decommission_retry_time + between };
             return match secs_left(due, PATIENCE_SECS, cluster.wall_secs) {
                 0 => Next::Change(failed(view, why)),
-                _ => wait(format!("{} cannot leave yet: {why}", mv.from)),
+                _ => wait(format!("{} cannot be removed yet: {why}", mv.from)),
             };
         }
     }
@@ -169,9 +175,17 @@ fn leaving(view: &View<'_>, dp: &DataPartition) -> Next {
             Some(true) if view.is_settled() && is_lost => return lost(view),
             Some(true) if view.is_settled() => return doubted(view),
             _ if is_lost => {
-                return wait(format!("{} is down: {} stays unless it is back", mv.to.addr, mv.from))
+                return wait(format!(
+                    "target {} is down: {} is kept unless the target comes back",
+                    mv.to.addr, mv.from
+                ))
             }
-            _ => return wait(format!("an earlier leader may have asked to remove {}", mv.from)),
+            _ => {
+                return wait(format!(
+                    "a previous leader may have requested the removal of {}",
+                    mv.from
+                ))
+            }
         }
     } else if mv.task == Task::Replace
         && !view.in_doubt()
@@ -187,14 +201,14 @@ fn leaving(view: &View<'_>, dp: &DataPartition) -> Next {
     let give_up = |why: Fault| match doubt || is_relieved(mv) || is_early {
         // The move cannot be given up: the replica may have left already, or its replacement is
         // there. In the first minute a missing host may return.
-        true => wait(format!("{} cannot leave now: {why}", mv.from)),
+        true => wait(format!("{} cannot be removed now: {why}", mv.from)),
         false => Next::Change(failed(view, why)),
     };
     if let Err(why) = allowed::healthy_replica_is_left(cluster, dp, &mv.from) {
         return give_up(why);
     }
     if let Err(why) = allowed::majority_is_left(cluster, dp, &mv.from) {
-        return wait(format!("{} cannot leave yet: {why}", mv.from));
+        return wait(format!("{} cannot be removed yet: {why}", mv.from));
     }
     let via = match view.leader() {
         Some(leader) => vec![leader],
@@ -221,7 +235,7 @@ fn joining(view: &View<'_>, dp: &DataPartition) -> Next {
         return Next::Change(not_joined(view, why));
     }
     if allowed::keeps_majority(&view.cluster, dp).is_none() {
-        return wait("the leader is new: the other hosts report to it within seconds");
+        return wait("the master leader has just changed: waiting for the other hosts to report");
     }
     // A leader that has missed a forced removal would agree to add that node, and tell nobody.
     if let Some((peer, via)) = allowed::forgotten_by(&view.cluster, dp) {
@@ -229,16 +243,16 @@ fn joining(view: &View<'_>, dp: &DataPartition) -> Next {
     }
     let via = match view.leader() {
         Some(leader) => vec![leader],
-        None if view.is_young() => {
-            return wait("the leader is new: the raft group's leader reports to it within seconds")
-        }
+        None if view.is_young() => return wait(
+            "the master leader has just changed: waiting for the partition's raft leader to report",
+        ),
         None => match view
             .memory
             .since
             .map(|since| since + ELECTED_WITHIN)
             .filter(|elected| view.cluster.now < *elected)
         {
-            Some(elected) => return wait_until("the raft group elects a leader", elected),
+            Some(elected) => return wait_until("the raft group is electing a leader", elected),
             None => dp.hosts.to_vec(),
         },
     };
@@ -294,7 +308,7 @@ fn electing(view: &View<'_>, dp: &DataPartition) -> Next {
     let left = secs_left(mv.since, VIEWS_RENEWED_SECS, cluster.wall_secs);
     if all == 1 && !live.is_empty() && left > 0 {
         return wait(format!(
-            "{} leaves in {left} s, when all clients know {}",
+            "{} will be removed in {left} s, once all clients know about {}",
             mv.from, mv.to.addr
         ));
     }

@@ -84,7 +84,7 @@ pub fn next(leftover: &Leftover, known: &Known, at: &Now) -> Step {
         return wait("the node is a host of the partition again", None);
     }
     if at.in_move {
-        return wait("the move of the partition has the replica deleted", None);
+        return wait("the partition's move will delete the replica", None);
     }
     let rests =
         known.failed_at.map(|failed| failed + ASK_AGAIN_AFTER).filter(|again| *again > at.now);
@@ -92,7 +92,7 @@ pub fn next(leftover: &Leftover, known: &Known, at: &Now) -> Step {
         return match rests {
             Some(again) => wait("the raft group has not removed the node yet", Some(again)),
             None if at.can_expel => Step::Expel,
-            None => wait("the raft group has no leader that could remove the node", None),
+            None => wait("the raft group has no leader to remove the node", None),
         };
     }
     let certain = leftover.term == at.term && !leftover.doubtful && known.lost.is_none();
@@ -101,28 +101,28 @@ pub fn next(leftover: &Leftover, known: &Known, at: &Now) -> Step {
         Some(_) if certain => return Step::End,
         Some(when) if when >= over && at.is_member.is_some() => return Step::End,
         Some(when) if when >= over => {
-            return wait("no host has reported the members of the raft group yet", None)
+            return wait("no host has reported the raft members yet", None)
         }
         Some(_) if at.now < over => {
-            return wait("a packet of an earlier request may still be under way", Some(over))
+            return wait("a packet from an earlier request may still be in flight", Some(over))
         }
         _ => {}
     }
     if leftover.may_copy && at.now < known.since + COPY_ENDS_WITHIN {
         return wait(
-            "the last request to copy may still be running",
+            "the last copy request may still be running",
             Some(known.since + COPY_ENDS_WITHIN),
         );
     }
     // Without a leader nobody knows whether it votes, and no command forces a meta group.
     if leftover.kind == PartitionKind::Meta && leftover.doubtful && at.is_member.is_none() {
-        return wait("no host has reported the members of the raft group yet", None);
+        return wait("no host has reported the raft members yet", None);
     }
     if at.down {
         return wait("the node is down", None);
     }
     match rests {
-        Some(again) => wait("the node did not delete the replica", Some(again)),
+        Some(again) => wait("the node failed to delete the replica", Some(again)),
         None => Step::Ask,
     }
 }

@@ -68,7 +68,7 @@ pub enum Verdict {
 
 /// The refusal while a move of the partition is under way.
 pub fn performing() -> Fault {
-    text(PERFORMING).more("/moves shows the move, and /moves/cancel ends it")
+    text(PERFORMING).more("see /moves, or cancel the move with /moves/cancel")
 }
 
 fn text(text: impl Into<String>) -> Fault {
@@ -99,7 +99,7 @@ pub fn judge(
 ) -> Verdict {
     let id = dp.partition_id;
     if !dp.has_host(&request.from) && dp.disk_on(&request.from).is_none() {
-        let why = format!("the hosts of the partition are {}", dp.hosts.join(", "));
+        let why = format!("the partition's hosts are {}", dp.hosts.join(", "));
         return Verdict::Refuse(
             text(format!("dataPartitionID :{id} not find replica for addr {}", request.from))
                 .more(why),
@@ -236,8 +236,8 @@ fn by_hand(cluster: &Cluster<'_>, dp: &DataPartition, request: &DecommissionRequ
         two && if request.raft_force { (bad(0) && is(1)) || (bad(1) && is(0)) } else { bad(0) };
     if manual && (breaks || three || two) {
         let why = match breaks {
-            true => "the disk of another replica is broken: decommission that one first",
-            false => "the disk of the replica that the new one would be copied from is broken",
+            true => "another replica is on a broken disk: decommission that one first",
+            false => "the source replica for the copy is on a broken disk",
         };
         return Verdict::Refuse(text(FIRST_HOST_UNAVAILABLE).more(why));
     }
@@ -303,7 +303,7 @@ pub fn mark(
         asked: stamp.secs,
         since: stamp.secs,
         term: stamp.term,
-        steps: vec![StepTaken { step: "asked for".into(), at: stamp.secs, error: String::new() }],
+        steps: vec![StepTaken { step: "requested".into(), at: stamp.secs, error: String::new() }],
         ..Move::default()
     }
 }

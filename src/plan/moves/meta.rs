@@ -67,7 +67,7 @@ impl Movable for MetaPartition {
                 MoveChange::Retract { why, doubtful: false }
             }
             (Ask::Lead { .. }, Answer::Done(_)) => {
-                return AfterAnswer::Again(Fault::internal("asked for it"))
+                return AfterAnswer::Again(Fault::internal("leadership transfer requested"))
             }
             (ask, answer) => return view.after_usual_answer(ask, answer),
         })
@@ -179,19 +179,19 @@ fn waiting(view: &View<'_>, mp: &MetaPartition) -> Next {
         && view.lasted() < LATE_MAX + BACK_WITHIN
     {
         return wait(format!(
-            "the replica of the last attempt is being deleted on {}",
+            "the replica from the previous attempt is being deleted on {}",
             view.mv.to.addr
         ));
     }
     if view.lasted() < RETRY_LACKING_AFTER {
         let left = RETRY_LACKING_AFTER - view.lasted();
         return wait_until(
-            format!("another node is tried in {} s: {}", left.as_secs(), view.mv.error),
+            format!("retrying on another node in {} s: {}", left.as_secs(), view.mv.error),
             cluster.now + left,
         );
     }
     if allowed::has_unheard_hosts(cluster, mp) {
-        return wait("the leader is new: all hosts report to it within seconds");
+        return wait("the master leader has just changed: waiting for all hosts to report");
     }
     // By now the last attempt's requests are over, and a member that they added would be reported.
     let heard =
@@ -199,7 +199,7 @@ fn waiting(view: &View<'_>, mp: &MetaPartition) -> Next {
     match heard {
         None => wait("the raft group has no leader: start its other nodes"),
         Some(at) if at + RETRY_LACKING_AFTER / 2 < cluster.now => {
-            wait("the raft group's leader is silent: it must report before another node is tried")
+            wait("the partition's raft leader is unresponsive: it must report before another node is tried")
         }
         Some(_) => Next::Begin,
     }
@@ -220,12 +220,17 @@ fn leaving(view: &View<'_>, mp: &MetaPartition) -> Next {
                 let why = Fault::internal(format!("New replica {to} is unavailable"));
                 return Next::Change(view.give_up(why));
             }
-            _ => return wait(format!("{to} is down: {} stays unless it is back", mv.from)),
+            _ => {
+                return wait(format!(
+                    "target {to} is down: {} is kept unless the target comes back",
+                    mv.from
+                ))
+            }
         }
     }
     let give_up = |why: Fault| match view.in_doubt() || is_relieved(mv) {
         // It may have left already, or its replacement is there.
-        true => wait(format!("{} cannot leave now: {why}", mv.from)),
+        true => wait(format!("{} cannot be removed now: {why}", mv.from)),
         false => Next::Change(failed(view, why)),
     };
     if let Err(why) = allowed::majority_is_left(cluster, mp, &mv.from) {
@@ -247,7 +252,7 @@ fn joining(view: &View<'_>, mp: &MetaPartition) -> Next {
         return Next::Change(not_joined(view, why));
     }
     if allowed::has_unheard_hosts(&view.cluster, mp) {
-        return wait("the leader is new: all hosts report to it within seconds");
+        return wait("the master leader has just changed: waiting for all hosts to report");
     }
     if let Err(why) = allowed::may_join(&view.cluster, mp, &mv.from, &mv.to.addr) {
         return match view.has_source() {
@@ -261,9 +266,9 @@ fn joining(view: &View<'_>, mp: &MetaPartition) -> Next {
             let others = mp.hosts.iter().filter(|host| **host != leader).cloned();
             [leader.clone()].into_iter().chain(others).collect()
         }
-        None if view.is_young() => {
-            return wait("the leader is new: the raft group's leader reports to it within seconds")
-        }
+        None if view.is_young() => return wait(
+            "the master leader has just changed: waiting for the partition's raft leader to report",
+        ),
         // The replica that left may have been the leader.
         None if view.memory.asked == 0 && !view.has_source() => return lead(mp),
         None => mp.hosts.to_vec(),
@@ -274,7 +279,7 @@ fn joining(view: &View<'_>, mp: &MetaPartition) -> Next {
 fn lead(mp: &MetaPartition) -> Next {
     match mp.hosts.first() {
         Some(first) => Next::Ask(Ask::Lead { on: first.clone() }),
-        None => wait("the partition has no replica that could lead it"),
+        None => wait("the partition has no replica that can become leader"),
     }
 }
 
@@ -313,7 +318,9 @@ fn repairing(view: &View<'_>, mp: &MetaPartition) -> Next {
         let heard = view.replica(to).map(|replica| replica.heard_at()).max(view.memory.since);
         return match cluster.now.saturating_sub(heard.unwrap_or(cluster.now)) > timeout {
             true => retract(),
-            false => wait(format!("{to} is down: start it, or it is given up after its time-out")),
+            false => {
+                wait(format!("{to} is down: start it, or it will be abandoned after a timeout"))
+            }
         };
     }
     if let Some(why) = view.failing_for(cluster.state.settings.effective_dp_repair_time_out()) {

@@ -214,7 +214,7 @@ impl Memory {
     fn resting(&self, now: Duration) -> Option<Wait> {
         let at = self.failed_at? + ASK_AGAIN_AFTER;
         let why = self.fault.as_ref().map(Fault::to_string).unwrap_or_default();
-        let why = format!("the master asks again within 3 s: {why}");
+        let why = format!("retrying within 3 s: {why}");
         (now < at).then_some(Wait { why, until: Some(at) })
     }
 
@@ -332,7 +332,7 @@ pub const ROLLBACKS_MAX: u32 = 3;
 pub const BACK_WITHIN: Duration = Duration::from_secs(60);
 /// Why a move waits while the group has a master that would misread it.
 pub const UPGRADE_FIRST: &str = "not all masters support verified moves yet: upgrade or remove \
-    those that `cfs-master ctl health` names";
+    those listed by `cfs-master ctl health`";
 /// Requests to become leader before a decommission gives up.
 pub const ELECTIONS_MAX: u32 = 60;
 /// Pause between two of these requests.

@@ -141,7 +141,7 @@ impl<'a, P: Movable> MoveOf<'a, P> {
             return Some(Next::Wait(wait));
         }
         has_unheard_hosts(&self.cluster, self.partition?)
-            .then(|| wait("the leader is new: all hosts report to it within seconds"))
+            .then(|| wait("the master leader has just changed: waiting for all hosts to report"))
     }
 
     /// The hosts but the new one: those whose replicas live, and how many there are in all.
@@ -168,7 +168,7 @@ impl<'a, P: Movable> MoveOf<'a, P> {
     /// The wait until the new member can be removed again.
     pub(super) fn needed(&self) -> Next {
         let to = &self.mv.to.addr;
-        wait(format!("the raft group cannot remove {to} without a majority: start the other nodes"))
+        wait(format!("the raft group cannot remove {to} without a quorum: start the other nodes"))
     }
 
     /// No request of this phase can be executed any more.
@@ -244,7 +244,7 @@ impl<'a, P: Movable> MoveOf<'a, P> {
             }
             (_, Answer::No(why) | Answer::Unknown(why)) => return AfterAnswer::Again(why),
             (_, Answer::Done(_) | Answer::Reached(_)) => {
-                let why = "the node agreed, and needs some seconds";
+                let why = "the node accepted the request and needs a few seconds";
                 return AfterAnswer::Again(Fault::internal(why));
             }
         })
@@ -321,36 +321,37 @@ pub fn apply_change<P: Movable>(
 fn note(change: &MoveChange, mv: &mut Move, stamp: &Stamp) {
     let (step, error) = match change {
         MoveChange::Begin { to, .. } if to.addr.is_empty() => ("begun".to_owned(), String::new()),
-        MoveChange::Begin { to, .. } => (format!("{} was chosen", to.addr), String::new()),
+        MoveChange::Begin { to, .. } => (format!("{} was selected", to.addr), String::new()),
         MoveChange::Left => (format!("{} has left", mv.from), String::new()),
         MoveChange::Joined => (format!("{} has joined", mv.to.addr), String::new()),
         MoveChange::Created { disk, .. } => (
             format!("{} has created its replica {disk}", mv.to.addr).trim_end().to_owned(),
             String::new(),
         ),
-        MoveChange::RepairedFrom { host } => (format!("{host} repairs it"), String::new()),
-        MoveChange::Primed { .. } => (format!("{} begins to copy", mv.to.addr), String::new()),
+        MoveChange::RepairedFrom { host } => (format!("repairing from {host}"), String::new()),
+        MoveChange::Primed { .. } => (format!("{} started copying", mv.to.addr), String::new()),
         MoveChange::Copied { bytes, .. } => {
             (format!("{} has copied {bytes} bytes", mv.to.addr), String::new())
         }
         MoveChange::CaughtUp => (format!("{} has caught up", mv.to.addr), String::new()),
         MoveChange::Verified { evidence, .. } => {
-            let by = if *evidence == Evidence::Bytes { "its bytes" } else { "applied indexes" };
-            (format!("{} is verified by {by}", mv.to.addr), String::new())
+            let by =
+                if *evidence == Evidence::Bytes { "byte comparison" } else { "applied indexes" };
+            (format!("{} was verified by {by}", mv.to.addr), String::new())
         }
         MoveChange::Doubted => (format!("{} is not verified yet", mv.to.addr), String::new()),
         MoveChange::Restart => (
-            "the raft log has never been cut: the move begins again without priming".to_owned(),
+            "the raft log has never been truncated: restarting the move without priming".to_owned(),
             String::new(),
         ),
         MoveChange::Elected => ("the raft group has a leader".to_owned(), String::new()),
         MoveChange::Retract { why, .. } | MoveChange::Reject { why } => {
-            (format!("{} given up", mv.to.addr), why.to_string())
+            (format!("{} was abandoned", mv.to.addr), why.to_string())
         }
         MoveChange::Retracted => (format!("{} has left again", mv.to.addr), String::new()),
         MoveChange::Later { why } => ("this attempt failed".to_owned(), why.to_string()),
         MoveChange::Fail { condition, why } => {
-            (format!("the move cannot be done: {condition}"), why.to_string())
+            (format!("the move cannot be completed: {condition}"), why.to_string())
         }
         MoveChange::Finish { ending, why, .. } => (
             format!("ended: {ending:?}").to_lowercase(),

@@ -67,7 +67,7 @@ impl Loads {
     fn leaves_enough(&mut self, state: &State, volume: VolumeId) -> Result<(), String> {
         let (repaired, all) = *self.of_volume(state, volume);
         match repaired > 0 && (repaired + 1) * 2 > all {
-            true => Err(format!("{repaired} of {all} data partitions of the volume are being repaired, the most at a time")),
+            true => Err(format!("{repaired} of the volume's {all} data partitions are being repaired, which is the limit")),
             false => Ok(()),
         }
     }
@@ -188,7 +188,7 @@ pub fn start(
     let used = loads.sets.get(&node.node_set_id).copied().unwrap_or(0);
     if limit != 0 && used >= limit {
         return Start::Wait(format!(
-            "node set {} takes {used} replicas at a time: see /admin/updateDecommissionLimit",
+            "node set {} is at its limit with {used} concurrent moves: see /admin/updateDecommissionLimit",
             node.node_set_id
         ));
     }
@@ -214,13 +214,13 @@ fn source_is_busy(cluster: &Cluster<'_>, loads: &Loads, first: &str, disk: &str)
         .map_or(0, |node| node.decommission_first_host_parallel_limit);
     let node_used = loads.nodes.get(first).copied().unwrap_or(0) as u64;
     if node_limit != 0 && node_used >= node_limit {
-        return Some(format!("{node_used} replicas are copied from {first}, the most at a time: see /admin/updateDecommissionFirstHostParallelLimit"));
+        return Some(format!("{first} is at its limit as the source of {node_used} concurrent copies: see /admin/updateDecommissionFirstHostParallelLimit"));
     }
     let disk_limit = cluster.state.settings.effective().decommission_first_host_disk_parallel_limit;
     let disk_used =
         loads.disks.get(&(first.to_owned(), disk.to_owned())).copied().unwrap_or(0) as u64;
     (disk_used >= disk_limit)
-        .then(|| format!("{disk_used} replicas are copied from {disk} of {first}, the most at a time: see /admin/updateDecommissionFirstHostDiskParallelLimit"))
+        .then(|| format!("{disk} on {first} is at its limit as the source of {disk_used} concurrent copies: see /admin/updateDecommissionFirstHostDiskParallelLimit"))
 }
 
 /// The node that takes the replica: the requested one, or the best.
@@ -283,7 +283,7 @@ fn given(cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move) -> Result<String,
     let to = &mv.to.addr;
     if dp.has_host(to) {
         return Err(Fault::internal(format!(
-            "target {to} has a replica of data partition {} already",
+            "target {to} already has a replica of data partition {}",
             dp.partition_id
         )));
     }

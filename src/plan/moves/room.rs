@@ -72,7 +72,7 @@ impl Incoming {
         // A new leader knows nothing of a node yet.
         if most <= needed && report.heard_at.is_some() {
             return Err(Fault::internal(format!(
-                "no disk of {node} has room for the replica: it needs {} GiB with the reserve, and {} GiB are free beside replicas on their way",
+                "no disk on {node} has room for the replica: it needs {} GiB including the reserve, and {} GiB are free after counting incoming replicas",
                 needed.div_ceil(1 << 30),
                 most >> 30
             )));

@@ -322,7 +322,7 @@ fn a_raft_group_that_elects_another_leader_is_asked_again_before_the_partition_w
     stage.well();
     stage.memory.since = Some(stage.world.now);
     assert!(
-        matches!(stage.next(), Next::Wait(wait) if wait.why.contains("elects")),
+        matches!(stage.next(), Next::Wait(wait) if wait.why.contains("electing")),
         "its leader has just left"
     );
     stage.pass(3);

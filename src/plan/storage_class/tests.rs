@@ -79,10 +79,10 @@ fn a_refusal_says_what_there_is() {
         let refused = of_new_volume(&world.view(), &request(zone, class, &[])).unwrap_err();
         refused.text().split_once("; ").expect("more is said").1.to_owned()
     };
-    assert_eq!(more("default", HDD), "storage classes there: ReplicaSSD");
-    assert_eq!(more("empty", HDD), "storage classes there: none");
+    assert_eq!(more("default", HDD), "available storage classes: ReplicaSSD");
+    assert_eq!(more("empty", HDD), "available storage classes: none");
     assert_eq!(more("", StorageClass(4)), CLASS_NUMBERS);
-    assert_eq!(more("default,", SSD), "zoneName has a comma too many");
+    assert_eq!(more("default,", SSD), "zoneName contains an extra comma");
 }
 
 #[test]

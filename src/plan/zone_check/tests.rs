@@ -64,12 +64,12 @@ fn a_refusal_says_which_zone_could_be_named() {
         refused.text().split_once("; ").map(|(_, more)| more.to_owned())
     };
     let mut world = world(&["z1", "z2"]);
-    assert_eq!(more(&world, ""), Some("name one in zoneName: z1, z2".into()));
+    assert_eq!(more(&world, ""), Some("specify one of these in zoneName: z1, z2".into()));
     assert_eq!(more(&world, "z9"), None);
     world.rules.fault_domain = true;
     world.put(ZoneDomain { need_fault_domain: true, ..ZoneDomain::new() });
     assert!(
-        more(&world, "z1").is_some_and(|more| more.starts_with("the zone lies in a fault domain"))
+        more(&world, "z1").is_some_and(|more| more.starts_with("the zone is in a fault domain"))
     );
 }
 

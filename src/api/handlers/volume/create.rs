@@ -70,7 +70,7 @@ fn read(p: &Params, config: &Config) -> Result<Wanted, Fault> {
     let replicas = p.legal_u32("replicaNum")?;
     if replicas > u32::from(u8::MAX) {
         return Err(Fault::param(format!("invalid arg dpReplicaNum: {replicas}"))
-            .more("replicaNum is 1 to 3, for the blobstore up to 16"));
+            .more("replicaNum must be 1 to 3, or up to 16 for a blobstore volume"));
     }
     let partition_gb = p.valid_int_or("dpSize", 120)?;
     v.capacity = p.legal_u32("capacity")?.into();
@@ -111,7 +111,7 @@ fn class(p: &Params) -> Result<StorageClass, Fault> {
         0 => Ok(StorageClass::UNSPECIFIED),
         1 => Ok(StorageClass::BLOBSTORE),
         other => Err(Fault::param(format!("invalid volType: {other}"))
-            .more("volType is 0 for replicas, 1 for the blobstore")),
+            .more("volType must be 0 (replicated) or 1 (blobstore)")),
     }
 }
 
@@ -199,9 +199,8 @@ fn check(wanted: &mut Wanted, cluster: &Cluster<'_>) -> Result<(), Fault> {
         )));
     }
     if record.access_time_interval < ACCESS_TIME_INTERVAL_MIN {
-        let least = format!(
-            "the least for a volume in the blobstore is {ACCESS_TIME_INTERVAL_MIN} seconds"
-        );
+        let least =
+            format!("the minimum for a blobstore volume is {ACCESS_TIME_INTERVAL_MIN} seconds");
         return Err(
             Fault::param("accessTimeValidInterval must greater than or equal to 1800").more(least)
         );

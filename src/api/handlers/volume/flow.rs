@@ -33,7 +33,11 @@ pub fn read(p: &Params) -> Result<Flow, Fault> {
                 // A negative number becomes a huge one, which is out of range.
                 let bytes = (mb as u64).saturating_mul(MB);
                 if !(FLOW_MIN..=FLOW_MAX).contains(&bytes) {
-                    let unit = format!("{key} is in MB: {} to {}", FLOW_MIN / MB, FLOW_MAX / MB);
+                    let unit = format!(
+                        "{key} is in MB and must be between {} and {}",
+                        FLOW_MIN / MB,
+                        FLOW_MAX / MB
+                    );
                     return Err(Fault::param(format!(
                         "flow {word} {mb} should be between 100M and 10TB{end}"
                     ))

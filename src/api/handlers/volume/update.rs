@@ -59,7 +59,9 @@ pub fn wanted(p: &Params, state: &State, present: &Volume) -> Result<Volume, Fau
         }
         (None, None) => {}
         _ => {
-            return Err(Fault::no_key("dpSelectorName or dpSelectorParm").more("name both or none"))
+            return Err(
+                Fault::no_key("dpSelectorName or dpSelectorParm").more("specify both or neither")
+            )
         }
     }
     let class = p.valid_or("volStorageClass", v.vol_storage_class.0).map(StorageClass);
@@ -80,7 +82,7 @@ pub fn wanted(p: &Params, state: &State, present: &Volume) -> Result<Volume, Fau
         && !v.forbid_write_op_of_proto_ver0
         && v.allowed_storage_class.len() > 1
     {
-        let why = "the volume has several storage classes, which clients of protocol version 0 do not know";
+        let why = "the volume has several storage classes, which protocol version 0 clients do not support";
         return Err(Fault::param("can't update forbidWriteOpOfProtoVer0 to false").more(why));
     }
     Ok(v)
@@ -95,7 +97,7 @@ fn quota_of_class(p: &Params, v: &mut Volume) -> Result<(), Fault> {
             "quotaClass is not vaild, only support update replica mode, and need in allowd class, now {}",
             class.0
         ))
-        .more(format!("the volume has the classes {}", class_names(&v.allowed_storage_class))));
+        .more(format!("the volume's storage classes are {}", class_names(&v.allowed_storage_class))));
     }
     if named && !p.has("quotaOfStorageClass") {
         return Err(Fault::param(
@@ -137,7 +139,7 @@ fn changed_class(present: &Volume, class: StorageClass) -> Result<StorageClass, 
     }
     if !present.allowed_storage_class.contains(&class) {
         let text = format!("requeset volStorageClass({name}) not in volume's allowedStorageClass");
-        return Err(Fault::param(text).more("/vol/addAllowedStorageClass allows another class"));
+        return Err(Fault::param(text).more("add the class with /vol/addAllowedStorageClass"));
     }
     Ok(class)
 }
@@ -149,13 +151,13 @@ fn replicas(p: &Params, state: &State, present: &Volume, v: &mut Volume) -> Resu
     let count = match p.optional("replicaNum") {
         None => now,
         Some(text) => parse_int(text, 8)
-            .map_err(|_| Fault::bad_key("replicaNum").more("it must be a small whole number"))?,
+            .map_err(|_| Fault::bad_key("replicaNum").more("it must be a small integer"))?,
     };
     if count != 0 && count != now {
         if count + 1 != now {
             let text = "replicaNum only need be reduced one replica one time";
             return Err(Fault::param(text)
-                .more(format!("replicaNum is {now} now, and can be lowered by one")));
+                .more(format!("replicaNum is currently {now} and can only be reduced by one")));
         }
         if v.vol_type != VolumeType::HOT {
             return Err(Fault::param(format!(
@@ -185,7 +187,7 @@ fn replicas(p: &Params, state: &State, present: &Volume, v: &mut Volume) -> Resu
     if wrong {
         let to_zero = count == 0 && (v.vol_type == VolumeType::HOT || now != 0);
         let why = if to_zero {
-            "replicaNum cannot become 0"
+            "replicaNum cannot be set to 0"
         } else {
             "the volume needs followerRead=true"
         };
@@ -235,7 +237,7 @@ pub fn is_auth_key(key: &str, owner: &str) -> bool {
 pub fn wrong_key(volume: &str, key: &str) -> Fault {
     let why = if key.is_empty() { "authKey is missing" } else { "authKey is wrong" };
     fault::VOL_AUTH_KEY_NOT_MATCH.more(format!(
-        "volume {volume:?} exists, {why}: it is the MD5 of the owner's name in hexadecimal digits"
+        "volume {volume:?} exists, but {why}: it must be the MD5 hash of the owner's name, in hexadecimal"
     ))
 }
 
@@ -266,7 +268,7 @@ pub fn check(
     let refused = |why: &Fault| refused(cluster, &present.name, why);
     if present.is_deleted() {
         let way_out = if present.waits_for_deletion() {
-            ", and /vol/delete with delete=false takes that back"
+            "; to cancel the deletion, call /vol/delete with delete=false"
         } else {
             ""
         };
@@ -285,7 +287,7 @@ pub fn check(
             used / GIB
         );
         return Err(refused(&Fault::internal(text).more(format!(
-            "the volume needs a capacity of {} GB at least",
+            "the volume needs a capacity of at least {} GB",
             least_capacity(used)
         ))));
     }
@@ -379,7 +381,7 @@ mod tests {
                 let refused = changed(&present, least - 1, KEY, used).unwrap_err();
                 assert!(
                     refused.text().ends_with(&format!(
-                        "]; the volume needs a capacity of {least} GB at least"
+                        "]; the volume needs a capacity of at least {least} GB"
                     )),
                     "{}",
                     refused.text()
@@ -397,7 +399,7 @@ mod tests {
             assert_eq!(refused, fault::VOL_AUTH_KEY_NOT_MATCH);
             let text = refused.text();
             assert!(
-                text.contains(&format!("; volume \"vol1\" exists, authKey {why}: "))
+                text.contains(&format!("; volume \"vol1\" exists, but authKey {why}: "))
                     && !text.contains("owner1"),
                 "{text}"
             );

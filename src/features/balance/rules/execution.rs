@@ -263,7 +263,7 @@ impl PlanView<'_> {
         let plan = self.plan;
         let (entry, mv) = (&plan.plan[i], &plan.plan[i].moves[j]);
         if !mp.has_host(&mv.destination) {
-            let why = format!("another node than {} took the replica", mv.destination);
+            let why = format!("the replica was moved to a node other than {}", mv.destination);
             return record(arrived(plan, i, j, &why));
         }
         if self.memory.in_order {

@@ -215,7 +215,7 @@ fn a_leader_that_has_not_heard_a_node_draws_up_nothing() {
     stage.world.new_leader();
     stage.down.insert(meta_addr(1, 2));
     let draft = stage.relieve();
-    assert!(draft.refused.is_some_and(|why| why.msg.contains("has not heard")));
+    assert!(draft.refused.is_some_and(|why| why.msg.contains("has not reported to this leader")));
 }
 
 #[test]
@@ -660,7 +660,7 @@ fn a_replica_that_another_node_took_has_arrived_too() {
     run.stage.world.put(mp);
     let plan = run.finish();
     assert_eq!((plan.status.as_str(), plan.done_count), ("done", 1));
-    assert!(first_move(&plan).msg.starts_with("another node than"));
+    assert!(first_move(&plan).msg.starts_with("the replica was moved to a node other than"));
 }
 
 #[test]

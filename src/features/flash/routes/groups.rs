@@ -15,9 +15,16 @@ use crate::model::FlashGroupStatus;
 use crate::wire::reply::Fault;
 
 pub const ROUTES: &[Route] = &[
-    open("/flashGroup/turn", GET_POST, Leader, Change, Operator, "flash cache switch")
-        .reads(&[must("enable", Bool)])
-        .to(&turn),
+    open(
+        "/flashGroup/turn",
+        GET_POST,
+        Leader,
+        Change,
+        Operator,
+        "enable or disable the flash cache",
+    )
+    .reads(&[must("enable", Bool)])
+    .to(&turn),
     open("/flashGroup/create", GET_POST, Leader, Change, Operator, "create a flash group")
         .reads(&[
             may("slots", Text),
@@ -26,22 +33,36 @@ pub const ROUTES: &[Route] = &[
             may("step", U32),
         ])
         .to(&create),
-    open("/flashGroup/set", GET_POST, Leader, Change, Operator, "enable/disable a group")
+    open("/flashGroup/set", GET_POST, Leader, Change, Operator, "enable or disable a flash group")
         .reads(&[must("id", U64), must("enable", Bool)])
         .to(&set),
-    open("/flashGroup/remove", GET_POST, Leader, Change, Operator, "remove a group")
+    open("/flashGroup/remove", GET_POST, Leader, Change, Operator, "remove a flash group")
         .reads(&[must("id", U64), may("gradualFlag", Bool), may("step", U32)])
         .to(&remove),
-    open("/flashGroup/addFlashNode", GET_POST, Leader, Change, Operator, "add nodes to a group")
-        .reads(&[must("id", U64), may("addr", Text), may("zoneName", Text), may("count", I64)])
-        .to(&add_node),
-    open("/flashGroup/removeFlashNode", GET_POST, Leader, Change, Operator, "remove nodes")
-        .reads(&[must("id", U64), may("addr", Text), may("zoneName", Text), may("count", I64)])
-        .to(&remove_node),
-    open("/flashGroup/get", GET, Leader, Read, Reader, "one group")
+    open(
+        "/flashGroup/addFlashNode",
+        GET_POST,
+        Leader,
+        Change,
+        Operator,
+        "add nodes to a flash group",
+    )
+    .reads(&[must("id", U64), may("addr", Text), may("zoneName", Text), may("count", I64)])
+    .to(&add_node),
+    open(
+        "/flashGroup/removeFlashNode",
+        GET_POST,
+        Leader,
+        Change,
+        Operator,
+        "remove nodes from a flash group",
+    )
+    .reads(&[must("id", U64), may("addr", Text), may("zoneName", Text), may("count", I64)])
+    .to(&remove_node),
+    open("/flashGroup/get", GET, Leader, Read, Reader, "details of a flash group")
         .reads(&[must("id", U64)])
         .to(&get),
-    open("/flashGroup/list", GET, Leader, Read, Reader, "all groups")
+    open("/flashGroup/list", GET, Leader, Read, Reader, "list flash groups")
         .reads(&[may("enable", Bool)])
         .to(&list),
     open("/client/flashGroups", GET, Leader, Read, Reader, "client view of the flash groups")
@@ -93,7 +114,7 @@ pub async fn create(ctx: Ctx) -> Result<Reply, Fault> {
         .flatten()
         .take(limits::FLASH_SLOTS_NAMED_MAX);
     let slots: Vec<u32> =
-        named.map(|text| parse::<u32>("each of the slots", text)).collect::<Result<_, _>>()?;
+        named.map(|text| parse::<u32>("each slot", text)).collect::<Result<_, _>>()?;
     let weight = p.value_or("weight", 0)?;
     if weight > limits::FLASH_WEIGHT_MAX {
         return Err(Fault::param(format!(

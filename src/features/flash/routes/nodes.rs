@@ -19,7 +19,7 @@ pub const ROUTES: &[Route] = &[
     open("/flashNode/add", GET_POST, Leader, Change, Node, "register a flash node")
         .reads(&[must("addr", Text), may("zoneName", Text), may("version", Text)])
         .to(&add),
-    open("/flashNode/set", GET_POST, Leader, Change, Operator, "enable/disable a flash node")
+    open("/flashNode/set", GET_POST, Leader, Change, Operator, "enable or disable a flash node")
         .reads(&[must("addr", Text), may("enable", Bool), may("workRole", Text)])
         .to(&set),
     open("/flashNode/remove", GET_POST, Leader, Change, Operator, "remove a flash node")
@@ -32,25 +32,32 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Change,
         Operator,
-        "remove inactive ones",
+        "remove all inactive flash nodes",
     )
     .to(&remove_inactive),
-    open("/flashNode/get", GET, Leader, Read, Reader, "one flash node")
+    open("/flashNode/get", GET, Leader, Read, Reader, "details of a flash node")
         .reads(&[must("addr", Text)])
         .to(&get),
-    open("/flashNode/list", GET, Leader, Read, Reader, "all flash nodes")
+    open("/flashNode/list", GET, Leader, Read, Reader, "list flash nodes")
         .reads(&[may("active", I64)])
         .to(&list),
-    open("/flashNode/setReadIOLimits", GET_POST, Leader, Change, Operator, "read limits")
-        .reads(&[may("flow", I64), may("iocc", I64), may("factor", I64)])
-        .to(&set_read_limits),
+    open(
+        "/flashNode/setReadIOLimits",
+        GET_POST,
+        Leader,
+        Change,
+        Operator,
+        "set the read I/O limits of flash nodes",
+    )
+    .reads(&[may("flow", I64), may("iocc", I64), may("factor", I64)])
+    .to(&set_read_limits),
     open(
         "/flashNode/SetWriteIOLimits",
         GET_POST,
         Leader,
         Change,
         Operator,
-        "write limits (capital S)",
+        "set the write I/O limits of flash nodes (note the capital S)",
     )
     .reads(&[may("flow", I64), may("iocc", I64), may("factor", I64)])
     .to(&set_write_limits),
@@ -71,7 +78,7 @@ async fn addr(ctx: &Ctx, p: &Params) -> Result<String, Fault> {
         Ok(addr)
     } else {
         Err(Fault::bad_key("addr")
-            .more(format!("{} is no IPv4 address with a port", quoted(&addr))))
+            .more(format!("{} is not an IPv4 address with a port", quoted(&addr))))
     }
 }
 

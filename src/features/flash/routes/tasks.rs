@@ -19,7 +19,7 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Change,
         Operator,
-        "create a warm-up/clear task",
+        "create a flash cache warm-up or clear task",
     )
     .body(
         "FlashManualTask",
@@ -47,10 +47,17 @@ pub const ROUTES: &[Route] = &[
         "ManualTaskConfig.WarmUpPathExpire",
     ])
     .to(&create),
-    open("/flashNode/manualTask", GET, Leader, Change, Operator, "list/stop tasks")
-        .reads(&[must("op", Text), may("vol", Text), may("tid", Text), may("total_limit", I32)])
-        .only_reads_with("op", "info")
-        .to(&admin),
+    open(
+        "/flashNode/manualTask",
+        GET,
+        Leader,
+        Change,
+        Operator,
+        "list or control flash cache tasks",
+    )
+    .reads(&[must("op", Text), may("vol", Text), may("tid", Text), may("total_limit", I32)])
+    .only_reads_with("op", "info")
+    .to(&admin),
 ];
 
 fn config(mut object: Object<'_>) -> Result<FlashTaskConfig, go::json::Error> {
@@ -143,7 +150,7 @@ pub async fn admin(ctx: Ctx) -> Result<Reply, Fault> {
         "resume" => Command::Resume,
         _ => {
             return Err(Fault::param("invalid op")
-                .more("op is one of info, set, delete, stop, pause and resume"))
+                .more("op must be one of info, set, delete, stop, pause or resume"))
         }
     };
     if id.is_empty() {

@@ -52,7 +52,7 @@ pub fn check(state: &State, fleet: &Fleet, task: &FlashTask, now: Duration) -> R
     let refused = |text: String| Fault::new(code::INVALID_CFG, text);
     if !fleet.any_serves(state, now) {
         return Err(refused("no available distributed cache nodes".into())
-            .more("no flash node that is up is in an active flash group"));
+            .more("no active flash group has a live flash node"));
     }
     match task.action.as_str() {
         "warmup" => {
@@ -81,7 +81,7 @@ pub fn check(state: &State, fleet: &Fleet, task: &FlashTask, now: Duration) -> R
         }
         "check" | "clear" => Ok(()),
         other => Err(refused(format!("invalid flash manual action: {other}"))
-            .more("Action is one of warmup, check and clear")),
+            .more("Action must be one of warmup, check or clear")),
     }
 }
 

@@ -138,8 +138,9 @@ pub async fn enable_group(
 pub async fn turn_groups(master: &Master, actor: &str, on: bool) -> Result<(), Fault> {
     master
         .commit(actor, |_, txn| {
-            let cluster =
-                txn.cluster().ok_or_else(|| Fault::internal("the cluster has no record"))?;
+            let cluster = txn
+                .cluster()
+                .ok_or_else(|| Fault::internal("the cluster record does not exist"))?;
             if cluster.flash_groups_off == on {
                 txn.put(ClusterValue { flash_groups_off: !on, ..(*cluster).clone() });
             }
@@ -181,7 +182,7 @@ pub async fn join_group(
                 if found.len() as i64 != count {
                     let (found, detail) = (found.len(), go::text::list(found));
                     let text = format!("expect count:{count} newHostsCount:{found},detail:{detail},excludeHosts:[]");
-                    return Err(Fault::internal(text).more("only flash nodes that are up and in no group count"));
+                    return Err(Fault::internal(text).more("only live flash nodes that are not in a group are eligible"));
                 }
                 found
             }
@@ -238,7 +239,7 @@ pub async fn leave_group(
                 if (found.len() as i64) < count {
                     let (number, hosts) = (found.len(), go::text::list(found));
                     let text = format!("flashNodeHostsCount:{number} less than expectCount:{count},flashNodeHosts:{hosts}");
-                    return Err(Fault::internal(text).more(format!("the group has {number} flash nodes of zone {zone}")));
+                    return Err(Fault::internal(text).more(format!("the group has {number} flash nodes in zone {zone}")));
                 }
                 found.truncate(usize::try_from(count).unwrap_or(0));
                 found

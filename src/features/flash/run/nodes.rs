@@ -100,7 +100,7 @@ pub async fn remove(master: &Master, actor: &str, addr: &str) -> Result<(), Faul
             let node = flash_node(txn, addr).ok_or(fault::DATA_NODE_NOT_EXISTS)?;
             if node.flash_group_id != 0 {
                 let way_out = format!(
-                    "/flashGroup/removeFlashNode takes it out of group {}",
+                    "remove it from group {} with /flashGroup/removeFlashNode",
                     node.flash_group_id
                 );
                 return Err(Fault::internal(
@@ -191,7 +191,7 @@ pub(crate) fn heard(master: &Master, addr: &str, said: &FlashNodeHeartbeatRespon
         return tracing::warn!(
             node = addr,
             result = said.result,
-            "flash node reports that its heartbeat failed"
+            "flash node reported a heartbeat failure"
         );
     }
     let now = master.env.now().0;
@@ -208,10 +208,10 @@ pub(crate) fn heard(master: &Master, addr: &str, said: &FlashNodeHeartbeatRespon
 pub(crate) async fn check(master: &Master, term: Term) {
     groups::move_slots(master)
         .await
-        .unwrap_or_else(|why| tracing::warn!(%why, "slots of flash groups not moved: will retry"));
-    tasks::check_tasks(master)
-        .await
-        .unwrap_or_else(|why| tracing::warn!(%why, "manual flash tasks not checked: will retry"));
+        .unwrap_or_else(|why| tracing::warn!(%why, "failed to move flash group slots: will retry"));
+    tasks::check_tasks(master).await.unwrap_or_else(
+        |why| tracing::warn!(%why, "failed to check manual flash tasks: will retry"),
+    );
     empty_caches(master, term).await;
 }
 
@@ -227,12 +227,12 @@ async fn empty_caches(master: &Master, term: Term) {
         }
         match http::ask(&master.env, addr, "POST", "/evictAll").await {
             Ok(answer) if answer.status == 200 => {
-                tracing::info!(node = addr, "flash node emptied its cache")
+                tracing::info!(node = addr, "flash node evicted its cache")
             }
             outcome => tracing::warn!(
                 node = addr,
                 ?outcome,
-                "flash node did not empty its cache: send it POST /evictAll"
+                "flash node failed to evict its cache: send it POST /evictAll"
             ),
         }
     }
@@ -246,7 +246,7 @@ async fn empty_caches(master: &Master, term: Term) {
             })
             .await;
         forgotten.unwrap_or_else(
-            |why| tracing::info!(%why, "emptied caches of flash nodes not recorded: they are emptied once more"),
+            |why| tracing::info!(%why, "failed to commit flash cache evictions: they will be repeated"),
         );
     }
 }

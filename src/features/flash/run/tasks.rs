@@ -75,8 +75,9 @@ pub fn all_tasks(master: &Master, volume: Option<&str>, id: Option<&str>) -> Vec
 pub async fn limit_tasks(master: &Master, actor: &str, limit: i32) -> Result<(), Fault> {
     master
         .commit(actor, |_, txn| {
-            let cluster =
-                txn.cluster().ok_or_else(|| Fault::internal("the cluster has no record"))?;
+            let cluster = txn
+                .cluster()
+                .ok_or_else(|| Fault::internal("the cluster record does not exist"))?;
             txn.put(ClusterValue { flash_task_limit: Some(limit), ..(*cluster).clone() });
             Ok(())
         })
@@ -180,7 +181,7 @@ pub(crate) async fn answered(master: &Master, addr: &str, said: &FlashNodeManual
     if let Err(why) =
         change_task(master, "flash task ended", &said.id, |task| ended(task, said)).await
     {
-        tracing::warn!(node = addr, task = said.id, %why, "answer of a flash node about its task not recorded");
+        tracing::warn!(node = addr, task = said.id, %why, "failed to commit a flash node's task response");
     }
 }
 

@@ -11,36 +11,50 @@ use crate::model::{Key, LcConfiguration, LcExpiration, LcFilter, LcRule, LcTrans
 use crate::wire::reply::{fault, Fault};
 
 pub const ROUTES: &[Route] = &[
-    open("/s3/setLifecycle", GET_POST, Leader, Change, Owner, "store lifecycle rules of a volume")
-        .body(
-            "LcConfiguration",
-            concat!(
-                r#"{"VolName": "vol1", "Rules": [{"ID": "rule1", "Status": "Enabled", "#,
-                r#""Filter": {"Prefix": "logs/"}, "Transition": [{"Days": 30, "#,
-                r#""StorageClass": "HDD"}]}]}"#
-            ),
-        )
-        .volume_in_body("VolName")
-        .strict()
-        .members(&[
-            "VolName",
-            "Rules.ID",
-            "Rules.Status",
-            "Rules.Filter.Prefix",
-            "Rules.Filter.MinSize",
-            "Rules.Expiration.Date",
-            "Rules.Expiration.Days",
-            "Rules.Transition.Date",
-            "Rules.Transition.Days",
-            "Rules.Transition.StorageClass",
-        ])
-        .to(&set),
-    open("/s3/getLifecycle", GET_POST, Leader, Read, Reader, "read them")
+    open(
+        "/s3/setLifecycle",
+        GET_POST,
+        Leader,
+        Change,
+        Owner,
+        "set the lifecycle rules of a volume",
+    )
+    .body(
+        "LcConfiguration",
+        concat!(
+            r#"{"VolName": "vol1", "Rules": [{"ID": "rule1", "Status": "Enabled", "#,
+            r#""Filter": {"Prefix": "logs/"}, "Transition": [{"Days": 30, "#,
+            r#""StorageClass": "HDD"}]}]}"#
+        ),
+    )
+    .volume_in_body("VolName")
+    .strict()
+    .members(&[
+        "VolName",
+        "Rules.ID",
+        "Rules.Status",
+        "Rules.Filter.Prefix",
+        "Rules.Filter.MinSize",
+        "Rules.Expiration.Date",
+        "Rules.Expiration.Days",
+        "Rules.Transition.Date",
+        "Rules.Transition.Days",
+        "Rules.Transition.StorageClass",
+    ])
+    .to(&set),
+    open("/s3/getLifecycle", GET_POST, Leader, Read, Reader, "get the lifecycle rules of a volume")
         .reads(&[must("name", Text)])
         .to(&get),
-    open("/s3/deleteLifecycle", GET_POST, Leader, Change, Owner, "remove them")
-        .reads(&[must("name", Text)])
-        .to(&delete),
+    open(
+        "/s3/deleteLifecycle",
+        GET_POST,
+        Leader,
+        Change,
+        Owner,
+        "delete the lifecycle rules of a volume",
+    )
+    .reads(&[must("name", Text)])
+    .to(&delete),
 ];
 
 fn days(object: &mut Object<'_>) -> Option<i64> {

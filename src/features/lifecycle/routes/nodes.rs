@@ -16,11 +16,18 @@ pub const ROUTES: &[Route] = &[
     open("/lcNode/add", GET_POST, Leader, Change, Node, "register a lifecycle node")
         .reads(&[must("addr", Text)])
         .to(&add),
-    open("/admin/lcnode", GET_POST, Leader, Change, Operator, "lifecycle info/start/stop")
-        .reads(&[must("op", Text), may("vol", Text), may("ruleid", Text), may("done", Bool)])
-        .strict()
-        .only_reads_with("op", "info")
-        .to(&admin),
+    open(
+        "/admin/lcnode",
+        GET_POST,
+        Leader,
+        Change,
+        Operator,
+        "show, start or stop lifecycle scans",
+    )
+    .reads(&[must("op", Text), may("vol", Text), may("ruleid", Text), may("done", Bool)])
+    .strict()
+    .only_reads_with("op", "info")
+    .to(&admin),
 ];
 
 /// `/lcNode/add`.
@@ -51,7 +58,9 @@ pub async fn admin(ctx: Ctx) -> Result<Reply, Fault> {
                 "" => None,
                 "true" => Some(true),
                 "false" => Some(false),
-                _ => return Err(Fault::param("err: invalid done").more("done is true or false")),
+                _ => {
+                    return Err(Fault::param("err: invalid done").more("done must be true or false"))
+                }
             };
             let state = ctx.master.state();
             let info = LcNodeInfoResponse::of(
@@ -63,7 +72,7 @@ pub async fn admin(ctx: Ctx) -> Result<Reply, Fault> {
         }
         "start" => start(&ctx, volume, rule).await,
         "stop" => stop(&ctx, volume, rule).await,
-        _ => Err(Fault::param("invalid op").more("op is one of info, start and stop")),
+        _ => Err(Fault::param("invalid op").more("op must be one of info, start or stop")),
     }
 }
 

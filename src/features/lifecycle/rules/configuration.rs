@@ -50,10 +50,8 @@ fn check_rule(rule: &LcRule) -> Result<(), Fault> {
         return Err(Fault::param("ID length should not exceed allowed limit of 255"));
     }
     if !rule.id.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'.' || b == b'-') {
-        return Err(Fault::param("Invalid Rule ID").more(format!(
-            "{:?} has other characters than letters, digits, '.' and '-'",
-            rule.id
-        )));
+        return Err(Fault::param("Invalid Rule ID")
+            .more(format!("{:?} may contain only letters, digits, '.' and '-'", rule.id)));
     }
     if !matches!(rule.status.as_str(), LcRule::ENABLED | "Disabled") {
         return Err(malformed(&rule.id, "Status must be Enabled or Disabled"));
@@ -85,10 +83,13 @@ fn check_rule(rule: &LcRule) -> Result<(), Fault> {
 
 fn check_transition(rule: &LcRule, transition: &LcTransition) -> Result<(), Fault> {
     if transition.date.is_some() == transition.days.is_some() {
-        return Err(malformed(&rule.id, "a transition has either Days or Date"));
+        return Err(malformed(&rule.id, "a transition must have either Days or Date"));
     }
     if !matches!(transition.storage_class.as_str(), HDD | BLOBSTORE) {
-        return Err(malformed(&rule.id, "the StorageClass of a transition is HDD or BLOBSTORE"));
+        return Err(malformed(
+            &rule.id,
+            "the StorageClass of a transition must be HDD or BLOBSTORE",
+        ));
     }
     if transition.date.is_some_and(|date| !date.is_midnight()) {
         return Err(Fault::param("'Date' must be at midnight GMT"));
@@ -111,7 +112,7 @@ fn follows(first: &LcTransition, then: &LcTransition) -> bool {
 fn check_prefixes(rules: &[LcRule]) -> Result<(), Fault> {
     let conflict = || {
         Fault::param("Conflicting rule prefix")
-            .more("no rule's prefix may begin with that of another, as any does with an empty one")
+            .more("one rule's prefix must not begin with another's, and an empty prefix conflicts with all others")
     };
     let prefix = |rule: &LcRule| {
         rule.filter.as_ref().map(|filter| filter.prefix.clone()).unwrap_or_default()
@@ -148,7 +149,7 @@ pub fn check_classes(configuration: &LcConfiguration, volume: &Volume) -> Result
     let mut transitions = configuration.rules.iter().flat_map(|rule| &rule.transitions);
     if allowed.len() < 2 || !transitions.all(known) {
         let there = format!(
-            "the volume may use {}, and the rules need others: /vol/addAllowedStorageClass allows them",
+            "the volume allows {}, but the rules need other storage classes: add them with /vol/addAllowedStorageClass",
             class_names(allowed)
         );
         return Err(fault::NO_SUPPORT_STORAGE_CLASS.more(there));
@@ -231,11 +232,11 @@ mod tests {
         };
         assert_eq!(
             why(rule("a", "", vec![both])),
-            "; rule \"a\": a transition has either Days or Date"
+            "; rule \"a\": a transition must have either Days or Date"
         );
         assert_eq!(
             why(rule("a", "", vec![days(1, "SSD")])),
-            "; rule \"a\": the StorageClass of a transition is HDD or BLOBSTORE"
+            "; rule \"a\": the StorageClass of a transition must be HDD or BLOBSTORE"
         );
         assert!(why(rule("a", "", vec![days(2, HDD), days(1, BLOBSTORE)]))
             .contains("HDD before they move to BLOBSTORE"));

@@ -40,7 +40,7 @@ pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Next {
         return finish(Ending::Done, None);
     }
     if allowed::has_unheard_hosts(cluster, dp) && from.len() < all {
-        return wait("the leader is new: all hosts report to it within seconds");
+        return wait("the master leader has just changed: waiting for all hosts to report");
     }
     let is_silent = mv.phase != Phase::Verifying || view.leader().is_none();
     if is_silent
@@ -50,7 +50,9 @@ pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Next {
     {
         let lost = dp.hosts.iter().find(|host| *host != to && !from.contains(host));
         let lost = lost.map_or("a host", String::as_str);
-        return give_up(format!("{lost} is down, and the raft group has no majority with {to}"));
+        return give_up(format!(
+            "{lost} is down, and the raft group has no quorum with {to} as a member"
+        ));
     }
     if life(cluster, dp, to) != Life::Live {
         // Priming and copy reopen the replica. Meanwhile its node reports it as unavailable, or not at all.
@@ -62,11 +64,13 @@ pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Next {
         if silence > cluster.rules.data_replica_timeout {
             return give_up(format!("New replica {to} is unavailable"));
         } else if !reopens || !cluster.reports.data_liveness(to, cluster.now).is_active() {
-            return wait(format!("{to} is down: start it, or it is given up after its time-out"));
+            return wait(format!(
+                "{to} is down: start it, or it will be abandoned after a timeout"
+            ));
         }
     }
     if dp.decommission_status == DecommissionStatus::PAUSE {
-        return wait("paused: ask for the decommission again to resume it");
+        return wait("paused: request the decommission again to resume it");
     }
     if !cluster.state.verifies() {
         return wait(UPGRADE_FIRST);

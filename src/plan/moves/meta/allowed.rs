@@ -43,7 +43,7 @@ pub fn majority_is_left(
     match live * 2 > rest {
         true => Ok(()),
         false => Err(Fault::internal(format!(
-            "without {addr}, {live} of {rest} replicas of meta partition {} are live: start the nodes of the others",
+            "without {addr}, {live} of {rest} replicas of meta partition {} are live: start the other replicas' nodes",
             mp.partition_id
         ))),
     }
@@ -73,7 +73,7 @@ pub fn may_join(
         true => Ok(()),
         false => {
             let (id, count) = (mp.partition_id, members.len());
-            Err(Fault::internal(format!("meta partition {id} has {live} live replicas, too few for {count} raft members with {to}: start the nodes of the others")))
+            Err(Fault::internal(format!("meta partition {id} has {live} live replicas, too few for a quorum of {count} raft members including {to}: start the other replicas' nodes")))
         }
     }
 }
@@ -116,7 +116,7 @@ pub fn may_lose(
             mp.partition_id,
             mp.hosts.len()
         );
-        return Err(fault::HAS_ONE_MISSING_REPLICA.more(why + ": /metaReplica/add adds one"));
+        return Err(fault::HAS_ONE_MISSING_REPLICA.more(why + ": add one with /metaReplica/add"));
     }
     let differ =
         spread(cluster, mp, &live, |contents| contents.max_inode_id) >= INODE_DIFFERENCE_MAX;
@@ -152,7 +152,7 @@ pub fn is_time(mp: &MetaPartition, wall_secs: i64) -> Result<(), Fault> {
         true => Err(Fault::internal(format!(
             "deleteMetaReplica: the interval between deleting or decommission mp replica should over 5 minute. last {last}"
         ))
-        .more(format!("ask again in {} s", due.saturating_sub(wall_secs).saturating_add(1)))),
+        .more(format!("retry in {} s", due.saturating_sub(wall_secs).saturating_add(1)))),
         false => Ok(()),
     }
 }
@@ -169,7 +169,7 @@ pub fn may_gain(cluster: &Cluster<'_>, mp: &MetaPartition, addr: &str) -> Result
     if mp.hosts.len() > usize::from(mp.replica_num) {
         let hosts = mp.hosts.join(" ");
         return Err(Fault::internal(format!(
-            "vol[{vol}],mp[{id}] hosts[[{hosts}]] already, one more than replicas wanted"
+            "vol[{vol}],mp[{id}] already has hosts[[{hosts}]], one more than its replica count"
         )));
     }
     if cluster.state.leftovers.contains_key(&(PartitionKind::Meta, id, addr.to_owned())) {
@@ -187,7 +187,7 @@ pub fn may_gain(cluster: &Cluster<'_>, mp: &MetaPartition, addr: &str) -> Result
 pub fn stays(cluster: &Cluster<'_>, addr: &str) -> Result<(), Fault> {
     match cluster.state.empty_nodes.contains_key(addr) {
         true => {
-            Err(Fault::internal(format!("meta node {addr} is being emptied: choose another one")))
+            Err(Fault::internal(format!("meta node {addr} is being drained: choose another one")))
         }
         false => Ok(()),
     }

@@ -312,7 +312,7 @@ fn checks_of_a_request_are_those_of_v3_5_3() {
     assert_eq!(allowed::is_time(mp, stage.world.wall()), Ok(()));
     let recent = MetaPartition { last_del_replica_time: stage.world.wall() - 300, ..mp.clone() };
     let too_soon = allowed::is_time(&recent, stage.world.wall() - 60).unwrap_err();
-    assert!(too_soon.text().ends_with("; ask again in 61 s"), "{}", too_soon.text());
+    assert!(too_soon.text().ends_with("; retry in 61 s"), "{}", too_soon.text());
     assert!(allowed::is_time(&recent, stage.world.wall()).is_err());
     assert!(allowed::is_time(&recent, stage.world.wall() + 1).is_ok());
     let two = MetaPartition {
