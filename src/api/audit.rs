@@ -10,7 +10,7 @@ use crate::wire::reply::Fault;
 
 const NEW_VOLUME: &str = "/admin/createVol";
 
-/// The caller with his request. `ticket`: the client whose ticket he has shown.
+/// The caller with its request. `ticket`: the client whose ticket it presented.
 pub fn caller(ctx: &Ctx, state: &State, ticket: Option<&str>) -> Caller {
     let is_audited = !scrutiny::only_reads(ctx) && guard::needed(ctx) >= Role::Owner;
     let is_volume =

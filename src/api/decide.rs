@@ -13,7 +13,7 @@ pub enum Decision {
     Elsewhere(String),
     /// No leader is ready. The request waits, and after too long gets status 400 with this line.
     Wait(String),
-    /// The request is passed on to the leader at this address.
+    /// The request is forwarded to the leader at this address.
     Proxy(String),
 }
 

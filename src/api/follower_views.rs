@@ -37,7 +37,7 @@ pub const VIEW_AGE_MS: HeaderName = HeaderName::from_static("x-cfs-view-age-ms")
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "PascalCase")]
 struct Changed {
-    /// Changes are counted anew in each term.
+    /// The count of changes restarts in each term.
     term: u64,
     /// The last change among these.
     until: u64,

@@ -1,7 +1,7 @@
-//! Who sent a request, and whether he may.
+//! Who sent a request, and whether it is authorized.
 //!
-//! A caller shows a token, a certificate, or just his address. A master that passes a request on to
-//! the leader vouches for what it has seen, with a key that only masters know.
+//! A caller is identified by a token, a certificate or its address. A master that forwards a request
+//! to the leader vouches for what it has seen, with a key that only masters know.
 
 use super::proxy;
 use super::request::Ctx;
@@ -37,15 +37,15 @@ const BETWEEN: &str = "\t";
 /// No volume has a longer name.
 const VOLUME_CHARS_MAX: usize = 63;
 
-/// Who asks, as far as he proves it.
+/// The caller, as far as it is authenticated.
 #[derive(Clone, Debug, Default)]
 pub struct Asker {
-    /// His address, without the port.
+    /// The caller's address, without the port.
     pub addr: String,
-    /// What he shows, such as `token anna`; "" when that gives him nothing.
+    /// Its credential, such as `token anna`; "" if that grants no role.
     pub name: String,
-    /// The master that passed the request on says so. One that has not heard yet that rights are
-    /// asked for cannot.
+    /// The forwarding master vouches for the caller. It cannot before it has learned that access
+    /// control is on.
     pub is_vouched: bool,
     /// The sender that names `addr` as its caller, without proof.
     pub relay: Option<IpAddr>,
@@ -53,9 +53,9 @@ pub struct Asker {
     pub has_void_token: bool,
     /// Any web page can make a browser send requests, with its address and its certificate.
     pub is_browser: bool,
-    /// Of his token and his certificates.
+    /// Granted to its token and its certificates.
     rights: Vec<Arc<Right>>,
-    /// When he asked, unix seconds.
+    /// Time of the request, unix seconds.
     at: i64,
 }
 
@@ -99,7 +99,7 @@ fn target(head: &Parts) -> &str {
     head.uri.path_and_query().map_or("/", |target| target.as_str())
 }
 
-/// The header by which the leader believes what this master has seen. None before there is a key.
+/// The header that lets the leader trust what this master has seen. None until there is a key.
 pub fn vouch(state: &State, head: &Parts, peer: SocketAddr) -> Option<HeaderValue> {
     let key = &state.protection.as_ref()?.key;
     signed(key, target(head), &Seen::of(head, peer, Some(key)).text())
@@ -157,7 +157,7 @@ impl Asker {
         Self { addr, name, is_vouched, relay, has_void_token, is_browser, rights, at: now }
     }
 
-    /// The rights of his address.
+    /// The roles granted to the caller's address.
     fn local_rights<'a>(&self, state: &'a State) -> impl Iterator<Item = &'a Arc<Right>> {
         let (ip, at) = (self.addr.parse().ok(), self.at);
         let first = (Proof::Address, String::new());
@@ -171,7 +171,7 @@ impl Asker {
             .map(|(_, right)| right)
     }
 
-    /// Whether he may do what `needed` may. `volume` is the one that the request names, if any.
+    /// Whether the caller has the permissions of `needed`. `volume` is the requested volume, if any.
     pub fn may(&self, state: &State, needed: Role, volume: &str) -> bool {
         if self.is_browser && needed > Role::Reader {
             return self
@@ -185,7 +185,7 @@ impl Asker {
             || (Role::Node.covers(needed) && self.is_of_the_cluster(state))
     }
 
-    /// He asks from the machine that has this `ip:port`.
+    /// Whether the request comes from the machine that has this `ip:port`.
     fn is_at(&self, addr: &str) -> bool {
         addr.rsplit_once(':').is_some_and(|(ip, _)| ip == self.addr)
     }
@@ -199,7 +199,7 @@ impl Asker {
             || state.flash_nodes.values().any(|node| self.is_at(&node.addr))
     }
 
-    /// What he may do, for people.
+    /// The caller's roles, for display.
     pub fn roles(&self, state: &State) -> Vec<String> {
         let right = |right: &Arc<Right>| match right.volume.as_str() {
             "" => right.role.clone(),
@@ -239,7 +239,7 @@ impl Asker {
         format!("cfs-master ctl {whom} --role {}{volume}", role.text())
     }
 
-    /// What he shows, and his address.
+    /// The caller's credential and address.
     pub fn text(&self) -> String {
         caller::text(&self.name, &self.addr)
     }

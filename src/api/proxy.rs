@@ -1,7 +1,7 @@
 //! Passes a request on to the leader unchanged, and streams the reply back. Unlike v3.5.3 it
 //! ignores `HTTP_PROXY`: masters reach each other directly.
 //!
-//! Invariant: a request is passed on by one master only, which marks it with a header. A master
+//! Invariant: a request is forwarded by one master only, which marks it with a header. A master
 //! that is not leader refuses a marked one, so that it never goes round. The refusal is marked too:
 //! nothing was done, and the first master may ask the next leader.
 
@@ -17,11 +17,11 @@ use std::future::Future;
 use std::net::IpAddr;
 use std::time::Duration;
 
-/// Marks a request that a master has passed on; its value is the master's address.
+/// Marks a request that a master has forwarded; its value is the master's address.
 pub const PASSED_ON_BY: HeaderName = HeaderName::from_static("x-cfs-passed-on-by");
 /// Marks the reply of a master that is not leader and has done nothing.
 const NOT_SERVED: HeaderName = HeaderName::from_static("x-cfs-not-served");
-/// Seconds that a request has waited at the master that passes it on.
+/// Seconds that a request has waited at the master that forwards it.
 const WAITED: HeaderName = HeaderName::from_static("x-cfs-waited");
 const FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
 
@@ -37,12 +37,12 @@ const HOP_BY_HOP: [HeaderName; 8] = [
     UPGRADE,
 ];
 
-/// True when a master has passed the request on already.
+/// True when a master has already forwarded the request.
 pub fn was_passed_on(headers: &HeaderMap) -> bool {
     headers.contains_key(PASSED_ON_BY)
 }
 
-/// The caller of the master that has passed the request on.
+/// The caller of the master that forwarded the request.
 pub fn passed_on_for(headers: &HeaderMap) -> Option<IpAddr> {
     let callers = headers.get(FORWARDED_FOR).filter(|_| was_passed_on(headers))?.to_str().ok()?;
     callers.rsplit(',').next()?.trim().parse().ok()

@@ -38,9 +38,9 @@ pub struct Ctx {
     pub master: Arc<Master>,
     pub service: Arc<Service>,
     pub route: &'static Route,
-    /// The sender's address: that of the follower, if one passed the request on.
+    /// The sender's address: that of the follower, if the request was forwarded.
     pub peer: SocketAddr,
-    /// Who asks, as far as he proves it.
+    /// The caller, as far as it is authenticated.
     pub asker: Arc<Asker>,
     /// The same for the records of changes.
     pub caller: Arc<Caller>,
@@ -144,7 +144,7 @@ impl Ctx {
         (self.form.explicit.as_ref().ok()?.get(param) == name).then_some(name)
     }
 
-    /// Whether the caller gets what needs this role: he has it, or rights are not enforced.
+    /// Whether the caller is authorized: it has this role, or access control is not enforced.
     pub fn gets(&self, needed: Role, volume: &str) -> bool {
         let state = self.master.state();
         self.service.mode(&state) != Mode::Enforce || self.asker.may(&state, needed, volume)
@@ -184,7 +184,7 @@ impl Ctx {
         said.replace(char::is_control, " ")
     }
 
-    /// The caller's address, and whom he asks for when he says that he is a proxy.
+    /// The caller's address, and the original client's if the caller claims to be a proxy.
     pub fn from(&self) -> String {
         let is_master = |relay: &IpAddr| {
             let all = masters(&self.master).into_values();

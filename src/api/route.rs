@@ -82,7 +82,7 @@ impl fmt::Debug for Route {
 /// Which masters answer a route.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Served {
-    /// The leader; a follower passes the request on.
+    /// The leader; a follower forwards the request.
     Leader,
     /// Every master, ready or not.
     Any,

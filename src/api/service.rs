@@ -343,7 +343,7 @@ impl Service {
         self.shares.place(&self.master.env, who.clone()).await.map(Some).ok_or(())
     }
 
-    /// Whether the caller gets what needs this role, where no handler answers him.
+    /// Whether the caller is authorized for this role, for requests that have no route handler.
     pub(super) fn allows(&self, head: &Parts, peer: SocketAddr, needed: Role) -> bool {
         let state = self.master.state();
         self.mode(&state) != Mode::Enforce
@@ -357,7 +357,7 @@ impl Service {
         }
     }
 
-    /// Checks the caller's role, or his ticket where the configuration and the route require one.
+    /// Checks the caller's role, or its ticket where the configuration and the route require one.
     /// Returns the client of the ticket.
     async fn authorize(&self, ctx: &Ctx, state: &State) -> Result<Option<String>, Fault> {
         let config = &self.master.config;

@@ -38,7 +38,7 @@ pub struct Patience<'a> {
 }
 
 impl Waiting {
-    /// Starts the waiting time. A request that another master passed on waits there, not here.
+    /// Starts the waiting time. A request that another master forwarded waits there, not here.
     pub fn patience<'a>(
         &'a self,
         master: &'a Master,
@@ -78,7 +78,7 @@ fn longest(master: &Master, route: &Route, uri: &Uri) -> Duration {
 }
 
 impl Patience<'_> {
-    /// Waits for the next try. False when time is over, no place is free, this master stands still
+    /// Waits for the next try. False when time is over, no place is free, this master is stalled
     /// or the service stops.
     pub async fn wait(&mut self) -> bool {
         let now = self.master.env.now();

@@ -23,7 +23,7 @@ impl Numbers {
 /// Old records that go with a new one.
 const FORGOTTEN_AT_A_TIME: usize = 8;
 
-/// Adds the caller's record to his change, unless an earlier part of it had it.
+/// Adds the caller's audit record to its change, unless an earlier part of the change included it.
 pub(super) fn note(numbers: &Numbers, state: &State, txn: &mut Txn<'_>, wall_secs: i64) {
     let Some(caller) = caller().filter(|caller| caller.noted.get().is_none()) else { return };
     let Some(request) = &caller.request else { return };

@@ -14,7 +14,7 @@ thread_local! {
 #[derive(Debug, Default)]
 pub struct Caller {
     pub addr: String,
-    /// What he showed, such as `token anna`; "" when his address is all that is known.
+    /// The caller's credential, such as `token anna`; "" if only its address is known.
     pub name: String,
     /// What goes into the audit record of a change; none does for what nodes and clients report.
     pub request: Option<Request>,
@@ -45,13 +45,13 @@ pub(super) fn caller_text() -> String {
 }
 
 impl Caller {
-    /// What he showed, and his address.
+    /// The caller's credential and address.
     pub fn text(&self) -> String {
         text(&self.name, &self.addr)
     }
 }
 
-/// Somebody for people: what he showed, if anything, and his address.
+/// A caller for display: its credential, if any, and its address.
 pub fn text(name: &str, addr: &str) -> String {
     match name {
         "" => addr.to_owned(),

@@ -20,7 +20,7 @@ pub(crate) fn found_fault_domains(master: &Master, state: &State, txn: &mut Txn)
 }
 
 /// Called before hosts are chosen for a partition. If the volume is placed in groups of node
-/// sets, that is recorded for good, and a group is built where enough node sets are free.
+/// sets, that is recorded permanently, and a group is built where enough node sets are free.
 ///
 /// # Errors
 /// [`fault::VOL_NOT_EXISTS`]; nothing could be committed.

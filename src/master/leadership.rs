@@ -96,7 +96,7 @@ impl Master {
                 _ = self.env.until(retry, roles.changed()) => None,
                 Some(lost) = async { tasks.as_mut()?.ended.recv().await } => Some(lost),
             };
-            // A task panicked: another master takes over, or this one starts anew.
+            // A task panicked: another master takes over, or this one restarts its tasks.
             if let Some(task) = lost.filter(|_| !mutant!("a task that panics is not missed")) {
                 tracing::error!(task, "leader task panicked: handing over leadership");
                 let now = self.env.now();
@@ -245,7 +245,7 @@ impl LeaderTasks {
                 loop {
                     let began = m.env.now();
                     let rests = round.changes_nodes && m.is_restored();
-                    // While this master stands still, another one may lead.
+                    // While this master is stalled, another one may lead.
                     if m.standstill().is_none() && !rests {
                         (round.run)(&m, term).await;
                     }

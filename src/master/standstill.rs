@@ -1,4 +1,4 @@
-//! A master that stands still: a disk hangs, or the process was stopped for a while. Another one
+//! A stalled master: a disk hangs, or the process was stopped for a while. Another one
 //! may lead by now.
 
 use super::Master;
@@ -10,7 +10,7 @@ use std::sync::Arc;
 use tokio::sync::watch;
 
 impl Master {
-    /// What has stood still for longer than an election time-out, if anything has.
+    /// What has been stalled for longer than an election timeout, if anything.
     pub fn standstill(&self) -> Option<String> {
         if mutant!("a master that stands still says that it leads") {
             return None;

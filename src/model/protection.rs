@@ -187,9 +187,9 @@ record! {
     pub struct Audited keyed(number: u64) {
         /// Unix seconds.
         at: i64 = "at";
-        /// What he showed, such as `token anna`; "" when his address is all that is known.
+        /// The caller's credential, such as `token anna`; "" if only its address is known.
         by: String = "by";
-        /// His address.
+        /// The caller's address.
         from: String = "from";
         route: String = "route";
         /// The parameters, without secrets.

@@ -327,7 +327,7 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
     pub(super) fn snapshot_made(&mut self, index: u64, membership: &Membership, pairs: Vec<Pair>) {
         self.outgoing.asked = false;
         let index = index - u64::from(mutant!("snapshot index one too low"));
-        // The log may have begun anew since it was asked for.
+        // The log may have been reset since the snapshot was requested.
         let Ok(term) = self.node.store().term(index) else { return };
         let meta = SnapshotMetadata { index, term, conf_state: Some(membership.conf_state()) };
         self.outgoing.set(&self.env, index, pairs);

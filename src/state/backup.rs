@@ -187,7 +187,7 @@ mod tests {
         let backup = Backup::read(&state.backup("a\tb", 5)).unwrap();
         assert_eq!((backup.cluster.as_str(), backup.made), ("a\tb", 5));
         assert!(backup.pairs.keys().eq(pairs().keys()));
-        // A record that can be read is written anew, with all its fields.
+        // A record that can be read is encoded again, with all its fields.
         for kept in ["applied", "#max_common_id", "#new#\n", "#vol#3"] {
             assert_eq!(backup.pairs[kept.as_bytes()], pairs()[kept.as_bytes()], "{kept}");
         }

@@ -97,7 +97,7 @@ struct AccessReplyHead<'a> {
 }
 
 impl AuthNodes<'_> {
-    /// Checks that the client named in the form gets a ticket that allows the route. Returns his id.
+    /// Checks that the client named in the form gets a ticket that allows the route. Returns its ID.
     ///
     /// # Errors
     /// Code 42 with the text of v3.5.3.

@@ -233,7 +233,7 @@ pub async fn add(ctx: Ctx) -> Result<Reply, Fault> {
     Ok(Reply::ok(&id))
 }
 
-/// With the hint a data node exits for good, else it retries. Errors that pass get no hint.
+/// With the hint a data node exits permanently; otherwise it retries. Transient errors get no hint.
 fn refused(why: &Fault) -> Fault {
     let passes = [code::PERSISTENCE_BY_RAFT, code::NO_LEADER].contains(&why.code)
         && !mutant!("every refusal ends a data node");

@@ -134,8 +134,8 @@ fn silences_no_node(ctx: &Ctx, state: &State) -> Result<(), Fault> {
         .more("grant the node role to the addresses that they report from, or use force=true"))
 }
 
-/// `/protection/set`. To enforce rights, the caller must be an admin himself, and the storage nodes must
-/// have the right to report: silent ones take the whole cluster out of service.
+/// `/protection/set`. To enforce access control, the caller must be an admin, and the storage nodes
+/// must be allowed to report: without their reports the whole cluster is unavailable.
 pub async fn protect(ctx: Ctx) -> Result<Reply, Fault> {
     let p = ctx.form()?;
     let text = p.required("mode")?;

@@ -223,7 +223,7 @@ fn outermost(list: &str) -> String {
     kept.join(",")
 }
 
-/// The key of an owner's volumes: the MD5 of his name in hexadecimal digits.
+/// The key of an owner's volumes: the MD5 of its name in hexadecimal digits.
 pub fn auth_key(owner: &str) -> String {
     crate::go::text::hex(&Md5::digest(owner.as_bytes()))
 }
