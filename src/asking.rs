@@ -1,4 +1,4 @@
-//! How the commands reach a running master, and what they show it.
+//! How the commands connect and authenticate to a running master.
 
 use bytes::Bytes;
 use cfs_master::api::client::{Client, ClientError};
@@ -17,19 +17,19 @@ const PORT: u16 = 17010;
 
 #[derive(Args, Clone)]
 pub struct Asking {
-    /// Any master of the cluster, or several with commas between them. The default port is 17010.
+    /// Address of any master, or a comma-separated list to try in order. The default port is 17010.
     #[arg(long, value_name = "HOST[:PORT]", default_value = "127.0.0.1:17010", global = true)]
     pub addr: String,
-    /// A file with the token to show. Without it the variable CFS_TOKEN counts.
+    /// Read the access token from this file instead of the environment variable CFS_TOKEN.
     #[arg(long, value_name = "FILE", global = true)]
     token_file: Option<PathBuf>,
-    /// Ask over TLS, and believe a master that this certificate vouches for.
+    /// Connect over TLS and verify the master against this CA certificate (PEM).
     #[arg(long, value_name = "FILE", global = true)]
     ca: Option<PathBuf>,
-    /// A certificate to show over TLS.
+    /// Client certificate (PEM) to present. Requires --key and --ca.
     #[arg(long, value_name = "FILE", global = true)]
     cert: Option<PathBuf>,
-    /// Its key.
+    /// Private key (PEM) of the client certificate.
     #[arg(long, value_name = "FILE", global = true)]
     key: Option<PathBuf>,
 }
@@ -53,7 +53,7 @@ impl Asking {
             }
             let request = request.body(Default::default()).map_err(|why| why.to_string())?;
             match client.ask(&addr, request, bytes_max, client.env().now() + within).await {
-                // Nothing was sent, so the next one may be asked.
+                // Nothing was sent, so it is safe to try the next master.
                 Err(why @ ClientError::Connect { .. }) => failures.push(why.to_string()),
                 answer => return answer.map_err(|why| why.to_string()),
             }
@@ -61,7 +61,7 @@ impl Asking {
         Err(failures.join("; "))
     }
 
-    /// Checks the options before anything is asked.
+    /// Checks the options before any request is sent.
     pub fn check(&self) -> Result<(), String> {
         self.masters().and(self.token()).and(self.env()).map(drop)
     }
@@ -72,7 +72,7 @@ impl Asking {
         let all: Vec<String> =
             typed.map(|it| master(it, self.ca.is_some())).collect::<Result<_, _>>()?;
         if all.is_empty() {
-            Err("--addr names no master".to_owned())
+            Err("--addr is empty: specify at least one master".to_owned())
         } else {
             Ok(all)
         }
@@ -82,11 +82,11 @@ impl Asking {
         let own = match (&self.cert, &self.key) {
             (Some(cert), Some(key)) => Some((cert.as_path(), key.as_path())),
             (None, None) => None,
-            _ => return Err("--cert and --key belong together".to_owned()),
+            _ => return Err("--cert and --key must be used together".to_owned()),
         };
         match &self.ca {
             Some(ca) => tls::client(&production(), ca, own).map_err(|why| why.to_string()),
-            None if own.is_some() => Err("--cert is shown over TLS only: name --ca too".to_owned()),
+            None if own.is_some() => Err("--cert requires TLS: specify --ca too".to_owned()),
             None => Ok(production()),
         }
     }
@@ -97,7 +97,7 @@ impl Asking {
                 let bytes =
                     std::fs::read(file).map_err(|why| format!("{}: {why}", file.display()))?;
                 let text = saved::text(&bytes).filter(|text| !text.trim().is_empty());
-                Some(text.ok_or_else(|| format!("{}: it holds no token", file.display()))?)
+                Some(text.ok_or_else(|| format!("{}: the file contains no token", file.display()))?)
             }
             None => std::env::var(TOKEN).ok(),
         };
@@ -109,7 +109,7 @@ impl Asking {
         });
         match token.filter(|token| !token.is_empty()) {
             Some(token) if !token.bytes().all(|it| it.is_ascii_graphic()) => {
-                Err("the token must be the one word NAME.SECRET that `token create` printed"
+                Err("the token must have the form NAME.SECRET, as printed by `token create`"
                     .to_owned())
             }
             token => Ok(token),
@@ -120,15 +120,15 @@ impl Asking {
 /// `HOST:PORT` of a master as people type it.
 fn master(typed: &str, has_ca: bool) -> Result<String, String> {
     let wrong = |why: &str| Err(format!("--addr {typed:?}: {why}"));
-    let rest = match typed
-        .split_once("://")
-        .map(|(scheme, rest)| (scheme.to_ascii_lowercase(), rest))
-    {
-        None => typed,
-        Some((scheme, rest)) if scheme == if has_ca { "https" } else { "http" } => rest,
-        Some((scheme, _)) if scheme == "https" => return wrong("name the CA to trust with --ca"),
-        Some(_) => return wrong("the scheme must be http, or https with --ca"),
-    };
+    let rest =
+        match typed.split_once("://").map(|(scheme, rest)| (scheme.to_ascii_lowercase(), rest)) {
+            None => typed,
+            Some((scheme, rest)) if scheme == if has_ca { "https" } else { "http" } => rest,
+            Some((scheme, _)) if scheme == "https" => {
+                return wrong("https requires a CA certificate: specify --ca")
+            }
+            Some(_) => return wrong("the scheme must be http, or https with --ca"),
+        };
     let rest = rest.trim_end_matches('/');
     if let Ok(ip) = rest.trim_matches(['[', ']']).parse::<Ipv6Addr>() {
         return Ok(format!("[{ip}]:{PORT}"));

@@ -291,7 +291,7 @@ impl Config {
         if let Some(role) = r.text("role").filter(|role| role != "master") {
             return Err(r.error("role", format_args!("\"master\", found {role:?}")));
         }
-        let id = number(r, "id", "this master's number")?;
+        let id = number(r, "id", "this master's numeric id")?;
         let peers = peers(r)?;
         if !peers.contains_key(&MasterId(id)) {
             return Err(r.error("peers", format_args!("an entry for this master's own id {id}")));
@@ -312,7 +312,7 @@ impl Config {
         if authenticate && auth_node_https && auth_node_certificate.is_none() {
             return Err(r.error(
                 "authNodeCertFile",
-                "the certificate that auth nodes are believed by, because authNodeEnableHTTPS is true",
+                "a CA certificate (PEM) for verifying auth nodes, because authNodeEnableHTTPS is true",
             ));
         }
         let tick_ms = r.fraction("tickInterval", -1.0)?;
@@ -556,22 +556,22 @@ fn peers(r: &Reader<'_>) -> Result<BTreeMap<MasterId, String>, ConfigError> {
         let wrong = |why: &str| r.error("peers", format_args!("{FORM}, found {entry:?}: {why}"));
         let (id, rest) = entry.split_once(':').ok_or_else(|| wrong("it has no id and no port"))?;
         let id = id.trim().parse().ok().filter(|id: &u64| *id > 0);
-        let id = id.ok_or_else(|| wrong("it must begin with a number from 1"))?;
+        let id = id.ok_or_else(|| wrong("it must begin with an id of 1 or more"))?;
         let (host, port) = rest.rsplit_once(':').ok_or_else(|| wrong("it has no port"))?;
         let port: u16 = port.parse().map_err(|_| wrong("it must end with a port"))?;
         let host = match host.trim_matches(['[', ']']).parse::<Ipv6Addr>() {
             Ok(ip) => format!("[{ip}]"),
             Err(_) if host.is_empty() || host.contains([':', '/', ' ']) => {
-                return Err(wrong("between id and port there must be an address or a host name"))
+                return Err(wrong("it must have an IP address or host name between id and port"))
             }
             Err(_) => host.to_owned(),
         };
         let addr = format!("{host}:{port}");
         if peers.values().any(|known| *known == addr) {
-            return Err(r.error("peers", format_args!("each address once, found {addr} again")));
+            return Err(r.error("peers", format_args!("unique addresses, found {addr} twice")));
         }
         if peers.insert(MasterId(id), addr).is_some() {
-            return Err(r.error("peers", format_args!("each id once, found {id} again")));
+            return Err(r.error("peers", format_args!("unique ids, found {id} twice")));
         }
     }
     Ok(peers)
@@ -603,7 +603,7 @@ fn log_left_space_ratio(r: &Reader<'_>) -> f64 {
     text.parse().ok().filter(|ratio| *ratio > 0.0 && *ratio <= 1.0).unwrap_or_else(|| {
         r.warn(
             "logLeftSpaceLimitRatio",
-            format!("expected a part of 1, found {text:?}; {DEFAULT} is used"),
+            format!("expected a ratio above 0 and at most 1, found {text:?}; {DEFAULT} is used"),
         );
         DEFAULT
     })
@@ -722,7 +722,7 @@ mod tests {
         assert_eq!(
             texts,
             [
-                "key \"enableFollowerCache\": expected true or false, found 1; taken as false",
+                "key \"enableFollowerCache\": expected true or false, found 1; treated as false",
                 "key \"monitorPushAddr\": expected text or a number, found a list; ignored",
                 "key \"defaultStorageClass\": unknown key, ignored",
             ]
@@ -747,7 +747,7 @@ mod tests {
         assert_eq!(config, plain);
         assert_eq!(
             warnings[0].to_string(),
-            "the text behind the closing brace, from line 2 on, is ignored"
+            "text after the closing brace is ignored, starting at line 2"
         );
         assert_eq!(warnings.len(), 1);
         let (config, warnings) = parse(json!({"ip": "cfs-master", "bindIp": true})).unwrap();
@@ -767,7 +767,7 @@ mod tests {
             ("{\n/* one */ \"id\": 1}", "/*"),
         ] {
             let wanted =
-                format!("m.json: expected one JSON object: JSON has no comments, and line 2 has one. Remove what begins with {begin}");
+                format!("m.json: expected one JSON object: JSON does not allow comments: on line 2, remove the comment that begins with {begin}");
             assert_eq!(why(text), wanted);
         }
         assert!(why("{\"id\": 1,\n}").ends_with("trailing comma at line 2 column 1"));
@@ -778,23 +778,23 @@ mod tests {
         for (changes, text) in [
             (
                 json!({"listen": null, "port": 80}),
-                "m.json: key \"listen\": expected a port; it is missing or empty. The key \"port\" is \"listen\" now",
+                "m.json: key \"listen\": expected a port; it is missing or empty. The key \"port\" was renamed to \"listen\"",
             ),
             (json!({"ip": "10.0.0"}), "m.json: key \"ip\": expected an IP address or a host name, found \"10.0.0\""),
             (json!({"walDir": null}), "m.json: key \"walDir\": expected the directory of the raft log; it is missing or empty"),
-            (json!({"id": "x"}), "m.json: key \"id\": expected this master's number, found \"x\""),
+            (json!({"id": "x"}), "m.json: key \"id\": expected this master's numeric id, found \"x\""),
             (json!({"id": "3"}), "m.json: key \"peers\": expected an entry for this master's own id 3"),
             (json!({"listen": ":17010"}), "m.json: key \"listen\": expected a port from 0 to 65535, found \":17010\""),
             (json!({"nodeSetCap": "many"}), "m.json: key \"nodeSetCap\": expected an integer, found \"many\""),
             (json!({"volDeletionDentryThreshold": -1}), "m.json: key \"volDeletionDentryThreshold\": expected 0 or more, found -1"),
             (json!({"legacyDataMediaType": 3}), "m.json: key \"legacyDataMediaType\": expected 0, 1 (SSD) or 2 (HDD), found 3"),
             (json!({"masterServiceKey": "*"}), "m.json: key \"masterServiceKey\": expected base64 text"),
-            (json!({"tlsListen": 443}), "m.json: key \"tlsCert\": expected the file of this master's certificate, because of the other keys of TLS"),
-            (json!({"tlsCert": "c"}), "m.json: key \"tlsKey\": expected the file of the key that belongs to tlsCert"),
+            (json!({"tlsListen": 443}), "m.json: key \"tlsCert\": expected this master's certificate file, because other TLS options are set"),
+            (json!({"tlsCert": "c"}), "m.json: key \"tlsKey\": expected the private key file for tlsCert"),
             (json!({"tlsOnly": true, "peers": "1:a:1,2:b:1"}), "m.json: key \"tlsMasters\": expected on or only, because with tlsOnly followers need TLS to reach the leader"),
             (json!({"tlsMasters": "yes"}), "m.json: key \"tlsMasters\": expected off, on or only, found \"yes\""),
-            (json!({"tlsMasters": "on"}), "m.json: key \"tlsCa\": expected the certificate that masters believe each other by"),
-            (json!({"peers": "1:a:1,1:b:2"}), "m.json: key \"peers\": expected each id once, found 1 again"),
+            (json!({"tlsMasters": "on"}), "m.json: key \"tlsCa\": expected a CA certificate (PEM) for verifying the other masters"),
+            (json!({"peers": "1:a:1,1:b:2"}), "m.json: key \"peers\": expected unique ids, found 1 twice"),
             (json!({"role": "datanode"}), "m.json: key \"role\": expected \"master\", found \"datanode\""),
         ] {
             assert_eq!(parse(changes).unwrap_err().to_string(), text);

@@ -1,4 +1,4 @@
-//! `cfs-master ctl`: asks a running master, and prints its answer.
+//! `cfs-master ctl`: sends a request to a running master and prints the response.
 
 mod adopt;
 mod answer;
@@ -28,30 +28,33 @@ pub struct Ctl {
 
 #[derive(Subcommand)]
 enum Question {
-    /// What needs care, worst first, and how much may fail. Ends with 1 if something needs care.
+    /// List health problems by severity, and how many failures the cluster tolerates. Exits 1 if
+    /// there are problems.
     Health,
-    /// May these storage nodes and masters stop at the same time? Ends with 1 if not.
+    /// Check whether these storage nodes and masters can safely be stopped together. Exits 1 if
+    /// not.
     OkToStop {
-        /// Their addresses: HOST:PORT, or HOST for all on that machine.
+        /// HOST:PORT of a node or master, or HOST for all of them on that machine.
         #[arg(required = true)]
         nodes: Vec<String>,
-        /// Ask until they may, and every restarted node has loaded its partitions.
+        /// Wait until it is safe to stop them and every restarted node has loaded its partitions.
         #[arg(long)]
         wait: bool,
-        /// Say no if a volume would be left without a writable partition.
+        /// Also fail if a volume would be left without a writable partition.
         #[arg(long)]
         keep_writable: bool,
     },
-    /// Move raft leaders off a storage node, or off all on a machine. Ends with 0 when it may restart.
+    /// Move raft leaders off a storage node before a restart. Exits 0 if it is safe to restart.
     PrepareRestart {
+        /// HOST:PORT of a storage node, or HOST for all storage nodes on that machine.
         #[arg(value_name = "HOST[:PORT]")]
         node: String,
-        /// Say no if a volume would be left without a writable partition.
+        /// Also fail if a volume would be left without a writable partition.
         #[arg(long)]
         keep_writable: bool,
     },
-    /// A node or a zone will be silent for a while. `health` does not report it, and no disk of it is decommissioned automatically,
-    /// until its time is over or another node is silent too.
+    /// Put a node or zone into maintenance. `health` does not report it as down, and its disks are
+    /// not decommissioned automatically, unless another node is also unreachable.
     Maintenance {
         place: Place,
         /// Address of the node, or name of the zone.
@@ -59,101 +62,108 @@ enum Question {
         #[command(flatten)]
         quiet: Quiet,
     },
-    /// Leave a code out of `health` for a while.
+    /// Temporarily hide a health code from `health`.
     Mute {
-        /// As `health` shows it, such as NODE_DOWN.
+        /// Health code, such as NODE_DOWN.
         code: String,
         #[command(flatten)]
         quiet: Quiet,
     },
-    /// The cluster's settings, their defaults, and who changed them last.
+    /// List the cluster settings, their defaults and who last changed them.
     Settings {
-        /// Those that differ from the default, or were changed.
+        /// List only settings that were changed or differ from the default.
         #[arg(long)]
         changed: bool,
-        /// Give the setting that this change concerns its last value back.
+        /// Revert the change with this number.
         #[arg(long, value_name = "CHANGE", conflicts_with = "changed")]
         undo: Option<u64>,
     },
-    /// After a restore: compare the records with what the nodes hold. Ends with 0 when they count.
+    /// After a restore, reconcile the metadata with the storage nodes and activate it. Exits 0 once
+    /// it is active.
     Adopt(adopt::Adopt),
-    /// Let unknown storage nodes register. Without an address: list those that are held back.
+    /// Allow unknown storage nodes to register. Without an address, list the nodes awaiting
+    /// admission.
     Admit {
+        /// Addresses of the nodes to admit.
         #[arg(value_name = "HOST:PORT")]
         nodes: Vec<String>,
     },
-    /// Storage nodes are permanently lost, or run and have lost replicas: rebuild from what is left.
-    /// Ends with 0 when no data partition waits for them any more.
+    /// Recover partitions from their surviving replicas after storage nodes, or replicas on running
+    /// nodes, were permanently lost. Exits 0 once no recoverable data partition is left to repair.
     Recover {
         /// Addresses of the lost nodes, HOST:PORT.
         #[arg(required = true)]
         lost: Vec<String>,
-        /// Go on with what is left, and replicate it again.
+        /// Continue with the surviving replicas and re-replicate them. Writes that only the lost
+        /// nodes had are lost. The default is a dry run.
         #[arg(long)]
         yes: bool,
     },
-    /// Do records, raft groups and nodes agree on each partition? Ends with 1 if not.
+    /// Check that master metadata, raft groups and nodes agree on every partition. Exits 1 if not.
     Fsck {
-        /// Look at this volume only.
+        /// Check this volume only.
         volume: Option<String>,
     },
     /// Compare the replicas of data partitions. With --wait, exits 1 if there are findings or skipped partitions.
     Scrub(scrub::Scrub),
-    /// Why something is as it is.
+    /// Explain the state of a partition, volume, node or replica move.
     Why {
         what: What,
-        /// Its number, name or address.
+        /// Partition ID, volume name, node address or move number.
         which: String,
     },
-    /// What you show the masters, and the roles that it gives you.
+    /// Show your identity and roles, as the masters see them.
     Whoami,
-    /// Whether the masters ask for rights, and which requests lacked them. With a mode: change it.
+    /// Show the access control mode and the requests that lacked permission, or set the mode.
     Protect {
         mode: Option<Mode>,
-        /// Enforce rights although storage nodes would be refused.
+        /// Enforce access control even if storage nodes would be denied.
         #[arg(long, requires = "mode")]
         force: bool,
     },
-    /// Make, list and withdraw tokens. Whoever shows one has its role.
+    /// Create, list and revoke access tokens. A token gives its role to any caller that presents
+    /// it.
     Token {
         #[command(subcommand)]
         what: Token,
     },
-    /// Give a role to an address, a range of addresses or a name in a certificate.
+    /// Grant a role to an IP address, an address range or a certificate name.
     Grant {
         #[command(flatten)]
         whom: Whom,
         #[command(flatten)]
         role: Role,
     },
-    /// Take the role of an address or a certificate back.
+    /// Revoke the role of an IP address, an address range or a certificate name.
     Revoke {
         #[command(flatten)]
         whom: Whom,
-        /// Do it although storage nodes would be refused.
+        /// Revoke the role even if storage nodes would be denied.
         #[arg(long)]
         force: bool,
     },
-    /// Who changed what, the newest last.
+    /// Show the audit log of changes, oldest first.
     Audit {
-        /// How long ago at most, such as 24h.
+        /// Show only entries from this recent period, such as 24h.
         #[arg(long, value_name = "TIME")]
         since: Option<String>,
-        /// Part of the name that the caller showed, or his address.
+        /// Filter by the caller's address, or by part of its token or certificate name.
         #[arg(long)]
         who: Option<String>,
+        /// Filter by volume.
         #[arg(long)]
         volume: Option<String>,
     },
-    /// Show what a deletion will hit, and do it when its name is typed again.
+    /// Delete a volume or user, decommission a node, or remove a master. Shows the impact and asks
+    /// for confirmation first.
     Delete {
         thing: Thing,
-        /// Its name or address.
+        /// Name of the volume or user, or address of the node or master.
         name: String,
-        /// Its name again, for scripts.
+        /// Confirm without a prompt by repeating the name or address.
         #[arg(long, value_name = "NAME")]
         confirm: Option<String>,
-        /// Take the deletion back.
+        /// Cancel a delayed volume deletion or the decommission of a data node.
         #[arg(long, conflicts_with = "confirm")]
         undo: bool,
     },
@@ -161,38 +171,38 @@ enum Question {
 
 #[derive(Clone, Copy, ValueEnum)]
 enum Mode {
-    /// Nobody is asked for rights.
+    /// Do not check permissions.
     Off,
-    /// Requests without the right to them are done, logged and counted.
+    /// Allow requests that lack permission, but log and count them.
     Warn,
-    /// They are refused.
+    /// Deny requests that lack permission.
     Enforce,
 }
 
 #[derive(Subcommand)]
 enum Token {
-    /// Print a new token. It cannot be shown again.
+    /// Create a token and print it. It cannot be displayed again.
     Create {
-        /// Letters, digits, '-' and '_'.
+        /// Name of the token: letters, digits, '-' and '_'.
         name: String,
         #[command(flatten)]
         role: Role,
     },
-    /// It counts no more.
+    /// Revoke a token.
     Withdraw { name: String },
-    /// All tokens, addresses and certificates that have a role.
+    /// List all tokens, addresses and certificate names that have a role.
     List,
 }
 
 #[derive(Args)]
 struct Role {
-    /// reader, node, owner, object, operator or admin.
+    /// One of reader, node, owner, object, operator or admin.
     #[arg(long)]
     role: String,
-    /// That of an owner.
+    /// Volume that the owner role applies to.
     #[arg(long, default_value = "")]
     volume: String,
-    /// Days until it ends; 0: it has no end.
+    /// Days until the role expires; 0 means never.
     #[arg(long, default_value_t = 0)]
     days: u64,
 }
@@ -207,10 +217,10 @@ impl Role {
 #[derive(Args)]
 #[group(required = true, multiple = false)]
 struct Whom {
-    /// Such as 10.0.1.7 or 10.0.1.0/24.
+    /// IP address or CIDR range, such as 10.0.1.7 or 10.0.1.0/24.
     #[arg(long)]
     address: Option<String>,
-    /// A name in a certificate.
+    /// Name in a client certificate.
     #[arg(long)]
     certificate: Option<String>,
 }
@@ -230,7 +240,7 @@ impl Whom {
 enum Thing {
     Volume,
     User,
-    /// A data node or a meta node: its replicas are moved first.
+    /// Decommission a data node or meta node: drain it, then remove it.
     Node,
     Master,
 }
@@ -266,13 +276,13 @@ enum Place {
 
 #[derive(Args)]
 struct Quiet {
-    /// How long, such as 40m, 4h or 2d.
+    /// Duration, such as 40m, 4h or 2d.
     #[arg(long = "for", value_name = "TIME", default_value = "1h")]
     time: String,
-    /// What others should know.
+    /// Reason to display in `health`.
     #[arg(long, default_value = "")]
     reason: String,
-    /// It is over.
+    /// End the maintenance or mute now.
     #[arg(long)]
     end: bool,
 }
@@ -318,10 +328,10 @@ impl What {
     }
 }
 
-/// Asks, prints the answer and returns 0 if it is good, else 1.
+/// Sends the request and prints the response. Returns 1 if the verdict is negative, else 0.
 ///
 /// # Errors
-/// No master answers, or it refuses.
+/// No master is reachable, or the request is rejected.
 pub async fn run(ctl: &Ctl) -> Result<ExitCode, String> {
     ctl.asking.check()?;
     if let Question::Delete { thing, name, confirm, undo } = &ctl.question {
@@ -405,7 +415,7 @@ pub async fn run(ctl: &Ctl) -> Result<ExitCode, String> {
         Some(patience) => patience.ask(&ctl.asking, &target(false)).await?,
         None => ask(&ctl.asking, &target(false)).await?,
     };
-    // Only now, when the nodes had their time.
+    // Force only after the nodes have had time to report.
     if matches!(&ctl.question, Question::Adopt(adopt) if adopt.force) && !is_good(&answer) {
         answer = Patience::ADOPTION.ask(&ctl.asking, &target(true)).await?;
     }
@@ -435,7 +445,7 @@ async fn delete(
     let plan: Deletion = serde_json::from_str(&plan).map_err(|why| why.to_string())?;
     if undo {
         if plan.undo.is_empty() {
-            return Err(format!("the deletion of {} cannot be taken back", plan.what));
+            return Err(format!("the deletion of {} cannot be undone", plan.what));
         }
         show(&unquoted(ask(&ctl.asking, &plan.undo).await?));
         return Ok(ExitCode::SUCCESS);
@@ -451,10 +461,10 @@ async fn delete(
             stdin().read_line(&mut line).map_err(|why| why.to_string())?;
             line
         }
-        None => return Err(format!("nothing is deleted: --confirm {} does it", plan.word)),
+        None => return Err(format!("nothing deleted; rerun with --confirm {}", plan.word)),
     };
     if typed.trim() != plan.word {
-        return Err(format!("nothing is deleted: {} was not typed", plan.word));
+        return Err(format!("nothing deleted: the confirmation does not match {}", plan.word));
     }
     show(&unquoted(ask(&ctl.asking, &plan.request).await?));
     Ok(ExitCode::SUCCESS)

@@ -19,13 +19,13 @@ use std::fmt;
 pub enum ImportError {
     #[error(transparent)]
     Store(#[from] StoreError),
-    #[error("a new cluster cannot go on from the source: {0}")]
+    #[error("the source cannot be loaded: {0}")]
     State(#[from] LoadError),
-    #[error("the source has no applied index: it is no master's store, or its master stopped while it took a snapshot")]
+    #[error("the source has no applied index: it is not a master's store, or its master stopped while installing a snapshot")]
     NoIndex,
-    #[error("the source is the target of an import from {0} that has not finished")]
+    #[error("the source contains an unfinished import from {0}")]
     HalfImported(String),
-    #[error("the source is of the cluster {found:?}, and clusterName is {wanted:?}")]
+    #[error("the source belongs to cluster {found:?}, but clusterName is {wanted:?}")]
     OtherCluster { found: String, wanted: String },
     #[error("the target store is not empty")]
     TargetInUse,
@@ -65,19 +65,19 @@ impl fmt::Display for Findings {
         for (key, bytes) in &self.unknown {
             writeln!(
                 f,
-                "unknown:    {key}: {bytes} bytes under a key of no known kind, kept as they are"
+                "unknown:    {key}: {bytes} bytes under an unknown kind of key, kept unchanged"
             )?;
         }
         for (key, why) in &self.unreadable {
             writeln!(f, "unreadable: {key}: {why}")?;
         }
         for what in &self.odd {
-            writeln!(f, "odd:        {what}")?;
+            writeln!(f, "warning:    {what}")?;
         }
         if self.left_out > 0 {
             writeln!(
                 f,
-                "left out:   {} notes of a group of cfs-masters about itself",
+                "skipped:    {} internal records of the previous cfs-master raft group",
                 self.left_out
             )?;
         }
@@ -283,11 +283,11 @@ mod tests {
             (&[("applied", "7"), ("#max_dp_id", "")][..], "#max_dp_id is damaged"),
             (
                 &[("applied", "7"), ("#c#other", "{\"Name\":\"other\"}")][..],
-                "cluster \"other\", and clusterName is \"old\"",
+                "cluster \"other\", but clusterName is \"old\"",
             ),
             (
                 &[("applied", "7"), (key::IMPORTING, "/go/store")][..],
-                "an import from /go/store that has not finished",
+                "an unfinished import from /go/store",
             ),
         ] {
             let dir = tempfile::tempdir().unwrap();

@@ -13,19 +13,19 @@ pub struct Init {
     /// Name of the cluster.
     #[arg(long, value_name = "NAME")]
     cluster: String,
-    /// All masters, in the same order on each machine. Without a port it is 17010.
+    /// Addresses of all masters, in the same order on every machine. The default port is 17010.
     #[arg(long, value_name = "HOST[:PORT],...", value_delimiter = ',', required = true)]
     masters: Vec<String>,
-    /// Which of them this machine is: 1 for the first.
+    /// Position of this machine in --masters, starting at 1.
     #[arg(long, value_name = "NUMBER", default_value_t = 1)]
     id: usize,
-    /// Directory of the records, the raft log and the backups.
+    /// Data directory for the store, the raft log and backups.
     #[arg(long, value_name = "DIR", default_value = "/var/lib/cfs-master")]
     data: PathBuf,
-    /// Directory of the logs.
+    /// Log directory.
     #[arg(long, value_name = "DIR", default_value = "/var/log/cfs-master")]
     logs: PathBuf,
-    /// The new file. Without it the text goes to standard output.
+    /// File to create; it must not exist. The default is standard output.
     #[arg(value_name = "FILE")]
     file: Option<PathBuf>,
 }
@@ -117,6 +117,6 @@ mod tests {
         assert_eq!(init(&["a", "b"], 3).unwrap_err(), "--id must be 1 to 2, found 3");
         assert!(init(&["10.0.0"], 1).unwrap_err().contains("ip"));
         assert!(init(&["a:x"], 1).unwrap_err().contains("port"));
-        assert!(init(&["a", " a"], 1).unwrap_err().contains("each address once"));
+        assert!(init(&["a", " a"], 1).unwrap_err().contains("unique addresses"));
     }
 }

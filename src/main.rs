@@ -22,7 +22,8 @@ use stores::{BackUp, Export, Import, Rebuild, Restore};
 use time::UtcOffset;
 use tokio::signal::unix::{signal, SignalKind};
 
-/// Records and reports are millions of small pieces: it needs less time and room for them than glibc.
+/// Records and reports are millions of small allocations, which jemalloc serves faster and with
+/// less memory than glibc.
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
@@ -33,7 +34,7 @@ const OPEN_FILES_ENOUGH: u64 = 4_096;
 /// A master stops within this time, unless a disk hangs.
 const STOPS_WITHIN: Duration = Duration::from_secs(20);
 
-/// The master of a CubeFS storage cluster, in place of the Go master of v3.5.3.
+/// The master of a CubeFS storage cluster: a replacement for the Go master of v3.5.3.
 #[derive(Parser)]
 #[command(
     version,
@@ -43,13 +44,13 @@ const STOPS_WITHIN: Duration = Duration::from_secs(20);
     args_conflicts_with_subcommands = true
 )]
 struct Arguments {
-    /// Show the version.
+    /// Print the version.
     #[arg(short = 'v', short_alias = 'V', long = "version", action = clap::ArgAction::Version)]
     version: (),
-    /// Configuration file (JSON, the keys of v3.5.3).
+    /// Configuration file (JSON, with the same keys as v3.5.3).
     #[arg(short = 'c', long, value_name = "FILE", required = true)]
     config: Option<PathBuf>,
-    /// Stay in the foreground. It always does; the flag is there for scripts written for v3.5.3.
+    /// Accepted for compatibility with v3.5.3. The master always runs in the foreground.
     #[arg(short = 'f', long)]
     foreground: bool,
     #[command(subcommand)]
@@ -58,54 +59,57 @@ struct Arguments {
 
 #[derive(clap::Subcommand)]
 enum Command {
-    /// Fill the empty storeDir of a new master from the store of a stopped one, the Go master's of
-    /// v3.5.3 as a rule.
+    /// Import the store of a stopped master, usually a v3.5.3 Go master, into an empty storeDir.
     Import(Import),
-    /// Write the records of a running cluster into a file.
+    /// Back up the master metadata of a running cluster to a file.
     Backup(BackUp),
-    /// Say what is in a backup, or in the storeDir of a stopped master. Ends with 1 if a record
-    /// cannot be read.
+    /// Verify and summarize a backup or a stopped master's storeDir. Exits 1 if a record is
+    /// unreadable.
     Check {
+        /// Backup file, or the storeDir of a stopped master.
         #[arg(value_name = "BACKUP")]
         path: PathBuf,
     },
-    /// Fill the empty storeDir of a new master from a backup, when all masters are lost.
+    /// Restore a backup into an empty storeDir, after all masters have been lost.
     Restore(Restore),
-    /// Make the records of a cluster anew from what its storage nodes hold, when all masters and
-    /// backups are lost.
+    /// Rebuild the master metadata from the storage nodes, after all masters and backups have been
+    /// lost.
     Rebuild(Rebuild),
-    /// Make a store with which the Go masters of v3.5.3 go on.
+    /// Export a store for the v3.5.3 Go masters, to roll back to them.
     Export(Export),
-    /// Ask a running master what needs care, which nodes may stop, or why something is as it is.
+    /// Inspect and administer a running cluster: health, restarts, recovery and access control.
     Ctl(Ctl),
-    /// Write the first configuration file of a master.
+    /// Generate a configuration file for a new master.
     Init(Init),
-    /// Run a whole cluster in one process on loopback, to try the masters with.
+    /// Run a test cluster with fake storage nodes in one process, on loopback addresses.
     #[command(disable_help_flag = true)]
     Dev {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
-    /// Print what a shell needs to complete the commands.
+    /// Print a shell completion script.
     Completion { shell: clap_complete::Shell },
-    /// Write the manual pages into a folder.
+    /// Generate the man pages.
     Manual {
+        /// Output directory.
         #[arg(value_name = "DIR")]
         dir: PathBuf,
     },
-    /// Name everything that is wrong with a configuration file. Ends with 1 if a master does not
-    /// start with it on this machine.
+    /// Validate a configuration file and list all problems. Exits 1 if a master would not start
+    /// with it on this machine.
     CheckConfig {
+        /// Configuration file to validate.
         #[arg(value_name = "FILE")]
         file: PathBuf,
-        /// It is meant for another machine: do not look at certificates, directories and addresses.
+        /// Skip the checks of certificates, directories and addresses, for a file that is meant for
+        /// another machine.
         #[arg(long)]
         file_only: bool,
     },
 }
 
 fn main() -> ExitCode {
-    // The local time zone must be asked for while there is one thread.
+    // The local time zone must be read while there is only one thread.
     let offset = UtcOffset::current_local_offset().unwrap_or(UtcOffset::UTC);
     let arguments = Arguments::parse();
     let file = match &arguments.command {
@@ -170,7 +174,7 @@ fn runtime() -> tokio::runtime::Runtime {
         .expect("threads can be started")
 }
 
-/// `cfs-master ctl`. Ends with 2 if there is no answer.
+/// `cfs-master ctl`. Exits 2 if the request fails.
 fn ask(ctl: &Ctl) -> ExitCode {
     runtime().block_on(ctl::run(ctl)).unwrap_or_else(|why| {
         eprintln!("cfs-master: {}", cfs_master::wire::reply::printable(&why));
@@ -204,7 +208,7 @@ fn check_config(file: &Path, file_only: bool) -> ExitCode {
     }
     match file_only {
         true => println!("{name}: the file is valid; its certificates, directories and addresses were not checked"),
-        false => println!("{name}: a master starts with this configuration"),
+        false => println!("{name}: the configuration is valid on this machine"),
     }
     ExitCode::SUCCESS
 }
@@ -213,7 +217,7 @@ fn read_text(file: &Path) -> Result<String, String> {
     let name = file.display();
     let bytes = std::fs::read(file).map_err(|e| format!("{name}: {e}"))?;
     String::from_utf8(bytes)
-        .map_err(|_| format!("{name}: expected UTF-8 text: save the file in this encoding"))
+        .map_err(|_| format!("{name}: expected UTF-8 text: convert the file to UTF-8"))
 }
 
 /// Reads the configuration; warnings go to standard error at once, since the log is not there yet.
@@ -241,7 +245,7 @@ async fn run(config: Config, offset: UtcOffset) -> Result<(), String> {
     log::init(options).map_err(|e| format!("logDir: {e}"))?;
     let files = process::raise_open_files();
     if files.is_some_and(|files| files < OPEN_FILES_ENOUGH) {
-        tracing::warn!(target: ALWAYS, "this process may open only {} files: raise its limit", files.unwrap_or_default());
+        tracing::warn!(target: ALWAYS, "the open file limit is only {}: raise it (ulimit -n, LimitNOFILE)", files.unwrap_or_default());
     }
     let mut terminate = signal(SignalKind::terminate()).map_err(|e| e.to_string())?;
     let mut interrupt = signal(SignalKind::interrupt()).map_err(|e| e.to_string())?;
@@ -249,7 +253,7 @@ async fn run(config: Config, offset: UtcOffset) -> Result<(), String> {
         start::start(env::tokio::production(), config).await.map_err(|e| e.to_string())?;
     let env = &running.master.env;
     if env.network.certificate_ends().is_some_and(|end| end <= env.wall().secs()) {
-        tracing::error!(target: ALWAYS, "tlsCert has expired, or its CA has: callers refuse it");
+        tracing::error!(target: ALWAYS, "tlsCert or its CA certificate has expired: clients will reject it");
     }
     let backups = tokio::spawn(stores::back_up_regularly(running.master.clone()));
     let failure = tokio::select! {
@@ -258,12 +262,12 @@ async fn run(config: Config, offset: UtcOffset) -> Result<(), String> {
         _ = interrupt.recv() => None,
         why = running.failed() => Some(why),
     };
-    tracing::info!("this master stops");
+    tracing::info!("shutting down");
     backups.abort();
     if tokio::time::timeout(STOPS_WITHIN, running.stop()).await.is_err() {
-        // An orderly end would wait for the disk too. What was acknowledged is on stable storage.
-        let why = failure.unwrap_or_else(|| "a disk does not answer".to_owned());
-        tracing::error!("{why}; this master ends without waiting for it");
+        // A clean shutdown would wait for the disk too. What was acknowledged is on stable storage.
+        let why = failure.unwrap_or_else(|| "a disk is unresponsive".to_owned());
+        tracing::error!("{why}; exiting without a clean shutdown");
         log::flush();
         eprintln!("cfs-master: {why}");
         process::end(1);

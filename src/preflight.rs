@@ -1,4 +1,4 @@
-//! What keeps a master from starting on this machine although its configuration reads well.
+//! Checks for what would keep a master with a valid configuration from starting on this machine.
 
 use cfs_master::config::{Complaint, Config};
 use cfs_master::env::rocks::StoppedStore;
@@ -13,8 +13,8 @@ use std::path::Path;
 
 /// RocksDB writes its options into the directory. Only cfs-master has this one.
 const OWN_OPTION: &str = "keep_log_file_num=4\n";
-const IMPORT: &str = "is a Go master's. It is not opened, because the Go master could not read it afterwards. Name new directories, \
-    and fill them with cfs-master import (docs/takeover.md)";
+const IMPORT: &str = "belongs to a Go master, which could no longer read it if it were opened. Configure new directories \
+    and run cfs-master import (docs/operating/takeover.md)";
 
 /// Refuses the directories of a Go master, and reads them only.
 pub fn refuse_go_directories(config: &Config) -> Result<(), (&'static str, String)> {
@@ -73,7 +73,7 @@ pub async fn complaints(config: &Config, log_dir: Option<&Path>) -> Vec<Complain
         dir.and_then(why_unusable).into_iter().for_each(|why| add(key != "backupDir", key, why));
     }
     if config.store_dir.components().eq(config.wal_dir.components()) {
-        add(true, "walDir", "expected another directory than storeDir".to_owned());
+        add(true, "walDir", "must not be the same directory as storeDir".to_owned());
     }
     let https = config.tls.as_ref().and_then(|tls| tls.listen);
     let ports = [
@@ -90,18 +90,23 @@ pub async fn complaints(config: &Config, log_dir: Option<&Path>) -> Vec<Complain
             add(
                 !["prof", "exporterPort"].contains(key),
                 key,
-                format!("expected another port than {other}"),
+                format!("must not be the same port as {other}"),
             );
         }
     }
     let own = config.host.clone().or(config.ip.map(|ip| ip.to_string())).filter(|_| config.bind_ip);
     if let Some((Err(why), own)) = own.map(|own| (UdpSocket::bind((own.as_str(), 0)), own)) {
-        add(true, "ip", format!("bindIp is true, and this machine cannot listen on {own}: {why}"));
+        add(true, "ip", format!("bindIp is true, but this machine cannot listen on {own}: {why}"));
     }
     match start::secure(production(), config) {
         Err(why) => add(true, "", why.to_string()),
         Ok(env) if env.network.certificate_ends().is_some_and(|end| end <= env.wall().secs()) => {
-            add(false, "tlsCert", "it has expired, or its CA has: callers refuse it".to_owned());
+            add(
+                false,
+                "tlsCert",
+                "the certificate or its CA certificate has expired: clients will reject it"
+                    .to_owned(),
+            );
         }
         Ok(_) => {}
     }
@@ -116,5 +121,5 @@ fn why_unusable(dir: &Path) -> Option<String> {
         return Some(format!("{} is not a directory", there.display()));
     }
     let why = access(there, Access::WRITE_OK | Access::EXEC_OK).err()?;
-    Some(format!("this user cannot write in {}: {why}", there.display()))
+    Some(format!("the current user cannot write to {}: {why}", there.display()))
 }

@@ -34,7 +34,7 @@ pub enum StartError {
     #[error(transparent)]
     Raft(#[from] raft::StartError),
     #[error(
-        "storeDir is of version {version}, and this program supports up to {}: run a newer one",
+        "storeDir has version {version}, but this binary supports only up to {}: upgrade cfs-master",
         limits::GROUP_VERSION
     )]
     TooOld { version: u32 },
@@ -123,15 +123,15 @@ async fn put_together(mut env: Env, mut config: Config) -> Result<Running, Start
     let server = api::serve(&env, master.clone(), ports)
         .await
         .map_err(|reason| StartError::Http { addr: addr.to_string(), reason })?;
-    tracing::info!(id = config.id.0, cluster = config.cluster_name, %addr, "this master serves requests");
+    tracing::info!(id = config.id.0, cluster = config.cluster_name, %addr, "serving requests");
     if let Some(name) = master.safeguards().other_name {
-        tracing::error!(target: ALWAYS, "clusterName is {:?}, and the records are of the cluster {name:?}: correct the configuration", config.cluster_name);
+        tracing::error!(target: ALWAYS, "clusterName is {:?}, but the stored metadata belongs to cluster {name:?}: correct the configuration", config.cluster_name);
     }
     if config.direct_deletion_is_default && master.deletes_at_once() {
         tracing::info!(
             target: ALWAYS,
-            "enableDirectDeleteVol is not in the configuration: a volume is deleted at once and cannot be restored. With \"false\" it can be restored \
-             until the cluster's deletion delay is over"
+            "enableDirectDeleteVol is not set: volumes are deleted immediately and cannot be restored. Set it to \"false\" to keep them \
+             restorable until the cluster's deletion delay expires"
         );
     }
     Ok(Running { master, raft, server, leading, watchdog, failure })
@@ -177,7 +177,7 @@ pub fn secure(env: Env, config: &Config) -> Result<Env, StartError> {
 fn secure(env: Env, config: &Config) -> Result<Env, StartError> {
     match config.tls {
         None => Ok(env),
-        Some(_) => Err(StartError::Tls("this build speaks no TLS".to_owned())),
+        Some(_) => Err(StartError::Tls("this build does not support TLS".to_owned())),
     }
 }
 

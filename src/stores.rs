@@ -42,25 +42,25 @@ const MASTER_ANSWERS_WITHIN: Duration = Duration::from_secs(3);
 const STALE_SECS: i64 = 120;
 const MASTER_BYTES_MAX: usize = 64 << 10;
 const ALL_ADDRESSES: IpAddr = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
-const NEXT: &str = "Start all masters, the others with empty directories. Then compare the records with the nodes: cfs-master ctl adopt";
+const NEXT: &str = "Start this master, and the others with empty directories. Then reconcile the metadata with the nodes: cfs-master ctl adopt";
 /// A fresh file system has this directory.
 const LOST_AND_FOUND: &str = "lost+found";
 
 #[derive(Args)]
 pub struct Import {
-    /// The storeDir of the stopped master. Nothing in it is changed.
+    /// The storeDir of the stopped master. It is not modified.
     #[arg(long, value_name = "STORE_DIR")]
     from: PathBuf,
     #[command(flatten)]
     to: Target,
-    /// Only read the store and say what is in it.
+    /// Dry run: verify and summarize the store without importing it.
     #[arg(long)]
     check: bool,
 }
 
 #[derive(Args)]
 pub struct Restore {
-    /// A backup, or the storeDir of a stopped master. Nothing in it is changed.
+    /// Backup file, or the storeDir of a stopped master. It is not modified.
     #[arg(long, value_name = "BACKUP")]
     from: PathBuf,
     #[command(flatten)]
@@ -69,35 +69,36 @@ pub struct Restore {
 
 #[derive(Args)]
 pub struct Rebuild {
-    /// A data node of the cluster, or several. Those that share partitions with it are found.
+    /// A data node of the cluster (repeatable). Nodes that share partitions with it are discovered
+    /// automatically.
     #[arg(long, value_name = "HOST:PORT", required = true)]
     data_node: Vec<String>,
-    /// A meta node of the cluster, or several.
+    /// A meta node of the cluster (repeatable).
     #[arg(long, value_name = "HOST:PORT", required = true)]
     meta_node: Vec<String>,
-    /// The owner of a volume. Without one here it gets a user of its own name.
+    /// Set the owner of a volume (repeatable). The default is a user named after the volume.
     #[arg(long, value_name = "VOLUME=USER")]
     owner: Vec<String>,
     /// Configuration file of the new master.
     #[arg(short = 'c', long, value_name = "FILE")]
     config: PathBuf,
-    /// Fill the storeDir. Without it the records are only shown.
+    /// Write the rebuilt metadata to storeDir. The default is a dry run.
     #[arg(long)]
     yes: bool,
-    /// Do that although some nodes do not answer. What they hold can be adopted when they start.
+    /// Write it even if some nodes are unreachable. Their replicas can be adopted when they start.
     #[arg(long, requires = "yes")]
     force: bool,
 }
 
 #[derive(Args)]
 pub struct Export {
-    /// A backup, or the storeDir of a stopped master. Nothing in it is changed.
+    /// Backup file, or the storeDir of a stopped master. It is not modified.
     #[arg(long, value_name = "BACKUP")]
     from: PathBuf,
-    /// The new storeDir of the Go masters. Each of them needs a copy, and an empty walDir.
+    /// Output directory. Each Go master needs a copy of it as its storeDir, and an empty walDir.
     #[arg(long, value_name = "STORE_DIR")]
     to_go: PathBuf,
-    /// Export records that may be behind the nodes: those of a backup, or of an unfinished restore.
+    /// Export even if the metadata may be out of date, as in a backup or an unfinished restore.
     #[arg(long)]
     force: bool,
 }
@@ -107,7 +108,7 @@ struct Target {
     /// Configuration file of the new master.
     #[arg(short = 'c', long, value_name = "FILE")]
     config: PathBuf,
-    /// Take records that cannot be read too, as they are.
+    /// Copy unreadable records unchanged instead of failing.
     #[arg(long)]
     keep_unreadable: bool,
 }
@@ -116,7 +117,7 @@ struct Target {
 pub struct BackUp {
     #[command(flatten)]
     asking: Asking,
-    /// The file to write. It holds the keys of all users.
+    /// Output file. It contains the secret keys of all users.
     #[arg(value_name = "FILE")]
     file: PathBuf,
 }
@@ -142,7 +143,7 @@ impl Import {
         let imported = (findings.left_out == 0)
             .then(|| Imported { at: production().wall().secs(), ..Imported::default() });
         self.to.fill(config, &source, &from, &findings, imported).await?;
-        println!("When every master's storeDir is filled or empty, start them all: the furthest one founds the group, the others take its state.");
+        println!("Start all masters once each has an imported or empty storeDir. The one with the highest applied index bootstraps the raft group, and the others copy its state.");
         Ok(())
     }
 }
@@ -194,12 +195,12 @@ impl Rebuild {
             let client = Client::new(env.clone(), 0);
             if client.get(addr, "/admin/getIp", MASTER_BYTES_MAX, by).await.is_ok() {
                 return Err(format!(
-                    "a master answers at {addr}: its records are better than new ones"
+                    "a master is running at {addr}: use its metadata instead of rebuilding"
                 ));
             }
         }
         let listen = SocketAddr::new(config.bind_addr().unwrap_or(ALL_ADDRESSES), config.listen);
-        println!("asking the nodes: this takes up to {} seconds", NODES_ANSWER_WITHIN.as_secs());
+        println!("querying the nodes: this takes up to {} seconds", NODES_ANSWER_WITHIN.as_secs());
         let census = census::take(&env, (listen, config.own_addr()), nodes, NODES_ANSWER_WITHIN);
         let census = census.await.map_err(|why| format!("{listen}: {why}"))?;
         let media = MediaType(config.legacy_data_media_type).or_legacy(MediaType::SSD);
@@ -209,13 +210,13 @@ impl Rebuild {
         let rebuilt = records::records(&census, &given);
         print!("{}", rebuilt.text(&census, media));
         if !self.yes {
-            println!("nothing is written: --yes does it");
+            println!("dry run: nothing written; rerun with --yes");
             return Ok(());
         }
         if !census.silent.is_empty() && !self.force {
             return Err(format!(
-                "nothing is written, because {} nodes do not answer. Check their addresses. A node that is down cannot start without a master: \
-                 add --force, start the masters and then the node, and run cfs-master ctl adopt",
+                "nothing written: {} nodes are unreachable. Check their addresses. A node that is down cannot start without a master: \
+                add --force, start the masters and then the node, and run cfs-master ctl adopt",
                 census.silent.len()
             ));
         }
@@ -242,9 +243,9 @@ impl Export {
             || stored(Key::Restored)?.is_some()
             || survey.is_some_and(|it| it.has_gaps);
         if is_behind && !self.force {
-            return Err("these records may be behind the nodes. Go masters cannot adopt what came later: nodes set it aside at their \
-                 next start, and delete it after 7 days. Export the storeDir of a stopped master, after restore and adopt if \
-                 need be. --force exports these all the same".to_owned());
+            return Err("this metadata may be out of date. Go masters cannot adopt newer replicas: nodes set them aside at their \
+                next start and delete them after 7 days. Export the storeDir of a stopped master instead, after restore and \
+                adopt if necessary, or use --force to export anyway".to_owned());
         }
         let protection =
             stored(Key::Protection)?.and_then(|it| Protection::decode(&Key::Protection, &it).ok());
@@ -257,10 +258,10 @@ impl Export {
         place.hand_over()?;
         println!("{}: {count} records for the Go masters", self.to_go.display());
         if let Some(mode) = protection.map(|it| it.mode()).filter(|mode| *mode != Mode::Off) {
-            println!("warning: protection ({}), roles and tokens are left out: the Go masters obey every caller", mode.text());
+            println!("warning: access control ({}), roles and tokens are not exported: the Go masters will not enforce them", mode.text());
         }
         if under_way > 0 {
-            println!("{under_way} moves of replicas were under way: order them again");
+            println!("{under_way} replica moves were in progress: request them again");
         }
         Ok(())
     }
@@ -276,7 +277,7 @@ impl Target {
         imported: Option<Imported>,
     ) -> Result<(), String> {
         if !findings.unreadable.is_empty() && !self.keep_unreadable {
-            return Err("nothing was imported, since not every record can be read; --keep-unreadable imports those too, as they are".into());
+            return Err("nothing imported: some records are unreadable; use --keep-unreadable to import them unchanged".into());
         }
         fill(config, source, from, findings.applied, imported).await
     }
@@ -302,7 +303,7 @@ async fn fill(
     drop(target);
     place.hand_over()?;
     println!(
-        "{}: {copied} pairs written and compared, at applied index {applied}",
+        "{}: {copied} pairs written and verified, at applied index {applied}",
         config.store_dir.display()
     );
     Ok(())
@@ -315,7 +316,7 @@ impl BackUp {
         let backup = Backup::read(&file).map_err(|_| {
             let said = String::from_utf8_lossy(&file[..file.len().min(500)]).into_owned();
             format!(
-                "{} answers {status} and sends no backup: {}",
+                "{} returned {status} without a valid backup: {}",
                 self.asking.addr,
                 said.trim_end()
             )
@@ -326,14 +327,14 @@ impl BackUp {
         place.hand_over()?;
         if backup.made == 0 || OffsetDateTime::now_utc().unix_timestamp() - backup.made > STALE_SECS
         {
-            eprintln!("warning: this master knows no leader, or its clock is behind: its records may be out of date");
+            eprintln!("warning: this master has no leader, or its clock is behind: the backup may be out of date");
         }
-        println!("{name}: {} records of the cluster {}", backup.pairs.len() - 1, backup.cluster);
+        println!("{name}: {} records of cluster {}", backup.pairs.len() - 1, backup.cluster);
         Ok(())
     }
 }
 
-/// `cfs-master check`: says what is in a backup, or in the storeDir of a stopped master.
+/// `cfs-master check`: summarizes a backup or the storeDir of a stopped master.
 pub fn check(path: &Path) -> Result<(), String> {
     let source = Source::open(path)?;
     let from = full(path);
@@ -342,12 +343,12 @@ pub fn check(path: &Path) -> Result<(), String> {
     let cluster = first.map(|(key, _)| String::from_utf8_lossy(&key[3..]).into_owned());
     let cluster = cluster.unwrap_or_default();
     let made = OffsetDateTime::from_unix_timestamp(source.made).ok().filter(|_| source.made > 0);
-    let made = made.map(|made| format!(", made {made}")).unwrap_or_default();
+    let made = made.map(|made| format!(", created {made}")).unwrap_or_default();
     println!("cluster {cluster:?}{made}");
     let findings = found(&*source.records, &cluster, &from)?;
     match findings.unreadable.len() {
         0 => Ok(()),
-        some => Err(format!("{from}: {some} records cannot be read")),
+        some => Err(format!("{from}: {some} records are unreadable")),
     }
 }
 
@@ -395,9 +396,7 @@ fn is_empty(key: &str, dir: &Path) -> Result<(), String> {
     };
     let why = match fs::read_dir(dir).map(|mut entries| entries.all(is_fresh)) {
         Ok(true) => return Ok(()),
-        Ok(false) => {
-            "is not empty. Name a new directory in the configuration, or empty this one".into()
-        }
+        Ok(false) => "is not empty. Specify a new directory, or empty this one".into(),
         Err(why) if why.kind() == ErrorKind::NotFound => return Ok(()),
         Err(why) => why.to_string(),
     };

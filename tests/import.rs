@@ -134,10 +134,10 @@ async fn a_store_of_the_go_master_is_imported_record_for_record_and_stays_as_it_
     let said = ended(import(&lab, 1, &from, &["--check"]), 0);
     assert!(said.contains("applied index 491") && said.contains("       62 #dp#"), "{said}");
     assert!(said.contains("236 records, 0 of unknown kinds, 0 unreadable"), "{said}");
-    assert!(!said.contains("odd:") && !dir_of(&lab, 1, "storeDir").exists(), "{said}");
+    assert!(!said.contains("warning:    ") && !dir_of(&lab, 1, "storeDir").exists(), "{said}");
 
     let said = ended(import(&lab, 1, &from, &[]), 0);
-    assert!(said.contains("237 pairs written and compared, at applied index 491"), "{said}");
+    assert!(said.contains("237 pairs written and verified, at applied index 491"), "{said}");
     let mut imported = pairs_in(&dir_of(&lab, 1, "storeDir")).await;
     assert!(imported.remove("~imported").is_some());
     assert_eq!(imported, records());
@@ -249,7 +249,7 @@ async fn a_record_that_cannot_be_read_is_named_and_stops_the_import_unless_it_is
     let said = ended(import(&lab, 1, &from, &[]), 1);
     assert!(said.contains("unreadable: #dp#13#2: EOF while parsing"), "{said}");
     assert!(
-        said.contains("unknown:    #later#7: 2 bytes") && said.contains("nothing was imported"),
+        said.contains("unknown:    #later#7: 2 bytes") && said.contains("nothing imported"),
         "{said}"
     );
     assert!(!dir_of(&lab, 1, "storeDir").exists());
@@ -283,7 +283,7 @@ async fn damage_to_the_files_is_named_and_not_taken_for_an_older_state() {
 
     std::fs::remove_file(from.join("CURRENT")).unwrap();
     let said = ended(import(&lab, 1, &from, &[]), 1);
-    assert!(said.contains("is no store of a master"), "{said}");
+    assert!(said.contains("is not a master's store"), "{said}");
 }
 
 #[tokio::test]
@@ -299,7 +299,10 @@ async fn a_store_in_use_and_a_target_in_use_are_refused() {
     drop(running);
 
     let said = ended(import(&lab, 1, &from, &[]), 1);
-    assert!(said.contains("is of the cluster \"conform\", and clusterName is \"other\""), "{said}");
+    assert!(
+        said.contains("belongs to cluster \"conform\", but clusterName is \"other\""),
+        "{said}"
+    );
 
     let wal = dir_of(&lab, 1, "walDir");
     std::fs::create_dir_all(wal.join("1")).unwrap();
@@ -340,7 +343,7 @@ async fn a_backup_of_a_running_master_becomes_a_new_cluster() {
     let file = lab.dir.path().join("records.backup.gz");
     let file = file.to_str().unwrap();
     let said = ended(run(&["backup", "--addr", &addr, file]), 0);
-    assert!(said.contains("records of the cluster conform"), "{said}");
+    assert!(said.contains("records of cluster conform"), "{said}");
 
     lab.kill(1).await;
     for key in ["storeDir", "walDir"] {
@@ -362,7 +365,7 @@ async fn a_backup_of_a_running_master_becomes_a_new_cluster() {
 
     // None of its nodes is there, so only an operator can know that nothing more will come.
     let said = ended(run(&["ctl", "--addr", &addr, "adopt"]), 1);
-    assert!(said.contains("nodes do not report"), "{said}");
+    assert!(said.contains("nodes are unreachable"), "{said}");
     ended(run(&["ctl", "--addr", &addr, "adopt", "--yes", "--force"]), 0);
     let said = ended(run(&["ctl", "--addr", &addr, "health"]), 1);
     assert!(!said.contains("RESTORED"), "{said}");

@@ -7,7 +7,7 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// What is wrong with a text that is no JSON, for operators who write JSON by hand.
+/// Explains a JSON syntax error, for operators who write JSON by hand.
 fn explained(text: &str, error: &serde_json::Error) -> String {
     let line = text.lines().nth(error.line().saturating_sub(1)).unwrap_or_default();
     // The error stands at the comment, or at the first character that cannot follow one.
@@ -18,7 +18,7 @@ fn explained(text: &str, error: &serde_json::Error) -> String {
     });
     match comment {
         Some(begin) => format!(
-            "JSON has no comments, and line {} has one. Remove what begins with {begin}",
+            "JSON does not allow comments: on line {}, remove the comment that begins with {begin}",
             error.line()
         ),
         None => error.to_string(),
@@ -60,7 +60,7 @@ impl<'a> Reader<'a> {
             reader.warn(
                 "",
                 format!(
-                    "the text behind the closing brace, from line {} on, is ignored",
+                    "text after the closing brace is ignored, starting at line {}",
                     line_at(text, begins)
                 ),
             );
@@ -143,7 +143,7 @@ impl<'a> Reader<'a> {
         self.text(key).ok_or_else(|| {
             let hint = match key {
                 // As ChubaoFS called it.
-                "listen" if self.has("port") => ". The key \"port\" is \"listen\" now",
+                "listen" if self.has("port") => ". The key \"port\" was renamed to \"listen\"",
                 _ => "",
             };
             self.error(key, format_args!("{expected}; it is missing or empty{hint}"))
@@ -159,7 +159,7 @@ impl<'a> Reader<'a> {
             Some(Value::String(text)) if text == "true" => true,
             Some(Value::String(text)) if text == "false" => false,
             Some(other) => {
-                self.warn(key, format!("expected true or false, found {other}; taken as false"));
+                self.warn(key, format!("expected true or false, found {other}; treated as false"));
                 false
             }
         }

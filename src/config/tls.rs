@@ -46,7 +46,7 @@ pub(super) fn read(r: &Reader<'_>) -> Result<Option<Tls>, ConfigError> {
     };
     let between = masters != TlsOfMasters::Off;
     if between && ca.is_none() {
-        return Err(r.error("tlsCa", "the certificate that masters believe each other by"));
+        return Err(r.error("tlsCa", "a CA certificate (PEM) for verifying the other masters"));
     }
     if only && !between && r.text("peers").is_some_and(|peers| peers.contains(',')) {
         return Err(r.error(
@@ -59,10 +59,9 @@ pub(super) fn read(r: &Reader<'_>) -> Result<Option<Tls>, ConfigError> {
             Ok(Some(Tls { certificate, key, ca, listen, only, masters }))
         }
         (None, None) if listen.is_none() && !only && !between && ca.is_none() => Ok(None),
-        (None, _) => Err(r.error(
-            "tlsCert",
-            "the file of this master's certificate, because of the other keys of TLS",
-        )),
-        (_, None) => Err(r.error("tlsKey", "the file of the key that belongs to tlsCert")),
+        (None, _) => Err(
+            r.error("tlsCert", "this master's certificate file, because other TLS options are set")
+        ),
+        (_, None) => Err(r.error("tlsKey", "the private key file for tlsCert")),
     }
 }

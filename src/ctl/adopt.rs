@@ -5,31 +5,34 @@ use clap::Args;
 
 #[derive(Args)]
 pub struct Adopt {
-    /// Add what the records lack, until nothing is missing.
+    /// Apply the changes, and repeat until the metadata matches the nodes. The default is a dry
+    /// run.
     #[arg(long)]
     pub yes: bool,
-    /// Finish although some nodes do not come back. What they hold can be adopted when they do.
+    /// Finish even if some nodes are unreachable. Their replicas can be adopted when they return.
     #[arg(long, requires = "yes")]
     pub force: bool,
-    /// Keep a volume that was created after the backup, for this user.
+    /// Keep a volume that was created after the backup, and make USER its owner.
     #[arg(long, value_name = "VOLUME=USER")]
     owner: Vec<String>,
     /// Keep a volume that was being deleted at the time of the backup.
     #[arg(long, value_name = "VOLUME")]
     keep: Vec<String>,
-    /// Remove the records of a volume of which no node holds anything.
+    /// Remove the metadata of a volume that has no replicas on any node.
     #[arg(long, value_name = "VOLUME")]
     drop: Vec<String>,
-    /// Delete what nodes still hold of a volume that was being deleted.
+    /// Delete the remaining replicas of a volume that was being deleted.
     #[arg(long, value_name = "VOLUME")]
     delete: Vec<String>,
-    /// A running data node that came after the backup. Those that share partitions with it are found.
+    /// A running data node that was added after the backup. Nodes that share partitions with it are
+    /// discovered automatically.
     #[arg(long, value_name = "HOST:PORT")]
     data_node: Vec<String>,
-    /// The same for a meta node.
+    /// A running meta node that was added after the backup. Its peers are discovered in the same
+    /// way.
     #[arg(long, value_name = "HOST:PORT")]
     meta_node: Vec<String>,
-    /// A zone that came after the backup, and whose data nodes have hard disks.
+    /// A zone that was added after the backup and whose data nodes use HDDs.
     #[arg(long, value_name = "ZONE")]
     hdd: Vec<String>,
 }

@@ -1,18 +1,18 @@
-//! One question to a master, and its answer.
+//! One request to a master, and its response.
 
 use crate::asking::Asking;
 use cfs_master::wire::reply::{code, inert};
 use serde_json::Value;
 use std::time::Duration;
 
-/// `/adopt` may wait for silent nodes and make thousands of records.
+/// `/adopt` may wait for unreachable nodes and create thousands of records.
 const ANSWERS_WITHIN: Duration = Duration::from_secs(60);
 const ANSWER_BYTES_MAX: usize = 256 << 20;
 
 /// Why there is no answer.
 pub struct Failure {
     pub text: String,
-    /// The question is wrong, or not permitted: asking again changes nothing.
+    /// The request is invalid or not permitted, so a retry cannot succeed.
     pub is_final: bool,
 }
 
@@ -23,13 +23,13 @@ pub async fn try_to_ask(asking: &Asking, target: &str) -> Result<String, Failure
         asking.get(target, ANSWER_BYTES_MAX, ANSWERS_WITHIN).await.map_err(passing)?;
     let text = String::from_utf8_lossy(&body).into_owned();
     if !status.is_success() {
-        let text = format!("{} answers {status}: {}", asking.addr, text.trim_end());
+        let text = format!("{} returned {status}: {}", asking.addr, text.trim_end());
         return Err(Failure { text, is_final: status == http::StatusCode::NOT_FOUND });
     }
     // A refusal is JSON, whatever was asked for.
     match serde_json::from_str::<Value>(&text) {
         Ok(reply) if reply["code"] != 0 => Err(Failure {
-            text: reply["msg"].as_str().unwrap_or("the master refuses").to_owned(),
+            text: reply["msg"].as_str().unwrap_or("the master rejected the request").to_owned(),
             is_final: reply["code"] != code::INTERNAL_ERROR
                 && reply["code"] != code::NO_LEADER
                 && reply["code"] != code::PERSISTENCE_BY_RAFT,
@@ -44,7 +44,7 @@ pub async fn ask(asking: &Asking, target: &str) -> Result<String, String> {
     try_to_ask(asking, target).await.map_err(|failure| failure.text)
 }
 
-/// Prints an answer. A terminal obeys nothing in it.
+/// Prints a response, with terminal control characters neutralized.
 pub fn show(answer: &str) {
     match serde_json::from_str::<Value>(answer) {
         Ok(_) => println!("{answer}"),

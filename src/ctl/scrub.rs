@@ -21,16 +21,16 @@ pub struct Scrub {
     /// Read and compare all bytes. Without it, only extents whose sizes or CRCs differ are read.
     #[arg(long)]
     deep: bool,
-    /// Replace each replica that is certainly damaged, by a verified move.
+    /// Replace every replica that is confirmed to be damaged with a new, verified one.
     #[arg(long)]
     repair: bool,
-    /// Show progress until the scrub and its repairs have ended.
+    /// Wait until the scrub and its repairs have finished, and show progress.
     #[arg(long)]
     wait: bool,
-    /// Start nothing: show scrubs, findings and settings.
+    /// Show scrubs, findings and settings instead of starting a scrub.
     #[arg(long, conflicts_with_all = ["volume", "partition", "deep", "repair", "wait"])]
     status: bool,
-    /// End the scrub with this number.
+    /// Stop the scrub with this number.
     #[arg(long, value_name = "NUMBER", conflicts_with_all = ["volume", "partition", "deep", "repair", "wait", "status"])]
     stop: Option<u64>,
 }
@@ -57,7 +57,7 @@ struct Run {
 
 async fn status(ctl: &Ctl, target: &str) -> Result<Status, String> {
     let answer = ask(&ctl.asking, &format!("{target}format=json")).await?;
-    serde_json::from_str(&answer).map_err(|why| format!("unexpected answer: {why}"))
+    serde_json::from_str(&answer).map_err(|why| format!("unexpected response: {why}"))
 }
 
 impl Scrub {
@@ -92,7 +92,8 @@ impl Scrub {
             status(ctl, &format!("/scrub/start?{scope}deep={}&repair={}&", self.deep, self.repair))
                 .await?;
         let run = started.running.iter().chain(&started.ended).next();
-        run.map(|run| run.number).ok_or_else(|| "the master names no scrub".to_owned())
+        run.map(|run| run.number)
+            .ok_or_else(|| "the master did not return a scrub number".to_owned())
     }
 
     /// Prints a line to standard error whenever the progress has changed.

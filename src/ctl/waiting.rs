@@ -1,4 +1,4 @@
-//! Asks again until the answer is good, and shows the progress on standard error.
+//! Polls until the response is positive, and shows the progress on standard error.
 
 use super::answer::{is_good, try_to_ask};
 use crate::asking::Asking;
@@ -51,7 +51,7 @@ impl Patience {
                 Err(it)
                     if it.is_final
                         && (now.since(began) >= self.refusals_pass_within
-                            || !it.text.contains("to be silent")) =>
+                            || !it.text.contains("to be unreachable")) =>
                 {
                     return Err(it.text.clone())
                 }

@@ -24,9 +24,9 @@ use tokio::sync::mpsc;
 
 const USAGE: &str = "\
 cfs-master dev [--dir DIR] [--net N]
-  --dir DIR   keeps the data in DIR; without it everything lies in a temporary directory that is removed at the end
-  --net N     addresses are 127.0.N.x (default 7)
-While it runs, lines on standard input are taken: `down ADDRESS`, `up ADDRESS` for storage nodes, `stop N`, `start N` for masters, `quit`.";
+  --dir DIR   Keep the data in DIR (default: a temporary directory that is removed on exit)
+  --net N     Use the addresses 127.0.N.x (default: 7)
+Commands on standard input: `down ADDRESS` and `up ADDRESS` for storage nodes, `stop N` and `start N` for masters, and `quit`.";
 
 const DATA_NODES: usize = 4;
 const META_NODES: usize = 3;
@@ -139,7 +139,7 @@ impl Cluster {
 
     async fn live(&mut self) -> Result<(), String> {
         println!(
-            "data is in {}, the log in {}",
+            "data is in {}, logs are in {}",
             self.dir.display(),
             self.dir.join("log/master").display()
         );
@@ -188,7 +188,7 @@ impl Cluster {
             }
             self.env.sleep(Duration::from_millis(200)).await;
         }
-        Err(format!("{what} was not there after {} s; see the log", READY_WITHIN.as_secs()))
+        Err(format!("timed out after {} s waiting for {what}; see the log", READY_WITHIN.as_secs()))
     }
 
     async fn make_volume(&self) -> Result<(), String> {
@@ -197,7 +197,7 @@ impl Cluster {
             .await
             .is_some_and(|reply| reply["code"] == 0)
         {
-            println!("volume   {VOLUME} is there already");
+            println!("volume   {VOLUME} already exists");
             return Ok(());
         }
         match self
@@ -227,7 +227,7 @@ impl Cluster {
         ] {
             println!("  curl -s 'http://{master}{path}'");
         }
-        println!("here: down {data_node} | up {data_node} | stop 1 | start 1 | quit\n");
+        println!("or type here: down {data_node} | up {data_node} | stop 1 | start 1 | quit\n");
     }
 
     /// Prints changes of nodes, and carries out the lines of standard input until `quit`.
@@ -240,12 +240,12 @@ impl Cluster {
             {
                 let leads = view["data"]["LeaderAddr"].as_str().unwrap_or_default().to_owned();
                 if leads != leader {
-                    println!("{leads} leads");
+                    println!("{leads} is the leader");
                     leader = leads;
                 }
                 for (addr, active) in states(&view) {
                     if known.insert(addr.clone(), active).unwrap_or(true) != active {
-                        println!("{addr} {}", if active { "is active" } else { "is gone" });
+                        println!("{addr} {}", if active { "is active" } else { "is down" });
                     }
                 }
             }

@@ -30,7 +30,7 @@ pub struct Hanging {
 
 impl fmt::Display for Hanging {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} has not answered a write for {} s", self.name, self.since.as_secs())
+        write!(f, "a write to {} has been stalled for {} s", self.name, self.since.as_secs())
     }
 }
 

@@ -195,7 +195,7 @@ pub struct Elapsed;
 
 impl fmt::Display for Elapsed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("deadline passed")
+        f.write_str("deadline exceeded")
     }
 }
 

@@ -152,7 +152,7 @@ impl RocksStore {
         Box::pin(async move {
             let gone = || StoreError {
                 path: self.reads.path.to_string(),
-                reason: "the writer thread is gone".into(),
+                reason: "the writer thread has exited".into(),
             };
             sent.map_err(|_| gone())?;
             outcome.await.map_err(|_| gone())?

@@ -194,7 +194,7 @@ impl Network for TokioNetwork {
             if host.bytes().all(|b| b.is_ascii_digit() || b == b'.') {
                 return Err(io::Error::new(
                     io::ErrorKind::NotFound,
-                    format!("{host} is neither a name nor an address"),
+                    format!("{host} is not a valid host name or IP address"),
                 ));
             }
             match tokio::time::timeout_at(

@@ -97,7 +97,7 @@ pub fn init(options: Options) -> io::Result<()> {
     };
     let (lines, waiting) = sync_channel(WAITING_MAX);
     start_writer(waiting, files)?;
-    WRITER.set(lines.clone()).map_err(|_| io::Error::other("the log was set up before"))?;
+    WRITER.set(lines.clone()).map_err(|_| io::Error::other("logging is already initialized"))?;
     tracing_subscriber::registry()
         .with(Lines { lines, offset: options.offset })
         .try_init()

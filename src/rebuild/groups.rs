@@ -17,7 +17,7 @@ impl<R: ReplicaReport> Group<'_, R> {
     pub fn doubt(&self) -> Option<String> {
         let (told, members) = (self.replicas.len(), self.best.members().len());
         (!self.best.leads())
-            .then(|| format!("has no raft leader: {told} of {members} replicas answer"))
+            .then(|| format!("has no raft leader: {told} of {members} replicas responded"))
     }
 }
 

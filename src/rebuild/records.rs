@@ -56,18 +56,18 @@ impl Rebuilt {
     /// What a person reads before the records are written.
     pub fn text(&self, census: &Census, media: MediaType) -> String {
         let mut text = format!(
-            "{} data nodes and {} meta nodes answer. The data nodes have {} disks, by legacyDataMediaType.\n",
+            "{} data nodes and {} meta nodes responded. Data nodes are assumed to have {} disks (legacyDataMediaType).\n",
             census.data.len(),
             census.meta.len(),
             media.text()
         );
         for (_, addr) in &census.silent {
-            let _ = writeln!(text, "  {addr} does not answer");
+            let _ = writeln!(text, "  {addr} is unreachable");
         }
         for (name, found) in &self.volumes {
             let Found { owner, data_partitions, meta_partitions, bytes, doubts } = found;
             let (name, owner) = (quoted(name), quoted(owner));
-            let _ = writeln!(text, "volume {name} of {owner}: {data_partitions} data partitions, {meta_partitions} meta partitions, {bytes} bytes");
+            let _ = writeln!(text, "volume {name}, owner {owner}: {data_partitions} data partitions, {meta_partitions} meta partitions, {bytes} bytes");
             doubts.iter().for_each(|doubt| _ = writeln!(text, "  {doubt}"));
         }
         text
@@ -261,7 +261,7 @@ fn gaps(mut ranges: Vec<(u64, u64)>) -> Vec<String> {
     let mut gaps = Vec::new();
     for (start, end) in ranges {
         if start > next {
-            gaps.push(format!("no meta partition has the inodes {next} to {}", start - 1));
+            gaps.push(format!("no meta partition covers inodes {next} to {}", start - 1));
         }
         next = end + 1;
     }
@@ -326,8 +326,8 @@ mod tests {
         let Rebuilt { pairs, volumes } = records(&census(), &given);
         let [vol, old] = [&volumes["vol"], &volumes["old"]];
         assert_eq!((vol.owner.as_str(), vol.data_partitions, vol.bytes), ("ann", 2, 5));
-        assert_eq!(vol.doubts, ["data partition 7 has no raft leader: 3 of 3 replicas answer"]);
-        assert_eq!(old.doubts, ["no meta partition has the inodes 0 to 99"]);
+        assert_eq!(vol.doubts, ["data partition 7 has no raft leader: 3 of 3 replicas responded"]);
+        assert_eq!(old.doubts, ["no meta partition covers inodes 0 to 99"]);
 
         let state = State::from_pairs(pairs).expect("records of our own");
         let partition = &state.data_partitions[&PartitionId(5)];

@@ -1,4 +1,4 @@
-//! The backups that a master makes by itself.
+//! Scheduled backups.
 
 use cfs_master::config::Backups;
 use cfs_master::master::Master;
@@ -13,9 +13,9 @@ use time::format_description::BorrowedFormatItem;
 use time::macros::format_description;
 use time::OffsetDateTime;
 
-/// A master looks this often whether a backup is due.
+/// How often a master checks whether a backup is due.
 const LOOKS_EVERY: Duration = Duration::from_secs(60);
-/// And this often whether a restore has ended.
+/// How often it checks whether a restore has finished.
 const WAKES_EVERY: Duration = Duration::from_secs(2);
 const END: &str = ".backup.gz";
 
@@ -70,7 +70,7 @@ pub async fn back_up_regularly(master: Arc<Master>) {
                 Ok(Some(path)) => tracing::info!("backup written: {}", path.display()),
                 Err(why) => {
                     error = format!("backupDir {}: {why}", backups.dir.display());
-                    tracing::error!("no backup was written: {error}");
+                    tracing::error!("backup failed: {error}");
                     was_restored |= is_urgent;
                     env.sleep(if is_urgent { every } else { Duration::ZERO }).await;
                 }

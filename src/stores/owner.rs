@@ -29,7 +29,7 @@ impl Place {
             return Ok(());
         };
         give(&self.top, owner).map_err(|why| {
-            format!("{} cannot be given to the user {}: {why}", self.top.display(), owner.0)
+            format!("cannot change the owner of {} to uid {}: {why}", self.top.display(), owner.0)
         })
     }
 }

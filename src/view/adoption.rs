@@ -29,7 +29,7 @@ pub struct AdoptionView {
     pub open: Vec<String>,
     /// What stays on the nodes without a record.
     pub kept: Vec<String>,
-    /// Asking again changes nothing before an operator has acted.
+    /// Retrying changes nothing until an operator has acted.
     pub needs_operator: bool,
 }
 
@@ -62,21 +62,21 @@ impl AdoptionView {
     /// `has_changed`: the changes are made.
     pub fn text(&self, has_changed: bool) -> String {
         let mut text = match (self.ok, has_changed) {
-            (true, _) => "OK: the records are active, and the masters move and repair replicas\n",
-            _ if self.needs_operator => "action needed: do what is named below, then run cfs-master ctl adopt --yes again\n",
-            (_, true) => "not done yet: ask again; --force gives up nodes that do not come back\n",
-            _ if self.restored => "the records come from a backup: until they are compared with the nodes, nothing is moved, repaired or deleted\n",
-            _ => "nodes hold replicas that the records lack: --yes adopts them\n",
+            (true, _) => "OK: the metadata is active; replica moves and repairs are enabled\n",
+            _ if self.needs_operator => "action needed: resolve the items below, then run cfs-master ctl adopt --yes again\n",
+            (_, true) => "not done yet: retry, or use --force to finish without the unreachable nodes\n",
+            _ if self.restored => "restored from a backup: moves, repairs and deletions are paused until the metadata is reconciled with the nodes (--yes)\n",
+            _ => "nodes hold replicas that are missing from the metadata: rerun with --yes to adopt them\n",
         }
         .to_owned();
         let changes = if has_changed { "changed" } else { "to change" };
-        let open = if self.ok { "given up" } else { "not known yet" };
+        let open = if self.ok { "skipped" } else { "unresolved" };
         for (title, lines, most) in [
             (changes, &self.changes, NAMED_MAX),
             ("to decide", &self.decisions, usize::MAX),
             (open, &self.open, NAMED_MAX),
             (
-                "kept on the nodes, and unreachable for clients until it is decided",
+                "kept on the nodes, but inaccessible to clients until you decide",
                 &self.kept,
                 NAMED_MAX,
             ),
@@ -112,7 +112,7 @@ fn change(step: &Step) -> String {
     };
     match step {
         Step::Node { node, .. } => {
-            format!("node {} gets a record with id {}", printable(&node.addr), node.id)
+            format!("node {} is registered with id {}", printable(&node.addr), node.id)
         }
         Step::Change { of, group } => format!("{} is on {}", name(*of), lies(*of, group)),
         Step::New { of, group, .. } => {
@@ -121,19 +121,19 @@ fn change(step: &Step) -> String {
         }
         Step::TakeBack { of, node, .. } => {
             format!(
-                "{} was being moved to {}: that unfinished replica is removed",
+                "{} was being moved to {}: the incomplete replica is removed",
                 name(*of),
                 printable(&node.addr)
             )
         }
         Step::Volume(new) => format!(
-            "volume {} gets a record: owner {}, {} GiB, default settings",
+            "volume {} is added: owner {}, {} GiB, default settings",
             quoted(&new.name),
             new.owner,
             new.capacity
         ),
         Step::Keep { name, owner, .. } => {
-            format!("volume {} is kept for {}", quoted(name), printable(owner))
+            format!("volume {} is kept, with owner {}", quoted(name), printable(owner))
         }
         Step::Replicas { name, count, .. } => {
             format!("volume {} has {count} data replicas", quoted(name))
@@ -160,9 +160,9 @@ fn word(name: &str) -> &str {
 fn decision(name: &str, doubt: Doubt) -> String {
     let (volume, word) = (quoted(name), word(name));
     match doubt {
-        Doubt::Unrecorded => format!("volume {volume} was created after the backup: keep it with --owner {word}=USER. If these are the remains of a deleted one: --delete {word}"),
+        Doubt::Unrecorded => format!("volume {volume} was created after the backup: keep it with --owner {word}=USER. If it is left over from a deleted volume, use --delete {word}"),
         Doubt::Recreated => format!("volume {volume} was deleted and created again after the backup: keep the new one with --owner {word}=USER"),
-        Doubt::Marked => format!("volume {volume} was being deleted at the time of the backup, and nodes may still hold it: --keep {word}, or --delete {word}"),
+        Doubt::Marked => format!("volume {volume} was being deleted at the time of the backup, and nodes may still hold it: use --keep {word} or --delete {word}"),
         Doubt::Revived => format!("volume {volume} was being deleted at the time of the backup, and has been in use since: keep it with --keep {word}, or --owner {word}=USER"),
         Doubt::Gone => format!("volume {volume} was deleted after the backup: remove its records with --drop {word}"),
     }
@@ -176,9 +176,9 @@ fn some(names: impl ExactSizeIterator<Item = String>) -> String {
 fn open(open: &Open) -> String {
     let nodes = |nodes: &[String]| some(nodes.iter().map(|it| printable(it)));
     match open {
-        Open::Nodes(all) => format!("{} nodes do not report, start them: {}", all.len(), nodes(all)),
+        Open::Nodes(all) => format!("{} nodes are unreachable; start them: {}", all.len(), nodes(all)),
         Open::Starting(all) => format!(
-            "these nodes are starting or held back (cfs-master ctl admit), and have not reported: {}",
+            "these nodes are starting or awaiting admission (cfs-master ctl admit), and have not reported: {}",
             nodes(all)
         ),
         Open::Twin(volume) => format!(
@@ -186,14 +186,14 @@ fn open(open: &Open) -> String {
             quoted(volume)
         ),
         Open::Leaderless(volume, all) => format!(
-            "{} partitions of volume {} have no raft leader that reports: {}. Start or restart their nodes, or name unknown ones with --data-node and --meta-node. If the volume was being deleted: --delete {}",
+            "{} partitions of volume {} have no reachable raft leader: {}. Start or restart their nodes, or specify unknown nodes with --data-node and --meta-node. If the volume was being deleted: --delete {}",
             all.len(),
             quoted(volume),
             some(all.iter().copied().map(name)),
             word(volume),
         ),
         Open::Ranges(volume) => format!(
-            "the inode ranges of volume {} do not join: restart the meta nodes that started while it had no record, or name an unknown one with --meta-node",
+            "the inode ranges of volume {} are not contiguous: restart the meta nodes that started while it had no record, or specify an unknown node with --meta-node",
             quoted(volume)
         ),
         Open::Restart(all) => format!("restart these nodes, which run with a provisional id: {}", nodes(all)),
@@ -202,17 +202,17 @@ fn open(open: &Open) -> String {
             nodes(all)
         ),
         Open::Unseen(ids) => format!(
-            "unknown nodes ask for the data partitions {}: name one of them with --data-node",
+            "unknown nodes are requesting data partitions {}: specify one of these nodes with --data-node",
             some(ids.iter().map(ToString::to_string))
         ),
         Open::Clash(of, volume, on) => format!(
-            "{} holds {} for volume {}, and another volume has that id: it stays on the node",
+            "{} holds {} for volume {}, but another volume uses that partition id: the replica stays on the node",
             printable(on),
             name(*of),
             quoted(volume)
         ),
         Open::SameId(node) => format!(
-            "raft groups know {} by the id {}, which its record cannot get: it may have changed its address",
+            "raft groups know {} by id {}, which cannot be assigned to it: its address may have changed",
             printable(&node.addr),
             node.id
         ),
@@ -241,8 +241,8 @@ impl AdmissionView {
         self.held.iter().for_each(|addr| _ = writeln!(text, "held: {}", printable(addr)));
         self.admitted.iter().for_each(|addr| _ = writeln!(text, "admitted: {}", printable(addr)));
         text + match self.held.is_empty() {
-            true => "no node is held back\n",
-            false => "Admit only new, empty nodes: one that is admitted sets aside the replicas that it brings. A node that has changed its address needs the old one back.\n",
+            true => "no nodes are awaiting admission\n",
+            false => "Admit only new, empty nodes: an admitted node sets aside any replicas it already has. If a known node's address has changed, restore its old address instead.\n",
         }
     }
 }

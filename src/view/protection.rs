@@ -26,7 +26,7 @@ pub struct LackingView {
     pub routes: Vec<&'static str>,
     /// Since its last such request.
     pub last_secs: u64,
-    /// The command that gives it the right.
+    /// The command that grants it the missing role.
     pub cure: String,
 }
 
@@ -34,7 +34,7 @@ impl LackingView {
     pub fn lines(&self) -> String {
         let Self { caller, count, routes, last_secs, cure } = self;
         format!(
-            "{count} times {} by {caller}, last {last_secs} s ago\n  to allow it: {cure}\n",
+            "{count} requests to {} by {caller}, last {last_secs} s ago\n  to allow it: {cure}\n",
             routes.join(", ")
         )
     }
@@ -51,18 +51,18 @@ pub struct UnentitledView {
 impl ProtectionView {
     pub fn text(&self) -> String {
         let mut text = match self.mode {
-            "off" => "off: no rights are asked for\n".to_owned(),
+            "off" => "off: permissions are not checked\n".to_owned(),
             "warn" => {
-                "warn: requests without the right to them are done, logged and counted\n".to_owned()
+                "warn: requests that lack permission are allowed, logged and counted\n".to_owned()
             }
-            mode => format!("{mode}: requests without the right to them are refused\n"),
+            mode => format!("{mode}: requests that lack permission are denied\n"),
         };
         if self.off_here {
-            text += "protectionOff is in the configuration of this master: it asks for no rights\n";
+            text += "protectionOff is set in this master's configuration: it does not check permissions\n";
         }
         text.extend(self.lacking.iter().map(LackingView::lines));
         if self.lacking.is_empty() && self.mode != "off" {
-            text += "every caller that this leader has seen has the rights that it needs\n";
+            text += "all callers seen by this leader have the permissions they need\n";
         }
         text
     }
@@ -75,7 +75,7 @@ pub struct AskerView {
     pub address: String,
     pub name: String,
     pub roles: Vec<String>,
-    /// It has shown a token that is not valid.
+    /// It presented a token that is not valid.
     pub has_invalid_token: bool,
 }
 
@@ -83,13 +83,13 @@ impl AskerView {
     pub fn text(&self) -> String {
         let Self { address, name, roles, has_invalid_token } = self;
         let name = match (name.as_str(), has_invalid_token) {
-            ("", false) => "neither token nor certificate".to_owned(),
-            ("", true) => "a token that is wrong, withdrawn or expired".to_owned(),
-            (name, true) => format!("{name}, and a token that is wrong, withdrawn or expired"),
+            ("", false) => "no token or certificate".to_owned(),
+            ("", true) => "an invalid, revoked or expired token".to_owned(),
+            (name, true) => format!("{name}, and an invalid, revoked or expired token"),
             (name, false) => name.to_owned(),
         };
         let roles = if roles.is_empty() { "none".to_owned() } else { roles.join(", ") };
-        format!("address: {address}\nshown: {name}\nroles: {roles}\n")
+        format!("address: {address}\ncredentials: {name}\nroles: {roles}\n")
     }
 }
 
@@ -102,7 +102,7 @@ pub struct RightView {
     pub name: String,
     pub role: String,
     pub volume: String,
-    /// Unix seconds, as the next one; 0: it has no end.
+    /// Unix seconds, as the next one; 0 means that it never expires.
     pub until: i64,
     pub since: i64,
     pub by: String,
@@ -129,10 +129,10 @@ impl RightView {
         let until = match (until, is_over) {
             (0, _) => String::new(),
             (at, false) => format!(" until {}", GoTime::of_secs(*at)),
-            (at, true) => format!(", over since {}", GoTime::of_secs(*at)),
+            (at, true) => format!(", expired {}", GoTime::of_secs(*at)),
         };
         let since = GoTime::of_secs(*since);
-        format!("{proof} {name}: {role}{volume}{until}; given {since} by {by}\n")
+        format!("{proof} {name}: {role}{volume}{until}; granted {since} by {by}\n")
     }
 }
 

@@ -70,7 +70,10 @@ pub fn text(settings: &[SettingView], date: impl Fn(i64) -> String) -> String {
         if let Some(ChangeView { number, before, at, by, route }) = changed {
             let by = if by.is_empty() { "the masters" } else { by };
             let at = date(*at);
-            let _ = write!(text, "; {before} until {at}, by {by} with {route}, change {number}");
+            let _ = write!(
+                text,
+                "; was {before} until {at}, changed by {by} via {route}, change {number}"
+            );
         }
         text.push('\n');
     }

@@ -99,7 +99,7 @@ async fn a_leader_whose_disk_hangs_is_followed_by_another_and_ends() {
     let prof = hanging.replace(":17010", ":17020");
     let ready = get(&prof, "/readyz").await;
     assert_eq!(ready["status"], "not ready", "{ready}");
-    assert!(ready["message"].as_str().unwrap().contains("has not answered"), "{ready}");
+    assert!(ready["message"].as_str().unwrap().contains("has been stalled"), "{ready}");
     assert_eq!(
         get(&hanging, "/admin/getCluster").await,
         "no leader\n",
@@ -107,8 +107,7 @@ async fn a_leader_whose_disk_hangs_is_followed_by_another_and_ends() {
     );
     // The master waits half a minute for its disk. Linux ends a process only when its threads no
     // longer wait for a file system.
-    let gives_up =
-        || async { lab.printed(leading).contains("has not answered a write for").then_some(()) };
+    let gives_up = || async { lab.printed(leading).contains("has been stalled for").then_some(()) };
     until(Duration::from_secs(75), || format!("{hanging} gives up"), gives_up).await;
     disks[leading - 1].hang(false);
     let child = lab.running.get_mut(&leading).unwrap();

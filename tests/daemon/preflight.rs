@@ -81,7 +81,7 @@ async fn check_config_and_the_start_agree() {
         (keys(&good, json!({"tlsOnly": "yes please"})), "tlsOnly"),
         (keys(&none, json!({"authenticate": "maybe"})), "authenticate"),
         (keys(&none, json!({"storeDir": locked.join("store")})), "is not a directory"),
-        (keys(&none, json!({"replicaPort": 17010})), "another port"),
+        (keys(&none, json!({"replicaPort": 17010})), "the same port as"),
     ] {
         lab.extra = extra;
         let (passes, said) = check(&lab);

@@ -33,7 +33,7 @@ async fn rights_are_enforced_behind_every_master_and_changes_have_a_name() {
         said
     };
     let token = done("", &["token", "create", "anna", "--role", "admin", "--days", "9"]);
-    assert!(done(&token, &["whoami"]).contains("shown: token anna\nroles: admin"));
+    assert!(done(&token, &["whoami"]).contains("credentials: token anna\nroles: admin"));
     assert!(!ctl(&follower, "", &["protect", "enforce"]).0, "nobody could take it back");
     done(&token, &["protect", "warn"]);
     done("", &["settings"]);

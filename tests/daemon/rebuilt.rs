@@ -69,9 +69,9 @@ async fn new_masters_go_on_with_what_the_nodes_hold() {
         config.to_str().unwrap(),
     ];
     let said = run(&command);
-    assert!(said.contains("4 data nodes and 3 meta nodes answer"), "{said}");
+    assert!(said.contains("4 data nodes and 3 meta nodes responded"), "{said}");
     assert!(
-        said.contains("volume \"one\" of \"ann\"") && said.contains("nothing is written"),
+        said.contains("volume \"one\", owner \"ann\"") && said.contains("nothing written"),
         "{said}"
     );
     run(&[&command[..], &["--yes"]].concat());

@@ -19,7 +19,7 @@ async fn what_is_left_of_a_partition_goes_on_and_is_replicated_again() {
     let (lost, left) = (&hosts[..2], hosts[2]);
     let recover = format!("/recover?addr={}&format=json", lost.join(","));
     let refused = get(&lab.addr(1), &format!("{recover}&yes=true")).await;
-    assert!(refused["msg"].as_str().unwrap().contains("not known to be silent"), "{refused}");
+    assert!(refused["msg"].as_str().unwrap().contains("not known to be unreachable"), "{refused}");
 
     lost.iter().for_each(|addr| fleet.down(addr));
     let found = done(&lab, &recover).await;

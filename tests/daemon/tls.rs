@@ -59,11 +59,14 @@ async fn masters_reach_each_other_and_callers_over_tls() {
     assert!(granted.contains("now has the operator role"), "{granted}");
     for port in [PORT, 17010] {
         let said = ctl(port, &[&["whoami"][..], &web].concat());
-        assert!(said.contains("shown: certificate web1.example\nroles: operator"), "{said}");
+        assert!(said.contains("credentials: certificate web1.example\nroles: operator"), "{said}");
     }
     let plain = format!("127.0.{NET}.{first}");
     assert_eq!(get(&format!("{plain}:17010"), "/admin/getIp").await["code"], 0);
-    assert!(get(&format!("{plain}:{PORT}"), "/admin/getIp").await.to_string().contains("TLS only"));
+    assert!(get(&format!("{plain}:{PORT}"), "/admin/getIp")
+        .await
+        .to_string()
+        .contains("requires TLS"));
 
     // One after the other they take nothing else any more.
     for i in masters.ids() {

@@ -35,7 +35,7 @@ impl StoppedStore {
         let path: Arc<str> = dir.display().to_string().into();
         let failed = |reason: String| StoreError { path: path.to_string(), reason };
         if let Err(why) = std::fs::metadata(dir.join(CURRENT)) {
-            return Err(failed(format!("is no store of a master: {CURRENT}: {why}")));
+            return Err(failed(format!("is not a master's store: {CURRENT}: {why}")));
         }
         let lock = lock(&dir.join(LOCK)).map_err(failed)?;
         let mut options = Options::default();

@@ -79,7 +79,7 @@ impl Files {
         };
         let server = server.with_single_cert(certificates, key).map_err(|why| {
             wrong(own.1)(format!(
-                "the key does not belong to the first certificate in {} ({why})",
+                "the key does not match the first certificate in {} ({why})",
                 own.0.display()
             ))
         })?;
@@ -108,13 +108,11 @@ impl Kept {
         }
         match self.files.load(self.to_masters) {
             Ok(loaded) => {
-                tracing::info!(file = %self.files.certificate.display(), "the certificate has changed, and is used from now on");
+                tracing::info!(file = %self.files.certificate.display(), "certificate reloaded");
                 *self.held.lock() = (stamp, loaded);
             }
             Err(why) => {
-                tracing::error!(
-                    "the certificate has changed and cannot be used, so the last one stays: {why}"
-                );
+                tracing::error!("certificate reload failed, keeping the previous one: {why}");
                 self.held.lock().0 = stamp;
             }
         }

@@ -12,8 +12,9 @@ use x509_cert::der::Decode;
 use x509_cert::ext::pkix::{BasicConstraints, ExtendedKeyUsage};
 use x509_cert::{Certificate, Version};
 
-const IS_A_CA: &str = "the certificate is that of a CA (basicConstraints CA:TRUE, the default of openssl req -x509): \
-    make one with -addext basicConstraints=critical,CA:FALSE";
+const IS_A_CA: &str =
+    "this is a CA certificate (basicConstraints CA:TRUE, the default of openssl req -x509): \
+    create one with -addext basicConstraints=critical,CA:FALSE";
 
 /// The bytes of a file, and its PEM text without indentation; `None` for a binary file.
 fn read(file: &Path) -> Result<(Vec<u8>, Option<String>), TlsError> {
@@ -28,13 +29,13 @@ pub fn certificates(file: &Path) -> Result<Vec<CertificateDer<'static>>, TlsErro
     let all = match read(file)? {
         (_, Some(text)) => {
             let all = CertificateDer::pem_slice_iter(text.as_bytes()).collect::<Result<Vec<_>, _>>();
-            all.map_err(|why| wrong(file)(format!("its PEM is damaged or cut short ({why}): copy it again")))?
+            all.map_err(|why| wrong(file)(format!("the PEM data is corrupt or truncated ({why}): copy it again")))?
         }
         (bytes, None) if Certificate::from_der(&bytes).is_ok() => vec![bytes.into()],
-        (_, None) => return Err(wrong(file)("expected a certificate as PEM, found binary data: convert a PKCS#12 file with openssl pkcs12 -nokeys")),
+        (_, None) => return Err(wrong(file)("expected a PEM certificate, found binary data: convert a PKCS#12 file with openssl pkcs12 -nokeys")),
     };
     match all.is_empty() {
-        true => Err(wrong(file)("expected a certificate as PEM, found none")),
+        true => Err(wrong(file)("expected a PEM certificate, found none")),
         false => Ok(all),
     }
 }
@@ -50,11 +51,10 @@ pub fn key(file: &Path, provider: &CryptoProvider) -> Result<PrivateKeyDer<'stat
         (_, Some(text)) => PrivateKeyDer::from_pem_slice(text.as_bytes()).ok(),
         (bytes, None) => PrivateKeyDer::try_from(bytes).ok(),
     };
-    let key = key.ok_or_else(|| {
-        wrong(file)("expected a private key as PEM, found none, or a damaged one")
-    })?;
+    let key =
+        key.ok_or_else(|| wrong(file)("expected a PEM private key, but it is missing or corrupt"))?;
     provider.key_provider.load_private_key(key.clone_key()).map_err(|_| {
-        wrong(file)("the key is damaged, or of a kind that is not supported (P-521 is not): use RSA of 2048 to 4096 bits, P-256, P-384 or Ed25519")
+        wrong(file)("the key is corrupt or of an unsupported type (such as P-521): use RSA of 2048 to 4096 bits, P-256, P-384 or Ed25519")
     })?;
     Ok(key)
 }
@@ -70,7 +70,7 @@ pub fn check_own(file: &Path, own: &CertificateDer<'_>, to_masters: bool) -> Res
     Err(wrong(file)(match () {
         () if own.version() != Version::V3 => "the certificate has X.509 version 1: sign it again with extensions, for example with openssl x509 -req -extfile and a subjectAltName",
         () if to_masters && is_ca => IS_A_CA,
-        () if to_masters && (lacks(ID_KP_CLIENT_AUTH) || lacks(ID_KP_SERVER_AUTH)) => "masters show their certificates to each other as servers and as clients: with tlsMasters it needs the extended key usages serverAuth and clientAuth",
+        () if to_masters && (lacks(ID_KP_CLIENT_AUTH) || lacks(ID_KP_SERVER_AUTH)) => "with tlsMasters the certificate needs the extended key usages serverAuth and clientAuth, because masters present it both as servers and as clients",
         () => return Ok(()),
     }))
 }
@@ -87,9 +87,9 @@ pub fn explained(why: io::Error) -> io::Error {
     let remedies = [
         ("CaUsedAsEndEntity", IS_A_CA),
         ("UnknownIssuer", "the server's certificate is not signed by the trusted CA (--ca, tlsCa), or the server does not send its intermediate certificates"),
-        ("not valid for name", "the address that is called must be a subjectAltName of the server's certificate"),
+        ("not valid for name", "the address you connect to must be a subjectAltName of the server's certificate"),
         ("certificate expired", "renew the server's certificate"),
-        ("InvalidContentType", "this port does not speak TLS"),
+        ("InvalidContentType", "this port does not use TLS"),
     ];
     match remedies.iter().find(|(sign, _)| text.contains(sign)) {
         Some((_, remedy)) => io::Error::new(why.kind(), format!("{text}: {remedy}")),

@@ -20,8 +20,8 @@ use x509_cert::Certificate;
 const HANDSHAKE: u8 = 0x16;
 /// For people whose browser or `curl` came to the wrong port.
 const TLS_ONLY: &[u8] =
-    b"HTTP/1.1 400 Bad Request\r\nConnection: close\r\nContent-Length: 48\r\n\r\n\
-this port speaks TLS only: ask it with https://\n";
+    b"HTTP/1.1 400 Bad Request\r\nConnection: close\r\nContent-Length: 46\r\n\r\n\
+this port requires TLS: connect with https://\n";
 
 /// A stream whose first byte may have been read.
 pub struct Begun {
@@ -139,7 +139,9 @@ impl Arriving {
                             // What does not fit into the buffers of the system is lost with the rest.
                             let _ = Pin::new(&mut stream).poll_write(cx, TLS_ONLY);
                             let _ = Pin::new(&mut stream).poll_shutdown(cx);
-                            return Poll::Ready(Err(io::Error::other("the caller speaks no TLS")));
+                            return Poll::Ready(Err(io::Error::other(
+                                "the client does not use TLS",
+                            )));
                         }
                     };
                 }
@@ -149,8 +151,10 @@ impl Arriving {
                     let names = shown.map(|shown| names(shown)).unwrap_or_default();
                     if let Accepts::Named(wanted) = &self.accepts {
                         if !names.iter().any(|name| wanted.contains(name)) {
-                            let why = format!("the caller's certificate is for {names:?}");
-                            tracing::warn!("connection refused: {why}, none of {wanted:?}");
+                            let why = format!("the client certificate is for {names:?}");
+                            tracing::warn!(
+                                "connection rejected: {why}, expected one of {wanted:?}"
+                            );
                             return Poll::Ready(Err(io::Error::other(why)));
                         }
                     }

@@ -1,4 +1,4 @@
-//! What needs care, as gauges for alarms.
+//! Health problems as gauges for alerts.
 
 use super::rules::health::{Health, Severity};
 use crate::wire::prometheus::Page;

@@ -21,27 +21,20 @@ use crate::wire::reply::{fault, Fault};
 const FORMAT: Input = may("format", Text);
 
 pub const ROUTES: &[Route] = &[
-    open(
-        "/health",
-        GET,
-        Leader,
-        Read,
-        Reader,
-        "what needs care, worst first, and how much may fail",
-    )
-    .reads(&[FORMAT])
-    .to(&health),
+    open("/health", GET, Leader, Read, Reader, "list health problems and the failures tolerated")
+        .reads(&[FORMAT])
+        .to(&health),
     open(
         "/okToStop",
         GET,
         Leader,
         Read,
         Reader,
-        "may these nodes or masters stop at the same time",
+        "check whether nodes or masters can stop together",
     )
     .reads(STOPPING)
     .to(&ok_to_stop),
-    open("/why", GET, Leader, Read, Reader, "why something is as it is: name one thing")
+    open("/why", GET, Leader, Read, Reader, "explain one partition, volume, node or move")
         .reads(&[
             may("dataPartition", U64),
             may("metaPartition", U64),
@@ -51,16 +44,9 @@ pub const ROUTES: &[Route] = &[
             FORMAT,
         ])
         .to(&why),
-    open(
-        "/fsck",
-        GET,
-        Leader,
-        Read,
-        Reader,
-        "do records, raft groups and nodes agree on each partition",
-    )
-    .reads(&[may("volume", Text), FORMAT])
-    .to(&fsck),
+    open("/fsck", GET, Leader, Read, Reader, "check that metadata, raft groups and nodes agree")
+        .reads(&[may("volume", Text), FORMAT])
+        .to(&fsck),
     route(
         "/prepareRestart",
         GET_POST,
@@ -79,18 +65,18 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Change,
         Operator,
-        "expect silence of a node or a zone for a while",
+        "put a node or zone into maintenance for a period",
     )
     .reads(&[may("node", Text), may("zone", Text)])
     .reads(QUIET)
     .to(&maintenance),
-    open("/mute", GET_POST, Leader, Change, Operator, "leave a code out of /health for a while")
+    open("/mute", GET_POST, Leader, Change, Operator, "temporarily hide a code from /health")
         .reads(&[must("code", Text)])
         .reads(QUIET)
         .to(&mute),
-    open("/overview", GET, Leader, Read, Reader, "masters, zones and nodes, for the page")
+    open("/overview", GET, Leader, Read, Reader, "masters, zones and nodes for the status page")
         .to(&overview),
-    open("/", GET, Any, Read, Anyone, "a page that shows the cluster in a browser").to(&page),
+    open("/", GET, Any, Read, Anyone, "the cluster status page for browsers").to(&page),
 ];
 
 /// With `keepWritable` the answer is no where a volume would be left without a writable partition.
@@ -131,7 +117,7 @@ pub async fn maintenance(ctx: Ctx) -> Result<Reply, Fault> {
             (QuietKind::Zone, zone.to_owned())
         }
         (None, Some(zone)) => return Err(Fault::param(format!("there is no zone {zone:?}"))),
-        _ => return Err(Fault::param("name a node or a zone")),
+        _ => return Err(Fault::param("specify either a node or a zone")),
     };
     be_quiet(&ctx, kind, name).await
 }
@@ -149,11 +135,11 @@ async fn be_quiet(ctx: &Ctx, kind: QuietKind, name: String) -> Result<Reply, Fau
     let p = ctx.form()?;
     let secs = if p.bool_val_or("end", false)? { 0 } else { p.secs("for")?.unwrap_or(QUIET_SECS) };
     if secs > QUIET_SECS_MAX {
-        return Err(Fault::param(format!("for must be 30 days at most, found {:?}", p.get("for"))));
+        return Err(Fault::param(format!("for must be at most 30 days, found {:?}", p.get("for"))));
     }
     let reason = p.optional("reason").unwrap_or_default().to_owned();
     let said = match (secs, kind) {
-        (0, _) => format!("{name} counts again"),
+        (0, _) => format!("{name} is no longer muted or in maintenance"),
         (_, QuietKind::Code) => format!("{name} is muted for {}", rules::age(secs.unsigned_abs())),
         _ => format!("{name} is in maintenance for {}", rules::age(secs.unsigned_abs())),
     };
@@ -207,7 +193,7 @@ pub async fn why(ctx: Ctx) -> Result<Reply, Fault> {
     let asked = ["dataPartition", "metaPartition", "volume", "node", "move"];
     let given: Vec<&str> = asked.into_iter().filter(|key| p.has(key)).collect();
     let [key] = given[..] else {
-        return Err(Fault::param(format!("name one of {}", asked.join(", "))));
+        return Err(Fault::param(format!("specify exactly one of {}", asked.join(", "))));
     };
     let number = if matches!(key, "volume" | "node") { 0 } else { p.value::<u64>(key)? };
     let addr = if key == "node" { ctx.resolved(p.get(key)).await } else { String::new() };

@@ -150,7 +150,10 @@ pub async fn leave_out(master: &Master, quiet: Quiet, secs: i64) -> Result<(), F
                 return Ok(());
             }
             if state.quiets.len() >= limits::QUIETS_MAX {
-                return Err(Fault::param(format!("there are {} already", limits::QUIETS_MAX)));
+                return Err(Fault::param(format!(
+                    "the limit of {} mutes and maintenance windows has been reached",
+                    limits::QUIETS_MAX
+                )));
             }
             txn.put(Quiet { since: now, until: now + secs, ..quiet.clone() });
             Ok(())

@@ -24,9 +24,9 @@ const MISMATCHES_MAX: usize = 1_000;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct MayFail {
-    /// Without standstill.
+    /// Without downtime.
     working: usize,
-    /// Without the loss of data.
+    /// Without data loss.
     whole: usize,
 }
 
@@ -112,20 +112,20 @@ impl HealthView {
             format!("masters {masters}, data nodes {data}, meta nodes {meta}, zones {zones}")
         };
         let mut text = format!(
-            "{}: {}\nmay fail without standstill:   {}\nmay fail without loss of data: {}\n",
+            "{}: {}\nfailures tolerated without downtime:  {}\nfailures tolerated without data loss: {}\n",
             self.status.to_uppercase(),
             match self.problems.len() {
-                0 => "nothing needs care".to_owned(),
-                some => format!("things that need care: {some}"),
+                0 => "no problems".to_owned(),
+                some => format!("problems found: {some}"),
             },
             line(|fail| fail.working),
             line(|fail| fail.whole),
         );
         self.limits.iter().for_each(|limit| _ = writeln!(text, "  {limit}"));
-        let _ = writeln!(text, "version of the group of masters: {}", self.group_version);
+        let _ = writeln!(text, "master group version: {}", self.group_version);
         for QuietView { what, left_secs, reason } in &self.quiet {
             let reason = if reason.is_empty() { String::new() } else { format!(": {reason}") };
-            let _ = writeln!(text, "{what} for {} more{reason}", age(*left_secs));
+            let _ = writeln!(text, "{what} for another {}{reason}", age(*left_secs));
         }
         for problem in &self.problems {
             let Problem { code, count, what, names, age_secs, help, .. } = problem;
@@ -192,29 +192,26 @@ impl StopView {
         let mut text = if self.ok && self.partitions == 0 {
             "yes: no partition has a replica there\n".to_owned()
         } else if self.ok && !self.unwritable.is_empty() {
-            format!(
-                "yes, but appends stop: {} partitions keep a majority of their replicas\n",
-                self.partitions
-            )
+            format!("yes, but appends will fail: {} partitions keep quorum\n", self.partitions)
         } else if self.ok {
-            format!("yes: {} partitions keep a majority of their replicas\n", self.partitions)
+            format!("yes: {} partitions keep quorum\n", self.partitions)
         } else if self.masters_blocked {
-            "no: the masters would lack a majority\n".to_owned()
+            "no: the masters would lose quorum\n".to_owned()
         } else if self.unadopted {
-            "no: the nodes may hold partitions that the records lack. See cfs-master ctl adopt\n"
+            "no: the nodes may hold partitions that are missing from the metadata. See cfs-master ctl adopt\n"
                 .to_owned()
         } else if self.blocked.is_empty() {
-            "no: appends would stop\n".to_owned()
+            "no: appends would fail\n".to_owned()
         } else {
             let (blocked, all) = (self.blocked.len(), self.partitions);
-            format!("no: {blocked} of {all} partitions would lack a majority of their replicas\n")
+            format!("no: {blocked} of {all} partitions would lose quorum\n")
         };
         for blocked in self.blocked.iter().take(NAMED_MAX) {
             let BlockedView { kind, partition_id, vol_name, on, left, replicas } = blocked;
             let on = on.join(", ");
             let _ = writeln!(
                 text,
-                "  {kind} {partition_id} of volume {vol_name} on {on}: {left} of {replicas} would be left"
+                "  {kind} {partition_id} of volume {vol_name} on {on}: {left} of {replicas} replicas would remain"
             );
         }
         if self.blocked.len() > NAMED_MAX {
@@ -230,10 +227,10 @@ impl StopView {
             .take(NAMED_MAX)
             .for_each(|node| _ = writeln!(text, "not ready: {node}"));
         if !self.alone.is_empty() {
-            let _ = writeln!(text, "could stop alone: {}", self.alone.join(", "));
+            let _ = writeln!(text, "safe to stop individually: {}", self.alone.join(", "));
         }
         if !self.others.is_empty() {
-            let _ = writeln!(text, "could stop too: {}", self.others.join(", "));
+            let _ = writeln!(text, "also safe to stop: {}", self.others.join(", "));
         }
         text
     }
@@ -255,9 +252,9 @@ pub struct RestartView {
 impl RestartView {
     pub fn text(&self) -> String {
         let ready = match (self.ok, self.stop.ok) {
-            (true, _) => "yes: it may restart",
-            (_, true) => "no: some raft leaders have not left yet, ask again",
-            _ => return format!("no: it may not stop\n{}", self.stop.text()),
+            (true, _) => "yes: safe to restart",
+            (_, true) => "no: some raft leaders have not moved yet; retry",
+            _ => return format!("no: not safe to stop\n{}", self.stop.text()),
         };
         format!(
             "{ready}\nraft leaders: {} before, {} now\n{}",
@@ -274,7 +271,7 @@ impl RestartView {
 pub struct FsckView {
     pub ok: bool,
     pub partitions: usize,
-    /// How many things do not agree. `found` has the first of them.
+    /// The number of inconsistencies. `found` has the first of them.
     pub mismatches: usize,
     pub found: Vec<MismatchView>,
 }
@@ -307,10 +304,11 @@ impl FsckView {
         let Self { ok, partitions, mismatches, found } = self;
         if *ok {
             return format!(
-                "OK: records, raft groups and nodes agree on {partitions} partitions\n"
+                "OK: master metadata, raft groups and nodes agree on {partitions} partitions\n"
             );
         }
-        let mut text = format!("{mismatches} things do not agree in {partitions} partitions\n");
+        let mut text =
+            format!("{mismatches} inconsistencies found; {partitions} partitions checked\n");
         for MismatchView { kind, partition_id, what } in found {
             let _ = writeln!(text, "  {kind} {partition_id} {}", printable(what));
         }
@@ -389,8 +387,8 @@ impl Answer {
     pub fn of_master(master: &MasterView) -> Self {
         let state = match (master.leads, master.active, master.votes) {
             (true, ..) => "is the leader",
-            (_, false, _) => "does not answer the leader",
-            (.., true) => "follows the leader",
+            (_, false, _) => "is unreachable from the leader",
+            (.., true) => "is a follower",
             _ => "is catching up, and does not vote yet",
         };
         let behind =

@@ -18,7 +18,7 @@ pub const ROUTES: &[Route] = &[route(
     Leader,
     Change,
     Admin,
-    "go on with partitions whose majority is lost for good",
+    "recover partitions that have permanently lost quorum",
 )
 .waits_for_nodes()
 .reads(&[must("addr", Text), may("yes", Bool), may("format", Text)])
@@ -34,8 +34,10 @@ pub async fn recover(ctx: Ctx) -> Result<Reply, Fault> {
     let named = ctx.addrs(&p).await?;
     let state = master.state();
     if yes && state.restored.is_some() {
-        return Err(Fault::param("the records come from a backup, and may name the wrong hosts")
-            .more("finish the restore first: cfs-master ctl adopt --yes --force"));
+        return Err(Fault::param(
+            "the metadata was restored from a backup and may list the wrong hosts",
+        )
+        .more("finish the restore first: cfs-master ctl adopt --yes --force"));
     }
     let mut nodes = Vec::new();
     for addr in &named {
@@ -76,8 +78,9 @@ fn look(ctx: &Ctx, nodes: &[(PartitionKind, String)]) -> Result<Work, Fault> {
             Liveness::Inactive => {}
             Liveness::Active if has_lost => {}
             _ => {
-                return Err(Fault::param(format!("{addr} is not known to be silent"))
-                    .more("name only nodes that are permanently lost, or that have lost replicas"))
+                return Err(Fault::param(format!("{addr} is not known to be unreachable")).more(
+                    "specify only nodes that are permanently lost, or that have lost replicas",
+                ))
             }
         }
     }

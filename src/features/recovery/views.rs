@@ -27,7 +27,7 @@ pub struct RecoveryView {
     pub meta: Vec<String>,
     /// Partitions that work, and whose replica a running node has lost.
     pub missing: Vec<String>,
-    /// What keeps the recovery of each partition from going on.
+    /// What blocks the recovery of each partition.
     pub waits: Vec<String>,
 }
 
@@ -80,16 +80,16 @@ impl RecoveryView {
 
     pub fn text(&self) -> String {
         let mut text = match self.ok {
-            true if self.lost.is_empty() && self.meta.is_empty() => "OK: no data partition waits for these nodes\n".to_owned(),
-            true => "OK: no data partition waits for these nodes, but the partitions below cannot be recovered\n".to_owned(),
-            false => "not done: with --yes, what is left of each partition goes on without the lost nodes. Changes that only these had are gone\n".to_owned(),
+            true if self.lost.is_empty() && self.meta.is_empty() => "OK: no data partition is awaiting recovery from these nodes\n".to_owned(),
+            true => "OK: no data partition is awaiting recovery from these nodes, but the partitions below cannot be recovered\n".to_owned(),
+            false => "not done: with --yes, each partition continues on its surviving replicas. Writes that only the lost nodes had are lost\n".to_owned(),
         };
         for (title, lines) in [
-            ("data partitions that go on with what is left", &self.usable),
-            ("data partitions of which nothing is left", &self.lost),
-            ("meta partitions without a majority: start one of their nodes with its old directories", &self.meta),
-            ("replicas that are rebuilt from the others", &self.missing),
-            ("what holds partitions up", &self.waits),
+            ("data partitions to recover from surviving replicas", &self.usable),
+            ("data partitions with no surviving replica", &self.lost),
+            ("meta partitions without quorum (start one of their nodes with its old directories)", &self.meta),
+            ("lost replicas to rebuild from their peers", &self.missing),
+            ("blocked partitions", &self.waits),
         ] {
             if !lines.is_empty() {
                 let _ = writeln!(text, "{title}: {}", lines.len());
@@ -97,8 +97,7 @@ impl RecoveryView {
             }
         }
         if self.incomplete > 0 {
-            let _ =
-                writeln!(text, "data partitions that get further replicas: {}", self.incomplete);
+            let _ = writeln!(text, "partitions being re-replicated: {}", self.incomplete);
         }
         text
     }

@@ -32,7 +32,7 @@ pub const ROUTES: &[Route] = &[
     open("/scrub/status", GET, Leader, Read, Reader, "progress and findings of scrubs")
         .reads(&[may("number", U64), may("format", Text)])
         .to(&status),
-    route("/scrub/stop", GET_POST, Leader, Change, Operator, "end a scrub")
+    route("/scrub/stop", GET_POST, Leader, Change, Operator, "stop a scrub")
         .reads(&[must("number", U64), may("format", Text)])
         .own_ticket("master:scrub")
         .to(&stop),
@@ -42,7 +42,7 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Change,
         Operator,
-        "schedule and read limits of scrubs and verification",
+        "set the scrub schedule and the read rate limits",
     )
     .reads(&[
         may("intervalHours", U64),

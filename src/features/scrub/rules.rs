@@ -54,8 +54,8 @@ pub fn start(state: &State, scrub: &mut Scrub, order: Order, wall_secs: i64) -> 
         return Ok(same.number);
     }
     if under_way().count() >= RUNS_MAX && !order.scheduled {
-        return Err(Fault::param(format!("{RUNS_MAX} scrubs are under way"))
-            .more("wait for one, or stop one"));
+        return Err(Fault::param(format!("{RUNS_MAX} scrubs are already running"))
+            .more("wait for one to finish, or stop one"));
     }
     let Order { volume, partition, deep, repair, scheduled } = order;
     let total = match (partition, volume) {

@@ -200,7 +200,7 @@ impl StatusView {
             self.settings;
         let every = |hours| if hours == 0 { "off".to_owned() } else { format!("every {hours} h") };
         format!(
-            "schedule: scrub {}, deep scrub {}\nread limits: scrub {scrub_mib} MiB/s, verification of moves {verify_mib} MiB/s, one disk {disk_mib} MiB/s\n",
+            "schedule: scrub {}, deep scrub {}\nread limits: scrub {scrub_mib} MiB/s, move verification {verify_mib} MiB/s, per disk {disk_mib} MiB/s\n",
             every(interval_hours),
             every(deep_interval_hours)
         )

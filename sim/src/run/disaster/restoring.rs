@@ -248,7 +248,8 @@ impl Scene {
                 let addr = self.addr(node);
                 let is_vague = |line: &str| {
                     kind == Kind::Meta
-                        && (line.contains("do not join") || line.contains("no raft leader"))
+                        && (line.contains("not contiguous")
+                            || line.contains("no reachable raft leader"))
                 };
                 let has_unloaded =
                     self.cluster.fleet().dump()[node].parts.len() > working[&addr].1.len();

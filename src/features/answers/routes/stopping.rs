@@ -74,7 +74,7 @@ async fn named(ctx: &Ctx) -> Result<Vec<String>, Fault> {
                 "no storage node or master has the address {}",
                 quoted(&asked)
             ))
-            .more("name HOST:PORT, or HOST for all on that machine"));
+            .more("specify HOST:PORT, or HOST for everything on that machine"));
         }
         found.extend(meant.into_iter().cloned());
     }

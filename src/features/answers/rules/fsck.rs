@@ -12,7 +12,7 @@ use crate::wire::reply::quoted;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// Something that does not agree.
+/// An inconsistency.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mismatch {
     pub kind: PartitionKind,
@@ -91,7 +91,7 @@ fn look_at<'a, P: Partition>(
 }
 
 fn look<P: Partition>(cluster: &Cluster<'_>, partition: &P, found: &mut Vec<Mismatch>) {
-    // While a move is under way they differ on purpose.
+    // While a move is in progress they differ on purpose.
     if cluster.state.moves.contains_key(&(P::KIND, partition.id())) {
         return;
     }
@@ -118,7 +118,7 @@ fn look<P: Partition>(cluster: &Cluster<'_>, partition: &P, found: &mut Vec<Mism
     let members = told.and_then(|replica| replica.local_peers.list(partition.peers())).map(addrs);
     if let Some(members) = members.filter(|members| !are_same(members.clone(), recorded.clone())) {
         say(format!(
-            "is recorded with raft members {}, and has {}",
+            "is recorded with raft members {}, but its leader reports {}",
             listed(recorded),
             listed(members)
         ));
@@ -146,7 +146,10 @@ fn strays(cluster: &Cluster<'_>) -> Vec<Mismatch> {
     let mismatch = |Stray { of: (kind, id), vol_name, on, .. }| Mismatch {
         kind,
         id,
-        what: format!("of volume {} has a replica on {on} that no record names", quoted(vol_name)),
+        what: format!(
+            "of volume {} has a replica on {on} that is not in the metadata",
+            quoted(vol_name)
+        ),
     };
     strays::strays(cluster).map(mismatch).collect()
 }
@@ -188,10 +191,10 @@ mod tests {
             [
                 format!("has no live replica on {three}"),
                 format!(
-                    "is recorded with raft members {one}, {two}, {three}, and has {one}, {two}"
+                    "is recorded with raft members {one}, {two}, {three}, but its leader reports {one}, {two}"
                 ),
                 format!(
-                    "of volume \"vol1\" has a replica on {} that no record names",
+                    "of volume \"vol1\" has a replica on {} that is not in the metadata",
                     data_addr(1, 4)
                 ),
             ]

@@ -1,4 +1,4 @@
-//! What needs care, worst first, and how much may fail before something stands still.
+//! Health problems by severity, and how many failures the cluster tolerates.
 
 mod masters;
 mod nodes;
@@ -39,7 +39,7 @@ pub enum Severity {
     Warning,
 }
 
-/// Something that needs care.
+/// A health problem.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct Problem {
@@ -115,7 +115,7 @@ pub struct Known {
     pub had_unrecorded: bool,
 }
 
-/// Things of one kind that need care.
+/// The occurrences of one problem.
 #[derive(Default)]
 struct Cases {
     count: usize,
@@ -228,7 +228,7 @@ fn left_out(cluster: &Cluster<'_>, quiet: &Quiet, suspended: bool) -> (String, u
         QuietKind::Code => (format!("{} is muted", quiet.name), ""),
         kind if suspended => (
             format!("{} {} is in maintenance", kind.text(), quiet.name),
-            "this does not count while another node is silent",
+            "suspended while another node is unreachable",
         ),
         kind => (format!("{} {} is in maintenance", kind.text(), quiet.name), ""),
     };
@@ -263,26 +263,26 @@ fn partitions(
         }
     }
     let being_moved = match under_way {
-        0 => "nothing repairs them by itself: see NODE_DOWN, DISK_BROKEN or REPLICA_LOST; else add replicas with /dataReplica/add or /metaReplica/add".to_owned(),
-        moves => format!("{moves} of them are being moved: /moves"),
+        0 => "they are not repaired automatically: see NODE_DOWN, DISK_BROKEN or REPLICA_LOST; otherwise add replicas with /dataReplica/add or /metaReplica/add".to_owned(),
+        moves => format!("{moves} of them are being moved: see /moves"),
     };
     [
         dead.problem(
             "PARTITION_NO_MAJORITY",
             Severity::Error,
-            "partitions without a majority of their replicas, which take no writes",
-            "start their nodes; if these are permanently lost: cfs-master ctl recover ADDR ...",
+            "partitions that have lost quorum and cannot accept writes",
+            "start their nodes; if the nodes are permanently lost: cfs-master ctl recover ADDR ...",
         ),
         leaderless.problem(
             "PARTITION_NO_LEADER",
             Severity::Error,
             "partitions without a raft leader",
-            "their nodes elect one; if not: cfs-master ctl why data-partition ID (or meta-partition)",
+            "wait for the election; if this persists: cfs-master ctl why data-partition ID (or meta-partition)",
         ),
         short.problem(
             "PARTITION_SHORT",
             Severity::Warning,
-            "partitions that are short of a replica",
+            "under-replicated partitions",
             being_moved,
         ),
     ]
@@ -290,7 +290,7 @@ fn partitions(
 
 type Maintained<'a> = BTreeSet<(PartitionKind, &'a str)>;
 
-/// The partition lacks only replicas on silent nodes in maintenance.
+/// The partition lacks only replicas on unreachable nodes in maintenance.
 fn is_on_purpose(
     cluster: &Cluster<'_>,
     kind: PartitionKind,
@@ -341,14 +341,14 @@ fn damage(cluster: &Cluster<'_>) -> [Option<Problem>; 2] {
         certain.problem(
             "REPLICA_DAMAGED",
             Severity::Error,
-            "extents that are damaged on a replica",
+            "extents with a damaged replica",
             "replace the replicas: cfs-master ctl scrub --repair",
         ),
         unclear.problem(
             "REPLICAS_DIFFER",
             Severity::Error,
-            "extents whose replicas differ, where it is not certain which is right",
-            "nothing is changed: find the right replica, and decommission the others (docs/scrub.md)",
+            "extents whose replicas differ, with no way to tell which is correct",
+            "they are not repaired automatically: identify the correct replica and decommission the others (docs/operating/scrub.md)",
         ),
     ]
 }
@@ -365,8 +365,8 @@ fn moves(cluster: &Cluster<'_>) -> Option<Problem> {
     stuck.problem(
         "MOVE_WAITS",
         Severity::Warning,
-        "moves of replicas that have failed or wait for long",
-        "the master retries; cfs-master ctl why move NUMBER says what one waits for",
+        "replica moves that are failing or stalled",
+        "the master keeps retrying; for the cause: cfs-master ctl why move NUMBER",
     )
 }
 
@@ -374,13 +374,13 @@ fn new_leader(cluster: &Cluster<'_>) -> Option<Problem> {
     let age = cluster.reports.age(cluster.now);
     let mut new = Cases::default();
     if cluster.reports.presumes(cluster.now) {
-        new.add("it has just taken over", Some(age));
+        new.add("just elected", Some(age));
     }
     new.problem(
         "NEW_LEADER",
         Severity::Warning,
-        "a leader that has not heard all nodes yet",
-        "ask again in 20 s",
+        "new leader still waiting for node heartbeats",
+        "check again in 20 s",
     )
 }
 
@@ -392,8 +392,8 @@ fn restored(cluster: &Cluster<'_>) -> Option<Problem> {
     backup.problem(
         "RESTORED",
         Severity::Error,
-        "records that come from a backup: nothing is moved, repaired or deleted",
-        "compare them with the nodes: cfs-master ctl adopt",
+        "metadata restored from a backup (moves, repairs and deletions are paused)",
+        "reconcile it with the nodes: cfs-master ctl adopt",
     )
 }
 

@@ -1,4 +1,4 @@
-//! Why a partition, a volume, a node or a move is as it is.
+//! Explains the state of a partition, a volume, a node or a move.
 
 use super::age;
 use super::health::Outages;
@@ -21,16 +21,16 @@ use std::time::Duration;
 /// What data nodes say by the bits of a read-only replica, and what the master adds.
 const DATA_REASONS: &[&str] = &[
     "it is full",
-    "it has as many extents as it may have",
-    "its node cannot read the number of its newest extent",
-    "its disk takes no writes",
+    "it has reached the extent limit",
+    "its node cannot read its latest extent ID",
+    "its disk is not writable",
     "it is missing",
     "its node is set read-only",
     "the partition is set read-only",
 ];
 /// The same for meta nodes.
 const META_REASONS: &[&str] =
-    &["its inodes are used up", "the memory of its node is used up", "its node is set read-only"];
+    &["it has run out of inodes", "its node is out of memory", "its node is set read-only"];
 
 /// The state of something, and the reasons.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -46,7 +46,7 @@ impl Answer {
     pub fn with_misplaced(mut self, misplaced: &[PartitionKey]) -> Self {
         const NAMED_MAX: usize = 50;
         let line = |(of, id): &PartitionKey| {
-            format!("{} {id} lies in other zones, or in fewer, than it asks for", kind(*of))
+            format!("{} {id} is in the wrong zones or in too few zones", kind(*of))
         };
         self.because.extend(misplaced.iter().take(NAMED_MAX).map(line));
         self
@@ -68,7 +68,7 @@ pub fn data_partition(cluster: &Cluster<'_>, dp: &DataPartition, waits: WaitsFor
     let reasons = [
         (dp.is_discard, "it is discarded"),
         (facts.forbidden, "its volume is forbidden"),
-        (is_full, "its volume is full, and read-only then"),
+        (is_full, "its volume is read-only because it is full"),
     ];
     because.extend(reasons.iter().filter(|(holds, _)| *holds).map(|(_, why)| (*why).to_owned()));
     answer(cluster, dp, &dp.vol_name, &seen, because, waits)
@@ -101,18 +101,18 @@ fn answer<P: Partition>(
         because.push(format!("it has {hosts} replicas instead of {wanted}"));
     }
     if seen.leader.is_none() && seen.live > 0 {
-        because.push("no replica reports that it leads the raft group".into());
+        because.push("no replica reports being the raft leader".into());
     }
     if let Some(mv) = cluster.state.moves.get(&(P::KIND, partition.id())) {
-        because.push(format!("move {} is under way: {}", mv.number, of_move(mv, waits)));
+        because.push(format!("move {} is in progress: {}", mv.number, of_move(mv, waits)));
     }
     let state = match seen.status {
-        PartitionStatus::READ_WRITE => "takes reads and writes",
-        PartitionStatus::READ_ONLY => "takes reads only",
+        PartitionStatus::READ_WRITE => "is writable",
+        PartitionStatus::READ_ONLY => "is read-only",
         PartitionStatus::RECOVERING => "is being repaired",
-        _ => "is not available",
+        _ => "is unavailable",
     };
-    let leader = seen.leader.as_deref().map(|leader| format!(", led by {leader}"));
+    let leader = seen.leader.as_deref().map(|leader| format!(", leader {leader}"));
     Answer {
         about: format!("{} {} of volume {volume}", kind(P::KIND), partition.id()),
         state: format!("{state}{}", leader.unwrap_or_default()),
@@ -140,17 +140,21 @@ fn replicas<P: Partition>(
         let (heard, liveness) = cluster.reports.heard(P::KIND, host, cluster.now);
         let mut say = |text: String| why.push(format!("replica on {host}: {text}"));
         match (life(cluster, partition, host), reported) {
-            (Life::Unknown, _) => say("this new leader has not heard its node yet".into()),
+            (Life::Unknown, _) => {
+                say("its node has not reported to the new master leader yet".into())
+            }
             (Life::Dead, _) if liveness == Liveness::Inactive => match heard {
-                Some(at) => say(format!("its node is silent for {}", for_so_long(cluster, at))),
-                None => say("its node is silent".into()),
+                Some(at) => {
+                    say(format!("its node has been unreachable for {}", for_so_long(cluster, at)))
+                }
+                None => say("its node is unreachable".into()),
             },
             (Life::Dead, Some(replica)) if replica.status == PartitionStatus::UNAVAILABLE => {
                 let is_leaderless = P::KIND == PartitionKind::Meta && seen.leader.is_none();
                 say(if is_leaderless {
-                    "it knows no raft leader"
+                    "it has no raft leader"
                 } else {
-                    "its node cannot use it"
+                    "its node reports it unavailable"
                 }
                 .into())
             }
@@ -181,33 +185,33 @@ fn for_so_long(cluster: &Cluster<'_>, since: Duration) -> String {
 
 fn of_move(mv: &Move, waits: WaitsFor<'_>) -> String {
     let phase = match mv.phase {
-        Phase::Waiting => "waits for its turn".to_owned(),
-        Phase::Leaving => format!("{} leaves the raft group", mv.from),
-        Phase::Joining => format!("{} joins the raft group", mv.to.addr),
-        Phase::Creating => format!("{} creates its replica", mv.to.addr),
-        Phase::Repairing => format!("{} copies the data", mv.to.addr),
-        Phase::Priming => format!("{} takes its place in the raft log", mv.to.addr),
+        Phase::Waiting => "queued".to_owned(),
+        Phase::Leaving => format!("{} is leaving the raft group", mv.from),
+        Phase::Joining => format!("{} is joining the raft group", mv.to.addr),
+        Phase::Creating => format!("{} is creating its replica", mv.to.addr),
+        Phase::Repairing => format!("{} is copying the data", mv.to.addr),
+        Phase::Priming => format!("{} is initializing its raft log position", mv.to.addr),
         Phase::Verifying => format!("{} is being verified", mv.to.addr),
-        Phase::Electing => "the raft group needs a leader".to_owned(),
-        Phase::Retracting => format!("{} is taken back", mv.to.addr),
-        Phase::Deleting => format!("{} deletes its replica", mv.from),
+        Phase::Electing => "the raft group is electing a new leader".to_owned(),
+        Phase::Retracting => format!("the addition of {} is being rolled back", mv.to.addr),
+        Phase::Deleting => format!("{} is deleting its replica", mv.from),
     };
     let waits = waits(mv);
     let rest = [
-        (!waits.is_empty()).then(|| format!("it waits: {waits}")),
+        (!waits.is_empty()).then(|| format!("waiting: {waits}")),
         (!mv.error.is_empty())
-            .then(|| format!("{} tries failed, the last: {}", mv.failures, mv.error)),
+            .then(|| format!("{} attempts failed, last error: {}", mv.failures, mv.error)),
     ];
     rest.into_iter().flatten().fold(phase, |text, more| format!("{text}; {more}"))
 }
 
-/// About a move under way.
+/// About a move in progress.
 pub fn a_move(cluster: &Cluster<'_>, mv: &Move, waits: WaitsFor<'_>) -> Answer {
     let secs = u64::try_from(cluster.wall_secs.saturating_sub(mv.since)).unwrap_or_default();
     Answer {
         about: format!("move {} of {} {}", mv.number, kind(mv.kind), mv.partition),
-        state: format!("for {}: {}", age(secs), of_move(mv, waits)),
-        because: vec![format!("asked for by {}: {}", mv.actor, mv.why)],
+        state: format!("{} in this phase: {}", age(secs), of_move(mv, waits)),
+        because: vec![format!("requested by {}: {}", mv.actor, mv.why)],
     }
 }
 
@@ -231,7 +235,7 @@ pub fn volume(cluster: &Cluster<'_>, volume: &Volume) -> Answer {
     let reasons = [
         (volume.is_deleted(), "it is deleted"),
         (volume.forbidden, "it is forbidden"),
-        (facts.full, "it is full, and read-only then"),
+        (facts.full, "it is read-only because it is full"),
         (state.volume_intents.contains_key(&volume.id), "it is being created"),
     ];
     let mut because: Vec<String> =
@@ -249,7 +253,7 @@ pub fn volume(cluster: &Cluster<'_>, volume: &Volume) -> Answer {
     Answer {
         about: format!("volume {}", volume.name),
         state: format!(
-            "{data_writable} of {data} data partitions and {meta_writable} of {meta} meta partitions take writes"
+            "{data_writable} of {data} data partitions and {meta_writable} of {meta} meta partitions are writable"
         ),
         because,
     }
@@ -265,10 +269,10 @@ pub fn data_node(cluster: &Cluster<'_>, node: &DataNode) -> Answer {
         report.heard_at.is_some() && report.available <= crate::limits::DATA_NODE_RESERVED;
     let reasons = [
         (node.rd_only, "it is set read-only".to_owned()),
-        (is_full, format!("{} GiB are left, and 10 must stay free", report.available / GIB)),
+        (is_full, format!("only {} GiB free, and 10 GiB are reserved", report.available / GIB)),
         (
             is_withheld && !is_full,
-            "its free space is reserved, or on disks that a decommission has marked".to_owned(),
+            "its free space is reserved, or on disks marked for decommission".to_owned(),
         ),
         (
             usable::data_node_offline(node),
@@ -277,12 +281,12 @@ pub fn data_node(cluster: &Cluster<'_>, node: &DataNode) -> Answer {
         (
             !usable::data_count_ok(node, report, rules),
             format!(
-                "it has {} partitions, and may have {}",
+                "it has {} partitions, and the limit is {}",
                 report.partition_count,
                 usable::data_partition_limit(node, rules)
             ),
         ),
-        (!node.bad_disks.is_empty(), format!("disks are broken: {}", node.bad_disks.join(", "))),
+        (!node.bad_disks.is_empty(), format!("broken disks: {}", node.bad_disks.join(", "))),
     ];
     let takes = usable::data_node_can_allocate(node, report, liveness, rules);
     about_node(cluster, (PartitionKind::Data, &node.addr), takes, held, &reasons)
@@ -297,20 +301,20 @@ pub fn meta_node(cluster: &Cluster<'_>, node: &MetaNode) -> Answer {
         (
             usable::meta_node_over_threshold(report, rules),
             format!(
-                "it uses {:.0} % of its memory, and may use {:.0} %",
+                "it uses {:.0} % of its memory, and the limit is {:.0} %",
                 report.ratio() * 100.0,
                 rules.meta_threshold * 100.0
             ),
         ),
         (
             report.heard_at.is_some() && report.available() <= rules.meta_node_reserved,
-            format!("{} MiB of memory are left for it", report.available() >> 20),
+            format!("only {} MiB of memory free", report.available() >> 20),
         ),
         (report.to_be_offline, "it is being decommissioned".to_owned()),
         (
             !usable::meta_count_ok(report, rules),
             format!(
-                "it has {} partitions, and may have {}",
+                "it has {} partitions, and the limit is {}",
                 report.partition_count,
                 usable::meta_partition_limit(Some(report), rules)
             ),
@@ -330,11 +334,13 @@ fn about_node(
 ) -> Answer {
     let (heard, liveness) = cluster.reports.heard(of, addr, cluster.now);
     let state = match (liveness, heard) {
-        (Liveness::Active, _) if takes => "takes new partitions".to_owned(),
-        (Liveness::Active, _) => "takes no new partitions".to_owned(),
-        (Liveness::Unknown, _) => "has not been heard by this new leader yet".to_owned(),
-        (Liveness::Inactive, Some(at)) => format!("is silent for {}", for_so_long(cluster, at)),
-        (Liveness::Inactive, None) => "is silent".to_owned(),
+        (Liveness::Active, _) if takes => "accepts new partitions".to_owned(),
+        (Liveness::Active, _) => "does not accept new partitions".to_owned(),
+        (Liveness::Unknown, _) => "has not reported to the new master leader yet".to_owned(),
+        (Liveness::Inactive, Some(at)) => {
+            format!("has been unreachable for {}", for_so_long(cluster, at))
+        }
+        (Liveness::Inactive, None) => "is unreachable".to_owned(),
     };
     let kind = match of {
         PartitionKind::Data => "data node",
@@ -358,13 +364,14 @@ fn about_node(
 pub fn other_node(cluster: &Cluster<'_>, addr: &str, outages: &Outages) -> Option<Answer> {
     let Some(node) = cluster.state.flash_node_by_addr(addr) else {
         let because = vec!["an lc node that is unreachable for 18 s is removed".to_owned()];
-        let answer = Answer { about: format!("lc node {addr}"), state: "reports".into(), because };
+        let answer =
+            Answer { about: format!("lc node {addr}"), state: "is active".into(), because };
         return cluster.state.lc_nodes.contains_key(addr).then_some(answer);
     };
     let state = match node.flash_group_id {
         _ if !node.is_enable => "is disabled".to_owned(),
         _ if outages.flash_nodes.contains(&node.addr) => "is unreachable".to_owned(),
-        0 => "is in no flash group".to_owned(),
+        0 => "is not in a flash group".to_owned(),
         group => format!("serves in flash group {group}"),
     };
     let is_unserved = outages.flash_groups.contains(&node.flash_group_id);
@@ -400,7 +407,7 @@ mod tests {
         let ask = |world: &World| data_partition(&world.view(), &partition, &nothing);
         let well = ask(&world);
         assert_eq!(well.about, "data partition 7 of volume vol1");
-        assert_eq!(well.state, "takes reads and writes, led by 10.1.1.1:17310");
+        assert_eq!(well.state, "is writable, leader 10.1.1.1:17310");
         assert_eq!(well.because, [""; 0]);
 
         let mut report = data_report(&partition, false);
@@ -410,19 +417,19 @@ mod tests {
             ask(&world).because,
             [
                 "replica on 10.1.1.2:17310: it is full",
-                "replica on 10.1.1.2:17310: its disk takes no writes"
+                "replica on 10.1.1.2:17310: its disk is not writable"
             ]
         );
         world.pass(40);
         world.hear_all_but("10.1.1.3:17310");
         let answer = ask(&world);
-        assert_eq!(answer.state, "is not available");
+        assert_eq!(answer.state, "is unavailable");
         assert_eq!(
             answer.because,
             [
                 "replica on 10.1.1.1:17310: its node does not report it",
                 "replica on 10.1.1.2:17310: its node does not report it",
-                "replica on 10.1.1.3:17310: its node is silent for 40 s",
+                "replica on 10.1.1.3:17310: its node has been unreachable for 40 s",
             ]
         );
     }
@@ -447,10 +454,10 @@ mod tests {
             let node = world.state.data_node_by_addr(&data_addr(1, 1)).expect("it is there");
             data_node(&world.view(), node)
         };
-        assert_eq!(ask(&world).state, "takes new partitions");
+        assert_eq!(ask(&world).state, "accepts new partitions");
         world.hear_data(&data_addr(1, 1), data_heartbeat(1000, 995, &[]));
         let full = ask(&world);
-        assert_eq!(full.state, "takes no new partitions");
-        assert_eq!(full.because, ["5 GiB are left, and 10 must stay free"]);
+        assert_eq!(full.state, "does not accept new partitions");
+        assert_eq!(full.because, ["only 5 GiB free, and 10 GiB are reserved"]);
     }
 }

@@ -47,7 +47,7 @@ pub(super) async fn record(
             .get(&(PartitionKind::Data, id))
             .is_some_and(|mv| mv.phase != Phase::Waiting);
         let dp = txn.data_partition(id).filter(|dp| dp.peers == examined.peers && !is_moving);
-        let dp = dp.ok_or_else(|| Fault::internal("its hosts have changed meanwhile"))?;
+        let dp = dp.ok_or_else(|| Fault::internal("its hosts changed during the scrub"))?;
         let before = txn.read::<Damage>(&key);
         let new = || Damage { partition: id, since: wall, ..Damage::default() };
         let mut damage = before.as_deref().cloned().unwrap_or_else(new);
@@ -124,7 +124,7 @@ pub(super) async fn confirm_due(master: &Master) {
         .chain(known.map(|id| (id, Vec::new())));
     for (id, short) in due {
         if let Err(why) = confirm(master, id, short).await {
-            tracing::debug!(partition = id.0, %why, "findings of the scrubber not confirmed: will retry");
+            tracing::debug!(partition = id.0, %why, "could not confirm scrub findings: will retry");
         }
     }
 }
@@ -202,7 +202,7 @@ pub async fn act(master: &Master, term: Term) {
             match replace_one(master, *id, term).await {
                 Ok(()) => master.moves.wake(),
                 Err(why) => {
-                    tracing::info!(partition = id.0, %why, "repair of a damaged replica not started: will retry")
+                    tracing::info!(partition = id.0, %why, "could not start repairing a damaged replica: will retry")
                 }
             }
         }

@@ -106,7 +106,7 @@ pub async fn work(master: &Master) {
         Ok(())
     });
     if let Err(why) = stored.await {
-        tracing::info!(run = run.number, %why, "position of a scrub not recorded: will retry");
+        tracing::info!(run = run.number, %why, "could not save scrub progress: will retry");
     }
 }
 

@@ -16,19 +16,19 @@ pub(super) fn problems(others: &Masters) -> [Option<Problem>; 3] {
         silent.problem(
             "MASTER_DOWN",
             Severity::Warning,
-            "masters that do not answer the leader",
+            "masters that the leader cannot reach",
             "start them, or replace them",
         ),
         clocks.problem(
             "MASTER_CLOCK",
             Severity::Warning,
             "masters whose clock differs from the leader's",
-            "set the time of all masters, for example with NTP",
+            "synchronize the clocks of all masters, for example with NTP",
         ),
         old.problem(
             "MASTER_VERSION",
             Severity::Warning,
-            "masters that keep the version of the group from rising, so that moves or the guard of the raft port are off",
+            "masters that block the group version upgrade, which leaves replica moves or raft port authentication disabled",
             "upgrade and start them, or remove them",
         ),
     ]
@@ -41,9 +41,9 @@ pub(super) fn safeguards(cluster: &Cluster<'_>, known: &Known) -> [Option<Proble
     let since = |at: i64| age(cluster.wall_secs.abs_diff(at));
     for (addr, own) in &known.safeguards {
         if let Some(it) = own.backups.as_ref().filter(|it| it.is_overdue || !it.error.is_empty()) {
-            let last = it
-                .last
-                .map_or("has none".to_owned(), |at| format!("has one from {} ago", since(at)));
+            let last = it.last.map_or("has no backup".to_owned(), |at| {
+                format!("was last backed up {} ago", since(at))
+            });
             let error =
                 if it.error.is_empty() { String::new() } else { format!(" ({})", it.error) };
             backups.add(format!("{addr} {last}{error}"), None);
@@ -59,15 +59,15 @@ pub(super) fn safeguards(cluster: &Cluster<'_>, known: &Known) -> [Option<Proble
         }
         own.other_name
             .iter()
-            .for_each(|name| names.add(format!("{addr} has records of {name:?}"), None));
+            .for_each(|name| names.add(format!("{addr} has metadata of cluster {name:?}"), None));
     }
-    let renew = "replace the files of tlsCert and tlsKey, or of tlsCa: the master reads them again by itself";
+    let renew = "replace the tlsCert and tlsKey files, or the tlsCa file: the master reloads them automatically";
     [
         backups.problem(
             "BACKUP_OLD",
             Severity::Warning,
             "masters whose backups fail or are overdue",
-            "repair their backupDir; until then: cfs-master backup FILE",
+            "fix their backupDir; until then, back up manually: cfs-master backup FILE",
         ),
         expired.problem(
             "CERTIFICATE_EXPIRED",
@@ -84,7 +84,7 @@ pub(super) fn safeguards(cluster: &Cluster<'_>, known: &Known) -> [Option<Proble
         names.problem(
             "CLUSTER_NAME",
             Severity::Warning,
-            "masters whose clusterName is not that of their records",
+            "masters whose clusterName does not match their stored metadata",
             "correct clusterName in their configuration, and restart them",
         ),
     ]

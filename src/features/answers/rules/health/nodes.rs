@@ -16,7 +16,7 @@ use std::time::Duration;
 /// A node's clock may be ahead by this much, seconds: it tells only when its process started.
 const CLOCK_AHEAD_MAX: i64 = 5;
 
-/// Nodes that are silent, full or wrong in time, and broken disks.
+/// Nodes that are unreachable, full or have clock skew, and broken disks.
 pub(super) fn problems(cluster: &Cluster<'_>, maintained: &Maintained<'_>) -> [Option<Problem>; 5] {
     let is_on_purpose = |kind, addr: &str| maintained.contains(&(kind, addr));
     let (mut silent, mut full, mut ahead, mut disks) =
@@ -42,7 +42,7 @@ pub(super) fn problems(cluster: &Cluster<'_>, maintained: &Maintained<'_>) -> [O
                 .iter()
                 .map(|disk| (disk.disk_path.as_str(), disk.used, disk.total));
             let whole =
-                report.disk_stats.is_empty().then_some(("as a whole", report.used, report.total));
+                report.disk_stats.is_empty().then_some(("all disks", report.used, report.total));
             for (disk, used, total) in disks.chain(whole).filter(|(_, _, total)| *total > 0) {
                 let percent = u128::from(used) * 100 / u128::from(total);
                 if percent >= NEARLY_FULL_PERCENT.into() {
@@ -71,10 +71,10 @@ pub(super) fn problems(cluster: &Cluster<'_>, maintained: &Maintained<'_>) -> [O
     let to_do = match (leaving, empty) {
         (0, 0) => "start them. Their replicas are not rebuilt until you decommission them: cfs-master ctl delete node ADDR".to_owned(),
         (0, empty) => format!("{empty} of them are decommissioned and empty, and will be removed from the cluster"),
-        (leaving, _) => format!("{leaving} of them are being decommissioned: /moves"),
+        (leaving, _) => format!("{leaving} of them are being decommissioned: see /moves"),
     };
     [
-        silent.problem("NODE_DOWN", Severity::Warning, "silent storage nodes", to_do),
+        silent.problem("NODE_DOWN", Severity::Warning, "unreachable storage nodes", to_do),
         disks.problem(
             "DISK_BROKEN",
             Severity::Warning,
@@ -97,12 +97,12 @@ pub(super) fn problems(cluster: &Cluster<'_>, maintained: &Maintained<'_>) -> [O
             "NODE_CLOCK",
             Severity::Warning,
             "storage nodes whose clock is ahead of the leader's",
-            "set their time, for example with NTP",
+            "synchronize their clocks, for example with NTP",
         ),
     ]
 }
 
-/// The node is being emptied, or is empty and about to be removed.
+/// The node is being drained, or is empty and about to be removed.
 fn is_leaving(node: &DataNode) -> bool {
     match node.decommission_status {
         DecommissionStatus::MARKED | DecommissionStatus::PREPARE | DecommissionStatus::RUNNING => {
@@ -150,25 +150,25 @@ pub(super) fn replicas(
         Cases::of(lost.iter().map(|(addr, count)| format!("{addr} ({count})"))).problem(
             "REPLICA_LOST",
             Severity::Warning,
-            "running nodes that lack replicas",
-            "unless the node is still loading them or has set them aside (docs/failures.md), rebuild them: cfs-master ctl recover ADDR --yes",
+            "running nodes with missing replicas",
+            "unless the node is still loading them or has set them aside (docs/operating/failures.md), rebuild them: cfs-master ctl recover ADDR --yes",
         ),
         Cases::of(strays.iter().map(|(volume, count)| format!("{volume} ({count})"))).problem(
             "REPLICA_UNRECORDED",
             Severity::Error,
-            "volumes with replicas that the restored records lack, so that clients cannot reach them",
-            "adopt them, or decide about them: cfs-master ctl adopt",
+            "volumes with replicas that are missing from the restored metadata and inaccessible to clients",
+            "adopt or delete them: cfs-master ctl adopt",
         ),
         Cases::of(held).problem(
             "NODE_HELD",
             Severity::Warning,
-            "unknown nodes that wait to register",
-            "give a known node its old address back; let a new one in: cfs-master ctl admit ADDR",
+            "unknown nodes awaiting admission",
+            "if a known node's address has changed, restore the old one; to admit a new node: cfs-master ctl admit ADDR",
         ),
         Cases::of(with_wrong_id(cluster)).problem(
             "NODE_WRONG_ID",
             Severity::Warning,
-            "nodes that run with another id than their raft groups know",
+            "nodes whose id differs from the one in their raft groups",
             "restart them",
         ),
     ]

@@ -18,7 +18,7 @@ pub(super) fn problems(outages: &Outages) -> [Option<Problem>; 3] {
         Cases::of(outages.flash_nodes.iter()).problem(
             "FLASH_NODE_DOWN",
             Severity::Warning,
-            "flash nodes that do not report",
+            "unreachable flash nodes",
             "start them, or remove them: /flashNode/remove?addr=ADDR",
         ),
         Cases::of(outages.flash_groups.iter()).problem(
@@ -30,7 +30,7 @@ pub(super) fn problems(outages: &Outages) -> [Option<Problem>; 3] {
         Cases::of(outages.unscanned.iter()).problem(
             "LC_NODE_DOWN",
             Severity::Warning,
-            "volumes whose lifecycle rules no lc node carries out",
+            "volumes with lifecycle rules but no lc node to run them",
             "start an lc node",
         ),
     ]

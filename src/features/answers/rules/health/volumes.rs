@@ -1,4 +1,4 @@
-//! What the users of volumes feel.
+//! Problems that affect the users of volumes.
 
 use super::{volume_name, Cases, Known, Problem, Severity, NEARLY_FULL_PERCENT};
 use crate::limits::GIB;
@@ -79,14 +79,14 @@ pub(super) fn problems(
         misplaced.problem(
             "VOLUME_ZONES",
             Severity::Warning,
-            "volumes with partitions in other zones, or in fewer, than they ask for",
+            "volumes with partitions in the wrong zones or in too few zones",
             "add a replica in the right zone (/dataReplica/add, /metaReplica/add), then delete the surplus one; cfs-master ctl why volume NAME lists them",
         ),
     ]
 }
 
 /// Says which volumes keep the margins low. A node that every writable partition of a volume needs
-/// cannot fail without a standstill, whatever the majorities are.
+/// cannot fail without downtime, even if all quorums survive.
 pub(super) fn limits(cluster: &Cluster<'_>, found: &Found, data: &mut Margins) -> Vec<String> {
     let some = |names: &[&str]| {
         let more = if names.len() > NAMED_MAX { ", …" } else { "" };
@@ -99,7 +99,7 @@ pub(super) fn limits(cluster: &Cluster<'_>, found: &Found, data: &mut Margins) -
         let names: Vec<&str> = tight.map(|((_, id), _)| volume_name(cluster, *id)).collect();
         limits.extend(
             (!names.is_empty())
-                .then(|| format!("no {nodes} replica to spare in: {}", some(&names))),
+                .then(|| format!("no spare {nodes} replica in volumes: {}", some(&names))),
         );
     }
     let exposed = found.iter().filter(|((_, id), it)| {
@@ -110,7 +110,7 @@ pub(super) fn limits(cluster: &Cluster<'_>, found: &Found, data: &mut Margins) -
     if !names.is_empty() {
         (data.nodes.working, data.zones.working) = (0, 0);
         limits.push(format!(
-            "one failed data node would leave no writable partition in: {}",
+            "one data node failure would leave no writable partition in volumes: {}",
             some(&names)
         ));
     }
