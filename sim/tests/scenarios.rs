@@ -28,7 +28,7 @@ fn every_scenario_passes() {
             let line = String::from_utf8_lossy(&run.stdout).into_owned();
             println!("{file}: {line}");
             (line.split(' ').nth(3) != Some("0"))
-                .then(|| format!("{line}  again: ci/sim scenario {file}"))
+                .then(|| format!("{line}  rerun: ci/sim scenario {file}"))
         })
         .collect();
     assert!(failed.is_empty(), "{failed:#?}");

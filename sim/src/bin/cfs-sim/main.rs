@@ -40,17 +40,17 @@ use cfs_sim::run::{
 
 #[cfg(madsim)]
 const USAGE: &str = "\
-ci/sim SEED [storm]        replays one seed: options, story, verdict; exit code 101 panic, 110 safety, 111 progress, 113 too quiet
-ci/sim shrink SEED [storm] takes away what a failing seed does not need, and writes what is left as a scenario
-ci/sim shrink scenario FILE  the same with a scenario, as to go on with what is left
-ci/sim scenario FILE       replays a scenario
-ci/sim show SEED [storm]   prints a seed as a scenario
-ci/sim sweep N [FROM]      N seeds on all cores, fresh ones without FROM; one in 20 replayed in a fresh process (112: another trace)
-ci/sim check N             the seed of the commit and 1 to N, as CI runs them; with SIM_MINUTES=M those that are done in M minutes
-ci/sim mutants [N [NAME]]  planted bugs, one, those of a direction, or of all `directions`: how soon each is found, of N seeds at most (2,000)
-ci/sim replay …            any of these from an incremental build, which an edit renews sooner and which runs slower
+ci/sim SEED [storm]        replay one seed and print its options, timeline and verdict; exit codes: 101 panic, 110 safety, 111 progress, 113 too few writes
+ci/sim shrink SEED [storm] minimize a failing seed and write the result as a scenario
+ci/sim shrink scenario FILE  minimize a scenario, for example to continue an earlier shrink
+ci/sim scenario FILE       replay a scenario
+ci/sim show SEED [storm]   print a seed as a scenario
+ci/sim sweep N [FROM]      run N seeds on all cores, starting at FROM or chosen at random; one in 20 is replayed in a new process (exit code 112 if the trace differs)
+ci/sim check N             run the commit's seed and seeds 1 to N, as CI does; SIM_MINUTES=M stops after M minutes
+ci/sim mutants [N [NAME]]  measure how soon each planted bug is found, within N seeds (default 2,000); NAME is one bug, one direction, or `directions` for all directions
+ci/sim replay …            run any of these from an incremental build, which compiles faster but runs slower
 With RUST_LOG=cfs_master=info a replay shows the program's log lines too; SIM_TRACE=FILE writes every event to FILE.
-A seed is a number or any word, as a commit hash; without `storm` every fourth seed of a sweep is one.";
+A seed is a number or any word, such as a commit hash. `storm` lets faults overlap; every fourth seed of a sweep is a storm.";
 
 #[cfg(madsim)]
 fn run(args: &[String]) -> u8 {
@@ -93,7 +93,7 @@ fn run(args: &[String]) -> u8 {
 
 #[cfg(madsim)]
 fn number(text: &str) -> u64 {
-    text.parse().unwrap_or_else(|_| panic!("{text} is no number"))
+    text.parse().unwrap_or_else(|_| panic!("{text} is not a number"))
 }
 
 /// The command that runs a seed again.

@@ -54,9 +54,9 @@ fn replay(options: &Options, again: &str) -> u8 {
     println!("{:.0} virtual seconds per second", finished.report.virtual_time.as_secs_f64() / took);
     let code = finished.report.verdict.exit_code();
     if code != 0 {
-        println!("the whole of it: {}", capsule(&finished).display());
-        println!("smaller: {}", again.replacen("ci/sim ", "ci/sim shrink ", 1));
-        println!("again: {again}");
+        println!("failure bundle: {}", capsule(&finished).display());
+        println!("minimize: {}", again.replacen("ci/sim ", "ci/sim shrink ", 1));
+        println!("rerun: {again}");
     }
     code
 }
@@ -108,7 +108,7 @@ pub fn capsule(finished: &Finished) -> PathBuf {
         .map(|out| String::from_utf8_lossy(&out.stdout).trim().to_owned())
         .unwrap_or_default();
     let mut out = format!(
-        "{report}\ncommit {commit}\n{}\nthe scenario\n{}\nthe story\n{}\nwhat clients did\n",
+        "{report}\ncommit {commit}\n{}\nscenario\n{}\ntimeline\n{}\nclient history\n",
         about(finished),
         text::write(&report.options),
         story(finished)
@@ -116,7 +116,7 @@ pub fn capsule(finished: &Finished) -> PathBuf {
     finished.history.iter().for_each(|event| {
         let _ = writeln!(out, "{event}");
     });
-    out.push_str("\nthe last events\n");
+    out.push_str("\nlast events\n");
     finished.last_events.iter().for_each(|event| {
         let _ = writeln!(out, "{event}");
     });

@@ -112,7 +112,7 @@ pub fn run(mut options: Options) -> u8 {
         start.elapsed().as_secs_f64(),
         line.word,
     );
-    println!("again: ci/sim scenario {}", path.display());
+    println!("rerun: ci/sim scenario {}", path.display());
     line.code
 }
 

@@ -72,7 +72,7 @@ pub fn run(seeds: &[u64]) -> u8 {
     let (mut lines, mut worst) = (Vec::new(), 0);
     spread(seeds, "mixed", &[], |line| {
         if line.code != 0 {
-            println!("{}\n  again: {}", line.text, again(line.seed, line.profile));
+            println!("{}\n  rerun: {}", line.text, again(line.seed, line.profile));
             worst = worst.max(line.code);
         }
         lines.push(line);
@@ -85,13 +85,13 @@ pub fn run(seeds: &[u64]) -> u8 {
     let failed = lines.iter().filter(|line| line.code != 0).count();
     let secs: u64 = lines.iter().map(|line| line.secs).sum();
     println!(
-        "{} seeds, {secs} virtual seconds in {:.0} s: {} passed, {failed} failed, {missing} without an answer; {replayed} replayed, {different} differ",
+        "{} seeds, {secs} virtual seconds in {:.0} s: {} passed, {failed} failed, {missing} without a result; {replayed} replayed, {different} differ",
         seeds.len(),
         start.elapsed().as_secs_f64(),
         lines.len() - failed,
     );
     if left_out > 0 {
-        println!("{left_out} of these seeds were left out: the time was over");
+        println!("{left_out} of these seeds were skipped: the time limit was reached");
     }
     match (worst, different, missing) {
         (0, 0, 0) => 0,
@@ -117,12 +117,12 @@ fn replay_some(lines: &[Line]) -> (usize, usize) {
     let by_the_clock = chosen(&|n, line| line.code == 0 && is_one_in(n + REPLAY_ONE_IN - 1));
     let traces = replay(&again, &[], |first, line| {
         let differs = first.hash != line.hash;
-        differs.then(|| format!("another trace in a fresh process: {}", line.hash))
+        differs.then(|| format!("different trace in a new process: {}", line.hash))
     });
     let records = replay(&by_the_clock, &[AHEAD], |first, line| {
         let (name, secs) = AHEAD;
         let differs = first.outcome != line.outcome;
-        differs.then(|| format!("G8: wall clocks decide what it ends with: {name}={secs}"))
+        differs.then(|| format!("G8: the outcome depends on the wall clock: {name}={secs}"))
     });
     (again.len(), traces + records)
 }

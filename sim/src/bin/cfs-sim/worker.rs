@@ -72,7 +72,7 @@ pub fn apart(args: &[&str], seed: u64, profile: Profile, environment: &[(&str, &
         word: "crash".into(),
         secs: 0,
         counts: Vec::new(),
-        text: format!("seed {seed}: its process ended with {}", ran.status),
+        text: format!("seed {seed}: its process exited with {}", ran.status),
     })
 }
 
