@@ -42,7 +42,7 @@ struct Cluster {
 async fn main() {
     // Criterion's and cargo's arguments mean nothing here.
     for (limits, per_node_set, per_disk) in
-        [("limits of a new cluster", "10", "10"), ("hardly any limits", "0", "1000")]
+        [("default limits", "10", "10"), ("limits lifted", "0", "1000")]
     {
         let mut cluster = Cluster::start().await;
         cluster.fill().await;
@@ -155,13 +155,13 @@ impl Cluster {
         let (begun, index, cpu) = (Instant::now(), self.index().await, self.cpu_seconds());
         self.ask("/dataNode/decommission", &[("addr", &addr)]).await;
         while self.held(&addr) > 0 {
-            assert!(begun.elapsed() < DRAINED_WITHIN, "{} partitions are left", self.held(&addr));
+            assert!(begun.elapsed() < DRAINED_WITHIN, "{} partitions remain", self.held(&addr));
             self.env.sleep(Duration::from_millis(100)).await;
         }
         let (took, commits, cpu) =
             (begun.elapsed().as_secs_f64(), self.index().await - index, self.cpu_seconds() - cpu);
         println!(
-            "{partitions} partitions left a data node, {limits}: {took:.1} s, {:.1} commits a partition, {cpu:.1} CPU seconds of all {MASTERS} masters",
+            "drained {partitions} partitions, {limits}: {took:.1} s, {:.1} commits per partition, {cpu:.1} CPU seconds on {MASTERS} masters",
             commits / partitions as f64
         );
     }

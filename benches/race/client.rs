@@ -58,6 +58,6 @@ fn body_of(reply: &[u8]) -> io::Result<Option<(usize, usize)>> {
     };
     let length = head.headers.iter().find(|it| it.name.eq_ignore_ascii_case("content-length"));
     let length = length.and_then(|it| std::str::from_utf8(it.value).ok()?.parse::<usize>().ok());
-    let length = length.ok_or_else(|| io::Error::other("a reply without a length"))?;
+    let length = length.ok_or_else(|| io::Error::other("response has no Content-Length"))?;
     Ok(Some((start, start + length)))
 }

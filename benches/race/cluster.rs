@@ -2,7 +2,7 @@
 
 use crate::client::ANSWER_WITHIN;
 use crate::cpu::cpu_seconds;
-use crate::figure::{Figure, Number, LEADER_CPU, RATE};
+use crate::figure::{Figure, Number, LEADER_CPU};
 use crate::load::Server;
 use crate::masters::Masters;
 use crate::nodes::Nodes;
@@ -87,7 +87,7 @@ impl Cluster {
     /// The leader's address and process.
     fn leader(&self) -> Result<(String, u32), String> {
         let process = self.masters.running.get(&self.leader).and_then(|process| process.id());
-        Ok((self.masters.addr(self.leader), process.ok_or("the leader has ended")?))
+        Ok((self.masters.addr(self.leader), process.ok_or("the leader has exited")?))
     }
 
     /// The leader, to ask it.
@@ -105,7 +105,7 @@ impl Cluster {
     }
 
     pub async fn term(&self) -> Result<u64, String> {
-        self.status("/Term").await.ok_or_else(|| "the leader tells no term".into())
+        self.status("/Term").await.ok_or_else(|| "the leader did not report its term".into())
     }
 
     /// Waits until a number of the status is so far beyond what is committed now.
@@ -179,7 +179,7 @@ impl Cluster {
             }
             let done = filled.fetch_add(1, Ordering::Relaxed) + 1;
             if size.volumes >= 100 && done % (size.volumes / 10) == 0 {
-                eprintln!("{done} of {} volumes are filled", size.volumes);
+                eprintln!("created {done} of {} volumes", size.volumes);
             }
             Ok::<_, String>(())
         };
@@ -191,7 +191,7 @@ impl Cluster {
         self.settle().await;
         self.whole_view().await?;
         let cpu = Number(busy / size.partitions as f64 * 1e6, LEADER_CPU);
-        Ok(Figure::new("partitions created", &[Number(speed, RATE), cpu]))
+        Ok(Figure::new("data partition creation", &[Number(speed, "partitions/s"), cpu]))
     }
 
     /// Gives rights to many, and enforces them.
@@ -225,13 +225,13 @@ impl Cluster {
         self.nodes.hush(true);
         let without = cores(SILENT_FOR).await;
         self.nodes.hush(false);
-        let memory = processes.iter().zip(["MiB", "MiB a follower", "MiB the other"]);
+        let memory = processes.iter().zip(["MiB", "MiB on follower 1", "MiB on follower 2"]);
         let memory: Vec<_> = memory.map(|(id, unit)| Number(memory_mib(*id), unit)).collect();
         self.settle().await;
         Ok([
-            Figure::new("leader at rest", &with_reports),
-            Figure::new("leader at rest without reports", &without),
-            Figure::new("memory of the leader", &memory),
+            Figure::new("idle leader CPU", &with_reports),
+            Figure::new("idle leader CPU without node reports", &without),
+            Figure::new("leader resident memory", &memory),
         ])
     }
 
@@ -250,7 +250,7 @@ impl Cluster {
             }
             self.env.sleep(LOOK_AGAIN).await;
         }
-        Err("a volume's view is not complete".into())
+        Err("timed out waiting for a complete volume view".into())
     }
 
     fn follower(&self) -> usize {
@@ -308,10 +308,10 @@ impl Cluster {
         let started = begun.elapsed().as_secs_f64();
         let figure = |name: &str, secs: f64| Figure::new(name, &[Number(secs, "s")]);
         Ok([
-            figure("start of one master", loaded),
-            figure("next leader after kill -9", led),
-            figure("a volume's whole view after it", seen),
-            figure("leader after a start of all masters", started),
+            figure("follower restart", loaded),
+            figure("new leader after kill -9 of the leader", led),
+            figure("complete volume view after kill -9 of the leader", seen),
+            figure("new leader after a restart of all masters", started),
         ])
     }
 

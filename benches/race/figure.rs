@@ -14,9 +14,9 @@ pub struct Figure {
 #[derive(Clone, Copy)]
 pub struct Number(pub f64, pub &'static str);
 
-/// Of this more is better, and of all other units less.
-pub const RATE: &str = "a second";
-pub const LEADER_CPU: &str = "us of the leader's CPU";
+/// Higher is better for a unit that ends in `/s`, and lower for all others.
+pub const RATE: &str = "requests/s";
+pub const LEADER_CPU: &str = "us leader CPU";
 
 impl Figure {
     pub fn new(name: &str, numbers: &[Number]) -> Self {
@@ -27,16 +27,16 @@ impl Figure {
     pub fn in_short(&self, other: Option<&Self>) -> String {
         let Self { name, numbers } = self;
         let Some(other) = other else { return format!("{name}: {}", numbers[0]) };
-        let in_cpu = self.times(other, LEADER_CPU).map(|times| format!(", in CPU {times:.1}"));
+        let in_cpu = self.times(other, LEADER_CPU).map(|times| format!(", CPU ratio {times:.2}"));
         let times = self.times(other, numbers[0].1).unwrap_or_default();
         let (ours, theirs, in_cpu) = (numbers[0], other.numbers[0], in_cpu.unwrap_or_default());
-        format!("{name}: {ours} (Go master: {theirs}; ratio {times:.1}{in_cpu})")
+        format!("{name}: {ours} (Go master: {theirs}; ratio {times:.2}{in_cpu})")
     }
 
     fn times(&self, other: &Self, unit: &str) -> Option<f64> {
         let of = |figure: &Self| figure.numbers.iter().find(|it| it.1 == unit).map(|it| it.0);
         let (ours, theirs) = (of(self)?, of(other)?);
-        Some(if unit == RATE { ours / theirs } else { theirs / ours })
+        Some(if unit.ends_with("/s") { ours / theirs } else { theirs / ours })
     }
 
     /// The numbers by their units.
@@ -47,10 +47,10 @@ impl Figure {
 }
 
 impl fmt::Display for Number {
-    /// With two digits or more.
+    /// With three significant digits or more, down to 0.01.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self(value, unit) = self;
-        let decimals = [10.0, 1.0, 0.1].iter().filter(|least| value < least).count();
+        let decimals = [100.0, 10.0, 1.0, 0.1].iter().filter(|least| value < least).count();
         write!(f, "{value:.decimals$} {unit}")
     }
 }

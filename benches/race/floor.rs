@@ -2,7 +2,7 @@
 //! A change also waits for the disk.
 
 use crate::cluster::MASTERS;
-use crate::figure::{Figure, Number, RATE};
+use crate::figure::{Figure, Number};
 use bytes::Bytes;
 use cfs_master::env::tokio::production;
 use cfs_sim::http::HyperIo;
@@ -42,7 +42,7 @@ pub async fn serve(addr: SocketAddr) -> io::Result<()> {
     }
 }
 
-pub const DISK: &str = "synced writes of a log, beside two others";
+pub const DISK: &str = "synced log writes, each of 3 concurrent writers";
 
 /// The masters share a disk, and each syncs a change before it counts.
 pub fn disk() -> io::Result<Figure> {
@@ -59,5 +59,5 @@ pub fn disk() -> io::Result<Figure> {
     let logs = [(); MASTERS].map(|()| thread::spawn(log));
     let rates = logs.into_iter().map(|log| log.join().expect("it does not panic"));
     let rate = rates.sum::<io::Result<f64>>()? / MASTERS as f64;
-    Ok(Figure::new(DISK, &[Number(rate, RATE)]))
+    Ok(Figure::new(DISK, &[Number(rate, "writes/s")]))
 }

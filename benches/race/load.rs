@@ -84,14 +84,14 @@ pub const FULL: [Row; 2] = [row(ONE_THING, "", 32), row(ONE_RECORD, "", 16)];
 pub const AWAY: Row = row(ONE_RECORD, "", 64);
 pub const BACK: Row = Row { every: Duration::from_millis(10), ..row(ONE_RECORD, "", 1) };
 
-const NO_MASTER: &str = "an HTTP server without a master";
-const BY_ADDRESS: &str = "/admin/getVol from an address with rights";
-const WITH_TOKEN: &str = "/admin/getVol with a token";
+const NO_MASTER: &str = "bare HTTP server";
+const BY_ADDRESS: &str = "/admin/getVol authorized by address";
+const WITH_TOKEN: &str = "/admin/getVol authorized by token";
 const STOP: &str = "/okToStop";
 /// Each request reads another one.
-const ONE_THING: &str = "one volume or partition";
+const ONE_THING: &str = "volume and partition reads";
 /// The reply has all its replicas.
-const ONE_NODE: &str = "one data node meanwhile";
+const ONE_NODE: &str = "concurrent data node reads";
 /// Each request changes the same record.
 const ONE_RECORD: &str = "/admin/setNodeInfo";
 /// Each request makes records of its own.
@@ -99,7 +99,8 @@ const NEW_RECORDS: &str = "/user/create";
 
 impl fmt::Display for Row {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}, {} connections", self.path, self.connections)
+        let plural = if self.connections == 1 { "" } else { "s" };
+        write!(f, "{}, {} connection{plural}", self.path, self.connections)
     }
 }
 
@@ -167,7 +168,7 @@ pub async fn ask(
         () = end => {
             goes_on.set(false);
             let ended = tokio::time::timeout(ANSWER_WITHIN, asking).await;
-            ended.map_err(|_| format!("{row}: no answer"))??
+            ended.map_err(|_| format!("{row}: request timed out"))??
         }
     };
     let (took, answers) = (begun.elapsed().as_secs_f64(), times.len().max(1) as f64);
@@ -178,8 +179,8 @@ pub async fn ask(
         let time = times.get(times.len().saturating_sub(1) * percent / 100);
         time.copied().unwrap_or_default().as_secs_f64() * 1e3
     };
-    let (median, most) = (Number(at(50), "ms for half"), Number(at(99), "ms for 99 %"));
-    let longest = Number(at(100), "ms for all");
+    let (median, most) = (Number(at(50), "ms p50"), Number(at(99), "ms p99"));
+    let longest = Number(at(100), "ms max");
     let mut numbers = match row.every.is_zero() {
         true => vec![Number(answers / took, RATE), median, most, Number(cpu[0], LEADER_CPU)],
         false if row.connections == 1 => vec![longest, most, median],
@@ -191,7 +192,7 @@ pub async fn ask(
     Ok(Figure { name: row.to_string(), numbers })
 }
 
-const FOLLOWERS: [&str; 2] = ["us of a follower's", "us of the other's"];
+const FOLLOWERS: [&str; 2] = ["us follower 1 CPU", "us follower 2 CPU"];
 
 /// Asks on one connection, one request after the other. Returns how long each took.
 async fn repeat(

@@ -25,33 +25,33 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::time::sleep;
 
-/// What the masters of the race have to carry.
+/// Cluster size and load for the comparison benchmark.
 #[derive(Parser)]
 pub struct Size {
-    /// Data nodes, and with them a third as many meta nodes
+    /// Number of data nodes; a third as many meta nodes are added
     #[arg(long, default_value_t = 30)]
     nodes: usize,
     #[arg(long, default_value_t = 10)]
     volumes: usize,
-    /// Data partitions of all volumes together
+    /// Total number of data partitions
     #[arg(long, default_value_t = 2_000)]
     partitions: usize,
-    /// Seconds between two reports of a data node
+    /// Data node report interval in seconds
     #[arg(long, default_value_t = 6)]
     reports: u64,
-    /// Data partitions of a hundred that take writes: each report says something else of them
+    /// Percentage of data partitions that receive writes, and so change between reports
     #[arg(long, default_value_t = 0, value_name = "PERCENT")]
     written: usize,
-    /// Only rows whose name has this in it
+    /// Measure only the metrics whose name contains this text (creation and failover always run)
     #[arg(long, default_value = "")]
     only: String,
-    /// Minutes of full load at the end, while changes of leader are counted
+    /// Also sustain full load for this many minutes and count new raft terms
     #[arg(long, default_value_t = 0)]
     hold: u64,
-    /// Be the server without a master
+    /// Run as the bare HTTP server
     #[arg(long, hide = true)]
     floor: Option<SocketAddr>,
-    /// Cargo says this to each benchmark
+    /// Cargo passes this flag to every benchmark
     #[arg(long, hide = true)]
     bench: bool,
 }
@@ -67,7 +67,7 @@ async fn main() -> Result<(), String> {
         return floor::serve(addr).await.map_err(|e| e.to_string());
     }
     if size.volumes < 2 || size.nodes < 9 || size.partitions < 10 * size.volumes {
-        return Err("a race needs 9 nodes, 2 volumes and 10 partitions for each volume".into());
+        return Err("at least 9 nodes, 2 volumes and 10 partitions per volume are required".into());
     }
     let ours = run("cfs-master", &size, 240, None).await?;
     let mut all = json!({"cfs-master": ours.iter().map(Figure::json).collect::<Map<_, _>>()});
@@ -76,7 +76,7 @@ async fn main() -> Result<(), String> {
         theirs = run("Go master", &size, 241, Some(&go)).await?;
         all["Go master"] = theirs.iter().map(Figure::json).collect::<Map<_, _>>().into();
     }
-    println!("\n{all}\n\nin short:");
+    println!("\n{all}\n\nsummary:");
     for our in &ours {
         println!("* {}", our.in_short(theirs.iter().find(|their| their.name == our.name)));
     }
@@ -115,7 +115,7 @@ async fn measure(cluster: &mut Cluster, size: &Size, is_ours: bool) -> Result<Ve
     let mut figures = Figures::default();
     let is_asked_for = |row: &&Row| row.to_string().contains(&size.only);
     figures.note([cluster.fill(size).await?]);
-    if "leader at rest".contains(&size.only) {
+    if "idle leader CPU".contains(&size.only) {
         figures.note(cluster.rest().await?);
     }
     // Before the floods of changes: the disk is busy with those for a while.
@@ -135,7 +135,7 @@ async fn measure(cluster: &mut Cluster, size: &Size, is_ours: bool) -> Result<Ve
     for row in ROWS.iter().filter(is_asked_for) {
         figures.note([load::ask(&cluster.server()?, size, row, sleep(ASKS_FOR)).await?]);
     }
-    if "changes while a master gets a snapshot".contains(&size.only) {
+    if "writes during a snapshot transfer".contains(&size.only) {
         figures.note([with_a_snapshot(cluster, size).await?]);
     }
     if is_ours && size.hold > 0 {
@@ -157,7 +157,7 @@ async fn together(cluster: &Cluster, size: &Size, lasts: Duration) -> Result<[Fi
     let [many, nodes, changes] =
         TOGETHER.each_ref().map(|row| load::ask(&server, size, row, sleep(lasts)));
     let (many, nodes, changes) = tokio::try_join!(many, nodes, changes)?;
-    Ok([many, nodes, Figure { name: "changes meanwhile".into(), ..changes }])
+    Ok([many, nodes, Figure { name: "concurrent writes".into(), ..changes }])
 }
 
 /// Callers keep the leader as busy as they can, for as many minutes as are asked for.
@@ -172,11 +172,11 @@ async fn hold(cluster: &Cluster, size: &Size) -> Result<Figure, String> {
         let [reads, changes] = [reads, changes].map(|figure| figure.numbers[0].0);
         rates = [rates[0] + reads, rates[1] + changes];
         let terms = cluster.term().await? - before;
-        eprintln!("minute {minute}: {reads:.0} reads and {changes:.0} changes a second, {terms} new terms");
+        eprintln!("minute {minute}: {reads:.0} reads/s, {changes:.0} writes/s, {terms} new terms");
     }
     let [reads, changes] = rates.map(|sum| sum / size.hold as f64);
     let terms = Number((cluster.term().await? - before) as f64, "new terms");
-    let numbers = [terms, Number(reads, "reads a second"), Number(changes, "changes a second")];
+    let numbers = [terms, Number(reads, "reads/s"), Number(changes, "writes/s")];
     Ok(Figure::new(&format!("{} minutes of full load", size.hold), &numbers))
 }
 
@@ -188,5 +188,5 @@ async fn with_a_snapshot(cluster: &mut Cluster, size: &Size) -> Result<Figure, S
     cluster.start_master(follower)?;
     let changes = load::ask(&server, size, &BACK, cluster.catches_up(follower)).await?;
     cluster.settle().await;
-    Ok(Figure { name: "changes while a master gets a snapshot".into(), ..changes })
+    Ok(Figure { name: "writes during a snapshot transfer".into(), ..changes })
 }
