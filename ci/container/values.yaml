@@ -1,6 +1,6 @@
-# For the chart cubefs-helm: helm install cubefs ./cubefs -f values.yaml -f ci/container/values.yaml
-# Do not give it to a release that runs Go masters: cfs-master refuses their directories. Stop all of them and
-# import their stores first, as docs/takeover.md says under "In Kubernetes".
+# Values for the cubefs-helm chart: helm install cubefs ./cubefs -f values.yaml -f ci/container/values.yaml
+# Do not apply them to a release that runs Go masters: cfs-master refuses their directories. Stop all Go masters
+# and import their stores first; see "Kubernetes" in docs/operating/takeover.md.
 image:
-  # What ci/container/Containerfile builds. Data nodes and meta nodes run from it too, with the programs of CubeFS.
+  # Built from ci/container/Containerfile. Data nodes and meta nodes use it too, with the CubeFS binaries.
   server: REGISTRY/cfs-server:cfs-master
