@@ -11,7 +11,7 @@ pub struct Mutant {
     pub caught_by: &'static str,
 }
 
-/// All of them, by the direction of the simulated world that shows them (docs/simulation.md).
+/// All of them, by the direction of the simulated world that shows them (docs/internals/simulation.md).
 pub const DIRECTIONS: [(&str, &[Mutant]); 11] = [
     ("core", CORE),
     ("moves", MOVES),

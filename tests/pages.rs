@@ -30,7 +30,14 @@ fn every_page_that_is_named_is_in_the_repository() {
             }
         });
     let mut named = 0;
-    for file in all.iter().filter(|file| !file.ends_with("tests/pages.rs")) {
+    // The tests of released behaviour are never edited, so they name pages as they were. The
+    // links that `openapi.rs` writes are checked in its page.
+    let is_exempt = |file: &Path| {
+        file.ends_with("tests/pages.rs")
+            || file.ends_with("tests/openapi.rs")
+            || file.starts_with(root.join("tests/released"))
+    };
+    for file in all.iter().filter(|file| !is_exempt(file)) {
         // A recorded packet or a store is no text.
         let Ok(text) = fs::read_to_string(file) else { continue };
         for (at, line) in text.lines().enumerate() {

@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 /// Code of `no permission`.
 const REFUSED: i64 = 57;
 
-/// The table of docs/protection.md: each role, and the roles of the routes that it may ask.
+/// The table of docs/operating/access-control.md: each role, and the roles of the routes that it may ask.
 const MAY: [(&str, &str); 7] = [
     ("", "anyone"),
     ("reader", "anyone reader"),

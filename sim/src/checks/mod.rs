@@ -44,7 +44,7 @@ use std::time::Duration;
 /// An invariant is broken.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
-    /// Its number in the list (docs/simulation.md).
+    /// Its number in the list (docs/internals/simulation.md).
     pub invariant: &'static str,
     pub text: String,
 }
