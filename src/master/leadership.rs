@@ -23,7 +23,7 @@ use crate::master::heartbeat::heartbeat_round;
 use crate::master::live::Live;
 use crate::master::loading::load_meta_partitions;
 use crate::master::moves::carry_out_moves;
-use crate::master::moves::disks::look_at_disks;
+use crate::master::moves::disks::poll_drains;
 use crate::master::moves::repairing::{clear_repairing_flags, reopen_moved_partitions};
 use crate::master::moves::replica_meta::{remove_forgotten_members, repair_replica_meta};
 use crate::master::usage_limits::record_all_limits;
@@ -156,7 +156,7 @@ const ROUNDS: &[Round] = &[
         Box::pin(reopen_moved_partitions(m, term))
     }),
     Round::changing("disks and nodes", limits::DISKS_LOOK_INTERVAL, |m, term| {
-        Box::pin(look_at_disks(m, term))
+        Box::pin(poll_drains(m, term))
     }),
     Round::changing("repairing flags", limits::REPAIRING_CHECK_INTERVAL, |m, term| {
         Box::pin(clear_repairing_flags(m, term))

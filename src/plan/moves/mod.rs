@@ -17,6 +17,7 @@
 pub mod allowed;
 pub mod data;
 pub mod disks;
+pub mod drain;
 pub mod leftover;
 pub mod mark;
 pub mod meta;

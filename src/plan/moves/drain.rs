@@ -1,0 +1,120 @@
+//! Draining disks and data nodes: the decisions, and what they change in the records.
+//!
+//! A node is drained disk by disk, and a disk partition by partition. Progress is counted from the
+//! partitions' records (`disks.rs`). The leader polls [`node::next`] and [`disk::next`], and commits
+//! the transactions that the other functions build.
+
+pub mod broken;
+pub mod disk;
+pub mod node;
+#[cfg(test)]
+mod tests;
+
+use super::UPGRADE_FIRST;
+use crate::go::List;
+use crate::model::{DataNode, DecommissionStatus, MediaType};
+use crate::state::State;
+use crate::wire::reply::{fault, Fault};
+
+/// Why a drain cannot start or pause. Its `Fault` has the text of v3.5.3.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum DrainError {
+    /// The node is not in the records.
+    NoSuchNode,
+    /// The same, where v3.5.3 names the address.
+    UnknownAddress(String),
+    /// Not every master supports verified moves yet.
+    UpgradeFirst,
+    NodeMediaDiffer {
+        source: MediaType,
+        target: MediaType,
+    },
+    DiskMediaDiffer {
+        source: MediaType,
+        target: MediaType,
+    },
+    NodeInProgress {
+        addr: String,
+        status: DecommissionStatus,
+    },
+    DiskInProgress {
+        addr: String,
+        disk: String,
+    },
+    /// Only a drain that is queued, running or paused can be paused.
+    NotInProgress {
+        addr: String,
+        status: DecommissionStatus,
+    },
+}
+
+impl From<DrainError> for Fault {
+    fn from(error: DrainError) -> Self {
+        const WAIT: &str = "still on working, please wait,check or cancel if abnormal";
+        let media = |role: &str, source: MediaType, target: MediaType| {
+            let (source, target) = (source.text(), target.text());
+            format!("{role} mediaType({target}) not match srcNode mediaType({source})")
+        };
+        Fault::internal(match error {
+            DrainError::NoSuchNode => return fault::DATA_NODE_NOT_EXISTS,
+            DrainError::UnknownAddress(addr) => {
+                format!("{addr} not found :: data node[{addr}] not found")
+            }
+            DrainError::UpgradeFirst => UPGRADE_FIRST.to_owned(),
+            DrainError::NodeMediaDiffer { source, target } => media("targetNode", source, target),
+            DrainError::DiskMediaDiffer { source, target } => media("dstNode", source, target),
+            DrainError::NodeInProgress { addr, status } => {
+                format!("migrate src({addr}) is {WAIT}:{}", status.0)
+            }
+            DrainError::DiskInProgress { addr, disk } => {
+                format!("migrate src({addr}) diskPath({disk})s {WAIT}")
+            }
+            DrainError::NotInProgress { addr, status } => format!(
+                "action[decommissionDiskPause] dataNode[{addr}] disk[{addr}] status[{}] donot support cancel",
+                status.0
+            ),
+        })
+    }
+}
+
+/// The number that ties partitions to one drain of a disk: its start in Unix seconds. The records
+/// call it `DecommissionTerm`; it is not a raft term.
+pub fn generation(wall_secs: i64) -> u64 {
+    wall_secs.max(0).unsigned_abs()
+}
+
+/// Checks the options that drains of nodes and of disks share. An empty `to` means any node.
+fn check_options(
+    state: &State,
+    node: &DataNode,
+    (to, verifies_bytes): (&str, bool),
+    media_differ: fn(MediaType, MediaType) -> DrainError,
+) -> Result<(), DrainError> {
+    if verifies_bytes && !state.verifies() {
+        return Err(DrainError::UpgradeFirst);
+    }
+    if to.is_empty() {
+        return Ok(());
+    }
+    let target =
+        state.data_node_by_addr(to).ok_or_else(|| DrainError::UnknownAddress(to.into()))?;
+    let legacy = state.settings.legacy_data_media_type;
+    let (source, target) = (node.effective_media_type(legacy), target.effective_media_type(legacy));
+    if source != target {
+        return Err(media_differ(source, target));
+    }
+    Ok(())
+}
+
+fn is_in_progress(status: DecommissionStatus) -> bool {
+    matches!(status, DecommissionStatus::MARKED | DecommissionStatus::RUNNING)
+}
+
+fn with(list: &List<String>, disk: &str) -> List<String> {
+    let is_new = !list.iter().any(|known| known == disk);
+    list.iter().cloned().chain(is_new.then(|| disk.to_owned())).collect()
+}
+
+fn without(list: &List<String>, disk: &str) -> List<String> {
+    list.iter().filter(|known| *known != disk).cloned().collect()
+}

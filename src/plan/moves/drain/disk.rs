@@ -1,0 +1,275 @@
+//! Draining one disk of a data node.
+
+use super::{check_options, generation, is_in_progress, with, without, DrainError};
+use crate::ids::PartitionId;
+use crate::limits;
+use crate::model::{
+    DataNode, DataPartition, DecommissionDisk, DecommissionStatus, DecommissionType,
+    IgnoredPartition, Key, Record, NEVER,
+};
+use crate::plan::moves::disks::{on_disk, standing, Tally};
+use crate::plan::moves::mark::DecommissionRequest;
+use crate::plan::moves::ROLLBACKS_MAX;
+use crate::state::{State, Txn};
+use crate::wire::reply::Fault;
+use std::sync::Arc;
+
+/// A request to drain a disk.
+#[derive(Clone, Debug, Default)]
+pub struct DiskDecommission {
+    pub addr: String,
+    pub disk: String,
+    /// The node that takes the replicas; empty: any.
+    pub to: String,
+    pub raft_force: bool,
+    /// `verify=full`.
+    pub verifies_bytes: bool,
+    /// Partitions to move; 0 or less is all.
+    pub count: i64,
+    /// No partition is created on it any more.
+    pub disable: bool,
+    pub kind: DecommissionType,
+    pub weight: i64,
+}
+
+/// What the leader does next for the record of a disk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Step {
+    /// Delete the record: its node is gone, or the drain ended long ago.
+    Forget,
+    SetStatus(DecommissionStatus),
+    /// Queue the partitions that were skipped because another replica of theirs moved first.
+    RetrySkipped,
+}
+
+pub fn next(state: &State, tally: &Tally, disk: &DecommissionDisk, wall_secs: i64) -> Option<Step> {
+    if state.data_node_by_addr(&disk.src_addr).is_none() {
+        return Some(Step::Forget);
+    }
+    let age_secs = wall_secs - disk.decommission_complete_time;
+    match standing(tally, disk) {
+        status if status != disk.decommission_status => Some(Step::SetStatus(status)),
+        DecommissionStatus::RUNNING if !disk.ignore_decommission_dps.is_empty() => {
+            Some(Step::RetrySkipped)
+        }
+        DecommissionStatus::SUCCESS if age_secs > limits::emptied_disk_kept_secs() => {
+            Some(Step::Forget)
+        }
+        _ => None,
+    }
+}
+
+/// Queues the drain of a disk, or resumes a paused one.
+///
+/// # Errors
+/// A node is unknown, the media types differ, or the drain is already in progress.
+pub fn queue(txn: &mut Txn, request: &DiskDecommission, wall_secs: i64) -> Result<(), DrainError> {
+    let DiskDecommission { addr, disk, .. } = request;
+    let node = txn.data_node_by_addr(addr).ok_or(DrainError::NoSuchNode)?;
+    check_options(txn.base(), &node, (&request.to, request.verifies_bytes), |source, target| {
+        DrainError::DiskMediaDiffer { source, target }
+    })?;
+    let old = read(txn, addr, disk);
+    let status = old.as_ref().map(|old| old.decommission_status);
+    if status.is_some_and(is_in_progress) {
+        return Err(DrainError::DiskInProgress { addr: addr.clone(), disk: disk.clone() });
+    }
+    let resumes = status == Some(DecommissionStatus::PAUSE);
+    let mut record = old.map_or_else(|| DecommissionDisk::new(addr, disk), Arc::unwrap_or_clone);
+    record.decommission_type = request.kind;
+    record.disk_disable = request.disable;
+    record.decommission_weight = request.weight;
+    record.verifies_bytes = request.verifies_bytes || (record.verifies_bytes && resumes);
+    record.ignore_decommission_dps = Vec::new().into();
+    record.residual_decommission_dps = Vec::new().into();
+    if !resumes {
+        record.decommission_dp_total = -1;
+        record.decommission_limit = request.count.max(0);
+        record.decommission_raft_force = request.raft_force;
+        record.dst_addr.clone_from(&request.to);
+        record.decommission_times = 0;
+    }
+    record.decommission_term = generation(wall_secs);
+    record.decommission_complete_time = 0;
+    record.decommission_status = DecommissionStatus::MARKED;
+    txn.put(record);
+    if request.disable {
+        txn.put(DataNode {
+            decommissioned_disks: with(&node.decommissioned_disks, disk),
+            ..DataNode::clone(&node)
+        });
+    }
+    Ok(())
+}
+
+/// The request that moves one partition off the disk.
+pub fn request_for(disk: &DecommissionDisk, id: PartitionId) -> DecommissionRequest {
+    let (name, kind) = (disk.name(), disk.decommission_type.0);
+    DecommissionRequest {
+        from: disk.src_addr.clone(),
+        to: disk.dst_addr.clone(),
+        raft_force: disk.decommission_raft_force,
+        verifies_bytes: disk.verifies_bytes,
+        weight: disk.decommission_weight,
+        kind: disk.decommission_type,
+        term: disk.decommission_term,
+        condition: format!("disk({name})_{kind}_dp({id})"),
+        actor: "disk decommission".into(),
+        ..DecommissionRequest::default()
+    }
+}
+
+/// Counts a partition whose move cannot be queued as a failure of the disk's drain.
+pub fn fail_partition(txn: &mut Txn, disk: &DecommissionDisk, id: PartitionId, why: &Fault) {
+    let Some(dp) = txn.data_partition(id) else { return };
+    let mut dp = DataPartition::clone(&dp);
+    dp.reset_decommission();
+    dp.decommission_src_addr = disk.src_addr.as_str().into();
+    dp.decommission_src_disk_path = disk.disk_path.as_str().into();
+    dp.decommission_term = disk.decommission_term;
+    dp.decommission_type = disk.decommission_type;
+    dp.decommission_weight = disk.decommission_weight;
+    dp.decommission_status = DecommissionStatus::FAIL;
+    dp.decommission_need_rollback_times = ROLLBACKS_MAX;
+    dp.decommission_error_message = why.to_string().into();
+    dp.recover_update_time = NEVER;
+    *dp.decommission_disk_retry_map.entry(disk.name()).or_default() += 1;
+    txn.put(dp);
+}
+
+/// Records that the moves of `count` partitions are queued, except for the `skipped` ones.
+pub fn start(
+    txn: &mut Txn,
+    disk: &DecommissionDisk,
+    count: usize,
+    skipped: &[IgnoredPartition],
+    wall_secs: i64,
+) {
+    if !is_unchanged(txn, disk) {
+        return;
+    }
+    let is_done = count == 0;
+    let status = if is_done { DecommissionStatus::SUCCESS } else { DecommissionStatus::RUNNING };
+    let was_counted = disk.decommission_dp_total >= 0;
+    txn.put(DecommissionDisk {
+        decommission_status: status,
+        decommission_dp_total: if was_counted { disk.decommission_dp_total } else { count as i64 },
+        decommission_complete_time: if is_done { wall_secs } else { 0 },
+        ignore_decommission_dps: skipped.to_vec().into(),
+        ..disk.clone()
+    });
+    if is_done {
+        note_at_node(txn, disk, status);
+    }
+}
+
+/// Carries out [`Step::SetStatus`].
+pub fn set_status(
+    txn: &mut Txn,
+    disk: &DecommissionDisk,
+    status: DecommissionStatus,
+    wall_secs: i64,
+) {
+    if !is_unchanged(txn, disk) {
+        return;
+    }
+    let completed = if status == DecommissionStatus::RUNNING { 0 } else { wall_secs };
+    txn.put(DecommissionDisk {
+        decommission_status: status,
+        decommission_complete_time: completed,
+        ..disk.clone()
+    });
+    note_at_node(txn, disk, status);
+}
+
+/// Carries out [`Step::Forget`].
+pub fn forget(txn: &mut Txn, disk: &DecommissionDisk) {
+    if is_unchanged(txn, disk) {
+        txn.remove(disk);
+    }
+}
+
+/// The skipped partitions that still have a replica on the disk.
+pub fn skipped(state: &State, disk: &DecommissionDisk) -> Vec<PartitionId> {
+    let is_there = |id: &PartitionId| {
+        let dp = state.data_partitions.get(id);
+        dp.is_some_and(|dp| dp.disk_on(&disk.src_addr) == Some(&disk.disk_path))
+    };
+    disk.ignore_decommission_dps.iter().map(|it| it.partition_id).filter(is_there).collect()
+}
+
+/// Records which partitions are still skipped after [`Step::RetrySkipped`].
+pub fn set_skipped(txn: &mut Txn, disk: &DecommissionDisk, skipped: &[IgnoredPartition]) {
+    if is_unchanged(txn, disk) {
+        let ignore_decommission_dps = skipped.to_vec().into();
+        txn.put(DecommissionDisk { ignore_decommission_dps, ..disk.clone() });
+    }
+}
+
+/// The partitions that this drain has queued, and that have not left yet.
+pub fn leaving(state: &State, disk: &DecommissionDisk) -> Vec<PartitionId> {
+    let of_drain = |dp: &&Arc<DataPartition>| {
+        dp.decommission_src_disk_path == disk.disk_path
+            && dp.decommission_term == disk.decommission_term
+    };
+    let leaving = state.data_partitions_leaving(&disk.src_addr);
+    leaving.filter(of_drain).map(|dp| dp.partition_id).collect()
+}
+
+/// # Errors
+/// The drain has ended.
+pub fn may_pause(disk: &DecommissionDisk) -> Result<(), DrainError> {
+    match disk.decommission_status {
+        status if is_in_progress(status) || status == DecommissionStatus::PAUSE => Ok(()),
+        status => Err(DrainError::NotInProgress { addr: disk.src_addr.clone(), status }),
+    }
+}
+
+/// Pauses or cancels a drain. A cancelled disk takes new partitions again, unless it is broken.
+pub fn stop(txn: &mut Txn, addr: &str, disk: &str, status: DecommissionStatus, wall_secs: i64) {
+    let Some(record) = read(txn, addr, disk) else { return };
+    txn.put(DecommissionDisk {
+        decommission_status: status,
+        decommission_complete_time: wall_secs,
+        ..DecommissionDisk::clone(&record)
+    });
+    if status != DecommissionStatus::CANCEL {
+        return;
+    }
+    let node = txn.data_node_by_addr(addr);
+    if let Some(node) = node.filter(|node| !node.bad_disks.iter().any(|bad| bad == disk)) {
+        txn.put(DataNode {
+            decommissioned_disks: without(&node.decommissioned_disks, disk),
+            ..DataNode::clone(&node)
+        });
+    }
+}
+
+pub(super) fn read(txn: &mut Txn, addr: &str, disk: &str) -> Option<Arc<DecommissionDisk>> {
+    txn.read(&Key::DecommissionDisk(addr.to_owned(), disk.to_owned()).to_string())
+}
+
+/// A step that was planned for an earlier version of the record is dropped.
+fn is_unchanged(txn: &mut Txn, disk: &DecommissionDisk) -> bool {
+    txn.read::<DecommissionDisk>(&disk.key()).is_some_and(|now| *now == *disk)
+}
+
+/// Notes a drained disk at its node. One that was drained only in part may be used again.
+fn note_at_node(txn: &mut Txn, disk: &DecommissionDisk, status: DecommissionStatus) {
+    let (addr, path) = (&disk.src_addr, &disk.disk_path);
+    let Some(node) = txn.data_node_by_addr(addr) else { return };
+    let mut changed = DataNode::clone(&node);
+    if on_disk(txn.base(), addr, path).next().is_some() {
+        let partly = node.decommission_limit != 0
+            && !node.bad_disks.contains(path)
+            && !node.decommission_success_disks.contains(path);
+        if partly && status != DecommissionStatus::RUNNING {
+            changed.decommissioned_disks = without(&node.decommissioned_disks, path);
+        }
+    } else if status == DecommissionStatus::SUCCESS {
+        changed.decommission_success_disks = with(&node.decommission_success_disks, path);
+    }
+    if changed != *node {
+        txn.put(changed);
+    }
+}

@@ -1,0 +1,233 @@
+//! Drains on a small cluster. The first data node has partitions 1 and 2 on `/a`, 3 on `/b`, and
+//! none on `/c`.
+
+use super::broken::{remedy, Remedy};
+use super::disk::{self, DiskDecommission};
+use super::node::{self, NodeDecommission};
+use super::DrainError;
+use crate::ids::{Index, PartitionId};
+use crate::model::{
+    ClusterValue, DataNode, DataPartition, DecommissionDisk, DecommissionStatus as Status,
+    MediaType, ReplicaDisk,
+};
+use crate::plan::moves::disks::Tally;
+use crate::plan::world::{data_addr, World, WALL};
+use crate::state::{Outcome, State, Txn};
+use crate::wire::reply::Fault;
+use crate::wire::report::BadDiskStat;
+
+struct Cluster(State);
+
+impl Cluster {
+    fn new() -> Self {
+        let mut world = World::one_zone(4);
+        world.zone("slow", MediaType::HDD, 2, 1, 0);
+        let volume = world.volume(1);
+        for (id, path) in [(1, "/a"), (2, "/a"), (3, "/b")] {
+            let replicas = vec![ReplicaDisk::new(source(), path)].into();
+            let partition = DataPartition { replicas, ..world.data_partition(&volume, id) };
+            world.put(partition);
+        }
+        let node = DataNode::clone(world.state.data_node_by_addr(&source()).unwrap());
+        world.put(DataNode { all_disks: paths(&["/a", "/b", "/c"]).into(), ..node });
+        Self(world.state)
+    }
+
+    fn commit<T>(&mut self, build: impl FnOnce(&mut Txn) -> T) -> T {
+        let mut txn = Txn::new(&self.0);
+        let result = build(&mut txn);
+        let (command, index) = (txn.finish("test", 0), Index(self.0.applied.0 + 1));
+        assert_eq!(self.0.apply(index, &command).0, Outcome::Done);
+        result
+    }
+
+    fn drain_node(&mut self, request: NodeDecommission) -> Result<(), DrainError> {
+        self.commit(|txn| node::queue(txn, &NodeDecommission { addr: source(), ..request }, WALL))?;
+        assert_eq!(self.commit(|txn| node::start(txn, &source(), WALL)), []);
+        Ok(())
+    }
+
+    fn drain_disk(&mut self, path: &str) -> Result<(), DrainError> {
+        let (addr, disk) = (source(), path.to_owned());
+        let request = DiskDecommission { addr, disk, disable: true, ..Default::default() };
+        self.commit(|txn| disk::queue(txn, &request, WALL))
+    }
+
+    fn stop_disk(&mut self, path: &str, status: Status) {
+        self.commit(|txn| disk::stop(txn, &source(), path, status, WALL));
+    }
+
+    fn node(&self) -> DataNode {
+        DataNode::clone(self.0.data_node_by_addr(&source()).unwrap())
+    }
+
+    fn disk(&self, path: &str) -> DecommissionDisk {
+        DecommissionDisk::clone(&self.0.decommission_disks[&(source(), path.to_owned())])
+    }
+
+    fn next(&self) -> Option<node::Step> {
+        node::next(&self.0, &Tally::of(&self.0), &self.node(), false)
+    }
+}
+
+fn source() -> String {
+    data_addr(1, 1)
+}
+
+fn paths(names: &[&str]) -> Vec<String> {
+    names.iter().map(|name| name.to_string()).collect()
+}
+
+#[test]
+fn a_node_queues_its_used_disks_and_disables_all() {
+    let mut cluster = Cluster::new();
+    cluster.drain_node(NodeDecommission::default()).unwrap();
+    let node = cluster.node();
+    assert_eq!((node.decommission_status, node.decommission_dp_total), (Status::RUNNING, 3));
+    assert_eq!(node.decommission_disk_list.to_vec(), ["/a", "/b"]);
+    assert_eq!(node.decommissioned_disks.to_vec(), ["/a", "/b", "/c"]);
+    assert_eq!(cluster.next(), None);
+}
+
+#[test]
+fn a_count_is_spent_disk_by_disk() {
+    let mut cluster = Cluster::new();
+    cluster.drain_node(NodeDecommission { count: 1, ..Default::default() }).unwrap();
+    assert_eq!(cluster.node().decommission_disk_list.to_vec(), ["/a"]);
+    assert_eq!(cluster.disk("/a").decommission_limit, 1);
+}
+
+#[test]
+fn a_disk_that_is_already_draining_joins_the_drain_of_its_node() {
+    let mut cluster = Cluster::new();
+    cluster.drain_disk("/b").unwrap();
+    let before = cluster.disk("/b");
+    cluster.drain_node(NodeDecommission::default()).unwrap();
+    assert_eq!(cluster.node().decommission_disk_list.to_vec(), ["/a", "/b"]);
+    assert_eq!(cluster.disk("/b"), before);
+}
+
+#[test]
+fn refusals_have_a_type_and_the_text_of_v3_5_3() {
+    let mut cluster = Cluster::new();
+    let to = |to: String| NodeDecommission { to, ..Default::default() };
+    let unknown = cluster.drain_node(to("nowhere:1".into()));
+    assert_eq!(unknown, Err(DrainError::UnknownAddress("nowhere:1".into())));
+    let (source, target) = (MediaType::SSD, MediaType::HDD);
+    let slower = cluster.drain_node(to(data_addr(2, 1)));
+    assert_eq!(slower, Err(DrainError::NodeMediaDiffer { source, target }));
+    assert_eq!(cluster.node().decommission_status, Status::INITIAL);
+
+    cluster.drain_node(NodeDecommission::default()).unwrap();
+    let again = cluster.drain_node(NodeDecommission::default()).unwrap_err();
+    assert!(matches!(again, DrainError::NodeInProgress { .. }));
+    assert_eq!(
+        Fault::from(cluster.drain_disk("/a").unwrap_err()).msg,
+        "migrate src(10.1.1.1:17310) diskPath(/a)s still on working, please wait,check or cancel if abnormal"
+    );
+}
+
+#[test]
+fn a_target_that_has_every_partition_fails_the_drain() {
+    let mut cluster = Cluster::new();
+    cluster.drain_node(NodeDecommission { to: data_addr(1, 2), ..Default::default() }).unwrap();
+    let node = cluster.node();
+    assert_eq!((node.decommission_status, node.to_be_offline), (Status::FAIL, false));
+}
+
+#[test]
+fn a_node_ends_with_the_worst_outcome_of_its_disks() {
+    for (a, b, outcome) in [
+        (Status::SUCCESS, Status::PAUSE, None),
+        (Status::SUCCESS, Status::SUCCESS, Some(Status::SUCCESS)),
+        (Status::SUCCESS, Status::FAIL, Some(Status::FAIL)),
+        (Status::FAIL, Status::CANCEL, Some(Status::CANCEL)),
+    ] {
+        let mut cluster = Cluster::new();
+        cluster.drain_node(NodeDecommission::default()).unwrap();
+        cluster.stop_disk("/a", a);
+        cluster.stop_disk("/b", b);
+        assert_eq!(cluster.next(), outcome.map(node::Step::Finish));
+    }
+}
+
+#[test]
+fn a_node_that_still_holds_data_is_never_removed() {
+    let mut cluster = Cluster::new();
+    cluster.drain_node(NodeDecommission::default()).unwrap();
+    let node = cluster.node();
+    cluster.commit(|txn| node::finish(txn, &node, Status::SUCCESS, WALL));
+    let node = cluster.node();
+    assert_eq!((cluster.next(), node.to_be_offline), (None, false));
+    assert!(!cluster.commit(|txn| node::remove(txn, &node, true)));
+}
+
+#[test]
+fn an_empty_node_is_removed() {
+    let mut cluster = Cluster::new();
+    let addr = data_addr(1, 4);
+    let request = NodeDecommission { addr: addr.clone(), ..Default::default() };
+    cluster.commit(|txn| node::queue(txn, &request, WALL)).unwrap();
+    cluster.commit(|txn| node::start(txn, &addr, WALL));
+    let node = cluster.0.data_node_by_addr(&addr).unwrap().clone();
+    assert_eq!(node::next(&cluster.0, &Tally::default(), &node, false), Some(node::Step::Remove));
+    assert!(cluster.commit(|txn| node::remove(txn, &node, false)));
+    assert!(cluster.0.data_node_by_addr(&addr).is_none());
+}
+
+#[test]
+fn a_paused_node_resumes_the_same_disks_with_their_limits() {
+    let mut cluster = Cluster::new();
+    cluster.drain_node(NodeDecommission { count: 1, ..Default::default() }).unwrap();
+    let disks = cluster.commit(|txn| node::pause(txn, &source(), WALL)).unwrap();
+    disks.iter().for_each(|path| cluster.stop_disk(path, Status::PAUSE));
+    cluster.drain_node(NodeDecommission::default()).unwrap();
+    assert_eq!(cluster.node().decommission_disk_list.to_vec(), ["/a"]);
+    let disk = cluster.disk("/a");
+    assert_eq!((disk.decommission_status, disk.decommission_limit), (Status::MARKED, 1));
+}
+
+#[test]
+fn a_cancelled_disk_takes_partitions_again_and_a_stale_step_is_dropped() {
+    let mut cluster = Cluster::new();
+    cluster.drain_disk("/a").unwrap();
+    let stale = cluster.disk("/a");
+    cluster.stop_disk("/a", Status::CANCEL);
+    cluster.commit(|txn| disk::start(txn, &stale, 2, &[], WALL));
+    assert_eq!(cluster.disk("/a").decommission_status, Status::CANCEL);
+    assert!(cluster.node().decommissioned_disks.is_empty());
+    assert!(disk::may_pause(&cluster.disk("/a")).is_err());
+}
+
+#[test]
+fn a_drained_disk_is_noted_at_its_node_and_forgotten_later() {
+    let mut cluster = Cluster::new();
+    cluster.drain_disk("/c").unwrap();
+    let queued = cluster.disk("/c");
+    cluster.commit(|txn| disk::start(txn, &queued, 0, &[], WALL));
+    assert_eq!(cluster.node().decommission_success_disks.to_vec(), ["/c"]);
+    let next = |after| disk::next(&cluster.0, &Tally::default(), &cluster.disk("/c"), WALL + after);
+    let kept = crate::limits::emptied_disk_kept_secs();
+    assert_eq!((next(kept), next(kept + 1)), (None, Some(disk::Step::Forget)));
+}
+
+#[test]
+fn a_broken_disk_is_drained_whole_from_the_threshold_on() {
+    let mut cluster = Cluster::new();
+    let remedy_at = |cluster: &mut Cluster, threshold| {
+        let settings = ClusterValue::new("test", 1);
+        cluster.commit(|txn| {
+            txn.put(ClusterValue { mark_disk_broken_threshold: threshold, ..settings })
+        });
+        let (disk_path, disk_err_partition_list) = ("/a".into(), vec![2].into());
+        let report = BadDiskStat { disk_path, disk_err_partition_list, ..Default::default() };
+        remedy(&cluster.0, &cluster.node(), &report)
+    };
+    assert!(
+        matches!(remedy_at(&mut cluster, 0.6), Some(Remedy::Replicas(ids)) if ids == [PartitionId(2)])
+    );
+    assert!(matches!(remedy_at(&mut cluster, 0.5), Some(Remedy::Disk(it)) if it.disk == "/a"));
+    cluster.drain_disk("/a").unwrap();
+    cluster.stop_disk("/a", Status::CANCEL);
+    assert!(remedy_at(&mut cluster, 0.5).is_none());
+}
