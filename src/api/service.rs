@@ -1,23 +1,26 @@
 //! What happens to a request between the router and its handler: rate limiter, choice of the
 //! answering master, authentication.
 
+mod access;
+mod forward;
+mod pending;
+mod run;
+
 use super::audit;
-use super::auth::AuthNodes;
-use super::bodies::{Bodies, Missing};
-use super::body::BodyError;
+use super::bodies::Bodies;
 use super::client::Client;
 use super::decide::{decide, is_limited, Decision};
 use super::follower_views;
-use super::guard::{self, Asker, Guard};
-use super::joined::{self, Joined, Outcome};
+use super::guard::{Asker, Guard};
+use super::joined::Joined;
 use super::kept::Kept;
 use super::limiter::{Limiter, Verdict};
 use super::long_reads::LongReads;
 use super::params::Params;
-use super::proxy::{self, Unanswered};
+use super::proxy;
 use super::reply::{refusal, Reply, ACCEPT_ENCODING};
 use super::request::Ctx;
-use super::route::{Effect, Route, Served, TICKET};
+use super::route::{Effect, Route, Served};
 use super::scrutiny;
 use super::share::{Place, Shares};
 use super::timings::{self, Timings};
@@ -26,26 +29,21 @@ use super::workers::Workers;
 use crate::env::{Mono, Wall, Whom};
 use crate::go::form::{self, Source};
 use crate::limits;
-use crate::master::caller::work_for;
 use crate::master::leadership::Leadership;
-use crate::master::{self, Master};
+use crate::master::Master;
 use crate::model::{Mode, Role};
 use crate::mutants::mutant;
-use crate::state::State;
-use crate::wire::reply::{code, fault, Fault};
-use axum::body::{Body, HttpBody};
+use crate::wire::reply::{code, Fault};
+use axum::body::Body;
 use axum::response::Response;
 use bytes::Bytes;
-use futures::FutureExt;
 use http::request::Parts;
 use http::{Request, StatusCode};
-use std::any::Any;
+use pending::Pending;
 use std::future::Future;
 use std::net::SocketAddr;
-use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::oneshot;
 
 /// The state of the HTTP layer of one master.
 pub struct Service {
@@ -120,15 +118,14 @@ impl Service {
                 return refused.into_response(None);
             }
         }
-        let (head, body) = request.into_parts();
-        let mut asked = Asked { head: Arc::new(head), body: Held::Stream(body), since };
-        if asked.is_small() {
-            if let Err(response) = self.hold_body(route, &mut asked).await {
+        let mut pending = Pending::new(request, since);
+        if pending.is_small() {
+            if let Err(response) = self.hold_body(route, &mut pending).await {
                 return response;
             }
         }
         loop {
-            let (decision, view) = match self.who_answers(route, peer, &mut asked).await {
+            let (decision, view) = match self.who_answers(route, peer, &mut pending).await {
                 Ok(answering) => answering,
                 Err(response) => return response,
             };
@@ -144,7 +141,7 @@ impl Service {
                 }
                 // What is rare is boxed: each request would carry its size.
                 Decision::Proxy(leader) => {
-                    Box::pin(self.pass_on(route, &leader, peer, &mut asked)).await
+                    Box::pin(self.pass_on(route, &leader, peer, &mut pending)).await
                 }
                 Decision::Handle => match view {
                     Some((volume, view)) => {
@@ -157,15 +154,15 @@ impl Service {
                         );
                         Ok(view.into_response(None))
                     }
-                    None => {
-                        Ok(self.handle(route, peer, asked.head.clone(), asked.held(), since).await)
-                    }
+                    None => Ok(self
+                        .handle(route, peer, pending.head.clone(), pending.held(), since)
+                        .await),
                 },
             };
             match tried {
                 Ok(response) => return response,
-                Err(NotServed(_)) if asked.can_be_repeated() && Box::pin(patience.wait()).await => {
-                }
+                Err(NotServed(_))
+                    if pending.can_be_repeated() && Box::pin(patience.wait()).await => {}
                 Err(_) if *self.waiting.stopping().borrow() => {
                     return proxy::not_served(proxy::STOPPING.to_owned())
                 }
@@ -187,17 +184,17 @@ impl Service {
         &self,
         route: &'static Route,
         peer: SocketAddr,
-        asked: &mut Asked,
+        pending: &mut Pending,
     ) -> Result<(Decision, Option<(String, Reply)>), Response> {
         let (leadership, own) = (self.master.leadership(), self.master.own_addr());
-        let view = self.view_for(route, &leadership, &asked.head);
-        let view = view.filter(|_| self.allows(&asked.head, peer, Role::Reader));
+        let view = self.view_for(route, &leadership, &pending.head);
+        let view = view.filter(|_| self.allows(&pending.head, peer, Role::Reader));
         let follower_cache = self.master.config.enable_follower_cache;
         let decision = decide(route, &leadership, &own, follower_cache, view.is_some());
         if decision != Decision::Handle || view.is_some() {
             return Ok((decision, view));
         }
-        self.hold_body(route, asked).await?;
+        self.hold_body(route, pending).await?;
         if route.served != Served::Any && matches!(leadership, Leadership::Leader { .. }) {
             let deadline = self.master.env.now() + limits::CONFIRM_LEADERSHIP_TIMEOUT;
             let leads = self.master.raft().role().leads()
@@ -207,45 +204,6 @@ impl Service {
             }
         }
         Ok((decision, None))
-    }
-
-    /// Passes the request on to `leader`. Fails when it may be tried again.
-    async fn pass_on(
-        &self,
-        route: &Route,
-        leader: &str,
-        peer: SocketAddr,
-        asked: &mut Asked,
-    ) -> Result<Response, NotServed> {
-        let mut request = asked.take();
-        if let Some(vouched) = guard::vouch(&self.master.state(), &asked.head, peer) {
-            request.headers_mut().insert(guard::VOUCHED, vouched);
-        }
-        proxy::say_waited(request.headers_mut(), self.master.env.now().since(asked.since));
-        let given_up = self.has_a_successor(leader);
-        match proxy::pass_on(&self.master.env, &self.client, &self.master.own_addr(), leader, peer.ip(), request, given_up).await {
-            Ok(response) => Ok(response),
-            Err(Unanswered::NothingDone) => Err(NotServed::no_leader()),
-            // Reads, reports and registrations can be repeated without harm.
-            Err(Unanswered::InDoubt(_)) if route.effect != Effect::Change || route.asked_at_start => Err(NotServed::no_leader()),
-            // With any other status a client would repeat the change at the next master.
-            Err(Unanswered::InDoubt(why)) => Ok(refusal(&Fault::internal(format!(
-                "the leader {leader} did not respond ({why}): the change may have been applied; check the outcome before retrying"
-            )))),
-        }
-    }
-
-    /// Ends shortly after another master became leader. `former` may still answer until then.
-    async fn has_a_successor(&self, former: &str) {
-        let succeeded = |now: &Leadership| match now {
-            Leadership::Leader { .. } => true,
-            Leadership::Follower { leader } => {
-                leader.as_ref().is_some_and(|leader| leader != former)
-            }
-        };
-        // It fails only when this master ends.
-        let _ = self.master.watch_leadership().wait_for(succeeded).await.is_ok();
-        self.master.env.sleep(limits::FORMER_LEADER_ANSWERS_WITHIN).await;
     }
 
     /// The volume that is asked for, and a follower's ready view of it.
@@ -342,184 +300,6 @@ impl Service {
         let who = if ctx.asker.name.is_empty() { &ctx.asker.addr } else { &ctx.asker.name };
         self.shares.place(&self.master.env, who.clone()).await.map(Some).ok_or(())
     }
-
-    /// Whether the caller is authorized for this role, for requests that have no route handler.
-    pub(super) fn allows(&self, head: &Parts, peer: SocketAddr, needed: Role) -> bool {
-        let state = self.master.state();
-        self.mode(&state) != Mode::Enforce
-            || Asker::of(&state, self.master.env.wall().secs(), head, peer).may(&state, needed, "")
-    }
-
-    pub(super) fn mode(&self, state: &State) -> Mode {
-        match &state.protection {
-            Some(protection) if !self.master.config.protection_off => protection.mode(),
-            _ => Mode::Off,
-        }
-    }
-
-    /// Checks the caller's role, or its ticket where the configuration and the route require one.
-    /// Returns the client of the ticket.
-    async fn authorize(&self, ctx: &Ctx, state: &State) -> Result<Option<String>, Fault> {
-        let config = &self.master.config;
-        let (mode, role) = (self.mode(state), guard::needed(ctx));
-        let volume = (role == Role::Owner).then(|| ctx.volume()).flatten().unwrap_or_default();
-        // A token or a certificate stands in for a ticket in every mode.
-        let counts = mode != Mode::Off || !ctx.asker.name.is_empty();
-        if counts && ctx.asker.may(state, role, &volume) {
-            return Ok(None);
-        }
-        if mode != Mode::Off {
-            let has_ticket = !ctx.glimpse(TICKET).is_empty() && !config.auth_node_hosts.is_empty();
-            if ctx.route.ticket.is_some() && has_ticket {
-                return self.check_ticket(ctx).await.map(Some);
-            }
-            let refused = self.guard.count(ctx, (role, &volume), mode);
-            if mode == Mode::Enforce && !mutant!("rights are not asked for") {
-                return Err(refused);
-            }
-        }
-        match config.authenticate && !ctx.route.open {
-            true => self.check_ticket(ctx).await.map(Some),
-            false => Ok(None),
-        }
-    }
-
-    async fn check_ticket(&self, ctx: &Ctx) -> Result<String, Fault> {
-        let config = &self.master.config;
-        let needed = ctx.route.ticket.ok_or(fault::INVALID_TICKET)?;
-        let service_key = config.service_key.bytes();
-        let nodes = AuthNodes {
-            env: &self.master.env,
-            client: &self.auth_nodes,
-            hosts: &config.auth_node_hosts,
-            service_key,
-        };
-        Box::pin(nodes.check(ctx.form(), needed)).await
-    }
-
-    /// Reads the whole body, and keeps it with the request.
-    async fn hold_body(&self, route: &Route, asked: &mut Asked) -> Result<(), Response> {
-        asked.body = match std::mem::replace(&mut asked.body, Held::Gone) {
-            Held::Stream(body) if body.is_end_stream() => Held::Whole(Bytes::new()),
-            Held::Stream(body) => Held::Whole(Box::pin(self.read_body(route, body)).await?),
-            held => held,
-        };
-        Ok(())
-    }
-
-    async fn read_body(&self, route: &Route, body: Body) -> Result<Bytes, Response> {
-        let bytes_max = if route.effect == Effect::Report {
-            limits::HTTP_REPORT_BYTES_MAX
-        } else {
-            limits::HTTP_BODY_BYTES_MAX
-        };
-        if body.size_hint().lower() > bytes_max as u64 {
-            return Err(status_only(StatusCode::PAYLOAD_TOO_LARGE));
-        }
-        self.bodies.read(&self.master.env, body, bytes_max).await.map_err(|missing| {
-            tracing::debug!(%missing, "request refused: its body was not fully received");
-            status_only(match missing {
-                Missing::Bad(BodyError::TooLarge(_)) => StatusCode::PAYLOAD_TOO_LARGE,
-                Missing::Bad(BodyError::Broken(_)) => StatusCode::BAD_REQUEST,
-                Missing::TooSlow => StatusCode::REQUEST_TIMEOUT,
-            })
-        })
-    }
-
-    /// Runs the request, or joins the same one under way, and returns the outcome.
-    async fn run(&self, ctx: Ctx, since: Mono) -> Outcome {
-        let stops = || Err(Fault::internal("the master is shutting down"));
-        let route = ctx.route;
-        let due = since + limits::ANSWER_WITHIN.saturating_sub(proxy::waited(&ctx.head.headers));
-        let Some(words) = joined::words(&ctx) else {
-            // A read may end with its client.
-            if route.effect == Effect::Read {
-                return self
-                    .long_reads
-                    .run(route.path, || outcome(ctx))
-                    .await
-                    .unwrap_or_else(stops);
-            }
-            let (done, outcome) = oneshot::channel();
-            // The client may have gone away.
-            self.begin(ctx, move |outcome| drop(done.send(outcome)));
-            let outcome =
-                self.in_time(route, due, outcome, "so check the outcome before retrying").await?;
-            return outcome.unwrap_or_else(|_| stops());
-        };
-        let (mut outcome, begins) = self.joined.join(&words, self.master.env.now());
-        if let Some(begins) = begins {
-            self.begin(ctx, move |outcome| drop(begins.send_replace(Some(outcome))));
-        }
-        let outcome = async { outcome.wait_for(Option::is_some).await.ok()?.clone() };
-        let outcome = self
-            .in_time(route, due, outcome, "so repeat the same request to get the outcome")
-            .await?;
-        self.joined.answered(&words);
-        outcome.unwrap_or_else(stops)
-    }
-
-    /// Waits for an outcome, but not until the client asks the next master for the same.
-    async fn in_time<T>(
-        &self,
-        route: &Route,
-        due: Mono,
-        outcome: impl Future<Output = T>,
-        advice: &str,
-    ) -> Result<T, Fault> {
-        if route.is_awaited || mutant!("a reply waits as long as the nodes take") {
-            return Ok(outcome.await);
-        }
-        let (env, secs) = (&self.master.env, limits::ANSWER_WITHIN.as_secs());
-        let outcome = env.until(due, outcome).await;
-        outcome.map_err(|_| {
-            Fault::internal(format!(
-                "timed out after {secs} s; the operation is still running, {advice}"
-            ))
-        })
-    }
-
-    /// Runs the handler as its own task: a change goes on when its client disconnects.
-    fn begin(&self, ctx: Ctx, done: impl FnOnce(Outcome) + Send + 'static) {
-        let (effect, service) = (ctx.route.effect, ctx.service.clone());
-        let is_long = effect == Effect::Report && ctx.body.len() > limits::http_body_bytes_free();
-        let work = Box::pin(async move {
-            let outcome = outcome(ctx).await;
-            if effect == Effect::Change {
-                service.kept.outdate();
-            }
-            done(outcome);
-        });
-        match is_long {
-            true => self.long_reports.run(work),
-            false => drop(self.master.env.tasks.spawn("handler", work)),
-        }
-    }
-}
-
-/// Runs the handler. A panic ends only its request.
-async fn outcome(ctx: Ctx) -> Outcome {
-    let handler = ctx.route.handler.expect("every route has a handler");
-    let (path, is_audited) = (ctx.route.path, ctx.caller.request.is_some());
-    let (caller, master) = (ctx.caller.clone(), ctx.master.clone());
-    let work = std::pin::pin!(async move {
-        let reply = handler.call(ctx).await?;
-        if is_audited {
-            // Boxed: reads would carry its size.
-            Box::pin(master::audit::succeeded(&master)).await;
-        }
-        Ok(reply)
-    });
-    let answer = work_for(caller, work);
-    let outcome = AssertUnwindSafe(answer).catch_unwind().await;
-    outcome.unwrap_or_else(|panic| {
-        let reason = panic_text(panic.as_ref());
-        tracing::error!(path, reason, "request handler panicked, which is a bug");
-        Err(Fault::internal(format!(
-            "{}: the handler of {path} failed: {reason}",
-            fault::INTERNAL_ERROR
-        )))
-    })
 }
 
 /// The reply to a refusal. Its status is 200, as in v3.5.3, unless the reply would be saved as a file.
@@ -533,66 +313,6 @@ fn refused(route: &Route, fault: &Fault) -> Response {
         };
     }
     response
-}
-
-fn panic_text(panic: &(dyn Any + Send)) -> &str {
-    panic
-        .downcast_ref::<&str>()
-        .copied()
-        .or_else(|| panic.downcast_ref::<String>().map(String::as_str))
-        .unwrap_or("unknown reason")
-}
-
-/// A request, kept for another try.
-struct Asked {
-    head: Arc<Parts>,
-    body: Held,
-    since: Mono,
-}
-
-enum Held {
-    Stream(Body),
-    Whole(Bytes),
-    /// It was streamed to a leader.
-    Gone,
-}
-
-impl Asked {
-    /// Whether the body is small enough to be kept for another try.
-    fn is_small(&self) -> bool {
-        match &self.body {
-            Held::Stream(body) => body
-                .size_hint()
-                .upper()
-                .is_some_and(|bytes| bytes <= limits::WAITING_BODY_BYTES_MAX),
-            Held::Whole(_) | Held::Gone => false,
-        }
-    }
-
-    /// The body once it is read.
-    fn held(&self) -> Bytes {
-        match &self.body {
-            Held::Whole(body) => body.clone(),
-            Held::Stream(_) | Held::Gone => unreachable!("the body is read before it is answered"),
-        }
-    }
-
-    fn can_be_repeated(&self) -> bool {
-        !matches!(self.body, Held::Gone)
-    }
-
-    /// The request to send. A body that is not held goes with it.
-    fn take(&mut self) -> Request<Body> {
-        let body = match std::mem::replace(&mut self.body, Held::Gone) {
-            Held::Whole(body) => {
-                self.body = Held::Whole(body.clone());
-                Body::from(body)
-            }
-            Held::Stream(body) => body,
-            Held::Gone => unreachable!("a request without its body is not asked again"),
-        };
-        Request::from_parts(Parts::clone(&self.head), body)
-    }
 }
 
 /// No leader has begun with the request. The client gets this text if no further try succeeds.

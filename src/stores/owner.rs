@@ -41,7 +41,7 @@ fn give(path: &Path, (user, group): (u32, u32)) -> io::Result<()> {
         fs::read_dir(path)?.try_for_each(|entry| give(&entry?.path(), (user, group)))?;
     }
     let is_shared = !found.is_dir() && found.nlink() > 1;
-    if found.uid() == 0 && !is_shared && !path.ends_with(super::LOST_AND_FOUND) {
+    if found.uid() == 0 && !is_shared && !path.ends_with(super::target::LOST_AND_FOUND) {
         lchown(path, Some(user), Some(group))?;
     }
     Ok(())

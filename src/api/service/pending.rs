@@ -1,0 +1,106 @@
+//! A request and its body, kept for a retry.
+
+use super::{status_only, Service};
+use crate::api::bodies::Missing;
+use crate::api::body::BodyError;
+use crate::api::route::{Effect, Route};
+use crate::env::Mono;
+use crate::limits;
+use axum::body::{Body, HttpBody};
+use axum::response::Response;
+use bytes::Bytes;
+use http::request::Parts;
+use http::{Request, StatusCode};
+use std::sync::Arc;
+
+impl Service {
+    /// Reads the whole body, and keeps it with the request.
+    pub(super) async fn hold_body(
+        &self,
+        route: &Route,
+        pending: &mut Pending,
+    ) -> Result<(), Response> {
+        pending.body = match std::mem::replace(&mut pending.body, Held::Gone) {
+            Held::Stream(body) if body.is_end_stream() => Held::Whole(Bytes::new()),
+            Held::Stream(body) => Held::Whole(Box::pin(self.read_body(route, body)).await?),
+            held => held,
+        };
+        Ok(())
+    }
+
+    async fn read_body(&self, route: &Route, body: Body) -> Result<Bytes, Response> {
+        let bytes_max = if route.effect == Effect::Report {
+            limits::HTTP_REPORT_BYTES_MAX
+        } else {
+            limits::HTTP_BODY_BYTES_MAX
+        };
+        if body.size_hint().lower() > bytes_max as u64 {
+            return Err(status_only(StatusCode::PAYLOAD_TOO_LARGE));
+        }
+        self.bodies.read(&self.master.env, body, bytes_max).await.map_err(|missing| {
+            tracing::debug!(%missing, "request refused: its body was not fully received");
+            status_only(match missing {
+                Missing::Bad(BodyError::TooLarge(_)) => StatusCode::PAYLOAD_TOO_LARGE,
+                Missing::Bad(BodyError::Broken(_)) => StatusCode::BAD_REQUEST,
+                Missing::TooSlow => StatusCode::REQUEST_TIMEOUT,
+            })
+        })
+    }
+}
+
+/// A request, kept for another try.
+pub(super) struct Pending {
+    pub(super) head: Arc<Parts>,
+    body: Held,
+    pub(super) since: Mono,
+}
+
+enum Held {
+    Stream(Body),
+    Whole(Bytes),
+    /// It was streamed to a leader.
+    Gone,
+}
+
+impl Pending {
+    pub(super) fn new(request: Request<Body>, since: Mono) -> Self {
+        let (head, body) = request.into_parts();
+        Self { head: Arc::new(head), body: Held::Stream(body), since }
+    }
+
+    /// Whether the body is small enough to be kept for another try.
+    pub(super) fn is_small(&self) -> bool {
+        match &self.body {
+            Held::Stream(body) => body
+                .size_hint()
+                .upper()
+                .is_some_and(|bytes| bytes <= limits::WAITING_BODY_BYTES_MAX),
+            Held::Whole(_) | Held::Gone => false,
+        }
+    }
+
+    /// The body once it is read.
+    pub(super) fn held(&self) -> Bytes {
+        match &self.body {
+            Held::Whole(body) => body.clone(),
+            Held::Stream(_) | Held::Gone => unreachable!("the body is read before it is answered"),
+        }
+    }
+
+    pub(super) fn can_be_repeated(&self) -> bool {
+        !matches!(self.body, Held::Gone)
+    }
+
+    /// The request to send. A body that is not held goes with it.
+    pub(super) fn take(&mut self) -> Request<Body> {
+        let body = match std::mem::replace(&mut self.body, Held::Gone) {
+            Held::Whole(body) => {
+                self.body = Held::Whole(body.clone());
+                Body::from(body)
+            }
+            Held::Stream(body) => body,
+            Held::Gone => unreachable!("a request without its body is not asked again"),
+        };
+        Request::from_parts(Parts::clone(&self.head), body)
+    }
+}

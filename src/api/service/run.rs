@@ -1,0 +1,123 @@
+//! Runs a handler, and responds before the client times out.
+
+use super::Service;
+use crate::api::joined::{self, Outcome};
+use crate::api::proxy;
+use crate::api::request::Ctx;
+use crate::api::route::{Effect, Route};
+use crate::env::Mono;
+use crate::limits;
+use crate::master;
+use crate::master::caller::work_for;
+use crate::mutants::mutant;
+use crate::wire::reply::{fault, Fault};
+use futures::FutureExt;
+use std::any::Any;
+use std::future::Future;
+use std::panic::AssertUnwindSafe;
+use tokio::sync::oneshot;
+
+impl Service {
+    /// Runs the request, or joins the same one under way, and returns the outcome.
+    pub(super) async fn run(&self, ctx: Ctx, since: Mono) -> Outcome {
+        let stops = || Err(Fault::internal("the master is shutting down"));
+        let route = ctx.route;
+        let due = since + limits::ANSWER_WITHIN.saturating_sub(proxy::waited(&ctx.head.headers));
+        let Some(words) = joined::words(&ctx) else {
+            // A read may end with its client.
+            if route.effect == Effect::Read {
+                return self
+                    .long_reads
+                    .run(route.path, || outcome(ctx))
+                    .await
+                    .unwrap_or_else(stops);
+            }
+            let (done, outcome) = oneshot::channel();
+            // The client may have gone away.
+            self.begin(ctx, move |outcome| drop(done.send(outcome)));
+            let outcome =
+                self.in_time(route, due, outcome, "so check the outcome before retrying").await?;
+            return outcome.unwrap_or_else(|_| stops());
+        };
+        let (mut outcome, begins) = self.joined.join(&words, self.master.env.now());
+        if let Some(begins) = begins {
+            self.begin(ctx, move |outcome| drop(begins.send_replace(Some(outcome))));
+        }
+        let outcome = async { outcome.wait_for(Option::is_some).await.ok()?.clone() };
+        let outcome = self
+            .in_time(route, due, outcome, "so repeat the same request to get the outcome")
+            .await?;
+        self.joined.answered(&words);
+        outcome.unwrap_or_else(stops)
+    }
+
+    /// Waits for an outcome, but not until the client asks the next master for the same.
+    async fn in_time<T>(
+        &self,
+        route: &Route,
+        due: Mono,
+        outcome: impl Future<Output = T>,
+        advice: &str,
+    ) -> Result<T, Fault> {
+        if route.is_awaited || mutant!("a reply waits as long as the nodes take") {
+            return Ok(outcome.await);
+        }
+        let (env, secs) = (&self.master.env, limits::ANSWER_WITHIN.as_secs());
+        let outcome = env.until(due, outcome).await;
+        outcome.map_err(|_| {
+            Fault::internal(format!(
+                "timed out after {secs} s; the operation is still running, {advice}"
+            ))
+        })
+    }
+
+    /// Runs the handler as its own task: a change goes on when its client disconnects.
+    fn begin(&self, ctx: Ctx, done: impl FnOnce(Outcome) + Send + 'static) {
+        let (effect, service) = (ctx.route.effect, ctx.service.clone());
+        let is_long = effect == Effect::Report && ctx.body.len() > limits::http_body_bytes_free();
+        let work = Box::pin(async move {
+            let outcome = outcome(ctx).await;
+            if effect == Effect::Change {
+                service.kept.outdate();
+            }
+            done(outcome);
+        });
+        match is_long {
+            true => self.long_reports.run(work),
+            false => drop(self.master.env.tasks.spawn("handler", work)),
+        }
+    }
+}
+
+/// Runs the handler. A panic ends only its request.
+async fn outcome(ctx: Ctx) -> Outcome {
+    let handler = ctx.route.handler.expect("every route has a handler");
+    let (path, is_audited) = (ctx.route.path, ctx.caller.request.is_some());
+    let (caller, master) = (ctx.caller.clone(), ctx.master.clone());
+    let work = std::pin::pin!(async move {
+        let reply = handler.call(ctx).await?;
+        if is_audited {
+            // Boxed: reads would carry its size.
+            Box::pin(master::audit::succeeded(&master)).await;
+        }
+        Ok(reply)
+    });
+    let answer = work_for(caller, work);
+    let outcome = AssertUnwindSafe(answer).catch_unwind().await;
+    outcome.unwrap_or_else(|panic| {
+        let reason = panic_text(panic.as_ref());
+        tracing::error!(path, reason, "request handler panicked, which is a bug");
+        Err(Fault::internal(format!(
+            "{}: the handler of {path} failed: {reason}",
+            fault::INTERNAL_ERROR
+        )))
+    })
+}
+
+fn panic_text(panic: &(dyn Any + Send)) -> &str {
+    panic
+        .downcast_ref::<&str>()
+        .copied()
+        .or_else(|| panic.downcast_ref::<String>().map(String::as_str))
+        .unwrap_or("unknown reason")
+}

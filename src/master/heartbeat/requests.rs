@@ -1,0 +1,151 @@
+//! The contents of heartbeat requests: the settings and limits that nodes have to follow.
+
+use crate::go::{duration, List};
+use crate::ids::VolumeId;
+use crate::master::Master;
+use crate::model::{DataNode, PartitionKind, Quota, UidLimit, Volume};
+use crate::nodes::encode;
+use crate::plan::usage_limits;
+use crate::state::State;
+use crate::wire::request::{
+    HeartBeatRequest, QuotaHeartBeatInfo, QuotaLimitedInfo, TxInfo, UidSpaceInfo,
+};
+use serde_json::value::RawValue;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// The heartbeat of a node, also of one without a record.
+pub(crate) fn heartbeat_for(master: &Master, kind: PartitionKind, addr: &str) -> Arc<RawValue> {
+    let state = master.state();
+    match (kind, state.data_node_by_addr(addr)) {
+        (PartitionKind::Data, Some(node)) => {
+            for_node(&state, node, &data_heartbeat(master, &state))
+        }
+        (PartitionKind::Data, None) => encode(&data_heartbeat(master, &state)),
+        (PartitionKind::Meta, _) => encode(&meta_heartbeat(master, &state)),
+    }
+}
+
+/// The heartbeat with what concerns a node's disks and its zone.
+pub(super) fn for_node(state: &State, node: &DataNode, common: &HeartBeatRequest) -> Arc<RawValue> {
+    let mut request = common.clone();
+    request.decommission_disks = node.decommissioned_disks.clone();
+    if let Some(zone) = state.zones.get(node.effective_zone_name()) {
+        request.qos_iops_read_limit = zone.qos_iops_r_limit;
+        request.qos_iops_write_limit = zone.qos_iops_w_limit;
+        request.qos_flow_read_limit = zone.qos_flow_r_limit;
+        request.qos_flow_write_limit = zone.qos_flow_w_limit;
+    }
+    encode(&request)
+}
+
+fn common_heartbeat(master: &Master, state: &State) -> HeartBeatRequest {
+    HeartBeatRequest {
+        curr_time: master.env.wall().secs(),
+        master_addr: master.own_addr(),
+        raft_partition_can_using_different_port_enabled: different_ports(master, state),
+        forbidden_vols: names(state, |v| v.forbidden),
+        notify_forbid_write_op_of_proto_ver0: state.settings.forbid_write_op_of_proto_ver0,
+        vols_forbid_write_op_of_proto_ver0: names(state, |v| v.forbid_write_op_of_proto_ver0),
+        ..Default::default()
+    }
+}
+
+/// The heartbeat fields that all data nodes get.
+pub(super) fn data_heartbeat(master: &Master, state: &State) -> HeartBeatRequest {
+    let sizes =
+        state.volumes.values().map(|v| (v.name.clone(), v.effective_dp_repair_block_size()));
+    HeartBeatRequest {
+        enable_disk_qos: state.settings.disk_qos_enable,
+        vol_dp_repair_block_size: Some(
+            sizes.filter(|(_, size)| *size != Volume::REPAIR_BLOCK_SIZE).collect(),
+        ),
+        dp_backup_timeout: duration::to_text(
+            state.settings.effective_dp_backup_time_out().as_nanos() as i64,
+        ),
+        direct_read_vols: names(state, |v| v.direct_read),
+        ignore_tiny_recover_vols: names(state, |v| v.ignore_tiny_recover),
+        data_node_gogc: state.settings.data_node_gogc,
+        ..common_heartbeat(master, state)
+    }
+}
+
+/// The limits of users and directories in all volumes, and whether they are reached.
+fn usage_limits(master: &Master, state: &State) -> (Vec<UidLimit>, Vec<Quota>) {
+    let live = master.live();
+    let limited = state.uid_spaces.keys().filter_map(|id| state.volumes.get(id));
+    let users =
+        limited.flat_map(|volume| usage_limits::users(state, &live.reports, volume)).collect();
+    let with_quotas: BTreeSet<VolumeId> = state.quotas.keys().map(|(volume, _)| *volume).collect();
+    let quotas = with_quotas
+        .into_iter()
+        .flat_map(|id| usage_limits::quotas(state, &live.reports, id))
+        .collect();
+    (users, quotas)
+}
+
+/// The heartbeat fields that all meta nodes get.
+pub(super) fn meta_heartbeat(master: &Master, state: &State) -> HeartBeatRequest {
+    let (users, quotas) = usage_limits(master, state);
+    let enabled = |id| state.volumes.get(&id).is_some_and(|v| v.enable_quota);
+    HeartBeatRequest {
+        follower_read_vols: names(state, |v| v.follower_read),
+        file_stats_enable: state.settings.file_stats_enable,
+        file_stats_thresholds: state.settings.file_stats_thresholds.clone(),
+        uid_limit_info: users.iter().map(uid_limit).collect(),
+        quota_hb_infos: quotas
+            .iter()
+            .map(|quota| quota_limit(quota, enabled(quota.volume)))
+            .collect(),
+        tx_info: state
+            .volumes
+            .values()
+            .map(|v| TxInfo {
+                volume: v.name.clone(),
+                mask: v.enable_transaction,
+                op_limit_val: v.tx_op_limit,
+            })
+            .collect(),
+        disable_audit_vols: names(state, |v| v.disable_audit_log),
+        meta_node_gogc: state.settings.meta_node_gogc,
+        ..common_heartbeat(master, state)
+    }
+}
+
+/// Whether raft peers may use their own ports: recorded, or configured and known for all nodes.
+pub fn different_ports(master: &Master, state: &State) -> bool {
+    let are_known = |heartbeat: &str, replica: &str| !heartbeat.is_empty() && !replica.is_empty();
+    let (mut data, mut meta) = (state.data_nodes.values(), state.meta_nodes.values());
+    state.settings.raft_partition_already_use_different_port
+        || (master.config.raft_partition_can_use_different_port
+            && data.all(|node| are_known(&node.heartbeat_port, &node.replica_port))
+            && meta.all(|node| are_known(&node.heartbeat_port, &node.replica_port)))
+}
+
+fn names(state: &State, test: impl Fn(&Volume) -> bool) -> List<String> {
+    state.volumes.values().filter(|v| test(v)).map(|v| v.name.clone()).collect()
+}
+
+fn uid_limit(limit: &UidLimit) -> UidSpaceInfo {
+    UidSpaceInfo {
+        vol_name: limit.vol_name.clone(),
+        uid: limit.uid,
+        c_time: limit.create_time,
+        enabled: limit.enabled,
+        limited: limit.limited,
+        used_size: limit.used_size,
+        limit_size: limit.limit_size,
+        rsv: limit.reserved.clone(),
+    }
+}
+
+fn quota_limit(quota: &Quota, enable: bool) -> QuotaHeartBeatInfo {
+    let limited =
+        QuotaLimitedInfo { limited_files: quota.limited.files, limited_bytes: quota.limited.bytes };
+    QuotaHeartBeatInfo {
+        vol_name: quota.vol_name.clone(),
+        quota_id: quota.quota_id,
+        limited_info: limited,
+        enable,
+    }
+}

@@ -1,0 +1,208 @@
+//! Responses of nodes to heartbeats and other asynchronous tasks.
+//!
+//! A heartbeat response becomes a compact report in memory. Zones, disk lists, disk paths of replicas
+//! and ports of peers are also in the records: the plan returns their changes, which are committed
+//! after the lock is released.
+
+use crate::features::hooks;
+use crate::go::json;
+use crate::ids::{PartitionId, VolumeId};
+use crate::limits;
+use crate::master::checks::split;
+use crate::master::cleanup::reported;
+use crate::master::fresh::of_visitor;
+use crate::master::loading::data_partition_loaded;
+use crate::master::register::{move_data_node, move_meta_node};
+use crate::master::reported::record_reported;
+use crate::master::volume::volume_name;
+use crate::master::Master;
+use crate::model::PartitionKind;
+use crate::mutants::mutant;
+use crate::observe::ALWAYS;
+use crate::plan::cluster::Moment;
+use crate::plan::data_partition;
+use crate::plan::meta_partition::Split;
+use crate::plan::reports::{self, Change, Repeats};
+use crate::wire::opcode::Opcode;
+use crate::wire::reply::Fault;
+use crate::wire::report::{Incoming, PostedHeartbeat, Response};
+use crate::wire::request::UpdateMetaPartitionRequest;
+use crate::wire::task::{status, Subject};
+use std::collections::BTreeSet;
+
+/// Reads what a node posts, but for reports of replicas that say the same as before.
+///
+/// # Errors
+/// It does not begin with a task.
+pub fn read(master: &Master, body: &[u8]) -> Result<(Incoming, Repeats), json::Error> {
+    if mutant!("a report stays in memory") {
+        std::mem::forget(body.to_vec());
+    }
+    match without_repeats(master, body) {
+        Some(read) => Ok(read),
+        // What is wrong with it is said of the whole body.
+        None => Ok((Incoming::decode(body)?, Repeats::default())),
+    }
+}
+
+fn without_repeats(master: &Master, body: &[u8]) -> Option<(Incoming, Repeats)> {
+    let heartbeat = PostedHeartbeat::of(body)?;
+    let (heartbeat, repeats) = Repeats::of(&master.moment().view(&master.reports()), heartbeat)?;
+    let task = Incoming::decode(&heartbeat.rest()).ok()?;
+    (task.operator_addr == heartbeat.node).then_some((task, repeats))
+}
+
+/// Takes in the response to an asynchronous task.
+pub async fn task_answered(master: &Master, mut task: Incoming, repeats: Repeats) {
+    let Some(awaited) = master.awaited.take(&task.request_id) else {
+        return take_answer(master, task, repeats).await;
+    };
+    let (addr, asked) = (task.operator_addr.clone(), master.env.now().0);
+    let kind = if task.opcode == Opcode::DATA_NODE_HEARTBEAT {
+        PartitionKind::Data
+    } else {
+        PartitionKind::Meta
+    };
+    let Ok(response) = task.response else { return };
+    if let Some(response) = of_visitor(master, &addr, response) {
+        task.response = Ok(response);
+        take_answer(master, task, repeats).await;
+        if master.reports().heard(kind, &addr, asked).0 < Some(asked) {
+            return;
+        }
+    }
+    // The request may have ended.
+    let _ = awaited.send(());
+}
+
+async fn take_answer(master: &Master, task: Incoming, repeats: Repeats) {
+    let addr = task.operator_addr.as_str();
+    if let Some(sender) = master.senders.known(addr) {
+        sender.answered(&task.id);
+    }
+    let response = match task.response {
+        Ok(response) => response,
+        Err(why) => {
+            return tracing::warn!(node = addr, task = task.id, %why, "ignoring a malformed response to an admin task")
+        }
+    };
+    let moment = master.moment();
+    let changes = match response {
+        Response::DataNodeHeartbeat(heartbeat) => {
+            let (kind, mut live) = (PartitionKind::Data, master.live());
+            for report in heartbeat.partition_reports.iter() {
+                reported(&mut live, &moment.state, kind, report.partition_id, addr);
+            }
+            // The start time is the only reading of a node's own clock.
+            let ahead = heartbeat.start_time.saturating_sub(master.env.wall().secs());
+            let told = live
+                .reports
+                .data_node(addr)
+                .is_some_and(|node| node.start_time == heartbeat.start_time);
+            if ahead > limits::CLOCK_JUMP_MIN.as_secs() as i64 && !told {
+                tracing::warn!(target: ALWAYS, "the wall clock of data node {addr} is {ahead} s or more ahead of this master's: synchronize the clocks");
+            }
+            reports::apply_data_heartbeat(&moment, &mut live.reports, addr, *heartbeat, repeats)
+        }
+        Response::MetaNodeHeartbeat(heartbeat) => {
+            let (kind, mut live) = (PartitionKind::Meta, master.live());
+            for report in heartbeat.meta_partition_reports.iter() {
+                reported(&mut live, &moment.state, kind, report.partition_id, addr);
+            }
+            reports::apply_meta_heartbeat(&moment, &mut live.reports, addr, *heartbeat)
+        }
+        Response::UpdateMetaPartition(answer) if answer.status == status::FAILED => {
+            return tracing::warn!(
+                node = addr,
+                partition = answer.partition_id.0,
+                result = answer.result,
+                "meta node failed to update a meta partition"
+            );
+        }
+        Response::LoadDataPartition(answer) => return data_partition_loaded(master, addr, &answer),
+        other => return hooks::answered(master, addr, other).await,
+    };
+    if mutant!("each reported replica has its volume checked") {
+        let reports = &mut master.live().reports;
+        for partition in moment.state.data_partitions_on(addr) {
+            data_partition::check_volume(
+                &moment,
+                reports,
+                &moment.state.volumes[&partition.vol_id],
+            );
+        }
+    }
+    note_changed(master, &moment, &changes);
+    master.moves.wake();
+    record_reported(master, addr, &changes).await;
+    for change in changes {
+        if let Err(why) = carry_out(master, change.clone()).await {
+            tracing::warn!(node = addr, ?change, %why, "failed to record a change that a node reported; will retry");
+        }
+    }
+}
+
+/// Notes the volumes of which the next checks will find something else.
+fn note_changed(master: &Master, moment: &Moment, changes: &[Change]) {
+    let volumes: BTreeSet<VolumeId> = changes
+        .iter()
+        .filter_map(|change| match change {
+            Change::DataPartition(id) => moment.state.data_partitions.get(id).map(|p| p.vol_id),
+            Change::MetaPartition(id) => moment.state.meta_partitions.get(id).map(|p| p.vol_id),
+            _ => None,
+        })
+        .collect();
+    if !volumes.is_empty() {
+        // Not as of the moment: a view may have been built since, without these reports.
+        let (now, mut live) = (master.env.now().0, master.live());
+        volumes.into_iter().for_each(|volume| live.changed.note(volume, now));
+    }
+}
+
+async fn carry_out(master: &Master, change: Change) -> Result<(), Fault> {
+    match change {
+        // The node may know better than the records of a backup.
+        Change::MetaEnd { .. } | Change::Split { .. } if master.is_restored() => Ok(()),
+        Change::MetaEnd { volume, partition, end, leader } => {
+            if let Some(leader) = leader {
+                tell_end(master, &leader, volume, partition, end);
+            }
+            Ok(())
+        }
+        Change::Split { volume, partition, end } => {
+            split(master, volume, Split { partition, end, needs_leader: false }).await
+        }
+        Change::DataNodeZone { addr, zone } => move_data_node(master, &addr, &zone).await,
+        Change::MetaNodeZone { addr, zone } => move_meta_node(master, &addr, &zone).await,
+        Change::ZoneRefused { addr, zone } => {
+            tracing::warn!(
+                node = addr,
+                zone,
+                "ignoring a heartbeat: its zone has another media type"
+            );
+            Ok(())
+        }
+        // They are recorded already.
+        Change::Record(_) => Ok(()),
+        // Views are built from the reports when they are due.
+        Change::DataPartition(_) | Change::MetaPartition(_) => Ok(()),
+    }
+}
+
+/// Tells the leader of a meta partition where its range ends (0x43).
+pub(crate) fn tell_end(
+    master: &Master,
+    leader: &str,
+    volume: VolumeId,
+    partition: PartitionId,
+    end: u64,
+) {
+    let vol_name = volume_name(master, volume);
+    let request = UpdateMetaPartitionRequest { partition_id: partition, vol_name, start: 0, end };
+    master.enqueue(
+        leader,
+        Opcode::UPDATE_META_PARTITION,
+        Subject::MetaPartition(partition),
+        request,
+    );
+}

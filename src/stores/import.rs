@@ -1,0 +1,48 @@
+//! `cfs-master import`.
+
+use super::source::{found, full};
+use super::target::{are_empty, Target};
+use cfs_master::config::Config;
+use cfs_master::env::rocks::StoppedStore;
+use cfs_master::env::tokio::production;
+use cfs_master::model::Imported;
+use clap::Args;
+use std::path::{Path, PathBuf};
+
+#[derive(Args)]
+pub struct Import {
+    /// The storeDir of the stopped master. It is not modified.
+    #[arg(long, value_name = "STORE_DIR")]
+    from: PathBuf,
+    #[command(flatten)]
+    to: Target,
+    /// Dry run: verify and summarize the store without importing it.
+    #[arg(long)]
+    check: bool,
+}
+
+impl Import {
+    /// The configuration file of the new master.
+    pub fn config(&self) -> &Path {
+        &self.to.config
+    }
+
+    /// `cfs-master import`.
+    pub async fn run(&self, config: &Config) -> Result<(), String> {
+        if !self.check {
+            are_empty(config)?;
+        }
+        let source = StoppedStore::open(&self.from).map_err(|why| why.to_string())?;
+        let from = full(&self.from);
+        let findings = found(&source, &config.cluster_name, &from)?;
+        if self.check {
+            return Ok(());
+        }
+        // Only cfs-masters keep notes about their group.
+        let imported = (findings.left_out == 0)
+            .then(|| Imported { at: production().wall().secs(), ..Imported::default() });
+        self.to.fill(config, &source, &from, &findings, imported).await?;
+        println!("Start all masters once each has an imported or empty storeDir. The one with the highest applied index bootstraps the raft group, and the others copy its state.");
+        Ok(())
+    }
+}

@@ -1,0 +1,38 @@
+//! `cfs-master restore`.
+
+use super::source::{found, full, Source};
+use super::target::{are_empty, Target, NEXT};
+use cfs_master::config::Config;
+use cfs_master::restore;
+use clap::Args;
+use std::path::{Path, PathBuf};
+use time::OffsetDateTime;
+
+#[derive(Args)]
+pub struct Restore {
+    /// Backup file, or the storeDir of a stopped master. It is not modified.
+    #[arg(long, value_name = "BACKUP")]
+    from: PathBuf,
+    #[command(flatten)]
+    to: Target,
+}
+
+impl Restore {
+    /// The configuration file of the new master.
+    pub fn config(&self) -> &Path {
+        &self.to.config
+    }
+
+    /// `cfs-master restore`.
+    pub async fn run(&self, config: &Config) -> Result<(), String> {
+        are_empty(config)?;
+        let source = Source::open(&self.from)?;
+        let records = restore::restored(&*source.records, source.made);
+        let (mut records, from) = (records.map_err(|why| why.to_string())?, full(&self.from));
+        restore::stagger_node_ids(&mut records, OffsetDateTime::now_utc().unix_timestamp());
+        let findings = found(&records, &config.cluster_name, &from)?;
+        self.to.fill(config, &records, &from, &findings, None).await?;
+        println!("{NEXT}");
+        Ok(())
+    }
+}
