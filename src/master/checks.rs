@@ -12,13 +12,44 @@ use crate::master::partitions::{
 use crate::master::volume::volume_name;
 use crate::model::{MediaType, MetaPartition, PartitionKind};
 use crate::mutants::mutant;
+use crate::plan::changed::Checked;
 use crate::plan::meta_partition::{self, Split};
 use crate::plan::partition::Findings;
+use crate::plan::partition::Found;
+use crate::plan::statistics::Statistics;
 use crate::plan::unrecorded::was_restored;
 use crate::plan::volume::{self, Facts};
 use crate::plan::{data_partition, statistics};
 use crate::wire::reply::{fault, Fault};
 use futures::stream::{self, StreamExt};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// What the leader remembers of its periodic checks.
+#[derive(Default)]
+pub(crate) struct Checks {
+    /// When each volume last had each [`Check`].
+    checked: [Checked; 4],
+    found: Found,
+    /// When data partitions were last created automatically for a volume.
+    auto_created: BTreeMap<VolumeId, Duration>,
+    /// Volumes whose last meta partition is to be split, or whose last inode range is to be opened.
+    ranges_to_change: BTreeMap<VolumeId, (Option<Split>, Option<PartitionId>)>,
+    statistics: Arc<Statistics>,
+}
+
+impl Checks {
+    /// The results of the last checks of partitions.
+    pub(crate) fn found(&self) -> &Found {
+        &self.found
+    }
+
+    /// The totals of the last statistics round.
+    pub(crate) fn statistics(&self) -> &Arc<Statistics> {
+        &self.statistics
+    }
+}
 
 /// Volumes for which partitions are created at a time.
 const VOLUMES_AT_A_TIME: usize = 4;
@@ -80,12 +111,12 @@ pub(super) fn due(master: &Master, check: Check) -> Vec<VolumeId> {
     let mut live = master.live();
     let live = &mut *live;
     live.changed.look(&moment, &live.reports);
-    live.checked[check as usize].due(&moment, &live.changed)
+    live.checks.checked[check as usize].due(&moment, &live.changed)
 }
 
 /// Forgets what was found in volumes that are gone.
 fn forget_deleted(master: &Master) {
-    let (state, found) = (master.state(), &mut master.live().found);
+    let (state, found) = (master.state(), &mut master.live().checks.found);
     let is_gone = |(_, volume): &&(_, VolumeId)| !state.volumes.contains_key(volume);
     let gone: Vec<_> = found.keys().filter(is_gone).copied().collect();
     gone.iter().for_each(|of| drop(found.remove(of)));
@@ -97,7 +128,7 @@ fn keep(master: &Master, of: (PartitionKind, VolumeId), found: Findings, in_trou
     if in_trouble {
         live.changed.note(of.1, master.env.now().0);
     }
-    live.found.insert(of, found.into());
+    live.checks.found.insert(of, found.into());
 }
 
 /// Checks the data partitions of volumes and rebuilds their views. Waits for no node.
@@ -155,10 +186,10 @@ fn wanted_data_partitions(master: &Master, id: VolumeId) -> Vec<(MediaType, usiz
     }
     let mut live = master.live();
     let live = &mut *live;
-    let last = live.auto_created.get(&id).copied();
+    let last = live.checks.auto_created.get(&id).copied();
     let wanted = volume::wanted_data_partitions(&moment.view(&live.reports), record, last);
     if !wanted.is_empty() {
-        live.auto_created.insert(id, moment.now);
+        live.checks.auto_created.insert(id, moment.now);
     }
     wanted
 }
@@ -194,7 +225,7 @@ pub(crate) async fn check_meta_partitions(master: &Master) {
         master.cached.refresh_volume(master, id);
         let is_due = split.is_some() || open.is_some();
         if is_due && !moment.state.volume_intents.contains_key(&id) {
-            master.live().ranges_to_change.insert(id, (split, open));
+            master.live().checks.ranges_to_change.insert(id, (split, open));
             if let Some(term) = waits_for_nodes(master) {
                 change_inode_ranges(master, term).await;
             }
@@ -206,7 +237,7 @@ pub(crate) async fn check_meta_partitions(master: &Master) {
 
 /// Splits volumes that run out of inodes, and opens a last inode range that has an end.
 pub(crate) async fn change_inode_ranges(master: &Master, term: Term) {
-    let due = master.live().ranges_to_change.clone();
+    let due = master.live().checks.ranges_to_change.clone();
     let change = |(id, (full, open))| async move {
         if master.ready_term() != Some(term) {
             return;
@@ -222,7 +253,7 @@ pub(crate) async fn change_inode_ranges(master: &Master, term: Term) {
             );
         }
         // A check may have asked for this again, on the basis of the old range.
-        master.live().ranges_to_change.remove(&id);
+        master.live().checks.ranges_to_change.remove(&id);
     };
     stream::iter(due).for_each_concurrent(VOLUMES_AT_A_TIME, change).await;
 }
@@ -302,10 +333,10 @@ pub(crate) async fn refresh_statistics(master: &Master) {
     let moment = master.moment();
     let (reports, last) = {
         let live = master.live();
-        (live.reports.clone(), live.statistics.clone())
+        (live.reports.clone(), live.checks.statistics.clone())
     };
     if reports.age(moment.now) >= limits::STATISTICS_INTERVAL {
         let now = statistics::refresh(&moment.view(&reports), &last);
-        master.live().statistics = now.into();
+        master.live().checks.statistics = now.into();
     }
 }

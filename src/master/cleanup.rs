@@ -6,6 +6,7 @@
 
 use super::live::Live;
 use super::Master;
+use crate::env::Mono;
 use crate::ids::{PartitionId, Term, VolumeId};
 use crate::limits;
 use crate::master::volume::remove_unborn_volume;
@@ -17,18 +18,34 @@ use crate::wire::opcode::Opcode;
 use crate::wire::request::{DeleteDataPartitionRequest, MetaPartitionRequest};
 use crate::wire::task::Subject;
 use futures::stream::{self, StreamExt};
+use std::collections::BTreeMap;
+use std::collections::BTreeSet;
+
+/// The leader's progress in deleting the replicas that tombstones name.
+#[derive(Default)]
+pub(crate) struct Tombstones {
+    /// Replicas whose hosts have confirmed the deletion.
+    deleted: BTreeSet<(PartitionKind, PartitionId, String)>,
+    /// Where the next round of deletions begins, when there are too many for one.
+    cursor: usize,
+    /// When this leader first saw each tombstone.
+    seen_at: BTreeMap<(PartitionKind, PartitionId), Mono>,
+}
 
 /// One round: gives up abandoned creations, then asks the hosts of tombstones to delete.
 pub(crate) async fn cleanup_round(master: &Master, term: Term) {
     let state = master.state();
     for intent in state.create_intents.values() {
-        if intent.term != term || !master.live().creating.contains((intent.kind, intent.id)) {
+        if intent.term != term
+            || !master.live().in_flight.new_partitions.contains((intent.kind, intent.id))
+        {
             tracing::info!(partition = intent.id.0, kind = ?intent.kind, "partition creation aborted: its hosts will delete their replicas");
             abandon(master, intent.kind, intent.id).await;
         }
     }
     for intent in state.volume_intents.values() {
-        let unseen = intent.term != term || !master.live().creating_volumes.contains(intent.volume);
+        let unseen =
+            intent.term != term || !master.live().in_flight.new_volumes.contains(intent.volume);
         if unseen && !mutant!("unfinished volume stays") {
             tracing::info!(volume = intent.name.as_str(), "volume creation aborted");
             remove_unborn_volume(master, intent.volume).await;
@@ -85,7 +102,7 @@ pub(crate) fn reported(
     addr: &str,
 ) {
     if state.tombstones.get(&(kind, id)).is_some_and(|t| t.hosts.iter().any(|h| h == addr)) {
-        live.buried.remove(&(kind, id, addr.to_owned()));
+        live.tombstones.deleted.remove(&(kind, id, addr.to_owned()));
     }
     live.moves.reported((kind, id), addr);
 }
@@ -98,7 +115,8 @@ async fn bury(master: &Master, term: Term) {
         for tomb in state.tombstones.values() {
             for host in &tomb.hosts {
                 let asleep = live.is_inactive(tomb.kind, host, master.env.now());
-                if !live.buried.contains(&(tomb.kind, tomb.id, host.clone())) && !asleep {
+                if !live.tombstones.deleted.contains(&(tomb.kind, tomb.id, host.clone())) && !asleep
+                {
                     due.push((tomb.kind, tomb.id, host.clone()));
                 }
             }
@@ -107,10 +125,10 @@ async fn bury(master: &Master, term: Term) {
     // Nodes that do not confirm must not keep the others waiting for ever.
     if due.len() > limits::deletions_per_round_max() {
         let mut live = master.live();
-        let first = live.burials % due.len();
+        let first = live.tombstones.cursor % due.len();
         due.rotate_left(first);
         due.truncate(limits::deletions_per_round_max());
-        live.burials = first + due.len();
+        live.tombstones.cursor = first + due.len();
     }
     if !due.is_empty() && still_leads(master, term).await {
         let mut sends = stream::iter(due)
@@ -122,7 +140,7 @@ async fn bury(master: &Master, term: Term) {
             .buffer_unordered(limits::deletions_at_a_time());
         while let Some(buried) = sends.next().await {
             if let Some(buried) = buried {
-                master.live().buried.insert(buried);
+                master.live().tombstones.deleted.insert(buried);
             }
         }
     }
@@ -136,13 +154,15 @@ async fn remove_tombstones(master: &Master, state: &State) {
     let done: Vec<PartitionKey> = {
         let mut live = master.live();
         for key in state.tombstones.keys() {
-            live.tombstones_since.entry(*key).or_insert(now);
+            live.tombstones.seen_at.entry(*key).or_insert(now);
         }
         let confirmed = |t: &Tombstone, h: &String| {
-            live.buried.contains(&(t.kind, t.id, h.clone())) || state.peer(t.kind, h).is_none()
+            live.tombstones.deleted.contains(&(t.kind, t.id, h.clone()))
+                || state.peer(t.kind, h).is_none()
         };
         let old = |t: &Tombstone| {
-            live.tombstones_since
+            live.tombstones
+                .seen_at
                 .get(&(t.kind, t.id))
                 .is_some_and(|since| now >= *since + limits::tombstone_kept())
         };
@@ -166,8 +186,8 @@ async fn remove_tombstones(master: &Master, state: &State) {
         .await;
     if removed.is_ok() {
         let mut live = master.live();
-        live.buried.retain(|(kind, id, _)| !done.contains(&(*kind, *id)));
-        live.tombstones_since.retain(|key, _| !done.contains(key));
+        live.tombstones.deleted.retain(|(kind, id, _)| !done.contains(&(*kind, *id)));
+        live.tombstones.seen_at.retain(|key, _| !done.contains(key));
     }
 }
 

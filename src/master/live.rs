@@ -1,87 +1,46 @@
 //! What a leader knows besides the replicated state. Memory only: a new leader starts empty.
 
-use super::empty_partitions::Cleanings;
-use super::moves::MoveTracker;
-use super::ongoing::Ongoing;
+use super::{adoption, checks, cleanup, empty_partitions, loading, marking, moves, ongoing};
+use super::{replica, safeguards, version};
 use crate::env::Mono;
 use crate::features::memory::Memory;
-use crate::go::List;
-use crate::ids::{PartitionId, VolumeId};
 use crate::limits::{self, work};
 use crate::model::topology::zone_or_default;
-use crate::model::{PartitionKey, PartitionKind};
-use crate::plan::changed::{Changed, Checked};
+use crate::model::PartitionKind;
+use crate::plan::changed::Changed;
 use crate::plan::liveness::Liveness;
-use crate::plan::meta_contents::Differences;
-use crate::plan::meta_partition::Split;
 use crate::plan::moves::replica_meta::Watch;
-use crate::plan::partition::Found;
 use crate::plan::placement::Selectors;
 use crate::plan::reports::Reports;
-use crate::plan::statistics::Statistics;
 use crate::state::State;
-use crate::wire::report::MetaPartitionLoadResponse;
 use parking_lot::{Mutex, MutexGuard};
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Deref, DerefMut};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::Arc;
-use std::time::Duration;
 
-/// Memory of one term as leader.
+/// Memory of one term as leader. Reports are shared; every other part belongs to the module that
+/// defines its type, and only that module changes it.
 #[derive(Default)]
 pub struct Live {
     /// What nodes reported.
     pub reports: Reports,
     /// Volumes that have changed lately.
-    pub changed: Changed,
-    /// When their data partitions and meta partitions were checked, whether they lack some, and when
-    /// their meta partitions were loaded.
-    pub checked: [Checked; 4],
-    /// What these checks last found.
-    pub found: Found,
+    pub(crate) changed: Changed,
     /// Carry weights and rotating indexes of host selection.
-    pub selectors: Selectors,
-    /// Partitions that this master is creating right now.
-    pub creating: Ongoing<PartitionKey>,
-    /// Volumes that it is creating right now.
-    pub creating_volumes: Ongoing<VolumeId>,
-    /// Data partitions whose discard is being taken back.
-    pub undiscarding: Ongoing<PartitionId>,
-    /// Replicas of tombstones whose hosts have confirmed the deletion.
-    pub buried: BTreeSet<(PartitionKind, PartitionId, String)>,
-    /// Where the next round of deletions begins, when there are too many for one.
-    pub burials: usize,
-    /// When this leader first saw each tombstone.
-    pub tombstones_since: BTreeMap<(PartitionKind, PartitionId), Mono>,
-    /// The masters that keep the version of the group from rising, and why.
-    pub old_masters: Vec<String>,
-    /// What the other masters last said of their backups and certificates, by address.
-    pub safeguards: BTreeMap<String, crate::plan::safeguards::Safeguards>,
-    /// Moves of replicas as this leader carries them out.
-    pub moves: MoveTracker,
-    /// When this leader last saw data partitions gain a replica.
-    pub gaining: BTreeMap<PartitionId, Mono>,
-    /// What is being done with empty meta partitions.
-    pub cleanings: Cleanings,
+    pub(crate) selectors: Selectors,
+    pub(crate) checks: checks::Checks,
+    pub(crate) in_flight: ongoing::InFlight,
+    pub(crate) loads: loading::Loads,
+    pub(super) tombstones: cleanup::Tombstones,
+    pub(super) delays: marking::Delays,
+    pub(super) cleanings: empty_partitions::Tasks,
+    pub(crate) moves: moves::MoveTracker,
+    pub(super) gains: replica::Gains,
     /// Partitions whose record and raft group name different hosts.
-    pub replica_meta: Watch,
-    /// When data partitions were last created automatically for a volume.
-    pub auto_created: BTreeMap<VolumeId, Duration>,
-    /// Volumes whose last meta partition is to be split, or whose last inode range is to be opened.
-    pub ranges_to_change: BTreeMap<VolumeId, (Option<Split>, Option<PartitionId>)>,
-    /// When the remaining delay of a deletion was last recorded, or first seen by this leader.
-    pub deletions: BTreeMap<VolumeId, Mono>,
-    /// The numbers of the last statistics round.
-    pub statistics: Arc<Statistics>,
-    /// What the replicas of meta partitions answered when they were last loaded.
-    pub loaded: BTreeMap<PartitionId, List<MetaPartitionLoadResponse>>,
-    /// Meta partitions whose replicas were found to differ.
-    pub unlike: BTreeMap<PartitionId, Differences>,
-    /// What the survey of nodes after a restore has found.
-    pub(crate) survey: super::adoption::survey::Watch,
-    /// What it knows for the features.
-    pub features: Memory,
+    pub(super) replica_meta: Watch,
+    pub(crate) old_masters: version::OldMasters,
+    pub(crate) safeguards: safeguards::Others,
+    pub(crate) survey: adoption::survey::Watch,
+    pub(crate) features: Memory,
 }
 
 /// The memory of a master, and how often it was changed.

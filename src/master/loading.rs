@@ -2,10 +2,12 @@
 
 use super::checks::{due, Check};
 use super::Master;
+use crate::go::List;
 use crate::ids::{PartitionId, Term, VolumeId};
 use crate::model::PartitionKind;
 use crate::plan::data_partition;
 use crate::plan::meta_contents::compare;
+use crate::plan::meta_contents::Differences;
 use crate::plan::reports::{sum, MetaPartitionReports};
 use crate::wire::opcode::Opcode;
 use crate::wire::reply::Fault;
@@ -14,7 +16,27 @@ use crate::wire::request::{LoadDataPartitionRequest, MetaPartitionRequest};
 use crate::wire::task::{status, Subject};
 use futures::future::join_all;
 use futures::stream::{self, StreamExt};
+use std::collections::BTreeMap;
 use std::collections::BTreeSet;
+
+/// The results of loading meta partitions.
+#[derive(Default)]
+pub(crate) struct Loads {
+    responses: BTreeMap<PartitionId, List<MetaPartitionLoadResponse>>,
+    differences: BTreeMap<PartitionId, Differences>,
+}
+
+impl Loads {
+    /// What the replicas of a partition responded when it was last loaded.
+    pub(crate) fn responses(&self, id: PartitionId) -> Option<&List<MetaPartitionLoadResponse>> {
+        self.responses.get(&id)
+    }
+
+    /// The partitions whose replicas were found to differ.
+    pub(crate) fn differences(&self) -> &BTreeMap<PartitionId, Differences> {
+        &self.differences
+    }
+}
 
 /// Partitions that are loaded at a time, so that a node that does not answer holds up few others.
 const LOADED_AT_A_TIME: usize = 8;
@@ -94,11 +116,11 @@ pub async fn load_meta_partition(master: &Master, id: PartitionId) {
     let answers: Vec<_> = join_all(asks).await.into_iter().flatten().collect();
     let found = compare(record.hosts.len(), &answers);
     let mut live = master.live();
-    live.loaded.insert(id, answers.into());
+    live.loads.responses.insert(id, answers.into());
     let Some(differences) = found else { return };
     if differences.are_none() || record.is_recover {
-        live.unlike.remove(&id);
-    } else if live.unlike.insert(id, differences) != Some(differences) {
+        live.loads.differences.remove(&id);
+    } else if live.loads.differences.insert(id, differences) != Some(differences) {
         tracing::warn!(
             partition = id.0,
             ?differences,
@@ -121,7 +143,8 @@ pub async fn count_dentries(master: &Master, volume: VolumeId) -> Result<u64, Fa
     let live = master.live();
     let counts = ids.iter().map(|id| {
         let loaded = live
-            .loaded
+            .loads
+            .responses
             .get(id)
             .into_iter()
             .flat_map(|answers| answers.iter())
@@ -146,9 +169,9 @@ pub(crate) async fn load_meta_partitions(master: &Master, term: Term) {
     let mut ids: BTreeSet<PartitionId> = of_volumes.map(|mp| mp.partition_id).collect();
     {
         let mut live = master.live();
-        live.loaded.retain(|id, _| state.meta_partitions.contains_key(id));
-        live.unlike.retain(|id, _| state.meta_partitions.contains_key(id));
-        ids.extend(live.unlike.keys());
+        live.loads.responses.retain(|id, _| state.meta_partitions.contains_key(id));
+        live.loads.differences.retain(|id, _| state.meta_partitions.contains_key(id));
+        ids.extend(live.loads.differences.keys());
     }
     let load = |id| async move {
         if master.ready_term() == Some(term) {

@@ -3,10 +3,17 @@
 //! The mark and its effect on the volume's users are one transaction.
 
 use super::{users, Master};
+use crate::env::Mono;
 use crate::go::Time;
+use crate::ids::VolumeId;
 use crate::model::{Volume, VolumeStatus};
 use crate::plan::volume::{counts_as_deleted, deletion_step, DeletionStep};
 use crate::wire::reply::{code, fault, Fault};
+use std::collections::BTreeMap;
+
+/// When the remaining delay of each deletion was last stored, or first seen by this leader.
+#[derive(Default)]
+pub(crate) struct Delays(BTreeMap<VolumeId, Mono>);
 
 const NANOS_PER_HOUR: i64 = 3_600_000_000_000;
 const SECS_PER_HOUR: i64 = 3_600;
@@ -120,10 +127,11 @@ pub(crate) async fn release_due_deletions(master: &Master) {
     let delay = state.settings.deletion_delay_hours().saturating_mul(SECS_PER_HOUR);
     master
         .live()
-        .deletions
+        .delays
+        .0
         .retain(|id, _| state.volumes.get(id).is_some_and(|volume| volume.waits_for_deletion()));
     for volume in state.volumes.values().filter(|volume| volume.waits_for_deletion()) {
-        let since = *master.live().deletions.entry(volume.id).or_insert(now);
+        let since = *master.live().delays.0.entry(volume.id).or_insert(now);
         let Some(step) = deletion_step(volume, wall, delay, now.since(since)) else { continue };
         let done = master
             .commit("delayed deletion", |_, txn| {
@@ -146,7 +154,7 @@ pub(crate) async fn release_due_deletions(master: &Master) {
             })
             .await;
         match done {
-            Ok(()) => drop(master.live().deletions.insert(volume.id, now)),
+            Ok(()) => drop(master.live().delays.0.insert(volume.id, now)),
             Err(why) => {
                 tracing::warn!(volume = volume.id.0, %why, "progress of a delayed deletion not recorded: will retry")
             }

@@ -1,8 +1,19 @@
 //! What this master is doing right now. An intent whose creation is not among it is given up.
 
+use crate::ids::{PartitionId, VolumeId};
+use crate::model::PartitionKey;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+
+/// The operations that this leader has in flight.
+#[derive(Default)]
+pub(crate) struct InFlight {
+    pub(super) new_partitions: Ongoing<PartitionKey>,
+    pub(super) new_volumes: Ongoing<VolumeId>,
+    /// Data partitions whose discard is being undone.
+    pub(crate) undiscards: Ongoing<PartitionId>,
+}
 
 /// Work of one kind in one term as leader, by the key of what is worked on.
 #[derive(Clone)]

@@ -323,7 +323,8 @@ async fn commit_intents(
     all: &[Chosen],
     term: Term,
 ) -> Result<Vec<Intended>, Fault> {
-    let (wall, creations) = (master.env.wall().secs(), master.live().creating.clone());
+    let (wall, creations) =
+        (master.env.wall().secs(), master.live().in_flight.new_partitions.clone());
     let counter = counter_of(kind);
     master
         .commit("intend partition", |state, txn| {

@@ -2,6 +2,7 @@
 
 use super::moves::ask::ask_each;
 use super::Master;
+use crate::env::Mono;
 use crate::ids::{NodeId, PartitionId};
 use crate::nodes::CallError;
 use crate::plan::copies::{gained_replica_at, gains_replica, VIEWS_RENEWED_SECS};
@@ -14,7 +15,12 @@ use crate::wire::request::RemoveDataPartitionRaftMemberRequest;
 use crate::wire::task::Subject;
 use bytes::Bytes;
 use futures::future::try_join_all;
+use std::collections::BTreeMap;
 use std::time::Duration;
+
+/// When this leader last saw each data partition gain a replica.
+#[derive(Default)]
+pub(crate) struct Gains(BTreeMap<PartitionId, Mono>);
 
 /// The first pause between two looks at applied indexes. It doubles up to the second one.
 const LOOK_AGAIN: [Duration; 2] = [Duration::from_millis(20), Duration::from_millis(500)];
@@ -135,7 +141,7 @@ impl Replicas<'_> {
         let (now, renewal) =
             (master.env.now(), Duration::from_secs(VIEWS_RENEWED_SECS.unsigned_abs()));
         if gains_replica(&state, id) {
-            let gaining = &mut master.live().gaining;
+            let gaining = &mut master.live().gains.0;
             gaining.retain(|_, seen| now.since(*seen) <= renewal);
             gaining.insert(id, now);
             return true;
@@ -145,7 +151,7 @@ impl Replicas<'_> {
         let reported = live.reports.data_partition(id);
         let is_flagged = reported.is_some_and(|it| it.is_repairing());
         gained_at.abs_diff(master.env.wall().secs()) <= renewal.as_secs()
-            || live.gaining.get(&id).is_some_and(|seen| now.since(*seen) <= renewal)
+            || live.gains.0.get(&id).is_some_and(|seen| now.since(*seen) <= renewal)
             || (is_flagged && live.reports.age(now.0) <= renewal)
     }
 }

@@ -6,6 +6,17 @@ use crate::plan::safeguards::{Backups, Safeguards};
 use bytes::Bytes;
 use futures::future::join_all;
 use parking_lot::Mutex;
+use std::collections::BTreeMap;
+
+/// What the other masters last reported, by address.
+#[derive(Default)]
+pub(crate) struct Others(BTreeMap<String, Safeguards>);
+
+impl Others {
+    pub(crate) fn by_address(&self) -> &BTreeMap<String, Safeguards> {
+        &self.0
+    }
+}
 
 /// The errand that asks for them.
 pub(super) const ERRAND: &[u8] = b"safeguards";
@@ -64,7 +75,7 @@ pub(crate) async fn ask_others(master: &Master) {
         Some((other.addr, serde_json::from_slice(&answer.ok()?).ok()?))
     });
     let told = join_all(asked).await.into_iter().flatten().collect();
-    if master.live().safeguards != told {
-        master.live().safeguards = told;
+    if master.live().safeguards.0 != told {
+        master.live().safeguards.0 = told;
     }
 }

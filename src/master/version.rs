@@ -10,6 +10,16 @@ use crate::wire::reply::Fault;
 use futures::future::join_all;
 use std::collections::BTreeMap;
 
+/// The masters that keep the version of the group from rising, and why.
+#[derive(Default)]
+pub(crate) struct OldMasters(Vec<String>);
+
+impl OldMasters {
+    pub(crate) fn reasons(&self) -> &[String] {
+        &self.0
+    }
+}
+
 /// Refuses what would store something that a master of version 2 misreads.
 pub fn require_verification(state: &State) -> Result<(), Fault> {
     state.verifies().then_some(()).ok_or_else(|| Fault::internal(UPGRADE_FIRST))
@@ -23,7 +33,7 @@ async fn supported_by(master: &Master, addr: &str) -> std::io::Result<u32> {
 /// Asks all members, learners too. One that does not answer keeps the version where it is.
 pub(crate) async fn raise_version(master: &Master) {
     if master.state().group_version() >= limits::GROUP_VERSION {
-        return master.live().old_masters.clear();
+        return master.live().old_masters.0.clear();
     }
     let members = || -> BTreeMap<MasterId, String> { super::masters::masters(master) };
     let asked = members();
@@ -36,7 +46,7 @@ pub(crate) async fn raise_version(master: &Master) {
         }
     });
     let old: Vec<String> = join_all(holds_back).await.into_iter().flatten().collect();
-    master.live().old_masters.clone_from(&old);
+    master.live().old_masters.0.clone_from(&old);
     if !old.is_empty() {
         return;
     }

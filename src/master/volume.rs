@@ -94,7 +94,7 @@ async fn commit_volume(
     let mut random = || master.env.entropy.next_u64(Purpose::Secret);
     let (access, secret) =
         (users::random_text(16, &mut random), users::random_text(32, &mut random));
-    let (wall, creations) = (master.env.wall().secs(), master.live().creating_volumes.clone());
+    let (wall, creations) = (master.env.wall().secs(), master.live().in_flight.new_volumes.clone());
     master
         .commit("create volume", |state, txn| {
             if let Some(present) = state.volume_by_name(&record.name) {

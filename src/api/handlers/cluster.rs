@@ -104,7 +104,7 @@ pub fn view(ctx: &Ctx, classes: bool) -> ClusterView {
         Leadership::Follower { leader } => leader.unwrap_or_default(),
     };
     let masters = master::masters::masters(&ctx.master);
-    let statistics = ctx.master.live().statistics.clone();
+    let statistics = ctx.master.live().checks.statistics().clone();
     let about =
         About { leader_addr, masters: masters.into_iter().collect(), statistics: &statistics };
     let moment = ctx.master.moment();
@@ -114,7 +114,7 @@ pub fn view(ctx: &Ctx, classes: bool) -> ClusterView {
 
 /// `/cluster/stat`.
 pub async fn stat(ctx: Ctx) -> Result<Reply, Fault> {
-    let statistics = ctx.master.live().statistics.clone();
+    let statistics = ctx.master.live().checks.statistics().clone();
     Ok(Reply::ok(&ClusterStatInfo::of(&statistics)))
 }
 

@@ -250,7 +250,7 @@ pub async fn get(ctx: Ctx) -> Result<Reply, Fault> {
         let node = known(&ctx.master.state(), &addr)?;
         let selected = ctx.master.live().selectors.times_chosen(PartitionKind::Data, &addr);
         // A node that starts must not set aside a replica that it has just shown.
-        let coming_back = ctx.master.live().undiscarding.keys();
+        let coming_back = ctx.master.live().in_flight.undiscards.keys();
         let shows_discarded = |id| !ignore_discarded || coming_back.contains(&id);
         Ok(look(&ctx, |cluster| {
             Reply::ok(&DataNodeInfo::of(cluster, &node, shows_discarded, selected))

@@ -550,7 +550,8 @@ pub async fn set_discard(ctx: Ctx) -> Result<Reply, Fault> {
         return Err(Fault::param(format!("data partition {id} is not unavailable")).more(way_out));
     }
     let term = ctx.master.ready_term();
-    let _undiscarding = (!on).then(|| ctx.master.live().undiscarding.begin(PartitionId(id)));
+    let _undiscarding =
+        (!on).then(|| ctx.master.live().in_flight.undiscards.begin(PartitionId(id)));
     // A reply that was kept for a starting node does not list the partition.
     ctx.service.kept.outdate();
     if !on && partition.is_discard && !mutant!("a discard is taken back without replicas") {

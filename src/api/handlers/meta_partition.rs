@@ -107,7 +107,7 @@ pub(crate) fn named(ctx: &Ctx, p: &Params) -> Result<Arc<MetaPartition>, Fault> 
 pub async fn get(ctx: Ctx) -> Result<Reply, Fault> {
     kept(&ctx, || {
         let partition = named(&ctx, &ctx.form()?)?;
-        let loaded = ctx.master.live().loaded.get(&partition.partition_id).cloned();
+        let loaded = ctx.master.live().loads.responses(partition.partition_id).cloned();
         let loaded = loaded.unwrap_or_else(|| Vec::new().into());
         Ok(Reply::ok(&look(&ctx, |cluster| MetaPartitionInfo::of(cluster, &partition, loaded))))
     })
@@ -207,7 +207,7 @@ pub async fn balance_leader(ctx: Ctx) -> Result<Reply, Fault> {
 
 /// `/metaPartition/diagnose`.
 pub async fn diagnose(ctx: Ctx) -> Result<Reply, Fault> {
-    let unlike = ctx.master.live().unlike.clone();
+    let unlike = ctx.master.live().loads.differences().clone();
     if ctx.params().has("v1") {
         return Ok(Reply::ok(&look(&ctx, |cluster| {
             MetaPartitionDiagnosisV1::of(cluster, &unlike)

@@ -50,9 +50,9 @@ pub async fn page(ctx: Ctx) -> Result<Reply, Fault> {
             let live = master.live();
             let known = metrics::Known {
                 cluster: moment.view(&live.reports),
-                statistics: &live.statistics,
+                statistics: live.checks.statistics(),
                 features: &live.features,
-                unlike: &live.unlike,
+                unlike: live.loads.differences(),
             };
             metrics::leader(&mut page, &known, &silent);
             drop(live);

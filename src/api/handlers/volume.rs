@@ -233,7 +233,8 @@ pub async fn get(ctx: Ctx) -> Result<Reply, Fault> {
     kept(&ctx, || {
         let volume = named(&ctx, ctx.form()?.name()?)?;
         let flow = hooks::flow_use(&ctx.master, &volume);
-        let checked = ctx.master.live().found.get(&(PartitionKind::Data, volume.id)).cloned();
+        let checked =
+            ctx.master.live().checks.found().get(&(PartitionKind::Data, volume.id)).cloned();
         let view =
             look(&ctx, |cluster| SimpleVolView::of(cluster, &volume, flow, checked.as_deref()));
         Ok(Reply::ok(&view))

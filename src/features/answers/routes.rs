@@ -156,7 +156,7 @@ pub async fn fsck(ctx: Ctx) -> Result<Reply, Fault> {
     let p = ctx.form()?;
     let (reports, checked) = {
         let live = ctx.master.live();
-        (live.reports.clone(), live.found.clone())
+        (live.reports.clone(), live.checks.found().clone())
     };
     let moment = ctx.master.moment();
     let cluster = moment.view(&reports);

@@ -29,19 +29,19 @@ pub fn health(master: &Master) -> Health {
     let moment = master.moment();
     let (reports, found) = {
         let live = master.live();
-        (live.reports.clone(), live.found.clone())
+        (live.reports.clone(), live.checks.found().clone())
     };
     let clocks = master.members().into_iter().filter_map(|it| Some((it.addr, it.clock_ahead?)));
-    let old = master.live().old_masters.clone();
+    let old = master.live().old_masters.reasons().to_vec();
     let others = Masters { silent: master.silent_masters(), clocks: clocks.collect(), old };
     let (cluster, own) = (moment.view(&reports), (master.own_addr(), master.safeguards()));
     let known = {
         let live = master.live();
         Known {
-            safeguards: live.safeguards.clone().into_iter().chain([own]).collect(),
+            safeguards: live.safeguards.by_address().clone().into_iter().chain([own]).collect(),
             outages: live.features.outages(&cluster),
             misplaced: live.features.misplaced.clone(),
-            had_unrecorded: live.survey.is_some_and(|(had, _)| had),
+            had_unrecorded: live.survey.had_unrecorded(),
         }
     };
     let mut health = health::with(&cluster, &found, &others, &known);

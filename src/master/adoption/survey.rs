@@ -12,7 +12,14 @@ use crate::wire::reply::{quoted, Fault};
 use std::collections::BTreeSet;
 
 /// Whether nodes held replicas without a record at the last look, and since when that is so.
-pub type Watch = Option<(bool, Mono)>;
+#[derive(Default)]
+pub(crate) struct Watch(Option<(bool, Mono)>);
+
+impl Watch {
+    pub(crate) fn had_unrecorded(&self) -> bool {
+        self.0.is_some_and(|(had, _)| had)
+    }
+}
 
 /// One look. Nodes count as surveyed when all have reported for long, and nothing lacks a record. No
 /// less will do: a meta node reports no replica that it is still loading, or whose volume it is refused.
@@ -22,7 +29,7 @@ pub(crate) async fn survey_nodes(master: &Master) {
     let Some(survey) = state.survey.as_ref().filter(|_| state.restored.is_none()) else { return };
     let has_unrecorded = unrecorded(&cluster).next().is_some();
     let since = {
-        let watch = &mut master.live().survey;
+        let watch = &mut master.live().survey.0;
         *watch = watch.filter(|(had, _)| *had == has_unrecorded).or(Some((has_unrecorded, now)));
         watch.map_or(now, |(_, since)| since)
     };
