@@ -112,7 +112,7 @@ struct LevelReply {
 }
 
 fn set_level(query: &str) -> Response {
-    let word = form_urlencoded(query)
+    let word = form_urlencoded::parse(query.as_bytes())
         .find_map(|(key, value)| (key == "level").then_some(value))
         .unwrap_or_default();
     let chosen = match word.to_ascii_lowercase().as_str() {
@@ -134,19 +134,6 @@ fn set_level(query: &str) -> Response {
         }
     };
     json(status, &reply, "")
-}
-
-/// The pairs of a query, as far as they can be read.
-fn form_urlencoded(query: &str) -> impl Iterator<Item = (String, String)> + '_ {
-    let decode = |text: &str| {
-        percent_encoding::percent_decode_str(&text.replace('+', " "))
-            .decode_utf8_lossy()
-            .into_owned()
-    };
-    query.split('&').filter(|pair| !pair.is_empty()).map(move |pair| {
-        let (key, value) = pair.split_once('=').unwrap_or((pair, ""));
-        (decode(key), decode(value))
-    })
 }
 
 #[cfg(test)]

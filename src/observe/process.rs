@@ -1,7 +1,7 @@
 //! What this process uses, as the operating system counts it.
 
+use procfs::process::Process;
 use rustix::process::{getrlimit, setrlimit, Resource, Rlimit};
-use std::fs;
 use std::time::Duration;
 
 /// An exit that takes longer is forced.
@@ -45,45 +45,15 @@ pub fn end(code: i32) -> ! {
 
 /// What is used now; `None` where the system does not tell.
 pub fn usage() -> Option<Usage> {
-    let stat = fs::read_to_string("/proc/self/stat").ok()?;
-    let limits = fs::read_to_string("/proc/self/limits").ok()?;
-    let open_files = fs::read_dir("/proc/self/fd").ok()?.count() as u64;
-    read(
-        &stat,
-        &limits,
-        open_files,
-        rustix::param::clock_ticks_per_second(),
-        rustix::param::page_size() as u64,
-    )
-}
-
-/// From the texts of proc(5).
-fn read(
-    stat: &str,
-    limits: &str,
-    open_files: u64,
-    ticks_per_second: u64,
-    page_bytes: u64,
-) -> Option<Usage> {
-    // The name, the second field, may contain anything, so fields are counted from the third on.
-    let fields: Vec<&str> = stat.rsplit_once(')')?.1.split_whitespace().collect();
-    let field = |number: usize| fields.get(number - 3)?.parse::<u64>().ok();
-    let limit = |name: &str| {
-        limits
-            .lines()
-            .find_map(|line| line.strip_prefix(name))?
-            .split_whitespace()
-            .next()?
-            .parse::<u64>()
-            .ok()
-    };
+    let process = Process::myself().ok()?;
+    let stat = process.stat().ok()?;
     Some(Usage {
-        cpu_seconds: (field(14)? + field(15)?) as f64 / ticks_per_second as f64,
-        resident_bytes: field(24)? * page_bytes,
-        virtual_bytes: field(23)?,
-        virtual_bytes_max: limit("Max address space"),
-        open_files,
-        open_files_max: limit("Max open files"),
+        cpu_seconds: (stat.utime + stat.stime) as f64 / procfs::ticks_per_second() as f64,
+        resident_bytes: stat.rss * procfs::page_size(),
+        virtual_bytes: stat.vsize,
+        virtual_bytes_max: getrlimit(Resource::As).current,
+        open_files: process.fd_count().ok()? as u64,
+        open_files_max: getrlimit(Resource::Nofile).current,
     })
 }
 
@@ -92,21 +62,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_are_found_behind_any_name() {
-        let stat = "7 (a ) b) S 1 7 7 0 -1 4194304 9 0 0 0 150 50 0 0 20 0 12 0 100 4096000 25 18446744073709551615 1 1";
-        let limits =
-            "Limit                     Soft Limit           Hard Limit           Units     \n\
-            Max open files            20000                20000                files     \n\
-            Max address space         unlimited            unlimited            bytes     \n";
-        let want = Usage {
-            cpu_seconds: 2.0,
-            resident_bytes: 102_400,
-            virtual_bytes: 4_096_000,
-            virtual_bytes_max: None,
-            open_files: 3,
-            open_files_max: Some(20_000),
-        };
-        assert_eq!(read(stat, limits, 3, 100, 4096), Some(want));
-        assert!(usage().is_some_and(|usage| usage.resident_bytes > 0 && usage.open_files > 0));
+    fn sizes_are_in_bytes() {
+        let usage = usage().unwrap();
+        assert!((1 << 20..=usage.virtual_bytes).contains(&usage.resident_bytes), "{usage:?}");
+        assert!((3..=usage.open_files_max.unwrap_or(u64::MAX)).contains(&usage.open_files));
     }
 }
