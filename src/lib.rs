@@ -34,23 +34,23 @@
 
 pub mod api;
 pub mod config;
-pub mod env;
 pub mod features;
-pub mod go;
-pub mod ids;
 pub mod import;
-pub mod limits;
 pub mod master;
-pub mod model;
 pub mod mutants;
 pub mod nodes;
 pub mod observe;
-pub mod plan;
-pub mod raft;
 pub mod rebuild;
 pub mod restore;
 pub mod stand_ins;
 pub mod start;
-pub mod state;
 pub mod view;
-pub mod wire;
+
+pub use cfs_master_base::{ids, limits};
+pub use cfs_master_env as env;
+pub use cfs_master_go as go;
+pub use cfs_master_model as model;
+pub use cfs_master_plan as plan;
+pub use cfs_master_raft as raft;
+pub use cfs_master_state as state;
+pub use cfs_master_wire as wire;

@@ -2,8 +2,9 @@
 //! mutants`). Without the feature `mutants`, which no release has, [`mutant!`] is `false` and
 //! nothing of this is compiled.
 
+pub(crate) use cfs_master_base::mutants::mutant;
 #[cfg(feature = "mutants")]
-use std::sync::OnceLock;
+pub use cfs_master_base::mutants::on;
 
 /// A planted bug and the invariant that is expected to catch it.
 pub struct Mutant {
@@ -180,28 +181,3 @@ const DISASTERS: &[Mutant] = &[
     Mutant { name: "a move holds up the recovery", caught_by: "B2" },
     Mutant { name: "the inodes of a missing partition are given again", caught_by: "B2" },
 ];
-
-/// Whether this process runs with the planted bug: the variable `MUTANT` names it.
-#[cfg(feature = "mutants")]
-pub fn on(name: &str) -> bool {
-    static CHOSEN: OnceLock<Option<String>> = OnceLock::new();
-    let Some(chosen) = CHOSEN.get_or_init(|| std::env::var("MUTANT").ok()) else { return false };
-    let mut all = DIRECTIONS.iter().flat_map(|(_, mutants)| *mutants).chain(OF_TESTS);
-    assert!(all.any(|mutant| mutant.name == name), "{name:?} is not in the list");
-    chosen == name
-}
-
-/// True in a process that runs with this planted bug.
-macro_rules! mutant {
-    ($name:literal) => {{
-        #[cfg(feature = "mutants")]
-        {
-            $crate::mutants::on($name)
-        }
-        #[cfg(not(feature = "mutants"))]
-        {
-            false
-        }
-    }};
-}
-pub(crate) use mutant;

@@ -1,26 +1,22 @@
-//! Keeps the arrows between the layers (ARCHITECTURE.md): which folder of `src` may name which, and
-//! which words it must not know.
+//! Checks the layering that the compiler cannot (ARCHITECTURE.md): which folder of the root crate
+//! may use which, and which words a layer must not know.
 //!
 //! Reads the sources as text. Comments do not count; tests do.
 
+use cfs_master::mutants::{DIRECTIONS, OF_TESTS};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Each layer, and the others that it may name.
+/// Folders that are crates of their own, and the modules of `base`. Cargo checks what they use.
+const CRATES: &[&str] =
+    &["base", "ids", "limits", "go", "wire", "model", "state", "plan", "env", "raft"];
+
+/// Each layer of the root crate, and the others that it may name.
 const ARROWS: &[(&str, &[&str])] = &[
-    ("ids", &[]),
-    ("limits", &[]),
-    ("go", &[]),
-    ("wire", &["ids", "limits", "go"]),
-    ("model", &["ids", "limits", "go", "wire"]),
-    ("state", &["ids", "limits", "wire", "model", "mutants"]),
-    ("plan", &["ids", "limits", "go", "wire", "model", "state", "mutants"]),
     ("view", &["ids", "limits", "go", "wire", "model", "state", "plan", "config", "mutants"]),
     ("config", &["ids", "limits"]),
     ("mutants", &[]),
-    ("env", &[]),
-    ("raft", &["ids", "limits", "env", "observe", "mutants"]),
     ("nodes", &["ids", "limits", "wire", "env", "mutants"]),
     ("observe", &["ids", "limits", "config"]),
     (
@@ -60,7 +56,7 @@ const ARROWS: &[(&str, &[&str])] = &[
 ];
 
 /// Layers that are functions of their arguments: no clock, no randomness, nothing to wait for.
-const PURE: &[&str] = &["ids", "limits", "go", "wire", "model", "state", "plan", "view", "config"];
+const PURE: &[&str] = &["base", "limits", "go", "wire", "model", "state", "plan", "view", "config"];
 const IMPURE_WORDS: &[&str] =
     &["async", "await", "Instant", "SystemTime", "rand", "getrandom", "tokio", "spawn"];
 
@@ -185,7 +181,7 @@ fn each_layer_names_only_those_below_it() {
     let mut wrong = Vec::new();
     for source in sources() {
         let layer = source.layer();
-        if matches!(layer, "lib" | "main" | "features") {
+        if matches!(layer, "lib" | "main" | "features") || CRATES.contains(&layer) {
             continue;
         }
         let Some(allowed) = arrows.get(layer) else {
@@ -199,7 +195,8 @@ fn each_layer_names_only_those_below_it() {
             // A list over several lines would hide what it names: one `use` per layer instead.
             line.ends_with("crate::{")
                 || layers_in(line).iter().any(|named| {
-                    arrows.contains_key(named) && *named != layer && !allowed.contains(named)
+                    let is_layer = arrows.contains_key(named) || CRATES.contains(named);
+                    is_layer && *named != layer && !allowed.contains(named)
                 })
         }));
     }
@@ -228,8 +225,8 @@ fn only_its_own_folder_names_a_feature() {
 
 #[test]
 fn the_arrows_have_no_circle() {
-    let mut below: BTreeSet<&str> = BTreeSet::new();
-    while below.len() < ARROWS.len() {
+    let mut below: BTreeSet<&str> = CRATES.iter().copied().collect();
+    while below.len() < CRATES.len() + ARROWS.len() {
         let next = ARROWS.iter().find(|(layer, named)| {
             !below.contains(layer) && named.iter().all(|name| below.contains(name))
         });
@@ -280,6 +277,21 @@ fn every_select_looks_at_its_branches_in_order() {
         }
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+#[test]
+fn the_planted_bugs_of_the_sources_are_those_of_the_list() {
+    let code: String =
+        sources().iter().flat_map(|source| &source.lines).map(|it| it.trim()).collect();
+    let planted = code.split("mutant!(\"").skip(1).filter_map(|rest| rest.split('"').next());
+    let listed = DIRECTIONS.iter().flat_map(|(_, mutants)| *mutants).chain(OF_TESTS);
+    let (planted, listed): (BTreeSet<_>, BTreeSet<_>) =
+        (planted.collect(), listed.map(|mutant| mutant.name).collect());
+    let differing: Vec<_> = planted.symmetric_difference(&listed).collect();
+    assert!(
+        differing.is_empty(),
+        "planted but not in src/mutants.rs, or the reverse: {differing:?}"
+    );
 }
 
 #[test]

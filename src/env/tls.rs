@@ -53,7 +53,7 @@ pub fn secure(env: &Env, files: Option<Files>, places: Places) -> Result<Env, Tl
 }
 
 /// The same. `is_shown`: other masters must accept the certificate.
-pub(crate) fn secure_for(
+pub fn secure_for(
     env: &Env,
     files: Option<Files>,
     places: Places,
@@ -247,7 +247,7 @@ impl Network for Outgoing {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::env::tokio::production;
+    use crate::tokio::production;
     use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
 

@@ -76,10 +76,10 @@ impl Tasks for Vital {
     }
 }
 
-#[cfg(all(test, feature = "production"))]
+#[cfg(test)]
 mod tests {
     use super::*;
-    use crate::env::tokio::production;
+    use crate::tokio::production;
 
     #[tokio::test]
     async fn only_a_panic_of_a_vital_task_ends_the_process() {

@@ -1,6 +1,6 @@
 //! Requests to the data replicas of one partition that tell how far they are, and let them catch up.
 
-use super::moves::ask::ask_each;
+use super::moves::ask::{answer_of, ask_each};
 use super::Master;
 use crate::env::Mono;
 use crate::ids::{NodeId, PartitionId};
@@ -130,7 +130,7 @@ impl Replicas<'_> {
         };
         let (opcode, subject) =
             (Opcode::REMOVE_DATA_PARTITION_RAFT_MEMBER, Subject::DataPartition(id));
-        master.call(host, opcode, subject, request).await.into()
+        answer_of(master.call(host, opcode, subject, request).await)
     }
 
     /// What their repairing flag has to be now: set while a replica is added, and until all clients

@@ -213,7 +213,7 @@ impl ReplicaDisk {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::Record;
+    use crate::Record;
 
     #[test]
     fn a_text_means_the_same_with_its_usual_part_left_unread() {

@@ -195,6 +195,14 @@ impl Phase {
 }
 
 impl Move {
+    /// The request for this move is answered: the new replica exists, and only has to catch up.
+    pub fn has_answered(&self) -> bool {
+        match (self.kind, self.task) {
+            (_, Task::Add) | (PartitionKind::Meta, Task::Replace) => self.phase.fills(),
+            _ => false,
+        }
+    }
+
     /// The node whose replica is not known to be complete.
     pub fn unverified(&self) -> Option<&str> {
         let is_unverified = match self.phase {

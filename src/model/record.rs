@@ -143,7 +143,7 @@ macro_rules! record {
             $( $(#[$fmeta])* pub $field: $Type, )*
             $( $( #[doc = "From the key."] pub $kfield: $KType, )* )?
             /// Fields of a newer release.
-            pub extra: $crate::model::record::Extra,
+            pub extra: $crate::record::Extra,
         }
 
         /// JSON has no NaN. With this, two states compare a record that they share by its address.
@@ -151,12 +151,12 @@ macro_rules! record {
 
         impl $Name {
             /// What requests set, and replies show, as it is stored.
-            pub const ATTRIBUTES: &'static [$crate::model::attribute::Attribute<Self>] = &[$($(
-                $crate::model::attribute::Attribute {
+            pub const ATTRIBUTES: &'static [$crate::attribute::Attribute<Self>] = &[$($(
+                $crate::attribute::Attribute {
                     key: $name,
                     param: $param,
                     shown: |record| serde_json::json!(record.$field),
-                    place: $crate::model::attribute::Place::$Kind(|record| &mut record.$field $(, $range)?),
+                    place: $crate::attribute::Place::$Kind(|record| &mut record.$field $(, $range)?),
                 },
             )?)*];
 
@@ -167,7 +167,7 @@ macro_rules! record {
                 let mut all = Vec::new();
                 $( if self.$field != other.$field {
                     let text = |it: &Self| match true $( && !($empty)(&it.$field) )? {
-                        true => $crate::model::record::text($crate::model::record::record!(@form it.$field $(, $Form)?)),
+                        true => $crate::record::text($crate::record::record!(@form it.$field $(, $Form)?)),
                         false => String::new(),
                     };
                     all.push(($name, text(self), text(other)));
@@ -188,7 +188,7 @@ macro_rules! record {
                 $(
                     let written = true $( && !($empty)(&self.$field) )?;
                     if written {
-                        map.serialize_entry($name, $crate::model::record::record!(@form self.$field $(, $Form)?))?;
+                        map.serialize_entry($name, $crate::record::record!(@form self.$field $(, $Form)?))?;
                     }
                 )*
                 self.extra.write(&mut map)?;
@@ -221,7 +221,7 @@ macro_rules! record {
                             match field {
                                 // Null leaves the field as it is.
                                 $( Field::$field => {
-                                    if let Some(value) = map.next_value::<Option<$crate::model::record::record!(@read $Type $(, $Form)?)>>()? {
+                                    if let Some(value) = map.next_value::<Option<$crate::record::record!(@read $Type $(, $Form)?)>>()? {
                                         record.$field = value.into();
                                     }
                                 } )*

@@ -102,7 +102,7 @@ impl<'de, T: Emptiable + Deserialize<'de>> Deserialize<'de> for Thin<T> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::DataPartition;
+    use crate::DataPartition;
 
     #[test]
     fn texts_are_shared_and_change_alone() {

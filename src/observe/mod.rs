@@ -7,8 +7,4 @@ pub mod log;
 #[cfg(feature = "production")]
 pub mod process;
 
-/// Target of events that are written at every log level, because each operator has to know of them.
-pub const ALWAYS: &str = "always";
-
-/// Target of the lines of the audit file.
-pub const AUDIT: &str = "audit";
+pub use cfs_master_base::log_targets::{ALWAYS, AUDIT};

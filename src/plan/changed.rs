@@ -155,7 +155,7 @@ impl Checked {
 mod tests {
     use super::*;
     use crate::model::{ClusterValue, DataNode};
-    use crate::plan::world::World;
+    use crate::world::World;
 
     /// The volumes of a round now.
     fn round(world: &World, changed: &mut Changed, checked: &mut Checked) -> Vec<u64> {
@@ -170,7 +170,7 @@ mod tests {
         for id in [1, 2] {
             let volume = world.volume(id);
             let mut partition = world.data_partition(&volume, id);
-            partition.hosts = vec![crate::plan::world::data_addr(1, id)].into();
+            partition.hosts = vec![crate::world::data_addr(1, id)].into();
             world.put(partition);
         }
         let (mut changed, mut checked) = (Changed::default(), Checked::default());

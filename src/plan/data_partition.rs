@@ -11,9 +11,9 @@ pub use super::partition::{
 use super::read_only::data_reason;
 use super::reports::{DataPartitionReports, DataReplica, Reports};
 use super::volume::Facts;
+use crate::cluster::{Cluster, Moment};
 use crate::limits::DATA_NODE_RESERVED;
 use crate::model::{DataPartition, PartitionStatus, Volume};
-use crate::plan::cluster::{Cluster, Moment};
 use std::sync::Arc;
 
 /// The status of a partition of a volume with these facts.

@@ -2,10 +2,10 @@
 
 use super::meta_partition::leader;
 use super::reports::{MetaPartitionReports, Reports};
+use crate::cluster::Cluster;
 use crate::ids::{PartitionId, VolumeId};
 use crate::limits::INODE_MAX;
 use crate::model::{Freeze, MetaPartition};
-use crate::plan::cluster::Cluster;
 use crate::wire::reply::Fault;
 
 /// Empty partitions that a volume keeps, whatever the request says.
@@ -77,8 +77,8 @@ pub fn judge(cluster: &Cluster<'_>, partition: &MetaPartition) -> Frozen {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::world::{meta_addr, meta_heartbeat, meta_report, World};
     use crate::wire::report::MetaPartitionReport;
+    use crate::world::{meta_addr, meta_heartbeat, meta_report, World};
 
     /// A volume with five partitions of which the first holds an inode and the others none.
     fn world() -> (World, VolumeId, Vec<MetaPartition>) {

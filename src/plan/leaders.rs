@@ -1,8 +1,8 @@
 //! Spreads the leaders of meta partitions over nodes (`/metaPartition/balanceLeader`).
 
 use super::meta_partition::leader;
+use crate::cluster::Cluster;
 use crate::ids::PartitionId;
-use crate::plan::cluster::Cluster;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The replica on `to` is to become leader of the partition.

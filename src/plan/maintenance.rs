@@ -33,7 +33,7 @@ pub fn maintained<'a>(cluster: &Cluster<'a>) -> BTreeSet<(PartitionKind, &'a str
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::world::{data_addr, data_heartbeat, World};
+    use crate::world::{data_addr, data_heartbeat, World};
 
     #[test]
     fn maintenance_ends_with_its_time_and_does_not_count_while_another_node_is_silent() {

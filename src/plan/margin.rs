@@ -89,7 +89,7 @@ fn zone_of<'a>(cluster: &Cluster<'a>, kind: PartitionKind, host: &str) -> &'a st
 mod tests {
     use super::*;
     use crate::model::MediaType;
-    use crate::plan::world::{data_addr, World};
+    use crate::world::{data_addr, World};
 
     #[test]
     fn a_partition_survives_what_leaves_it_a_majority_or_a_replica() {

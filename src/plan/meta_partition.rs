@@ -8,11 +8,11 @@ pub use super::partition::{
 use super::read_only::meta_reason;
 use super::reports::{MetaPartitionReports, MetaReplica, Reports};
 use super::usable::{meta_node_over_threshold, meta_node_writable};
+use crate::cluster::{Cluster, Moment};
 use crate::ids::{PartitionId, VolumeId};
 use crate::limits::INODE_MAX;
 use crate::model::{Freeze, MetaPartition, PartitionStatus, Volume};
 use crate::mutants::mutant;
-use crate::plan::cluster::{Cluster, Moment};
 use crate::state::State;
 use crate::wire::reply::{fault, Fault};
 use std::sync::Arc;

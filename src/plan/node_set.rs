@@ -1,9 +1,9 @@
 //! The node set that a node joins when it registers or changes its zone.
 
 use super::placement::excluded_zones;
+use crate::cluster::Cluster;
 use crate::ids::NodeSetId;
 use crate::model::{NodeSet, PartitionKind};
-use crate::plan::cluster::Cluster;
 use std::sync::Arc;
 
 /// The set of the zone with most room for a node of this kind; among equals for a meta node the one

@@ -8,11 +8,11 @@ use super::margin::{majority, Margins};
 use super::reports::{
     DataContents, DataTimes, MetaContents, MetaUsage, PartitionReports, Replica, Reports,
 };
+use crate::copies::is_complete;
 use crate::ids::{PartitionId, VolumeId};
 use crate::limits::NODE_REPLY_TIMEOUT;
 use crate::model::{DataPartition, Few, MediaType, MetaPartition, PartitionKind, PartitionStatus};
 use crate::mutants::mutant;
-use crate::plan::copies::is_complete;
 use crate::wire::peer::Peer;
 use imbl::OrdMap;
 use std::collections::BTreeMap;

@@ -4,9 +4,9 @@ use super::liveness::Liveness;
 use super::reports::sum;
 use super::usable::{data_node_writable, meta_node_writable};
 use super::volume;
+use crate::cluster::Cluster;
 use crate::limits::GIB;
 use crate::model::{DataNode, MediaType, MetaNode};
-use crate::plan::cluster::Cluster;
 use std::collections::BTreeMap;
 
 /// The numbers of one round.

@@ -1,8 +1,8 @@
 //! Which storage classes a volume may use.
 
 use super::placement::{names, zone_exists, zone_media};
+use crate::cluster::Cluster;
 use crate::model::{MediaType, StorageClass, VolumeType};
-use crate::plan::cluster::Cluster;
 use crate::wire::reply::Fault;
 use std::collections::BTreeSet;
 

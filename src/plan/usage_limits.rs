@@ -81,8 +81,8 @@ pub fn users(state: &State, reports: &Reports, volume: &Volume) -> Vec<UidLimit>
 mod tests {
     use super::*;
     use crate::model::{MetaPartition, UidSpace};
-    use crate::plan::world::{meta_addr, meta_heartbeat, meta_report, World};
     use crate::wire::report::{QuotaReportInfo, QuotaUsedInfo, UidReportSpaceInfo};
+    use crate::world::{meta_addr, meta_heartbeat, meta_report, World};
 
     #[test]
     fn a_new_leader_lifts_a_limit_only_when_all_partitions_have_reported() {

@@ -2,10 +2,10 @@
 
 use super::data_partition;
 use super::reports::{sum, MetaPartitionReports};
+use crate::cluster::Cluster;
 use crate::limits::{deletion_count_interval, GIB};
 use crate::model::{DataPartition, MediaType, PartitionStatus, StorageClass, Volume, VolumeType};
 use crate::mutants::mutant;
-use crate::plan::cluster::Cluster;
 use crate::wire::report::StatOfStorageClass;
 use std::collections::BTreeMap;
 use std::time::Duration;

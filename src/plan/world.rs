@@ -31,6 +31,12 @@ pub struct World {
     pub wall_ahead: i64,
 }
 
+impl Default for World {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
 impl World {
     /// No records; this master became leader an hour ago.
     pub fn new() -> Self {

@@ -1,9 +1,9 @@
 //! Whether a volume may have the zones that it names.
 
 use super::placement::{domain, excluded_zones, zone_exists};
+use crate::cluster::Cluster;
 use crate::model::topology::DEFAULT_ZONE;
 use crate::model::Volume;
-use crate::plan::cluster::Cluster;
 use crate::wire::reply::Fault;
 
 /// The zone name that the volume is to have: its own, or `default` for one that names none and

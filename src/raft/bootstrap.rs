@@ -19,7 +19,7 @@ use super::{Member, Membership, Options};
 use crate::env::{Env, Mono};
 use crate::ids::MasterId;
 use crate::limits;
-use crate::observe::ALWAYS;
+use crate::log_targets::ALWAYS;
 use futures::future::join_all;
 use std::collections::BTreeMap;
 

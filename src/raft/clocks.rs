@@ -4,7 +4,7 @@ use super::driver::Driver;
 use crate::env::{Mono, Wall};
 use crate::ids::MasterId;
 use crate::limits;
-use crate::observe::ALWAYS;
+use crate::log_targets::ALWAYS;
 use std::collections::BTreeMap;
 
 /// How far other masters' wall clocks are ahead, nanoseconds: the least, as messages may take long.

@@ -8,8 +8,8 @@ use super::{Change, Stopped};
 use crate::env::Mono;
 use crate::ids::MasterId;
 use crate::limits;
+use crate::log_targets::ALWAYS;
 use crate::mutants::mutant;
-use crate::observe::ALWAYS;
 
 impl<O: Clone + Send + Sync + 'static> Driver<O> {
     pub(super) fn begin_to_leave(&mut self) -> Result<(), Stopped> {

@@ -191,7 +191,7 @@ pub fn decode(bytes: &[u8]) -> Result<Option<(Frame, usize)>, FrameError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::raft::message::PairRecord;
+    use crate::message::PairRecord;
     use proptest::prelude::*;
     use raft::eraftpb;
 

@@ -57,7 +57,7 @@ impl<T> Receiver<T> {
     }
 }
 
-#[cfg(all(test, feature = "production"))]
+#[cfg(test)]
 mod tests {
     use super::*;
     use crate::env::tokio::production;

@@ -431,7 +431,7 @@ impl Storage for Log {
     }
 }
 
-#[cfg(all(test, feature = "production"))]
+#[cfg(test)]
 mod tests {
     use super::*;
     use crate::env::tokio::production;

@@ -244,7 +244,7 @@ fn is_closed(error: &io::Error) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::raft::frame::decode;
+    use crate::frame::decode;
 
     fn envelope(term: u64, bytes: usize) -> Envelope {
         Envelope { to: term, from_addr: "x".repeat(bytes), ..Default::default() }

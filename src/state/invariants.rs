@@ -243,7 +243,7 @@ mod tests {
         DataNode, DataPartition, MediaType, MetaNode, MetaPartition, NodeSet, Quota, StorageClass,
         User, UserPolicy, Volume, VolumeUsers,
     };
-    use crate::state::{Outcome, Txn};
+    use crate::{Outcome, Txn};
 
     fn change(state: &mut State, build: impl FnOnce(&mut Txn)) {
         let base = state.clone();

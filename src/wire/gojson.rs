@@ -49,7 +49,7 @@ mod tests {
     #[test]
     fn another_deserializer_becomes_lenient() {
         let mut json = serde_json::Deserializer::from_str(r#"{"ADDR":"a:1","id":null} "#);
-        let peer = crate::wire::peer::Peer::deserialize(Lenient(&mut json)).unwrap();
+        let peer = crate::peer::Peer::deserialize(Lenient(&mut json)).unwrap();
         assert_eq!((peer.addr.as_str(), peer.id.0), ("a:1", 0));
         assert!(json.end().is_ok());
     }

@@ -4,8 +4,8 @@
 
 use crate::go;
 use crate::ids::PartitionId;
-use crate::wire::opcode::Opcode;
-use crate::wire::packet::Packet;
+use crate::opcode::Opcode;
+use crate::packet::Packet;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! Reads certificates and keys, and says in an operator's words why one cannot be used.
 
 use super::files::{wrong, TlsError};
-use crate::env::saved;
+use crate::saved;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};

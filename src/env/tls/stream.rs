@@ -1,7 +1,7 @@
 //! Connections that may turn out to be TLS.
 
 use super::Accepts;
-use crate::env::{Io, Names, Stream};
+use crate::{Io, Names, Stream};
 use rustls::ServerConfig;
 use std::future::Future;
 use std::io;

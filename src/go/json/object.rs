@@ -8,8 +8,8 @@
 
 use super::read::{Reader, END};
 use super::Error;
-use crate::go::date::parse_json_time;
-use crate::go::Time;
+use crate::date::parse_json_time;
+use crate::Time;
 use serde::de::{Deserialize, Error as _, IgnoredAny};
 use std::fmt;
 

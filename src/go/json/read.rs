@@ -10,7 +10,7 @@
 
 use super::write::RAW_VALUE;
 use super::Error;
-use crate::go::text::{quote, text_of};
+use crate::text::{quote, text_of};
 use serde::de::value::{MapAccessDeserializer, MapDeserializer, SeqDeserializer};
 use serde::de::{
     self, Deserialize, DeserializeOwned, DeserializeSeed, Deserializer, Error as _, IgnoredAny,
@@ -604,7 +604,7 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
 mod tests {
     use super::super::List;
     use super::*;
-    use crate::go::GoTime;
+    use crate::GoTime;
     use serde_json::value::RawValue;
     use std::collections::BTreeMap;
 

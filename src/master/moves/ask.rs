@@ -12,7 +12,7 @@ use crate::model::{DataPartition, Leftover, Move, PartitionKind};
 use crate::mutants::mutant;
 use crate::nodes::CallError;
 use crate::plan::moves::room::{size_of, Incoming};
-use crate::plan::moves::{allowed, Answer, Ask, Reached};
+use crate::plan::moves::{allowed, Answer, Ask};
 use crate::plan::partition::leader;
 use crate::wire::opcode::Opcode;
 use crate::wire::peer::Peer;
@@ -26,20 +26,6 @@ use bytes::Bytes;
 use futures::future::join_all;
 use serde::Serialize;
 
-impl From<Result<Bytes, CallError>> for Answer {
-    fn from(result: Result<Bytes, CallError>) -> Self {
-        match result {
-            Ok(body) => Answer::Done(String::from_utf8_lossy(&body).into_owned()),
-            Err(CallError::Unknown { .. })
-                if !mutant!("lost answer to a step of a move read as no") =>
-            {
-                Answer::Unknown(result.expect_err("just seen").into())
-            }
-            Err(why) => Answer::No(why.into()),
-        }
-    }
-}
-
 /// Sends one request. A refusal names the node, as the other errors do by themselves.
 pub(super) async fn call(
     master: &Master,
@@ -52,13 +38,20 @@ pub(super) async fn call(
         Err(why @ CallError::Refused { .. }) => {
             Answer::No(Fault::from(why).more(format!("refused by {node}")))
         }
-        outcome => outcome.into(),
+        outcome => answer_of(outcome),
     }
 }
 
-impl From<Result<Reached, Fault>> for Answer {
-    fn from(result: Result<Reached, Fault>) -> Self {
-        result.map_or_else(Answer::No, Answer::Reached)
+/// A lost response means neither done nor refused.
+pub(crate) fn answer_of(result: Result<Bytes, CallError>) -> Answer {
+    match result {
+        Ok(body) => Answer::Done(String::from_utf8_lossy(&body).into_owned()),
+        Err(why @ CallError::Unknown { .. })
+            if !mutant!("lost answer to a step of a move read as no") =>
+        {
+            Answer::Unknown(why.into())
+        }
+        Err(why) => Answer::No(why.into()),
     }
 }
 

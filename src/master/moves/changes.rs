@@ -7,7 +7,7 @@ use crate::limits;
 use crate::master::moves::repairing::end_repairing;
 use crate::model::{
     Damage, DataPartition, Ending, Few, Key, Leftover, MetaPartition, Move, PartitionKey,
-    PartitionKind, PartitionStatus, PastMove, Phase, Task,
+    PartitionKind, PartitionStatus, PastMove, Phase,
 };
 use crate::plan::moves::movable::{apply_change, Effect, Stamp};
 use crate::plan::moves::{MoveChange, MoveView, LATE_MAX};
@@ -265,14 +265,4 @@ fn remember(state: &State, txn: &mut Txn, last: Move, ending: Ending, wall_secs:
         last,
         ..PastMove::default()
     });
-}
-
-impl Move {
-    /// The request for this move is answered: the new replica exists, and only has to catch up.
-    pub(crate) fn has_answered(&self) -> bool {
-        match (self.kind, self.task) {
-            (_, Task::Add) | (PartitionKind::Meta, Task::Replace) => self.phase.fills(),
-            _ => false,
-        }
-    }
 }

@@ -3,7 +3,7 @@
 use crate::ids::{PartitionId, Term};
 use crate::limits;
 use crate::master::cleanup::still_leads;
-use crate::master::moves::ask::ask_each;
+use crate::master::moves::ask::{answer_of, ask_each};
 use crate::master::replica::Replicas;
 use crate::master::Master;
 use crate::model::PartitionKind;
@@ -40,10 +40,9 @@ async fn clear(master: &Master, host: &str, id: PartitionId) -> Answer {
     }
     let request =
         SetDataPartitionRepairingStatusRequest { partition_id: id, repairing_status: false };
-    master
-        .call(host, Opcode::SET_REPAIRING_STATUS, Subject::DataPartition(id), request)
-        .await
-        .into()
+    answer_of(
+        master.call(host, Opcode::SET_REPAIRING_STATUS, Subject::DataPartition(id), request).await,
+    )
 }
 
 /// Clears the flag of partitions whose moves have ended lately, or wait for their next attempt.

@@ -1,12 +1,12 @@
 //! Partitions as the nodes report them, whatever the records say.
 
+use crate::cluster::Cluster;
 use crate::model::{DataPartition, MetaPartition, PartitionKey, PartitionKind};
-use crate::plan::cluster::Cluster;
-use crate::plan::partition::{is_reported, Partition};
-use crate::plan::reports::Replica;
-use crate::plan::strays::live_strays;
-use crate::plan::strays::{is_visitor, Stray};
-use crate::plan::unrecorded::{record_of, unrecorded};
+use crate::partition::{is_reported, Partition};
+use crate::reports::Replica;
+use crate::strays::live_strays;
+use crate::strays::{is_visitor, Stray};
+use crate::unrecorded::{record_of, unrecorded};
 use crate::wire::peer::Peer;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -3,10 +3,10 @@
 use super::*;
 use crate::limits::INODE_MAX;
 use crate::model::{DataPartition, MetaPartition, Restored, VolumeUsers};
-use crate::plan::world::{
+use crate::wire::report::{DataPartitionReport, MetaPartitionReport};
+use crate::world::{
     data_addr, data_heartbeat, data_report, meta_addr, meta_heartbeat, meta_report, World,
 };
-use crate::wire::report::{DataPartitionReport, MetaPartitionReport};
 
 /// A cluster with one volume that was restored. Its data partition 1 has moved from node 3 to
 /// node 4 since, its meta partition 1 was split at inode 99, and data partition 9 is new.

@@ -2,12 +2,12 @@
 //! only an operator can tell which one it is, and whose.
 
 use super::sightings::{reports, Sighting};
+use crate::cluster::Cluster;
 use crate::ids::VolumeId;
 use crate::model::volume::usual_count;
 use crate::model::{PartitionKey, PartitionKind, Volume};
-use crate::plan::cluster::Cluster;
-use crate::plan::unrecorded::record_of;
 use crate::state::State;
+use crate::unrecorded::record_of;
 
 /// Why a volume needs a decision.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,8 +3,8 @@
 use super::*;
 use crate::limits::GIB;
 use crate::model::DataNode;
-use crate::plan::world::*;
 use crate::wire::report::StatOfStorageClass;
+use crate::world::*;
 use proptest::prelude::*;
 
 fn one_partition() -> (World, Volume, DataPartition) {

@@ -3,8 +3,8 @@
 use super::*;
 use crate::limits::GIB;
 use crate::model::MetaNode;
-use crate::plan::world::*;
 use crate::wire::report::MetaPartitionReport;
+use crate::world::*;
 use proptest::prelude::*;
 
 const STEP: u64 = 1 << 22;

@@ -1,16 +1,16 @@
 //! Whether a data partition may lose or gain a replica.
 
 use super::BACK_WITHIN;
+use crate::cluster::Cluster;
+use crate::copies::is_complete;
+use crate::data_partition::{leader, life, live_hosts};
+use crate::life::Life;
+use crate::liveness::Liveness;
 use crate::model::{DataPartition, Few, Move, PartitionKind, PartitionStatus};
 use crate::mutants::mutant;
-use crate::plan::cluster::Cluster;
-use crate::plan::copies::is_complete;
-use crate::plan::data_partition::{leader, life, live_hosts};
-use crate::plan::life::Life;
-use crate::plan::liveness::Liveness;
-pub use crate::plan::partition::has_unheard_hosts;
-use crate::plan::partition::{count_hosts, spread, Partition};
-use crate::plan::reports::Reports;
+pub use crate::partition::has_unheard_hosts;
+use crate::partition::{count_hosts, spread, Partition};
+use crate::reports::Reports;
 use crate::wire::peer::Peer;
 use crate::wire::reply::{fault, Fault};
 use std::time::Duration;
@@ -336,8 +336,8 @@ pub fn may_gain(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> Result
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::world::{data_addr, data_heartbeat, data_report, World};
     use crate::wire::report::DataPartitionReport;
+    use crate::world::{data_addr, data_heartbeat, data_report, World};
 
     /// A partition on nodes 1 to 3, of which the first leads. Each says that these are the members.
     fn told(members: [&[u64]; 3]) -> (World, DataPartition) {

@@ -14,11 +14,11 @@ use super::{
     BACK_WITHIN, BEGIN_AFTER_SECS, ELECTED_WITHIN, ELECTIONS_MAX, ELECTION_INTERVAL, FAILURES_MAX,
     JOIN_TRIES, LATE_MAX, PATIENCE_SECS, RETRY_AFTER_SECS, RETRY_LACKING_AFTER, UPGRADE_FIRST,
 };
+use crate::copies::{is_complete, VIEWS_RENEWED_SECS};
+use crate::life::Life;
 use crate::model::{DataPartition, DecommissionStatus, Ending, Move, PartitionKind, Phase, Task};
-use crate::plan::copies::{is_complete, VIEWS_RENEWED_SECS};
-use crate::plan::life::Life;
-use crate::plan::partition::life;
-use crate::plan::volume::may_be_removed;
+use crate::partition::life;
+use crate::volume::may_be_removed;
 use crate::wire::reply::{fault, Fault};
 use std::time::Duration;
 

@@ -4,11 +4,11 @@
 
 use crate::ids::PartitionId;
 use crate::limits::NODE_GIVEN_UP_AFTER;
+use crate::liveness::Liveness;
 use crate::model::{
     DataNode, DataPartition, DecommissionDisk, DecommissionStatus, DecommissionType, PartitionKind,
 };
-use crate::plan::liveness::Liveness;
-use crate::plan::reports::Reports;
+use crate::reports::Reports;
 use crate::state::State;
 use std::collections::BTreeMap;
 use std::time::Duration;

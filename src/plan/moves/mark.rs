@@ -1,15 +1,15 @@
 //! Marks a replica for decommission.
 
 use super::movable::Stamp;
+use crate::cluster::Cluster;
+use crate::data_partition::lost_its_leader;
 use crate::ids::NodeSetId;
 use crate::model::{
     DataPartition, DecommissionStatus, DecommissionStatusRecord, DecommissionType, MediaType, Move,
     PartitionKind, Phase, RestoreReplica, StepTaken, Task,
 };
-use crate::plan::cluster::Cluster;
-use crate::plan::data_partition::lost_its_leader;
-use crate::plan::partition::Partition;
-use crate::plan::reports::Reports;
+use crate::partition::Partition;
+use crate::reports::Reports;
 use crate::wire::peer::Peer;
 use crate::wire::reply::Fault;
 
@@ -311,8 +311,8 @@ pub fn mark(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::world::{data_heartbeat, data_report, World};
     use crate::wire::report::DataPartitionReport;
+    use crate::world::{data_heartbeat, data_report, World};
 
     #[test]
     fn by_force_no_replica_that_works_leaves_before_one_with_a_broken_disk() {

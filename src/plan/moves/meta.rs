@@ -18,10 +18,10 @@ use super::{
     advance, finish, source, wait, wait_until, AfterAnswer, Answer, Ask, MoveChange, Next,
 };
 use super::{BACK_WITHIN, JOIN_TRIES, LATE_MAX, RETRY_LACKING_AFTER};
+use crate::life::Life;
 use crate::model::{Ending, MetaPartition, Move, PartitionKind, Phase, Task};
-use crate::plan::life::Life;
-use crate::plan::partition::{life, Partition};
-use crate::plan::volume::may_be_removed;
+use crate::partition::{life, Partition};
+use crate::volume::may_be_removed;
 use crate::wire::peer::Peer;
 use crate::wire::reply::{fault, Fault};
 use std::time::Duration;

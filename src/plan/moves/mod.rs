@@ -30,11 +30,11 @@ mod stage;
 #[cfg(test)]
 mod tests;
 
+use crate::cluster::Cluster;
 use crate::ids::Term;
 use crate::model::{
     Baseline, DataPartition, Ending, Evidence, Few, MetaPartition, Move, PartitionKind, Phase,
 };
-use crate::plan::cluster::Cluster;
 use crate::wire::peer::Peer;
 use crate::wire::reply::Fault;
 use movable::{Movable, MoveOf};
@@ -104,6 +104,12 @@ pub enum Answer {
     Unknown(Fault),
     /// A step of many requests has reached this result.
     Reached(Reached),
+}
+
+impl From<Result<Reached, Fault>> for Answer {
+    fn from(result: Result<Reached, Fault>) -> Self {
+        result.map_or_else(Answer::No, Answer::Reached)
+    }
 }
 
 /// The result of priming, copying or verifying.

@@ -4,15 +4,15 @@ use super::{
     finish, wait, AfterAnswer, Answer, Ask, Memory, MoveChange, Next, Reached, Wait, IN_DOUBT_FOR,
     LATE_MAX,
 };
+use crate::cluster::Cluster;
 use crate::ids::Term;
+use crate::life::Life;
 use crate::model::{
     Ending, Evidence, FailedAttempt, Leftover, Move, PartitionKind, Phase, StepTaken, Task,
 };
 use crate::mutants::mutant;
-use crate::plan::cluster::Cluster;
-use crate::plan::life::Life;
-use crate::plan::partition::{has_unheard_hosts, leader, life, Partition};
-use crate::plan::reports::Replica;
+use crate::partition::{has_unheard_hosts, leader, life, Partition};
+use crate::reports::Replica;
 use crate::wire::reply::Fault;
 use std::time::Duration;
 

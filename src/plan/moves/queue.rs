@@ -4,16 +4,16 @@
 
 use super::room::{size_of, Incoming};
 use super::{allowed, mark, MoveChange, BACK_WITHIN, LATE_MAX};
+use crate::cluster::Cluster;
 use crate::ids::{NodeSetId, VolumeId};
 use crate::limits::DATA_NODE_RESERVED;
 use crate::model::{
     DataPartition, DecommissionStatus, DecommissionType, Move, PartitionKind, Phase, Task,
 };
 use crate::mutants::mutant;
-use crate::plan::cluster::Cluster;
-use crate::plan::placement::{self, data_target, refuse_same_machine, Random, Selectors};
-use crate::plan::usable::data_node_has_room;
+use crate::placement::{self, data_target, refuse_same_machine, Random, Selectors};
 use crate::state::State;
+use crate::usable::data_node_has_room;
 use crate::wire::peer::Peer;
 use crate::wire::reply::Fault;
 use std::collections::BTreeMap;
@@ -315,7 +315,7 @@ fn given(cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move) -> Result<String,
 mod tests {
     use super::*;
     use crate::model::ReplicaDisk;
-    use crate::plan::world::World;
+    use crate::world::World;
 
     #[test]
     fn a_paused_repair_holds_up_no_other_move() {
@@ -355,7 +355,7 @@ mod tests {
             ..Move::default()
         };
         let decide = |world: &World| {
-            let (cluster, mut random) = (world.view(), crate::plan::world::random(1));
+            let (cluster, mut random) = (world.view(), crate::world::random(1));
             start(&cluster, &mut Selectors::default(), &mut Loads::default(), &dp, &mv, &mut random)
         };
         assert!(matches!(decide(&world), Start::Wait(_)));

@@ -4,11 +4,11 @@
 //! reports the same for a while: by the report of a lagging replica a good one could be removed.
 
 use super::allowed;
+use crate::cluster::Cluster;
+use crate::data_partition::leader;
 use crate::ids::PartitionId;
 use crate::model::{DataPartition, DecommissionStatus, PartitionKind, RestoreReplica};
-use crate::plan::cluster::Cluster;
-use crate::plan::data_partition::leader;
-use crate::plan::reports::Reports;
+use crate::reports::Reports;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -122,9 +122,9 @@ fn wanted(cluster: &Cluster<'_>, dp: &DataPartition) -> Option<(Repair, Duration
 mod tests {
     use super::*;
     use crate::model::{Move, ReplicaDisk};
-    use crate::plan::world::{data_addr, data_heartbeat, data_report, World};
     use crate::wire::peer::Peer;
     use crate::wire::report::DataPartitionReport;
+    use crate::world::{data_addr, data_heartbeat, data_report, World};
 
     /// A partition of three replicas in a cluster of five nodes; what the record and the leader say
     /// is up to the test.

@@ -1,9 +1,9 @@
 //! Whether a disk has room for a new data replica, beside those on their way to it.
 
+use crate::cluster::Cluster;
 use crate::ids::PartitionId;
 use crate::limits::DATA_NODE_RESERVED;
 use crate::model::{PartitionKind, PartitionStatus};
-use crate::plan::cluster::Cluster;
 use crate::wire::reply::Fault;
 use std::collections::BTreeMap;
 
@@ -85,8 +85,8 @@ impl Incoming {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::world::{data_addr, data_heartbeat, World};
     use crate::wire::report::DiskStat;
+    use crate::world::{data_addr, data_heartbeat, World};
 
     const GIB: u64 = 1 << 30;
 

@@ -4,14 +4,14 @@
 use super::leftover::{self, Known};
 use super::movable::{apply_change, Effect, Movable, MoveOf, Stamp};
 use super::{AfterAnswer, Answer, Ask, Memory, MoveChange, Next, Reached, LATE_MAX};
+use crate::cluster::Cluster;
 use crate::ids::{NodeId, PartitionId, Term};
+use crate::life::Life;
 use crate::model::{Ending, Evidence, Leftover, Move, PartitionKind, Phase, Record, Task};
-use crate::plan::cluster::Cluster;
-use crate::plan::life::Life;
-use crate::plan::partition::life;
-use crate::plan::world::World;
+use crate::partition::life;
 use crate::wire::peer::Peer;
 use crate::wire::reply::Fault;
+use crate::world::World;
 use proptest::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

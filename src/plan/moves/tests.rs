@@ -4,16 +4,16 @@
 use super::allowed::{expelled_by, is_member};
 use super::stage::{done, events, flawed, no, unknown, Event, Stage, Staged, ID};
 use super::{Answer, Ask, MoveChange, Next, PATIENCE_SECS};
+use crate::cluster::Cluster;
 use crate::ids::{NodeId, VolumeId};
 use crate::model::{
     DataPartition, DecommissionStatus, Ending, GroupVersion, PartitionStatus, Phase, ReplicaDisk,
     RestoreReplica, Task, Volume, VolumeStatus,
 };
-use crate::plan::cluster::Cluster;
-use crate::plan::partition::Partition;
-use crate::plan::world::{data_addr, data_heartbeat, data_report, World};
+use crate::partition::Partition;
 use crate::wire::peer::Peer;
 use crate::wire::report::DataPartitionReport;
+use crate::world::{data_addr, data_heartbeat, data_report, World};
 use proptest::prelude::*;
 use std::collections::BTreeSet;
 use std::time::Duration;

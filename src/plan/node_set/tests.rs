@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::model::{MediaType, ZoneDomain};
-use crate::plan::world::*;
+use crate::world::*;
 
 fn for_data(world: &World, zone: &str) -> Option<NodeSetId> {
     set_with_most_room(&world.view(), zone, PartitionKind::Data)

@@ -2,12 +2,12 @@
 
 use super::node_selector::{Fit, Node};
 use super::node_set_selector::Set;
+use crate::cluster::Cluster;
 use crate::ids::{NodeId, NodeSetId};
+use crate::liveness::Liveness;
 use crate::model::{MediaType, PartitionKind, Zone};
-use crate::plan::cluster::Cluster;
-use crate::plan::liveness::Liveness;
-use crate::plan::reports::sum;
-use crate::plan::usable::{data_node_fit, data_node_offline, meta_node_fit};
+use crate::reports::sum;
+use crate::usable::{data_node_fit, data_node_offline, meta_node_fit};
 use crate::wire::peer::Peer;
 
 /// The nodes of one kind at one moment.

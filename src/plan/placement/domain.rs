@@ -6,10 +6,10 @@ use super::census::Census;
 use super::node_selector::{Fit, Random};
 use super::selectors::Selectors;
 use super::zones::{self, excluded_zones};
+use crate::cluster::Cluster;
 use crate::ids::NodeSetId;
 use crate::model::{GroupStatus, NodeSetGroup, PartitionKind, Volume, ZoneDomain};
-use crate::plan::cluster::Cluster;
-use crate::plan::reports::sum;
+use crate::reports::sum;
 use crate::wire::peer::Peer;
 use crate::wire::reply::Fault;
 use std::collections::{BTreeMap, BTreeSet};
@@ -325,7 +325,7 @@ pub fn upkeep(cluster: &Cluster<'_>) -> Upkeep {
             let nodes = census.zone_nodes(zone);
             let total = sum(nodes.iter().map(|n| n.node.total));
             let counts = |n: &super::census::Counted<'_>| match kind {
-                PartitionKind::Data => n.liveness != crate::plan::liveness::Liveness::Inactive,
+                PartitionKind::Data => n.liveness != crate::liveness::Liveness::Inactive,
                 PartitionKind::Meta => n.node.fit > Fit::No,
             };
             let used =

@@ -6,11 +6,11 @@ use super::domain;
 use super::node_selector::Random;
 use super::selectors::Selectors;
 use super::zones::{self, Avoid, Wanted};
+use crate::cluster::Cluster;
 use crate::ids::NodeSetId;
 use crate::model::{DataPartition, MediaType, MetaPartition, PartitionKind, Volume};
-use crate::plan::cluster::Cluster;
-use crate::plan::{data_partition, meta_partition};
 use crate::wire::reply::{fault, Fault};
+use crate::{data_partition, meta_partition};
 
 /// A replica that moves.
 #[derive(Clone, Copy, Debug)]

@@ -25,8 +25,8 @@ pub use selectors::Selectors;
 pub use zones::Avoid;
 pub(crate) use zones::{excluded_zones, names, zone_exists};
 
+use crate::cluster::Cluster;
 use crate::model::{MediaType, PartitionKind, Volume};
-use crate::plan::cluster::Cluster;
 use crate::wire::peer::Peer;
 use crate::wire::reply::Fault;
 use census::Census;

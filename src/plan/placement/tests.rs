@@ -7,8 +7,8 @@ use super::*;
 use crate::ids::{NodeId, NodeSetId};
 use crate::limits::GIB;
 use crate::model::{DataNode, GroupStatus, NodeSet, NodeSetGroup, StorageClass, Zone, ZoneDomain};
-use crate::plan::world::*;
 use crate::wire::reply::{code, fault};
+use crate::world::*;
 use proptest::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
 

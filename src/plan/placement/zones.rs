@@ -4,13 +4,13 @@ use super::census::Census;
 use super::node_selector::{self, NodeSelector, Random};
 use super::node_set_selector::{self, NodeSetSelector};
 use super::selectors::Selectors;
+use crate::cluster::Cluster;
 use crate::ids::NodeSetId;
 use crate::model::topology::{DEFAULT_NODE_SELECTOR, DEFAULT_NODE_SET_SELECTOR};
 use crate::model::{MediaType, NodeSet, PartitionKind};
-use crate::plan::cluster::Cluster;
-use crate::plan::zone_check;
 use crate::wire::peer::Peer;
 use crate::wire::reply::{fault, Fault};
+use crate::zone_check;
 
 /// What a choice must avoid.
 #[derive(Clone, Debug, Default)]

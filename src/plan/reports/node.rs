@@ -33,7 +33,7 @@ pub struct DataNodeReport {
     pub total_partition_size: u64,
     /// Partitions of its last heartbeat that are known to have a replica here, sorted.
     pub partitions: Vec<PartitionId>,
-    pub(in crate::plan) last: LastReports,
+    pub(crate) last: LastReports,
     /// Reports of its last heartbeat that belong to no known replica; kept for display. Nil when it
     /// had no list of reports.
     pub strays: List<DataPartitionReport>,

@@ -3,7 +3,7 @@
 use super::peers::LocalPeers;
 use super::repeats::Link;
 use crate::model::{Few, PartitionStatus};
-use crate::plan::partition::Partition;
+use crate::partition::Partition;
 use crate::wire::peer::Peer;
 use std::sync::Arc;
 use std::time::Duration;

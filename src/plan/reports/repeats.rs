@@ -3,10 +3,10 @@
 
 use super::data::lacks_ports;
 use super::Reports;
+use crate::changed::changes;
+use crate::cluster::Cluster;
 use crate::ids::PartitionId;
 use crate::mutants::mutant;
-use crate::plan::changed::changes;
-use crate::plan::cluster::Cluster;
 use crate::state::DataPartitions;
 use crate::wire::report::{Fingerprint, PostedHeartbeat, Unread};
 use std::collections::BTreeSet;
@@ -50,7 +50,7 @@ pub(super) type Told = (PartitionId, Fingerprint);
 
 /// What a data node said in its last heartbeat. A copy costs little.
 #[derive(Clone, Debug, Default)]
-pub(in crate::plan) struct LastReports {
+pub(crate) struct LastReports {
     pub(super) link: Link,
     /// Sorted by partition.
     told: Arc<Vec<Told>>,

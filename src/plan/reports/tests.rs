@@ -2,6 +2,7 @@
 //! Method: heartbeats into a small world.
 
 use super::*;
+use crate::data_partition::check_volume;
 use crate::go::json::to_vec;
 use crate::go::List;
 use crate::ids::{NodeId, PartitionId};
@@ -10,13 +11,12 @@ use crate::model::{
     DataNode, DataPartition, DecommissionDisk, DecommissionStatus, MediaType, PartitionStatus,
     ReplicaDisk, Zone,
 };
-use crate::plan::data_partition::check_volume;
-use crate::plan::world::*;
 use crate::wire::peer::Peer;
 use crate::wire::report::{
     DataNodeHeartbeatResponse, DataPartitionReport, PostedHeartbeat, QuotaReportInfo,
     StatOfStorageClass, UidReportSpaceInfo,
 };
+use crate::world::*;
 
 fn list(items: &[&str]) -> List<String> {
     items.iter().map(|i| (*i).to_owned()).collect::<Vec<_>>().into()

@@ -1,7 +1,7 @@
 //! Goal: the sums, rounded as in v3.5.3. Method: nodes of known sizes.
 
 use super::*;
-use crate::plan::world::*;
+use crate::world::*;
 
 #[test]
 fn sums_are_cut_to_gib_and_compared_with_the_round_before() {

@@ -1,7 +1,7 @@
 //! Goal: the checks of storage classes of v3.5.3. Method: each check, with its text.
 
 use super::*;
-use crate::plan::world::*;
+use crate::world::*;
 
 const SSD: StorageClass = StorageClass::REPLICA_SSD;
 const HDD: StorageClass = StorageClass::REPLICA_HDD;

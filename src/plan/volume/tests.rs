@@ -3,7 +3,7 @@
 use super::*;
 use crate::go::Time;
 use crate::model::{DataPartition, StorageClass, VolumeStatus};
-use crate::plan::world::*;
+use crate::world::*;
 
 const SSD: MediaType = MediaType::SSD;
 const HDD: MediaType = MediaType::HDD;

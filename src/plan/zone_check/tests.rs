@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::model::{MediaType, ZoneDomain};
-use crate::plan::world::*;
+use crate::world::*;
 
 fn world(zones: &[&str]) -> World {
     let mut world = World::new();

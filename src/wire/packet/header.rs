@@ -5,8 +5,8 @@
 use super::PacketError;
 use crate::ids::PartitionId;
 use crate::limits;
-use crate::wire::opcode::Opcode;
-use crate::wire::result_code::ResultCode;
+use crate::opcode::Opcode;
+use crate::result_code::ResultCode;
 
 /// The fixed header, bytes.
 pub const HEADER_LEN: usize = 57;

@@ -12,8 +12,8 @@ mod header;
 mod versions;
 
 use crate::ids::PartitionId;
-use crate::wire::opcode::Opcode;
-use crate::wire::result_code::ResultCode;
+use crate::opcode::Opcode;
+use crate::result_code::ResultCode;
 use bytes::Bytes;
 
 pub use header::{EncodedHeader, Header, EXTRA_LEN_MAX, HEADER_LEN, MAGIC, PROTO_VERSION};

@@ -2,7 +2,7 @@
 
 use crate::go::{GoTime, List};
 use crate::ids::PartitionId;
-use crate::wire::peer::Peer;
+use crate::peer::Peer;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

@@ -5,7 +5,7 @@
 use super::*;
 use crate::go;
 use crate::ids::PartitionId;
-use crate::wire::opcode::Opcode;
+use crate::opcode::Opcode;
 use serde::de::{self, Deserialize, DeserializeSeed, Deserializer, IgnoredAny, MapAccess, Visitor};
 use serde_json::value::RawValue;
 use std::fmt;

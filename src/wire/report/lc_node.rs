@@ -1,7 +1,7 @@
 //! Reports of lc nodes: heartbeats and the progress of their jobs.
 
 use crate::go::GoTime;
-use crate::wire::request::{Rule, SnapshotVerDelTask};
+use crate::request::{Rule, SnapshotVerDelTask};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

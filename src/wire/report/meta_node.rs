@@ -2,7 +2,7 @@
 
 use crate::go::List;
 use crate::ids::PartitionId;
-use crate::wire::peer::Peer;
+use crate::peer::Peer;
 use serde::{Deserialize, Serialize};
 
 /// 0x41 on `/metaNode/response`. Sizes are bytes.

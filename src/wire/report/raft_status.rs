@@ -2,7 +2,7 @@
 
 use crate::go::{json::uint_keys, GoTime, List};
 use crate::ids::{NodeId, PartitionId};
-use crate::wire::peer::Peer;
+use crate::peer::Peer;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

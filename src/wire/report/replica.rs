@@ -2,7 +2,7 @@
 
 use super::{DataPartitionReport, MetaPartitionReport};
 use crate::ids::PartitionId;
-use crate::wire::peer::Peer;
+use crate::peer::Peer;
 
 /// What a node says of one replica.
 pub trait ReplicaReport {

@@ -2,7 +2,7 @@
 
 use crate::go::List;
 use crate::ids::PartitionId;
-use crate::wire::peer::Peer;
+use crate::peer::Peer;
 use serde::{Deserialize, Serialize};
 
 /// 0x60. The reply's data is the path of the disk, plain text.

@@ -2,7 +2,7 @@
 
 use crate::go::List;
 use crate::ids::PartitionId;
-use crate::wire::peer::Peer;
+use crate::peer::Peer;
 use serde::{Deserialize, Serialize};
 
 /// 0x40. Never sent to a node that has the partition: it would move the running partition's

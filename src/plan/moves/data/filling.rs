@@ -4,14 +4,14 @@
 //! group its majority. Then the attempt is given up at once, which gives the majority back.
 
 use super::View;
+use crate::copies::is_complete;
+use crate::life::Life;
 use crate::model::{
     DataPartition, DecommissionStatus, Ending, PartitionKind, PartitionStatus, Phase,
 };
+use crate::moves::{allowed, finish, wait, Ask, MoveChange, Next, UPGRADE_FIRST};
 use crate::mutants::mutant;
-use crate::plan::copies::is_complete;
-use crate::plan::life::Life;
-use crate::plan::moves::{allowed, finish, wait, Ask, MoveChange, Next, UPGRADE_FIRST};
-use crate::plan::partition::life;
+use crate::partition::life;
 use crate::wire::reply::Fault;
 
 pub(super) fn creating(view: &View<'_>, dp: &DataPartition) -> Next {

@@ -4,10 +4,10 @@ use crate::model::{
     DataPartition, DecommissionStatus, DecommissionStatusRecord, DecommissionType, Ending,
     Leftover, Move, PartitionStatus, Phase, ReplicaDisk, RestoreReplica, Task, Transfer, NEVER,
 };
+use crate::moves::movable::{is_relieved, leftover, Effect, Stamp};
+use crate::moves::{advance, allowed, MoveChange, ROLLBACKS_MAX};
 use crate::mutants::mutant;
-use crate::plan::moves::movable::{is_relieved, leftover, Effect, Stamp};
-use crate::plan::moves::{advance, allowed, MoveChange, ROLLBACKS_MAX};
-use crate::plan::partition::Partition;
+use crate::partition::Partition;
 use crate::wire::peer::Peer;
 use crate::wire::reply::Fault;
 

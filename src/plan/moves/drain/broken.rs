@@ -4,8 +4,8 @@ use super::disk::DiskDecommission;
 use super::{generation, is_in_progress};
 use crate::ids::PartitionId;
 use crate::model::{DataNode, DecommissionStatus, DecommissionType};
-use crate::plan::moves::disks::on_disk;
-use crate::plan::moves::mark::DecommissionRequest;
+use crate::moves::disks::on_disk;
+use crate::moves::mark::DecommissionRequest;
 use crate::state::State;
 use crate::wire::report::BadDiskStat;
 

@@ -7,9 +7,9 @@ use crate::model::{
     DataNode, DataPartition, DecommissionDisk, DecommissionStatus, DecommissionType,
     IgnoredPartition, Key, Record, NEVER,
 };
-use crate::plan::moves::disks::{on_disk, standing, Tally};
-use crate::plan::moves::mark::DecommissionRequest;
-use crate::plan::moves::ROLLBACKS_MAX;
+use crate::moves::disks::{on_disk, standing, Tally};
+use crate::moves::mark::DecommissionRequest;
+use crate::moves::ROLLBACKS_MAX;
 use crate::state::{State, Txn};
 use crate::wire::reply::Fault;
 use std::sync::Arc;

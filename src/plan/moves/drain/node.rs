@@ -4,7 +4,7 @@ use super::disk::{self, DiskDecommission};
 use super::{check_options, generation, is_in_progress, DrainError};
 use crate::go::List;
 use crate::model::{DataNode, DecommissionDisk, DecommissionStatus, DecommissionType};
-use crate::plan::moves::disks::{holds_data, is_empty, standing, Tally};
+use crate::moves::disks::{holds_data, is_empty, standing, Tally};
 use crate::state::{State, Txn};
 use std::collections::BTreeMap;
 

@@ -10,11 +10,11 @@ use crate::model::{
     ClusterValue, DataNode, DataPartition, DecommissionDisk, DecommissionStatus as Status,
     MediaType, ReplicaDisk,
 };
-use crate::plan::moves::disks::Tally;
-use crate::plan::world::{data_addr, World, WALL};
+use crate::moves::disks::Tally;
 use crate::state::{Outcome, State, Txn};
 use crate::wire::reply::Fault;
 use crate::wire::report::BadDiskStat;
+use crate::world::{data_addr, World, WALL};
 
 struct Cluster(State);
 

@@ -1,10 +1,10 @@
 //! Whether a meta partition may lose or gain a replica.
 
+use crate::cluster::Cluster;
+use crate::meta_partition::{leader, live_hosts};
 use crate::model::{MetaPartition, PartitionKind};
-use crate::plan::cluster::Cluster;
-use crate::plan::meta_partition::{leader, live_hosts};
-pub use crate::plan::partition::has_unheard_hosts;
-use crate::plan::partition::{spread, Partition};
+pub use crate::partition::has_unheard_hosts;
+use crate::partition::{spread, Partition};
 use crate::wire::reply::{fault, Fault};
 use std::collections::BTreeSet;
 use std::time::Duration;

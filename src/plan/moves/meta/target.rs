@@ -1,9 +1,9 @@
 //! Chooses the meta node that takes a replica.
 
 use super::allowed;
+use crate::cluster::Cluster;
 use crate::model::{MetaPartition, PartitionKind};
-use crate::plan::cluster::Cluster;
-use crate::plan::placement::{self, meta_target, refuse_same_machine, Random, Selectors};
+use crate::placement::{self, meta_target, refuse_same_machine, Random, Selectors};
 use crate::wire::peer::Peer;
 use crate::wire::reply::Fault;
 

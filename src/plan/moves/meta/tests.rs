@@ -2,14 +2,14 @@
 //! records end up matching the nodes. Method: the stage of `moves/stage.rs`.
 
 use super::allowed;
+use crate::cluster::Cluster;
 use crate::ids::NodeId;
 use crate::model::{EmptyNode, Ending, GroupVersion, MetaPartition, Phase, Task};
-use crate::plan::cluster::Cluster;
-use crate::plan::moves::stage::{events, flawed, no, unknown, Stage, Staged, ID};
-use crate::plan::moves::{Ask, MoveChange, Next};
-use crate::plan::world::{meta_addr, meta_heartbeat, meta_report, World};
+use crate::moves::stage::{events, flawed, no, unknown, Stage, Staged, ID};
+use crate::moves::{Ask, MoveChange, Next};
 use crate::wire::peer::Peer;
 use crate::wire::report::MetaPartitionReport;
+use crate::world::{meta_addr, meta_heartbeat, meta_report, World};
 use proptest::prelude::*;
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -26,6 +26,11 @@ mod tests;
 mod txn;
 mod writes;
 
+// The lower layers, under the names that they have in every crate.
+use cfs_master_base::{ids, limits, mutants};
+use cfs_master_model as model;
+use cfs_master_wire as wire;
+
 pub use apply::Outcome;
 pub use backup::{Backup, NoBackup};
 pub use by_text::ByText;
@@ -38,9 +43,9 @@ pub use tables::Stored;
 pub use txn::Txn;
 pub use writes::Writes;
 
-use crate::ids::Revision;
-use crate::model::ClusterValue;
+use ids::Revision;
 use index::Indexes;
+use model::ClusterValue;
 use stamps::Stamps;
 use std::ops::Deref;
 use std::sync::Arc;

@@ -50,6 +50,14 @@ pub mod unrecorded;
 pub mod usable;
 pub mod usage_limits;
 pub mod volume;
-#[cfg(test)]
-pub(crate) mod world;
+#[cfg(any(test, feature = "testing"))]
+#[doc(hidden)]
+pub mod world;
 pub mod zone_check;
+
+// The lower layers, under the names that they have in every crate.
+use cfs_master_base::{ids, limits, mutants};
+use cfs_master_go as go;
+use cfs_master_model as model;
+use cfs_master_state as state;
+use cfs_master_wire as wire;

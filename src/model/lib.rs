@@ -74,3 +74,8 @@ pub use volume_parts::{
 
 #[cfg(test)]
 mod tests;
+
+// The lower layers, under the names that they have in every crate.
+use cfs_master_base::{ids, limits};
+use cfs_master_go as go;
+use cfs_master_wire as wire;

@@ -43,6 +43,10 @@ mod status;
 mod transport;
 mod trust;
 
+// The lower layers, under the names that they have in every crate.
+use cfs_master_base::{ids, limits, log_targets, mutants};
+use cfs_master_env as env;
+
 pub use course::{Course, Guess};
 pub use handle::Raft;
 pub use membership::{Change, Member, Membership, MembershipError};
@@ -50,10 +54,10 @@ pub use start::{start, start_with, StartError};
 pub use status::{MemberStatus, Progress, Role, State, Status};
 pub use trust::Access;
 
-use crate::env::storage::Pair;
-use crate::env::{BoxFuture, StoreError};
-use crate::ids::{Index, MasterId, Term};
 use bytes::Bytes;
+use env::storage::Pair;
+use env::{BoxFuture, StoreError};
+use ids::{Index, MasterId, Term};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;

@@ -1,0 +1,6 @@
+//! What every layer may use.
+
+pub mod ids;
+pub mod limits;
+pub mod log_targets;
+pub mod mutants;
