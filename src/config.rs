@@ -17,6 +17,17 @@ use std::fmt;
 use std::net::{IpAddr, Ipv6Addr};
 use std::path::PathBuf;
 use std::time::Duration;
+
+/// Log entries kept behind the applied index when the configuration does not say (`retainLogs`).
+pub const RETAIN_LOGS_DEFAULT: u64 = 20_000;
+/// `tickInterval` when missing or not above [`TICK_INTERVAL_FLOOR`].
+pub const TICK_INTERVAL_DEFAULT: Duration = Duration::from_millis(500);
+/// v3.5.3 takes the default for any tick of 300 ms or less.
+pub const TICK_INTERVAL_FLOOR: Duration = Duration::from_millis(300);
+/// `electionTick` when missing or 3 or less.
+pub const ELECTION_TICK_DEFAULT: usize = 5;
+/// The longest `dataNodeReportInterval`.
+pub const DATA_NODE_REPORT_INTERVAL_MAX: Duration = Duration::from_secs(60);
 pub use tls::{Tls, TlsOfMasters};
 
 /// Everything that the file can say, typed and in range.
@@ -316,7 +327,7 @@ impl Config {
             ));
         }
         let tick_ms = r.fraction("tickInterval", -1.0)?;
-        let tick_floor = limits::TICK_INTERVAL_FLOOR.as_millis() as f64;
+        let tick_floor = TICK_INTERVAL_FLOOR.as_millis() as f64;
         if r.has("tickInterval") && tick_ms <= tick_floor {
             r.warn(
                 "tickInterval",
@@ -378,15 +389,15 @@ impl Config {
                 r.integer("retainLogs")?,
                 1,
                 i64::MAX,
-                limits::RETAIN_LOGS_DEFAULT,
+                RETAIN_LOGS_DEFAULT,
             ),
             tick_interval: if tick_ms > tick_floor {
                 Duration::from_millis(tick_ms as u64)
             } else {
-                limits::TICK_INTERVAL_DEFAULT
+                TICK_INTERVAL_DEFAULT
             },
             election_tick: if election_tick < 4.0 {
-                limits::ELECTION_TICK_DEFAULT
+                ELECTION_TICK_DEFAULT
             } else {
                 election_tick as usize
             },
@@ -436,7 +447,7 @@ impl Config {
                 "dataNodeReportInterval",
                 r.integer("dataNodeReportInterval")?,
                 limits::HEARTBEAT_INTERVAL.as_secs() as i64,
-                limits::DATA_NODE_REPORT_INTERVAL_MAX.as_secs() as i64,
+                DATA_NODE_REPORT_INTERVAL_MAX.as_secs() as i64,
                 limits::HEARTBEAT_INTERVAL.as_secs(),
             )),
             missing_data_partition_interval: r.seconds("missingDataPartitionInterval", 86_400)?,

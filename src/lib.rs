@@ -36,6 +36,7 @@ pub mod api;
 pub mod config;
 pub mod features;
 pub mod import;
+pub mod limits;
 pub mod master;
 pub mod mutants;
 pub mod nodes;
@@ -46,7 +47,7 @@ pub mod stand_ins;
 pub mod start;
 pub mod view;
 
-pub use cfs_master_base::{ids, limits};
+pub use cfs_master_base::ids;
 pub use cfs_master_env as env;
 pub use cfs_master_go as go;
 pub use cfs_master_model as model;

@@ -13,6 +13,12 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
+/// A body must arrive within this time, and a second more for each
+/// [`HTTP_BODY_BYTES_PER_SEC_MIN`] of it.
+pub const HTTP_BODY_TIMEOUT: Duration = Duration::from_secs(30);
+/// The slowest upload that is accepted.
+pub const HTTP_BODY_BYTES_PER_SEC_MIN: usize = 1 << 20;
+
 /// Room that a body gets before it comes. Until then it takes no memory, only addresses.
 const RESERVED_BYTES_MAX: usize = 1 << 20;
 
@@ -53,15 +59,13 @@ impl Bodies {
         let announced = usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX);
         let mut whole = BytesMut::with_capacity(announced.min(RESERVED_BYTES_MAX));
         let mut share = Share::default();
-        let mut due = env.now() + limits::HTTP_BODY_TIMEOUT;
+        let mut due = env.now() + HTTP_BODY_TIMEOUT;
         while let Some(piece) =
             env.until(due, body::next_piece(&mut body)).await.map_err(|_| Missing::TooSlow)??
         {
             body::add(&mut whole, &piece, bytes_max)?;
             due = due
-                + Duration::from_secs_f64(
-                    piece.len() as f64 / limits::HTTP_BODY_BYTES_PER_SEC_MIN as f64,
-                );
+                + Duration::from_secs_f64(piece.len() as f64 / HTTP_BODY_BYTES_PER_SEC_MIN as f64);
             if whole.len() > limits::http_body_bytes_free() && !mutant!("bodies take any room") {
                 let waits = env.now();
                 share.grow_to(self, whole.len()).await;

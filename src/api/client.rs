@@ -15,6 +15,10 @@ use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
+use std::time::Duration;
+
+/// Connecting to the leader as a proxy.
+pub const PROXY_CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Why there is no response.
 #[derive(Debug, thiserror::Error)]
@@ -126,7 +130,7 @@ impl Client {
 
     async fn connect(&self, addr: &str, deadline: Mono) -> Result<SendRequest<Body>, ClientError> {
         let failed = |reason: io::Error| ClientError::Connect { addr: addr.to_owned(), reason };
-        let deadline = deadline.min(self.env.now() + limits::PROXY_CONNECT_TIMEOUT);
+        let deadline = deadline.min(self.env.now() + PROXY_CONNECT_TIMEOUT);
         let socket = self.socket_addr(addr, deadline).await.map_err(failed)?;
         let stream = self.env.network.connect(socket, deadline).await.map_err(failed)?;
         let io = HyperIo::client(stream, self.env.clone(), limits::HTTP_TIMEOUT);

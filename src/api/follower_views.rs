@@ -28,6 +28,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+/// Timeout of fetching the leader's views.
+pub const FOLLOWER_FETCH_TIMEOUT: Duration = Duration::from_secs(30);
+
 /// Where the leader gives the views that have changed.
 pub const CHANGED: &str = "/client/changedPartitions";
 /// The age of the view, milliseconds since the leader gave it.
@@ -175,7 +178,7 @@ async fn fetch(
             request = request.header(guard::VOUCHED, vouched);
         }
         let request = request.body(Body::empty()).map_err(|e| e.to_string())?;
-        let deadline = asked + limits::FOLLOWER_FETCH_TIMEOUT;
+        let deadline = asked + FOLLOWER_FETCH_TIMEOUT;
         let (status, body) = client
             .ask(leader, request, limits::HTTP_REPORT_BYTES_MAX, deadline)
             .await

@@ -28,6 +28,9 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
+/// Callers whose requests without the right to them are counted apart.
+pub const UNENTITLED_CALLERS_MAX: usize = 1_000;
+
 /// What a master has seen of the caller: address, certificate names, and the proof of it.
 pub const VOUCHED: HeaderName = HeaderName::from_static("x-cfs-vouched");
 /// In place of an address, for requests of the masters themselves.
@@ -278,7 +281,7 @@ impl Guard {
         }
         let now = ctx.master.env.now();
         let mut all = self.unentitled.lock();
-        let is_full = all.len() >= limits::UNENTITLED_CALLERS_MAX;
+        let is_full = all.len() >= UNENTITLED_CALLERS_MAX;
         let key = (route, caller);
         let key =
             if is_full && !all.contains_key(&key) { (route, "others".to_owned()) } else { key };

@@ -11,6 +11,12 @@ use crate::wire::reply::Fault;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+/// A reply of a read is kept for so long while nothing changes that it shows.
+pub const REPLY_KEPT_FOR: Duration = Duration::from_millis(200);
+/// All kept replies together, bytes.
+pub const REPLIES_KEPT_BYTES_MAX: usize = 64 << 20;
 
 /// The kept replies, by path and query.
 #[derive(Default)]
@@ -53,7 +59,7 @@ impl Basis {
 }
 
 /// The reply to a read. `make` must read all that it shows by itself: parameters, the state and the
-/// leader's memory. What follows from time and reports may be [`limits::REPLY_KEPT_FOR`] old.
+/// leader's memory. What follows from time and reports may be [`REPLY_KEPT_FOR`] old.
 ///
 /// # Errors
 /// Those of `make`, which are not kept.
@@ -83,7 +89,7 @@ impl Kept {
 
     fn get(&self, basis: Basis, changes: u64, now: Mono, target: &Target) -> Option<Reply> {
         let mut replies = self.replies.lock();
-        if replies.of.is_before(basis) || now.since(replies.since) > limits::REPLY_KEPT_FOR {
+        if replies.of.is_before(basis) || now.since(replies.since) > REPLY_KEPT_FOR {
             *replies = Replies { of: basis, since: now, ..Replies::default() };
         }
         let made = replies.by_target.get(target).filter(|_| replies.of == basis)?;
@@ -93,7 +99,7 @@ impl Kept {
     fn put(&self, basis: Basis, target: Target, made: Made) {
         let mut replies = self.replies.lock();
         let bytes = replies.bytes + target.1.len() + made.reply.size();
-        if replies.of == basis && bytes <= limits::REPLIES_KEPT_BYTES_MAX {
+        if replies.of == basis && bytes <= REPLIES_KEPT_BYTES_MAX {
             replies.bytes = bytes;
             replies.by_target.insert(target, made);
         }
@@ -103,7 +109,6 @@ impl Kept {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::time::Duration;
 
     #[test]
     fn a_reply_is_kept_until_something_changes_or_time_has_passed() {

@@ -5,7 +5,7 @@
 
 mod audit;
 pub mod auth;
-mod bodies;
+pub(crate) mod bodies;
 mod body;
 pub mod client;
 pub mod decide;
@@ -30,11 +30,11 @@ pub mod route;
 mod scrutiny;
 pub mod server;
 pub mod service;
-mod share;
+pub(crate) mod share;
 mod side_ports;
 pub mod table;
 mod timings;
-mod waiting;
+pub(crate) mod waiting;
 mod workers;
 
 pub use server::{serve, Ports, Server};

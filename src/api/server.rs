@@ -30,6 +30,13 @@ use std::time::Duration;
 use tokio::sync::{mpsc, watch, Semaphore};
 use tower::ServiceExt;
 
+/// Headers of one request.
+pub const HTTP_HEADERS_MAX: usize = 100;
+/// Connections served at a time, unless the process may have fewer; above it idle ones are closed.
+pub const HTTP_CONNECTIONS_MAX: usize = 16_384;
+/// How long requests may go on while the service stops.
+pub const HTTP_STOP_TIMEOUT: Duration = Duration::from_secs(10);
+
 /// A running HTTP service. Dropping it leaves it running.
 pub struct Server {
     addr: SocketAddr,
@@ -94,7 +101,7 @@ impl Server {
         self.addr
     }
 
-    /// Accepts nothing new, waits up to [`limits::HTTP_STOP_TIMEOUT`] for replies, closes all.
+    /// Accepts nothing new, waits up to [`HTTP_STOP_TIMEOUT`] for replies, closes all.
     pub async fn stop(self) {
         let Self { env, service, accepting, background, mut alive, .. } = self;
         background.abort();
@@ -102,7 +109,7 @@ impl Server {
         for accepting in accepting {
             accepting.join().await;
         }
-        let deadline = env.now() + limits::HTTP_STOP_TIMEOUT;
+        let deadline = env.now() + HTTP_STOP_TIMEOUT;
         if env.until(deadline, alive.recv()).await.is_err() {
             tracing::warn!("shutting down with requests still in flight");
         }
@@ -140,7 +147,7 @@ struct Acceptor {
 impl Acceptor {
     async fn run(mut self, mut listener: Box<dyn Listener>) {
         // The other half is for connections that this master opens.
-        let most = (self.env.network.connections_max() / 2).min(limits::HTTP_CONNECTIONS_MAX);
+        let most = (self.env.network.connections_max() / 2).min(HTTP_CONNECTIONS_MAX);
         let (free, idle) = (Arc::new(Semaphore::new(most)), IdleConnections::default());
         for number in 0.. {
             let accepted = tokio::select! {
@@ -209,7 +216,7 @@ impl Acceptor {
                 }
             });
             let mut connection = std::pin::pin!(http1::Builder::new()
-                .max_headers(limits::HTTP_HEADERS_MAX)
+                .max_headers(HTTP_HEADERS_MAX)
                 // A client that has sent all it wants to still gets its reply.
                 .half_close(true)
                 .title_case_headers(true)

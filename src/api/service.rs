@@ -2,9 +2,9 @@
 //! answering master, authentication.
 
 mod access;
-mod forward;
-mod pending;
-mod run;
+pub(crate) mod forward;
+pub(crate) mod pending;
+pub(crate) mod run;
 
 use super::audit;
 use super::bodies::Bodies;

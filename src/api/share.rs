@@ -2,11 +2,18 @@
 //! others.
 
 use crate::env::Env;
-use crate::limits;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+/// Requests that one caller has under way; further ones wait.
+pub const CALLER_REQUESTS_MAX: usize = 256;
+/// A caller's requests that wait, each with a connection; further ones are refused.
+pub const CALLER_WAITING_MAX: usize = 1_024;
+/// They wait this long at most, and are refused then.
+pub const CALLER_WAITS_MAX: Duration = Duration::from_secs(10);
 
 /// The places of each caller who has requests under way.
 #[derive(Clone, Default)]
@@ -25,15 +32,13 @@ impl Shares {
         let places = self.0.lock().entry(caller.clone()).or_insert_with(new).clone();
         let mut place = Place { permit: None, caller, shares: self.clone() };
         // The table holds one, and so does this request.
-        if Arc::strong_count(&places) - 2
-            >= limits::CALLER_REQUESTS_MAX + limits::CALLER_WAITING_MAX
-        {
+        if Arc::strong_count(&places) - 2 >= CALLER_REQUESTS_MAX + CALLER_WAITING_MAX {
             return None;
         }
         place.permit = match places.clone().try_acquire_owned() {
             Ok(permit) => Some(permit),
             Err(_) => {
-                let by = env.now() + limits::CALLER_WAITS_MAX;
+                let by = env.now() + CALLER_WAITS_MAX;
                 Some(env.until(by, places.acquire_owned()).await.ok()?.ok()?)
             }
         };
@@ -42,7 +47,7 @@ impl Shares {
 }
 
 fn new() -> Arc<Semaphore> {
-    Arc::new(Semaphore::new(limits::CALLER_REQUESTS_MAX))
+    Arc::new(Semaphore::new(CALLER_REQUESTS_MAX))
 }
 
 impl Drop for Place {
@@ -51,8 +56,7 @@ impl Drop for Place {
         let mut shares = self.shares.0.lock();
         // The table has one, and each request that waits or works has another.
         if shares.get(&self.caller).is_some_and(|places| {
-            Arc::strong_count(places) == 1
-                && places.available_permits() == limits::CALLER_REQUESTS_MAX
+            Arc::strong_count(places) == 1 && places.available_permits() == CALLER_REQUESTS_MAX
         }) {
             shares.remove(&self.caller);
         }
@@ -70,10 +74,9 @@ mod tests {
     async fn a_caller_with_too_many_waiting_is_refused_at_once() {
         let (env, shares) = (production(), Shares::default());
         let ask = || Box::pin(unconstrained(shares.place(&env, "busy".into())));
-        let places: Vec<_> =
-            (0..limits::CALLER_REQUESTS_MAX).map(|_| ask().now_or_never()).collect();
+        let places: Vec<_> = (0..CALLER_REQUESTS_MAX).map(|_| ask().now_or_never()).collect();
         assert!(places.iter().all(|place| matches!(place, Some(Some(_)))));
-        let mut waiting: Vec<_> = (0..limits::CALLER_WAITING_MAX).map(|_| ask()).collect();
+        let mut waiting: Vec<_> = (0..CALLER_WAITING_MAX).map(|_| ask()).collect();
         assert!(waiting.iter_mut().all(|request| request.now_or_never().is_none()));
         assert!(matches!(ask().now_or_never(), Some(None)));
     }
@@ -82,7 +85,7 @@ mod tests {
     async fn a_busy_caller_waits_and_the_others_do_not() {
         let (env, shares) = (production(), Shares::default());
         let mut busy = Vec::new();
-        for _ in 0..limits::CALLER_REQUESTS_MAX {
+        for _ in 0..CALLER_REQUESTS_MAX {
             busy.push(shares.place(&env, "busy".into()).await.unwrap());
         }
         let other = shares.place(&env, "other".into()).await;

@@ -13,6 +13,13 @@ use http::Uri;
 use std::time::Duration;
 use tokio::sync::{watch, Semaphore, SemaphorePermit};
 
+/// The same for a request with a ticket, which is refused when it is 10 s old.
+pub const WAITING_WITH_TICKET: Duration = Duration::from_secs(8);
+/// Period of looking for a leader while no change of leadership is seen.
+pub const WAITING_LOOK_INTERVAL: Duration = Duration::from_millis(500);
+/// Pause before the next leader is asked after a master that did not lead.
+pub const WAITING_PAUSE: Duration = Duration::from_millis(50);
+
 /// The places for requests that wait. Nodes that start need none: each has one connection, and
 /// refused it would end.
 pub struct Waiting {
@@ -71,7 +78,7 @@ fn longest(master: &Master, route: &Route, uri: &Uri) -> Duration {
     let verified =
         uri.query().is_some_and(|query| query.contains("Token=") || query.contains("clientIDKey="));
     if route.path == "/client/vol" && verified {
-        limits::WAITING_WITH_TICKET
+        WAITING_WITH_TICKET
     } else {
         limits::WAITING_FOR_LEADER
     }
@@ -98,9 +105,9 @@ impl Patience<'_> {
             return false;
         }
         // The supposed leader has just refused or failed: give the masters a moment.
-        self.master.env.sleep(limits::WAITING_PAUSE).await;
+        self.master.env.sleep(WAITING_PAUSE).await;
         // Try again from time to time without a signal: a disk that stops hanging sends none.
-        let look = self.until.min(self.master.env.now() + limits::WAITING_LOOK_INTERVAL);
+        let look = self.until.min(self.master.env.now() + WAITING_LOOK_INTERVAL);
         let mut leadership = self.master.watch_leadership();
         let serves = leadership.wait_for(|now| now.why_not_ready().is_none());
         tokio::select! {

@@ -2,7 +2,6 @@
 
 use super::{answers, balance, flash, flow_limits, lifecycle, scrub, versions};
 use crate::ids::PartitionId;
-use crate::limits;
 use crate::master::leadership::Round;
 use crate::master::Master;
 use crate::model::Volume;
@@ -10,40 +9,60 @@ use crate::state::State;
 use crate::view::volume::FlowUse;
 use crate::wire::prometheus::Page;
 use crate::wire::report::Response;
+use std::time::Duration;
+
+/// Interval of noting health problems, for their age.
+pub const HEALTH_INTERVAL: Duration = Duration::from_secs(10);
+/// Period of dividing flow limits among clients.
+pub const FLOW_LIMITS_INTERVAL: Duration = Duration::from_millis(500);
+/// Period of checking lifecycle scans under way, and whether the daily scan is due.
+pub const LC_CHECK_INTERVAL: Duration = Duration::from_secs(60);
+/// Period of checking flash groups and manual flash tasks.
+pub const FLASH_CHECK_INTERVAL: Duration = Duration::from_secs(10);
+/// Period of carrying out the version strategies of volumes.
+pub const VERSION_STRATEGY_INTERVAL: Duration = Duration::from_secs(300);
+/// Period of letting raft leaders come back to a restarted node.
+pub const LEADERS_BACK_INTERVAL: Duration = Duration::from_secs(5);
+/// A running plan for balancing meta nodes is checked this often.
+pub const BALANCE_LOOK_INTERVAL: Duration = Duration::from_secs(1);
+/// Automatic plans are drawn up, and old ones deleted, this often.
+pub const BALANCE_PLANS_INTERVAL: Duration = Duration::from_secs(60);
+/// Interval of the scrubber's rounds.
+const SCRUB_INTERVAL: Duration = Duration::from_secs(1);
+/// The placement of changed volumes is checked this often.
+const PLACEMENT_INTERVAL: Duration = Duration::from_secs(10);
 
 /// What the leader does all the time for the features.
 pub const ROUNDS: &[Round] = &[
-    Round::changing("meta node balance", limits::BALANCE_LOOK_INTERVAL, |master, term| {
+    Round::changing("meta node balance", BALANCE_LOOK_INTERVAL, |master, term| {
         Box::pin(balance::run::carry_out(master, term))
     }),
-    Round::new("meta node balance plans", limits::BALANCE_PLANS_INTERVAL, |master, _| {
+    Round::new("meta node balance plans", BALANCE_PLANS_INTERVAL, |master, _| {
         Box::pin(balance::run::keep_plan(master))
     }),
-    Round::changing("leaders after a restart", limits::LEADERS_BACK_INTERVAL, |master, _| {
+    Round::changing("leaders after a restart", LEADERS_BACK_INTERVAL, |master, _| {
         Box::pin(answers::run::give_leaders_back(master))
     }),
-    Round::new("health", limits::HEALTH_INTERVAL, |master, _| {
+    Round::new("health", HEALTH_INTERVAL, |master, _| {
         Box::pin(async { drop(answers::run::health(master)) })
     }),
-    Round::new("zones", limits::PLACEMENT_INTERVAL, |master, _| {
+    Round::new("zones", PLACEMENT_INTERVAL, |master, _| {
         Box::pin(answers::run::check_zones(master))
     }),
-    Round::new("flow limits", limits::FLOW_LIMITS_INTERVAL, |master, _| {
+    Round::new("flow limits", FLOW_LIMITS_INTERVAL, |master, _| {
         Box::pin(async { flow_limits::run::tick(master) })
     }),
-    Round::new("flash cache", limits::FLASH_CHECK_INTERVAL, |master, term| {
+    Round::new("flash cache", FLASH_CHECK_INTERVAL, |master, term| {
         Box::pin(flash::run::nodes::check(master, term))
     }),
-    Round::changing("lifecycle scans", limits::LC_CHECK_INTERVAL, |master, _| {
+    Round::changing("lifecycle scans", LC_CHECK_INTERVAL, |master, _| {
         Box::pin(lifecycle::run::check(master))
     }),
-    Round::changing("scrub", limits::SCRUB_INTERVAL, |master, _| {
-        Box::pin(scrub::run::work(master))
-    }),
-    Round::changing("damaged replicas", limits::SCRUB_INTERVAL, |master, term| {
+    Round::changing("scrub", SCRUB_INTERVAL, |master, _| Box::pin(scrub::run::work(master))),
+    Round::changing("damaged replicas", SCRUB_INTERVAL, |master, term| {
         Box::pin(scrub::run::findings::act(master, term))
     }),
-    Round::changing("version strategies", limits::VERSION_STRATEGY_INTERVAL, |master, term| {
+    Round::changing("version strategies", VERSION_STRATEGY_INTERVAL, |master, term| {
         Box::pin(versions::run::follow_strategies(master, term))
     }),
 ];

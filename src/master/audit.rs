@@ -8,6 +8,9 @@ use crate::model::Audited;
 use crate::state::{State, Txn};
 use std::sync::atomic::{AtomicU64, Ordering};
 
+/// Audit records are kept this long, seconds.
+pub const AUDIT_KEPT_SECS: i64 = 180 * 86_400;
+
 /// Numbers of audit records. They go up from the last one of the records.
 #[derive(Default)]
 pub(super) struct Numbers(AtomicU64);
@@ -39,7 +42,7 @@ pub(super) fn note(numbers: &Numbers, state: &State, txn: &mut Txn<'_>, wall_sec
         ..Audited::default()
     });
     let too_many = (state.audited.len() + 1).saturating_sub(limits::audit_records_kept());
-    let is_old = |at: i64| at < wall_secs - limits::AUDIT_KEPT_SECS;
+    let is_old = |at: i64| at < wall_secs - AUDIT_KEPT_SECS;
     let oldest = state.audited.values().take(FORGOTTEN_AT_A_TIME).enumerate();
     oldest
         .filter(|(n, record)| *n < too_many || is_old(record.at))

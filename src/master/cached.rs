@@ -23,6 +23,12 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+/// A ready view of a volume that has changed is shown for so long; afterwards clients that ask get a
+/// new one.
+pub const READY_VIEW_KEPT_FOR: Duration = Duration::from_millis(500);
+/// Views that the leader gives a follower at a time, bytes; one at least.
+pub const CHANGED_VIEWS_BYTES_MAX: usize = 4 << 20;
+
 /// The ready replies of one volume; `None` before the first build.
 #[derive(Default)]
 struct Views {
@@ -62,7 +68,7 @@ impl<T: Clone> View<T> {
     /// The reply, and whether the caller is to build a new one first. `changed`: when the volume was
     /// last seen to change.
     fn read(&mut self, changed: Duration, now: Duration) -> (T, bool) {
-        let rest = limits::READY_VIEW_KEPT_FOR.max(self.took * limits::BUILDS_APART);
+        let rest = READY_VIEW_KEPT_FOR.max(self.took * limits::BUILDS_APART);
         let is_due = changed >= self.built_at && now.saturating_sub(self.built_at) >= rest;
         if is_due {
             // The others that ask meanwhile get the old one.
@@ -107,7 +113,7 @@ impl Cached {
         let has_room = |(_, view): &&(Of, Partitions)| {
             let is_first = bytes == 0;
             bytes += view.reply.plain.len();
-            is_first || bytes <= limits::CHANGED_VIEWS_BYTES_MAX
+            is_first || bytes <= CHANGED_VIEWS_BYTES_MAX
         };
         let count = changed.iter().take_while(has_room).count();
         let is_all = count == changed.len();
@@ -226,7 +232,7 @@ impl Master {
     }
 
     /// The ready replies about partitions that have changed after `since`: all, or the first
-    /// [`limits::CHANGED_VIEWS_BYTES_MAX`] of them.
+    /// [`CHANGED_VIEWS_BYTES_MAX`] of them.
     pub async fn changed_views(&self, since: u64) -> ChangedViews {
         for (n, id) in self.state().volumes.keys().enumerate() {
             if n % VIEWS_AT_A_TIME == VIEWS_AT_A_TIME - 1 {
@@ -294,8 +300,8 @@ mod tests {
             (replies.into_iter().map(|((_, id), _)| id.0).collect::<Vec<_>>(), until, is_all)
         };
         assert_eq!(ask(0), (vec![], 0, true));
-        put(1, 3, limits::CHANGED_VIEWS_BYTES_MAX);
-        put(2, 1, limits::CHANGED_VIEWS_BYTES_MAX + 1);
+        put(1, 3, CHANGED_VIEWS_BYTES_MAX);
+        put(2, 1, CHANGED_VIEWS_BYTES_MAX + 1);
         put(3, 2, 1);
         assert_eq!(ask(0), (vec![2], 1, false));
         assert_eq!(ask(1), (vec![3], 2, false));

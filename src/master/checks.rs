@@ -26,6 +26,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+/// Inodes left out behind the last recorded range of a volume, where that has an end.
+const INODES_LEFT_OUT: u64 = 1 << 40;
+
 /// What the leader remembers of its periodic checks.
 #[derive(Default)]
 pub(crate) struct Checks {
@@ -306,7 +309,7 @@ async fn open_end(master: &Master, id: VolumeId, partition: PartitionId) -> Resu
 async fn go_on_far_behind(master: &Master, id: VolumeId, last: PartitionId) -> Result<(), Fault> {
     let state = master.state();
     let end = state.meta_partitions.get(&last).ok_or(fault::META_PARTITION_NOT_EXISTS)?.end;
-    let start = end.saturating_add(limits::INODES_LEFT_OUT).min(limits::INODE_MAX);
+    let start = end.saturating_add(INODES_LEFT_OUT).min(limits::INODE_MAX);
     let version = state.version_lists.get(&id).map_or(0, |list| list.ver_seq);
     let range = meta_partition::Range { start, end: limits::INODE_MAX };
     let built = build_meta_partition(master, id, range, version).await?;

@@ -16,6 +16,9 @@ use crate::wire::reply::{fault, Fault};
 use std::time::Duration;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
+/// How often a transaction is built again after a conflict.
+pub const CONFLICT_RETRIES_MAX: usize = 64;
+
 /// Permits to propose a transaction. First come, first served.
 pub struct Proposers(Semaphore);
 
@@ -69,7 +72,7 @@ impl Master {
     async fn commit_built(&self, actor: &str, build: Build<'_>) -> Result<(), Fault> {
         let deadline = self.env.now() + limits::PROPOSAL_DEADLINE;
         let (mut conflicts, mut only_committed) = (0, false);
-        while conflicts < limits::CONFLICT_RETRIES_MAX {
+        while conflicts < CONFLICT_RETRIES_MAX {
             let Ok(turn) = self.env.until(deadline, self.proposers.turn(conflicts > 0)).await
             else {
                 break;

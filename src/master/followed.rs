@@ -1,15 +1,18 @@
 //! The leader's views of partitions as a follower keeps them: to answer clients, and to go on from
 //! when it becomes leader.
 //!
-//! Invariant: a view older than [`limits::FOLLOWER_VIEW_AGE_MAX`] is never used.
+//! Invariant: a view older than [`FOLLOWER_VIEW_AGE_MAX`] is never used.
 
 use crate::env::Mono;
 use crate::ids::VolumeId;
-use crate::limits;
 use crate::model::PartitionKind;
 use crate::wire::gzip::Ready;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// A follower's view of a volume is served no longer than this after the leader gave it.
+pub const FOLLOWER_VIEW_AGE_MAX: Duration = Duration::from_secs(300);
 
 /// The data partitions or the meta partitions of a volume.
 pub type Of = (PartitionKind, VolumeId);
@@ -26,7 +29,7 @@ struct View {
 
 impl View {
     fn is_usable(&self, now: Mono) -> bool {
-        now.since(self.refreshed) <= limits::FOLLOWER_VIEW_AGE_MAX
+        now.since(self.refreshed) <= FOLLOWER_VIEW_AGE_MAX
     }
 }
 
@@ -58,7 +61,6 @@ impl Followed {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::time::Duration;
 
     #[test]
     fn a_view_is_used_until_it_is_too_old() {

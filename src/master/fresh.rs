@@ -2,7 +2,6 @@
 
 use super::heartbeat::heartbeat_for;
 use super::Master;
-use crate::limits;
 use crate::model::PartitionKind;
 use crate::nodes::{new_task, CallError};
 use crate::plan::reports::{NodeKey, Visitor};
@@ -13,7 +12,13 @@ use futures::stream::{self, StreamExt};
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::oneshot;
+
+/// A node answers a heartbeat that a request waits for within this time.
+const REPORT_AWAITED_FOR: Duration = Duration::from_secs(8);
+/// Nodes that one request asks for such a report at a time.
+const REPORTS_AWAITED_AT_A_TIME: usize = 64;
 
 /// Why a node that refuses the heartbeat sends no report.
 pub const STARTING: &str = "it is still starting";
@@ -41,13 +46,13 @@ impl Awaited {
 /// Sends each node a heartbeat, and waits until its report to this very one has been taken in. Returns
 /// the nodes that sent none, and why.
 pub async fn report_now(master: &Master, nodes: BTreeSet<NodeKey>) -> BTreeMap<NodeKey, String> {
-    let by = master.env.now() + limits::REPORT_AWAITED_FOR;
+    let by = master.env.now() + REPORT_AWAITED_FOR;
     let asked = stream::iter(nodes).map(|node| async move {
         let answer = master.env.until(by, ask(master, &node)).await;
-        let late = || format!("no report within {} s", limits::REPORT_AWAITED_FOR.as_secs());
+        let late = || format!("no report within {} s", REPORT_AWAITED_FOR.as_secs());
         answer.unwrap_or_else(|_| Err(late())).err().map(|why| (node, why))
     });
-    let answers: Vec<_> = asked.buffer_unordered(limits::REPORTS_AWAITED_AT_A_TIME).collect().await;
+    let answers: Vec<_> = asked.buffer_unordered(REPORTS_AWAITED_AT_A_TIME).collect().await;
     answers.into_iter().flatten().collect()
 }
 

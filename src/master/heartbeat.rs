@@ -25,6 +25,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+/// The heartbeats of a round to many nodes take so long.
+pub const HEARTBEATS_SPREAD_OVER: Duration = Duration::from_secs(5);
+/// Within a round, heartbeats show a change of the records after this time.
+pub const HEARTBEAT_KEPT_FOR: Duration = Duration::from_secs(1);
+
 /// One round: every node gets a heartbeat task, unless the last one is still in its queue.
 pub(crate) async fn heartbeat_round(master: &Arc<Master>) {
     let state = master.state();
@@ -43,7 +48,7 @@ pub(crate) async fn heartbeat_round(master: &Arc<Master>) {
     let is_urgent = age < limits::HEARTBEAT_INTERVAL && last_asked.is_zero();
     // Otherwise they are asked one after the other, so that no report waits behind many others.
     let is_spread = nodes > limits::heartbeats_at_a_time() && !is_urgent;
-    let within = if is_spread { limits::HEARTBEATS_SPREAD_OVER } else { Duration::ZERO };
+    let within = if is_spread { HEARTBEATS_SPREAD_OVER } else { Duration::ZERO };
     let rounds = 1 + last_asked.as_secs() / limits::HEARTBEAT_INTERVAL.as_secs();
     let is_due = move |id: NodeId| age >= limits::HEARTBEAT_INTERVAL * (id.0 % rounds) as u32;
     let data = in_turn(master, state.data_nodes.keys().copied().collect(), within, |state| {
@@ -96,9 +101,7 @@ async fn in_turn<Ask: FnMut(NodeId)>(
         if at > env.now() {
             env.clock.sleep_until(at).await;
         }
-        if env.now().since(made_at) >= limits::HEARTBEAT_KEPT_FOR
-            && master.state().applied != applied
-        {
+        if env.now().since(made_at) >= HEARTBEAT_KEPT_FOR && master.state().applied != applied {
             (applied, made_at, ask) = newest();
         }
         ask(id);

@@ -37,6 +37,23 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
 
+/// A leader whose tasks panic hands over at most this often: they may panic on every master.
+pub const HANDOVER_AFTER_PANIC_INTERVAL: Duration = Duration::from_secs(300);
+/// Period of loading the meta partitions of volumes that have changed.
+pub const META_LOAD_INTERVAL: Duration = Duration::from_secs(10);
+/// Period of resetting replicas that still report a repair although none is under way.
+pub const REPAIRING_CHECK_INTERVAL: Duration = Duration::from_secs(300);
+/// Interval of checking whether partitions that have moved may take appends again.
+const MOVED_CHECK_INTERVAL: Duration = Duration::from_secs(5);
+/// Interval of asking the masters for their versions while the group's is lower.
+const VERSION_CHECK_INTERVAL: Duration = Duration::from_secs(5);
+/// Disks and nodes that are being decommissioned are checked this often.
+pub const DISKS_LOOK_INTERVAL: Duration = Duration::from_secs(2);
+/// Period of the look at what nodes hold besides the records.
+const SURVEY_INTERVAL: Duration = Duration::from_secs(30);
+/// The leader asks the other masters for their backups and certificates this often.
+const SAFEGUARDS_INTERVAL: Duration = Duration::from_secs(10);
+
 /// The leader, as this master sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Leadership {
@@ -100,9 +117,7 @@ impl Master {
             if let Some(task) = lost.filter(|_| !mutant!("a task that panics is not missed")) {
                 tracing::error!(task, "leader task panicked: handing over leadership");
                 let now = self.env.now();
-                if handed_over
-                    .is_none_or(|at| now.since(at) > limits::HANDOVER_AFTER_PANIC_INTERVAL)
-                {
+                if handed_over.is_none_or(|at| now.since(at) > HANDOVER_AFTER_PANIC_INTERVAL) {
                     handed_over = Some(now);
                     self.raft.hand_over().await;
                 }
@@ -151,17 +166,17 @@ impl Round {
 
 const ROUNDS: &[Round] = &[
     Round::new("heartbeats", limits::HEARTBEAT_INTERVAL, |m, _| Box::pin(heartbeat_round(m))),
-    Round::new("version", limits::VERSION_CHECK_INTERVAL, |m, _| Box::pin(raise_version(m))),
-    Round::changing("moved partitions", limits::MOVED_CHECK_INTERVAL, |m, term| {
+    Round::new("version", VERSION_CHECK_INTERVAL, |m, _| Box::pin(raise_version(m))),
+    Round::changing("moved partitions", MOVED_CHECK_INTERVAL, |m, term| {
         Box::pin(reopen_moved_partitions(m, term))
     }),
-    Round::changing("disks and nodes", limits::DISKS_LOOK_INTERVAL, |m, term| {
+    Round::changing("disks and nodes", DISKS_LOOK_INTERVAL, |m, term| {
         Box::pin(poll_drains(m, term))
     }),
-    Round::changing("repairing flags", limits::REPAIRING_CHECK_INTERVAL, |m, term| {
+    Round::changing("repairing flags", REPAIRING_CHECK_INTERVAL, |m, term| {
         Box::pin(clear_repairing_flags(m, term))
     }),
-    Round::changing("forgotten raft members", limits::REPAIRING_CHECK_INTERVAL, |m, term| {
+    Round::changing("forgotten raft members", REPAIRING_CHECK_INTERVAL, |m, term| {
         Box::pin(remove_forgotten_members(m, term))
     }),
     Round::changing("replica meta", limits::CHECK_INTERVAL, |m, term| {
@@ -187,13 +202,13 @@ const ROUNDS: &[Round] = &[
     Round::changing("volume deletion", limits::CHECK_INTERVAL, |m, term| {
         Box::pin(delete_volumes(m, term))
     }),
-    Round::new("meta partition loads", limits::META_LOAD_INTERVAL, |m, term| {
+    Round::new("meta partition loads", META_LOAD_INTERVAL, |m, term| {
         Box::pin(load_meta_partitions(m, term))
     }),
-    Round::new("safeguards", limits::SAFEGUARDS_INTERVAL, |m, _| {
+    Round::new("safeguards", SAFEGUARDS_INTERVAL, |m, _| {
         Box::pin(super::safeguards::ask_others(m))
     }),
-    Round::new("survey", limits::SURVEY_INTERVAL, |m, _| Box::pin(survey_nodes(m))),
+    Round::new("survey", SURVEY_INTERVAL, |m, _| Box::pin(survey_nodes(m))),
     Round::new("usage limits", limits::CHECK_INTERVAL, |m, _| Box::pin(record_all_limits(m))),
     Round::new("statistics", limits::STATISTICS_INTERVAL, |m, _| Box::pin(refresh_statistics(m))),
 ];

@@ -17,6 +17,9 @@ use parking_lot::{Mutex, MutexGuard};
 use std::ops::{Deref, DerefMut};
 use std::sync::atomic::{AtomicU64, Ordering};
 
+/// A new leader asks for the reports of so many data partitions in one round of heartbeats.
+pub const FIRST_REPORTS_A_ROUND: usize = 150_000;
+
 /// Memory of one term as leader. Reports are shared; every other part belongs to the module that
 /// defines its type, and only that module changes it.
 #[derive(Default)]
@@ -87,7 +90,7 @@ impl Live {
     /// The memory at the beginning of a term. The first reports of a large cluster take several
     /// rounds: all at once, they would keep the leader from hearing that nodes live.
     pub fn new(state: &State, now: Mono) -> Self {
-        let rounds = state.data_partitions.len() / limits::FIRST_REPORTS_A_ROUND;
+        let rounds = state.data_partitions.len() / FIRST_REPORTS_A_ROUND;
         let mut reports =
             Reports::new(now.0).asked_within(limits::HEARTBEAT_INTERVAL * rounds as u32);
         for zone in state.zones.values().filter(|zone| zone.closed) {

@@ -7,6 +7,10 @@ use crate::mutants::mutant;
 use crate::raft::{Change, MemberStatus, MembershipError, ProposeError, Refusal};
 use crate::wire::reply::Fault;
 use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// Period of checking which masters were heard.
+pub const HEARD_LOOK_INTERVAL: Duration = Duration::from_millis(50);
 
 /// HTTP addresses of all masters: the replicated membership, or the configuration before there
 /// is one.
@@ -84,17 +88,17 @@ async fn leaves_a_quorum(master: &Master, removed: MasterId) -> Result<(), Fault
                 silent.join(", ")
             )));
         }
-        master.env.sleep(limits::HEARD_LOOK_INTERVAL).await;
+        master.env.sleep(HEARD_LOOK_INTERVAL).await;
     }
 }
 
 /// Addresses of the masters that this leader does not hear from now on, within an election time-out.
 pub async fn silent_from_now(master: &Master) -> Vec<String> {
     // What was sent before may still be under way.
-    master.env.sleep(limits::HEARD_LOOK_INTERVAL).await;
+    master.env.sleep(HEARD_LOOK_INTERVAL).await;
     let began = master.env.now();
     loop {
-        master.env.sleep(limits::HEARD_LOOK_INTERVAL).await;
+        master.env.sleep(HEARD_LOOK_INTERVAL).await;
         let status = master.raft().status();
         let is_heard = |it: &MemberStatus| {
             it.progress.is_some_and(|it| !it.snapshot && it.heard > Some(began))

@@ -58,7 +58,7 @@ pub mod safeguards;
 pub mod senders;
 pub mod setting_history;
 pub mod settings;
-mod standstill;
+pub(crate) mod standstill;
 pub mod usage_limits;
 pub mod users;
 pub mod version;

@@ -5,13 +5,15 @@ use super::users::random_text;
 use super::Master;
 use crate::env::Purpose;
 use crate::go;
-use crate::limits;
 use crate::model::protection::contains;
 use crate::model::{Key, Mode, Proof, Protection, Right, Role};
 use crate::state::{State, Txn};
 use crate::wire::reply::{fault, quoted, Fault};
 use sha2::{Digest, Sha256};
 use std::net::{IpAddr, Ipv4Addr};
+
+/// Roles that are given to tokens, addresses and certificates.
+pub const RIGHTS_MAX: usize = 1_000;
 
 /// Characters of a token's secret, and of the key of the masters.
 const SECRET_CHARS: usize = 40;
@@ -50,10 +52,10 @@ pub async fn grant(master: &Master, actor: &str, grant: &Grant) -> Result<Option
             protection(txn, &key);
             let Grant { proof, name, role, volume, until } = grant;
             let is_new = !state.rights.contains_key(&(*proof, name.clone()));
-            if is_new && state.rights.len() >= limits::RIGHTS_MAX {
+            if is_new && state.rights.len() >= RIGHTS_MAX {
                 return Err(Fault::param(format!(
                     "the limit of {} role grants has been reached",
-                    limits::RIGHTS_MAX
+                    RIGHTS_MAX
                 ))
                 .more("revoke unused roles first"));
             }

@@ -2,12 +2,14 @@
 
 use super::caller::caller_text;
 use super::Master;
-use crate::limits;
 use crate::model::{ClusterValue, Key, Record, SettingChange};
 use crate::state::{State, Txn};
 use crate::wire::reply::{fault, Fault};
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
+
+/// Changes of the cluster's settings that are remembered.
+pub const SETTING_CHANGES_KEPT: usize = 200;
 
 /// The settings of a cluster record by name, as they are stored.
 pub fn settings(cluster: &ClusterValue) -> BTreeMap<String, String> {
@@ -41,8 +43,7 @@ pub(super) fn note(state: &State, txn: &mut Txn<'_>, route: &str, wall_secs: i64
         txn.expect_absent(&change.key());
         txn.put(change);
     }
-    let too_many =
-        (state.setting_changes.len() + added).saturating_sub(limits::SETTING_CHANGES_KEPT);
+    let too_many = (state.setting_changes.len() + added).saturating_sub(SETTING_CHANGES_KEPT);
     state.setting_changes.values().take(too_many).for_each(|old| txn.remove(&**old));
 }
 
@@ -111,10 +112,10 @@ mod tests {
             noted(&state),
             [line(1, "DecommissionLimit", "10", "40"), line(2, "LoadFactor", "0", "1.5")]
         );
-        for index in 3..3 + limits::SETTING_CHANGES_KEPT as u64 {
+        for index in 3..3 + SETTING_CHANGES_KEPT as u64 {
             changed(&mut state, index, |cluster| cluster.decommission_limit = index);
         }
-        assert_eq!(state.setting_changes.len(), limits::SETTING_CHANGES_KEPT);
+        assert_eq!(state.setting_changes.len(), SETTING_CHANGES_KEPT);
         assert_eq!(state.setting_changes.get_min().unwrap().0, 3);
     }
 }

@@ -7,7 +7,13 @@ use crate::limits;
 use crate::mutants::mutant;
 use crate::observe::ALWAYS;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::watch;
+
+/// Period of checking for disks that keep writes waiting.
+pub const DISKS_WATCH_INTERVAL: Duration = Duration::from_millis(500);
+/// A master exits when its disk keeps a write waiting for longer than this.
+pub const DISK_HANGS_FOR: Duration = Duration::from_secs(30);
 
 impl Master {
     /// What has been stalled for longer than an election timeout, if anything.
@@ -39,7 +45,7 @@ impl Master {
         let mut said = None;
         let mut clocks = (self.env.now(), self.env.wall());
         loop {
-            self.env.sleep(limits::DISKS_WATCH_INTERVAL).await;
+            self.env.sleep(DISKS_WATCH_INTERVAL).await;
             let now = self.env.now();
             clocks = self.compare_clocks(clocks);
             self.current_as_of();
@@ -51,7 +57,7 @@ impl Master {
                 said = Some(now);
                 tracing::error!(target: ALWAYS, "{disk}: this master will not serve as leader until the disk responds");
             }
-            if disk.since > limits::DISK_HANGS_FOR {
+            if disk.since > DISK_HANGS_FOR {
                 given_up.send_replace(Some(disk.to_string()));
                 return;
             }

@@ -21,6 +21,15 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Notify, Semaphore};
 
+/// Idle connections kept for all nodes together, unless the process may have fewer connections.
+pub const POOLS_IDLE_MAX: usize = 16_384;
+/// Commands under way to all nodes together, unless the process may have fewer connections.
+pub const NODE_COMMANDS_MAX: usize = 16_384;
+/// A further command waits this long for its turn.
+pub const NODE_COMMAND_WAITS_MAX: Duration = Duration::from_secs(5);
+/// Waiting for the acknowledgement of an asynchronous task.
+pub const NODE_ACK_TIMEOUT: Duration = Duration::from_secs(5);
+
 /// What the senders of all nodes share.
 pub struct Shared {
     /// Request ids: one counter per process.
@@ -45,8 +54,8 @@ impl Shared {
         let quarter = env.network.connections_max() / 4;
         Self {
             ids: AtomicI64::new(first_req_id(started_unix_secs)),
-            idle: Arc::new(Semaphore::new(quarter.min(limits::POOLS_IDLE_MAX))),
-            commands: Semaphore::new(quarter.min(limits::NODE_COMMANDS_MAX)),
+            idle: Arc::new(Semaphore::new(quarter.min(POOLS_IDLE_MAX))),
+            commands: Semaphore::new(quarter.min(NODE_COMMANDS_MAX)),
             leads: Box::new(leads),
         }
     }
@@ -183,7 +192,7 @@ impl NodeClient {
 
     async fn call_with(&self, request: &Packet, id: &str) -> Result<Bytes, CallError> {
         let number = request.header.req_id;
-        let by = self.env.now() + limits::NODE_COMMAND_WAITS_MAX;
+        let by = self.env.now() + NODE_COMMAND_WAITS_MAX;
         let Ok(_place) = self.env.until(by, self.shared.commands.acquire()).await else {
             return Err(CallError::NoTurn { task: id.to_owned() });
         };
@@ -316,7 +325,7 @@ impl NodeClient {
             // The queue repeats its tasks anyway. Two sendings must stay within the limit.
             let repeatable = task.send_count + 1 < limits::TASK_SENDS_MAX;
             let (times, sent) =
-                self.exchange(&self.packet(&task), limits::NODE_ACK_TIMEOUT, repeatable).await;
+                self.exchange(&self.packet(&task), NODE_ACK_TIMEOUT, repeatable).await;
             if let Err(why) = &sent {
                 tracing::debug!(
                     node = self.addr.as_str(),

@@ -13,6 +13,9 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
+/// Writing a packet to a node.
+pub const NODE_WRITE_TIMEOUT: Duration = Duration::from_secs(5);
+
 /// What went wrong with an exchange, and whether the node can have seen the request.
 #[derive(Debug, thiserror::Error)]
 pub enum ExchangeError {
@@ -42,7 +45,7 @@ impl ExchangeError {
     }
 }
 
-/// Writes `request` within [`limits::NODE_WRITE_TIMEOUT`] and reads the reply within
+/// Writes `request` within [`NODE_WRITE_TIMEOUT`] and reads the reply within
 /// `reply_timeout`. Nothing is written when this master no longer `leads`.
 pub async fn exchange(
     env: &Env,
@@ -53,10 +56,7 @@ pub async fn exchange(
 ) -> Result<Packet, ExchangeError> {
     let mut taken = false;
     let written = env
-        .until(
-            env.now() + limits::NODE_WRITE_TIMEOUT,
-            write_packet(stream, request, leads, &mut taken),
-        )
+        .until(env.now() + NODE_WRITE_TIMEOUT, write_packet(stream, request, leads, &mut taken))
         .await;
     if let Err(why) = written.map_err(timed_out).and_then(|r| r) {
         return Err(if taken { ExchangeError::NoReply(why) } else { ExchangeError::Unsent(why) });

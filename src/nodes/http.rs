@@ -4,10 +4,15 @@
 //! HTTP/1.0, so that a reply is not chunked and ends with its connection.
 
 use crate::env::{Elapsed, Env};
-use crate::limits;
 use std::io;
 use std::net::SocketAddr;
+use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+/// One request by HTTP to an lc node or a flash node.
+pub const NODE_HTTP_TIMEOUT: Duration = Duration::from_secs(5);
+/// A reply by HTTP of an lc node or a flash node, bytes.
+pub const NODE_HTTP_BYTES_MAX: usize = 64 << 10;
 
 /// What a node answered.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,12 +22,12 @@ pub struct Answer {
 }
 
 /// Sends `method target` to the HTTP port of the node whose packets go to `addr`, within
-/// [`limits::NODE_HTTP_TIMEOUT`].
+/// [`NODE_HTTP_TIMEOUT`].
 ///
 /// # Errors
 /// The node cannot be reached, is too slow, or does not speak HTTP.
 pub async fn ask(env: &Env, addr: &str, method: &str, target: &str) -> io::Result<Answer> {
-    let deadline = env.now() + limits::NODE_HTTP_TIMEOUT;
+    let deadline = env.now() + NODE_HTTP_TIMEOUT;
     let to = http_addr(addr).ok_or_else(|| invalid(format!("{addr} has no HTTP port")))?;
     let exchange = async {
         let mut stream = env.network.connect(to, deadline).await?;
@@ -31,7 +36,7 @@ pub async fn ask(env: &Env, addr: &str, method: &str, target: &str) -> io::Resul
         stream.write_all(request.as_bytes()).await?;
         stream.flush().await?;
         let mut reply = Vec::new();
-        stream.take(limits::NODE_HTTP_BYTES_MAX as u64).read_to_end(&mut reply).await?;
+        stream.take(NODE_HTTP_BYTES_MAX as u64).read_to_end(&mut reply).await?;
         parse(&reply).ok_or_else(|| invalid("the response is not valid HTTP".into()))
     };
     env.until(deadline, exchange).await.unwrap_or_else(|elapsed: Elapsed| Err(elapsed.into()))

@@ -11,11 +11,11 @@
 //! Invariant: this layer never looks into the body of a task. Tasks of the queue are repeated. A
 //! command is sent again only if the node cannot have executed it, or if it may be repeated.
 
-mod client;
-mod exchange;
+pub(crate) mod client;
+pub(crate) mod exchange;
 pub mod http;
-mod pool;
-mod queue;
+pub(crate) mod pool;
+pub(crate) mod queue;
 pub mod read;
 
 pub use client::{encode, new_task, CallError, NodeClient, Shared};

@@ -9,8 +9,12 @@ use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
+use std::time::Duration;
 use tokio::io::{AsyncRead, ReadBuf};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+/// Connecting to a node.
+pub const NODE_CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Connections to one node that wait for their next use.
 pub struct Pool {
@@ -50,7 +54,7 @@ impl Pool {
 
     /// A new connection. Errors: the node cannot be reached.
     pub async fn connect(&self, env: &Env) -> io::Result<Stream> {
-        let by = env.now() + limits::NODE_CONNECT_TIMEOUT;
+        let by = env.now() + NODE_CONNECT_TIMEOUT;
         let addr: SocketAddr = match self.addr.parse() {
             Ok(addr) => addr,
             Err(_) => self.resolve(env, by).await?,

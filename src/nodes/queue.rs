@@ -1,7 +1,7 @@
 //! The queue of asynchronous tasks of one node. Pure: "now" is an argument.
 //!
 //! A task leaves the queue when its answer arrives by HTTP, when it was sent
-//! [`limits::TASK_SENDS_MAX`] times, or when [`limits::TASK_EXPIRES_AFTER_SECS`] passed since it
+//! [`limits::TASK_SENDS_MAX`] times, or when [`TASK_EXPIRES_AFTER_SECS`] passed since it
 //! was last sent. The acknowledgement on the connection does not end it.
 
 use crate::limits;
@@ -10,6 +10,15 @@ use crate::wire::opcode::Opcode;
 use crate::wire::task::{status, EncodedTask};
 use std::collections::BTreeMap;
 use std::time::Duration;
+
+/// Period of a node's task queue: expire, then send what is due.
+pub const TASK_ROUND_INTERVAL: Duration = Duration::from_secs(2);
+/// A task is sent again when more than this many whole seconds passed since it was sent.
+pub const TASK_RESEND_AFTER_SECS: i64 = 5;
+/// A task leaves the queue this many seconds after its last sending.
+pub const TASK_EXPIRES_AFTER_SECS: i64 = 100;
+/// Tasks waiting in one node's queue.
+pub const TASKS_PER_NODE_MAX: usize = 4_096;
 
 /// Monotonic time since an origin of the node's own.
 type Now = Duration;
@@ -21,7 +30,7 @@ struct Queued {
 
 impl Queued {
     fn is_over(&self, now: Now) -> bool {
-        let expiry = Duration::from_secs(limits::TASK_EXPIRES_AFTER_SECS as u64);
+        let expiry = Duration::from_secs(TASK_EXPIRES_AFTER_SECS as u64);
         if mutant!("task sent without end") {
             return false;
         }
@@ -30,7 +39,7 @@ impl Queued {
     }
 
     fn is_due(&self, now: Now) -> bool {
-        let resend = Duration::from_secs(limits::TASK_RESEND_AFTER_SECS as u64);
+        let resend = Duration::from_secs(TASK_RESEND_AFTER_SECS as u64);
         self.sent_at.is_none_or(|at| now.saturating_sub(at) > resend)
     }
 }
@@ -45,11 +54,11 @@ impl Queue {
     /// Takes a task in. False, and the task is dropped, when one with its id waits already or the
     /// queue is full.
     pub fn add(&mut self, task: EncodedTask) -> bool {
-        if self.tasks.len() >= limits::TASKS_PER_NODE_MAX || self.tasks.contains_key(&task.id) {
+        if self.tasks.len() >= TASKS_PER_NODE_MAX || self.tasks.contains_key(&task.id) {
             return false;
         }
         self.tasks.insert(task.id.clone(), Queued { task, sent_at: None });
-        assert!(self.tasks.len() <= limits::TASKS_PER_NODE_MAX);
+        assert!(self.tasks.len() <= TASKS_PER_NODE_MAX);
         true
     }
 
@@ -99,7 +108,7 @@ impl Queue {
         let has_work = |rest: &Duration| {
             self.tasks.values().any(|it| it.is_due(now + *rest) || it.is_over(now + *rest))
         };
-        let mut rounds = (1..).map(|rounds| limits::TASK_ROUND_INTERVAL * rounds);
+        let mut rounds = (1..).map(|rounds| TASK_ROUND_INTERVAL * rounds);
         (!self.tasks.is_empty()).then(|| rounds.find(has_work))?
     }
 
@@ -229,8 +238,9 @@ mod tests {
     #[test]
     fn a_full_queue_refuses() {
         let mut queue = Queue::default();
-        assert!((0..limits::TASKS_PER_NODE_MAX as u64)
-            .all(|n| queue.add(task(Opcode::LOAD_DATA_PARTITION, n))));
+        assert!(
+            (0..TASKS_PER_NODE_MAX as u64).all(|n| queue.add(task(Opcode::LOAD_DATA_PARTITION, n)))
+        );
         assert!(!queue.add(task(Opcode::LOAD_DATA_PARTITION, u64::MAX)));
     }
 

@@ -3,7 +3,7 @@
 use super::meta_partition::MetaPartitionView;
 use super::tx_mask;
 use crate::go::{self, List};
-use crate::limits::{GIB, PARTITIONS_COUNTED_MAX};
+use crate::limits::GIB;
 use crate::model::{MediaType, StorageClass, Volume, VolumeType};
 use crate::plan::cluster::Cluster;
 use crate::plan::partition::Findings;
@@ -13,6 +13,9 @@ use crate::wire::report::StatOfStorageClass;
 use serde::ser::SerializeMap;
 use serde::{Serialize, Serializer};
 use std::collections::BTreeMap;
+
+/// Of a volume with more data partitions, `/admin/getVol` shows how many took writes at the last check.
+pub const PARTITIONS_COUNTED_MAX: usize = 1_000;
 
 /// Reply of `/admin/getVol`: the record, and what is counted.
 pub struct SimpleVolView {

@@ -17,5 +17,5 @@ pub mod result_code;
 pub mod task;
 
 // The lower layers, under the names that they have in every crate.
-use cfs_master_base::{ids, limits};
+use cfs_master_base::ids;
 use cfs_master_go as go;

@@ -13,7 +13,6 @@ use super::route::Ticket as Needed;
 use crate::env::{Env, Purpose};
 use crate::go;
 use crate::go::json::Object;
-use crate::limits;
 use crate::wire::reply::{code, fault, Fault};
 use axum::body::Body;
 use base64::engine::general_purpose::STANDARD;
@@ -22,7 +21,13 @@ use http::header::{CONTENT_TYPE, HOST};
 use http::Request;
 use percent_encoding::{utf8_percent_encode, NON_ALPHANUMERIC};
 use serde::{Deserialize, Serialize};
+use std::time::Duration;
 use ticket::{Ticket, TicketError};
+
+/// One request to an auth node.
+pub const AUTH_TIMEOUT: Duration = Duration::from_secs(30);
+/// Pause between two rounds over the auth nodes.
+pub const AUTH_RETRY_PAUSE: Duration = Duration::from_millis(100);
 
 const SERVICE: &str = "MasterService";
 const SERVICES: [&str; 4] = ["AuthService", SERVICE, "MetanodeService", "DatanodeService"];
@@ -148,13 +153,13 @@ impl AuthNodes<'_> {
                     Err(error) => last = format!("Request authnode: getReply error, url(http://{host}/client/getticket) err({error})"),
                 }
             }
-            self.env.sleep(limits::AUTH_RETRY_PAUSE).await;
+            self.env.sleep(AUTH_RETRY_PAUSE).await;
         }
         Err(last)
     }
 
     async fn post(&self, host: &str, form: &str) -> Result<Vec<u8>, String> {
-        let deadline = self.env.now() + limits::AUTH_TIMEOUT;
+        let deadline = self.env.now() + AUTH_TIMEOUT;
         let request = Request::post("/client/getticket")
             .header(HOST, host)
             .header(CONTENT_TYPE, "application/x-www-form-urlencoded")

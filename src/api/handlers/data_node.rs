@@ -10,7 +10,6 @@ use crate::api::route::*;
 use crate::go::number::{parse_bool, parse_uint};
 use crate::go::{self, List};
 use crate::ids::{NodeId, NodeSetId, PartitionId};
-use crate::limits::NODE_ID_MAX;
 use crate::master;
 use crate::master::moves::NodeDecommission;
 use crate::master::register::Registration;
@@ -26,6 +25,9 @@ use crate::wire::peer::Peer;
 use crate::wire::reply::{code, fault, quoted, Fault};
 use std::collections::BTreeSet;
 use std::sync::Arc;
+
+/// The highest id that an operator may give to a node: ids above it are left to the cluster.
+pub const NODE_ID_MAX: u64 = u64::MAX / 2;
 
 pub const ROUTES: &[Route] = &[
     open(

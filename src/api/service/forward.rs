@@ -6,11 +6,14 @@ use crate::api::guard;
 use crate::api::proxy::{self, Unanswered};
 use crate::api::reply::refusal;
 use crate::api::route::{Effect, Route};
-use crate::limits;
 use crate::master::leadership::Leadership;
 use crate::wire::reply::Fault;
 use axum::response::Response;
 use std::net::SocketAddr;
+use std::time::Duration;
+
+/// Wait for a former leader's answers to passed-on requests, after the next leader is known.
+pub const FORMER_LEADER_ANSWERS_WITHIN: Duration = Duration::from_secs(2);
 
 impl Service {
     /// Passes the request on to `leader`. Fails when it may be tried again.
@@ -49,6 +52,6 @@ impl Service {
         };
         // It fails only when this master ends.
         let _ = self.master.watch_leadership().wait_for(succeeded).await.is_ok();
-        self.master.env.sleep(limits::FORMER_LEADER_ANSWERS_WITHIN).await;
+        self.master.env.sleep(FORMER_LEADER_ANSWERS_WITHIN).await;
     }
 }

@@ -13,6 +13,11 @@ use http::request::Parts;
 use http::{Request, StatusCode};
 use std::sync::Arc;
 
+/// The body of any other request, bytes.
+pub const HTTP_BODY_BYTES_MAX: usize = 10 << 20;
+/// The largest body that is kept so that its request can be sent again, bytes.
+pub const WAITING_BODY_BYTES_MAX: u64 = 16 << 10;
+
 impl Service {
     /// Reads the whole body, and keeps it with the request.
     pub(super) async fn hold_body(
@@ -32,7 +37,7 @@ impl Service {
         let bytes_max = if route.effect == Effect::Report {
             limits::HTTP_REPORT_BYTES_MAX
         } else {
-            limits::HTTP_BODY_BYTES_MAX
+            HTTP_BODY_BYTES_MAX
         };
         if body.size_hint().lower() > bytes_max as u64 {
             return Err(status_only(StatusCode::PAYLOAD_TOO_LARGE));
@@ -71,10 +76,9 @@ impl Pending {
     /// Whether the body is small enough to be kept for another try.
     pub(super) fn is_small(&self) -> bool {
         match &self.body {
-            Held::Stream(body) => body
-                .size_hint()
-                .upper()
-                .is_some_and(|bytes| bytes <= limits::WAITING_BODY_BYTES_MAX),
+            Held::Stream(body) => {
+                body.size_hint().upper().is_some_and(|bytes| bytes <= WAITING_BODY_BYTES_MAX)
+            }
             Held::Whole(_) | Held::Gone => false,
         }
     }

@@ -15,14 +15,18 @@ use futures::FutureExt;
 use std::any::Any;
 use std::future::Future;
 use std::panic::AssertUnwindSafe;
+use std::time::Duration;
 use tokio::sync::oneshot;
+
+/// A change is answered within this, even if it is not done. Its wait for a leader counts.
+pub const ANSWER_WITHIN: Duration = Duration::from_secs(25);
 
 impl Service {
     /// Runs the request, or joins the same one under way, and returns the outcome.
     pub(super) async fn run(&self, ctx: Ctx, since: Mono) -> Outcome {
         let stops = || Err(Fault::internal("the master is shutting down"));
         let route = ctx.route;
-        let due = since + limits::ANSWER_WITHIN.saturating_sub(proxy::waited(&ctx.head.headers));
+        let due = since + ANSWER_WITHIN.saturating_sub(proxy::waited(&ctx.head.headers));
         let Some(words) = joined::words(&ctx) else {
             // A read may end with its client.
             if route.effect == Effect::Read {
@@ -62,7 +66,7 @@ impl Service {
         if route.is_awaited || mutant!("a reply waits as long as the nodes take") {
             return Ok(outcome.await);
         }
-        let (env, secs) = (&self.master.env, limits::ANSWER_WITHIN.as_secs());
+        let (env, secs) = (&self.master.env, ANSWER_WITHIN.as_secs());
         let outcome = env.until(due, outcome).await;
         outcome.map_err(|_| {
             Fault::internal(format!(

@@ -4,7 +4,6 @@ use super::rules::health::{self, Health, Known, Masters};
 use super::rules::leaders::led_by;
 use super::rules::stops;
 use super::rules::zones::Zones;
-use crate::limits;
 use crate::master::fresh::report_now;
 use crate::master::heartbeat::send_heartbeat_now;
 use crate::master::leaders::ask_to_lead;
@@ -17,6 +16,9 @@ use crate::wire::reply::Fault;
 use futures::stream::{self, StreamExt};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+
+/// Problems, nodes and zones that operators need not be told of, at the same time.
+pub const QUIETS_MAX: usize = 1_000;
 
 /// With the checks before and after, clients wait no longer for a reply.
 const WITHIN: Duration = Duration::from_secs(14);
@@ -149,10 +151,10 @@ pub async fn leave_out(master: &Master, quiet: Quiet, secs: i64) -> Result<(), F
                 txn.remove(&quiet);
                 return Ok(());
             }
-            if state.quiets.len() >= limits::QUIETS_MAX {
+            if state.quiets.len() >= QUIETS_MAX {
                 return Err(Fault::param(format!(
                     "the limit of {} mutes and maintenance windows has been reached",
-                    limits::QUIETS_MAX
+                    QUIETS_MAX
                 )));
             }
             txn.put(Quiet { since: now, until: now + secs, ..quiet.clone() });

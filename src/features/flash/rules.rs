@@ -15,6 +15,9 @@ use std::sync::Arc;
 use std::time::Duration;
 use tasks::TaskWatch;
 
+/// The cache of a flash node that left its group is emptied after this: clients know of it by then.
+pub const FLASH_EVICT_AFTER: Duration = Duration::from_secs(65);
+
 /// What the leader knows of the flash cache.
 #[derive(Clone, Debug, Default)]
 pub struct Fleet {
@@ -159,7 +162,7 @@ impl Fleet {
         self.evictions.retain(|addr, _| state.flash_evictions.contains_key(addr));
         let wanted = state.flash_evictions.keys();
         let due = wanted.filter(|addr| {
-            now >= *self.evictions.entry((*addr).clone()).or_insert(now + limits::FLASH_EVICT_AFTER)
+            now >= *self.evictions.entry((*addr).clone()).or_insert(now + FLASH_EVICT_AFTER)
         });
         due.cloned().collect()
     }

@@ -20,6 +20,13 @@ use serde::Serialize;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+/// A new leader refuses to start scans by hand before this.
+pub const LC_START_AFTER: Duration = Duration::from_secs(12);
+/// A deletion of a version is dropped this long after its end, or after its last report.
+pub const LC_DELETION_KEPT: Duration = Duration::from_secs(600);
+/// Versions that wait for deletion at a time.
+pub const LC_DELETIONS_WAITING_MAX: usize = 10_000;
+
 /// Volumes with enabled rules while there is no lc node. One that falls silent is removed.
 pub fn unscanned(state: &State) -> Vec<String> {
     let all = state.lc_configurations.values().filter(|_| state.lc_nodes.is_empty());
@@ -221,7 +228,7 @@ impl Jobs {
 
     /// How long until scans may be started by hand; `None` when they may.
     pub fn start_delay(&self, now: Duration) -> Option<Duration> {
-        (self.began + limits::LC_START_AFTER).checked_sub(now).filter(|left| !left.is_zero())
+        (self.began + LC_START_AFTER).checked_sub(now).filter(|left| !left.is_zero())
     }
 
     /// Are the daily scans due? They stay so until [`Jobs::daily_started`]. `hour` is in UTC. A new
@@ -397,7 +404,7 @@ impl Jobs {
     }
 
     /// Versions of volumes that wait for a node to delete them, by job id; at most
-    /// [`limits::LC_DELETIONS_WAITING_MAX`].
+    /// [`LC_DELETIONS_WAITING_MAX`].
     pub fn waiting_deletions(&self, state: &State) -> BTreeMap<String, SnapshotVerDelTask> {
         let lists = state
             .version_lists
@@ -406,7 +413,7 @@ impl Jobs {
         let tasks = lists.flat_map(|(name, list)| deletions_of(name, list));
         tasks
             .filter(|task| !self.deletions.contains_key(&task.id))
-            .take(limits::LC_DELETIONS_WAITING_MAX)
+            .take(LC_DELETIONS_WAITING_MAX)
             .map(|task| (task.id.clone(), task))
             .collect()
     }
@@ -448,8 +455,7 @@ impl Jobs {
 
     /// Forgets deletions that ended or were last heard of long ago.
     pub fn expire_deletions(&mut self, now: Duration) {
-        self.deletions
-            .retain(|_, deletion| now.saturating_sub(deletion.heard) <= limits::LC_DELETION_KEPT);
+        self.deletions.retain(|_, deletion| now.saturating_sub(deletion.heard) <= LC_DELETION_KEPT);
     }
 
     /// Deletions under way or just done.

@@ -3,7 +3,6 @@
 use crate::features::lifecycle::rules::{again, given, result_of, rule_task, Scope};
 use crate::go::Time;
 use crate::ids::NodeId;
-use crate::limits;
 use crate::master::Master;
 use crate::model::{Counter, Key, LcNode, LcResult, LcTask, VersionList, VersionStatus};
 use crate::nodes::http;
@@ -17,6 +16,12 @@ use crate::wire::request::{
     HeartBeatRequest, LcNodeRuleTaskRequest, SnapshotVerDelTask, SnapshotVerDelTaskRequest,
 };
 use crate::wire::task::{status, Subject};
+use std::time::Duration;
+
+/// Attempts to stop a scan that the lc node says it does not have.
+pub const LC_STOP_TRIES: usize = 4;
+/// Pause between these attempts.
+pub const LC_STOP_PAUSE: Duration = Duration::from_secs(1);
 
 /// The outcome of starting scans.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -323,9 +328,9 @@ async fn stop_scanner(master: &Master, id: &str, node: &str) -> Result<(), Strin
     const KEPT: &percent_encoding::AsciiSet =
         &percent_encoding::NON_ALPHANUMERIC.remove(b'_').remove(b'.').remove(b'-');
     let target = format!("/stopScanner?id={}", percent_encoding::utf8_percent_encode(id, KEPT));
-    for turn in 0..limits::LC_STOP_TRIES {
+    for turn in 0..LC_STOP_TRIES {
         if turn > 0 {
-            master.env.sleep(limits::LC_STOP_PAUSE).await;
+            master.env.sleep(LC_STOP_PAUSE).await;
         }
         match http::ask(&master.env, node, "GET", &target).await {
             Err(e) => {

@@ -14,6 +14,12 @@ use crate::wire::reply::{code, fault, Fault};
 use crate::wire::report::MultiVersionOpResponse;
 use crate::wire::request::{version_op, MultiVersionOpRequest, VolVersionInfo};
 use crate::wire::task::{task_id, Subject};
+use std::time::Duration;
+
+/// Every node answers a phase of the work on a version within this.
+pub const VERSION_PHASE_TIMEOUT: Duration = Duration::from_secs(6);
+/// Period of checking whether they did.
+pub const VERSION_PHASE_POLL: Duration = Duration::from_millis(100);
 
 /// Marks the versions of a volume as being changed, until it is dropped.
 struct Working<'a> {
@@ -159,7 +165,7 @@ async fn ask_nodes(master: &Master, volume: VolumeId, phase: Phase<'_>) -> Resul
 }
 
 async fn wait_for_nodes(master: &Master, volume: VolumeId, ver: u64, op: u8) -> Result<(), Fault> {
-    let deadline = master.env.now() + limits::VERSION_PHASE_TIMEOUT;
+    let deadline = master.env.now() + VERSION_PHASE_TIMEOUT;
     loop {
         let standing = master.live().features.versions.standing(volume);
         match standing {
@@ -168,7 +174,7 @@ async fn wait_for_nodes(master: &Master, volume: VolumeId, ver: u64, op: u8) -> 
             Standing::Waiting if master.env.now() >= deadline => {
                 return Err(failed(format!("verseq {ver} op {op} be set timeout")));
             }
-            Standing::Waiting => master.env.sleep(limits::VERSION_PHASE_POLL).await,
+            Standing::Waiting => master.env.sleep(VERSION_PHASE_POLL).await,
         }
     }
 }

@@ -24,7 +24,13 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::Semaphore;
+
+/// Scans that a master runs for the leader at a time.
+const SCANS_MAX: usize = 4;
+/// The leader does a scan itself when another master has not answered by then.
+const SCAN_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Differences that one comparison returns at most.
 const DIFFERENCES_MAX: usize = 1_024;
@@ -157,7 +163,7 @@ async fn hand_out(master: &Master, scan: Scan) -> Result<Scanned, Fault> {
     let turn = master.comparisons.turn.fetch_add(1, Ordering::Relaxed) % up.len().max(1);
     if let Some((_, other)) = up.get(turn).filter(|(id, _)| **id != status.id) {
         let errand = serde_json::to_vec(&scan).expect("numbers and texts");
-        let deadline = master.env.now() + limits::SCAN_TIMEOUT;
+        let deadline = master.env.now() + SCAN_TIMEOUT;
         let answer = master.raft().send_errand(&other.member.addr, errand.into(), deadline).await;
         match answer.and_then(|answer| Ok(serde_json::from_slice(&answer)?)) {
             Ok(scanned) => return Ok(scanned),
@@ -173,7 +179,7 @@ async fn hand_out(master: &Master, scan: Scan) -> Result<Scanned, Fault> {
 pub(super) fn scanner(
     master: &Arc<Master>,
 ) -> impl Fn(Bytes) -> crate::env::BoxFuture<'static, Option<Bytes>> {
-    let (weak, places) = (Arc::downgrade(master), Arc::new(Semaphore::new(limits::SCANS_MAX)));
+    let (weak, places) = (Arc::downgrade(master), Arc::new(Semaphore::new(SCANS_MAX)));
     move |errand: Bytes| {
         let (weak, places) = (weak.clone(), places.clone());
         Box::pin(async move {

@@ -4,7 +4,6 @@ use super::target::Target;
 use super::LeftoverKey;
 use super::{copy, prime, verify};
 use crate::ids::{NodeId, PartitionId};
-use crate::limits;
 use crate::master::moves::ask_meta::{ask_meta, delete_meta_replica_on, remove_meta_member};
 use crate::master::replica::Replicas;
 use crate::master::Master;
@@ -25,6 +24,12 @@ use crate::wire::task::Subject;
 use bytes::Bytes;
 use futures::future::join_all;
 use serde::Serialize;
+use std::time::Duration;
+
+/// Pause between the hosts of a raft group without a leader that are asked to change its members.
+pub const MEMBER_ASK_PAUSE: Duration = Duration::from_secs(3);
+/// After this the next host is not asked: what allowed the change may no longer hold.
+pub const MEMBER_ASK_WITHIN: Duration = Duration::from_secs(8);
 
 /// Sends one request. A refusal names the node, as the other errors do by themselves.
 pub(super) async fn call(
@@ -136,8 +141,8 @@ where
     let mut last = Answer::No(Fault::internal("no host is available for the request"));
     for (i, host) in via.iter().enumerate() {
         if i > 0 {
-            master.env.sleep(limits::MEMBER_ASK_PAUSE).await;
-            if master.env.now().0.saturating_sub(decided_at) > limits::MEMBER_ASK_WITHIN {
+            master.env.sleep(MEMBER_ASK_PAUSE).await;
+            if master.env.now().0.saturating_sub(decided_at) > MEMBER_ASK_WITHIN {
                 break;
             }
         }

@@ -19,6 +19,9 @@ use crate::wire::reply::{fault, Fault};
 use crate::wire::request::StopDataPartitionRepairRequest;
 use crate::wire::task::Subject;
 
+/// Tries of a request to stop or resume a repair.
+pub const STOP_REPAIR_TRIES: u32 = 6;
+
 /// The outcome of marking a replica.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Marked {
@@ -148,7 +151,7 @@ pub(crate) async fn resume_repair(
 /// apart).
 async fn stop_repair(master: &Master, id: PartitionId, on: &str, stop: bool) -> Result<(), Fault> {
     let mut last = fault::NO_LEADER;
-    for _ in 0..limits::STOP_REPAIR_TRIES {
+    for _ in 0..STOP_REPAIR_TRIES {
         let request = StopDataPartitionRepairRequest { partition_id: id, stop };
         match master
             .call(on, Opcode::STOP_DATA_PARTITION_REPAIR, Subject::DataPartition(id), request)

@@ -3,7 +3,6 @@
 
 use crate::go::{self, List};
 use crate::ids::PartitionId;
-use crate::limits;
 use crate::master::Master;
 use crate::nodes::CallError;
 use crate::plan::reports::sum;
@@ -12,6 +11,9 @@ use crate::wire::packet::Packet;
 use crate::wire::request::Extent;
 use bytes::Bytes;
 use std::collections::BTreeMap;
+
+/// Questions about the extents of one replica.
+pub const EXTENT_QUESTIONS_MAX: usize = 4_096;
 
 const LISTINGS_MAX: u32 = 5;
 
@@ -73,7 +75,7 @@ async fn list_once(
             continue;
         }
         questions += 1;
-        if questions > limits::EXTENT_QUESTIONS_MAX {
+        if questions > EXTENT_QUESTIONS_MAX {
             return Err(unclear(host, "too many new extents"));
         }
         let number = after.0 + (last.0 - after.0) / 2;

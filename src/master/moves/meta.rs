@@ -20,6 +20,10 @@ use crate::view::moves::PlannedMove;
 use crate::wire::peer::Peer;
 use crate::wire::reply::{fault, Fault};
 use std::sync::Arc;
+use std::time::Duration;
+
+/// A request to add or delete a meta replica waits this long for another move to catch up.
+pub const META_MOVE_WAIT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A replica of a meta partition that is to move.
 #[derive(Clone, Debug, Default)]
@@ -299,7 +303,7 @@ fn meta_partition_record(master: &Master, id: PartitionId) -> Result<Arc<MetaPar
 
 async fn wait_until_meta_free(master: &Master, id: PartitionId) -> Result<(), Fault> {
     let key: PartitionKey = (PartitionKind::Meta, id);
-    wait_until_free(master, limits::META_MOVE_WAIT_TIMEOUT, |state| !state.moves.contains_key(&key))
+    wait_until_free(master, META_MOVE_WAIT_TIMEOUT, |state| !state.moves.contains_key(&key))
         .await
         .map_err(|()| moving())
 }

@@ -22,6 +22,12 @@ use crate::state::{State, Txn};
 use crate::wire::reply::{fault, Fault};
 use std::time::Duration;
 
+/// A request to add or delete a replica waits this long for another move of the partition to end
+/// (v3.5.3: five tries, a second apart).
+pub const MOVE_WAIT_TIMEOUT: Duration = Duration::from_secs(5);
+/// A request to move a meta replica waits this long for the end of the move, once the new one exists.
+const META_MOVE_AWAITED_FOR: Duration = Duration::from_secs(15);
+
 /// How a replica is deleted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Deletion {
@@ -123,7 +129,7 @@ async fn join(
             .is_none_or(|dp| dp.restore_replica == RestoreReplica::STOP);
         unmarked && !is_moving(state, id)
     };
-    wait_until_free(master, limits::MOVE_WAIT_TIMEOUT, free).await.map_err(|_| taken())?;
+    wait_until_free(master, MOVE_WAIT_TIMEOUT, free).await.map_err(|_| taken())?;
     let key = Key::Leftover(PartitionKind::Data, id, addr.to_owned()).to_string();
     let wall = master.env.wall().secs();
     let number = master
@@ -195,7 +201,7 @@ pub async fn delete_data_replica(
         let dp = moment.state.data_partitions.get(&id).ok_or(fault::DATA_PARTITION_NOT_EXISTS)?;
         check_deletion(&moment.view(&master.live().reports), dp, addr, how)?;
     }
-    wait_until_free(master, limits::MOVE_WAIT_TIMEOUT, |state| !is_moving(state, id))
+    wait_until_free(master, MOVE_WAIT_TIMEOUT, |state| !is_moving(state, id))
         .await
         .map_err(|_| performing())?;
     let wall = master.env.wall().secs();
@@ -281,7 +287,7 @@ pub(crate) async fn wait_for_move(
     term: Term,
 ) -> Result<(), Fault> {
     let deadline = master.env.now() + limits::MOVE_REPLY_TIMEOUT;
-    let patient_until = master.env.now() + limits::META_MOVE_AWAITED_FOR;
+    let patient_until = master.env.now() + META_MOVE_AWAITED_FOR;
     let mut changed = master.moves.changed.subscribe();
     master.moves.wake();
     let mut last = Fault::internal("the replica move is still in progress");

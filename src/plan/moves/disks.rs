@@ -3,7 +3,6 @@
 //! Invariant: progress is counted from the partitions' records, never kept.
 
 use crate::ids::PartitionId;
-use crate::limits::NODE_GIVEN_UP_AFTER;
 use crate::liveness::Liveness;
 use crate::model::{
     DataNode, DataPartition, DecommissionDisk, DecommissionStatus, DecommissionType, PartitionKind,
@@ -12,6 +11,10 @@ use crate::reports::Reports;
 use crate::state::State;
 use std::collections::BTreeMap;
 use std::time::Duration;
+
+/// An emptied data node that is silent for this long is removed, although it has not confirmed the
+/// deletion of its replicas. No request to it is still under way then.
+pub const NODE_GIVEN_UP_AFTER: Duration = Duration::from_secs(600);
 
 /// Address of a data node, and path of one of its disks.
 pub type DiskKey = (String, String);

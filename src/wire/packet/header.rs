@@ -4,9 +4,13 @@
 
 use super::PacketError;
 use crate::ids::PartitionId;
-use crate::limits;
 use crate::opcode::Opcode;
 use crate::result_code::ResultCode;
+
+/// The largest reply of a node that is read, bytes: far above anything that a node sends.
+pub const PACKET_BODY_BYTES_MAX: usize = 256 << 20;
+/// The largest argument of a packet that is read, bytes.
+pub const PACKET_ARG_BYTES_MAX: usize = 1 << 20;
 
 /// The fixed header, bytes.
 pub const HEADER_LEN: usize = 57;
@@ -124,15 +128,12 @@ impl Header {
     /// for them.
     pub fn body_lens(&self) -> Result<(usize, usize), PacketError> {
         let arg = self.arg_len as usize;
-        if arg > limits::PACKET_ARG_BYTES_MAX {
-            return Err(PacketError::ArgTooLong { got: arg, limit: limits::PACKET_ARG_BYTES_MAX });
+        if arg > PACKET_ARG_BYTES_MAX {
+            return Err(PacketError::ArgTooLong { got: arg, limit: PACKET_ARG_BYTES_MAX });
         }
         let data = if self.data_on_wire() { self.size as usize } else { 0 };
-        if data > limits::PACKET_BODY_BYTES_MAX {
-            return Err(PacketError::DataTooLong {
-                got: data,
-                limit: limits::PACKET_BODY_BYTES_MAX,
-            });
+        if data > PACKET_BODY_BYTES_MAX {
+            return Err(PacketError::DataTooLong { got: data, limit: PACKET_BODY_BYTES_MAX });
         }
         Ok((arg, data))
     }

@@ -16,7 +16,10 @@ use crate::opcode::Opcode;
 use crate::result_code::ResultCode;
 use bytes::Bytes;
 
-pub use header::{EncodedHeader, Header, EXTRA_LEN_MAX, HEADER_LEN, MAGIC, PROTO_VERSION};
+pub use header::{
+    EncodedHeader, Header, EXTRA_LEN_MAX, HEADER_LEN, MAGIC, PACKET_ARG_BYTES_MAX,
+    PACKET_BODY_BYTES_MAX, PROTO_VERSION,
+};
 pub use versions::{decode_versions, versions_len, Version, VERSIONS_MAX};
 
 /// Why bytes are no packet.

@@ -10,9 +10,13 @@ use crate::features::flash::run;
 use crate::features::flash::run::groups::{no_group, Nodes};
 use crate::features::flash::views::{FlashGroupAdminView, FlashGroupView, FlashGroupsAdminView};
 use crate::go;
-use crate::limits;
 use crate::model::FlashGroupStatus;
 use crate::wire::reply::Fault;
+
+/// The largest weight of a flash group: 2^20 slots.
+pub const FLASH_WEIGHT_MAX: u32 = 1 << 15;
+/// Slots that a request may name.
+pub const FLASH_SLOTS_NAMED_MAX: usize = 32;
 
 pub const ROUTES: &[Route] = &[
     open(
@@ -112,15 +116,12 @@ pub async fn create(ctx: Ctx) -> Result<Reply, Fault> {
         .map(|text| text.split(','))
         .into_iter()
         .flatten()
-        .take(limits::FLASH_SLOTS_NAMED_MAX);
+        .take(FLASH_SLOTS_NAMED_MAX);
     let slots: Vec<u32> =
         named.map(|text| parse::<u32>("each slot", text)).collect::<Result<_, _>>()?;
     let weight = p.value_or("weight", 0)?;
-    if weight > limits::FLASH_WEIGHT_MAX {
-        return Err(Fault::param(format!(
-            "weight({weight}) is larger than {}",
-            limits::FLASH_WEIGHT_MAX
-        )));
+    if weight > FLASH_WEIGHT_MAX {
+        return Err(Fault::param(format!("weight({weight}) is larger than {}", FLASH_WEIGHT_MAX)));
     }
     let step = gradual(&p, "creates")?;
     let group =

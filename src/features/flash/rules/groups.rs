@@ -10,6 +10,15 @@ use crate::state::State;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+/// A flash group that gains or loses its slots gradually takes a step this often.
+pub const FLASH_STEP_INTERVAL: Duration = Duration::from_secs(60);
+/// Pause between the parts of its slots that such a group gives up.
+pub const FLASH_REDUCE_INTERVAL: Duration = Duration::from_secs(30);
+/// The same for slots that a group takes back after it had none for [`flash_empty_for_long_secs`].
+pub const FLASH_RESTORE_INTERVAL: Duration = Duration::from_secs(20);
+/// Slots of a flash group for each unit of its weight.
+pub const FLASH_SLOTS_PER_WEIGHT: usize = 32;
+
 /// A request for a flash group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NewGroup {
@@ -44,7 +53,7 @@ pub fn create(
     let mut slots: Vec<u32> =
         new.slots.iter().copied().filter(|slot| !taken.contains(slot)).collect();
     if slots.is_empty() {
-        while slots.len() < new.weight as usize * limits::FLASH_SLOTS_PER_WEIGHT {
+        while slots.len() < new.weight as usize * FLASH_SLOTS_PER_WEIGHT {
             let slot = random();
             if taken.insert(slot) {
                 slots.push(slot);
@@ -179,7 +188,7 @@ impl Fleet {
         for group in changing {
             let watch = self.groups.entry(group.id).or_default();
             match watch.stepped {
-                Some(at) if now.saturating_sub(at) < limits::FLASH_STEP_INTERVAL => {}
+                Some(at) if now.saturating_sub(at) < FLASH_STEP_INTERVAL => {}
                 Some(_) => {
                     watch.stepped = Some(now);
                     due.push(group.id);
@@ -219,8 +228,7 @@ impl Fleet {
                         && group.reduce_all_time != 0
                         && wall_secs - group.reduce_all_time
                             >= limits::flash_empty_for_long_secs());
-                if !group.reserved_slots.is_empty()
-                    && (!gradual || rested(limits::FLASH_RESTORE_INTERVAL))
+                if !group.reserved_slots.is_empty() && (!gradual || rested(FLASH_RESTORE_INTERVAL))
                 {
                     watch.moved = Some(now);
                     changed.push(restored(group, !gradual));
@@ -229,7 +237,7 @@ impl Fleet {
             };
             if group.slots.is_empty()
                 || now.saturating_sub(since) < limits::flash_group_lost_after()
-                || !rested(limits::FLASH_REDUCE_INTERVAL)
+                || !rested(FLASH_REDUCE_INTERVAL)
             {
                 continue;
             }

@@ -2,7 +2,6 @@
 
 use super::Fleet;
 use crate::go::{self, Time};
-use crate::limits;
 use crate::model::{FlashNode, FlashTask, FlashTaskStatistics, FlashTaskStatus};
 use crate::state::State;
 use crate::wire::reply::{code, fault, Fault};
@@ -11,6 +10,17 @@ use crate::wire::request::FlashManualTask;
 use crate::wire::task::status;
 use std::collections::BTreeMap;
 use std::time::Duration;
+
+/// Manual flash tasks at a time.
+pub const FLASH_TASKS_MAX: i32 = 8;
+/// Interval of polling for a manual flash task to start.
+pub const FLASH_DISPATCH_INTERVAL: Duration = Duration::from_secs(120);
+/// The pause after one was started.
+pub const FLASH_DISPATCH_AGAIN: Duration = Duration::from_secs(60);
+/// A manual flash task without a report for this long has failed.
+pub const FLASH_TASK_LOST_AFTER: Duration = Duration::from_secs(300);
+/// Warming up needs a volume whose blocks stay in the cache for at least this long, seconds.
+pub const FLASH_WARMUP_TTL_MIN_SECS: i64 = 600;
 
 /// What the leader knows of manual tasks besides their records.
 #[derive(Clone, Debug, Default)]
@@ -56,7 +66,7 @@ pub fn check(state: &State, fleet: &Fleet, task: &FlashTask, now: Duration) -> R
     }
     match task.action.as_str() {
         "warmup" => {
-            let (ttl, min) = (volume.remote_cache_ttl, limits::FLASH_WARMUP_TTL_MIN_SECS);
+            let (ttl, min) = (volume.remote_cache_ttl, FLASH_WARMUP_TTL_MIN_SECS);
             if ttl != 0 && ttl < min {
                 let name = &task.vol_name;
                 return Err(refused(format!(
@@ -132,7 +142,7 @@ impl TaskWatch {
     /// A task was given to a node.
     pub fn given(&mut self, id: &str, statistics: FlashTaskStatistics, now: Duration) {
         self.progress.insert(id.to_owned(), (now, statistics));
-        self.dispatch_at = now + limits::FLASH_DISPATCH_AGAIN;
+        self.dispatch_at = now + FLASH_DISPATCH_AGAIN;
     }
 
     /// A task with its last reported progress.
@@ -149,14 +159,14 @@ impl TaskWatch {
     pub fn dispatch_due(&mut self, now: Duration) -> bool {
         let due = now >= self.dispatch_at;
         if due {
-            self.dispatch_at = now + limits::FLASH_DISPATCH_INTERVAL;
+            self.dispatch_at = now + FLASH_DISPATCH_INTERVAL;
         }
         due
     }
 }
 
 impl Fleet {
-    /// Running tasks without a report for [`limits::FLASH_TASK_LOST_AFTER`]: they have failed.
+    /// Running tasks without a report for [`FLASH_TASK_LOST_AFTER`]: they have failed.
     pub fn lost_tasks(&mut self, state: &State, now: Duration) -> Vec<String> {
         self.tasks
             .progress
@@ -164,8 +174,8 @@ impl Fleet {
         let running =
             state.flash_tasks.values().filter(|task| task.status == FlashTaskStatus::RUNNING);
         let heard = |id: &str| self.tasks.progress.get(id).map_or(self.began, |(heard, _)| *heard);
-        let lost = running
-            .filter(|task| now.saturating_sub(heard(&task.id)) > limits::FLASH_TASK_LOST_AFTER);
+        let lost =
+            running.filter(|task| now.saturating_sub(heard(&task.id)) > FLASH_TASK_LOST_AFTER);
         lost.map(|task| task.id.clone()).collect()
     }
 
@@ -182,7 +192,7 @@ impl Fleet {
             .cluster
             .as_ref()
             .and_then(|cluster| cluster.flash_task_limit)
-            .unwrap_or(limits::FLASH_TASKS_MAX);
+            .unwrap_or(FLASH_TASKS_MAX);
         if serving.iter().map(|node| tasks(node)).sum::<usize>()
             >= usize::try_from(most).unwrap_or(0)
         {
