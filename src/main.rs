@@ -1,24 +1,20 @@
 //! The daemon: command line, configuration, log, signals.
 #![forbid(unsafe_code)]
 
-mod asking;
-mod ctl;
-mod dev;
-mod init;
-mod preflight;
-mod stores;
+mod cli;
 
 use cfs_master::config::Config;
 use cfs_master::observe::{log, process, ALWAYS};
 use cfs_master::{env, start};
 use clap::{CommandFactory, Parser};
-use ctl::Ctl;
-use init::Init;
+use cli::ctl::Ctl;
+use cli::init::Init;
+use cli::stores::{BackUp, Export, Import, Rebuild, Restore};
+use cli::{ctl, dev, preflight, stores};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
-use stores::{BackUp, Export, Import, Rebuild, Restore};
 use time::UtcOffset;
 use tokio::signal::unix::{signal, SignalKind};
 

@@ -33,22 +33,8 @@ const ARROWS: &[(&str, &[&str])] = &[
             "master", "observe", "mutants",
         ],
     ),
-    ("asking", &["api", "env"]),
-    ("ctl", &["asking", "env", "wire"]),
-    ("preflight", &["config", "env", "start"]),
     ("stand_ins", &["ids", "limits", "go", "wire", "env", "api"]),
-    ("dev", &["config", "env", "observe", "start", "stand_ins"]),
-    ("init", &["config"]),
-    (
-        "stores",
-        &[
-            "ids", "limits", "model", "state", "config", "env", "master", "api", "asking",
-            "import", "rebuild", "restore", "plan",
-        ],
-    ),
-    ("import", &["ids", "env", "model", "state", "master"]),
-    ("restore", &["ids", "limits", "env", "model", "import"]),
-    ("rebuild", &["ids", "limits", "wire", "model", "state", "env", "nodes", "api", "restore"]),
+    ("offline", &["ids", "limits", "wire", "model", "state", "env", "nodes", "master", "api"]),
     (
         "start",
         &["ids", "limits", "state", "config", "env", "observe", "raft", "master", "api", "mutants"],
@@ -181,7 +167,7 @@ fn each_layer_names_only_those_below_it() {
     let mut wrong = Vec::new();
     for source in sources() {
         let layer = source.layer();
-        if matches!(layer, "lib" | "main" | "features") || CRATES.contains(&layer) {
+        if matches!(layer, "lib" | "main" | "cli" | "features") || CRATES.contains(&layer) {
             continue;
         }
         let Some(allowed) = arrows.get(layer) else {

@@ -13,7 +13,7 @@ use crate::model::{
     key, ClusterValue, Counter, DataNode, DataPartition, MediaType, MetaNode, MetaPartition,
     NodeSet, PartitionKind, Record, ReplicaDisk, Volume, Zone,
 };
-use crate::restore::Pairs;
+use crate::offline::restore::Pairs;
 use crate::wire::peer::Peer;
 use crate::wire::reply::quoted;
 use crate::wire::report::{DataPartitionReport, MetaPartitionReport, ReplicaReport};

@@ -56,7 +56,7 @@ struct Run {
 }
 
 async fn status(ctl: &Ctl, target: &str) -> Result<Status, String> {
-    let answer = ask(&ctl.asking, &format!("{target}format=json")).await?;
+    let answer = ask(&ctl.client, &format!("{target}format=json")).await?;
     serde_json::from_str(&answer).map_err(|why| format!("unexpected response: {why}"))
 }
 
@@ -78,7 +78,7 @@ impl Scrub {
             status(ctl, &target).await?
         };
         let format = if ctl.json { "json" } else { "text" };
-        show(&ask(&ctl.asking, &format!("{target}format={format}")).await?);
+        show(&ask(&ctl.client, &format!("{target}format={format}")).await?);
         Ok(ExitCode::from(u8::from((self.wait || self.status) && !last.ok)))
     }
 

@@ -1,6 +1,6 @@
 //! One request to a master, and its response.
 
-use crate::asking::Asking;
+use crate::cli::client::ClientOptions;
 use cfs_master::wire::reply::{code, inert};
 use serde_json::Value;
 use std::time::Duration;
@@ -17,13 +17,13 @@ pub struct Failure {
 }
 
 /// The text of the answer, or its data as JSON.
-pub async fn try_to_ask(asking: &Asking, target: &str) -> Result<String, Failure> {
+pub async fn try_to_ask(client: &ClientOptions, target: &str) -> Result<String, Failure> {
     let passing = |text: String| Failure { text, is_final: false };
     let (status, body) =
-        asking.get(target, ANSWER_BYTES_MAX, ANSWERS_WITHIN).await.map_err(passing)?;
+        client.get(target, ANSWER_BYTES_MAX, ANSWERS_WITHIN).await.map_err(passing)?;
     let text = String::from_utf8_lossy(&body).into_owned();
     if !status.is_success() {
-        let text = format!("{} returned {status}: {}", asking.addr, text.trim_end());
+        let text = format!("{} returned {status}: {}", client.addr, text.trim_end());
         return Err(Failure { text, is_final: status == http::StatusCode::NOT_FOUND });
     }
     // A refusal is JSON, whatever was asked for.
@@ -40,8 +40,8 @@ pub async fn try_to_ask(asking: &Asking, target: &str) -> Result<String, Failure
 }
 
 /// The same where every failure is final.
-pub async fn ask(asking: &Asking, target: &str) -> Result<String, String> {
-    try_to_ask(asking, target).await.map_err(|failure| failure.text)
+pub async fn ask(client: &ClientOptions, target: &str) -> Result<String, String> {
+    try_to_ask(client, target).await.map_err(|failure| failure.text)
 }
 
 /// Prints a response, with terminal control characters neutralized.

@@ -3,7 +3,7 @@
 use super::owner::Place;
 use super::schedule::write_whole;
 use super::source::{found, full, Source};
-use crate::asking::Asking;
+use crate::cli::client::ClientOptions;
 use cfs_master::limits::SNAPSHOT_BYTES_MAX;
 use cfs_master::state::Backup;
 use clap::Args;
@@ -21,7 +21,7 @@ const STALE_SECS: i64 = 120;
 #[derive(Args)]
 pub struct BackUp {
     #[command(flatten)]
-    asking: Asking,
+    client: ClientOptions,
     /// Output file. It contains the secret keys of all users.
     #[arg(value_name = "FILE")]
     file: PathBuf,
@@ -30,12 +30,12 @@ pub struct BackUp {
 impl BackUp {
     /// `cfs-master backup`.
     pub async fn run(&self) -> Result<(), String> {
-        let (status, file) = self.asking.get("/backup", SNAPSHOT_BYTES_MAX, BACKUP_WITHIN).await?;
+        let (status, file) = self.client.get("/backup", SNAPSHOT_BYTES_MAX, BACKUP_WITHIN).await?;
         let backup = Backup::read(&file).map_err(|_| {
             let said = String::from_utf8_lossy(&file[..file.len().min(500)]).into_owned();
             format!(
                 "{} returned {status} without a valid backup: {}",
-                self.asking.addr,
+                self.client.addr,
                 said.trim_end()
             )
         })?;

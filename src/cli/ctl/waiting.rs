@@ -1,7 +1,7 @@
 //! Polls until the response is positive, and shows the progress on standard error.
 
 use super::answer::{is_good, try_to_ask};
-use crate::asking::Asking;
+use crate::cli::client::ClientOptions;
 use cfs_master::env::tokio::production;
 use cfs_master::wire::reply::printable;
 use serde_json::Value;
@@ -35,12 +35,12 @@ impl Patience {
     };
 
     /// The first good answer, or the last one.
-    pub async fn ask(self, asking: &Asking, target: &str) -> Result<String, String> {
+    pub async fn ask(self, client: &ClientOptions, target: &str) -> Result<String, String> {
         let env = production();
         let began = env.now();
         let (mut shown, mut changed, mut answered) = (String::new(), began, began);
         loop {
-            let answer = try_to_ask(asking, target).await;
+            let answer = try_to_ask(client, target).await;
             let now = env.now();
             let progress = match &answer {
                 Ok(answer) if is_over(answer) => return Ok(answer.clone()),

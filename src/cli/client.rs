@@ -16,7 +16,7 @@ const TOKEN: &str = "CFS_TOKEN";
 const PORT: u16 = 17010;
 
 #[derive(Args, Clone)]
-pub struct Asking {
+pub struct ClientOptions {
     /// Address of any master, or a comma-separated list to try in order. The default port is 17010.
     #[arg(long, value_name = "HOST[:PORT]", default_value = "127.0.0.1:17010", global = true)]
     pub addr: String,
@@ -34,7 +34,7 @@ pub struct Asking {
     key: Option<PathBuf>,
 }
 
-impl Asking {
+impl ClientOptions {
     /// Status and body of an answer with at most `bytes_max`, which must come `within` a time.
     ///
     /// # Errors

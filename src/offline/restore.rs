@@ -7,12 +7,12 @@
 
 use crate::env::storage::each_piece;
 use crate::env::View;
-use crate::import::ImportError;
 use crate::model::key;
 use crate::model::{
     Counter, DataNode, DataPartition, DecommissionDisk, DecommissionStatus, Key, Record,
     RestoreReplica, Restored,
 };
+use crate::offline::import::ImportError;
 use std::collections::BTreeMap;
 
 pub use crate::limits::IDS_LEFT_OUT;

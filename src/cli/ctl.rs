@@ -5,7 +5,7 @@ mod answer;
 mod scrub;
 mod waiting;
 
-use crate::asking::Asking;
+use crate::cli::client::ClientOptions;
 use answer::{ask, is_good, show};
 use cfs_master::wire::reply::printable;
 use clap::{Args, Subcommand, ValueEnum};
@@ -18,7 +18,7 @@ use waiting::Patience;
 #[derive(Args)]
 pub struct Ctl {
     #[command(flatten)]
-    asking: Asking,
+    client: ClientOptions,
     /// Print JSON.
     #[arg(long, global = true)]
     json: bool,
@@ -333,7 +333,7 @@ impl What {
 /// # Errors
 /// No master is reachable, or the request is rejected.
 pub async fn run(ctl: &Ctl) -> Result<ExitCode, String> {
-    ctl.asking.check()?;
+    ctl.client.check()?;
     if let Question::Delete { thing, name, confirm, undo } = &ctl.question {
         return delete(ctl, *thing, name, confirm.as_deref(), *undo).await;
     }
@@ -412,12 +412,12 @@ pub async fn run(ctl: &Ctl) -> Result<ExitCode, String> {
         _ => None,
     };
     let mut answer = match patience {
-        Some(patience) => patience.ask(&ctl.asking, &target(false)).await?,
-        None => ask(&ctl.asking, &target(false)).await?,
+        Some(patience) => patience.ask(&ctl.client, &target(false)).await?,
+        None => ask(&ctl.client, &target(false)).await?,
     };
     // Force only after the nodes have had time to report.
     if matches!(&ctl.question, Question::Adopt(adopt) if adopt.force) && !is_good(&answer) {
-        answer = Patience::ADOPTION.ask(&ctl.asking, &target(true)).await?;
+        answer = Patience::ADOPTION.ask(&ctl.client, &target(true)).await?;
     }
     show(&answer);
     let is_yes_or_no = matches!(
@@ -441,13 +441,13 @@ async fn delete(
     undo: bool,
 ) -> Result<ExitCode, String> {
     let question = format!("/deletion?{}={}&format=json", thing.parameter(), encoded(name));
-    let plan = ask(&ctl.asking, &question).await?;
+    let plan = ask(&ctl.client, &question).await?;
     let plan: Deletion = serde_json::from_str(&plan).map_err(|why| why.to_string())?;
     if undo {
         if plan.undo.is_empty() {
             return Err(format!("the deletion of {} cannot be undone", plan.what));
         }
-        show(&unquoted(ask(&ctl.asking, &plan.undo).await?));
+        show(&unquoted(ask(&ctl.client, &plan.undo).await?));
         return Ok(ExitCode::SUCCESS);
     }
     eprintln!("{}", printable(&plan.what));
@@ -466,7 +466,7 @@ async fn delete(
     if typed.trim() != plan.word {
         return Err(format!("nothing deleted: the confirmation does not match {}", plan.word));
     }
-    show(&unquoted(ask(&ctl.asking, &plan.request).await?));
+    show(&unquoted(ask(&ctl.client, &plan.request).await?));
     Ok(ExitCode::SUCCESS)
 }
 

@@ -1,0 +1,8 @@
+//! The subcommands. They are part of the program, not of the library.
+
+mod client;
+pub mod ctl;
+pub mod dev;
+pub mod init;
+pub mod preflight;
+pub mod stores;
