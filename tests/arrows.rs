@@ -193,8 +193,8 @@ fn each_layer_names_only_those_below_it() {
 fn only_its_own_folder_names_a_feature() {
     let mut wrong = Vec::new();
     for source in sources() {
-        // The list of all routes.
-        if source.path == "api/table.rs" {
+        // The lists of all routes, and of the released limits.
+        if ["api/routing/table.rs", "limits/released.rs"].contains(&source.path.as_str()) {
             continue;
         }
         wrong.extend(source.places(|line| {

@@ -317,7 +317,7 @@ async fn a_store_in_use_and_a_target_in_use_are_refused() {
 #[tokio::test]
 async fn a_master_does_not_start_on_half_an_import() {
     let mut lab = Masters::new(66, 1, Map::new()).unwrap();
-    // What the first write of an import leaves (src/import.rs tests the later ones).
+    // What the first write of an import leaves (src/offline/import.rs tests the later ones).
     write(&dir_of(&lab, 1, "storeDir"), "~import#unfinished", "/old/store").await;
     lab.start(1).unwrap();
     let ended = tokio::time::timeout(READY_WITHIN, lab.running.remove(&1).unwrap().wait())

@@ -1,40 +1,29 @@
-//! The HTTP server. `table.rs` lists all routes, `inputs` their parameters, `handlers` has a file
-//! for each resource, and `service.rs` does what is common to all requests.
+//! The HTTP server. `routing` declares and finds routes, `handlers` has a file for each resource,
+//! and `service.rs` does what is common to all requests.
 //!
-//! Knows the master's operations. Must not know raft or the disk.
+//! It calls the master's operations, and asks raft only for its status. It must not know the disk.
 
-mod audit;
-pub mod auth;
-pub(crate) mod bodies;
-mod body;
-pub mod client;
-pub mod decide;
-pub mod follower_views;
+mod access;
+mod connection;
+mod forwarding;
 pub mod graphql;
-pub mod guard;
 pub(crate) mod handlers;
-mod idle;
-mod io;
-mod joined;
-pub(crate) mod kept;
-pub mod limiter;
-mod long_reads;
-pub mod openapi;
-pub mod params;
-pub mod posts;
-pub mod proxy;
-pub mod reply;
-pub mod request;
-mod request_line;
-pub mod route;
-mod scrutiny;
-pub mod server;
+mod load;
+mod routing;
 pub mod service;
-pub(crate) mod share;
-mod side_ports;
-pub mod table;
-mod timings;
-pub(crate) mod waiting;
-mod workers;
+
+// The folders group files by subject; they are not part of a module's path.
+use access::audit;
+pub use access::{auth, guard};
+pub(crate) use connection::bodies;
+use connection::{body, idle, io, request_line, side_ports};
+pub use connection::{client, posts, server};
+pub(crate) use forwarding::waiting;
+pub use forwarding::{decide, follower_views, proxy};
+pub use load::limiter;
+use load::{joined, long_reads, timings, workers};
+pub(crate) use load::{kept, share};
+use routing::scrutiny;
+pub use routing::{openapi, params, reply, request, route, table};
 
 pub use server::{serve, Ports, Server};

@@ -1,68 +1,41 @@
 //! The master: what ties state, raft, plans and storage nodes together.
 //!
-//! * `machine.rs`, `commit.rs`, `ahead.rs`: reading and changing the replicated state.
 //! * `leadership.rs`: which master leads, and the background tasks of the leader.
-//! * `live.rs`: what a leader knows besides the state: reports of nodes, selector memory.
-//! * `register.rs`, `partitions.rs`, `inode_ranges.rs`, `volume.rs`, `marking.rs`, `deletion.rs`,
-//!   `settings.rs`, `users.rs`, `masters.rs`, `loading.rs`, `leaders.rs`, `empty_partitions.rs`:
-//!   operations, each a plan and its execution.
-//! * `moves.rs`: moving replicas from node to node.
-//! * `adoption.rs`: comparing the records of a backup with the nodes; `admission.rs`: which
-//!   unknown nodes may register; `fresh.rs`: reports that a request waits for.
-//! * `caller.rs`, `audit.rs`, `setting_history.rs`: who changed what; `rights.rs`: who may.
-//! * `heartbeat.rs`, `checks.rs`, `cleanup.rs`, `fault_domains.rs`, `usage_limits.rs`: background
-//!   tasks of the leader.
-//! * `safeguards.rs`: the backups and the certificate of each master.
-//! * `cached.rs`: client views kept as ready replies; `followed.rs`: those that a follower has.
+//! * `live.rs`: what a leader knows besides the state.
+//! * `moves`: moving replicas from node to node. `adoption`: comparing a backup with the nodes.
+//! * `access`, `group`, `nodes`, `replicas`, `volumes`: the other operations, by subject.
 //!
 //! An operation is a function that takes the [`Master`]. The methods of `Master` are what all
 //! operations need.
 //!
 //! Invariant: nothing here knows HTTP, and no lock is held across an await.
 
-pub mod admission;
+mod access;
 pub mod adoption;
-mod ahead;
-pub mod audit;
-pub mod cached;
-pub mod caller;
-pub mod checks;
-pub mod cleanup;
-pub mod clients;
-pub mod commit;
-pub mod compare;
-pub mod deletion;
-pub mod empty_partitions;
-pub mod fault_domains;
-pub mod followed;
-pub mod fresh;
-pub mod heartbeat;
-pub mod inode_ranges;
-pub mod leaders;
+mod group;
 pub mod leadership;
 pub mod live;
-pub mod loading;
-pub mod machine;
-pub mod marking;
-pub mod masters;
 pub mod moment;
 pub mod moves;
-mod ongoing;
-pub mod partitions;
-mod raft_status;
-pub mod register;
-pub(crate) mod replica;
-mod reported;
-pub mod rights;
-pub mod safeguards;
-pub mod senders;
+mod nodes;
+mod replicas;
 pub mod setting_history;
 pub mod settings;
-pub(crate) mod standstill;
-pub mod usage_limits;
-pub mod users;
-pub mod version;
-pub mod volume;
+mod volumes;
+
+// The folders group files by subject; they are not part of a module's path.
+pub use access::{audit, caller, rights, users};
+use group::ahead;
+pub(crate) use group::standstill;
+pub use group::{commit, machine, masters, safeguards, version};
+use nodes::reported;
+pub use nodes::{admission, fault_domains, fresh, heartbeat, register, senders};
+use replicas::ongoing;
+pub(crate) use replicas::replica;
+pub use replicas::{checks, cleanup, compare, empty_partitions, leaders, loading, partitions};
+pub use volumes::{
+    cached, clients, deletion, followed, inode_ranges, marking, usage_limits, volume,
+};
 
 use crate::config::Config;
 use crate::env::disks::Disks;

@@ -2,84 +2,34 @@
 
 #[cfg(madsim)]
 mod about;
-pub mod active;
-pub mod caller;
-#[cfg(madsim)]
-mod calm;
-#[cfg(madsim)]
-mod client;
-#[cfg(madsim)]
-mod cluster;
-pub mod crash_point;
-#[cfg(madsim)]
-mod decommissioned;
-#[cfg(madsim)]
-mod diagnosis;
+mod clients;
 #[cfg(madsim)]
 mod disaster;
 #[cfg(madsim)]
-mod disks;
-mod draw;
-#[cfg(madsim)]
 mod execute;
-pub mod fault;
-pub mod glimpse;
-mod graphql;
-pub mod history;
-pub mod holdings;
-#[cfg(madsim)]
-mod hostile;
-#[cfg(madsim)]
-mod inherited;
-#[cfg(madsim)]
-mod inject;
-#[cfg(madsim)]
-mod intruder;
-mod keys;
-#[cfg(madsim)]
-mod log_view;
-#[cfg(madsim)]
-mod lone;
-#[cfg(madsim)]
-mod misconduct;
-pub mod moving;
-#[cfg(madsim)]
-mod observe;
-#[cfg(madsim)]
-mod operator;
-pub mod options;
-#[cfg(madsim)]
-mod owner;
-#[cfg(madsim)]
-mod prober;
-#[cfg(madsim)]
-mod reader;
-#[cfg(madsim)]
-mod released;
+mod faults;
+mod observers;
 pub mod report;
-mod request;
-pub mod routes;
-pub mod scenario;
-pub mod seed;
-pub mod shrink;
+mod setup;
+
+// The folders group files by subject; they are not part of a module's path.
+pub use clients::{caller, history, moving, routes};
 #[cfg(madsim)]
-pub mod start;
+use clients::{client, hostile, intruder, operator, owner, prober, reader, tenant, writer};
+use clients::{graphql, request};
+pub use faults::{crash_point, fault, together};
 #[cfg(madsim)]
-mod steps;
+use faults::{disks, inject, misconduct, steps, takeovers};
+use faults::{draw, worst};
+pub use observers::{active, glimpse, holdings};
 #[cfg(madsim)]
-mod stopping;
+use observers::{calm, diagnosis, log_view, lone, observe, stopping, watch};
+use setup::keys;
 #[cfg(madsim)]
-mod takeovers;
+pub use setup::start;
 #[cfg(madsim)]
-mod tenant;
-pub mod together;
-pub mod variants;
-#[cfg(madsim)]
-mod watch;
-pub mod workload;
-mod worst;
-#[cfg(madsim)]
-mod writer;
+use setup::{cluster, decommissioned, inherited, released};
+pub use setup::{options, scenario, seed, shrink, variants, workload};
 
 #[cfg(madsim)]
 pub use cluster::{master_addr, Cluster};

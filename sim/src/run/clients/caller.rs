@@ -1,0 +1,184 @@
+//! A caller of the masters: performs one operation after the other, and writes each into the shared
+//! history.
+
+use crate::checks::successes::Command;
+use crate::checks::{envelope, Violation};
+use crate::http::{self, Answer, CallError};
+use crate::nodes::Kind;
+use crate::run::history::{Event, Op, Outcome, NO_CODE};
+use crate::run::moving;
+use crate::run::request;
+use crate::run::routes::{self, Request, Sought};
+use ::http::Method;
+use bytes::Bytes;
+use cfs_master::env::Env;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+/// How long a caller that has patience waits for an answer.
+pub const ANSWER_WITHIN: Duration = Duration::from_secs(30);
+const CONNECT_WITHIN: Duration = Duration::from_secs(3);
+
+/// All operations of all clients, in the order in which they began.
+#[derive(Clone, Default)]
+pub struct History {
+    events: Arc<Mutex<Vec<Event>>>,
+    found: Arc<Mutex<Option<Violation>>>,
+    unanswered: Arc<Mutex<Vec<String>>>,
+    successes: Arc<Mutex<Vec<Success>>>,
+}
+
+/// A command about a replica that was answered with success.
+pub struct Success {
+    pub command: Command,
+    pub begun: Duration,
+    pub ended: Duration,
+}
+
+impl History {
+    pub fn begin(&self, event: Event) -> usize {
+        let mut events = self.events.lock().expect("lock");
+        events.push(event);
+        events.len() - 1
+    }
+
+    pub fn end(&self, number: usize, at: Duration, outcome: Outcome) -> Event {
+        let mut events = self.events.lock().expect("lock");
+        events[number].ended = Some(at);
+        events[number].outcome = outcome;
+        events[number].clone()
+    }
+
+    /// The first malformed reply, if there was one (A2).
+    pub fn found(&self) -> Option<Violation> {
+        self.found.lock().expect("lock").clone()
+    }
+
+    /// Requests for which a caller has waited [`ANSWER_WITHIN`] in vain, since the last call.
+    pub fn take_unanswered(&self) -> Vec<String> {
+        std::mem::take(&mut self.unanswered.lock().expect("lock"))
+    }
+
+    /// Those since the last call.
+    pub fn take_successes(&self) -> Vec<Success> {
+        std::mem::take(&mut self.successes.lock().expect("lock"))
+    }
+
+    /// Has a client asked since then that another master leads?
+    pub fn asked_for_a_leader(&self, since: Duration) -> bool {
+        let events = self.events.lock().expect("lock");
+        let lately = events.iter().rev().take_while(|event| event.begun >= since);
+        lately.map(|event| &event.op).any(Op::asks_for_a_leader)
+    }
+
+    pub fn all(&self) -> Vec<Event> {
+        self.events.lock().expect("lock").clone()
+    }
+}
+
+pub struct Caller {
+    pub env: Env,
+    pub number: usize,
+    /// Addresses of the masters, by position.
+    pub masters: Vec<String>,
+    pub zones: usize,
+    /// Addresses of the storage nodes.
+    pub nodes: Vec<(Kind, String)>,
+    /// The longest wait for an answer.
+    pub answer_within: Duration,
+    pub history: History,
+}
+
+impl Caller {
+    /// Performs one operation and writes it into the history. `now` is the time by which all
+    /// callers of the history go.
+    pub async fn perform(&self, master: usize, op: Op, now: impl Fn() -> Duration) -> Event {
+        let event = Event {
+            client: self.number,
+            master,
+            op: op.clone(),
+            begun: now(),
+            ended: None,
+            outcome: Outcome::Pending,
+        };
+        let number = self.history.begin(event);
+        let target = match (&op, moving::look(&op)) {
+            (Op::Any(request), _) => Some(self.prepare(master, request).await),
+            (_, None) => Some(request::target(&op, self.zones)),
+            (_, Some(look)) => match self.call(master, (Method::GET, Bytes::new()), &look).await {
+                Ok(answer) => moving::target(&op, &answer.body, &self.nodes),
+                Err(_) => None,
+            },
+        };
+        let (begun, command) = (now(), target.as_deref().and_then(Command::of));
+        let outcome = match target {
+            Some(target) => {
+                request::outcome(&op, self.call(master, request::body(&op), &target).await)
+            }
+            None => Outcome::Refused { code: NO_CODE, text: "nothing to move was found".into() },
+        };
+        if let (Some(command), Outcome::Done(_)) = (command, &outcome) {
+            let success = Success { command, begun, ended: now() };
+            self.history.successes.lock().expect("lock").push(success);
+        }
+        self.history.end(number, now(), outcome)
+    }
+
+    /// Sends the requests that must come first. Returns path and query of the request itself.
+    async fn prepare(&self, master: usize, request: &Request) -> String {
+        if let Some(volume) = request.volume() {
+            let create = request::target(&Op::Create { volume: volume.to_owned() }, self.zones);
+            let _ = self.call(master, (Method::GET, Bytes::new()), &create).await;
+        }
+        for before in request.before() {
+            let target = self.filled_in(master, &before).await;
+            let _ = self.call(master, before.method_and_body(), &target).await;
+        }
+        self.filled_in(master, request).await
+    }
+
+    /// Path and query of a request, with present things in place of its numbers.
+    async fn filled_in(&self, master: usize, request: &Request) -> String {
+        let mut said = request.clone();
+        for (_, value) in &mut said.params {
+            if let Some(addr) = routes::place(value, &self.nodes) {
+                *value = addr.to_owned();
+            } else if let Some(sought) = Sought::of(value) {
+                let reply = self.call(master, (Method::GET, Bytes::new()), &sought.look).await;
+                *value =
+                    reply.ok().and_then(|answer| sought.choose(&answer.body)).unwrap_or_default();
+            }
+        }
+        said.target()
+    }
+
+    /// Sends one request and checks the form of its answer.
+    async fn call(
+        &self,
+        master: usize,
+        (method, body): (Method, Bytes),
+        target: &str,
+    ) -> Result<Answer, CallError> {
+        let now = self.env.now();
+        let (connect_by, answer_by) = (now + CONNECT_WITHIN, now + self.answer_within);
+        let answer = http::call(
+            &self.env,
+            &self.masters[master],
+            method,
+            target,
+            body,
+            connect_by,
+            answer_by,
+        )
+        .await;
+        if self.env.now().since(now) >= ANSWER_WITHIN {
+            self.history.unanswered.lock().expect("lock").push(target.to_owned());
+        }
+        if let Some(Err(violation)) =
+            answer.as_ref().ok().map(|answer| envelope::check(target, answer))
+        {
+            self.history.found.lock().expect("lock").get_or_insert(violation);
+        }
+        answer
+    }
+}

@@ -1,0 +1,90 @@
+//! In some runs rights are enforced, and a client without any asks for changes all the time.
+
+use crate::checks::intrusion;
+use crate::http::{self, query};
+use crate::run::cluster::{master_addr, Cluster};
+use crate::run::routes;
+use crate::run::watch::Watch;
+use crate::world::entropy::Stream;
+use ::http::Method;
+use cfs_master::api::route::{Effect, Route, Served};
+use cfs_master::api::table::find;
+use cfs_master::env::Env;
+use cfs_master::model::Mode;
+use cfs_master::state::State;
+use serde_json::Value;
+use std::net::IpAddr;
+use std::time::Duration;
+
+/// So many runs in a thousand enforce rights.
+const GUARDED_PER_MILLE: u64 = 150;
+const ASKS_EVERY: Duration = Duration::from_millis(400);
+const ANSWER_WITHIN: Duration = Duration::from_secs(30);
+/// All clients and masters, and all storage nodes.
+const FRIENDS: [(&str, &str); 2] = [("10.0.0.0/8", "admin"), ("127.0.0.0/8", "node")];
+
+/// Has rights enforced in some runs, and lets somebody without them try until the run ends.
+pub fn start(cluster: &Cluster, watch: &Watch, seed: u64) {
+    let mut stream = Stream::new(seed, &["intruder"]);
+    if !stream.chance(GUARDED_PER_MILLE) {
+        return;
+    }
+    let world = cluster.world();
+    let keeper = world.add_host("keeper", IpAddr::from([10, 0, 9, 222]));
+    let (masters, guarded) = (cluster.masters().len(), cluster.clone());
+    world.boot(keeper, move |env| async move { protect(&env, masters, &guarded).await });
+    let intruder = world.add_host("intruder", IpAddr::from(intrusion::INTRUDER));
+    let (cluster, watch) = (cluster.clone(), watch.clone());
+    world.boot(intruder, move |env| async move {
+        loop {
+            env.sleep(ASKS_EVERY).await;
+            if cluster.ready_leader().is_some_and(|(_, state)| is_enforced(&state)) {
+                let master = stream.below(masters as u64) as usize;
+                watch.judge(intrude(&env, master, &mut stream).await);
+            }
+        }
+    });
+}
+
+fn is_enforced(state: &State) -> bool {
+    state.protection.as_ref().is_some_and(|protection| protection.mode() == Mode::Enforce)
+}
+
+async fn protect(env: &Env, masters: usize, cluster: &Cluster) {
+    let grants = FRIENDS.map(|(range, role)| {
+        format!("/right/grant?{}", query(&[("address", range), ("role", role)]))
+    });
+    let steps = grants.into_iter().chain(["/protection/set?mode=enforce".to_owned()]);
+    let steps: Vec<String> = steps.collect();
+    for master in (0..masters).cycle() {
+        for step in &steps {
+            let (addr, by) = (master_addr(master), env.now() + ANSWER_WITHIN);
+            // It is asked for again until it is so.
+            let _ = http::call(env, &addr, Method::GET, step, Default::default(), by, by).await;
+        }
+        if cluster.ready_leader().is_some_and(|(_, state)| is_enforced(&state)) {
+            return;
+        }
+        env.sleep(ASKS_EVERY).await;
+    }
+}
+
+async fn intrude(env: &Env, master: usize, stream: &mut Stream) -> intrusion::Judged {
+    let request = routes::draw(stream);
+    let route: &Route = find(&request.path).expect("a path of the table");
+    // A follower that answers by itself may not know yet that rights are enforced.
+    if route.effect != Effect::Change || route.served != Served::Leader {
+        return Ok(());
+    }
+    let params: Vec<(&str, &str)> =
+        request.params.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
+    let target = format!("{}?{}", request.path, query(&params));
+    let method = route.methods.last().expect("it has one").clone();
+    let (addr, by) = (master_addr(master), env.now() + ANSWER_WITHIN);
+    let body = request.body.into_bytes().into();
+    let Ok(answer) = http::call(env, &addr, method, &target, body, by, by).await else {
+        return Ok(());
+    };
+    let reply: Value = serde_json::from_slice(&answer.body).unwrap_or_default();
+    intrusion::answered(&target, &reply)
+}

@@ -1,0 +1,26 @@
+//! The clients of a run, their requests, and the history of the responses.
+
+pub mod caller;
+#[cfg(madsim)]
+pub(super) mod client;
+pub(super) mod graphql;
+pub mod history;
+#[cfg(madsim)]
+pub(super) mod hostile;
+#[cfg(madsim)]
+pub(super) mod intruder;
+pub mod moving;
+#[cfg(madsim)]
+pub(super) mod operator;
+#[cfg(madsim)]
+pub(super) mod owner;
+#[cfg(madsim)]
+pub(super) mod prober;
+#[cfg(madsim)]
+pub(super) mod reader;
+pub(super) mod request;
+pub mod routes;
+#[cfg(madsim)]
+pub(super) mod tenant;
+#[cfg(madsim)]
+pub(super) mod writer;

@@ -1,0 +1,78 @@
+//! In some runs a tenant holds more than the quota of his directory and his own limit allow. He
+//! deletes his files after healing.
+
+use crate::checks::usage::Stopped;
+use crate::checks::Violation;
+use crate::http;
+use crate::nodes::{Fleet, LIMITED_VOLUME, UID};
+use crate::run::cluster::{master_addr, Cluster};
+use crate::run::history::Op;
+use crate::run::owner::DIRECTORY;
+use crate::run::request;
+use ::http::Method;
+use cfs_master::state::State;
+use std::net::IpAddr;
+use std::time::Duration;
+
+/// Only all three meta partitions of the volume together are over it.
+const LIMIT_BYTES: u64 = 100;
+const PARTITION_BYTES: u64 = 40;
+const ASKS_EVERY: Duration = Duration::from_secs(1);
+const ANSWER_WITHIN: Duration = Duration::from_secs(10);
+
+/// What he holds, and what meta nodes were told of him.
+#[derive(Default)]
+pub struct Tenant {
+    is_over: bool,
+    pub stopped: Stopped,
+}
+
+impl Tenant {
+    /// He asks for his volume and its limits until they are there.
+    pub fn start(&mut self, cluster: &Cluster, zones: usize) {
+        self.is_over = true;
+        cluster.fleet().fill(PARTITION_BYTES);
+        let host = cluster.world().add_host("tenant", IpAddr::from([10, 0, 9, 223]));
+        let cluster = cluster.clone();
+        cluster.world().clone().boot(host, move |env| async move {
+            loop {
+                env.sleep(ASKS_EVERY).await;
+                let Some((leader, state)) = cluster.ready_leader() else { continue };
+                let Some(target) = next_request(&state, zones) else { return };
+                drop(state);
+                let (addr, by) = (master_addr(leader), env.now() + ANSWER_WITHIN);
+                // It is asked for again until it is so.
+                let _ =
+                    http::call(&env, &addr, Method::GET, &target, DIRECTORY.into(), by, by).await;
+            }
+        });
+    }
+
+    /// Judges the heartbeats since the last look.
+    pub fn look(&mut self, fleet: &Fleet) -> Result<(), Violation> {
+        fleet
+            .take_orders()
+            .into_iter()
+            .try_for_each(|order| self.stopped.observe(order, self.is_over))
+    }
+
+    pub fn delete_files(&mut self, fleet: &Fleet) {
+        self.is_over = false;
+        fleet.fill(0);
+    }
+}
+
+fn next_request(state: &State, zones: usize) -> Option<String> {
+    let volume = state.volume_by_name(LIMITED_VOLUME);
+    let is_whole = |id| !state.volume_intents.contains_key(&id);
+    let Some(volume) = volume.filter(|volume| is_whole(volume.id) && !volume.is_deleted()) else {
+        let create = request::target(&Op::Create { volume: LIMITED_VOLUME.into() }, zones);
+        return Some(create + "&enableQuota=true");
+    };
+    if state.quotas_of_volume(volume.id).next().is_none() {
+        return Some(format!("/quota/create?name={LIMITED_VOLUME}&maxBytes={LIMIT_BYTES}"));
+    }
+    (!state.uid_spaces.contains_key(&volume.id)).then(|| {
+        format!("/admin/uidOp?name={LIMITED_VOLUME}&op=1&uid={UID}&capacity={LIMIT_BYTES}")
+    })
+}

@@ -1,0 +1,19 @@
+//! What watches masters and nodes during a run, and feeds the checks.
+
+pub mod active;
+#[cfg(madsim)]
+pub(super) mod calm;
+#[cfg(madsim)]
+pub(super) mod diagnosis;
+pub mod glimpse;
+pub mod holdings;
+#[cfg(madsim)]
+pub(super) mod log_view;
+#[cfg(madsim)]
+pub(super) mod lone;
+#[cfg(madsim)]
+pub(super) mod observe;
+#[cfg(madsim)]
+pub(super) mod stopping;
+#[cfg(madsim)]
+pub(super) mod watch;

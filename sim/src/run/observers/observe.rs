@@ -1,0 +1,459 @@
+//! Reads the masters while they run, and passes their states to the checks.
+
+use crate::checks::claims::Claims;
+use crate::checks::cluster_state::TakenOff;
+use crate::checks::delays::Delays;
+use crate::checks::digests::Digests;
+use crate::checks::ids::{Ids, Space};
+use crate::checks::lag::Lag;
+use crate::checks::leaders::Leaders;
+use crate::checks::log::Logs;
+use crate::checks::promises::Promises;
+use crate::checks::transitions::{self, Shape};
+use crate::checks::{bounds, cluster_state, first_host, inodes, intrusion, replies, Violation};
+use crate::nodes::Kind;
+use crate::run::cluster::Cluster;
+use crate::run::glimpse::{Glimpse, Glimpses, Row};
+use crate::run::log_view;
+use crate::run::operator::Distrusted;
+use crate::run::takeovers::Takeovers;
+use crate::run::watch::Watch;
+use crate::world::memory::Seen;
+use cfs_master::ids::{MasterId, PartitionId};
+use cfs_master::limits;
+use cfs_master::model::{DataPartition, MetaPartition, PartitionKind, Volume};
+use cfs_master::plan::rules::Rules;
+use cfs_master::raft::Membership;
+use cfs_master::state::State;
+use imbl::ordmap::DiffItem;
+use imbl::OrdMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Looks between two recounts of a master's indexes: a wrong index stays wrong, and a recount walks
+/// through the whole state.
+const RECOUNT_EVERY: u32 = 50;
+/// Between two walks through a whole state.
+const WALK_EVERY: Duration = Duration::from_secs(3);
+/// A healthy disk syncs within this.
+const SYNC_MAX: Duration = Duration::from_millis(100);
+/// Connections of one master: a few for each node, client and peer, and more for hostile clients.
+const CONNECTIONS_MAX: u64 = 2_000;
+/// Memory of a master, besides that of request bodies.
+const MEMORY_MIB_MAX: u64 = 64;
+/// More of it for each data partition, with its reports and its place in a snapshot.
+const PARTITION_BYTES_MAX: usize = 8 << 10;
+
+/// The checks of what masters show, over the whole run.
+pub struct Observer {
+    pub leaders: Leaders,
+    pub digests: Digests,
+    pub ids: Ids,
+    pub logs: Logs,
+    pub takeovers: Takeovers,
+    promises: Promises,
+    delays: Delays,
+    claims: Claims,
+    /// By master and term.
+    lag: Option<((usize, u64), Lag)>,
+    /// A client has made the inode ranges so short that nodes outrun any master.
+    has_short_ranges: bool,
+    watch: Watch,
+    /// The newest state that any master has shown.
+    newest: Seen<State>,
+    /// The state in which each master's ids were looked at last, and the changed states since its
+    /// indexes were recounted.
+    looked: BTreeMap<usize, (Seen<State>, u32)>,
+    glimpses: Glimpses,
+    /// Events of the world until the last look.
+    events: u64,
+    /// When a whole state was last walked through, and its digest.
+    walked: (Duration, u64),
+    taken_off: TakenOff,
+    /// The versions of the masters' logs when they were last judged.
+    logs_seen: BTreeMap<usize, [u64; 5]>,
+    /// The most memory that a master had, MiB.
+    pub memory: u64,
+    /// A disk was exchanged, and its promises are lost.
+    distrusted: Option<Distrusted>,
+}
+
+impl Observer {
+    pub fn new(glimpses: Glimpses, watch: Watch) -> Self {
+        Self {
+            leaders: Leaders::default(),
+            digests: Digests::default(),
+            ids: Ids::default(),
+            logs: Logs::default(),
+            takeovers: Takeovers::default(),
+            promises: Promises::default(),
+            delays: Delays::default(),
+            claims: Claims::default(),
+            lag: None,
+            has_short_ranges: false,
+            watch,
+            newest: Seen::default(),
+            looked: BTreeMap::new(),
+            glimpses,
+            events: 0,
+            walked: (Duration::ZERO, 0),
+            taken_off: TakenOff::new(),
+            logs_seen: BTreeMap::new(),
+            memory: 0,
+            distrusted: None,
+        }
+    }
+
+    pub fn watch(&self) -> &Watch {
+        &self.watch
+    }
+
+    /// Looks at every write to the masters' stores from now on.
+    pub fn begin(&self, cluster: &Cluster) {
+        self.watch.begin(cluster);
+    }
+
+    /// Checks every running master once. The disk of `distrusted` has lost its promises.
+    pub fn look(
+        &mut self,
+        cluster: &Cluster,
+        distrusted: Option<Distrusted>,
+    ) -> Result<(), Violation> {
+        self.watch.verdict()?;
+        // Whatever a master decides, it sends or writes something soon.
+        let (_, events) = cluster.world().trace_hash();
+        if std::mem::replace(&mut self.events, events) == events {
+            return Ok(());
+        }
+        self.look_at_lag(cluster)?;
+        let mut row = Row::new();
+        for n in 0..cluster.masters().len() {
+            let sample = cluster.sample(n);
+            row.push(sample.as_ref().map(|(sample, _)| Glimpse {
+                role: sample.role,
+                term: sample.term,
+                applied: sample.applied,
+            }));
+            let Some((sample, state)) = sample else { continue };
+            if sample.leads {
+                self.takeovers.leads(sample.term, &state);
+            }
+            let of_this = distrusted.filter(|distrusted| sample.leads && distrusted.master == n);
+            if of_this.is_some_and(|it| {
+                it.incarnation == Some(sample.disk) || !is_known(cluster, n, sample.disk)
+            }) {
+                let text = format!(
+                    "master {} leads in term {} with a disk that forgot its promises",
+                    n + 1,
+                    sample.term
+                );
+                return Err(Violation::new("R8", text));
+            }
+            self.leaders.observe(&sample)?;
+            if cluster.damaged() == Some(n) {
+                if !self.digests.confirms(&sample)? {
+                    continue;
+                }
+                cluster.is_whole();
+            }
+            self.digests.observe(&sample)?;
+            self.look_at_state(cluster, n, state)?;
+        }
+        self.glimpses.see(cluster.world().now(), row);
+        self.look_at_logs(cluster, distrusted)
+    }
+
+    /// Judges a leader whose process runs and whose disk answers.
+    fn look_at_lag(&mut self, cluster: &Cluster) -> Result<(), Violation> {
+        let (world, last) = (cluster.world(), self.lag.take());
+        let Some((n, master)) = cluster.leader().and_then(|n| Some((n, cluster.master(n)?))) else {
+            return Ok(());
+        };
+        let (host, status) = (cluster.masters()[n], master.raft().status());
+        if !status.role.ready || world.is_paused(host) || world.disk(host).busy_for() > SYNC_MAX {
+            return Ok(());
+        }
+        let leadership = (n, status.role.term.0);
+        let last = last.filter(|(of, _)| *of == leadership);
+        let (_, lag) = self.lag.insert(last.unwrap_or((leadership, Lag::default())));
+        lag.observe(world.now(), status.commit.0, status.applied.0)
+    }
+
+    fn look_at_state(
+        &mut self,
+        cluster: &Cluster,
+        n: usize,
+        state: Arc<State>,
+    ) -> Result<(), Violation> {
+        let state = Seen::new(state, cluster.world().memory(cluster.masters()[n]));
+        let (last, changes) = self.looked.remove(&n).unwrap_or_default();
+        let changed = state.applied != last.applied;
+        if changed {
+            look_at_ids(&mut self.ids, &last, &state)?;
+            self.look_at_newest(cluster, n, &state)?;
+            // A restarted master goes back to an earlier state first.
+            if last.applied.0 > 0 && state.applied > last.applied {
+                look_at_changes(&last, &state)?;
+                look_at_replies(cluster, &last, &state)?;
+            }
+            let now = cluster.world().now();
+            if now >= self.walked.0 + WALK_EVERY && self.walked.1 != state.digest {
+                self.walked = (now, state.digest);
+                cluster_state::check(&state, &mut self.taken_off)?;
+            }
+        }
+        let recount = changes >= RECOUNT_EVERY;
+        if recount {
+            state
+                .recount()
+                .map_err(|text| Violation::new("G6", format!("master {}: {text}", n + 1)))?;
+        }
+        self.looked.insert(n, (state, if recount { 0 } else { changes + u32::from(changed) }));
+        Ok(())
+    }
+
+    /// The newest state of all masters.
+    pub fn newest(&self) -> &State {
+        &self.newest
+    }
+
+    /// Follows the newest state of all masters.
+    fn look_at_newest(
+        &mut self,
+        cluster: &Cluster,
+        n: usize,
+        state: &Arc<State>,
+    ) -> Result<(), Violation> {
+        if state.applied <= self.newest.applied {
+            return Ok(());
+        }
+        let newest = Seen::new(state.clone(), cluster.world().memory(cluster.masters()[n]));
+        let last = std::mem::replace(&mut self.newest, newest);
+        for (id, old, new) in changes(&last.data_partitions, &state.data_partitions) {
+            if let Some(first) = new.and_then(|new| new.hosts.first()) {
+                cluster.fleet().repairs_others(id.0, first);
+            }
+            if let Some((old, new)) = old.zip(new) {
+                first_host::check(old, new, |host| cluster.fleet().is_complete(host, id.0))?;
+            }
+        }
+        self.has_short_ranges |=
+            state.settings.meta_partition_inode_id_step < Rules::default().inode_step;
+        for (_, record) in written(&last.audited, &state.audited) {
+            intrusion::committed(record)?;
+        }
+        let now = cluster.world().now();
+        for (id, _, volume) in changes(&last.volumes, &state.volumes) {
+            // What is left of a volume whose creation fails is deleted at once.
+            if !last.volume_intents.contains_key(id) {
+                self.delays.observe(now, *id, volume.map(|volume| &**volume))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Judges the logs on disk, when anything about them changed.
+    fn look_at_logs(
+        &mut self,
+        cluster: &Cluster,
+        distrusted: Option<Distrusted>,
+    ) -> Result<(), Violation> {
+        let seen: BTreeMap<usize, [u64; 5]> =
+            (0..cluster.masters().len()).map(|n| (n, cluster.log_version(n))).collect();
+        if seen == self.logs_seen {
+            return Ok(());
+        }
+        self.logs_seen = seen;
+        let readings: Vec<_> =
+            (0..cluster.masters().len()).map(|n| log_view::read(cluster, n, &self.logs)).collect();
+        for reading in readings.iter().filter(|reading| reading.view.running) {
+            self.promises.observe(reading.promise)?;
+        }
+        let views: Vec<_> = readings.into_iter().map(|reading| reading.view).collect();
+        let voters = (0..cluster.masters().len())
+            .filter_map(|n| cluster.master(n))
+            .map(|master| master.raft().membership().voters().count());
+        let quorum = voters.filter(|voters| *voters > 0).min().unwrap_or_default() / 2 + 1;
+        // An exchanged disk held its entries until then.
+        let lost = usize::from(distrusted.is_some() || self.distrusted.is_some());
+        self.distrusted = distrusted;
+        self.logs.observe(&views, quorum.saturating_sub(lost))
+    }
+
+    /// Judges the last inode number of each meta partition.
+    pub fn look_at_inodes(&self, cursors: BTreeMap<u64, u64>) -> Result<(), Violation> {
+        cursors.into_iter().filter(|_| !self.has_short_ranges).try_for_each(|(id, last)| {
+            let partition = self.newest.meta_partitions.get(&PartitionId(id));
+            partition.map_or(Ok(()), |partition| inodes::check(partition, last))
+        })
+    }
+
+    /// Judges who says that it leads.
+    pub fn look_at_claims(&mut self, cluster: &Cluster) -> Result<(), Violation> {
+        let says_so =
+            |id: &usize| cluster.master(id - 1).is_some_and(|it| it.ready_term().is_some());
+        let leaders: Vec<usize> = (1..=cluster.masters().len()).filter(says_so).collect();
+        self.claims.observe(cluster.world().now(), &leaders)
+    }
+
+    /// Checks the sizes of queues and maps from time to time.
+    pub fn look_at_bounds(&mut self, cluster: &Cluster) -> Result<(), Violation> {
+        self.watch.tasks_arrived(cluster);
+        for n in 0..cluster.masters().len() {
+            let Some(master) = cluster.master(n) else { continue };
+            let status = master.raft().status();
+            let named = |what: &str| format!("master {}'s {what}", n + 1);
+            bounds::check(
+                &named("waiting proposals"),
+                status.proposals_waiting as u64,
+                limits::proposals_pending_max() as u64,
+            )?;
+            bounds::check(
+                &named("waiting reads"),
+                status.reads_waiting as u64,
+                limits::reads_pending_max() as u64,
+            )?;
+            bounds::check(
+                &named("connections"),
+                cluster.world().connections(cluster.masters()[n]) as u64,
+                CONNECTIONS_MAX,
+            )?;
+            let held = cluster.world().memory(cluster.masters()[n]).bytes() >> 20;
+            self.memory = self.memory.max(held);
+            let records = self.newest.data_partitions.len() * PARTITION_BYTES_MAX;
+            let most = MEMORY_MIB_MAX + ((records + limits::http_bodies_bytes_max()) >> 20) as u64;
+            bounds::check(&named("memory, MiB"), held, most)?;
+        }
+        Ok(())
+    }
+}
+
+/// Another master's membership names this disk: it was added again, though the operator may not
+/// know yet.
+fn is_known(cluster: &Cluster, n: usize, disk: u64) -> bool {
+    let others = (0..cluster.masters().len())
+        .filter(|other| *other != n)
+        .filter_map(|other| cluster.master(other));
+    let member = |membership: &Membership| {
+        membership.members.get(&MasterId(n as u64 + 1)).and_then(|member| member.incarnation)
+    };
+    others
+        .map(|other| other.raft().membership())
+        .any(|membership| member(&membership) == Some(disk))
+}
+
+/// Checks the ids that are new since the last look.
+fn look_at_ids(ids: &mut Ids, last: &State, state: &State) -> Result<(), Violation> {
+    let common = Space::Common;
+    for (id, volume) in written(&last.volumes, &state.volumes) {
+        ids.observe(common, id.0, &format!("volume {}", volume.name))?;
+    }
+    for (id, node) in written(&last.data_nodes, &state.data_nodes) {
+        ids.observe(common, id.0, &format!("data node {}", node.addr))?;
+    }
+    for (id, node) in written(&last.meta_nodes, &state.meta_nodes) {
+        ids.observe(common, id.0, &format!("meta node {}", node.addr))?;
+    }
+    for (id, set) in written(&last.node_sets, &state.node_sets) {
+        ids.observe(common, id.0, &format!("node set of {}", set.zone_name))?;
+    }
+    for (id, partition) in written(&last.data_partitions, &state.data_partitions) {
+        ids.observe(
+            Space::DataPartition,
+            id.0,
+            &format!("data partition of {}", partition.vol_name),
+        )?;
+    }
+    for (id, partition) in written(&last.meta_partitions, &state.meta_partitions) {
+        ids.observe(
+            Space::MetaPartition,
+            id.0,
+            &format!("meta partition of {} from {}", partition.vol_name, partition.start),
+        )?;
+    }
+    Ok(())
+}
+
+/// G5: each change of a record since the last look.
+fn look_at_changes(last: &State, state: &State) -> Result<(), Violation> {
+    judge(&last.volumes, &state.volumes, |id| id.0, volume_shape)?;
+    judge(&last.meta_partitions, &state.meta_partitions, |id| id.0, meta_shape)?;
+    judge(&last.data_partitions, &state.data_partitions, |id| id.0, data_shape)
+}
+
+fn volume_shape(volume: &Volume) -> Shape {
+    Shape::Volume { name: volume.name.clone(), status: u64::from(volume.status.0) }
+}
+
+fn meta_shape(partition: &MetaPartition) -> Shape {
+    Shape::MetaPartition { volume: partition.vol_id.0, start: partition.start, end: partition.end }
+}
+
+fn data_shape(partition: &DataPartition) -> Shape {
+    Shape::DataPartition { volume: partition.vol_id.0, replicas: u64::from(partition.replica_num) }
+}
+
+fn judge<K: Ord + Clone, V: PartialEq>(
+    from: &OrdMap<K, Arc<V>>,
+    to: &OrdMap<K, Arc<V>>,
+    number: impl Fn(&K) -> u64,
+    shape: impl Fn(&V) -> Shape,
+) -> Result<(), Violation> {
+    let shape = |record: Option<&Arc<V>>| record.map(|record| shape(record));
+    changes(from, to).try_for_each(|(key, old, new)| {
+        transitions::check(number(key), shape(old).as_ref(), shape(new).as_ref())
+    })
+}
+
+/// T2: checks each partition that is new since the last look. Leaves out those that are being
+/// moved, because a host joins before it has a replica.
+fn look_at_replies(cluster: &Cluster, last: &State, state: &State) -> Result<(), Violation> {
+    let fleet = cluster.fleet();
+    let is_moved = |kind, id| state.moves.contains_key(&(kind, id));
+    for (id, partition) in new(&last.data_partitions, &state.data_partitions)
+        .filter(|(id, _)| !is_moved(PartitionKind::Data, **id))
+    {
+        let answered: BTreeSet<String> = fleet.answered(Kind::Data, id.0);
+        replies::check("data", id.0, &partition.hosts.to_vec(), &answered)?;
+    }
+    for (id, partition) in new(&last.meta_partitions, &state.meta_partitions)
+        .filter(|(id, _)| !is_moved(PartitionKind::Meta, **id))
+    {
+        let answered: BTreeSet<String> = fleet.answered(Kind::Meta, id.0);
+        replies::check("meta", id.0, &partition.hosts.to_vec(), &answered)?;
+    }
+    Ok(())
+}
+
+/// Records that are in `to` and not, or not so, in `from`.
+fn written<'a, K: Ord + Clone, V: PartialEq>(
+    from: &'a OrdMap<K, Arc<V>>,
+    to: &'a OrdMap<K, Arc<V>>,
+) -> impl Iterator<Item = (&'a K, &'a Arc<V>)> {
+    changes(from, to).filter_map(|(key, _, new)| new.map(|new| (key, new)))
+}
+
+/// Records that are in `to` and not in `from`.
+fn new<'a, K: Ord + Clone, V: PartialEq>(
+    from: &'a OrdMap<K, Arc<V>>,
+    to: &'a OrdMap<K, Arc<V>>,
+) -> impl Iterator<Item = (&'a K, &'a Arc<V>)> {
+    changes(from, to)
+        .filter_map(|(key, old, new)| new.filter(|_| old.is_none()).map(|new| (key, new)))
+}
+
+/// A record before and after.
+type Change<'a, K, V> = (&'a K, Option<&'a Arc<V>>, Option<&'a Arc<V>>);
+
+/// Records that were added, removed or written. What both states share is skipped.
+fn changes<'a, K: Ord + Clone, V: PartialEq>(
+    from: &'a OrdMap<K, Arc<V>>,
+    to: &'a OrdMap<K, Arc<V>>,
+) -> impl Iterator<Item = Change<'a, K, V>> {
+    from.diff(to).map(|item| match item {
+        DiffItem::Add(key, new) => (key, None, Some(new)),
+        DiffItem::Update { old, new } => (new.0, Some(old.1), Some(new.1)),
+        DiffItem::Remove(key, old) => (key, Some(old), None),
+    })
+}

@@ -1,0 +1,77 @@
+//! Asks a master whether nodes may stop, and has a yes judged.
+
+use crate::checks::stops::judge;
+use crate::http::{self, query};
+use crate::run::cluster::{master_addr, Cluster};
+use crate::run::watch::Watch;
+use crate::world::entropy::Stream;
+use ::http::Method;
+use bytes::Bytes;
+use cfs_master::env::Env;
+use serde_json::Value;
+use std::time::Duration;
+
+const ANSWER_WITHIN: Duration = Duration::from_secs(20);
+
+/// Asks once, about one or two nodes.
+pub async fn ask(env: &Env, stream: &mut Stream, cluster: &Cluster, watch: &Watch) {
+    let Some((_, before)) = cluster.ready_leader() else { return };
+    let nodes: Vec<&str> = cluster.nodes().iter().map(|(_, addr)| addr.as_str()).collect();
+    let fleet = cluster.fleet();
+    let (worked, is_gone) = (fleet.working(), |host: &str| fleet.down_for(host).is_some());
+    // Where a partition lacks a node already, its other nodes are the question.
+    let data = before.data_partitions.values().map(|dp| &dp.hosts);
+    let hosts = data.chain(before.meta_partitions.values().map(|mp| &mp.hosts));
+    let short: Vec<&str> = hosts
+        .filter(|hosts| hosts.iter().any(|host| is_gone(host)))
+        .flatten()
+        .map(String::as_str)
+        .filter(|host| !is_gone(host))
+        .collect();
+    let mut stopping = vec![*stream.pick(if short.is_empty() { &nodes } else { &short })];
+    if stream.chance(300) {
+        stopping.push(*stream.pick(&nodes));
+    }
+    let master = master_addr(stream.below(cluster.masters().len() as u64) as usize);
+    let target =
+        format!("/okToStop?{}", query(&[("addr", &stopping.join(",")), ("format", "json")]));
+    let by = env.now() + ANSWER_WITHIN;
+    let answer = http::call(env, &master, Method::GET, &target, Bytes::new(), by, by).await;
+    let reply: Value = answer
+        .ok()
+        .and_then(|answer| serde_json::from_slice(&answer.body).ok())
+        .unwrap_or_default();
+    if reply["data"]["Ok"] != true {
+        return;
+    }
+    let Some((_, after)) = cluster.ready_leader() else { return };
+    // The replica did not work at any time between question and answer.
+    let works = fleet.working();
+    let lacks = |id: u64, host: &str| {
+        let both = worked.get(host).zip(works.get(host));
+        both.is_some_and(|(then, now)| {
+            then.0 == now.0 && !then.1.contains(&id) && !now.1.contains(&id)
+        })
+    };
+    // Those whose replicas were moved meanwhile are left out.
+    for (id, dp) in &after.data_partitions {
+        if before.data_partitions.get(id).is_some_and(|then| then.hosts == dp.hosts) {
+            watch.judge(judge(
+                &format!("data partition {id}"),
+                &dp.hosts.to_vec(),
+                &stopping,
+                |host| lacks(id.0, host),
+            ));
+        }
+    }
+    for (id, mp) in &after.meta_partitions {
+        if before.meta_partitions.get(id).is_some_and(|then| then.hosts == mp.hosts) {
+            watch.judge(judge(
+                &format!("meta partition {id}"),
+                &mp.hosts.to_vec(),
+                &stopping,
+                |host| lacks(id.0, host),
+            ));
+        }
+    }
+}

@@ -1,0 +1,430 @@
+//! The cluster of a run: masters, storage nodes and clients, each on a host of its own.
+
+use crate::checks::Sample;
+use crate::nodes::{Fleet, FleetOptions, Helper, Shape};
+use crate::run::crash_point::{LOG_DIR, STATE_DIR};
+use crate::run::fault::Loss;
+use crate::run::moving::one_of;
+use crate::run::options::Options;
+use crate::run::released;
+use crate::run::start;
+use crate::world::trace::What;
+use crate::world::{Crash, HostId, World};
+use cfs_master::master::Master;
+use cfs_master::model::PartitionKind;
+use cfs_master::raft;
+use cfs_master::state::State;
+use serde_json::{json, Map, Value};
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, SocketAddr};
+use std::path::Path;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use tokio::sync::oneshot;
+
+/// A master that ended by itself (its disk failed) is started again after this time, as a
+/// supervisor does.
+const SUPERVISOR_WAITS: Duration = Duration::from_secs(2);
+/// Longer than any run.
+const FOR_GOOD: Duration = Duration::from_secs(1 << 31);
+/// Lc nodes and flash nodes. Requests of `routes.rs` name them too.
+const HELPERS: [(Helper, &str); 3] = [
+    (Helper::Flash, "10.0.9.211:18510"),
+    (Helper::Flash, "10.0.9.212:18510"),
+    (Helper::Lc, "10.0.9.213:17510"),
+];
+
+/// A program of a master that runs.
+#[derive(Clone)]
+struct Running {
+    incarnation: u64,
+    master: Arc<Master>,
+}
+
+struct Inner {
+    world: World,
+    masters: Vec<HostId>,
+    nodes: Vec<(HostId, String)>,
+    clients: Vec<HostId>,
+    fleet: Arc<Fleet>,
+    running: Mutex<Vec<Option<Running>>>,
+    starts: Mutex<Vec<u64>>,
+    /// Asks the program of a master to stop.
+    stops: Mutex<BTreeMap<usize, oneshot::Sender<()>>>,
+    /// The master whose state store was damaged.
+    damaged: Mutex<Option<usize>>,
+    /// Hosts that never start again.
+    lost: Mutex<BTreeSet<HostId>>,
+    retain_logs: u64,
+    /// Every other start of a master is of the last release.
+    mixed: bool,
+    /// The last data node by position, and when it joins.
+    late: (usize, Duration),
+    /// The cluster has fault domains.
+    domains: bool,
+    /// Further keys of the masters' configuration.
+    config: Map<String, Value>,
+}
+
+/// The cluster of a run. Cheap to clone.
+#[derive(Clone)]
+pub struct Cluster {
+    inner: Arc<Inner>,
+}
+
+fn master_ip(n: usize) -> IpAddr {
+    IpAddr::from([10, 0, 0, n as u8 + 1])
+}
+
+/// The address of a master's HTTP service.
+pub fn master_addr(n: usize) -> String {
+    format!("{}:17010", master_ip(n))
+}
+
+fn letter(state: raft::State) -> char {
+    match state {
+        raft::State::Out => 'o',
+        raft::State::Learner => 'l',
+        raft::State::Follower => 'F',
+        raft::State::Candidate => 'C',
+        raft::State::Leader => 'L',
+    }
+}
+
+impl Cluster {
+    /// All hosts, none of them running.
+    pub fn new(world: World, options: &Options) -> Self {
+        let masters: Vec<HostId> = (0..options.masters)
+            .map(|n| world.add_host(&format!("master {}", n + 1), master_ip(n)))
+            .collect();
+        let shape = Shape {
+            data: options.data_nodes,
+            meta: options.meta_nodes,
+            zones: options.zones,
+            hdd: 0,
+            net: 7,
+        };
+        let addrs = (0..options.masters).map(master_addr).collect();
+        let fleet = Fleet::new(
+            addrs,
+            &shape,
+            FleetOptions { meta_calls_back: true, dir: None, repairs: true },
+        );
+        let node = |addr: String| {
+            let ip = addr
+                .split(':')
+                .next()
+                .and_then(|ip| ip.parse().ok())
+                .expect("the fleet's addresses have one");
+            (world.add_host(&addr, ip), addr)
+        };
+        let nodes = fleet.addrs().into_iter().map(node).collect();
+        let client = |n: usize| {
+            world.add_host(&format!("client {n}"), IpAddr::from([10, 0, 9, n as u8 + 1]))
+        };
+        let clients = (0..options.clients).map(client).collect();
+        if options.connections > 0 {
+            for master in &masters {
+                world.set_connections_max(*master, options.connections);
+            }
+        }
+        let running = Mutex::new(vec![None; options.masters]);
+        let starts = Mutex::new(vec![0; options.masters]);
+        let inner = Inner {
+            world,
+            masters,
+            nodes,
+            clients,
+            fleet,
+            running,
+            starts,
+            stops: Mutex::default(),
+            damaged: Mutex::default(),
+            lost: Mutex::default(),
+            retain_logs: options.retain_logs,
+            mixed: options.mixed,
+            late: (options.data_nodes.saturating_sub(1), options.joins),
+            domains: options.zones == 3,
+            config: options.config.clone(),
+        };
+        Self { inner: Arc::new(inner) }
+    }
+
+    pub fn world(&self) -> &World {
+        &self.inner.world
+    }
+
+    pub fn fleet(&self) -> &Arc<Fleet> {
+        &self.inner.fleet
+    }
+
+    pub fn masters(&self) -> &[HostId] {
+        &self.inner.masters
+    }
+
+    /// Hosts and addresses of the storage nodes.
+    pub fn nodes(&self) -> &[(HostId, String)] {
+        &self.inner.nodes
+    }
+
+    pub fn clients(&self) -> &[HostId] {
+        &self.inner.clients
+    }
+
+    /// Starts every program that does not run, except those of clients.
+    pub fn start_all(&self) {
+        (0..self.masters().len()).for_each(|n| self.start_master(n));
+        (0..self.nodes().len()).for_each(|n| self.start_node(n));
+    }
+
+    fn config(&self, n: usize) -> String {
+        let peers: Vec<String> =
+            (0..self.masters().len()).map(|k| format!("{}:{}", k + 1, master_addr(k))).collect();
+        let mut config = json!({
+            "role": "master", "ip": master_ip(n), "bindIp": true, "listen": "17010", "id": (n + 1).to_string(), "peers": peers.join(","),
+            "retainLogs": self.inner.retain_logs.to_string(), "walDir": LOG_DIR, "storeDir": STATE_DIR, "clusterName": "sim",
+            "metaNodeReservedMem": "67108864", "enableSnapshot": true, "faultDomain": self.inner.domains,
+        });
+        config.as_object_mut().expect("an object").extend(self.inner.config.clone());
+        config.to_string()
+    }
+
+    /// Starts a master's program, unless it runs.
+    pub fn start_master(&self, n: usize) {
+        let host = self.masters()[n];
+        if self.world().is_up(host) || self.is_lost(host) {
+            return;
+        }
+        let incarnation = {
+            let mut starts = self.inner.starts.lock().expect("lock");
+            starts[n] += 1;
+            starts[n]
+        };
+        let (stop, stopped) = oneshot::channel();
+        self.inner.stops.lock().expect("lock").insert(n, stop);
+        let (cluster, config) = (self.clone(), self.config(n));
+        self.world().boot(host, move |env| async move {
+            let is_released = cluster.inner.mixed && incarnation % 2 == 1;
+            let env = if is_released { released::env(env) } else { env };
+            let started = cluster.clone();
+            let ready = move |master: Arc<Master>| {
+                started.inner.running.lock().expect("lock")[n] =
+                    Some(Running { incarnation, master });
+            };
+            let ended = start::master(env, &config, Box::new(ready), stopped).await;
+            cluster.ended(n, incarnation, &ended);
+        });
+    }
+
+    /// Handles the end of a master's program that ended by itself.
+    fn ended(&self, n: usize, incarnation: u64, why: &str) {
+        self.world().note(Some(self.masters()[n]), What::Node(format!("the program ended: {why}")));
+        let cluster = self.clone();
+        self.world().call(self.world().now() + SUPERVISOR_WAITS, move || {
+            if cluster.inner.starts.lock().expect("lock")[n] == incarnation {
+                cluster.kill_master(n, Crash::Process);
+                cluster.start_master(n);
+            }
+        });
+    }
+
+    /// Starts lc nodes and flash nodes, which have no faults.
+    pub fn start_helpers(&self) {
+        for (helper, addr) in HELPERS {
+            let at: SocketAddr = addr.parse().expect("an address");
+            let (host, fleet) = (self.world().add_host(addr, at.ip()), self.fleet().clone());
+            self.world().boot(host, move |env| fleet.help(env, helper, addr.to_owned()));
+        }
+    }
+
+    /// Asks a master's program to stop, as an operator does.
+    pub fn stop_master(&self, n: usize) {
+        if let Some(stop) = self.inner.stops.lock().expect("lock").remove(&n) {
+            let _ = stop.send(());
+        }
+    }
+
+    /// Ends a master's program.
+    pub fn kill_master(&self, n: usize, crash: Crash) {
+        self.inner.running.lock().expect("lock")[n] = None;
+        self.world().kill(self.masters()[n], crash);
+    }
+
+    /// Something is gone for good.
+    pub fn lose(&self, loss: Loss) {
+        let lost = match loss {
+            Loss::Master { who, .. } => {
+                self.kill_master(who, Crash::Power);
+                vec![self.masters()[who]]
+            }
+            Loss::Disk { who } => {
+                self.world().disk(self.masters()[who]).hang(FOR_GOOD);
+                vec![self.masters()[who]]
+            }
+            // One of the two may lead, and the other one is out of the group then.
+            Loss::Link { from, to } => {
+                let ends = [self.masters()[from], self.masters()[to]];
+                self.world().cut_one_way(ends[0], ends[1]);
+                ends.to_vec()
+            }
+            Loss::Node { node } => self.lose_nodes(vec![node]),
+            Loss::InMove { number } => self.lose_nodes(vec![self.node_in_move(number)]),
+            Loss::Zone { zone } => self.lose_nodes(self.nodes_of_zone(zone)),
+        };
+        self.inner.lost.lock().expect("lock").extend(lost);
+    }
+
+    /// See [`Loss::InMove`].
+    fn node_in_move(&self, number: u64) -> usize {
+        let host = self.ready_leader().and_then(|(_, state)| {
+            let of_data = state.moves.values().filter(|mv| mv.kind == PartitionKind::Data);
+            let last = of_data.max_by_key(|mv| mv.number)?;
+            one_of(&state.data_partitions.get(&last.partition)?.hosts.to_vec(), number).cloned()
+        });
+        let position = self.nodes().iter().position(|(_, addr)| Some(addr) == host.as_ref());
+        // The data nodes come first.
+        position.unwrap_or(number as usize % (self.inner.late.0 + 1))
+    }
+
+    fn lose_nodes(&self, nodes: Vec<usize>) -> Vec<HostId> {
+        let lose = |node| {
+            self.kill_node(node, Crash::Power);
+            self.nodes()[node].0
+        };
+        nodes.into_iter().map(lose).collect()
+    }
+
+    /// The nodes of a zone, by position; the number chooses the zone.
+    pub fn nodes_of_zone(&self, number: u64) -> Vec<usize> {
+        let dump = self.fleet().dump();
+        let zones: BTreeSet<&str> = dump.iter().map(|node| node.zone.as_str()).collect();
+        let zone = zones.iter().nth(number as usize % zones.len()).copied().unwrap_or_default();
+        dump.iter().enumerate().filter(|(_, node)| node.zone == zone).map(|(n, _)| n).collect()
+    }
+
+    /// A master's state store is about to be damaged. False: another one is damaged already.
+    pub fn damage(&self, n: usize) -> bool {
+        self.inner.damaged.lock().expect("lock").get_or_insert(n) == &n
+    }
+
+    /// The master whose state store was damaged, until [`Self::is_whole`].
+    pub fn damaged(&self) -> Option<usize> {
+        *self.inner.damaged.lock().expect("lock")
+    }
+
+    /// The damaged master has the state of the others again.
+    pub fn is_whole(&self) {
+        *self.inner.damaged.lock().expect("lock") = None;
+    }
+
+    pub fn is_lost(&self, host: HostId) -> bool {
+        self.inner.lost.lock().expect("lock").contains(&host)
+    }
+
+    /// The masters that are not lost, by position.
+    pub fn left(&self) -> Vec<usize> {
+        (0..self.masters().len()).filter(|n| !self.is_lost(self.masters()[*n])).collect()
+    }
+
+    /// Starts a storage node, unless it runs. One that joins later starts then.
+    pub fn start_node(&self, n: usize) {
+        let (host, addr) = &self.nodes()[n];
+        if self.world().is_up(*host) || self.is_lost(*host) {
+            return;
+        }
+        let (late, joins) = self.inner.late;
+        if n == late && self.world().now() < joins {
+            let cluster = self.clone();
+            return self.world().call(joins, move || cluster.start_node(n));
+        }
+        let (fleet, addr) = (self.fleet().clone(), addr.clone());
+        self.world().boot(*host, move |env| fleet.run(env, addr));
+    }
+
+    /// Ends a storage node. Its store stays.
+    pub fn kill_node(&self, n: usize, crash: Crash) {
+        let (host, addr) = &self.nodes()[n];
+        self.fleet().down(addr);
+        self.world().kill(*host, crash);
+    }
+
+    fn running(&self, n: usize) -> Option<Running> {
+        // A probe may have ended the program without a call here.
+        let up = self.world().is_up(self.masters()[n]);
+        self.inner.running.lock().expect("lock")[n].clone().filter(|_| up)
+    }
+
+    /// The running master with this position.
+    pub fn master(&self, n: usize) -> Option<Arc<Master>> {
+        self.running(n).map(|running| running.master)
+    }
+
+    /// The running master with this position, and how often its program was started.
+    pub fn started(&self, n: usize) -> Option<(u64, Arc<Master>)> {
+        self.running(n).map(|running| (running.incarnation, running.master))
+    }
+
+    /// Numbers that change whenever a master's log may have changed.
+    pub fn log_version(&self, n: usize) -> [u64; 5] {
+        let (replaced, changes) = self.world().disk(self.masters()[n]).version(Path::new(LOG_DIR));
+        match self.started(n) {
+            None => [replaced, changes, 0, 0, 0],
+            Some((start, master)) => {
+                let (role, status) = (master.raft().role(), master.raft().status());
+                [
+                    replaced,
+                    changes,
+                    start,
+                    role.term.0 << 1 | u64::from(role.leads()),
+                    status.commit.0,
+                ]
+            }
+        }
+    }
+
+    /// The leader: of several masters that believe to lead, the one with the highest term.
+    pub fn leader(&self) -> Option<usize> {
+        let leads = |n: &usize| {
+            self.master(*n)
+                .map(|master| master.raft().role())
+                .filter(|role| role.leads())
+                .map(|role| role.term)
+        };
+        (0..self.masters().len())
+            .filter_map(|n| leads(&n).map(|term| (term, n)))
+            .max()
+            .map(|(_, n)| n)
+    }
+
+    /// The leader, when it is ready to serve.
+    pub fn ready_leader(&self) -> Option<(usize, Arc<State>)> {
+        let n = self.leader()?;
+        let master = self.master(n)?;
+        master.raft().role().ready.then(|| (n, master.state()))
+    }
+
+    /// All masters run, and follow one leader that is ready.
+    pub fn has_all_in_office(&self) -> bool {
+        let Some((leader, _)) = self.ready_leader() else { return false };
+        let known = |n| self.master(n).and_then(|master| master.raft().role().leader);
+        (0..self.masters().len()).all(|n| known(n) == known(leader))
+    }
+
+    /// The published state of a running master.
+    pub fn sample(&self, n: usize) -> Option<(Sample, Arc<State>)> {
+        let running = self.running(n)?;
+        let (role, state) = (running.master.raft().role(), running.master.state());
+        let sample = Sample {
+            at: self.world().now(),
+            master: n,
+            incarnation: running.incarnation,
+            disk: running.master.raft().status().incarnation,
+            term: role.term.0,
+            leads: role.leads(),
+            role: letter(role.state),
+            applied: state.applied.0,
+            digest: state.digest,
+        };
+        Some((sample, state))
+    }
+}

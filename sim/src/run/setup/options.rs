@@ -1,0 +1,478 @@
+//! Everything that a seed decides, drawn before the first event. Each part has a stream of its own:
+//! taking one fault out of the schedule leaves cluster and workload as they were.
+
+use crate::run::draw;
+use crate::run::fault::{Fault, Loss, Planned, Target};
+use crate::run::keys;
+use crate::run::moving;
+use crate::run::variants;
+use crate::run::workload::{self, Step};
+use crate::run::worst;
+use crate::world::entropy::Stream;
+use cfs_master::limits::NAMES;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+use std::fmt;
+use std::time::Duration;
+
+/// What is checked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Profile {
+    /// One fault of the masters at a time and one of the nodes: safety and progress.
+    Survivable,
+    /// Faults without limit: safety only, and progress after healing.
+    Storm,
+}
+
+impl Profile {
+    pub fn word(self) -> &'static str {
+        match self {
+            Profile::Survivable => "survivable",
+            Profile::Storm => "storm",
+        }
+    }
+
+    pub fn of_word(word: &str) -> Option<Self> {
+        [Profile::Survivable, Profile::Storm].into_iter().find(|profile| profile.word() == word)
+    }
+}
+
+/// A run of its own kind, in which operators have to act (`disaster.rs`).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Disaster {
+    /// All masters are lost, and there is a backup.
+    Restore,
+    /// There is none.
+    Rebuild,
+    /// Storage nodes or replicas are lost.
+    Recover,
+}
+
+/// A survivable run needs this many acknowledged writes, and fewer if the leader is paused for a
+/// part of it: nodes of v3.5.3 wait for its answer then, and no volume can be created.
+const WRITES_MIN: usize = 50;
+
+/// The options of a run.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Options {
+    pub seed: u64,
+    pub profile: Profile,
+    pub masters: usize,
+    pub data_nodes: usize,
+    pub meta_nodes: usize,
+    pub clients: usize,
+    /// Data and meta nodes take turns over so many zones; three are fault domains.
+    pub zones: usize,
+    /// Size of send buffers and windows of the network, bytes.
+    pub buffer: usize,
+    /// Raft log entries kept: few, so that a master that was away needs a snapshot.
+    pub retain_logs: u64,
+    /// How long faults and clients go on, virtual time.
+    pub length: Duration,
+    /// When the last data node joins the cluster; zero: with the others.
+    pub joins: Duration,
+    /// The masters begin with the store that a master of v3.5.3 left.
+    pub inherits: bool,
+    /// That store has a volume with so many data partitions too.
+    pub large: usize,
+    /// Masters begin as those of the last release, and each start is of the other version.
+    pub mixed: bool,
+    /// Clients make files, and one of them holds more than his limits allow.
+    pub files: bool,
+    /// Time that masters need for each record that they go through, as if there were thousands.
+    pub work: Duration,
+    /// Clients repeat a request at the next master when one does not answer.
+    pub insist: bool,
+    /// Further keys of the masters' configuration.
+    pub config: Map<String, Value>,
+    /// Limits of `cfs_master::limits` that are small.
+    pub limits: Vec<String>,
+    /// Connections that a master's process may have open; 0 for no limit.
+    pub connections: usize,
+    /// Acknowledged writes below which the run is too quiet.
+    pub writes_min: usize,
+    pub faults: Vec<Planned>,
+    /// What never comes back.
+    pub loss: Option<Loss>,
+    /// It takes the place of faults and operations.
+    pub disaster: Option<Disaster>,
+    /// The operations of the clients.
+    pub steps: Vec<Step>,
+}
+
+/// Size of send buffers and windows of a healthy network, bytes.
+pub const BUFFER_BYTES: usize = 64 << 10;
+
+/// Before the first fault: the cluster is founded and its nodes register.
+pub const QUIET_START: Duration = Duration::from_secs(12);
+
+/// Operations that all clients together have time for, at least. Clients leave some out when they
+/// wait.
+const STEPS_MIN: u32 = 340;
+
+/// A storage node is down for this long before it starts with a master's fault.
+const DOWN_FOR: Duration = Duration::from_secs(1);
+
+/// So many runs in a thousand are long.
+const LONG_PER_MILLE: u64 = 15;
+/// How much longer they are: most last longer than masters remember what was deleted.
+const LONG_STRETCH: u32 = 8;
+
+impl Options {
+    /// What the seed says.
+    pub fn draw(seed: u64, profile: Profile) -> Self {
+        let mut options = Self::plain(seed, profile);
+        worst::add(&mut options);
+        variants::add(&mut options);
+        options
+    }
+
+    fn plain(seed: u64, profile: Profile) -> Self {
+        let mut shape = Stream::new(seed, &["options", "shape"]);
+        let mut work = Stream::new(seed, &["options", "work"]);
+        // Only long runs reach the end of what masters keep for ten minutes. Everything else is
+        // slower in them.
+        let stretch = if shape.chance(LONG_PER_MILLE) { LONG_STRETCH } else { 1 };
+        let length =
+            QUIET_START + shape.millis(Duration::from_secs(60), Duration::from_secs(150)) * stretch;
+        let (between_masters, between_nodes, between_clients) = match profile {
+            Profile::Survivable => ((1, 12), (1, 11), (10, 50)),
+            Profile::Storm => ((0, 4), (0, 5), (5, 30)),
+        };
+        let overlap = profile == Profile::Storm;
+        // In a calm run the leader stays for long, so that work that depends on a change of leader
+        // shows.
+        let is_calm = shape.chance(200);
+        let between_masters = if is_calm { (15, 45) } else { between_masters };
+        // Work that a leader does only after ten minutes needs one that stays.
+        let between_masters =
+            if stretch > 1 && shape.chance(400) { (1_000, 1_000) } else { between_masters };
+        let of_masters = match (stretch > 1, is_calm) {
+            (true, _) => draw::of_masters_at_length,
+            (_, true) => draw::of_masters_in_calm,
+            _ => draw::of_masters,
+        };
+        let between =
+            |(from, to)| (Duration::from_secs(from) * stretch, Duration::from_secs(to) * stretch);
+        let mut faults =
+            schedule(seed, "masters", length, between(between_masters), overlap, of_masters);
+        faults.extend(schedule(
+            seed,
+            "nodes",
+            length,
+            between(between_nodes),
+            overlap,
+            draw::of_nodes,
+        ));
+        faults.extend(schedule(
+            seed,
+            "clients",
+            length,
+            between(between_clients),
+            true,
+            draw::of_clients,
+        ));
+        faults.extend(starts_at_the_worst(seed, &faults));
+        faults.sort_by_key(|planned| planned.at);
+        // A single master shows each takeover of its own work in a third of the time.
+        let is_one = Stream::new(seed, &["options", "masters"]).chance(500);
+        if is_one {
+            let of_one =
+                |planned: Planned| planned.fault.of_one().map(|fault| Planned { fault, ..planned });
+            faults = faults.into_iter().filter_map(of_one).collect();
+        }
+        let (masters, clients) = (if is_one { 1 } else { 3 }, work.range(3, 6) as usize);
+        let think_max =
+            work.millis(Duration::from_millis(800), Duration::from_millis(3_500)) * stretch;
+        let clients = clients.max(clients_min(think_max, length));
+        // A replica of a meta partition moves only where there is a fourth node.
+        let (data_nodes, meta_nodes) = (shape.range(4, 7) as usize, *shape.pick(&[3, 4, 4, 5]));
+        let retain_logs = *shape.pick(&[1, 1, 1, 5, 20, 20_000]);
+        let zones = *shape.pick(&[1, 1, 1, 1, 1, 1, 1, 2, 2, 3]);
+        let mut steps = workload::draw(seed, clients, masters, length, think_max);
+        steps.extend(workload::waited_for(seed, &faults, clients, masters));
+        steps.sort_by_key(|step| (step.at, step.client));
+        // In a fault domain only the same node set takes a replica that moves: here that has one
+        // node to spare at best.
+        steps.retain(|step| zones < 3 || moving::look(&step.op).is_none());
+        let inherits = Stream::new(seed, &["options", "inherits"]).chance(100);
+        let joins = match zones == 1 && data_nodes > 4 && !inherits {
+            true => joins(seed, &faults),
+            false => Duration::ZERO,
+        };
+        // Clients that ask one master after the other do less.
+        let insist = Stream::new(seed, &["options", "insist"]).chance(500);
+        let buffer =
+            if shape.chance(200) { shape.range(200, 4_000) as usize } else { BUFFER_BYTES };
+        Self {
+            seed,
+            profile,
+            masters,
+            // A volume wants three nodes of each kind in one zone.
+            data_nodes: match zones {
+                1 => data_nodes,
+                2 => data_nodes.max(6),
+                _ => 9,
+            },
+            meta_nodes: if zones == 1 { meta_nodes } else { meta_nodes.max(6) },
+            zones,
+            buffer,
+            clients: clients + 1,
+            retain_logs,
+            length,
+            joins,
+            inherits,
+            insist,
+            work: match Stream::new(seed, &["options", "work costs"]).below(16) {
+                0 => Duration::from_millis(1),
+                1 => Duration::from_millis(2),
+                _ => Duration::ZERO,
+            },
+            config: keys::draw(seed),
+            limits: small_limits(seed),
+            connections: match Stream::new(seed, &["options", "connections"]).below(10) {
+                0 => 100,
+                1 => 150,
+                _ => 0,
+            },
+            // Where clients fight over a few names, most changes are refused.
+            writes_min: if profile == Profile::Survivable && !workload::names_are_shared(seed) {
+                writes_min(&faults, length) / if insist || is_one { 2 } else { 1 }
+            } else {
+                0
+            },
+            loss: if profile == Profile::Survivable {
+                loss(seed, is_one, (data_nodes, meta_nodes), zones)
+            } else {
+                None
+            },
+            faults,
+            steps,
+            ..Self::empty()
+        }
+    }
+
+    /// The raft log or the buffers of the network are small (FR1).
+    pub fn is_small(&self) -> bool {
+        self.retain_logs == 1 || self.buffer < BUFFER_BYTES
+    }
+
+    /// A cluster to which nothing happens, for tests of one thing.
+    pub fn calm() -> Self {
+        Self {
+            masters: 3,
+            clients: 1,
+            zones: 1,
+            joins: Duration::ZERO,
+            faults: Vec::new(),
+            config: Map::new(),
+            ..Self::plain(1, Profile::Survivable)
+        }
+    }
+
+    /// Empty options, to be filled by the lines of a scenario.
+    pub fn empty() -> Self {
+        Self {
+            seed: 0,
+            profile: Profile::Survivable,
+            masters: 0,
+            data_nodes: 0,
+            meta_nodes: 0,
+            clients: 0,
+            zones: 1,
+            buffer: BUFFER_BYTES,
+            retain_logs: 1,
+            length: Duration::ZERO,
+            joins: Duration::ZERO,
+            inherits: false,
+            large: 0,
+            mixed: false,
+            files: false,
+            insist: false,
+            work: Duration::ZERO,
+            config: Map::new(),
+            limits: Vec::new(),
+            connections: 0,
+            writes_min: 0,
+            faults: Vec::new(),
+            loss: None,
+            disaster: None,
+            steps: Vec::new(),
+        }
+    }
+}
+
+/// In one run of four a third of the limits that only long runs and large clusters reach are small.
+fn small_limits(seed: u64) -> Vec<String> {
+    let mut stream = Stream::new(seed, &["options", "limits"]);
+    if !stream.chance(250) {
+        return Vec::new();
+    }
+    NAMES.iter().filter(|_| stream.chance(333)).map(|name| (*name).to_owned()).collect()
+}
+
+/// Storage nodes that start in the very moment in which a master's fault begins: one for every third
+/// fault.
+fn starts_at_the_worst(seed: u64, faults: &[Planned]) -> Vec<Planned> {
+    let mut stream = Stream::new(seed, &["options", "starts"]);
+    let of_masters = faults.iter().filter(|planned| planned.fault.is_of_masters());
+    let mut starts = Vec::new();
+    for planned in of_masters {
+        let after = stream.millis(Duration::ZERO, Duration::from_millis(600));
+        let fault = Fault::KillNode { node: stream.below(1_000), power: false };
+        if stream.chance(333) {
+            starts.push(Planned { at: planned.at - DOWN_FOR, lasts: DOWN_FOR + after, fault });
+        }
+    }
+    starts
+}
+
+/// In four of 15 survivable runs, and so in one of five of a sweep, something never comes back. Enough
+/// nodes for a new volume stay. `is_one`: there is a single master.
+fn loss(
+    seed: u64,
+    is_one: bool,
+    (data_nodes, meta_nodes): (usize, usize),
+    zones: usize,
+) -> Option<Loss> {
+    let mut stream = Stream::new(seed, &["options", "loss"]);
+    if !stream.chance(267) {
+        return None;
+    }
+    if !is_one && stream.chance(700) {
+        let who = stream.below(3) as usize;
+        return Some(match stream.below(10) {
+            0..=2 => Loss::Disk { who },
+            3..=5 => Loss::Link { from: who, to: (who + stream.range(1, 2) as usize) % 3 },
+            _ => Loss::Master { who, errs: stream.chance(500) },
+        });
+    }
+    if zones > 1 {
+        return Some(Loss::Zone { zone: stream.below(zones as u64) });
+    }
+    if stream.chance(700) {
+        return Some(Loss::InMove { number: stream.below(1_000) });
+    }
+    let nodes = if meta_nodes > 3 { data_nodes + meta_nodes } else { data_nodes };
+    Some(Loss::Node { node: stream.below(nodes as u64) as usize })
+}
+
+/// In half of the runs the last data node joins while a fault of the masters is at work.
+fn joins(seed: u64, faults: &[Planned]) -> Duration {
+    let mut stream = Stream::new(seed, &["options", "joins"]);
+    let of_masters: Vec<_> =
+        faults.iter().filter(|planned| planned.fault.is_of_masters()).collect();
+    if of_masters.is_empty() || stream.chance(500) {
+        return Duration::ZERO;
+    }
+    stream.pick(&of_masters).at + stream.millis(Duration::ZERO, Duration::from_secs(2))
+}
+
+/// Clients that have time for [`STEPS_MIN`] operations, as each thinks for half of `think_max` on
+/// average.
+fn clients_min(think_max: Duration, length: Duration) -> usize {
+    (think_max * (STEPS_MIN / 2)).as_millis().div_ceil(length.as_millis()) as usize
+}
+
+/// [`WRITES_MIN`] for the part of `length` in which no fault keeps all clients waiting.
+fn writes_min(faults: &[Planned], length: Duration) -> usize {
+    let holds_up = |planned: &&Planned| {
+        matches!(
+            planned.fault,
+            Fault::AsleepAndCut { who: Target::Leader }
+                | Fault::OneWay { who: Target::Leader, .. }
+                | Fault::Stall { .. }
+        )
+    };
+    let waited: Duration = faults.iter().filter(holds_up).map(|planned| planned.lasts).sum();
+    WRITES_MIN * length.saturating_sub(waited).as_millis() as usize / length.as_millis() as usize
+}
+
+/// A schedule of one family of faults. Without `overlap` each begins after the one before has
+/// ended.
+fn schedule(
+    seed: u64,
+    family: &str,
+    length: Duration,
+    between: (Duration, Duration),
+    overlap: bool,
+    draw: fn(&mut Stream) -> (Fault, Duration),
+) -> Vec<Planned> {
+    let mut gaps = Stream::new(seed, &["options", "faults", family]);
+    let mut planned = Vec::new();
+    let mut at = QUIET_START;
+    loop {
+        at += gaps.millis(between.0, between.1);
+        // Each fault has a stream of its own, by its number.
+        let number = planned.len().to_string();
+        let (fault, lasts) = draw(&mut Stream::new(seed, &["options", "fault", family, &number]));
+        if at + lasts >= length {
+            return planned;
+        }
+        planned.push(Planned { at, lasts, fault });
+        if !overlap {
+            at += lasts;
+        }
+    }
+}
+
+impl fmt::Display for Options {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(
+            f,
+            "seed {} {:?}: {} masters, {} data nodes, {} meta nodes in {} zones, {} clients with {} operations, retainLogs {}, buffers of {} bytes, {:.0} s of faults",
+            self.seed,
+            self.profile,
+            self.masters,
+            self.data_nodes,
+            self.meta_nodes,
+            self.zones,
+            self.clients,
+            self.steps.len(),
+            self.retain_logs,
+            self.buffer,
+            self.length.as_secs_f64(),
+        )?;
+        self.faults.iter().try_for_each(|planned| writeln!(f, "  {planned}"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_seed_always_draws_the_same() {
+        assert_eq!(Options::draw(7, Profile::Storm), Options::draw(7, Profile::Storm));
+        assert_ne!(Options::draw(7, Profile::Storm), Options::draw(8, Profile::Storm));
+    }
+
+    #[test]
+    fn fewer_writes_are_asked_for_where_the_leader_sleeps() {
+        let sleeping = |secs| Planned {
+            at: QUIET_START,
+            lasts: Duration::from_secs(secs),
+            fault: Fault::AsleepAndCut { who: Target::Leader },
+        };
+        let length = Duration::from_secs(100);
+        assert_eq!((writes_min(&[], length), writes_min(&[sleeping(40)], length)), (50, 30));
+    }
+
+    #[test]
+    fn survivable_faults_of_masters_follow_each_other() {
+        for seed in 0..100 {
+            let options = Options::draw(seed, Profile::Survivable);
+            let masters: Vec<_> =
+                options.faults.iter().filter(|planned| planned.fault.is_of_masters()).collect();
+            assert!(
+                masters.windows(2).all(|pair| pair[0].at + pair[0].lasts <= pair[1].at),
+                "{options}"
+            );
+            assert!(options
+                .faults
+                .iter()
+                .all(|planned| planned.at + planned.lasts < options.length));
+        }
+    }
+}

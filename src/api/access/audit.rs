@@ -1,0 +1,37 @@
+//! What the audit record and the audit file keep of a request.
+
+use crate::api::request::Ctx;
+use crate::api::{graphql, guard, scrutiny};
+use crate::master::caller::{Caller, Request};
+use crate::model::Role;
+use crate::observe::AUDIT;
+use crate::state::State;
+use crate::wire::reply::Fault;
+
+const NEW_VOLUME: &str = "/admin/createVol";
+
+/// The caller with its request. `ticket`: the client whose ticket it presented.
+pub fn caller(ctx: &Ctx, state: &State, ticket: Option<&str>) -> Caller {
+    let is_audited = !scrutiny::only_reads(ctx) && guard::needed(ctx) >= Role::Owner;
+    let is_volume =
+        |name: &String| ctx.route.path == NEW_VOLUME || state.volume_by_name(name).is_some();
+    let request = is_audited.then(|| {
+        let fields = graphql::routes::fields(ctx);
+        Request {
+            route: ctx.route.path,
+            may_only_read: fields.is_some(),
+            asked: fields.unwrap_or_else(|| ctx.asked()),
+            volume: ctx.volume().filter(is_volume).unwrap_or_default(),
+        }
+    });
+    let name = ticket.map_or_else(|| ctx.asker.name.clone(), |client| format!("ticket {client}"));
+    Caller { addr: ctx.from(), name, request, ..Caller::default() }
+}
+
+/// A line of the audit file, in the form of v3.5.3.
+pub fn write_line(caller: &Caller, refused: Option<&Fault>) {
+    if let Some(Request { route, asked, .. }) = &caller.request {
+        let error = refused.map_or("nil".into(), Fault::text).replace(char::is_control, " ");
+        tracing::info!(target: AUDIT, "{} {route}, {asked}, ERR: {error}", caller.text());
+    }
+}

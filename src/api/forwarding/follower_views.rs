@@ -1,0 +1,222 @@
+//! How a follower gets the leader's views of partitions: it fetches those that have changed about
+//! every 5 s. A leader of v3.5.3 pushes its views instead.
+//!
+//! Invariant: an answer from such a view says how old it is.
+
+use crate::api::client::Client;
+use crate::api::guard;
+use crate::api::reply::{success, Reply};
+use crate::env::Mono;
+use crate::go;
+use crate::ids::VolumeId;
+use crate::limits;
+use crate::master::cached::ChangedViews;
+use crate::master::leadership::Leadership;
+use crate::master::Master;
+use crate::model::{PartitionKind, Volume};
+use crate::view::data_partition::DataPartitionsView;
+use crate::wire::gzip::Ready;
+use crate::wire::reply::{code, fault, Fault};
+use axum::body::Body;
+use bytes::Bytes;
+use http::header::HOST;
+use http::{HeaderName, HeaderValue, Request, StatusCode};
+use serde::de::DeserializeOwned;
+use serde::Deserialize;
+use serde_json::value::RawValue;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Timeout of fetching the leader's views.
+pub const FOLLOWER_FETCH_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Where the leader gives the views that have changed.
+pub const CHANGED: &str = "/client/changedPartitions";
+/// The age of the view, milliseconds since the leader gave it.
+pub const VIEW_AGE_MS: HeaderName = HeaderName::from_static("x-cfs-view-age-ms");
+
+/// What the leader answers at [`CHANGED`].
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+struct Changed {
+    /// The count of changes restarts in each term.
+    term: u64,
+    /// The last change among these.
+    until: u64,
+    is_all: bool,
+    /// The data of `/client/partitions` by volume.
+    views: BTreeMap<VolumeId, Box<RawValue>>,
+    /// The same of `/client/metaPartitions`.
+    meta_views: BTreeMap<VolumeId, Box<RawValue>>,
+}
+
+/// The leader's answer, which copies the views that are ready.
+pub fn encode(term: u64, changed: &ChangedViews) -> Bytes {
+    const BEFORE: &[u8] = br#"{"code":0,"msg":"success","data":"#;
+    let ChangedViews { replies, until, is_all } = changed;
+    let mut body = BEFORE.to_vec();
+    body.extend(format!(r#"{{"Term":{term},"Until":{until},"IsAll":{is_all}"#).bytes());
+    for (kind, name) in [(PartitionKind::Data, "Views"), (PartitionKind::Meta, "MetaViews")] {
+        body.extend(format!(r#","{name}":{{"#).bytes());
+        let of_kind = replies.iter().filter(|((of, _), _)| *of == kind);
+        let views = of_kind.filter_map(|((_, volume), reply)| {
+            Some((volume, reply.plain.strip_prefix(BEFORE)?.strip_suffix(b"}")?))
+        });
+        for (n, (volume, view)) in views.enumerate() {
+            body.extend(format!(r#"{}"{volume}":"#, if n == 0 { "" } else { "," }).bytes());
+            body.extend(view);
+        }
+        body.push(b'}');
+    }
+    body.extend(b"}}");
+    body.into()
+}
+
+/// A reply as the leader sends it.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Received<T> {
+    code: i32,
+    msg: String,
+    data: Option<T>,
+}
+
+/// A follower's reply to `/client/partitions`, if it has a view of the volume.
+pub fn reply(master: &Master, volume: VolumeId, as_gzip: bool) -> Option<Reply> {
+    let (ready, given) = master.followed.get((PartitionKind::Data, volume), master.env.now())?;
+    Some(with_age(master, Reply::ready(&ready, as_gzip), Some(given)))
+}
+
+/// The reply with its age, if it is made from a view that a leader gave at this time.
+pub fn with_age(master: &Master, reply: Reply, given: Option<Mono>) -> Reply {
+    let Some(given) = given else { return reply };
+    let age_ms = u64::try_from(master.env.now().since(given).as_millis()).unwrap_or(u64::MAX);
+    reply.with_header(VIEW_AGE_MS, HeaderValue::from(age_ms))
+}
+
+/// Takes in what the leader was asked for at this time.
+fn take(master: &Master, changed: Changed, asked: Mono) -> Result<(), Fault> {
+    let Changed { term, is_all, views, meta_views, .. } = changed;
+    for (kind, views) in [(PartitionKind::Data, views), (PartitionKind::Meta, meta_views)] {
+        for (volume, view) in views {
+            // It is kept: without the room that it grew into.
+            let reply = Bytes::copy_from_slice(&success(&view).ok_or(fault::MARSHAL_DATA)?);
+            master.followed.put((kind, volume), Ready::new(reply), term, asked);
+        }
+    }
+    if is_all {
+        master.followed.confirm(term, asked);
+    }
+    Ok(())
+}
+
+/// The view in a reply of a leader of v3.5.3.
+///
+/// # Errors
+/// Code 2 with the text of v3.5.3 when the reply cannot be read or is no success.
+pub fn received(reply: &[u8]) -> Result<DataPartitionsView, Fault> {
+    go::json::check(reply).map_err(|e| Fault::param(format!("httpreply unmarshal [{e}]")))?;
+    data_of(reply)
+}
+
+fn data_of<T: Default + DeserializeOwned>(reply: &[u8]) -> Result<T, Fault> {
+    let received: Received<T> = go::json::from_untrusted(reply)
+        .map_err(|e| Fault::param(format!("httpreply unmarshal [{e}]")))?;
+    if received.code != code::SUCCESS {
+        let named = fault::of_code(received.code).unwrap_or(fault::INTERNAL_ERROR);
+        return Err(Fault::param(format!(
+            "httpreply code[{}] err[{named}] msg[{}]",
+            received.code, received.msg
+        )));
+    }
+    Ok(received.data.unwrap_or_default())
+}
+
+/// Fetches what has changed again and again while this master is a follower. Runs until it is aborted.
+pub async fn keep_fresh(master: Arc<Master>, client: Arc<Client>) {
+    master.env.sleep(FIRST_ROUND_AFTER).await;
+    // Term and number of the last change.
+    let mut last = (0, 0);
+    loop {
+        let began = master.env.now();
+        match master.leadership() {
+            Leadership::Leader { ready, .. } => {
+                if ready && !master.live().reports.presumes(began.0) {
+                    master.followed.retain(began, |_| false);
+                }
+                last = (0, 0);
+            }
+            Leadership::Follower { leader: Some(leader) } => {
+                if let Err(why) = fetch(&master, &client, &leader, &mut last).await {
+                    tracing::debug!(leader, why, "failed to fetch partition views from the leader");
+                }
+            }
+            Leadership::Follower { leader: None } => {}
+        }
+        let (state, wall) = (master.state(), master.env.wall().0);
+        let stays = |id| state.volumes.get(&id).is_some_and(|volume| is_shown(volume, wall));
+        master.followed.retain(began, stays);
+        master.env.clock.sleep_until(began + limits::CHECK_INTERVAL).await;
+    }
+}
+
+const FIRST_ROUND_AFTER: Duration = Duration::from_secs(1);
+
+async fn fetch(
+    master: &Master,
+    client: &Client,
+    leader: &str,
+    last: &mut (u64, u64),
+) -> Result<(), String> {
+    loop {
+        let (term, since) = *last;
+        let target = format!("{CHANGED}?term={term}&since={since}");
+        let asked = master.env.now();
+        let mut request = Request::get(&target).header(HOST, leader);
+        if let Some(vouched) = guard::vouch_for_this_master(&master.state(), &target) {
+            request = request.header(guard::VOUCHED, vouched);
+        }
+        let request = request.body(Body::empty()).map_err(|e| e.to_string())?;
+        let deadline = asked + FOLLOWER_FETCH_TIMEOUT;
+        let (status, body) = client
+            .ask(leader, request, limits::HTTP_REPORT_BYTES_MAX, deadline)
+            .await
+            .map_err(|e| e.to_string())?;
+        if status != StatusCode::OK {
+            return Err(format!("status {status}"));
+        }
+        let changed: Changed = data_of(&body).map_err(|fault| fault.to_string())?;
+        let is_all = changed.is_all;
+        *last = (changed.term, changed.until);
+        take(master, changed, asked).map_err(|fault| fault.to_string())?;
+        if is_all {
+            return Ok(());
+        }
+    }
+}
+
+/// Whether followers show a volume: a deleted one only after its deletion delay, as in v3.5.3.
+fn is_shown(volume: &Volume, wall_nanos: i64) -> bool {
+    !volume.is_deleted() || (volume.forbidden && volume.delete_exec_time.unix_nanos() < wall_nanos)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_is_no_view_is_refused_with_the_text_of_v3_5_3() {
+        let error = |reply: &[u8]| received(reply).unwrap_err();
+        assert_eq!(
+            error(b"x"),
+            Fault::param(
+                "httpreply unmarshal [invalid character 'x' looking for beginning of value]"
+            )
+        );
+        assert_eq!(
+            error(br#"{"code":7,"msg":"vol not exists","data":null}"#),
+            Fault::param("httpreply code[7] err[vol not exists] msg[vol not exists]")
+        );
+    }
+}

@@ -1,0 +1,6 @@
+//! Which master responds, and how a request reaches the leader.
+
+pub mod decide;
+pub mod follower_views;
+pub mod proxy;
+pub(crate) mod waiting;

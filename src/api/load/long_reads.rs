@@ -1,0 +1,102 @@
+//! Reads that grow with the cluster, such as that of a node with thousands of replicas. A route's reads
+//! go to threads of their own while they take long.
+
+use crate::api::table::routes;
+use crate::api::workers::Workers;
+use crate::env::Env;
+use crate::state::ByText;
+use std::future::Future;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::oneshot;
+
+/// Reads that take so long are worth the way to another thread.
+const LONG: Duration = Duration::from_millis(1);
+/// The mean follows about so many of the last reads.
+const READS_COUNTED: u64 = 16;
+
+pub struct LongReads {
+    env: Env,
+    workers: Workers,
+    by_path: ByText<Arc<Mean>>,
+}
+
+/// How long the last reads took, nanoseconds. Of two that end at the same time one may not count.
+#[derive(Default)]
+struct Mean(AtomicU64);
+
+impl Mean {
+    fn add(&self, took: Duration) {
+        // One read that had to wait for a core does not make the route's reads long.
+        let took = took.min(LONG * 4).as_nanos() as u64;
+        let others = self.0.load(Ordering::Relaxed) * (READS_COUNTED - 1);
+        self.0.store((others + took) / READS_COUNTED, Ordering::Relaxed);
+    }
+
+    fn is_long(&self) -> bool {
+        Duration::from_nanos(self.0.load(Ordering::Relaxed)) >= LONG
+    }
+}
+
+impl LongReads {
+    pub fn start(env: &Env) -> Self {
+        let by_path = routes().map(|route| (Arc::from(route.path), Arc::<Mean>::default()));
+        let workers = Workers::start(env, "long reads");
+        Self { env: env.clone(), workers, by_path: by_path.collect() }
+    }
+
+    /// Runs a read of the route with this path. It ends with its caller. `None`: the master stops.
+    pub async fn run<T, F>(&self, path: &str, read: impl FnOnce() -> F) -> Option<T>
+    where
+        T: Send + 'static,
+        F: Future<Output = T> + Send + 'static,
+    {
+        let mean = &self.by_path[path];
+        if !mean.is_long() {
+            let began = self.env.now();
+            let output = read().await;
+            mean.add(self.env.now().since(began));
+            return Some(output);
+        }
+        let (env, mean, read) = (self.env.clone(), mean.clone(), Box::pin(read()));
+        let (mut done, output) = oneshot::channel();
+        self.workers.run(Box::pin(async move {
+            let began = env.now();
+            let output = tokio::select! {
+                biased;
+                () = done.closed() => return,
+                output = read => output,
+            };
+            mean.add(env.now().since(began));
+            drop(done.send(output));
+        }));
+        output.await.ok()
+    }
+}
+
+#[cfg(all(test, feature = "production"))]
+mod tests {
+    use super::*;
+    use crate::env::tokio::production;
+
+    #[test]
+    fn the_mean_follows_many_reads_and_not_one() {
+        let mean = Mean::default();
+        mean.add(Duration::MAX);
+        assert!(!mean.is_long());
+        (0..READS_COUNTED).for_each(|_| mean.add(LONG * 2));
+        assert!(mean.is_long());
+        (0..READS_COUNTED).for_each(|_| mean.add(Duration::ZERO));
+        assert!(!mean.is_long());
+    }
+
+    #[tokio::test]
+    async fn only_the_route_with_long_reads_gets_other_threads() {
+        let reads = LongReads::start(&production());
+        (0..READS_COUNTED).for_each(|_| reads.by_path["/dataNode/get"].add(LONG * 2));
+        let thread = || async { std::thread::current().id() };
+        assert_ne!(reads.run("/dataNode/get", thread).await.unwrap(), thread().await);
+        assert_eq!(reads.run("/admin/getVol", thread).await.unwrap(), thread().await);
+    }
+}

@@ -1,0 +1,9 @@
+//! What keeps the leader responsive: rate limits, caches, worker threads, and request metrics.
+
+pub(super) mod joined;
+pub(crate) mod kept;
+pub mod limiter;
+pub(super) mod long_reads;
+pub(crate) mod share;
+pub(super) mod timings;
+pub(super) mod workers;

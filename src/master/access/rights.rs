@@ -1,0 +1,200 @@
+//! Who may do what: giving and taking roles, and whether they are asked for.
+
+use crate::env::Purpose;
+use crate::go;
+use crate::master::caller::caller_text;
+use crate::master::users::random_text;
+use crate::master::Master;
+use crate::model::protection::contains;
+use crate::model::{Key, Mode, Proof, Protection, Right, Role};
+use crate::state::{State, Txn};
+use crate::wire::reply::{fault, quoted, Fault};
+use sha2::{Digest, Sha256};
+use std::net::{IpAddr, Ipv4Addr};
+
+/// Roles that are given to tokens, addresses and certificates.
+pub const RIGHTS_MAX: usize = 1_000;
+
+/// Characters of a token's secret, and of the key of the masters.
+const SECRET_CHARS: usize = 40;
+const NAME_BYTES_MAX: usize = 255;
+
+/// How the secret of a token is stored.
+pub fn hash(secret: &str) -> String {
+    go::text::hex(&Sha256::digest(secret.as_bytes()))
+}
+
+fn random_secret(master: &Master) -> String {
+    random_text(SECRET_CHARS, &mut || master.env.entropy.next_u64(Purpose::Secret))
+}
+
+/// A role for whoever shows something.
+pub struct Grant {
+    pub proof: Proof,
+    pub name: String,
+    pub role: Role,
+    pub volume: String,
+    /// Unix seconds; 0: it has no end.
+    pub until: i64,
+}
+
+/// Gives a role, in place of the one that `name` had. Returns the token of a new one.
+///
+/// # Errors
+/// The name, the role and the volume do not fit each other, or the last admin would be gone.
+pub async fn grant(master: &Master, actor: &str, grant: &Grant) -> Result<Option<String>, Fault> {
+    check(grant)?;
+    let secret = (grant.proof == Proof::Token).then(|| random_secret(master));
+    let (key, now) = (random_secret(master), master.env.wall().secs());
+    master
+        .commit(actor, |state, txn| {
+            // From now on masters vouch for what callers show.
+            protection(txn, &key);
+            let Grant { proof, name, role, volume, until } = grant;
+            let is_new = !state.rights.contains_key(&(*proof, name.clone()));
+            if is_new && state.rights.len() >= RIGHTS_MAX {
+                return Err(Fault::param(format!(
+                    "the limit of {} role grants has been reached",
+                    RIGHTS_MAX
+                ))
+                .more("revoke unused roles first"));
+            }
+            if *proof == Proof::Token && !is_new {
+                return Err(Fault::param(format!("token {} already exists", quoted(name)))
+                    .more("revoke it first, or choose another name"));
+            }
+            if !volume.is_empty() && txn.volume_by_name(volume).is_none_or(|it| it.is_deleted()) {
+                return Err(
+                    fault::VOL_NOT_EXISTS.more(format!("volume {} does not exist", quoted(volume)))
+                );
+            }
+            let right = Right {
+                proof: *proof,
+                name: name.clone(),
+                role: role.text().to_owned(),
+                volume: volume.clone(),
+                hash: secret.as_deref().map(hash).unwrap_or_default(),
+                until: *until,
+                since: now,
+                by: caller_text(),
+                ..Right::default()
+            };
+            if right.role() != Role::Admin || !right.is_valid(now) {
+                leaves_an_admin(state, txn, &Key::Right(*proof, name.clone()), now)?;
+            }
+            txn.expect(&Key::Right(*proof, name.clone()).to_string());
+            txn.put(right);
+            Ok(())
+        })
+        .await?;
+    Ok(secret.map(|secret| format!("{}.{secret}", grant.name)))
+}
+
+fn check(grant: &Grant) -> Result<(), Fault> {
+    let Grant { proof, name, role, volume, .. } = grant;
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
+    let fits = match proof {
+        Proof::Token => name.bytes().all(is_plain),
+        Proof::Address => contains(name, IpAddr::V4(Ipv4Addr::LOCALHOST)).is_some(),
+        Proof::Certificate => name.chars().all(|c| !c.is_control() && !c.is_whitespace()),
+    };
+    if name.is_empty() || name.len() > NAME_BYTES_MAX || !fits {
+        let expected = match proof {
+            Proof::Token => "made of letters, digits, '-' and '_'",
+            Proof::Address => "an address, or a range such as 10.0.1.0/24",
+            Proof::Certificate => "a name exactly as it appears in the certificate",
+        };
+        let (proof, found) = (proof.text(), quoted(name));
+        return Err(Fault::param(format!("{proof} must be {expected}, found {found}")));
+    }
+    match (role, volume.is_empty()) {
+        (Role::Anyone, _) => {
+            Err(Fault::param("the anyone role cannot be granted: every caller has it"))
+        }
+        (Role::Owner, true) => Err(Fault::param("the owner role requires a volume")),
+        (Role::Owner, false) | (_, true) => Ok(()),
+        _ => Err(Fault::param("only the owner role takes a volume")),
+    }
+}
+
+/// Takes a role back.
+///
+/// # Errors
+/// Nobody has it, or the last admin would be gone.
+pub async fn revoke(master: &Master, actor: &str, proof: Proof, name: &str) -> Result<(), Fault> {
+    let now = master.env.wall().secs();
+    master
+        .commit(actor, |state, txn| {
+            let Some(right) = state.rights.get(&(proof, name.to_owned())) else {
+                let (proof, name) = (proof.text(), quoted(name));
+                return Err(Fault::param(format!("the {proof} {name} has no role")));
+            };
+            leaves_an_admin(state, txn, &Key::Right(proof, name.to_owned()), now)?;
+            txn.remove(&**right);
+            Ok(())
+        })
+        .await
+}
+
+/// Says whether rights are asked for.
+///
+/// # Errors
+/// Nobody could take it back: there is no admin.
+pub async fn protect(master: &Master, actor: &str, mode: Mode) -> Result<(), Fault> {
+    let (key, now) = (random_secret(master), master.env.wall().secs());
+    master
+        .commit(actor, |state, txn| {
+            let before = protection(txn, &key);
+            // Until now anybody could read the key in a backup.
+            let is_renewed = mode == Mode::Enforce && before.mode() != mode;
+            let key = if is_renewed { &key } else { &before.key }.clone();
+            txn.put(Protection { mode: mode.text().to_owned(), key, ..before });
+            if mode == Mode::Enforce {
+                has_an_admin(state, txn, None, now)?;
+            }
+            Ok(())
+        })
+        .await
+}
+
+/// The record; if there is none yet, one with this key.
+fn protection(txn: &mut Txn<'_>, key: &str) -> Protection {
+    if let Some(present) = txn.read::<Protection>(&Key::Protection.to_string()) {
+        return Protection::clone(&present);
+    }
+    let mode = Mode::Off.text().to_owned();
+    let new = Protection { mode, key: key.to_owned(), ..Protection::default() };
+    txn.put(new.clone());
+    new
+}
+
+/// While rights are enforced, an admin must stay.
+fn leaves_an_admin(state: &State, txn: &mut Txn<'_>, without: &Key, now: i64) -> Result<(), Fault> {
+    let protection = txn.read::<Protection>(&Key::Protection.to_string());
+    match protection.is_some_and(|protection| protection.mode() == Mode::Enforce) {
+        true => has_an_admin(state, txn, Some(without), now),
+        false => Ok(()),
+    }
+}
+
+fn has_an_admin(
+    state: &State,
+    txn: &mut Txn<'_>,
+    without: Option<&Key>,
+    now: i64,
+) -> Result<(), Fault> {
+    let admins =
+        state.rights.values().map(|right| (right, Key::Right(right.proof, right.name.clone())));
+    let mut others = admins.filter(|(right, key)| {
+        right.role() == Role::Admin && right.is_valid(now) && Some(key) != without
+    });
+    let Some((_, key)) = others.next() else {
+        return Err(Fault::param(
+            "this would leave the cluster without an admin, and nobody could grant the role again",
+        )
+        .more("grant the admin role to a token first"));
+    };
+    // Another request may take it away meanwhile.
+    txn.expect(&key.to_string());
+    Ok(())
+}

@@ -1,0 +1,81 @@
+//! Each master knows how its backups and its certificate stand. The leader asks the others.
+
+use crate::limits;
+use crate::master::Master;
+use crate::plan::safeguards::{Backups, Safeguards};
+use bytes::Bytes;
+use futures::future::join_all;
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
+
+/// What the other masters last reported, by address.
+#[derive(Default)]
+pub(crate) struct Others(BTreeMap<String, Safeguards>);
+
+impl Others {
+    pub(crate) fn by_address(&self) -> &BTreeMap<String, Safeguards> {
+        &self.0
+    }
+}
+
+/// The errand that asks for them.
+pub(crate) const ERRAND: &[u8] = b"safeguards";
+
+/// What this master keeps of its own.
+#[derive(Default)]
+pub(crate) struct Own {
+    backups: Mutex<Option<Backups>>,
+    /// When it last knew its records to be current, unix seconds; 0: not since its start.
+    current_at: Mutex<i64>,
+}
+
+impl Master {
+    /// Those of this master.
+    pub fn safeguards(&self) -> Safeguards {
+        let recorded = self.state().cluster.as_ref().map(|cluster| cluster.name.clone());
+        Safeguards {
+            backups: self.own.backups.lock().clone(),
+            certificate_ends: self.env.network.certificate_ends(),
+            other_name: recorded.filter(|name| *name != self.config.cluster_name),
+        }
+    }
+
+    /// Notes how its backups stand.
+    pub fn note_backups(&self, backups: Backups) {
+        *self.own.backups.lock() = Some(backups);
+    }
+
+    /// It is a member and knows a leader, so its records are those of the cluster.
+    pub fn is_current(&self) -> bool {
+        self.leadership().why_not_ready().is_none()
+            && self.raft.membership().members.contains_key(&self.config.id)
+    }
+
+    /// When that was last so, unix seconds; 0: not since its start.
+    pub fn current_as_of(&self) -> i64 {
+        let (is_current, mut at) = (self.is_current(), self.own.current_at.lock());
+        if is_current {
+            *at = self.env.wall().secs();
+        }
+        *at
+    }
+}
+
+pub(crate) fn answer(master: &Master) -> Option<Bytes> {
+    serde_json::to_vec(&master.safeguards()).ok().map(Bytes::from)
+}
+
+/// Asks the other masters. One that does not answer is named as silent, and of an older release
+/// nothing is known.
+pub(crate) async fn ask_others(master: &Master) {
+    let by = master.env.now() + limits::HELLO_TIMEOUT;
+    let others = master.members().into_iter().filter(|it| it.active && !it.leads);
+    let asked = others.map(|other| async move {
+        let answer = master.raft().send_errand(&other.addr, Bytes::from_static(ERRAND), by).await;
+        Some((other.addr, serde_json::from_slice(&answer.ok()?).ok()?))
+    });
+    let told = join_all(asked).await.into_iter().flatten().collect();
+    if master.live().safeguards.0 != told {
+        master.live().safeguards.0 = told;
+    }
+}

@@ -1,0 +1,81 @@
+//! Raises the version of the group when every master supports the next one.
+
+use crate::ids::MasterId;
+use crate::limits;
+use crate::master::Master;
+use crate::model::{Counter, GroupVersion, Key};
+use crate::plan::moves::UPGRADE_FIRST;
+use crate::state::State;
+use crate::wire::reply::Fault;
+use futures::future::join_all;
+use std::collections::BTreeMap;
+
+/// The masters that keep the version of the group from rising, and why.
+#[derive(Default)]
+pub(crate) struct OldMasters(Vec<String>);
+
+impl OldMasters {
+    pub(crate) fn reasons(&self) -> &[String] {
+        &self.0
+    }
+}
+
+/// Refuses what would store something that a master of version 2 misreads.
+pub fn require_verification(state: &State) -> Result<(), Fault> {
+    state.verifies().then_some(()).ok_or_else(|| Fault::internal(UPGRADE_FIRST))
+}
+
+/// The highest version that a master supports. Programs from before versions name none.
+async fn supported_by(master: &Master, addr: &str) -> std::io::Result<u32> {
+    Ok(master.raft().version_of(addr).await?.unwrap_or(GroupVersion::FIRST))
+}
+
+/// Asks all members, learners too. One that does not answer keeps the version where it is.
+pub(crate) async fn raise_version(master: &Master) {
+    if master.state().group_version() >= limits::GROUP_VERSION {
+        return master.live().old_masters.0.clear();
+    }
+    let members = || -> BTreeMap<MasterId, String> { crate::master::masters::masters(master) };
+    let asked = members();
+    let others = asked.iter().filter(|(id, _)| **id != master.config.id);
+    let holds_back = others.map(|(_, addr)| async move {
+        match supported_by(master, addr).await {
+            Ok(version) if version >= limits::GROUP_VERSION => None,
+            Ok(version) => Some(format!("{addr} supports version {version}")),
+            Err(_) => Some(format!("{addr} is unreachable")),
+        }
+    });
+    let old: Vec<String> = join_all(holds_back).await.into_iter().flatten().collect();
+    master.live().old_masters.0.clone_from(&old);
+    if !old.is_empty() {
+        return;
+    }
+    let since = master.env.wall().secs();
+    let raised = master.commit("raise version", |state, txn| {
+        if members() != asked {
+            return Err(Fault::internal("the set of masters has changed"));
+        }
+        let last_data_partition = state.counter(Counter::DataPartition);
+        let first = || GroupVersion { since, last_data_partition, ..GroupVersion::default() };
+        let before = txn.read::<GroupVersion>(&Key::GroupVersion.to_string());
+        let before = before.map_or_else(first, |it| GroupVersion::clone(&it));
+        txn.put(GroupVersion { version: limits::GROUP_VERSION, ..before });
+        Ok(())
+    });
+    if raised.await.is_ok() {
+        tracing::info!(version = limits::GROUP_VERSION, "group version raised");
+        master.moves.wake();
+    }
+}
+
+/// Refuses a new master whose program could not read what the group stores. One that is not up yet
+/// cannot be asked.
+pub(crate) async fn check_newcomer(master: &Master, addr: &str) -> Result<(), Fault> {
+    let needed = master.state().group_version();
+    match supported_by(master, addr).await {
+        Ok(version) if version < needed => Err(Fault::internal(format!(
+            "{addr} supports version {version}, but the group is at version {needed}: upgrade it first"
+        ))),
+        _ => Ok(()),
+    }
+}

@@ -1,0 +1,93 @@
+//! Reports that are newer than a question. A node that has just stopped counts as live for 18 s more.
+
+use crate::master::heartbeat::heartbeat_for;
+use crate::master::Master;
+use crate::model::PartitionKind;
+use crate::nodes::{new_task, CallError};
+use crate::plan::reports::{NodeKey, Visitor};
+use crate::wire::opcode::Opcode;
+use crate::wire::report::Response;
+use crate::wire::task::Subject;
+use futures::stream::{self, StreamExt};
+use parking_lot::Mutex;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::oneshot;
+
+/// A node answers a heartbeat that a request waits for within this time.
+const REPORT_AWAITED_FOR: Duration = Duration::from_secs(8);
+/// Nodes that one request asks for such a report at a time.
+const REPORTS_AWAITED_AT_A_TIME: usize = 64;
+
+/// Why a node that refuses the heartbeat sends no report.
+pub const STARTING: &str = "it is still starting";
+
+/// Heartbeats whose reports are waited for, by request id.
+#[derive(Default)]
+pub(crate) struct Awaited(Mutex<BTreeMap<String, oneshot::Sender<()>>>);
+
+/// Ends a wait when it is dropped.
+struct Waiting<'a>(&'a Awaited, String);
+
+impl Drop for Waiting<'_> {
+    fn drop(&mut self) {
+        self.0 .0.lock().remove(&self.1);
+    }
+}
+
+impl Awaited {
+    /// Whom to tell when the report to this request has been taken in.
+    pub(crate) fn take(&self, request_id: &str) -> Option<oneshot::Sender<()>> {
+        self.0.lock().remove(request_id)
+    }
+}
+
+/// Sends each node a heartbeat, and waits until its report to this very one has been taken in. Returns
+/// the nodes that sent none, and why.
+pub async fn report_now(master: &Master, nodes: BTreeSet<NodeKey>) -> BTreeMap<NodeKey, String> {
+    let by = master.env.now() + REPORT_AWAITED_FOR;
+    let asked = stream::iter(nodes).map(|node| async move {
+        let answer = master.env.until(by, ask(master, &node)).await;
+        let late = || format!("no report within {} s", REPORT_AWAITED_FOR.as_secs());
+        answer.unwrap_or_else(|_| Err(late())).err().map(|why| (node, why))
+    });
+    let answers: Vec<_> = asked.buffer_unordered(REPORTS_AWAITED_AT_A_TIME).collect().await;
+    answers.into_iter().flatten().collect()
+}
+
+async fn ask(master: &Master, (kind, addr): &NodeKey) -> Result<(), String> {
+    let opcode = match kind {
+        PartitionKind::Data => Opcode::DATA_NODE_HEARTBEAT,
+        PartitionKind::Meta => Opcode::META_NODE_HEARTBEAT,
+    };
+    let task =
+        new_task(&master.env, addr, opcode, Subject::Node, heartbeat_for(master, *kind, addr));
+    let (tell, told) = oneshot::channel();
+    master.awaited.0.lock().insert(task.request_id.clone(), tell);
+    let _waiting = Waiting(&master.awaited, task.request_id.clone());
+    master.senders.get(&master.env, addr).call(&task).await.map_err(|why| match why {
+        CallError::Refused { .. } => STARTING.to_owned(),
+        // The cause stands behind the text of v3.5.3.
+        why => why.to_string().rsplit(": ").next().unwrap_or_default().to_owned(),
+    })?;
+    told.await.map_err(|_| "its report was rejected".to_owned())
+}
+
+/// Keeps the awaited report of a node that has no record. Returns any other response.
+pub(crate) fn of_visitor(master: &Master, addr: &str, response: Response) -> Option<Response> {
+    let (state, heard_at) = (master.state(), master.env.now().0);
+    let (kind, visitor) = match response {
+        Response::DataNodeHeartbeat(it) if state.data_node_by_addr(addr).is_none() => {
+            let data = it.partition_reports.into_vec();
+            (PartitionKind::Data, Visitor { heard_at, zone: it.zone_name, data, meta: Vec::new() })
+        }
+        Response::MetaNodeHeartbeat(it) if state.meta_node_by_addr(addr).is_none() => {
+            let meta = it.meta_partition_reports.into_vec();
+            (PartitionKind::Meta, Visitor { heard_at, zone: it.zone_name, data: Vec::new(), meta })
+        }
+        other => return Some(other),
+    };
+    master.live().reports.newcomers.visitors.insert((kind, addr.to_owned()), Arc::new(visitor));
+    None
+}

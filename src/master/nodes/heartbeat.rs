@@ -1,0 +1,162 @@
+//! Schedules the heartbeats to storage nodes.
+
+mod requests;
+mod responses;
+
+pub use requests::different_ports;
+pub(crate) use requests::heartbeat_for;
+pub(crate) use responses::tell_end;
+pub use responses::{read, task_answered};
+
+use crate::features::hooks;
+use crate::ids::{NodeId, PartitionId};
+use crate::limits;
+use crate::master::Master;
+use crate::model::{DataNode, MetaNode, PartitionKind};
+use crate::nodes::encode;
+use crate::state::State;
+use crate::wire::opcode::Opcode;
+use crate::wire::packet::Packet;
+use crate::wire::task::Subject;
+use bytes::Bytes;
+use requests::{data_heartbeat, for_node, meta_heartbeat};
+use serde_json::value::RawValue;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The heartbeats of a round to many nodes take so long.
+pub const HEARTBEATS_SPREAD_OVER: Duration = Duration::from_secs(5);
+/// Within a round, heartbeats show a change of the records after this time.
+pub const HEARTBEAT_KEPT_FOR: Duration = Duration::from_secs(1);
+
+/// One round: every node gets a heartbeat task, unless the last one is still in its queue.
+pub(crate) async fn heartbeat_round(master: &Arc<Master>) {
+    let state = master.state();
+    master.senders.retain(|addr| {
+        let stores =
+            state.data_node_by_addr(addr).is_some() || state.meta_node_by_addr(addr).is_some();
+        stores || state.lc_nodes.contains_key(addr) || state.flash_node_by_addr(addr).is_some()
+    });
+    hooks::send_heartbeats(master, &state).await;
+    let nodes = state.data_nodes.len() + state.meta_nodes.len();
+    let (age, last_asked) = {
+        let reports = &master.live().reports;
+        (reports.age(master.env.now().0), reports.last_asked())
+    };
+    // A new leader knows no replica yet, and asks all nodes at once if they are not too many.
+    let is_urgent = age < limits::HEARTBEAT_INTERVAL && last_asked.is_zero();
+    // Otherwise they are asked one after the other, so that no report waits behind many others.
+    let is_spread = nodes > limits::heartbeats_at_a_time() && !is_urgent;
+    let within = if is_spread { HEARTBEATS_SPREAD_OVER } else { Duration::ZERO };
+    let rounds = 1 + last_asked.as_secs() / limits::HEARTBEAT_INTERVAL.as_secs();
+    let is_due = move |id: NodeId| age >= limits::HEARTBEAT_INTERVAL * (id.0 % rounds) as u32;
+    let data = in_turn(master, state.data_nodes.keys().copied().collect(), within, |state| {
+        let (common, mut encoded) = (data_heartbeat(master, &state), BTreeMap::new());
+        move |id| {
+            let Some(node) = state.data_nodes.get(&id) else { return };
+            match between_reports(master, node) {
+                Some(replica) => ask_for_sign_of_life(master, node, replica),
+                None if is_due(id) => {
+                    let alike = (node.zone_name.clone(), node.decommissioned_disks.to_vec());
+                    let request =
+                        encoded.entry(alike).or_insert_with(|| for_node(&state, node, &common));
+                    send_data_heartbeat(master, node, request.clone());
+                }
+                None => {}
+            }
+        }
+    });
+    let meta = in_turn(master, state.meta_nodes.keys().copied().collect(), within, |state| {
+        let request = encode(&meta_heartbeat(master, &state));
+        move |id| {
+            if let Some(node) = state.meta_nodes.get(&id) {
+                send_meta_heartbeat(master, node, request.clone());
+            }
+        }
+    });
+    drop(state);
+    futures::future::join(data, meta).await;
+}
+
+/// Asks nodes one after the other, evenly `within` this time. `prepare` makes what asks a node, and
+/// makes it again when the records have changed.
+async fn in_turn<Ask: FnMut(NodeId)>(
+    master: &Master,
+    nodes: Vec<NodeId>,
+    within: Duration,
+    prepare: impl Fn(Arc<State>) -> Ask,
+) {
+    /// Not more: a thread that wakes for one node spends most of its time on waking.
+    const STEPS: u32 = 100;
+    let env = &master.env;
+    let newest = || {
+        let state = master.state();
+        (state.applied, env.now(), prepare(state))
+    };
+    let (mut applied, mut made_at, mut ask) = newest();
+    let (began, count) = (made_at, nodes.len() as u32);
+    for (id, turn) in nodes.into_iter().zip(0..) {
+        let at = began + within * (turn * STEPS / count) / STEPS;
+        if at > env.now() {
+            env.clock.sleep_until(at).await;
+        }
+        if env.now().since(made_at) >= HEARTBEAT_KEPT_FOR && master.state().applied != applied {
+            (applied, made_at, ask) = newest();
+        }
+        ask(id);
+    }
+}
+
+/// A replica of a data node that need not report in this round.
+fn between_reports(master: &Master, node: &DataNode) -> Option<PartitionId> {
+    let (now, round) = (master.env.now().0, limits::HEARTBEAT_INTERVAL.as_secs());
+    let every = master.config.data_node_report_interval;
+    // In each round another part of the nodes reports.
+    let has_turn = (now.as_secs() / round + node.id.0) % (every.as_secs() / round).max(1) == 0;
+    let live = master.live();
+    let report = live.reports.data_node(&node.addr)?;
+    let is_late = now.saturating_sub(report.heard_at?) >= every;
+    report.partitions.first().copied().filter(|_| !has_turn && !is_late)
+}
+
+/// Asks for a number of one replica, which costs a node nothing. One that does not answer well is
+/// asked for its report.
+fn ask_for_sign_of_life(master: &Arc<Master>, node: &DataNode, replica: PartitionId) {
+    let (master, addr) = (master.clone(), node.addr.clone());
+    let env = master.env.clone();
+    drop(env.spawn("sign of life", async move {
+        let request = Packet::request(Opcode::GET_APPLIED_ID, 0, replica, Bytes::new());
+        let by = master.env.now() + limits::HEARTBEAT_INTERVAL;
+        match master.env.until(by, master.call_plain(&addr, request)).await {
+            Ok(Ok(_)) => master.live().reports.data_node_lives(&addr, master.env.now().0),
+            _ => send_heartbeat_now(&master, PartitionKind::Data, &addr),
+        }
+    }));
+}
+
+/// Sends a node a heartbeat before the next round.
+pub(crate) fn send_heartbeat_now(master: &Master, kind: PartitionKind, addr: &str) {
+    let state = master.state();
+    match kind {
+        PartitionKind::Data => {
+            if let Some(node) = state.data_node_by_addr(addr) {
+                let request = for_node(&state, node, &data_heartbeat(master, &state));
+                send_data_heartbeat(master, node, request);
+            }
+        }
+        PartitionKind::Meta => {
+            if let Some(node) = state.meta_node_by_addr(addr) {
+                send_meta_heartbeat(master, node, encode(&meta_heartbeat(master, &state)));
+            }
+        }
+    }
+}
+
+fn send_data_heartbeat(master: &Master, node: &DataNode, request: Arc<RawValue>) {
+    master.enqueue_encoded(&node.addr, Opcode::DATA_NODE_HEARTBEAT, Subject::Node, request);
+}
+
+fn send_meta_heartbeat(master: &Master, node: &MetaNode, request: Arc<RawValue>) {
+    master.enqueue_encoded(&node.addr, Opcode::META_NODE_HEARTBEAT, Subject::Node, request);
+}

@@ -1,0 +1,9 @@
+//! Storage nodes: registration, heartbeats and task queues.
+
+pub mod admission;
+pub mod fault_domains;
+pub mod fresh;
+pub mod heartbeat;
+pub mod register;
+pub(super) mod reported;
+pub mod senders;

@@ -1,0 +1,348 @@
+//! Registers data nodes and meta nodes.
+//!
+//! A registration is one transaction. In v3.5.3 a failure may leave an id, zone or node set behind.
+
+use crate::ids::{NodeId, NodeSetId};
+use crate::master::admission::admit;
+use crate::master::adoption::survey::raise_ids;
+use crate::master::heartbeat::send_heartbeat_now;
+use crate::master::Master;
+use crate::model::topology::zone_or_default;
+use crate::model::{Counter, DataNode, MediaType, MetaNode, NodeSet, PartitionKind, Zone};
+use crate::mutants::mutant;
+use crate::plan::adoption::may_take_id;
+use crate::plan::node_set::{set_with_most_room, sets_to_make};
+use crate::plan::reports::Start;
+use crate::state::{State, Txn};
+use crate::wire::peer::Peer;
+use crate::wire::reply::Fault;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// What a node says of itself when it registers.
+#[derive(Clone, Debug, Default)]
+pub struct Registration {
+    /// `ip:port` of the node's administration port.
+    pub addr: String,
+    pub heartbeat_port: String,
+    pub replica_port: String,
+    /// Empty: `default`.
+    pub zone: String,
+    /// 0: any node set of the zone with room.
+    pub node_set: u64,
+    /// Unspecified: the cluster's legacy type. Meta nodes have none.
+    pub media_type: MediaType,
+}
+
+impl Registration {
+    fn has_ports(&self) -> bool {
+        !self.heartbeat_port.is_empty() && !self.replica_port.is_empty()
+    }
+}
+
+/// Registers a data node and returns its id. A known address keeps its id.
+///
+/// # Errors
+/// The texts of v3.5.3 for a changed zone, media type or node set, a missing media type or
+/// port, an unknown node set.
+pub async fn register_data_node(master: &Master, mut r: Registration) -> Result<NodeId, Fault> {
+    r.zone = zone_or_default(&r.zone).to_owned();
+    let former = admit(master, PartitionKind::Data, &r.addr)?;
+    let id = master
+        .commit("register data node", |state, txn| {
+            let legacy = state.settings.legacy_data_media_type;
+            let media = r.media_type.or_legacy(legacy);
+            if !media.is_valid() {
+                return Err(Fault::internal(format!(
+                    "invalid mediaType({}) in req when adding datanode({}), and cluster LegacyDataMediaType not set",
+                    r.media_type.0, r.addr
+                ))
+                .more("mediaType in the data node's configuration must be 1 (SSD) or 2 (HDD)"));
+            }
+            if let Some(node) = txn.data_node_by_addr(&r.addr) {
+                let mut node = (*node).clone();
+                if r.node_set > 0 && r.node_set != node.node_set_id.0 {
+                    let why = format!("the node is in node set {}: move it with /admin/updateNodeSetId", node.node_set_id);
+                    return Err(Fault::internal(format!("addr already in nodeset [{}]", r.addr)).more(why));
+                }
+                if r.zone != node.zone_name {
+                    return Err(Fault::internal(format!("zoneName not equalt old, new {}, old {}", r.zone, node.zone_name)));
+                }
+                let known = node.effective_media_type(legacy);
+                if media != known {
+                    return Err(Fault::internal(format!("mediaType not equalt old, new {}, old {}", media.0, known.0)));
+                }
+                if r.has_ports() && (node.heartbeat_port.is_empty() || node.replica_port.is_empty()) {
+                    node.heartbeat_port = r.heartbeat_port.clone();
+                    node.replica_port = r.replica_port.clone();
+                    txn.put(node.clone());
+                }
+                return Ok(renumber(txn, PartitionKind::Data, &r.addr, former.unwrap_or(node.id)));
+            }
+            ports_needed(master, &r, "datanode", "datanode")?;
+            welcome(master, state, txn, &r.addr);
+            let zone = txn.zone(&r.zone).map_or_else(|| Zone::new(&r.zone, MediaType::UNSPECIFIED), |z| (*z).clone());
+            let of_zone = zone.effective_media_type(legacy);
+            if !of_zone.is_valid() {
+                txn.put(Zone { data_media_type: media, ..zone });
+            } else if of_zone != media {
+                let text = format!("zone mediaType not equalt old, new {}, old {}", media.0, of_zone.0);
+                let why = format!("the data nodes in zone {} have {} disks: assign this node to another zone", r.zone, of_zone.text());
+                return Err(Fault::internal(text).more(why));
+            }
+            let set = join_set(master, state, txn, PartitionKind::Data, &r.zone, r.node_set)?;
+            let id = former.unwrap_or_else(|| NodeId(txn.alloc(Counter::Common)));
+            let (heartbeat_port, replica_port) = (r.heartbeat_port.clone(), r.replica_port.clone());
+            txn.put(DataNode { heartbeat_port, replica_port, ..DataNode::new(id, &r.addr, &r.zone, set, media) });
+            Ok(id)
+        })
+        .await?;
+    started(master, PartitionKind::Data, &r.addr, id);
+    Ok(id)
+}
+
+/// Registers a meta node and returns its id. A known address keeps its id.
+///
+/// # Errors
+/// As [`register_data_node`], without media types; the zone of a known node is not
+/// compared.
+pub async fn register_meta_node(master: &Master, mut r: Registration) -> Result<NodeId, Fault> {
+    r.zone = zone_or_default(&r.zone).to_owned();
+    let former = admit(master, PartitionKind::Meta, &r.addr)?;
+    let id = master
+        .commit("register meta node", |state, txn| {
+            if let Some(node) =
+                txn.meta_node_by_addr(&r.addr).filter(|_| !mutant!("known node gets a new id"))
+            {
+                let mut node = (*node).clone();
+                // v3.5.3 compares the node set asked for with the node's own id here; clients
+                // rely on the refusal.
+                if r.node_set > 0 && r.node_set != node.id.0 {
+                    let why = format!(
+                        "the node is already registered in node set {}: omit id",
+                        node.node_set_id
+                    );
+                    return Err(
+                        Fault::internal(format!("addr already in nodeset [{}]", r.addr)).more(why)
+                    );
+                }
+                if r.has_ports() && (node.heartbeat_port.is_empty() || node.replica_port.is_empty())
+                {
+                    node.heartbeat_port = r.heartbeat_port.clone();
+                    node.replica_port = r.replica_port.clone();
+                    txn.put(node.clone());
+                }
+                return Ok(renumber(txn, PartitionKind::Meta, &r.addr, former.unwrap_or(node.id)));
+            }
+            ports_needed(master, &r, "metanode", "metanode")?;
+            welcome(master, state, txn, &r.addr);
+            let set = join_set(master, state, txn, PartitionKind::Meta, &r.zone, r.node_set)?;
+            let id = former.unwrap_or_else(|| NodeId(txn.alloc(Counter::Common)));
+            let (heartbeat_port, replica_port) = (r.heartbeat_port.clone(), r.replica_port.clone());
+            txn.put(MetaNode {
+                heartbeat_port,
+                replica_port,
+                ..MetaNode::new(id, &r.addr, &r.zone, set)
+            });
+            Ok(id)
+        })
+        .await?;
+    started(master, PartitionKind::Meta, &r.addr, id);
+    Ok(id)
+}
+
+/// Prepares the record of a new node. Its admission is used up.
+fn welcome(master: &Master, state: &State, txn: &mut Txn<'_>, addr: &str) {
+    raise_ids(master, state, txn);
+    state.admissions.get(addr).into_iter().for_each(|admission| txn.remove(&**admission));
+}
+
+/// Gives the record of a node this id, and returns it.
+fn renumber(txn: &mut Txn<'_>, kind: PartitionKind, addr: &str, id: NodeId) -> NodeId {
+    match kind {
+        PartitionKind::Data => {
+            if let Some(node) = txn.data_node_by_addr(addr).filter(|node| node.id != id) {
+                txn.remove(&*node);
+                txn.put(DataNode { id, ..DataNode::clone(&node) });
+            }
+        }
+        PartitionKind::Meta => {
+            if let Some(node) = txn.meta_node_by_addr(addr).filter(|node| node.id != id) {
+                txn.remove(&*node);
+                txn.put(MetaNode { id, ..MetaNode::clone(&node) });
+            }
+        }
+    }
+    id
+}
+
+/// Gives a node the record and the id that raft groups know. One that has not reported lies beside the
+/// other nodes of its kind until it does. `hdd`: zones without a record that have hard disks.
+pub(crate) async fn adopt_node(
+    master: &Master,
+    kind: PartitionKind,
+    node: &Peer,
+    hdd: &BTreeSet<String>,
+) -> Result<(), Fault> {
+    let (id, addr) = (node.id, node.addr.as_str());
+    let visitor = master.reports().newcomers.visitors.get(&(kind, addr.to_owned())).cloned();
+    let said = visitor.as_ref().map(|it| zone_or_default(&it.zone));
+    master
+        .commit("adopt node", |state, txn| {
+            if !may_take_id(state, kind, addr, id) {
+                return Ok(());
+            }
+            if state.peer(kind, addr).is_some() {
+                renumber(txn, kind, addr, id);
+                return Ok(());
+            }
+            let (heartbeat_port, replica_port) =
+                (node.raft_heartbeat.clone(), node.raft_replica.clone());
+            match kind {
+                PartitionKind::Data => {
+                    let beside = state.data_nodes.values().next().cloned().unwrap_or_default();
+                    let zone = said.unwrap_or(beside.effective_zone_name());
+                    let legacy = state.settings.legacy_data_media_type;
+                    let record = txn.zone(zone).map_or_else(
+                        || Zone::new(zone, MediaType::UNSPECIFIED),
+                        |it| Zone::clone(&it),
+                    );
+                    let mut media = record.effective_media_type(legacy);
+                    if !media.is_valid() || (hdd.contains(zone) && !state.zones.contains_key(zone))
+                    {
+                        media = if hdd.contains(zone) { MediaType::HDD } else { beside.media_type };
+                        txn.put(Zone { data_media_type: media, ..record });
+                    }
+                    let set = join_set(master, state, txn, kind, zone, 0)?;
+                    txn.put(DataNode {
+                        heartbeat_port,
+                        replica_port,
+                        ..DataNode::new(id, addr, zone, set, media)
+                    });
+                }
+                PartitionKind::Meta => {
+                    let beside = state.meta_nodes.values().next().cloned().unwrap_or_default();
+                    let zone = said.unwrap_or(beside.effective_zone_name());
+                    let set = join_set(master, state, txn, kind, zone, 0)?;
+                    txn.put(MetaNode {
+                        heartbeat_port,
+                        replica_port,
+                        ..MetaNode::new(id, addr, zone, set)
+                    });
+                }
+            }
+            Ok(())
+        })
+        .await?;
+    greet(master, kind, addr);
+    Ok(())
+}
+
+/// The process of a node has started, and runs with this id.
+fn started(master: &Master, kind: PartitionKind, addr: &str, id: NodeId) {
+    let start = Start { at: master.env.now().0, id };
+    master.live().reports.newcomers.started((kind, addr.to_owned()), start);
+    greet(master, kind, addr);
+}
+
+/// A node that was just recorded gets its first heartbeat at once.
+fn greet(master: &Master, kind: PartitionKind, addr: &str) {
+    let wall_secs = master.env.wall().secs();
+    match kind {
+        PartitionKind::Data => master.live().reports.data_node_registered(addr, wall_secs),
+        PartitionKind::Meta => master.live().reports.meta_node_registered(addr),
+    }
+    send_heartbeat_now(master, kind, addr);
+}
+
+/// Moves a data node that reports another zone into a node set of that zone.
+pub(crate) async fn move_data_node(master: &Master, addr: &str, zone: &str) -> Result<(), Fault> {
+    master
+        .commit("data node changed its zone", |state, txn| {
+            let Some(node) =
+                txn.data_node_by_addr(addr).filter(|n| n.effective_zone_name() != zone)
+            else {
+                return Ok(());
+            };
+            let record = txn
+                .zone(zone)
+                .map_or_else(|| Zone::new(zone, MediaType::UNSPECIFIED), |z| (*z).clone());
+            let legacy = state.settings.legacy_data_media_type;
+            let (of_node, of_zone) =
+                (node.effective_media_type(legacy), record.effective_media_type(legacy));
+            if !of_zone.is_valid() {
+                txn.put(Zone { data_media_type: of_node, ..record });
+            } else if of_zone != of_node {
+                return Err(Fault::internal(format!(
+                    "the media type of zone {zone} differs from that of {addr}"
+                )));
+            }
+            let node_set_id = join_set(master, state, txn, PartitionKind::Data, zone, 0)?;
+            txn.put(DataNode { zone_name: zone.to_owned(), node_set_id, ..(*node).clone() });
+            Ok(())
+        })
+        .await
+}
+
+/// As [`move_data_node`], without media types.
+pub(crate) async fn move_meta_node(master: &Master, addr: &str, zone: &str) -> Result<(), Fault> {
+    master
+        .commit("meta node changed its zone", |state, txn| {
+            let Some(node) =
+                txn.meta_node_by_addr(addr).filter(|n| n.effective_zone_name() != zone)
+            else {
+                return Ok(());
+            };
+            let node_set_id = join_set(master, state, txn, PartitionKind::Meta, zone, 0)?;
+            txn.put(MetaNode { zone_name: zone.to_owned(), node_set_id, ..(*node).clone() });
+            Ok(())
+        })
+        .await
+}
+
+fn ports_needed(master: &Master, r: &Registration, kind: &str, new: &str) -> Result<(), Fault> {
+    if !master.config.raft_partition_can_use_different_port || r.has_ports() {
+        return Ok(());
+    }
+    Err(Fault::internal(format!(
+        "when master enable raftPartitionCanUseDifferentPort, only allow new {new} with valid heartbeatPort and replicaPort to register. \
+         {kind}({}, heartbeatPort:{}, replicaPort:{}) may need to upgrade",
+        r.addr, r.heartbeat_port, r.replica_port
+    )))
+}
+
+/// The node set of the zone that a node joins: `wanted`, or for 0 the one with most room. If
+/// none has any, one is made. With fault domains over few zones more are made, so that a group
+/// can be built of them.
+fn join_set(
+    master: &Master,
+    state: &State,
+    txn: &mut Txn,
+    kind: PartitionKind,
+    zone: &str,
+    wanted: u64,
+) -> Result<NodeSetId, Fault> {
+    let is_there = |set: &Arc<NodeSet>| set.effective_zone_name() == zone;
+    if wanted != 0 && !state.node_sets.get(&NodeSetId(wanted)).is_some_and(is_there) {
+        return Err(Fault::internal(format!("nodeset {wanted} not found"))
+            .more(format!("zone {zone} has no such node set")));
+    }
+    let rules = master.rules_of(state);
+    let live = master.live();
+    let cluster = master.view_of(state, &rules, &live.reports);
+    let set = match wanted {
+        0 => set_with_most_room(&cluster, zone, kind),
+        _ => Some(NodeSetId(wanted)),
+    };
+    if let Some(id) = set {
+        // Two registrations at once conflict by this counter, so no set is overfilled.
+        txn.node_set(id);
+        return Ok(id);
+    }
+    let mut last = NodeSetId(0);
+    for _ in 0..sets_to_make(&cluster, zone) {
+        last = NodeSetId(txn.alloc(Counter::Common));
+        txn.put(NodeSet::new(last, master.config.node_set_cap, zone));
+    }
+    Ok(last)
+}

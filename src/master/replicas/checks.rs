@@ -1,0 +1,345 @@
+//! Checks of the leader every five seconds, in volumes that have changed: data partitions (views,
+//! alarms, automatic creation) and meta partitions (views, alarms, splits). Every two minutes: the
+//! statistics.
+
+use crate::ids::{PartitionId, Term, VolumeId};
+use crate::limits;
+use crate::master::heartbeat::tell_end;
+use crate::master::partitions::{
+    build_meta_partition, commit_meta_partitions, create_data_partitions,
+};
+use crate::master::volume::volume_name;
+use crate::master::Master;
+use crate::model::{MediaType, MetaPartition, PartitionKind};
+use crate::mutants::mutant;
+use crate::plan::changed::Checked;
+use crate::plan::meta_partition::{self, Split};
+use crate::plan::partition::Findings;
+use crate::plan::partition::Found;
+use crate::plan::statistics::Statistics;
+use crate::plan::unrecorded::was_restored;
+use crate::plan::volume::{self, Facts};
+use crate::plan::{data_partition, statistics};
+use crate::wire::reply::{fault, Fault};
+use futures::stream::{self, StreamExt};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Inodes left out behind the last recorded range of a volume, where that has an end.
+const INODES_LEFT_OUT: u64 = 1 << 40;
+
+/// What the leader remembers of its periodic checks.
+#[derive(Default)]
+pub(crate) struct Checks {
+    /// When each volume last had each [`Check`].
+    checked: [Checked; 4],
+    found: Found,
+    /// When data partitions were last created automatically for a volume.
+    auto_created: BTreeMap<VolumeId, Duration>,
+    /// Volumes whose last meta partition is to be split, or whose last inode range is to be opened.
+    ranges_to_change: BTreeMap<VolumeId, (Option<Split>, Option<PartitionId>)>,
+    statistics: Arc<Statistics>,
+}
+
+impl Checks {
+    /// The results of the last checks of partitions.
+    pub(crate) fn found(&self) -> &Found {
+        &self.found
+    }
+
+    /// The totals of the last statistics round.
+    pub(crate) fn statistics(&self) -> &Arc<Statistics> {
+        &self.statistics
+    }
+}
+
+/// Volumes for which partitions are created at a time.
+const VOLUMES_AT_A_TIME: usize = 4;
+/// Volumes that one line of the log names.
+const NAMED_MAX: usize = 5;
+
+/// Volumes without leaders or replicas, collected for one log line per pass. Each of them is checked
+/// in every pass.
+#[derive(Default)]
+struct Troubles {
+    volumes: usize,
+    named: Vec<String>,
+    without_leader: usize,
+    wrong_replica_number: usize,
+}
+
+impl Troubles {
+    fn count(&mut self, volume: &str, without_leader: usize, wrong_replica_number: usize) {
+        if without_leader + wrong_replica_number == 0 {
+            return;
+        }
+        self.volumes += 1;
+        self.without_leader += without_leader;
+        self.wrong_replica_number += wrong_replica_number;
+        if self.named.len() < NAMED_MAX {
+            self.named.push(volume.to_owned());
+        }
+    }
+
+    fn log(&self, what: &str) {
+        let Self { volumes, named, without_leader, wrong_replica_number } = self;
+        if *volumes > 0 {
+            tracing::warn!(
+                volumes,
+                without_leader,
+                wrong_replica_number,
+                "{what} have no leader or the wrong number of live replicas; affected volumes: {}",
+                named.join(", ")
+            );
+        }
+    }
+}
+
+/// What rounds check of volumes.
+#[derive(Clone, Copy)]
+pub(crate) enum Check {
+    DataPartitions,
+    MetaPartitions,
+    Creation,
+    Loading,
+}
+
+/// Data partitions that are checked before a heartbeat may come in between.
+const CHECKED_AT_A_TIME: usize = 100;
+
+/// The volumes to check in this round.
+pub(crate) fn due(master: &Master, check: Check) -> Vec<VolumeId> {
+    let moment = master.moment();
+    let mut live = master.live();
+    let live = &mut *live;
+    live.changed.look(&moment, &live.reports);
+    live.checks.checked[check as usize].due(&moment, &live.changed)
+}
+
+/// Forgets what was found in volumes that are gone.
+fn forget_deleted(master: &Master) {
+    let (state, found) = (master.state(), &mut master.live().checks.found);
+    let is_gone = |(_, volume): &&(_, VolumeId)| !state.volumes.contains_key(volume);
+    let gone: Vec<_> = found.keys().filter(is_gone).copied().collect();
+    gone.iter().for_each(|of| drop(found.remove(of)));
+}
+
+/// Keeps what a check found. A volume `in_trouble` is checked again in the next round.
+fn keep(master: &Master, of: (PartitionKind, VolumeId), found: Findings, in_trouble: bool) {
+    let mut live = master.live();
+    if in_trouble {
+        live.changed.note(of.1, master.env.now().0);
+    }
+    live.checks.found.insert(of, found.into());
+}
+
+/// Checks the data partitions of volumes and rebuilds their views. Waits for no node.
+pub(crate) async fn check_data_partitions(master: &Master) {
+    let mut troubles = Troubles::default();
+    forget_deleted(master);
+    for id in due(master, Check::DataPartitions) {
+        let moment = master.moment();
+        let Some(record) = moment.state.volumes.get(&id) else { continue };
+        let known = master.reports();
+        let facts = Facts::of(&moment.view(&known), record);
+        drop(known);
+        let (mut found, mut rest) =
+            (Findings::default(), moment.state.data_partitions_of_volume(id).peekable());
+        while rest.peek().is_some() {
+            let piece = rest.by_ref().take(CHECKED_AT_A_TIME);
+            let reports = &mut master.live().reports;
+            data_partition::check(&moment, reports, &facts, piece, &mut found);
+        }
+        let (leaderless, wrong) = (found.without_leader.len(), found.wrong_live_number.len());
+        troubles.count(&record.name, leaderless, wrong);
+        keep(master, (PartitionKind::Data, id), found, leaderless + wrong > 0);
+        master.cached.refresh_data_partitions(master, id);
+        if let Some(term) = waits_for_nodes(master) {
+            create_missing_data_partitions(master, term).await;
+        }
+        master.env.give_way().await;
+    }
+    troubles.log("data partitions");
+}
+
+/// A planted bug.
+fn waits_for_nodes(master: &Master) -> Option<Term> {
+    mutant!("views wait for silent nodes").then(|| master.ready_term())?
+}
+
+/// Creates data partitions for volumes with too few writable ones.
+pub(crate) async fn create_missing_data_partitions(master: &Master, term: Term) {
+    let volumes = stream::iter(due(master, Check::Creation));
+    let create = |id| async move {
+        master.env.give_way().await;
+        for (media, count) in wanted_data_partitions(master, id) {
+            create_wanted(master, id, media, count, term).await;
+        }
+    };
+    volumes.for_each_concurrent(VOLUMES_AT_A_TIME, create).await;
+}
+
+/// Media types and numbers of data partitions that a volume lacks now.
+fn wanted_data_partitions(master: &Master, id: VolumeId) -> Vec<(MediaType, usize)> {
+    let moment = master.moment();
+    let Some(record) = moment.state.volumes.get(&id) else { return Vec::new() };
+    if moment.state.volume_intents.contains_key(&id) {
+        return Vec::new();
+    }
+    let mut live = master.live();
+    let live = &mut *live;
+    let last = live.checks.auto_created.get(&id).copied();
+    let wanted = volume::wanted_data_partitions(&moment.view(&live.reports), record, last);
+    if !wanted.is_empty() {
+        live.checks.auto_created.insert(id, moment.now);
+    }
+    wanted
+}
+
+async fn create_wanted(master: &Master, id: VolumeId, media: MediaType, count: usize, term: Term) {
+    for _ in 0..count {
+        if master.ready_term() != Some(term) {
+            return;
+        }
+        if let Some(why) = create_data_partitions(master, id, media, 1).await.failed {
+            tracing::warn!(volume = volume_name(master, id), %why, "failed to create a data partition: will retry");
+            return;
+        }
+    }
+}
+
+/// Checks the meta partitions of volumes and renews the volumes' views. It waits for no node.
+pub(crate) async fn check_meta_partitions(master: &Master) {
+    let mut troubles = Troubles::default();
+    for id in due(master, Check::MetaPartitions) {
+        let moment = master.moment();
+        let Some(record) = moment.state.volumes.get(&id) else { continue };
+        let (split, open, found) = {
+            let reports = &mut master.live().reports;
+            let cluster = moment.view(reports);
+            let split = meta_partition::split_due(&cluster, record);
+            let open = meta_partition::last_to_open(&cluster, id);
+            (split, open, meta_partition::check_volume(&moment, reports, record))
+        };
+        troubles.count(&record.name, found.without_leader.len(), 0);
+        let is_leaderless = !found.without_leader.is_empty();
+        keep(master, (PartitionKind::Meta, id), found, is_leaderless);
+        master.cached.refresh_volume(master, id);
+        let is_due = split.is_some() || open.is_some();
+        if is_due && !moment.state.volume_intents.contains_key(&id) {
+            master.live().checks.ranges_to_change.insert(id, (split, open));
+            if let Some(term) = waits_for_nodes(master) {
+                change_inode_ranges(master, term).await;
+            }
+        }
+        master.env.give_way().await;
+    }
+    troubles.log("meta partitions");
+}
+
+/// Splits volumes that run out of inodes, and opens a last inode range that has an end.
+pub(crate) async fn change_inode_ranges(master: &Master, term: Term) {
+    let due = master.live().checks.ranges_to_change.clone();
+    let change = |(id, (full, open))| async move {
+        if master.ready_term() != Some(term) {
+            return;
+        }
+        if let Some(full) = full {
+            split(master, id, full).await.unwrap_or_else(
+                |why| tracing::warn!(volume = volume_name(master, id), %why, "failed to split a meta partition: will retry"),
+            );
+        }
+        if let Some(partition) = open {
+            open_end(master, id, partition).await.unwrap_or_else(
+                |why| tracing::warn!(volume = volume_name(master, id), %why, "failed to make the last inode range open-ended: will retry"),
+            );
+        }
+        // A check may have asked for this again, on the basis of the old range.
+        master.live().checks.ranges_to_change.remove(&id);
+    };
+    stream::iter(due).for_each_concurrent(VOLUMES_AT_A_TIME, change).await;
+}
+
+/// Ends the last meta partition of a volume at `split.end` and commits it with the next one.
+///
+/// # Errors
+/// The split is not allowed now, or the new partition cannot be created.
+pub(crate) async fn split(master: &Master, id: VolumeId, split: Split) -> Result<(), Fault> {
+    let moment = master.moment();
+    let record = moment.state.volumes.get(&id).ok_or(fault::VOL_NOT_EXISTS)?;
+    meta_partition::split_allowed(&moment.view(&master.live().reports), record, split)?;
+    let version = moment.state.version_lists.get(&id).map_or(0, |list| list.ver_seq);
+    let range = meta_partition::Range { start: split.end + 1, end: limits::INODE_MAX };
+    let built = build_meta_partition(master, id, range, version).await?;
+    commit_meta_partitions(master, "split meta partition", id, vec![built], |_, txn| {
+        let old = txn
+            .meta_partition(split.partition)
+            .filter(|p| p.is_open())
+            .ok_or(fault::META_PARTITION_NOT_EXISTS)?;
+        txn.put(MetaPartition { end: split.end, ..(*old).clone() });
+        Ok(())
+    })
+    .await?;
+    tell_new_end(master, id, split.partition, split.end);
+    Ok(())
+}
+
+/// Sets the end of the last meta partition of a volume to 2^63-1, as it must be.
+async fn open_end(master: &Master, id: VolumeId, partition: PartitionId) -> Result<(), Fault> {
+    if was_restored(&master.state())
+        && !mutant!("the inodes of a missing partition are given again")
+    {
+        return go_on_far_behind(master, id, partition).await;
+    }
+    master
+        .commit("open range end", |_, txn| {
+            if let Some(last) = txn.meta_partition(partition) {
+                txn.put(MetaPartition { end: limits::INODE_MAX, ..(*last).clone() });
+            }
+            Ok(())
+        })
+        .await?;
+    tell_new_end(master, id, partition, limits::INODE_MAX);
+    Ok(())
+}
+
+/// After a restore the inodes behind the last range are those of partitions without a record, whose
+/// nodes may return. So a new partition begins far behind them.
+async fn go_on_far_behind(master: &Master, id: VolumeId, last: PartitionId) -> Result<(), Fault> {
+    let state = master.state();
+    let end = state.meta_partitions.get(&last).ok_or(fault::META_PARTITION_NOT_EXISTS)?.end;
+    let start = end.saturating_add(INODES_LEFT_OUT).min(limits::INODE_MAX);
+    let version = state.version_lists.get(&id).map_or(0, |list| list.ver_seq);
+    let range = meta_partition::Range { start, end: limits::INODE_MAX };
+    let built = build_meta_partition(master, id, range, version).await?;
+    let committed =
+        commit_meta_partitions(master, "open range end", id, vec![built], |state, _| {
+            let is_last = state.meta_partitions_of_volume(id).all(|it| it.end <= end);
+            is_last.then_some(()).ok_or(fault::META_PARTITION_NOT_EXISTS)
+        });
+    committed.await.map(drop)
+}
+
+fn tell_new_end(master: &Master, id: VolumeId, partition: PartitionId, end: u64) {
+    let moment = master.moment();
+    let Some(record) = moment.state.meta_partitions.get(&partition) else { return };
+    let leader = meta_partition::leader(&moment.view(&master.live().reports), &**record);
+    if let Some(leader) = leader {
+        tell_end(master, &leader, id, partition, end);
+    }
+}
+
+/// Recomputes the statistics of `/cluster/stat`. As in v3.5.3 a new leader waits two minutes:
+/// before all nodes have reported, the cluster would look small, and then appear to grow.
+pub(crate) async fn refresh_statistics(master: &Master) {
+    let moment = master.moment();
+    let (reports, last) = {
+        let live = master.live();
+        (live.reports.clone(), live.checks.statistics.clone())
+    };
+    if reports.age(moment.now) >= limits::STATISTICS_INTERVAL {
+        let now = statistics::refresh(&moment.view(&reports), &last);
+        master.live().checks.statistics = now.into();
+    }
+}

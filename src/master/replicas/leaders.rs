@@ -1,0 +1,34 @@
+//! Asks replicas to lead.
+
+use crate::master::Master;
+use crate::model::{PartitionKey, PartitionKind};
+use crate::plan::leaders::{spread, Transfer};
+use crate::wire::opcode::Opcode;
+use crate::wire::task::Subject;
+use std::collections::BTreeSet;
+
+/// Spreads the leaders of meta partitions evenly over `nodes`. Failures are ignored.
+pub async fn balance_meta_leaders(master: &Master, nodes: &BTreeSet<String>) {
+    let transfers = {
+        let moment = master.moment();
+        let live = master.live();
+        spread(&moment.view(&live.reports), nodes)
+    };
+    for Transfer { partition, to } in transfers {
+        ask_to_lead(master, (PartitionKind::Meta, partition), &to).await;
+    }
+}
+
+/// Asks a replica to lead its raft group, unless it is incomplete.
+pub(crate) async fn ask_to_lead(master: &Master, (kind, id): PartitionKey, addr: &str) {
+    if !crate::plan::copies::is_complete(&master.state(), (kind, id), addr) {
+        return;
+    }
+    let (opcode, subject) = match kind {
+        PartitionKind::Data => (Opcode::DATA_PARTITION_TRY_TO_LEADER, Subject::DataPartition(id)),
+        PartitionKind::Meta => (Opcode::META_PARTITION_TRY_TO_LEADER, Subject::MetaPartition(id)),
+    };
+    if let Err(why) = master.call(addr, opcode, subject, ()).await {
+        tracing::info!(partition = id.0, ?kind, addr, %why, "node did not accept leadership of a partition");
+    }
+}

@@ -1,0 +1,157 @@
+//! Requests to the data replicas of one partition that tell how far they are, and let them catch up.
+
+use crate::env::Mono;
+use crate::ids::{NodeId, PartitionId};
+use crate::master::moves::ask::{answer_of, ask_each};
+use crate::master::Master;
+use crate::nodes::CallError;
+use crate::plan::copies::{gained_replica_at, gains_replica, VIEWS_RENEWED_SECS};
+use crate::plan::moves::Answer;
+use crate::wire::opcode::Opcode;
+use crate::wire::packet::Packet;
+use crate::wire::peer::Peer;
+use crate::wire::reply::Fault;
+use crate::wire::request::RemoveDataPartitionRaftMemberRequest;
+use crate::wire::task::Subject;
+use bytes::Bytes;
+use futures::future::try_join_all;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// When this leader last saw each data partition gain a replica.
+#[derive(Default)]
+pub(crate) struct Gains(BTreeMap<PartitionId, Mono>);
+
+/// The first pause between two looks at applied indexes. It doubles up to the second one.
+const LOOK_AGAIN: [Duration; 2] = [Duration::from_millis(20), Duration::from_millis(500)];
+/// A replica that applies nothing for this long does not get further by itself.
+const STALLED_AFTER: Duration = Duration::from_secs(3);
+/// Markers after which a replica that applies none of them is given up.
+const MARKERS_MAX: u32 = 4;
+
+/// The replicas of a data partition.
+#[derive(Clone, Copy)]
+pub struct Replicas<'a> {
+    pub master: &'a Master,
+    pub id: PartitionId,
+}
+
+/// A raft member that does not exist. Its number survives the nodes' floating-point JSON.
+fn nobody() -> Peer {
+    Peer { id: NodeId((1 << 53) - 1), addr: "marker".into(), ..Peer::default() }
+}
+
+/// A failure, with the node that it happened on.
+pub fn on(host: &str) -> impl Fn(CallError) -> Fault + '_ {
+    move |why| Fault::internal(format!("{host}: {why}"))
+}
+
+impl Replicas<'_> {
+    /// The index of the last overwrite or change of members that a replica has applied. A snapshot
+    /// does not raise it.
+    pub async fn applied(&self, host: &str) -> Result<u64, Fault> {
+        let request = Packet::request(Opcode::GET_APPLIED_ID, 0, self.id, Bytes::new());
+        let reply = self.master.call_plain(host, request).await.map_err(on(host))?;
+        let index = reply.first_chunk().map(|bytes| u64::from_be_bytes(*bytes));
+        index.ok_or_else(|| Fault::internal(format!("{host} did not return an applied index")))
+    }
+
+    /// The lowest and the highest of them.
+    pub async fn applied_range(&self, hosts: &[String]) -> Result<(u64, u64), Fault> {
+        let all = try_join_all(hosts.iter().map(|host| self.applied(host))).await?;
+        Ok((all.iter().copied().min().unwrap_or(0), all.iter().copied().max().unwrap_or(0)))
+    }
+
+    /// Waits until all have applied this index. False: one has stopped before it.
+    pub async fn reach(&self, hosts: &[String], index: u64) -> Result<bool, Fault> {
+        let env = &self.master.env;
+        let (mut last, mut risen_at, mut pause) = (0, env.now(), LOOK_AGAIN[0]);
+        loop {
+            let (lowest, _) = self.applied_range(hosts).await?;
+            if lowest >= index {
+                return Ok(true);
+            } else if lowest > last {
+                (last, risen_at) = (lowest, env.now());
+            } else if env.now().since(risen_at) > STALLED_AFTER {
+                return Ok(false);
+            }
+            env.sleep(pause).await;
+            pause = LOOK_AGAIN[1].min(pause * 2);
+        }
+    }
+
+    /// Waits until each has applied what any of them has now. One that has only a snapshot shows that
+    /// by the next entry, so it may take a marker.
+    pub async fn catch_up(&self, hosts: &[String]) -> Result<(), Fault> {
+        let (lowest, highest) = self.applied_range(hosts).await?;
+        if lowest < highest && !self.reach(hosts, highest).await? {
+            self.pass_markers(hosts).await?;
+        }
+        Ok(())
+    }
+
+    /// Proves that all run raft and have caught up: sends markers through the log until each has
+    /// applied one. Returns how many were committed for certain.
+    pub async fn pass_markers(&self, hosts: &[String]) -> Result<u64, Fault> {
+        let mut committed = 0;
+        let mut why = Fault::internal(format!(
+            "some replicas on {} are behind the raft log",
+            hosts.join(", ")
+        ));
+        for _ in 0..MARKERS_MAX {
+            match ask_each(self.master, None, hosts, |host| self.remove_nobody(host, false)).await {
+                Answer::No(failure) | Answer::Unknown(failure) => {
+                    why = failure;
+                    self.master.env.sleep(STALLED_AFTER).await;
+                }
+                _ => {
+                    committed += 1;
+                    let (_, highest) = self.applied_range(hosts).await?;
+                    if self.reach(hosts, highest).await? {
+                        return Ok(committed);
+                    }
+                }
+            }
+        }
+        Err(why)
+    }
+
+    /// Removes a member that does not exist. Through raft that is a marker: an entry that raises the
+    /// applied index of every member by one, and only sets the repairing flag. By force it turns the
+    /// new replica on `host` into an ordinary one.
+    pub async fn remove_nobody(&self, host: &str, force: bool) -> Answer {
+        let Self { master, id } = *self;
+        let request = RemoveDataPartitionRaftMemberRequest {
+            partition_id: id,
+            remove_peer: nobody(),
+            repairing_status: self.refuse_appends(),
+            force,
+            auto_remove: true,
+        };
+        let (opcode, subject) =
+            (Opcode::REMOVE_DATA_PARTITION_RAFT_MEMBER, Subject::DataPartition(id));
+        answer_of(master.call(host, opcode, subject, request).await)
+    }
+
+    /// What their repairing flag has to be now: set while a replica is added, and until all clients
+    /// know it. Every change of members sets the flag. A wall clock that jumps must neither cut that
+    /// time short nor stretch it for long.
+    pub fn refuse_appends(&self) -> bool {
+        let (Self { master, id }, state) = (*self, self.master.state());
+        let (now, renewal) =
+            (master.env.now(), Duration::from_secs(VIEWS_RENEWED_SECS.unsigned_abs()));
+        if gains_replica(&state, id) {
+            let gaining = &mut master.live().gains.0;
+            gaining.retain(|_, seen| now.since(*seen) <= renewal);
+            gaining.insert(id, now);
+            return true;
+        }
+        let Some(gained_at) = gained_replica_at(&state, id) else { return false };
+        let live = master.live();
+        let reported = live.reports.data_partition(id);
+        let is_flagged = reported.is_some_and(|it| it.is_repairing());
+        gained_at.abs_diff(master.env.wall().secs()) <= renewal.as_secs()
+            || live.gains.0.get(&id).is_some_and(|seen| now.since(*seen) <= renewal)
+            || (is_flagged && live.reports.age(now.0) <= renewal)
+    }
+}
