@@ -1,7 +1,7 @@
 //! The lasting work of a leader with 100,000 data partitions. `ci/costs` counts its instructions, and
 //! `cargo bench --bench costs` its CPU time.
 
-use cfs_master::api::guard::Asker;
+use cfs_master::api::guard::Principal;
 use cfs_master::env::storage::Pair;
 use cfs_master::features::answers::rules::{health, stops};
 use cfs_master::go;
@@ -83,7 +83,7 @@ pub fn run(mut part: impl FnMut(&'static str)) {
     black_box(stops::blocked(&cluster, &[&addr(1)]));
     black_box(stops::others(&cluster, &[&addr(1)]));
     part("token authentication and authorization");
-    let asker = Asker::of(&guarded, WALL_SECS, &request, PEER);
+    let asker = Principal::of(&guarded, WALL_SECS, &request, PEER);
     assert!(black_box(asker.may(&guarded, Role::Admin, "")), "the token has this role");
     part("write of one record");
     let mut txn = Txn::new(&moment.state);

@@ -21,8 +21,8 @@ pub use connection::{client, posts, server};
 pub(crate) use forwarding::waiting;
 pub use forwarding::{decide, follower_views, proxy};
 pub use load::limiter;
+pub(crate) use load::{cache, share};
 use load::{joined, long_reads, timings, workers};
-pub(crate) use load::{kept, share};
 use routing::scrutiny;
 pub use routing::{openapi, params, reply, request, route, table};
 

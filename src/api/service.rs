@@ -8,12 +8,12 @@ pub(crate) mod run;
 
 use super::audit;
 use super::bodies::Bodies;
+use super::cache::ResponseCache;
 use super::client::Client;
 use super::decide::{decide, is_limited, Decision};
 use super::follower_views;
-use super::guard::{Asker, Guard};
+use super::guard::{Guard, Principal};
 use super::joined::Joined;
-use super::kept::Kept;
 use super::limiter::{Limiter, Verdict};
 use super::long_reads::LongReads;
 use super::params::Params;
@@ -33,7 +33,7 @@ use crate::master::leadership::Leadership;
 use crate::master::Master;
 use crate::model::{Mode, Role};
 use crate::mutants::mutant;
-use crate::wire::reply::{code, Fault};
+use crate::wire::reply::{code, ApiError};
 use axum::body::Body;
 use axum::response::Response;
 use bytes::Bytes;
@@ -53,7 +53,7 @@ pub struct Service {
     pub waiting: Waiting,
     pub guard: Guard,
     shares: Shares,
-    pub(super) kept: Kept,
+    pub(super) cache: ResponseCache,
     joined: Joined,
     bodies: Bodies,
     long_reports: Workers,
@@ -81,7 +81,7 @@ impl Service {
             waiting: Waiting::default(),
             guard: Guard::default(),
             shares: Shares::default(),
-            kept: Kept::default(),
+            cache: ResponseCache::default(),
             joined: Joined::default(),
             bodies: Bodies::default(),
             started,
@@ -249,7 +249,7 @@ impl Service {
     ) -> Response {
         let accept_encoding = head.headers.get(ACCEPT_ENCODING).cloned();
         let (state, now) = (self.master.state(), self.master.env.wall().secs());
-        let asker = Arc::new(Asker::of(&state, now, &head, peer));
+        let asker = Arc::new(Principal::of(&state, now, &head, peer));
         let is_known = asker.is_vouched || !proxy::was_passed_on(&head.headers);
         if self.mode(&state) == Mode::Enforce && !is_known {
             return proxy::not_served("cannot verify the caller of a forwarded request".to_owned());
@@ -303,7 +303,7 @@ impl Service {
 }
 
 /// The reply to a refusal. Its status is 200, as in v3.5.3, unless the reply would be saved as a file.
-fn refused(route: &Route, fault: &Fault) -> Response {
+fn refused(route: &Route, fault: &ApiError) -> Response {
     let mut response = refusal(fault);
     if route.is_download {
         *response.status_mut() = match fault.code {

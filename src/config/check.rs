@@ -56,7 +56,7 @@ impl Config {
                     let is_new = found.iter().all(|known| known.key != key);
                     found.push(complaint(true, key.clone(), reason));
                     match without(&now, &key).filter(|_| is_new) {
-                        Some(mended) => now = mended,
+                        Some(corrected) => now = corrected,
                         None => return found,
                     }
                 }

@@ -8,7 +8,7 @@ mod pem;
 mod stream;
 
 use super::{BoxFuture, Env, Listener, Mono, Network, Stream, Whom};
-use files::Kept;
+use files::Reloadable;
 pub use files::{Files, TlsError};
 use parking_lot::Mutex;
 use rustls::pki_types::ServerName;
@@ -59,7 +59,7 @@ pub fn secure_for(
     places: Places,
     is_shown: bool,
 ) -> Result<Env, TlsError> {
-    let kept = files.map(|files| Kept::read(files, is_shown).map(Arc::new)).transpose()?;
+    let kept = files.map(|files| Reloadable::read(files, is_shown).map(Arc::new)).transpose()?;
     if let Some(kept) = kept.clone() {
         let clock = env.clone();
         env.spawn("certificates", async move {
@@ -84,21 +84,21 @@ pub fn secure_for(
 /// # Errors
 /// A certificate or a key cannot be read or used.
 pub fn client(env: &Env, ca: &Path, own: Option<(&Path, &Path)>) -> Result<Env, TlsError> {
-    let believes = files::client(ca, own)?;
-    Ok(Env { network: outgoing(env, believes), ..env.clone() })
+    let trust = files::client(ca, own)?;
+    Ok(Env { network: outgoing(env, trust), ..env.clone() })
 }
 
-fn outgoing(env: &Env, believes: Arc<ClientConfig>) -> Arc<dyn Network> {
-    let believes = Believes::Fixed(believes);
+fn outgoing(env: &Env, trust: Arc<ClientConfig>) -> Arc<dyn Network> {
+    let trust = TrustRoots::Fixed(trust);
     let (incoming, names) = (Incoming::default(), Mutex::default());
-    Arc::new(Outgoing { env: env.clone(), incoming, believes, names })
+    Arc::new(Outgoing { env: env.clone(), incoming, trust, names })
 }
 
 /// What ports take.
 #[derive(Default)]
 struct Incoming {
     ports: BTreeMap<u16, Accepts>,
-    kept: Option<Arc<Kept>>,
+    kept: Option<Arc<Reloadable>>,
 }
 
 impl Incoming {
@@ -152,9 +152,9 @@ impl Network for TlsNetwork {
                 let kept = self.incoming.kept.clone().filter(|_| self.to_masters)?;
                 let incoming =
                     Incoming { ports: self.incoming.ports.clone(), kept: Some(kept.clone()) };
-                let believes = Believes::Kept(kept);
+                let trust = TrustRoots::Reloadable(kept);
                 let names = Mutex::default();
-                Some(Arc::new(Outgoing { env: self.env.clone(), incoming, believes, names }))
+                Some(Arc::new(Outgoing { env: self.env.clone(), incoming, trust, names }))
             }
             Whom::AuthNodes => Some(outgoing(&self.env, self.auth_nodes.clone()?)),
         }
@@ -164,7 +164,7 @@ impl Network for TlsNetwork {
 struct TlsListener {
     listener: Box<dyn Listener>,
     accepts: Accepts,
-    kept: Arc<Kept>,
+    kept: Arc<Reloadable>,
 }
 
 impl Listener for TlsListener {
@@ -182,16 +182,16 @@ impl Listener for TlsListener {
     }
 }
 
-/// What this process believes servers by.
-enum Believes {
+/// The CAs against which this process verifies servers.
+enum TrustRoots {
     Fixed(Arc<ClientConfig>),
-    Kept(Arc<Kept>),
+    Reloadable(Arc<Reloadable>),
 }
 
 struct Outgoing {
     env: Env,
     incoming: Incoming,
-    believes: Believes,
+    trust: TrustRoots,
     /// The names by which addresses were looked up: certificates have them.
     names: Mutex<BTreeMap<IpAddr, String>>,
 }
@@ -212,12 +212,12 @@ impl Network for Outgoing {
     fn connect(&self, addr: SocketAddr, deadline: Mono) -> BoxFuture<'_, io::Result<Stream>> {
         Box::pin(async move {
             let stream = self.env.network.connect(addr, deadline).await?;
-            let believes = match &self.believes {
-                Believes::Fixed(config) => config.clone(),
-                Believes::Kept(kept) => kept.client(),
+            let trust = match &self.trust {
+                TrustRoots::Fixed(config) => config.clone(),
+                TrustRoots::Reloadable(kept) => kept.client(),
             };
             let shaking =
-                TlsConnector::from(believes).connect(self.name(addr.ip()), Begun::new(stream));
+                TlsConnector::from(trust).connect(self.name(addr.ip()), Begun::new(stream));
             let stream =
                 TlsStream::from(self.env.until(deadline, shaking).await?.map_err(pem::explained)?);
             Ok(Box::new(Open(stream)) as Stream)
@@ -333,7 +333,7 @@ mod tests {
     async fn changed_files_are_used_when_they_are_right() {
         let dir = tempfile::tempdir().unwrap();
         let files = issue(&ca(dir.path()), dir.path(), "master", "127.0.0.1");
-        let kept = Kept::read(files.clone(), false).unwrap();
+        let kept = Reloadable::read(files.clone(), false).unwrap();
         let first = kept.server();
         kept.read_again();
         assert!(Arc::ptr_eq(&first, &kept.server()), "nothing has changed");
@@ -353,7 +353,7 @@ mod tests {
         kept.read_again();
         assert!(!Arc::ptr_eq(&first, &kept.server()));
         std::fs::remove_file(&files.key).unwrap();
-        let why = Kept::read(files, false).err().unwrap().to_string();
+        let why = Reloadable::read(files, false).err().unwrap().to_string();
         assert!(why.contains("master.key: "), "{why}");
     }
 }

@@ -2,11 +2,11 @@
 
 pub use crate::api::auth::{AUTH_RETRY_PAUSE, AUTH_TIMEOUT};
 pub use crate::api::bodies::{HTTP_BODY_BYTES_PER_SEC_MIN, HTTP_BODY_TIMEOUT};
+pub use crate::api::cache::{REPLIES_KEPT_BYTES_MAX, REPLY_KEPT_FOR};
 pub use crate::api::client::PROXY_CONNECT_TIMEOUT;
 pub use crate::api::follower_views::FOLLOWER_FETCH_TIMEOUT;
 pub use crate::api::guard::UNENTITLED_CALLERS_MAX;
 pub use crate::api::handlers::data_node::NODE_ID_MAX;
-pub use crate::api::kept::{REPLIES_KEPT_BYTES_MAX, REPLY_KEPT_FOR};
 pub use crate::api::server::{HTTP_CONNECTIONS_MAX, HTTP_HEADERS_MAX, HTTP_STOP_TIMEOUT};
 pub use crate::api::service::forward::FORMER_LEADER_ANSWERS_WITHIN;
 pub use crate::api::service::pending::{HTTP_BODY_BYTES_MAX, WAITING_BODY_BYTES_MAX};

@@ -14,7 +14,7 @@ use crate::master::leaders::ask_to_lead;
 use crate::master::register::adopt_node;
 use crate::model::{Key, Restored, Survey};
 use crate::plan::adoption::{plan_with, Orders, Plan, Step};
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use std::collections::BTreeSet;
 
 /// A step may bring further ones to light: a volume's record goes, comes, and gets its partitions.
@@ -39,7 +39,7 @@ pub async fn catch_up(
     master: &Master,
     orders: &Orders,
     hdd: &BTreeSet<String>,
-) -> Result<Plan, Fault> {
+) -> Result<Plan, ApiError> {
     let (mut plan, mut taken) = (missing_with(master, orders), Vec::new());
     for (of, node) in plan.to_lead.iter().take(limits::moves_at_a_time()).filter(|_| !plan.is_early)
     {
@@ -66,11 +66,11 @@ pub async fn catch_up(
 ///
 /// # Errors
 /// One could not be committed. Those before it stand.
-pub async fn adopt(master: &Master, plan: &Plan) -> Result<(), Fault> {
+pub async fn adopt(master: &Master, plan: &Plan) -> Result<(), ApiError> {
     take(master, &plan.steps, &BTreeSet::new()).await
 }
 
-async fn take(master: &Master, steps: &[Step], hdd: &BTreeSet<String>) -> Result<(), Fault> {
+async fn take(master: &Master, steps: &[Step], hdd: &BTreeSet<String>) -> Result<(), ApiError> {
     survey::raise_counters(master).await?;
     for step in steps {
         match step {
@@ -91,11 +91,11 @@ async fn take(master: &Master, steps: &[Step], hdd: &BTreeSet<String>) -> Result
 ///
 /// # Errors
 /// It could not be committed.
-pub async fn end(master: &Master) -> Result<(), Fault> {
+pub async fn end(master: &Master) -> Result<(), ApiError> {
     finish(master, true).await
 }
 
-async fn finish(master: &Master, has_gaps: bool) -> Result<(), Fault> {
+async fn finish(master: &Master, has_gaps: bool) -> Result<(), ApiError> {
     survey::raise_counters(master).await?;
     let ended = master.commit("end restore", |_, txn| {
         txn.delete::<Restored>(&Key::Restored.to_string());

@@ -31,7 +31,7 @@ use crate::master::version::raise_version;
 use crate::model::ClusterValue;
 use crate::mutants::mutant;
 use crate::raft::Role;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use futures::future::BoxFuture;
 use std::sync::Arc;
 use std::time::Duration;
@@ -292,7 +292,7 @@ impl LeaderTasks {
 
 impl Master {
     /// Writes the cluster record and the root user of a new cluster.
-    async fn found_cluster(&self) -> Result<(), Fault> {
+    async fn found_cluster(&self) -> Result<(), ApiError> {
         let name = self.config.cluster_name.clone();
         let created = self.env.wall().secs();
         let root = crate::master::users::new_root(self);

@@ -25,7 +25,7 @@ mod volumes;
 
 // The folders group files by subject; they are not part of a module's path.
 pub use access::{audit, caller, rights, users};
-use group::ahead;
+use group::speculative;
 pub(crate) use group::standstill;
 pub use group::{commit, machine, masters, safeguards, version};
 use nodes::reported;
@@ -44,7 +44,7 @@ use crate::ids::Term;
 use crate::plan::reports::Reports;
 use crate::raft::Raft;
 use crate::state::{Outcome, State};
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 use leadership::Leadership;
 use live::{Held, Remembered};
 use machine::Published;
@@ -61,7 +61,7 @@ pub struct Master {
     disks: Disks,
     live: Remembered,
     proposers: commit::Proposers,
-    ahead: ahead::Ahead,
+    speculative: speculative::SpeculativeState,
     audit_numbers: audit::Numbers,
     pub(crate) senders: Senders,
     leadership: watch::Sender<Leadership>,
@@ -96,7 +96,7 @@ impl Master {
             disks,
             live: Remembered::default(),
             proposers: commit::Proposers::default(),
-            ahead: ahead::Ahead::default(),
+            speculative: speculative::SpeculativeState::default(),
             audit_numbers: audit::Numbers::default(),
             senders,
             leadership: watch::Sender::new(Leadership::default()),
@@ -193,11 +193,11 @@ impl Master {
     /// call: what it reads from the state after that is linearizable.
     ///
     /// # Errors
-    /// [`fault::NO_LEADER`] when leadership could not be confirmed before `deadline`.
-    pub async fn confirm_leadership(&self, deadline: Mono) -> Result<(), Fault> {
+    /// [`errors::NO_LEADER`] when leadership could not be confirmed before `deadline`.
+    pub async fn confirm_leadership(&self, deadline: Mono) -> Result<(), ApiError> {
         match self.raft.read_index(deadline).await {
             Ok(_) => Ok(()),
-            Err(_) => Err(fault::NO_LEADER),
+            Err(_) => Err(errors::NO_LEADER),
         }
     }
 

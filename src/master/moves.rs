@@ -59,7 +59,7 @@ use crate::plan::moves::{
     allowed, meta as meta_moves, AfterAnswer, Ask, Memory, MoveView, Next, Wait,
 };
 use crate::state::State;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use futures::stream::{FuturesUnordered, StreamExt};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -173,7 +173,7 @@ impl MoveTracker {
     }
 
     /// Why the last request of the move failed.
-    fn fault(&self, mv: &Move) -> Option<Fault> {
+    fn fault(&self, mv: &Move) -> Option<ApiError> {
         self.moves
             .get(&(mv.kind, mv.partition))
             .filter(|progress| progress.number == mv.number)?

@@ -4,7 +4,7 @@ use super::caller::caller_text;
 use super::Master;
 use crate::model::{ClusterValue, Key, Record, SettingChange};
 use crate::state::{State, Txn};
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 
@@ -51,17 +51,17 @@ pub(super) fn note(state: &State, txn: &mut Txn<'_>, route: &str, wall_secs: i64
 ///
 /// # Errors
 /// There is no such change, or the setting has been changed again.
-pub async fn undo(master: &Master, route: &str, number: u64) -> Result<SettingChange, Fault> {
+pub async fn undo(master: &Master, route: &str, number: u64) -> Result<SettingChange, ApiError> {
     master
         .commit(route, |state, txn| {
             let change = state.setting_changes.get(&number);
             let change =
-                change.ok_or_else(|| Fault::param(format!("change {number} not found")))?;
-            let cluster = txn.cluster().ok_or(fault::INTERNAL_ERROR)?;
+                change.ok_or_else(|| ApiError::param(format!("change {number} not found")))?;
+            let cluster = txn.cluster().ok_or(errors::INTERNAL_ERROR)?;
             let mut values = settings(&cluster.effective());
             let name = &change.setting;
             if values.get(name).map_or("", String::as_str) != change.after {
-                return Err(Fault::param(format!("{name} has been modified since that change")));
+                return Err(ApiError::param(format!("{name} has been modified since that change")));
             }
             values.insert(name.clone(), change.before.clone());
             let members = values.iter().filter(|(_, value)| !value.is_empty());
@@ -70,7 +70,7 @@ pub async fn undo(master: &Master, route: &str, number: u64) -> Result<SettingCh
             let text = format!("{{{}}}", members.collect::<Vec<_>>().join(","));
             let place = Key::Cluster(cluster.name.clone());
             let back = ClusterValue::decode(&place, text.as_bytes());
-            txn.put(back.map_err(|why| Fault::internal(why.to_string()))?);
+            txn.put(back.map_err(|why| ApiError::internal(why.to_string()))?);
             Ok(SettingChange::clone(change))
         })
         .await

@@ -8,7 +8,7 @@ use crate::env::Purpose;
 use crate::model::{ClusterValue, MediaType, NodeSet, Zone};
 use crate::plan::placement::{NodeSelector, NodeSetSelector};
 use crate::state::{State, Txn};
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 use crate::wire::task::uuid_text;
 
 /// Names of selectors; what is absent stays, what is unknown becomes the default.
@@ -74,8 +74,8 @@ pub const UNFREEZE: &str = "to unfreeze the cluster, call /cluster/freeze with e
 ///
 /// # Errors
 /// There is no record yet.
-pub fn present(txn: &mut Txn) -> Result<ClusterValue, Fault> {
-    txn.cluster().map(|cluster| cluster.effective()).ok_or(fault::INTERNAL_ERROR)
+pub fn present(txn: &mut Txn) -> Result<ClusterValue, ApiError> {
+    txn.cluster().map(|cluster| cluster.effective()).ok_or(errors::INTERNAL_ERROR)
 }
 
 /// Changes the cluster record.
@@ -85,8 +85,8 @@ pub fn present(txn: &mut Txn) -> Result<ClusterValue, Fault> {
 pub async fn change_settings<T: Send>(
     master: &Master,
     actor: &str,
-    change: impl Fn(&mut ClusterValue) -> Result<T, Fault> + Sync,
-) -> Result<T, Fault> {
+    change: impl Fn(&mut ClusterValue) -> Result<T, ApiError> + Sync,
+) -> Result<T, ApiError> {
     master
         .commit(actor, |_, txn| {
             let mut cluster = present(txn)?;
@@ -107,8 +107,8 @@ pub async fn set_node_info(
     master: &Master,
     media_type: Option<MediaType>,
     selectors: &Selectors,
-    change: impl Fn(&mut ClusterValue) -> Result<(), Fault> + Sync,
-) -> Result<(), Fault> {
+    change: impl Fn(&mut ClusterValue) -> Result<(), ApiError> + Sync,
+) -> Result<(), ApiError> {
     let configured = MediaType(master.config.legacy_data_media_type);
     master
         .commit("set node info", |state, txn| {
@@ -136,12 +136,12 @@ pub async fn set_node_info(
 ///
 /// # Errors
 /// It has one already.
-pub async fn generate_cluster_uuid(master: &Master) -> Result<String, Fault> {
+pub async fn generate_cluster_uuid(master: &Master) -> Result<String, ApiError> {
     let random = || master.env.entropy.next_u64(Purpose::Secret);
     let uuid = format!("CID-{}", uuid_text([random(), random()]));
     change_settings(master, "generate cluster uuid", |cluster| {
         if !cluster.cluster_uuid.is_empty() {
-            return Err(Fault::internal("The cluster already has a ClusterUuid"));
+            return Err(ApiError::internal("The cluster already has a ClusterUuid"));
         }
         cluster.cluster_uuid.clone_from(&uuid);
         Ok(uuid.clone())
@@ -153,9 +153,9 @@ pub async fn generate_cluster_uuid(master: &Master) -> Result<String, Fault> {
 ///
 /// # Errors
 /// A setting is no finite number, which JSON does not have.
-fn store(txn: &mut Txn<'_>, cluster: ClusterValue) -> Result<(), Fault> {
+fn store(txn: &mut Txn<'_>, cluster: ClusterValue) -> Result<(), ApiError> {
     if !cluster.is_finite() {
-        return Err(fault::PERSISTENCE_BY_RAFT.more("NaN and infinite numbers cannot be stored"));
+        return Err(errors::PERSISTENCE_BY_RAFT.more("NaN and infinite numbers cannot be stored"));
     }
     txn.put(cluster);
     Ok(())
@@ -165,9 +165,9 @@ fn check_media_type(
     wanted: MediaType,
     configured: MediaType,
     present: MediaType,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     if !wanted.is_valid() {
-        return Err(Fault::internal(format!(
+        return Err(ApiError::internal(format!(
             "setClusterMediaType: mediaType is not vailid, type {}",
             wanted.0
         ))
@@ -175,13 +175,13 @@ fn check_media_type(
     }
     if wanted != configured {
         let (wanted, configured) = (wanted.0, configured.0);
-        return Err(Fault::internal(format!(
+        return Err(ApiError::internal(format!(
             "setClusterMediaType: mediaType should equal to cfg media type, req {wanted}, cfg {configured}"
         ))
         .more("it must match legacyDataMediaType in the master configuration"));
     }
     if present.is_valid() && present != wanted {
-        return Err(Fault::internal(format!(
+        return Err(ApiError::internal(format!(
             "setClusterMediaType: cant't update mediaType old {}, new {}",
             present.0, wanted.0
         )));
@@ -264,6 +264,6 @@ mod tests {
             let changed = ClusterValue { mark_disk_broken_threshold, ..cluster.clone() };
             store(&mut Txn::new(&state), changed)
         };
-        assert_eq!((stored(0.5), stored(f64::NAN)), (Ok(()), Err(fault::PERSISTENCE_BY_RAFT)));
+        assert_eq!((stored(0.5), stored(f64::NAN)), (Ok(()), Err(errors::PERSISTENCE_BY_RAFT)));
     }
 }

@@ -3,8 +3,8 @@
 use super::codes::{
     DecommissionStatus, DecommissionType, MediaType, PartitionStatus, RestoreReplica,
 };
-use super::few::Few;
 use super::hosts::Joined;
+use super::interned::InternedList;
 use super::key::Key;
 use super::record::{record, JsonRecord};
 use super::thin::Thin;
@@ -22,15 +22,15 @@ record! {
         partition_id: PartitionId = "PartitionID";
         replica_num: u8 = "ReplicaNum";
         /// Addresses; the first is the preferred leader.
-        hosts: Few<String> = "Hosts" as Joined;
+        hosts: InternedList<String> = "Hosts" as Joined;
         /// In order of selection, not that of `hosts`.
-        peers: Few<Peer> = "Peers";
+        peers: InternedList<Peer> = "Peers";
         /// As of the last write. The current status follows from the nodes' reports.
         status: PartitionStatus = "Status";
         vol_id: VolumeId = "VolID";
         vol_name: Thin<String> = "VolName";
         offline_peer_id: u64 = "OfflinePeerID";
-        replicas: Few<ReplicaDisk> = "Replicas";
+        replicas: InternedList<ReplicaDisk> = "Replicas";
         is_recover: bool = "IsRecover";
         partition_type: i64 = "PartitionType";
         rd_only: bool = "RdOnly";

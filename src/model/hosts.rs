@@ -1,22 +1,22 @@
 //! The hosts of a partition as records hold them: one text, addresses joined with `_`.
 
-use super::Few;
+use super::InternedList;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 /// The text form of a list of addresses.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Joined(String);
 
-impl From<&Few<String>> for Joined {
-    fn from(hosts: &Few<String>) -> Self {
+impl From<&InternedList<String>> for Joined {
+    fn from(hosts: &InternedList<String>) -> Self {
         Self(hosts.join("_"))
     }
 }
 
-impl From<Joined> for Few<String> {
+impl From<Joined> for InternedList<String> {
     fn from(joined: Joined) -> Self {
         if joined.0.is_empty() {
-            Few::default()
+            InternedList::default()
         } else {
             joined.0.split('_').map(str::to_owned).collect()
         }

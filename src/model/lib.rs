@@ -12,9 +12,9 @@ pub mod cluster;
 pub mod codes;
 pub mod counter;
 pub mod data_partition;
-mod few;
 pub mod flash;
 mod hosts;
+mod interned;
 pub mod key;
 pub mod lifecycle;
 pub mod limiters;
@@ -32,6 +32,9 @@ mod version;
 pub mod volume;
 pub mod volume_parts;
 
+// The released names of two types.
+pub use {own::Quiet, InternedList as Few};
+
 pub use attribute::{Attribute, Place};
 pub use balance::{BalancePlan, PartitionBalance, ReplicaBalance};
 pub use cluster::ClusterValue;
@@ -42,8 +45,8 @@ pub use codes::{
 };
 pub use counter::{Counter, CounterValue};
 pub use data_partition::{DataPartition, DecommissionStatusRecord, ReplicaDisk, NEVER};
-pub use few::Few;
 pub use flash::{FlashGroup, FlashNode, FlashTask, FlashTaskConfig, FlashTaskStatistics};
+pub use interned::InternedList;
 pub use key::{Key, PartitionKey, PartitionKind};
 pub use lifecycle::{
     LcConfiguration, LcExpiration, LcFilter, LcNode, LcResult, LcRule, LcTask, LcTransition,
@@ -56,7 +59,7 @@ pub use moves::{
 };
 pub use nodes::{DataNode, DecommissionDisk, IgnoredPartition, MetaNode};
 pub use own::{
-    Admission, CreateIntent, FlashEviction, Imported, Quiet, QuietKind, Restored, SettingChange,
+    Admission, CreateIntent, FlashEviction, Imported, QuietKind, Restored, SettingChange, Silence,
     Survey, Tombstone, VolumeIntent,
 };
 pub use protection::{Audited, Mode, Proof, Protection, Right, Role};

@@ -1,8 +1,8 @@
 //! The meta partition record `#mp#<volume>#<id>`.
 
 use super::codes::{Freeze, PartitionStatus};
-use super::few::Few;
 use super::hosts::Joined;
+use super::interned::InternedList;
 use super::key::Key;
 use super::record::{record, JsonRecord};
 use super::volume::Volume;
@@ -24,10 +24,10 @@ record! {
         status: PartitionStatus = "Status";
         vol_name: String = "VolName";
         /// Addresses.
-        hosts: Few<String> = "Hosts" as Joined;
+        hosts: InternedList<String> = "Hosts" as Joined;
         offline_peer_id: u64 = "OfflinePeerID";
         /// In order of selection, not that of `hosts`.
-        peers: Few<Peer> = "Peers";
+        peers: InternedList<Peer> = "Peers";
         is_recover: bool = "IsRecover";
         freeze: Freeze = "Freeze";
         /// Unix seconds.

@@ -192,7 +192,7 @@ impl QuietKind {
 
 record! {
     /// `~quiet#<kind>#<name>`: what operators know of, and need not be told for a while.
-    pub struct Quiet keyed(kind: QuietKind, name: String) {
+    pub struct Silence keyed(kind: QuietKind, name: String) {
         /// Unix seconds, as the next one.
         since: i64 = "since";
         until: i64 = "until";
@@ -202,7 +202,10 @@ record! {
     }
 }
 
-impl JsonRecord for Quiet {
+/// The released name of [`Silence`].
+pub type Quiet = Silence;
+
+impl JsonRecord for Silence {
     fn place(&self) -> Key {
         Key::Quiet(self.kind, self.name.clone())
     }

@@ -59,7 +59,7 @@ fn rewritten(key: &Key, value: &[u8]) -> Result<Vec<u8>, Unreadable> {
         Key::Survey => through::<Survey>(key, value),
         Key::Admission(_) => through::<Admission>(key, value),
         Key::Imported => through::<Imported>(key, value),
-        Key::Quiet(..) => through::<Quiet>(key, value),
+        Key::Quiet(..) => through::<Silence>(key, value),
         Key::SettingChange(_) => through::<SettingChange>(key, value),
         Key::Protection => through::<Protection>(key, value),
         Key::Right(..) => through::<Right>(key, value),

@@ -1,7 +1,7 @@
 //! A field of a partition that is empty as a rule, or the same in many. It takes 8 bytes instead of
 //! 24 in each of millions of records.
 
-use super::few::Common;
+use super::interned::Common;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::collections::BTreeMap;
 use std::fmt;

@@ -8,7 +8,7 @@ use crate::limits;
 use crate::mutants::mutant;
 use crate::wire::opcode::Opcode;
 use crate::wire::packet::{first_req_id, Packet};
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use crate::wire::result_code::ResultCode;
 use crate::wire::task::{encoded, task_id, uuid_text, AdminTask, EncodedTask, Subject};
 use bytes::Bytes;
@@ -120,9 +120,9 @@ fn go_text(why: &io::Error) -> String {
 }
 
 /// Clients get code 1 with the text, as from v3.5.3.
-impl From<CallError> for Fault {
+impl From<CallError> for ApiError {
     fn from(error: CallError) -> Self {
-        Fault::internal(error.to_string())
+        ApiError::internal(error.to_string())
     }
 }
 

@@ -3,7 +3,7 @@
 use super::liveness::Liveness;
 use super::reports::{DataNodeReport, MetaNodeReport, Reports};
 use super::rules::Rules;
-use crate::model::{Few, PartitionKind};
+use crate::model::{InternedList, PartitionKind};
 use crate::state::State;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
@@ -83,7 +83,11 @@ impl<'a> Cluster<'a> {
     }
 
     /// Zone and node set of each host of a partition; "" and 0 for an unknown node.
-    pub fn places(&self, kind: PartitionKind, hosts: &Few<String>) -> (Vec<String>, Vec<u64>) {
+    pub fn places(
+        &self,
+        kind: PartitionKind,
+        hosts: &InternedList<String>,
+    ) -> (Vec<String>, Vec<u64>) {
         let place = |host: &String| match kind {
             PartitionKind::Data => {
                 let node = self.state.data_node_by_addr(host)?;

@@ -2,8 +2,8 @@
 
 use crate::ids::PartitionId;
 use crate::model::{
-    DataPartition, Ending, Few, Finding, FindingKind, PartitionKey, PartitionKind, PastMove, Phase,
-    Task,
+    DataPartition, Ending, Finding, FindingKind, InternedList, PartitionKey, PartitionKind,
+    PastMove, Phase, Task,
 };
 use crate::mutants::mutant;
 use crate::state::State;
@@ -39,7 +39,7 @@ pub fn describe(Finding { extent, offset, kind, nodes, certain }: &Finding) -> S
 }
 
 /// The hosts that clients are told. They would read old bytes from an unverified replica.
-pub fn hosts_for_clients(state: &State, dp: &DataPartition) -> Few<String> {
+pub fn hosts_for_clients(state: &State, dp: &DataPartition) -> InternedList<String> {
     let mut hosts = dp.hosts.clone();
     if let Some(new) = unverified(state, (PartitionKind::Data, dp.partition_id)) {
         hosts.retain(|host| host != new);

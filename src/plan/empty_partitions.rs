@@ -6,7 +6,7 @@ use crate::cluster::Cluster;
 use crate::ids::{PartitionId, VolumeId};
 use crate::limits::INODE_MAX;
 use crate::model::{Freeze, MetaPartition};
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 
 /// Empty partitions that a volume keeps, whatever the request says.
 const KEPT_MIN: usize = 2;
@@ -35,7 +35,7 @@ pub fn to_freeze(
     cluster: &Cluster<'_>,
     volume: VolumeId,
     keep: usize,
-) -> Result<Vec<PartitionId>, Fault> {
+) -> Result<Vec<PartitionId>, ApiError> {
     let all = cluster.state.meta_partitions_of_volume(volume);
     let empty: Vec<&MetaPartition> =
         all.map(|mp| &**mp).filter(|mp| is_surely_empty(cluster, mp)).collect();
@@ -43,7 +43,7 @@ pub fn to_freeze(
     match empty.len().saturating_sub(kept) {
         0 => {
             let why = format!("{} partitions are empty, and {kept} must be kept", empty.len());
-            Err(Fault::param("reserve mp number is larger than or equal empty number").more(why))
+            Err(ApiError::param("reserve mp number is larger than or equal empty number").more(why))
         }
         count => Ok(empty[..count]
             .iter()

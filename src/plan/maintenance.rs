@@ -2,11 +2,11 @@
 
 use super::cluster::Cluster;
 use super::liveness::Liveness;
-use crate::model::{PartitionKind, Quiet, QuietKind};
+use crate::model::{PartitionKind, QuietKind, Silence};
 use std::collections::BTreeSet;
 
 /// What operators need not be told of now.
-pub fn quiet<'a>(cluster: &Cluster<'a>) -> impl Iterator<Item = &'a Quiet> {
+pub fn quiet<'a>(cluster: &Cluster<'a>) -> impl Iterator<Item = &'a Silence> {
     let now = cluster.wall_secs;
     cluster.state.quiets.values().map(|quiet| &**quiet).filter(move |quiet| quiet.until > now)
 }
@@ -40,7 +40,7 @@ mod tests {
         let mut world = World::one_zone(3);
         let until = world.wall() + 60;
         let (kind, name) = (QuietKind::Node, data_addr(1, 1));
-        world.put(Quiet { kind, name: name.clone(), until, ..Quiet::default() });
+        world.put(Silence { kind, name: name.clone(), until, ..Silence::default() });
         let all = |world: &World| {
             let view = world.view();
             maintained(&view).into_iter().map(|(_, addr)| addr).collect::<Vec<_>>().join(", ")

@@ -14,7 +14,7 @@ use crate::limits::INODE_MAX;
 use crate::model::{Freeze, MetaPartition, PartitionStatus, Volume};
 use crate::mutants::mutant;
 use crate::state::State;
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 use std::sync::Arc;
 
 /// A volume must be older than this to be split by its counts, seconds.
@@ -218,23 +218,23 @@ pub fn split_due(cluster: &Cluster<'_>, volume: &Volume) -> Option<Split> {
 /// # Errors
 /// The cluster is frozen, the volume forbidden, the partition not the last, or [`new_end_allowed`]
 /// says no.
-pub fn split_allowed(cluster: &Cluster<'_>, volume: &Volume, split: Split) -> Result<(), Fault> {
+pub fn split_allowed(cluster: &Cluster<'_>, volume: &Volume, split: Split) -> Result<(), ApiError> {
     let last = last_of_volume(cluster.state, volume.id)
         .filter(|last| last.partition_id == split.partition);
     let last = last.ok_or_else(|| {
-        Fault::internal(format!(
+        ApiError::internal(format!(
             "meta partition {} is not the last of vol[{}]",
             split.partition, volume.name
         ))
     })?;
     if cluster.rules.frozen {
-        return Err(Fault::internal(format!(
+        return Err(ApiError::internal(format!(
             "cluster is frozen, vol[{}] meta partition {} is not split",
             volume.name, split.partition
         )));
     }
     if volume.forbidden {
-        return Err(Fault::internal("volume is forbidden")
+        return Err(ApiError::internal("volume is forbidden")
             .more("to allow writes again, call /vol/forbidden with forbidden=false"));
     }
     new_end_allowed(cluster, last, split.end, split.needs_leader)
@@ -250,7 +250,7 @@ pub fn new_end_allowed(
     partition: &MetaPartition,
     end: u64,
     needs_leader: bool,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     let largest = cluster
         .reports
         .meta_partition(partition.partition_id)
@@ -261,22 +261,25 @@ pub fn new_end_allowed(
         } else {
             ""
         };
-        return Err(Fault::internal(format!("end[{end}] less than mp.start[{}]", partition.start))
-            .more(why));
+        return Err(ApiError::internal(format!(
+            "end[{end}] less than mp.start[{}]",
+            partition.start
+        ))
+        .more(why));
     }
     if end > INODE_MAX.saturating_sub(cluster.rules.inode_step) {
-        return Err(Fault::internal(format!(
+        return Err(ApiError::internal(format!(
             "action[updateInodeIDRange] vol[{}] partitionID[{}] nextStart[{end}] to prevent overflow ,not update end",
             partition.vol_name, partition.partition_id
         )));
     }
     if end <= largest {
-        return Err(Fault::internal(format!(
+        return Err(ApiError::internal(format!(
             "next meta partition start must be larger than {largest}"
         )));
     }
     if needs_leader && leader(cluster, partition).is_none() {
-        return Err(fault::NO_LEADER
+        return Err(errors::NO_LEADER
             .more(format!("meta partition {} has reported no leader", partition.partition_id)));
     }
     Ok(())

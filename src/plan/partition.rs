@@ -11,7 +11,9 @@ use super::reports::{
 use crate::copies::is_complete;
 use crate::ids::{PartitionId, VolumeId};
 use crate::limits::NODE_REPLY_TIMEOUT;
-use crate::model::{DataPartition, Few, MediaType, MetaPartition, PartitionKind, PartitionStatus};
+use crate::model::{
+    DataPartition, InternedList, MediaType, MetaPartition, PartitionKind, PartitionStatus,
+};
 use crate::mutants::mutant;
 use crate::wire::peer::Peer;
 use imbl::OrdMap;
@@ -29,10 +31,10 @@ pub trait Partition: Sized + 'static {
 
     fn id(&self) -> PartitionId;
     fn replica_num(&self) -> u8;
-    fn hosts(&self) -> &Few<String>;
-    fn peers(&self) -> &Few<Peer>;
+    fn hosts(&self) -> &InternedList<String>;
+    fn peers(&self) -> &InternedList<Peer>;
     /// Hosts and peers, to change them.
-    fn members_mut(&mut self) -> (&mut Few<String>, &mut Few<Peer>);
+    fn members_mut(&mut self) -> (&mut InternedList<String>, &mut InternedList<Peer>);
     fn reported<'a>(&self, reports: &'a Reports) -> Option<&'a PartitionReports<Self>>;
     fn reported_mut<'a>(&self, reports: &'a mut Reports) -> &'a mut PartitionReports<Self>;
 
@@ -90,15 +92,15 @@ macro_rules! partition {
                 self.replica_num
             }
 
-            fn hosts(&self) -> &Few<String> {
+            fn hosts(&self) -> &InternedList<String> {
                 &self.hosts
             }
 
-            fn peers(&self) -> &Few<Peer> {
+            fn peers(&self) -> &InternedList<Peer> {
                 &self.peers
             }
 
-            fn members_mut(&mut self) -> (&mut Few<String>, &mut Few<Peer>) {
+            fn members_mut(&mut self) -> (&mut InternedList<String>, &mut InternedList<Peer>) {
                 (&mut self.hosts, &mut self.peers)
             }
 
@@ -135,7 +137,7 @@ pub struct Assessment {
 
 impl Assessment {
     /// The replica on one of these hosts is unavailable.
-    pub fn has_unavailable(&self, hosts: &Few<String>) -> bool {
+    pub fn has_unavailable(&self, hosts: &InternedList<String>) -> bool {
         let mut bad = self.replicas.iter().filter(|r| r.status == PartitionStatus::UNAVAILABLE);
         bad.any(|replica| hosts.iter().any(|host| **host == *replica.addr))
     }

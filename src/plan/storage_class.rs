@@ -3,7 +3,7 @@
 use super::placement::{names, zone_exists, zone_media};
 use crate::cluster::Cluster;
 use crate::model::{MediaType, StorageClass, VolumeType};
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use std::collections::BTreeSet;
 
 /// `EbsBlkSize` of a volume that may use the blobstore, unless the request gives one, bytes.
@@ -95,39 +95,41 @@ fn is_valid(class: StorageClass) -> bool {
 ///
 /// # Errors
 /// Code 2, `assigned zone name not exist: [a b]`.
-pub fn zones_exist(cluster: &Cluster<'_>, zone_name: &str) -> Result<(), Fault> {
+pub fn zones_exist(cluster: &Cluster<'_>, zone_name: &str) -> Result<(), ApiError> {
     let zones = zone_name.split(',').filter(|_| !zone_name.is_empty());
     let unknown: Vec<&str> = zones.filter(|zone| !zone_exists(cluster, zone)).collect();
     if unknown.is_empty() {
         return Ok(());
     }
     let comma = if unknown.contains(&"") { "zoneName contains an extra comma" } else { "" };
-    Err(Fault::param(format!("assigned zone name not exist: [{}]", unknown.join(" "))).more(comma))
+    Err(ApiError::param(format!("assigned zone name not exist: [{}]", unknown.join(" ")))
+        .more(comma))
 }
 
 /// The classes of a new volume.
 ///
 /// # Errors
 /// Code 2, the texts of v3.5.3, in its order of checks.
-pub fn of_new_volume(cluster: &Cluster<'_>, request: &Request) -> Result<Classes, Fault> {
+pub fn of_new_volume(cluster: &Cluster<'_>, request: &Request) -> Result<Classes, ApiError> {
     zones_exist(cluster, &request.zone_name)?;
     let available = available(cluster, &request.zone_name);
     let scope = scope(&request.zone_name);
     let has = |class: &StorageClass| available.contains(class);
     let class = match request.class {
         StorageClass::UNSPECIFIED => [StorageClass::REPLICA_SSD, StorageClass::REPLICA_HDD].into_iter().find(has).ok_or_else(|| {
-            Fault::param(format!("volStorageClass not specified and {scope} has no resource to auto choose replca storageClass"))
+            ApiError::param(format!("volStorageClass not specified and {scope} has no resource to auto choose replca storageClass"))
                 .more("no data node with SSD or HDD disks is registered there")
         })?,
         class => class,
     };
     if !is_valid(class) {
         return Err(
-            Fault::param(format!("invalid volStorageClass: {}", class.0)).more(CLASS_NUMBERS)
+            ApiError::param(format!("invalid volStorageClass: {}", class.0)).more(CLASS_NUMBERS)
         );
     }
     let lacking = |text: String| {
-        Fault::param(text).more(format!("available storage classes: {}", class_names(&available)))
+        ApiError::param(text)
+            .more(format!("available storage classes: {}", class_names(&available)))
     };
     if !has(&class) {
         return Err(lacking(format!(
@@ -143,12 +145,12 @@ pub fn of_new_volume(cluster: &Cluster<'_>, request: &Request) -> Result<Classes
             && all().any(|class| class == StorageClass::BLOBSTORE)
         {
             return Err(
-                Fault::param("vol not support both replica and blobstore").more(CLASS_NUMBERS)
+                ApiError::param("vol not support both replica and blobstore").more(CLASS_NUMBERS)
             );
         }
         for (at, class) in allowed.iter().enumerate() {
             if !is_valid(*class) {
-                return Err(Fault::param(format!(
+                return Err(ApiError::param(format!(
                     "allowedStorageClass index({at}) invalid value({})",
                     class.0
                 ))
@@ -171,10 +173,10 @@ pub fn of_new_volume(cluster: &Cluster<'_>, request: &Request) -> Result<Classes
     }
     if allowed.iter().filter(|class| class.is_replica()).collect::<BTreeSet<_>>().len() > 1 {
         if !request.cross_zone {
-            return Err(Fault::param("more than one replica storageClass in request allowedStorageClass, but crossZone is false"));
+            return Err(ApiError::param("more than one replica storageClass in request allowedStorageClass, but crossZone is false"));
         }
         if cluster.rules.fault_domain {
-            return Err(Fault::param(
+            return Err(ApiError::param(
                 "cluster.FaultDomain is true, can not create vol with req.allowedStorageClass has multi replica storageClass",
             ));
         }

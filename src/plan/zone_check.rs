@@ -4,14 +4,14 @@ use super::placement::{domain, excluded_zones, zone_exists};
 use crate::cluster::Cluster;
 use crate::model::topology::DEFAULT_ZONE;
 use crate::model::Volume;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 
 /// The zone name that the volume is to have: its own, or `default` for one that names none and
 /// stays in one zone.
 ///
 /// # Errors
 /// Code 1, the texts of v3.5.3, all beginning with `action[checkZoneName] `.
-pub fn zone_name(cluster: &Cluster<'_>, volume: &Volume) -> Result<String, Fault> {
+pub fn zone_name(cluster: &Cluster<'_>, volume: &Volume) -> Result<String, ApiError> {
     let name = volume.zone_name.as_str();
     let zones: Vec<&str> = name.split(',').collect();
     if volume.cross_zone {
@@ -64,7 +64,7 @@ pub fn zone_name(cluster: &Cluster<'_>, volume: &Volume) -> Result<String, Fault
 ///
 /// # Errors
 /// `the zonename[Z] not found`.
-pub(crate) fn known(cluster: &Cluster<'_>, zone: &str) -> Result<(), Fault> {
+pub(crate) fn known(cluster: &Cluster<'_>, zone: &str) -> Result<(), ApiError> {
     let known = if fault_domain_needed(cluster) {
         excluded_zones(cluster).contains(&zone)
     } else {
@@ -86,8 +86,8 @@ fn fault_domain_needed(cluster: &Cluster<'_>) -> bool {
         && cluster.state.zone_domain.as_ref().is_some_and(|d| d.need_fault_domain)
 }
 
-fn refused(text: &str) -> Fault {
-    Fault::internal(format!("action[checkZoneName] {text}"))
+fn refused(text: &str) -> ApiError {
+    ApiError::internal(format!("action[checkZoneName] {text}"))
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! An extent file of a data node: its bytes, its holes, and the size that the node believes it has.
+//! An extent file of a data node: its bytes, its holes, and the size that the node has recorded.
 
 use crate::wire::request::Extent as Listed;
 use std::collections::BTreeSet;

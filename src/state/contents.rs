@@ -7,8 +7,8 @@ use crate::model::{
     CounterValue, CreateIntent, Damage, DataNode, DataPartition, DecommissionDisk, EmptyNode,
     FlashEviction, FlashGroup, FlashNode, FlashTask, GroupVersion, Imported, LcConfiguration,
     LcNode, LcResult, LcTask, Leftover, MetaNode, MetaPartition, Move, NodeSet, NodeSetGroup,
-    PartitionKind, PastMove, Proof, Protection, Quiet, QuietKind, Quota, Restored, Right, S3Limit,
-    S3Nodes, Scrub, SettingChange, Survey, Tombstone, UidSpace, User, VersionList, Volume,
+    PartitionKind, PastMove, Proof, Protection, QuietKind, Quota, Restored, Right, S3Limit,
+    S3Nodes, Scrub, SettingChange, Silence, Survey, Tombstone, UidSpace, User, VersionList, Volume,
     VolumeIntent, VolumeUsers, Zone, ZoneDomain,
 };
 use bytes::Bytes;
@@ -97,7 +97,7 @@ pub struct Contents {
     /// By number.
     pub audited: OrdMap<u64, Arc<Audited>>,
     /// By kind and name.
-    pub quiets: OrdMap<(QuietKind, String), Arc<Quiet>>,
+    pub quiets: OrdMap<(QuietKind, String), Arc<Silence>>,
     pub version: Option<Arc<GroupVersion>>,
     pub scrub: Option<Arc<Scrub>>,
     /// By data partition.

@@ -8,7 +8,7 @@ use super::State;
 use crate::ids::{NodeId, NodeSetId, PartitionId, VolumeId};
 use crate::limits::work::touch;
 use crate::model::{
-    DataNode, DataPartition, DecommissionStatus, Few, FlashNode, MediaType, MetaNode,
+    DataNode, DataPartition, DecommissionStatus, FlashNode, InternedList, MediaType, MetaNode,
     MetaPartition, NodeSet, PartitionKind, User, Volume,
 };
 use crate::wire::peer::Peer;
@@ -85,7 +85,7 @@ fn in_set<T: Ord + Clone>(index: &mut OrdSet<T>, item: T, present: bool) {
 /// `partition`: none takes it out.
 fn in_hosts<P>(
     index: &mut ByText<OrdMap<PartitionId, Arc<P>>>,
-    hosts: &Few<String>,
+    hosts: &InternedList<String>,
     id: PartitionId,
     partition: Option<&Arc<P>>,
 ) {

@@ -5,7 +5,7 @@
 use super::State;
 use crate::ids::{NodeSetId, PartitionId, VolumeId};
 use crate::limits::INODE_MAX;
-use crate::model::{Counter, Few, PartitionKind};
+use crate::model::{Counter, InternedList, PartitionKind};
 use crate::wire::peer::Peer;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -89,7 +89,7 @@ pub fn references_hold(state: &State) -> Result<(), Violation> {
         })?;
     }
     for partition in state.data_partitions.values() {
-        let hosts = if partition.is_discard { &Few::default() } else { &partition.hosts };
+        let hosts = if partition.is_discard { &InternedList::default() } else { &partition.hosts };
         let id = partition.partition_id;
         belongs(state, PartitionKind::Data, id, (partition.vol_id, &partition.vol_name), hosts)?;
     }
@@ -106,7 +106,7 @@ fn belongs(
     kind: PartitionKind,
     id: PartitionId,
     (volume, name): (VolumeId, &str),
-    hosts: &Few<String>,
+    hosts: &InternedList<String>,
 ) -> Result<(), Violation> {
     let named = state.volumes.get(&volume).is_some_and(|volume| volume.name == name);
     let kind_text = if kind == PartitionKind::Data { "data" } else { "meta" };

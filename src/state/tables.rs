@@ -141,5 +141,5 @@ tables! {
     Protection = Key::Protection => protection;
     Right = Key::Right(proof, name) => rights[(*proof, name.clone())];
     Audited = Key::Audited(number) => audited[*number];
-    Quiet = Key::Quiet(kind, name) => quiets[(*kind, name.clone())];
+    Silence = Key::Quiet(kind, name) => quiets[(*kind, name.clone())];
 }

@@ -5,7 +5,7 @@ use super::replica_report::ReplicaReport;
 use crate::go::{self, json::uint_keys, GoTime, List};
 use crate::ids::PartitionId;
 use crate::model::{
-    DataNode, DataPartition, DecommissionStatus, DecommissionType, Few, PartitionKind,
+    DataNode, DataPartition, DecommissionStatus, DecommissionType, InternedList, PartitionKind,
     RestoreReplica, Volume, VolumeType,
 };
 use crate::plan::cluster::Cluster;
@@ -115,7 +115,7 @@ pub struct DataPartitionResponse {
     pub partition_id: u64,
     pub status: i8,
     pub replica_num: u8,
-    pub hosts: Few<String>,
+    pub hosts: InternedList<String>,
     pub leader_addr: String,
     pub epoch: u64,
     pub is_recover: bool,

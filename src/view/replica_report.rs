@@ -3,7 +3,7 @@
 
 use crate::go::List;
 use crate::ids::PartitionId;
-use crate::model::{DataPartition, Few};
+use crate::model::{DataPartition, InternedList};
 use crate::plan::cluster::Cluster;
 use crate::plan::reports::DataReplica;
 use crate::wire::peer::Peer;
@@ -34,7 +34,7 @@ pub struct Known<'a> {
     extent_count: u32,
     need_compare: bool,
     decommission_repair_progress: f64,
-    local_peers: Option<&'a Few<Peer>>,
+    local_peers: Option<&'a InternedList<Peer>>,
     trigger_disk_error: bool,
     forbid_write_op_of_proto_ver0: bool,
     read_only_reasons: u32,

@@ -1,6 +1,6 @@
 //! Converts the transaction mask of a volume to text, and back.
 
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 
 /// Transactions paused.
 pub const PAUSE: u8 = 0xFF;
@@ -39,7 +39,7 @@ pub fn text(mask: u8) -> String {
 ///
 /// # Errors
 /// A name that is unknown, or `off`, `all` or `pause` together with others.
-pub fn parse(text: &str) -> Result<u8, Fault> {
+pub fn parse(text: &str) -> Result<u8, ApiError> {
     match text {
         "pause" => return Ok(PAUSE),
         "all" => return Ok(ALL),
@@ -52,9 +52,9 @@ pub fn parse(text: &str) -> Result<u8, Fault> {
     })
 }
 
-fn wrong() -> Fault {
+fn wrong() -> ApiError {
     let names: Vec<_> = NAMES.iter().map(|(name, _)| *name).collect();
-    Fault::param(format!(
+    ApiError::param(format!(
         "transaction mask key value pair should be: enableTxMaskKey=[{}]\n enableTxMaskKey=off \n enableTxMaskKey=all",
         names.join("|")
     ))

@@ -9,7 +9,7 @@ use std::fmt;
 
 /// A refusal: the code and the text that the client gets.
 #[derive(Clone, Debug)]
-pub struct Fault {
+pub struct ApiError {
     /// Code of the reply envelope, never 0.
     pub code: i32,
     /// The text of v3.5.3. Clients search for it, and other texts of v3.5.3 contain it.
@@ -18,16 +18,22 @@ pub struct Fault {
     more: Cow<'static, str>,
 }
 
+/// The released name of [`ApiError`].
+pub type Fault = ApiError;
+
+/// The released name of [`errors`].
+pub use errors as fault;
+
 /// The added text does not make it another refusal.
-impl PartialEq for Fault {
+impl PartialEq for ApiError {
     fn eq(&self, other: &Self) -> bool {
         (self.code, &self.msg) == (other.code, &other.msg)
     }
 }
 
-impl Eq for Fault {}
+impl Eq for ApiError {}
 
-impl Fault {
+impl ApiError {
     /// A refusal with a code of the caller's choice.
     pub fn new(code: i32, msg: impl Into<Cow<'static, str>>) -> Self {
         Self { code, msg: msg.into(), more: Cow::Borrowed("") }
@@ -129,16 +135,16 @@ pub fn inert(text: &str) -> Cow<'_, str> {
 }
 
 /// v3.5.3's text alone.
-impl fmt::Display for Fault {
+impl fmt::Display for ApiError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.msg)
     }
 }
 
-impl std::error::Error for Fault {}
+impl std::error::Error for ApiError {}
 
 /// Code 2: a body that cannot be read, in Go's words.
-impl From<go::json::Error> for Fault {
+impl From<go::json::Error> for ApiError {
     fn from(error: go::json::Error) -> Self {
         Self::param(error.to_string())
     }
@@ -154,21 +160,21 @@ macro_rules! faults {
         }
 
         /// The predefined errors.
-        pub mod fault {
-            use super::Fault;
+        pub mod errors {
+            use super::ApiError;
 
-            $(pub const $name: Fault = Fault::predefined($code, $text);)*
+            $(pub const $name: ApiError = ApiError::predefined($code, $text);)*
 
             /// All that have a code of their own.
-            pub const CODED: &[Fault] = &[$($name),*];
+            pub const CODED: &[ApiError] = &[$($name),*];
 
             // Predefined texts that v3.5.3 maps to no code of their own.
-            pub const KEY_NOT_EXISTS: Fault = Fault::predefined(1, "key not exists");
-            pub const VOL_NO_AVAILABLE_SPACE: Fault = Fault::predefined(1, "vol has no available space");
-            pub const SNAPSHOT_NOT_ENABLED: Fault = Fault::predefined(1, "cluster not enable snapshot");
+            pub const KEY_NOT_EXISTS: ApiError = ApiError::predefined(1, "key not exists");
+            pub const VOL_NO_AVAILABLE_SPACE: ApiError = ApiError::predefined(1, "vol has no available space");
+            pub const SNAPSHOT_NOT_ENABLED: ApiError = ApiError::predefined(1, "cluster not enable snapshot");
 
             /// The predefined error of a code: clients take the text from the code.
-            pub fn of_code(code: i32) -> Option<Fault> {
+            pub fn of_code(code: i32) -> Option<ApiError> {
                 CODED.iter().find(|fault| fault.code == code).cloned()
             }
         }
@@ -229,12 +235,12 @@ mod tests {
 
     #[test]
     fn more_is_said_behind_the_text_and_is_no_part_of_it() {
-        let gone = fault::VOL_NOT_EXISTS.more("no volume has that name");
+        let gone = errors::VOL_NOT_EXISTS.more("no volume has that name");
         assert_eq!(gone.text(), "vol not exists; no volume has that name");
-        assert_eq!((gone.to_string().as_str(), &gone), ("vol not exists", &fault::VOL_NOT_EXISTS));
-        let outer = Fault::internal(format!("update failed, err:{gone} ")).more_of(&gone);
+        assert_eq!((gone.to_string().as_str(), &gone), ("vol not exists", &errors::VOL_NOT_EXISTS));
+        let outer = ApiError::internal(format!("update failed, err:{gone} ")).more_of(&gone);
         assert_eq!(outer.text(), "update failed, err:vol not exists; no volume has that name");
-        assert_eq!(Fault::internal("as it is ").more("").text(), "as it is ");
+        assert_eq!(ApiError::internal("as it is ").more("").text(), "as it is ");
         assert_eq!(
             gone.more("").more("look").text(),
             "vol not exists; no volume has that name; look"

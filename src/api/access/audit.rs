@@ -6,7 +6,7 @@ use crate::master::caller::{Caller, Request};
 use crate::model::Role;
 use crate::observe::AUDIT;
 use crate::state::State;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 
 const NEW_VOLUME: &str = "/admin/createVol";
 
@@ -29,9 +29,9 @@ pub fn caller(ctx: &Ctx, state: &State, ticket: Option<&str>) -> Caller {
 }
 
 /// A line of the audit file, in the form of v3.5.3.
-pub fn write_line(caller: &Caller, refused: Option<&Fault>) {
+pub fn write_line(caller: &Caller, refused: Option<&ApiError>) {
     if let Some(Request { route, asked, .. }) = &caller.request {
-        let error = refused.map_or("nil".into(), Fault::text).replace(char::is_control, " ");
+        let error = refused.map_or("nil".into(), ApiError::text).replace(char::is_control, " ");
         tracing::info!(target: AUDIT, "{} {route}, {asked}, ERR: {error}", caller.text());
     }
 }

@@ -15,7 +15,7 @@ use crate::model::{Mode, Proof, Right, Role};
 use crate::mutants::mutant;
 use crate::state::State;
 use crate::view::protection::LackingView;
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 use base64::engine::general_purpose::STANDARD;
 use base64::Engine;
 use hmac::{Hmac, Mac};
@@ -42,7 +42,7 @@ const VOLUME_CHARS_MAX: usize = 63;
 
 /// The caller, as far as it is authenticated.
 #[derive(Clone, Debug, Default)]
-pub struct Asker {
+pub struct Principal {
     /// The caller's address, without the port.
     pub addr: String,
     /// Its credential, such as `token anna`; "" if that grants no role.
@@ -61,6 +61,9 @@ pub struct Asker {
     /// Time of the request, unix seconds.
     at: i64,
 }
+
+/// The released name of [`Principal`].
+pub type Asker = Principal;
 
 /// What can be seen of a caller.
 struct Seen {
@@ -135,7 +138,7 @@ fn is_browser(head: &Parts) -> bool {
         || head.headers.get(ACCEPT_LANGUAGE).is_some_and(|languages| languages != "*")
 }
 
-impl Asker {
+impl Principal {
     /// `now`: unix seconds.
     pub fn of(state: &State, now: i64, head: &Parts, peer: SocketAddr) -> Self {
         let seen = Seen::of(head, peer, state.protection.as_ref().map(|it| it.key.as_str()));
@@ -253,7 +256,7 @@ impl Asker {
 pub struct Guard {
     unentitled: Mutex<BTreeMap<(&'static str, String), Unentitled>>,
     /// Storage nodes that report from another address than their own, who reported for them, and when.
-    reporters: Mutex<BTreeMap<String, (Arc<Asker>, Mono)>>,
+    reporters: Mutex<BTreeMap<String, (Arc<Principal>, Mono)>>,
 }
 
 struct Unentitled {
@@ -261,13 +264,13 @@ struct Unentitled {
     logged: Mono,
     /// The last of these requests: when it came, from whom, and what it needed.
     at: Mono,
-    asker: Arc<Asker>,
+    asker: Arc<Principal>,
     needed: (Role, String),
 }
 
 impl Guard {
     /// Counts a request that needs more than its caller may do, and logs it once a minute.
-    pub fn count(&self, ctx: &Ctx, (needed, volume): (Role, &str), mode: Mode) -> Fault {
+    pub fn count(&self, ctx: &Ctx, (needed, volume): (Role, &str), mode: Mode) -> ApiError {
         let (route, caller) = (ctx.route.path, ctx.asker.text());
         let mut why =
             format!("{route} requires the {} role, which {caller} does not have", needed.text());
@@ -306,7 +309,7 @@ impl Guard {
             }
         }
         seen.count += 1;
-        fault::NO_PERMISSION.more(why)
+        errors::NO_PERMISSION.more(why)
     }
 
     /// A storage node has reported.
@@ -410,7 +413,7 @@ mod tests {
         let state = state(vec![token]);
         let asker = |said: &'static str, now| {
             let head = head("/x", &[(AUTHORIZATION, HeaderValue::from_static(said))]);
-            Asker::of(&state, now, &head, PEER)
+            Principal::of(&state, now, &head, PEER)
         };
         let anna = asker("Bearer anna.secret", 99);
         assert!(anna.may(&state, Role::Admin, "") && !anna.has_void_token);
@@ -440,7 +443,7 @@ mod tests {
         let header = vouch(&state, &first, PEER).unwrap();
         let elsewhere = "10.9.9.9:1".parse().unwrap();
         let asked = |target: &str, header: &HeaderValue| {
-            Asker::of(&state, 0, &head(target, &[(VOUCHED, header.clone())]), elsewhere)
+            Principal::of(&state, 0, &head(target, &[(VOUCHED, header.clone())]), elsewhere)
         };
         let passed_on = asked("/vol/delete?name=a", &header);
         assert!(passed_on.may(&state, Role::Operator, ""));
@@ -453,7 +456,8 @@ mod tests {
             (proxy::PASSED_ON_BY, HeaderValue::from_static("10.0.0.2:17010")),
             (HeaderName::from_static("x-forwarded-for"), HeaderValue::from_static("::7, 10.0.0.7")),
         ];
-        let addr = |state: &State| Asker::of(state, 0, &head("/x", &by_a_master), elsewhere).addr;
+        let addr =
+            |state: &State| Principal::of(state, 0, &head("/x", &by_a_master), elsewhere).addr;
         assert_eq!((&*addr(&State::new()), &*addr(&state)), ("10.0.0.7", "10.9.9.9"));
         let master = vouch_for_this_master(&state, "/client/partitions").unwrap();
         assert!(asked("/client/partitions", &master).may(&state, Role::Node, ""));

@@ -5,7 +5,7 @@ use crate::api::io::{Expected, HyperIo};
 use crate::api::reply::Reply;
 use crate::env::{Env, Listener, Stream};
 use crate::limits;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use crate::wire::report::Incoming;
 use axum::response::Response;
 use http::{Request, StatusCode};
@@ -47,7 +47,7 @@ async fn answer(
             let _ = answers.send(task);
             Reply::text("200")
         }
-        Err(why) => Reply::refused(&Fault::param(why), &()),
+        Err(why) => Reply::refused(&ApiError::param(why), &()),
     };
     reply.into_response(None)
 }

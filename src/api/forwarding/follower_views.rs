@@ -16,7 +16,7 @@ use crate::master::Master;
 use crate::model::{PartitionKind, Volume};
 use crate::view::data_partition::DataPartitionsView;
 use crate::wire::gzip::Ready;
-use crate::wire::reply::{code, fault, Fault};
+use crate::wire::reply::{code, errors, ApiError};
 use axum::body::Body;
 use bytes::Bytes;
 use http::header::HOST;
@@ -96,12 +96,12 @@ pub fn with_age(master: &Master, reply: Reply, given: Option<Mono>) -> Reply {
 }
 
 /// Takes in what the leader was asked for at this time.
-fn take(master: &Master, changed: Changed, asked: Mono) -> Result<(), Fault> {
+fn take(master: &Master, changed: Changed, asked: Mono) -> Result<(), ApiError> {
     let Changed { term, is_all, views, meta_views, .. } = changed;
     for (kind, views) in [(PartitionKind::Data, views), (PartitionKind::Meta, meta_views)] {
         for (volume, view) in views {
             // It is kept: without the room that it grew into.
-            let reply = Bytes::copy_from_slice(&success(&view).ok_or(fault::MARSHAL_DATA)?);
+            let reply = Bytes::copy_from_slice(&success(&view).ok_or(errors::MARSHAL_DATA)?);
             master.followed.put((kind, volume), Ready::new(reply), term, asked);
         }
     }
@@ -115,17 +115,17 @@ fn take(master: &Master, changed: Changed, asked: Mono) -> Result<(), Fault> {
 ///
 /// # Errors
 /// Code 2 with the text of v3.5.3 when the reply cannot be read or is no success.
-pub fn received(reply: &[u8]) -> Result<DataPartitionsView, Fault> {
-    go::json::check(reply).map_err(|e| Fault::param(format!("httpreply unmarshal [{e}]")))?;
+pub fn received(reply: &[u8]) -> Result<DataPartitionsView, ApiError> {
+    go::json::check(reply).map_err(|e| ApiError::param(format!("httpreply unmarshal [{e}]")))?;
     data_of(reply)
 }
 
-fn data_of<T: Default + DeserializeOwned>(reply: &[u8]) -> Result<T, Fault> {
+fn data_of<T: Default + DeserializeOwned>(reply: &[u8]) -> Result<T, ApiError> {
     let received: Received<T> = go::json::from_untrusted(reply)
-        .map_err(|e| Fault::param(format!("httpreply unmarshal [{e}]")))?;
+        .map_err(|e| ApiError::param(format!("httpreply unmarshal [{e}]")))?;
     if received.code != code::SUCCESS {
-        let named = fault::of_code(received.code).unwrap_or(fault::INTERNAL_ERROR);
-        return Err(Fault::param(format!(
+        let named = errors::of_code(received.code).unwrap_or(errors::INTERNAL_ERROR);
+        return Err(ApiError::param(format!(
             "httpreply code[{}] err[{named}] msg[{}]",
             received.code, received.msg
         )));
@@ -210,13 +210,13 @@ mod tests {
         let error = |reply: &[u8]| received(reply).unwrap_err();
         assert_eq!(
             error(b"x"),
-            Fault::param(
+            ApiError::param(
                 "httpreply unmarshal [invalid character 'x' looking for beginning of value]"
             )
         );
         assert_eq!(
             error(br#"{"code":7,"msg":"vol not exists","data":null}"#),
-            Fault::param("httpreply code[7] err[vol not exists] msg[vol not exists]")
+            ApiError::param("httpreply code[7] err[vol not exists] msg[vol not exists]")
         );
     }
 }

@@ -8,7 +8,7 @@ use crate::api::route::*;
 use crate::go;
 use crate::go::json::Object;
 use crate::model::UserType;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use http::Method;
 use serde::Serialize;
 use serde_json::{Map, Value};
@@ -32,16 +32,16 @@ pub const ROUTES: &[Route] = &[
 const USER: &str = "_user_key";
 
 /// `/api/cluster`.
-pub async fn cluster(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn cluster(ctx: Ctx) -> Result<Reply, ApiError> {
     serve(&ctx, &clusters::SCHEMA).await
 }
 
 /// `/api/user`.
-pub async fn user(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn user(ctx: Ctx) -> Result<Reply, ApiError> {
     serve(&ctx, &users::SCHEMA).await
 }
 
-async fn serve(ctx: &Ctx, schema: &Schema) -> Result<Reply, Fault> {
+async fn serve(ctx: &Ctx, schema: &Schema) -> Result<Reply, ApiError> {
     let caller = match caller(ctx) {
         Ok(caller) => caller,
         Err(why) => {
@@ -123,7 +123,7 @@ fn read(body: &[u8]) -> Result<(String, Map<String, Value>), String> {
     Ok((query, body.variables.unwrap_or_default()))
 }
 
-pub fn text(fault: Fault) -> String {
+pub fn text(fault: ApiError) -> String {
     fault.text().into_owned()
 }
 

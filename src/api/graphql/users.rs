@@ -10,7 +10,7 @@ use crate::model::{User, UserType, Volume};
 use crate::plan::cluster::Cluster;
 use crate::plan::reports::sum;
 use crate::plan::volume::used_bytes;
-use crate::wire::reply::fault;
+use crate::wire::reply::errors;
 use serde_json::{json, Value};
 use std::sync::{Arc, LazyLock};
 
@@ -78,7 +78,7 @@ fn shown(call: &Call, user: &User) -> Result<Value, String> {
 }
 
 fn user(ctx: &Ctx, id: &str) -> Result<Arc<User>, String> {
-    ctx.master.state().users.get(id).cloned().ok_or_else(|| text(fault::USER_NOT_EXISTS))
+    ctx.master.state().users.get(id).cloned().ok_or_else(|| text(errors::USER_NOT_EXISTS))
 }
 
 /// Only administrators see other users.
@@ -96,7 +96,7 @@ async fn of_key(call: Call) -> Result<Value, String> {
     if !call.caller.is_admin && found.is_none_or(|user| user.user_id != call.caller.id) {
         return Err("user info not found by you accesskey".into());
     }
-    shown(&call, found.ok_or_else(|| text(fault::ACCESS_KEY_NOT_EXISTS))?)
+    shown(&call, found.ok_or_else(|| text(errors::ACCESS_KEY_NOT_EXISTS))?)
 }
 
 /// The password is given as it is stored: the hexadecimal SHA-1 of what its user types.

@@ -9,7 +9,7 @@ use crate::api::route::*;
 use crate::go::List;
 use crate::model::{Acl, AclAddress, Key, UidLimit, UidSpace};
 use crate::plan::usage_limits;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use crate::wire::request::UidSpaceInfo;
 use serde::Serialize;
 
@@ -65,18 +65,18 @@ impl From<&AclAddress> for AclEntry {
 }
 
 /// The parameter `op` of `/admin/aclOp` and `/admin/uidOp`.
-fn operation(p: &Params) -> Result<u64, Fault> {
-    let text = p.required("op").map_err(Fault::into_internal)?;
+fn operation(p: &Params) -> Result<u64, ApiError> {
+    let text = p.required("op").map_err(ApiError::into_internal)?;
     // If it is no number v3.5.3 sends an empty reply.
-    parse::<u64>("op", text).map_err(Fault::into_internal)
+    parse::<u64>("op", text).map_err(ApiError::into_internal)
 }
 
 /// `/admin/aclOp`: 0 lists, 1 adds, 2 deletes, 3 checks, which clients do every few minutes.
-pub async fn acl(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn acl(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.params();
-    let name = p.name().map_err(Fault::into_internal)?;
+    let name = p.name().map_err(ApiError::into_internal)?;
     let op = operation(&p)?;
-    let ip = if op == 0 { "" } else { p.required("ip").map_err(Fault::into_internal)? };
+    let ip = if op == 0 { "" } else { p.required("ip").map_err(ApiError::into_internal)? };
     let volume = named(&ctx, name)?.id;
     let now = ctx.master.env.wall().secs();
     if op == 1 || op == 2 {
@@ -133,9 +133,9 @@ struct UidReply {
 }
 
 /// `/admin/uidOp`: 0 lists, 1 sets a limit, 2 switches one off, 3 gets one.
-pub async fn uid(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn uid(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.params();
-    let name = p.name().map_err(Fault::into_internal)?;
+    let name = p.name().map_err(ApiError::into_internal)?;
     let op = operation(&p)?;
     // A value that cannot be read counts as missing.
     let uid = if op == 0 {
@@ -224,6 +224,6 @@ fn info(l: &UidLimit) -> UidSpaceInfo {
 }
 
 /// Both routes answer parameter errors with code 1.
-fn missing(key: &str) -> Fault {
-    Fault::no_key(key).into_internal()
+fn missing(key: &str) -> ApiError {
+    ApiError::no_key(key).into_internal()
 }

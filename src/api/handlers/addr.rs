@@ -1,12 +1,12 @@
 //! Addresses of nodes as v3.5.3 checks them.
 
-use crate::wire::reply::{quoted, Fault};
+use crate::wire::reply::{quoted, ApiError};
 
 /// Least port of a node.
 const PORT_MIN: u16 = 1024;
 
 /// `checkIp`: begins with four decimal octets, the first not 0; what follows does not matter.
-pub fn check_ip(text: &str) -> Result<(), Fault> {
+pub fn check_ip(text: &str) -> Result<(), ApiError> {
     if begins_with_ip(text.trim()) {
         Ok(())
     } else {
@@ -15,7 +15,7 @@ pub fn check_ip(text: &str) -> Result<(), Fault> {
 }
 
 /// `checkIpPort`: an ip, `:` and a port from 1024.
-pub fn check_ip_port(text: &str) -> Result<(), Fault> {
+pub fn check_ip_port(text: &str) -> Result<(), ApiError> {
     let mut parts = text.split(':');
     let (ip, port) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
     let port_ok = !port.starts_with('+') && port.parse::<u16>().is_ok_and(|port| port >= PORT_MIN);
@@ -26,8 +26,8 @@ pub fn check_ip_port(text: &str) -> Result<(), Fault> {
     }
 }
 
-fn not_legal(text: &str, wanted: &str) -> Fault {
-    Fault::param("addr not legal").more(format!("{} is not {wanted}", quoted(text)))
+fn not_legal(text: &str, wanted: &str) -> ApiError {
+    ApiError::param("addr not legal").more(format!("{} is not {wanted}", quoted(text)))
 }
 
 fn begins_with_ip(text: &str) -> bool {

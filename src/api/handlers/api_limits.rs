@@ -6,7 +6,7 @@ use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::api::table::{path_of_limiter, routes};
 use crate::model::{ApiLimit, ApiLimits, Record};
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use std::collections::BTreeMap;
 
 pub const ROUTES: &[Route] = &[
@@ -39,14 +39,14 @@ pub const ROUTES: &[Route] = &[
 ];
 
 /// `/admin/getMasterApiList`: path by name.
-pub async fn list(_: Ctx) -> Result<Reply, Fault> {
+pub async fn list(_: Ctx) -> Result<Reply, ApiError> {
     let paths: BTreeMap<&str, &str> =
         routes().filter_map(|route| Some((route.limiter?, route.path))).collect();
     Ok(Reply::ok(&paths))
 }
 
 /// `/admin/getApiQpsLimit`.
-pub async fn get(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn get(ctx: Ctx) -> Result<Reply, ApiError> {
     let state = ctx.master.state();
     Ok(match state.api_limits.get(&ctx.master.config.cluster_name) {
         Some(table) => Reply::ok(&table.limits),
@@ -55,7 +55,7 @@ pub async fn get(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/admin/setApiQpsLimit`.
-pub async fn set(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn set(ctx: Ctx) -> Result<Reply, ApiError> {
     let read = || {
         let params = ctx.form()?;
         Ok((
@@ -64,9 +64,9 @@ pub async fn set(ctx: Ctx) -> Result<Reply, Fault> {
             params.valid_or("timeout", 0)?,
         ))
     };
-    let (name, limit, timeout) = read().map_err(Fault::into_internal)?;
+    let (name, limit, timeout) = read().map_err(ApiError::into_internal)?;
     if timeout == 0 {
-        return Err(Fault::internal("timeout(seconds) args must be larger than 0"));
+        return Err(ApiError::internal("timeout(seconds) args must be larger than 0"));
     }
     let (api_name, path) = api(&name)?;
     let record = ApiLimit {
@@ -84,19 +84,19 @@ pub async fn set(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/admin/rmApiQpsLimit`.
-pub async fn remove(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn remove(ctx: Ctx) -> Result<Reply, ApiError> {
     let params: Params = ctx.params();
-    let name = params.name().map_err(Fault::into_internal)?;
+    let name = params.name().map_err(ApiError::into_internal)?;
     let (_, path) = api(name)?;
     change(&ctx, |limits| _ = limits.remove(path)).await?;
     Ok(Reply::text(format!("rm api qps limit success: name: {name}")))
 }
 
 /// Lower-case name and path of an API.
-fn api(name: &str) -> Result<(String, &'static str), Fault> {
+fn api(name: &str) -> Result<(String, &'static str), ApiError> {
     let lower = name.to_lowercase();
     let unknown = || {
-        Fault::internal(format!("api name [{name}] is not valid"))
+        ApiError::internal(format!("api name [{name}] is not valid"))
             .more("/admin/getMasterApiList lists the valid names")
     };
     let path = path_of_limiter(&lower).ok_or_else(unknown)?;
@@ -106,7 +106,7 @@ fn api(name: &str) -> Result<(String, &'static str), Fault> {
 async fn change(
     ctx: &Ctx,
     change: impl Fn(&mut BTreeMap<String, ApiLimit>) + Send + Sync,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     let cluster = &ctx.master.config.cluster_name;
     let changed = ctx.master.commit("api limits", |_, txn| {
         let key = ApiLimits { cluster: cluster.clone(), ..ApiLimits::default() }.key();
@@ -121,5 +121,7 @@ async fn change(
         }
         Ok(())
     });
-    changed.await.map_err(|e| Fault::internal(format!("set api qps limit failed: {e}")).more_of(&e))
+    changed
+        .await
+        .map_err(|e| ApiError::internal(format!("set api qps limit failed: {e}")).more_of(&e))
 }

@@ -12,7 +12,7 @@ use crate::model::PartitionKind;
 use crate::plan::adoption::{Decision, Orders};
 use crate::plan::unrecorded::was_restored;
 use crate::view::adoption::{AdmissionView, AdoptionView};
-use crate::wire::reply::{fault, quoted, Fault};
+use crate::wire::reply::{errors, quoted, ApiError};
 use std::collections::BTreeSet;
 
 pub const ROUTES: &[Route] = &[
@@ -51,10 +51,10 @@ pub const ROUTES: &[Route] = &[
 ];
 
 /// `/backup`: dated when this master last knew its records to be current.
-pub async fn backup(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn backup(ctx: Ctx) -> Result<Reply, ApiError> {
     let (state, made) = (ctx.master.state(), ctx.master.current_as_of());
     if state.cluster.is_none() {
-        return Err(fault::NO_LEADER.more("this master has no metadata yet"));
+        return Err(errors::NO_LEADER.more("this master has no metadata yet"));
     }
     let cluster = ctx.master.config.cluster_name.clone();
     // It takes seconds, which no other request waits for.
@@ -67,11 +67,11 @@ fn items<'a>(p: &'a Params, key: &str) -> impl Iterator<Item = &'a str> {
     p.get(key).split(',').map(str::trim).filter(|item| !item.is_empty())
 }
 
-fn orders(p: &Params) -> Result<Orders, Fault> {
+fn orders(p: &Params) -> Result<Orders, ApiError> {
     let mut decisions = Vec::new();
     for item in items(p, "owner") {
         let wrong = || {
-            Fault::param(format!("owner must have the form VOLUME=USER, found {}", quoted(item)))
+            ApiError::param(format!("owner must have the form VOLUME=USER, found {}", quoted(item)))
         };
         let (volume, user) = item.split_once('=').ok_or_else(wrong)?;
         if !is_user_id(user) {
@@ -91,7 +91,10 @@ fn orders(p: &Params) -> Result<Orders, Fault> {
             .insert(volume.to_owned(), decision.clone())
             .is_some_and(|it| it != decision)
         {
-            return Err(Fault::param(format!("conflicting options for volume {}", quoted(volume))));
+            return Err(ApiError::param(format!(
+                "conflicting options for volume {}",
+                quoted(volume)
+            )));
         }
     }
     Ok(orders)
@@ -99,7 +102,7 @@ fn orders(p: &Params) -> Result<Orders, Fault> {
 
 /// `/adopt`: shows what the records lack. With `yes=true` it is added, and when nothing is missing
 /// any more, the records count. `force=true` lets them count although something is not known.
-pub async fn adoption(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn adoption(ctx: Ctx) -> Result<Reply, ApiError> {
     let (p, master) = (ctx.form()?, &ctx.master);
     let (yes, orders) = (p.bool_val_or("yes", false)?, orders(&p)?);
     let hdd: BTreeSet<String> = items(&p, "hdd").map(str::to_owned).collect();
@@ -121,7 +124,7 @@ pub async fn adoption(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/admit`.
-pub async fn admit(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn admit(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     if p.has("addr") {
         let mut addrs = ctx.addrs(&p).await?;

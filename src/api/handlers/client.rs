@@ -2,15 +2,15 @@
 
 use super::{look, volume};
 use crate::api::auth;
+use crate::api::cache::cached;
 use crate::api::follower_views::{self, with_age, CHANGED};
-use crate::api::kept::kept;
 use crate::api::params::{parse, Params};
 use crate::api::reply::{Reply, ACCEPT_ENCODING};
 use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::model::VolumeType;
 use crate::view::volume::VolStatInfo;
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 
 pub const ROUTES: &[Route] = &[
     open("/client/vol", GET_POST, Leader, Read, Reader, "client view of a volume")
@@ -68,7 +68,7 @@ pub const ROUTES: &[Route] = &[
 ];
 
 /// `/client/vol`: the ready view of a volume.
-pub async fn vol(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn vol(ctx: Ctx) -> Result<Reply, ApiError> {
     let skip = match ctx.header("Skip-Owner-Validation") {
         "" => false,
         text => parse::<bool>("the Skip-Owner-Validation header", text)?,
@@ -93,7 +93,7 @@ pub async fn vol(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/client/partitions`: the ready view of the data partitions, compressed for exactly `gzip`.
-pub async fn partitions(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn partitions(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let view = ctx.master.data_partitions_reply(p.name()?)?;
     let gzip = ctx.header(ACCEPT_ENCODING.as_str()) == "gzip";
@@ -101,23 +101,23 @@ pub async fn partitions(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/client/changedPartitions`.
-pub async fn changed_partitions(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn changed_partitions(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
-    let term = ctx.master.ready_term().ok_or(fault::NO_LEADER)?.0;
+    let term = ctx.master.ready_term().ok_or(errors::NO_LEADER)?.0;
     let (its_term, since) = (p.valid_or("term", 0)?, p.valid_or("since", 0)?);
     let since = if its_term == term { since } else { 0 };
     Ok(Reply::cached(follower_views::encode(term, &ctx.master.changed_views(since).await)))
 }
 
 /// `/client/metaPartitions`.
-pub async fn meta_partitions(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn meta_partitions(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let (_, view) = ctx.master.volume_replies(p.name()?)?;
     Ok(with_age(&ctx.master, Reply::cached(view.reply.plain), view.inherited))
 }
 
 /// `/client/volStat`: capacity and use. Remembers the client for `/getAllClients`.
-pub async fn volume_stat(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn volume_stat(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let name = p.name()?;
     let version = p.legal_u32("version")?;
@@ -125,10 +125,10 @@ pub async fn volume_stat(ctx: Ctx) -> Result<Reply, Fault> {
     let record = volume::named(&ctx, name)?;
     ctx.master.clients.saw(client_text(&ctx, &p, name), ctx.master.env.wall().secs());
     if record.vol_type == VolumeType::COLD && version != 1 {
-        return Err(Fault::param("ec-vol is supported by LF client only")
+        return Err(ApiError::param("ec-vol is supported by LF client only")
             .more("clients that can read from the blobstore must send version=1"));
     }
-    kept(&ctx, || {
+    cached(&ctx, || {
         let record = volume::named(&ctx, name)?;
         Ok(Reply::ok(&look(&ctx, |cluster| VolStatInfo::of(cluster, &record, by_meta))))
     })
@@ -149,7 +149,7 @@ fn client_text(ctx: &Ctx, p: &Params, volume: &str) -> String {
 }
 
 /// `/getAllClients`: clients that asked for statistics within the last hour, with the time.
-pub async fn all(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn all(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.params();
     let part = p.name().map_or_else(|_| String::new(), |name| format!("_{name}_"));
     Ok(Reply::ok(&ctx.master.clients.seen(&part, ctx.master.env.wall().secs())))

@@ -1,7 +1,7 @@
 //! Routes that show the cluster as a whole.
 
 use super::look;
-use crate::api::kept::kept;
+use crate::api::cache::cached;
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
@@ -13,7 +13,7 @@ use crate::view::cluster::{
 };
 use crate::view::node::{InvalidNodeView, NodeView};
 use crate::view::op_log::{self, Question};
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 
 pub const ROUTES: &[Route] = &[
     open(
@@ -80,19 +80,19 @@ pub const ROUTES: &[Route] = &[
 ];
 
 /// `/admin/getIp`: answered by every master.
-pub async fn get_ip(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn get_ip(ctx: Ctx) -> Result<Reply, ApiError> {
     let ip = ctx.real_ip();
     has_called(&ctx.master, &ctx.asker.addr);
     Ok(Reply::ok(&look(&ctx, |cluster| ClusterInfo::of(cluster, &ctx.master.config, ip))))
 }
 
 /// `/admin/getCluster`.
-pub async fn get_cluster(ctx: Ctx) -> Result<Reply, Fault> {
-    kept(&ctx, || {
+pub async fn get_cluster(ctx: Ctx) -> Result<Reply, ApiError> {
+    cached(&ctx, || {
         let classes = ctx
             .form()
             .and_then(|p| p.value_or("volStorageClass", false))
-            .map_err(Fault::into_internal)?;
+            .map_err(ApiError::into_internal)?;
         Ok(Reply::ok(&view(&ctx, classes)))
     })
 }
@@ -113,47 +113,47 @@ pub fn view(ctx: &Ctx, classes: bool) -> ClusterView {
 }
 
 /// `/cluster/stat`.
-pub async fn stat(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn stat(ctx: Ctx) -> Result<Reply, ApiError> {
     let statistics = ctx.master.live().checks.statistics().clone();
     Ok(Reply::ok(&ClusterStatInfo::of(&statistics)))
 }
 
 /// `/admin/getMonitorPushAddr`.
-pub async fn monitor_push_addr(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn monitor_push_addr(ctx: Ctx) -> Result<Reply, ApiError> {
     Ok(Reply::text(&ctx.master.config.monitor_push_addr))
 }
 
 /// `/admin/getUpgradeCompatibleSettings`.
-pub async fn upgrade_compatible_settings(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn upgrade_compatible_settings(ctx: Ctx) -> Result<Reply, ApiError> {
     Ok(Reply::ok(&look(&ctx, UpgradeCompatibleSettings::of)))
 }
 
 /// `/admin/cluster/getAllDataNodes`: every data node asks it every 10 s.
-pub async fn all_data_nodes(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn all_data_nodes(ctx: Ctx) -> Result<Reply, ApiError> {
     has_called(&ctx.master, &ctx.asker.addr);
-    kept(&ctx, || Ok(Reply::ok(&look(&ctx, NodeView::data_nodes_with_certain_ids))))
+    cached(&ctx, || Ok(Reply::ok(&look(&ctx, NodeView::data_nodes_with_certain_ids))))
 }
 
 /// `/admin/cluster/getAllMetaNodes`.
-pub async fn all_meta_nodes(ctx: Ctx) -> Result<Reply, Fault> {
-    kept(&ctx, || Ok(Reply::ok(&look(&ctx, NodeView::meta_nodes))))
+pub async fn all_meta_nodes(ctx: Ctx) -> Result<Reply, ApiError> {
+    cached(&ctx, || Ok(Reply::ok(&look(&ctx, NodeView::meta_nodes))))
 }
 
 /// `/invalid/nodes`.
-pub async fn invalid_nodes(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn invalid_nodes(ctx: Ctx) -> Result<Reply, ApiError> {
     Ok(Reply::ok(&look(&ctx, InvalidNodeView::all)))
 }
 
 /// `/admin/getClusterValue`: the record as stored. Without one v3.5.3 sends an empty reply.
-pub async fn get_cluster_value(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn get_cluster_value(ctx: Ctx) -> Result<Reply, ApiError> {
     let state = ctx.master.state();
-    let record = state.cluster.as_ref().ok_or(fault::KEY_NOT_EXISTS)?;
+    let record = state.cluster.as_ref().ok_or(errors::KEY_NOT_EXISTS)?;
     Ok(Reply::ok(&record.shown()))
 }
 
 /// `/admin/getOpLog`.
-pub async fn get_op_log(ctx: Ctx) -> Result<Reply, Fault> {
-    let p = ctx.form().map_err(Fault::into_internal)?;
+pub async fn get_op_log(ctx: Ctx) -> Result<Reply, ApiError> {
+    let p = ctx.form().map_err(ApiError::into_internal)?;
     let question = Question {
         dimension: p.get("opLogDimension"),
         addr: p.get("addr"),
@@ -162,7 +162,7 @@ pub async fn get_op_log(ctx: Ctx) -> Result<Reply, Fault> {
         volume: p.get("volName"),
     };
     let view = look(&ctx, |cluster| op_log::of(cluster, &question));
-    let unknown = || Fault::internal(format!("Invalid dimension: {}", question.dimension));
+    let unknown = || ApiError::internal(format!("Invalid dimension: {}", question.dimension));
     let view = view.ok_or_else(|| {
         unknown().more("opLogDimension must be one of dpop, diskop, datanodeop or volop")
     })?;

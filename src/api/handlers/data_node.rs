@@ -2,7 +2,7 @@
 
 use super::addr::check_ip_port;
 use super::look;
-use crate::api::kept::kept;
+use crate::api::cache::cached;
 use crate::api::params::{parse, Params};
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
@@ -22,7 +22,7 @@ use crate::state::{State, Txn};
 use crate::view::disk::{DataDecommissionProgress, DecommissionedDisks, FirstHostRepairInfo};
 use crate::view::node::DataNodeInfo;
 use crate::wire::peer::Peer;
-use crate::wire::reply::{code, fault, quoted, Fault};
+use crate::wire::reply::{code, errors, quoted, ApiError};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -204,15 +204,15 @@ pub(crate) fn unregistered(addr: &str) -> String {
 }
 
 /// The data node of that address.
-pub(super) fn known(state: &State, addr: &str) -> Result<Arc<DataNode>, Fault> {
+pub(super) fn known(state: &State, addr: &str) -> Result<Arc<DataNode>, ApiError> {
     state
         .data_node_by_addr(addr)
         .cloned()
-        .ok_or_else(|| fault::DATA_NODE_NOT_EXISTS.more(unregistered(addr)))
+        .ok_or_else(|| errors::DATA_NODE_NOT_EXISTS.more(unregistered(addr)))
 }
 
 /// The parameters of a registration. A meta node's media type is read too, but not used.
-pub(super) async fn registration(ctx: &Ctx, p: &Params) -> Result<Registration, Fault> {
+pub(super) async fn registration(ctx: &Ctx, p: &Params) -> Result<Registration, ApiError> {
     let addr = ctx.addr(p).await?;
     let media_type = p.value_or("mediaType", 0)?;
     check_ip_port(&addr)?;
@@ -227,7 +227,7 @@ pub(super) async fn registration(ctx: &Ctx, p: &Params) -> Result<Registration, 
 }
 
 /// `/dataNode/add`.
-pub async fn add(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn add(ctx: Ctx) -> Result<Reply, ApiError> {
     let registration = registration(&ctx, &ctx.form()?).await?;
     let id = master::register::register_data_node(&ctx.master, registration)
         .await
@@ -236,19 +236,19 @@ pub async fn add(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// With the hint a data node exits permanently; otherwise it retries. Transient errors get no hint.
-fn refused(why: &Fault) -> Fault {
+fn refused(why: &ApiError) -> ApiError {
     let passes = [code::PERSISTENCE_BY_RAFT, code::NO_LEADER].contains(&why.code)
         && !mutant!("every refusal ends a data node");
     let hint = if passes { "" } else { ", hint DataNode mediaType not match" };
-    Fault::internal(format!("add datanode failed, err {why}{hint}")).more_of(why)
+    ApiError::internal(format!("add datanode failed, err {why}{hint}")).more_of(why)
 }
 
 /// `/dataNode/get`.
-pub async fn get(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn get(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let addr = ctx.addr(&p).await?;
     let ignore_discarded = p.bool_val_or("ignoreDiscard", true)?;
-    kept(&ctx, || {
+    cached(&ctx, || {
         let node = known(&ctx.master.state(), &addr)?;
         let selected = ctx.master.live().selectors.times_chosen(PartitionKind::Data, &addr);
         // A node that starts must not set aside a replica that it has just shown.
@@ -265,10 +265,10 @@ pub(super) async fn change(
     ctx: &Ctx,
     addr: &str,
     set: impl Fn(&mut DataNode) + Sync,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     ctx.master
         .commit(ctx.route.path, |_, txn| {
-            let node = txn.data_node_by_addr(addr).ok_or(fault::DATA_NODE_NOT_EXISTS)?;
+            let node = txn.data_node_by_addr(addr).ok_or(errors::DATA_NODE_NOT_EXISTS)?;
             let mut changed = (*node).clone();
             set(&mut changed);
             txn.put(changed);
@@ -278,7 +278,7 @@ pub(super) async fn change(
 }
 
 /// `/dataNode/setDpCntLimit`; 0 means the cluster's limit.
-pub async fn set_partition_limit(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn set_partition_limit(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let addr = ctx.addr(&p).await?;
     known(&ctx.master.state(), &addr)?;
@@ -294,13 +294,13 @@ pub(super) fn id_known_to_partitions<'a>(
     peers: impl Iterator<Item = &'a Peer>,
     addr: &str,
     id: NodeId,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     let known: BTreeSet<_> = peers.filter(|peer| peer.addr == addr).map(|peer| peer.id).collect();
     if known.iter().eq([&id]) || mutant!("a node takes any id") {
         return Ok(());
     }
     let known: Vec<_> = known.iter().map(ToString::to_string).collect();
-    Err(Fault::internal(match known.is_empty() {
+    Err(ApiError::internal(match known.is_empty() {
         true => format!("no partition lists {addr} with ID {id}: the node ID was not changed"),
         false => format!(
             "the partitions on {addr} list it with ID {}: with ID {id} the node would lose them",
@@ -310,16 +310,18 @@ pub(super) fn id_known_to_partitions<'a>(
 }
 
 /// The id that an operator gives to a node is not given to another one later.
-pub(super) fn keep_counter_above(txn: &mut Txn, NodeId(id): NodeId) -> Result<(), Fault> {
+pub(super) fn keep_counter_above(txn: &mut Txn, NodeId(id): NodeId) -> Result<(), ApiError> {
     if id > NODE_ID_MAX {
-        return Err(Fault::internal(format!("node ID {id} exceeds the maximum of {NODE_ID_MAX}")));
+        return Err(ApiError::internal(format!(
+            "node ID {id} exceeds the maximum of {NODE_ID_MAX}"
+        )));
     }
     txn.raise(Counter::Common, id);
     Ok(())
 }
 
 /// `/dataNode/update`: gives a node back the id that its partitions know.
-pub async fn update_id(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn update_id(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let addr = ctx.addr(&p).await?;
     let id = NodeId(p.value::<u64>("id")?);
@@ -327,12 +329,12 @@ pub async fn update_id(ctx: Ctx) -> Result<Reply, Fault> {
         .commit(ctx.route.path, |state, txn| {
             let node = txn
                 .data_node_by_addr(&addr)
-                .ok_or_else(|| Fault::internal(format!("node {addr} is not exist")))?;
+                .ok_or_else(|| ApiError::internal(format!("node {addr} is not exist")))?;
             if node.id == id {
                 return Ok(());
             }
             if state.data_nodes.contains_key(&id) {
-                return Err(Fault::internal(format!("node ID {id} is already in use")));
+                return Err(ApiError::internal(format!("node ID {id} is already in use")));
             }
             let peers = state.data_partitions_on(&addr).flat_map(|dp| &dp.peers);
             id_known_to_partitions(peers, &addr, id)?;
@@ -346,11 +348,11 @@ pub async fn update_id(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/admin/setNodeRdOnly`, for data nodes and meta nodes.
-pub async fn set_read_only(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn set_read_only(ctx: Ctx) -> Result<Reply, ApiError> {
     const DATA: u64 = 2;
     const META: u64 = 1;
     let p = ctx.form()?;
-    let wrong = |text: &str| Fault::param(format!("parseSetNodeRdOnlyParam {text}"));
+    let wrong = |text: &str| ApiError::param(format!("parseSetNodeRdOnlyParam {text}"));
     let empty = |key: &str| wrong(&format!("{key} is empty")).more(p.also_missing(key));
     let addr = p.optional("addr").ok_or_else(|| empty("addr"))?;
     let kind = p.optional("nodeType").ok_or_else(|| empty("nodeType"))?;
@@ -363,7 +365,7 @@ pub async fn set_read_only(ctx: Ctx) -> Result<Reply, Fault> {
     let word = p.optional("rdOnly").ok_or_else(|| empty("rdOnly"))?;
     let on = parse_bool(word).map_err(|_| wrong(&format!("rdOnly is not bool value {word}")))?;
     let unknown =
-        |kind: &str| Fault::param(format!("[setNodeRdOnly] {kind} node {addr} is not exist"));
+        |kind: &str| ApiError::param(format!("[setNodeRdOnly] {kind} node {addr} is not exist"));
     ctx.master
         .commit(ctx.route.path, |_, txn| {
             if kind == DATA {
@@ -380,23 +382,23 @@ pub async fn set_read_only(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/dataNode/queryDisableDisk`: disks that get no new partitions.
-pub async fn disabled_disks(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn disabled_disks(ctx: Ctx) -> Result<Reply, ApiError> {
     disks(ctx, |node| &node.decommissioned_disks).await
 }
 
 /// `/dataNode/queryDecommissionSuccessDisk`.
-pub async fn success_disks(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn success_disks(ctx: Ctx) -> Result<Reply, ApiError> {
     disks(ctx, |node| &node.decommission_success_disks).await
 }
 
-async fn disks(ctx: Ctx, of: fn(&DataNode) -> &List<String>) -> Result<Reply, Fault> {
+async fn disks(ctx: Ctx, of: fn(&DataNode) -> &List<String>) -> Result<Reply, ApiError> {
     let addr = ctx.addr(&ctx.form()?).await?;
     let node = known(&ctx.master.state(), &addr)?;
     Ok(Reply::ok(&DecommissionedDisks { node: addr, disks: of(&node).iter().cloned().collect() }))
 }
 
 /// `/dataNode/queryDecommissionFailedDps`: partitions that could not leave the node.
-pub async fn failed_partitions(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn failed_partitions(ctx: Ctx) -> Result<Reply, ApiError> {
     let addr = ctx.addr(&ctx.form()?).await?;
     let state = ctx.master.state();
     known(&state, &addr)?;
@@ -408,14 +410,14 @@ pub async fn failed_partitions(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/dataNode/queryDecommissionProgress`.
-pub async fn progress(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn progress(ctx: Ctx) -> Result<Reply, ApiError> {
     let addr = ctx.addr(&ctx.form()?).await?;
     let node = known(&ctx.master.state(), &addr)?;
     Ok(Reply::ok(&look(&ctx, |cluster| DataDecommissionProgress::of(cluster, &node))))
 }
 
 /// `/dataNode/decommission`.
-pub async fn decommission(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn decommission(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let addr = ctx.addr(&p).await?;
     let count = i64::from(p.legal_i32("count")?);
@@ -436,8 +438,8 @@ pub async fn decommission(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// Reads source, target and number of partitions of a node's migration. Every failure has code 1.
-pub(super) async fn migration(ctx: &Ctx, p: &Params) -> Result<(String, String, i32), Fault> {
-    let wrong = |text: &str| Fault::internal(format!("parseMigrateNodeParam {text}"));
+pub(super) async fn migration(ctx: &Ctx, p: &Params) -> Result<(String, String, i32), ApiError> {
+    let wrong = |text: &str| ApiError::internal(format!("parseMigrateNodeParam {text}"));
     let source = p
         .optional("srcAddr")
         .ok_or_else(|| wrong("srcAddr can't be empty").more(p.also_missing("srcAddr")))?;
@@ -447,7 +449,7 @@ pub(super) async fn migration(ctx: &Ctx, p: &Params) -> Result<(String, String, 
     if source == target {
         return Err(wrong(&format!("srcAddr {source} can't be equal to targetAddr {target}")));
     }
-    let count = p.legal_i32("count").map_err(Fault::into_internal)?;
+    let count = p.legal_i32("count").map_err(ApiError::into_internal)?;
     Ok((source, target, count))
 }
 
@@ -455,19 +457,19 @@ pub(super) async fn migration(ctx: &Ctx, p: &Params) -> Result<(String, String, 
 pub(super) fn other_node_set(
     (source, from): (&str, NodeSetId),
     (target, to): (&str, NodeSetId),
-) -> Fault {
+) -> ApiError {
     let text =
         format!("src {source} and target {target} must exist in the same nodeSet when migrate");
-    Fault::internal(text).more(format!("the nodes are in different node sets, {from} and {to}"))
+    ApiError::internal(text).more(format!("the nodes are in different node sets, {from} and {to}"))
 }
 
-pub(super) fn unusable_target(addr: &str) -> Fault {
-    Fault::internal(format!("[{addr}] is not writable, can't used as target addr for migrate"))
+pub(super) fn unusable_target(addr: &str) -> ApiError {
+    ApiError::internal(format!("[{addr}] is not writable, can't used as target addr for migrate"))
         .more("the target is down, read-only, full, or at its partition limit")
 }
 
 /// `/dataNode/migrate`.
-pub async fn migrate(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn migrate(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let (source, target, count) = migration(&ctx, &p).await?;
     let raft_force = p.raft_force()?;
@@ -475,7 +477,7 @@ pub async fn migrate(ctx: Ctx) -> Result<Reply, Fault> {
     let weight = p.weight()?;
     let state = ctx.master.state();
     let find = |addr: &str| {
-        let unknown = || Fault::new(code::DATA_NODE_NOT_EXISTS, not_found("data", addr));
+        let unknown = || ApiError::new(code::DATA_NODE_NOT_EXISTS, not_found("data", addr));
         state.data_node_by_addr(addr).cloned().ok_or_else(unknown)
     };
     let (from, to) = (find(&source)?, find(&target)?);
@@ -508,13 +510,13 @@ pub async fn migrate(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/dataNode/pauseDecommission`.
-pub async fn pause_decommission(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn pause_decommission(ctx: Ctx) -> Result<Reply, ApiError> {
     let addr = ctx.addr(&ctx.form()?).await?;
     let status = known(&ctx.master.state(), &addr)?.decommission_status;
     let running =
         [DecommissionStatus::MARKED, DecommissionStatus::RUNNING, DecommissionStatus::PAUSE];
     if !running.contains(&status) {
-        return Err(Fault::internal(format!(
+        return Err(ApiError::internal(format!(
             "action[decommissionDataNodePause] dataNode[{addr}] status[{}] donot support cancel",
             status.0
         ))
@@ -527,11 +529,11 @@ pub async fn pause_decommission(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/dataNode/cancelDecommission`.
-pub async fn cancel_decommission(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn cancel_decommission(ctx: Ctx) -> Result<Reply, ApiError> {
     let addr = ctx.addr(&ctx.form()?).await?;
     let state = ctx.master.state();
     if state.data_node_by_addr(&addr).is_none() {
-        return Err(Fault::internal(not_found("data", &addr)));
+        return Err(ApiError::internal(not_found("data", &addr)));
     }
     master::moves::nodes::cancel_data_node(&ctx.master, ctx.route.path, &addr).await?;
     Ok(Reply::text(format!("cancel decommission data node [{addr}] success")))
@@ -539,11 +541,11 @@ pub async fn cancel_decommission(ctx: Ctx) -> Result<Reply, Fault> {
 
 /// `/dataNode/resetDecommissionStatus`: forgets everything about the decommission of a node and its
 /// disks.
-pub async fn reset_decommission(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn reset_decommission(ctx: Ctx) -> Result<Reply, ApiError> {
     let addr = ctx.addr(&ctx.form()?).await?;
     ctx.master
         .commit(ctx.route.path, |state, txn| {
-            let node = txn.data_node_by_addr(&addr).ok_or(fault::DATA_NODE_NOT_EXISTS)?;
+            let node = txn.data_node_by_addr(&addr).ok_or(errors::DATA_NODE_NOT_EXISTS)?;
             for disk in state
                 .decommission_disks_of(&addr)
                 .filter(|disk| node.all_disks.contains(&disk.disk_path))
@@ -574,11 +576,11 @@ pub async fn reset_decommission(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/admin/updateDecommissionFirstHostParallelLimit`; 0 is no limit.
-pub async fn update_first_host_limit(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn update_first_host_limit(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let addr = p.required("addr")?;
     let limit = p.value::<u64>("decommissionFirstHostParallelLimit")?;
-    let failed = |why: &str| Fault::internal(format!("set master not worked {why}"));
+    let failed = |why: &str| ApiError::internal(format!("set master not worked {why}"));
     if ctx.master.state().data_node_by_addr(addr).is_none() {
         return Err(failed(&not_found("data", addr)));
     }
@@ -589,18 +591,18 @@ pub async fn update_first_host_limit(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/admin/queryDecommissionFirstHostParallelLimit`.
-pub async fn query_first_host_limit(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn query_first_host_limit(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let addr = p.required("addr")?;
     let state = ctx.master.state();
     let node =
-        state.data_node_by_addr(addr).ok_or_else(|| Fault::param(not_found("data", addr)))?;
+        state.data_node_by_addr(addr).ok_or_else(|| ApiError::param(not_found("data", addr)))?;
     let limit = node.decommission_first_host_parallel_limit;
     Ok(Reply::text(format!("dataNode({addr}) decommission first host parallel limit is {limit}")))
 }
 
 /// `/admin/queryDecommissionFirstHostParallelInfo`: nodes that repairs read from.
-pub async fn first_host_repairs(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn first_host_repairs(ctx: Ctx) -> Result<Reply, ApiError> {
     Ok(Reply::ok(&look(&ctx, FirstHostRepairInfo::all)))
 }
 
@@ -610,9 +612,9 @@ mod tests {
 
     #[test]
     fn a_new_node_gives_up_only_for_what_stays_as_it_is() {
-        let gives_up = |why: Fault| refused(&why).msg.contains("DataNode mediaType not match");
-        assert!(gives_up(Fault::internal("zone mediaType not equalt old, new 2, old 1")));
-        assert!(!gives_up(fault::PERSISTENCE_BY_RAFT) && !gives_up(fault::NO_LEADER));
+        let gives_up = |why: ApiError| refused(&why).msg.contains("DataNode mediaType not match");
+        assert!(gives_up(ApiError::internal("zone mediaType not equalt old, new 2, old 1")));
+        assert!(!gives_up(errors::PERSISTENCE_BY_RAFT) && !gives_up(errors::NO_LEADER));
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use super::addr::check_ip;
 use super::disk::DISK;
 use super::{data_node, look, volume};
-use crate::api::kept::kept;
+use crate::api::cache::cached;
 use crate::api::params::Params;
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
@@ -27,7 +27,7 @@ use crate::view::data_partition::{
     DecommissionDataPartitionInfo, DiscardDataPartitionInfos, DiskDataPartitionsView,
 };
 use crate::wire::opcode::Opcode;
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 use crate::wire::request::RecoverDataReplicaMetaRequest;
 use crate::wire::task::Subject;
 use futures::future::join_all;
@@ -199,17 +199,17 @@ pub const ROUTES: &[Route] = &[
 ];
 
 /// The data partition of that id.
-fn known(ctx: &Ctx, id: u64) -> Result<Arc<DataPartition>, Fault> {
+fn known(ctx: &Ctx, id: u64) -> Result<Arc<DataPartition>, ApiError> {
     ctx.master
         .state()
         .data_partitions
         .get(&PartitionId(id))
         .cloned()
-        .ok_or(fault::DATA_PARTITION_NOT_EXISTS)
+        .ok_or(errors::DATA_PARTITION_NOT_EXISTS)
 }
 
 /// The partition that `id` names.
-pub(crate) fn named(ctx: &Ctx, p: &Params) -> Result<Arc<DataPartition>, Fault> {
+pub(crate) fn named(ctx: &Ctx, p: &Params) -> Result<Arc<DataPartition>, ApiError> {
     known(ctx, p.value::<u64>("id")?)
 }
 
@@ -222,10 +222,10 @@ async fn change(
     ctx: &Ctx,
     id: PartitionId,
     set: impl Fn(&mut DataPartition) + Sync,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     ctx.master
         .commit(ctx.route.path, |_, txn| {
-            let partition = txn.data_partition(id).ok_or(fault::DATA_PARTITION_NOT_EXISTS)?;
+            let partition = txn.data_partition(id).ok_or(errors::DATA_PARTITION_NOT_EXISTS)?;
             let mut changed = (*partition).clone();
             set(&mut changed);
             txn.put(changed);
@@ -235,8 +235,8 @@ async fn change(
 }
 
 /// `/dataPartition/get`.
-pub async fn get(ctx: Ctx) -> Result<Reply, Fault> {
-    kept(&ctx, || {
+pub async fn get(ctx: Ctx) -> Result<Reply, ApiError> {
+    cached(&ctx, || {
         let p = ctx.form()?;
         let id = p.value::<u64>("id")?;
         let partition = known(&ctx, id).inspect_err(|_| {
@@ -245,7 +245,7 @@ pub async fn get(ctx: Ctx) -> Result<Reply, Fault> {
             }
         })?;
         if p.optional("name").is_some_and(|name| name != *partition.vol_name) {
-            return Err(fault::DATA_PARTITION_NOT_EXISTS.more(format!(
+            return Err(errors::DATA_PARTITION_NOT_EXISTS.more(format!(
                 "partition {id} belongs to another volume: {}",
                 partition.vol_name
             )));
@@ -255,17 +255,17 @@ pub async fn get(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/dataPartition/create`.
-pub async fn create(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn create(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let count = match atoi(p.required("count")?) {
         Ok(count) if count != 0 => count,
-        _ => return Err(Fault::bad_key("count").more("count must be a non-zero integer")),
+        _ => return Err(ApiError::bad_key("count").more("count must be a non-zero integer")),
     };
     let name = p.name()?;
     let media = MediaType(p.value_or("mediaType", 0)?);
     let force = p.bool_val_or("force", false)?;
     if count > DATA_PARTITIONS_PER_REQUEST_MAX as i64 {
-        return Err(Fault::param(format!(
+        return Err(ApiError::param(format!(
             "count[{count}] exceeds maximum limit[{DATA_PARTITIONS_PER_REQUEST_MAX}]"
         )));
     }
@@ -279,14 +279,14 @@ pub async fn create(ctx: Ctx) -> Result<Reply, Fault> {
         if now as u64 >= most {
             let media = media.0;
             let text = format!("CheckReadWritableCntUnderLimit: mediatype({media}) RWDpCnt({now}) reach limit({most})");
-            return Err(Fault::internal(text).more("force=true creates partitions anyway"));
+            return Err(ApiError::internal(text).more("force=true creates partitions anyway"));
         }
     }
     if record.is_deleted() {
-        return Err(fault::VOL_NOT_EXISTS);
+        return Err(errors::VOL_NOT_EXISTS);
     }
     if record.capacity == 0 || is_full(&ctx, &record) {
-        return Err(fault::VOL_NO_AVAILABLE_SPACE.more(format!(
+        return Err(errors::VOL_NO_AVAILABLE_SPACE.more(format!(
             "the volume has reached its capacity of {} GB: increase it with /vol/expand",
             record.capacity
         )));
@@ -301,11 +301,11 @@ pub async fn create(ctx: Ctx) -> Result<Reply, Fault> {
         let state = ctx.master.state();
         if state.settings.disable_auto_allocate {
             return Err(
-                Fault::internal("cluster is disable auto allocate dataPartition").more(UNFREEZE)
+                ApiError::internal("cluster is disable auto allocate dataPartition").more(UNFREEZE)
             );
         }
         if state.volumes.get(&record.id).is_some_and(|volume| volume.forbidden) {
-            return Err(Fault::internal("volume is forbidden")
+            return Err(ApiError::internal("volume is forbidden")
                 .more("to allow writes again, call /vol/forbidden with forbidden=false"));
         }
         let created = create_data_partitions(&ctx.master, record.id, media, left).await;
@@ -322,17 +322,17 @@ pub async fn create(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// The medium of a volume's new data partitions.
-fn creatable_media(record: &Volume, media: MediaType, ctx: &Ctx) -> Result<MediaType, Fault> {
+fn creatable_media(record: &Volume, media: MediaType, ctx: &Ctx) -> Result<MediaType, ApiError> {
     let legacy = ctx.master.state().settings.legacy_data_media_type;
     let class = record.effective_storage_class(legacy);
     if !class.is_replica() {
-        return Err(Fault::internal("low frequency vol can't create dp")
+        return Err(ApiError::internal("low frequency vol can't create dp")
             .more("the volume stores its data in the blobstore"));
     }
     match media {
         MediaType::UNSPECIFIED => Ok(class.media_type()),
         media if media.is_valid() => Ok(media),
-        MediaType(other) => Err(Fault::param(format!("invalid param mediaType({other})"))
+        MediaType(other) => Err(ApiError::param(format!("invalid param mediaType({other})"))
             .more("mediaType must be 1 (SSD) or 2 (HDD)")),
     }
 }
@@ -343,7 +343,7 @@ fn is_full(ctx: &Ctx, record: &Volume) -> bool {
 }
 
 /// `/dataPartition/load`: asks the replicas for their files and compares them, in the background.
-pub async fn load(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn load(ctx: Ctx) -> Result<Reply, ApiError> {
     let partition = named(&ctx, &ctx.form()?)?;
     master::loading::load_data_partition(&ctx.master, partition.partition_id);
     crate::features::hooks::compare_replicas(&ctx.master, ctx.route.path, partition.partition_id)
@@ -355,28 +355,28 @@ pub async fn load(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/dataPartition/changeleader`. Without an address v3.5.3 sends an empty reply.
-pub async fn change_leader(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn change_leader(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let partition = named(&ctx, &p)?;
     let addr = ctx.addr(&p).await?;
     check_ip(&addr)?;
     if !partition.has_host(&addr) {
-        return Err(Fault::param(format!("host not found[{addr}]"))
+        return Err(ApiError::param(format!("host not found[{addr}]"))
             .more(format!("the partition's hosts are {}", partition.hosts.join(", "))));
     }
     let key = (crate::model::PartitionKind::Data, partition.partition_id);
     if !crate::plan::copies::is_complete(&ctx.master.state(), key, &addr) {
-        return Err(Fault::param(format!("the replica on {addr} cannot become leader"))
+        return Err(ApiError::param(format!("the replica on {addr} cannot become leader"))
             .more("it has not been verified yet, or a scrub found it damaged"));
     }
     let subject = Subject::DataPartition(partition.partition_id);
     let sent = ctx.master.call(&addr, Opcode::DATA_PARTITION_TRY_TO_LEADER, subject, ()).await;
-    sent.map_err(|e| Fault::param(e.to_string()))?;
+    sent.map_err(|e| ApiError::param(e.to_string()))?;
     Ok(Reply::text(" changeDataPartitionLeader command success send to dest host but need check. "))
 }
 
 /// `/dataPartition/decommission`.
-pub async fn decommission(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn decommission(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let id = p.value::<u64>("id")?;
     let addr = ctx.addr(&p).await?;
@@ -386,7 +386,7 @@ pub async fn decommission(ctx: Ctx) -> Result<Reply, Fault> {
     let weight = p.weight()?;
     let kind = p.legal_i32("decommissionType")?;
     if ctx.master.state().data_node_by_addr(&addr).is_none() {
-        return Err(Fault::param(format!(
+        return Err(ApiError::param(format!(
             " dataPartitionID :{id} not find datanode for addr {addr}"
         )));
     }
@@ -422,36 +422,36 @@ pub async fn decommission(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/dataPartition/diagnose`.
-pub async fn diagnose(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn diagnose(ctx: Ctx) -> Result<Reply, ApiError> {
     let ignore_discarded = ctx.params().bool_val_or("ignoreDiscard", false)?;
     Ok(Reply::ok(&look(&ctx, |cluster| DataPartitionDiagnosis::of(cluster, ignore_discarded))))
 }
 
 /// `/dataPartition/resetDecommissionStatus`: ends a decommission. v3.5.3 keeps the stored record.
-pub async fn reset_decommission(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn reset_decommission(ctx: Ctx) -> Result<Reply, ApiError> {
     let id = named(&ctx, &ctx.form()?)?.partition_id;
     master::moves::decommission::reset_decommission(&ctx.master, ctx.route.path, id).await?;
     Ok(Reply::text(format!("partitionID :{id}  reset decommission status successfully")))
 }
 
 /// `/dataPartition/queryDecommissionStatus`.
-pub async fn decommission_status(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn decommission_status(ctx: Ctx) -> Result<Reply, ApiError> {
     let partition = named(&ctx, &ctx.form()?)?;
     Ok(Reply::ok(&look(&ctx, |cluster| DecommissionDataPartitionInfo::of(cluster, &partition))))
 }
 
 /// `/dataPartition/queryDecommissionStatusUpdateRecords`.
-pub async fn decommission_records(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn decommission_records(ctx: Ctx) -> Result<Reply, ApiError> {
     Ok(Reply::ok(&named(&ctx, &ctx.form()?)?.decommission_status_update_records))
 }
 
 /// `/dataPartition/checkReplicaMeta`.
-pub async fn check_replica_meta(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn check_replica_meta(ctx: Ctx) -> Result<Reply, ApiError> {
     Ok(Reply::ok(&look(&ctx, BadReplicaMetaResponse::of)))
 }
 
 /// `/dataPartition/recoverReplicaMeta`: sends the right members to replicas that have others.
-pub async fn recover_replica_meta(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn recover_replica_meta(ctx: Ctx) -> Result<Reply, ApiError> {
     let partition = named(&ctx, &ctx.form()?)?;
     let id = partition.partition_id;
     let differing: Vec<String> = look(&ctx, |cluster| {
@@ -473,7 +473,7 @@ pub async fn recover_replica_meta(ctx: Ctx) -> Result<Reply, Fault> {
             .call(&addr, Opcode::RECOVER_DATA_REPLICA_META, Subject::DataPartition(id), request)
             .await;
         if let Err(e) = told {
-            failed.get_or_insert_with(|| Fault::internal(e.to_string()));
+            failed.get_or_insert_with(|| ApiError::internal(e.to_string()));
         }
     }
     match failed {
@@ -483,15 +483,15 @@ pub async fn recover_replica_meta(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/admin/resetDataPartitionRestoreStatus`: stops a running restore. Answers whether one ran.
-pub async fn reset_restore(ctx: Ctx) -> Result<Reply, Fault> {
-    let p = ctx.form().map_err(Fault::into_internal)?;
-    let id = p.value::<u64>("id").map_err(Fault::into_internal)?;
+pub async fn reset_restore(ctx: Ctx) -> Result<Reply, ApiError> {
+    let p = ctx.form().map_err(ApiError::into_internal)?;
+    let id = p.value::<u64>("id").map_err(ApiError::into_internal)?;
     let stopped = ctx
         .master
         .commit(ctx.route.path, |_, txn| {
             let partition = txn
                 .data_partition(PartitionId(id))
-                .ok_or_else(|| Fault::internal(unknown_text(id)))?;
+                .ok_or_else(|| ApiError::internal(unknown_text(id)))?;
             let running = partition.restore_replica == RestoreReplica::RUNNING;
             if running {
                 txn.put(DataPartition {
@@ -506,23 +506,27 @@ pub async fn reset_restore(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// A required parameter that must be a bool.
-fn word(p: &Params, parser: &str, key: &str) -> Result<bool, Fault> {
+fn word(p: &Params, parser: &str, key: &str) -> Result<bool, ApiError> {
     let text = p.optional(key).ok_or_else(|| {
-        Fault::param(format!("{parser} {key} is empty")).more(p.also_missing(key))
+        ApiError::param(format!("{parser} {key} is empty")).more(p.also_missing(key))
     })?;
-    parse_bool(text).map_err(|_| Fault::param(format!("{parser} {key} is not bool value {text}")))
+    parse_bool(text)
+        .map_err(|_| ApiError::param(format!("{parser} {key} is not bool value {text}")))
 }
 
 /// `/admin/setDpRdOnly`.
-pub async fn set_read_only(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn set_read_only(ctx: Ctx) -> Result<Reply, ApiError> {
     const PARSER: &str = "parseSetDpRdOnlyParam";
     let p = ctx.form()?;
     let id = p
         .value::<u64>("id")
-        .map_err(|e| Fault::param(format!("{PARSER} get dpid error {e}")).more_of(&e))?;
+        .map_err(|e| ApiError::param(format!("{PARSER} get dpid error {e}")).more_of(&e))?;
     let on = word(&p, PARSER, "rdOnly")?;
     let unknown = || {
-        Fault::param(format!("[setPartitionRdOnly] getDataPartitionByID err({})", unknown_text(id)))
+        ApiError::param(format!(
+            "[setPartitionRdOnly] getDataPartitionByID err({})",
+            unknown_text(id)
+        ))
     };
     known(&ctx, id).map_err(|_| unknown())?;
     change(&ctx, PartitionId(id), |dp| dp.rd_only = on).await?;
@@ -530,16 +534,17 @@ pub async fn set_read_only(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/admin/setDpDiscard`: marks a partition as discarded, or takes that back.
-pub async fn set_discard(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn set_discard(ctx: Ctx) -> Result<Reply, ApiError> {
     const PARSER: &str = "parseSetDpDiscardParam";
     let p = ctx.form()?;
     let id = p
         .value::<u64>("id")
-        .map_err(|e| Fault::param(format!("{PARSER} get dpid error {e}")).more_of(&e))?;
+        .map_err(|e| ApiError::param(format!("{PARSER} get dpid error {e}")).more_of(&e))?;
     let on = word(&p, PARSER, "dpDiscard")?;
     let force = if p.has("force") { word(&p, PARSER, "force")? } else { false };
-    let unknown =
-        || Fault::param(format!("[setDpDiacard] getDataPartitionByID err({})", unknown_text(id)));
+    let unknown = || {
+        ApiError::param(format!("[setDpDiacard] getDataPartitionByID err({})", unknown_text(id)))
+    };
     let partition = known(&ctx, id).map_err(|_| unknown())?;
     let mut missing = Vec::new();
     let lost = look(&ctx, |cluster| {
@@ -547,18 +552,20 @@ pub async fn set_discard(ctx: Ctx) -> Result<Reply, Fault> {
     });
     if on && !force && !lost {
         let way_out = "force=true discards the partition anyway, and its data is lost";
-        return Err(Fault::param(format!("data partition {id} is not unavailable")).more(way_out));
+        return Err(
+            ApiError::param(format!("data partition {id} is not unavailable")).more(way_out)
+        );
     }
     let term = ctx.master.ready_term();
     let _undiscarding =
         (!on).then(|| ctx.master.live().in_flight.undiscards.begin(PartitionId(id)));
     // A reply that was kept for a starting node does not list the partition.
-    ctx.service.kept.outdate();
+    ctx.service.cache.outdate();
     if !on && partition.is_discard && !mutant!("a discard is taken back without replicas") {
         missing = without_replica(&ctx, &partition).await?;
         // Another leader has let starting nodes set their replicas aside.
         if ctx.master.ready_term() != term {
-            return Err(fault::NO_LEADER);
+            return Err(errors::NO_LEADER);
         }
     }
     change(&ctx, PartitionId(id), |dp| dp.is_discard = on).await?;
@@ -579,7 +586,7 @@ pub async fn set_discard(ctx: Ctx) -> Result<Reply, Fault> {
 ///
 /// # Errors
 /// Most of the hosts do not have theirs.
-async fn without_replica(ctx: &Ctx, partition: &DataPartition) -> Result<Vec<String>, Fault> {
+async fn without_replica(ctx: &Ctx, partition: &DataPartition) -> Result<Vec<String>, ApiError> {
     let id = partition.partition_id;
     let asked = partition.hosts.iter().map(|host| last_extent(&ctx.master, host, id));
     let answers = join_all(asked).await;
@@ -589,7 +596,7 @@ async fn without_replica(ctx: &Ctx, partition: &DataPartition) -> Result<Vec<Str
     if missing.len() * 2 < partition.hosts.len() {
         return Ok(missing);
     }
-    Err(Fault::param(format!(
+    Err(ApiError::param(format!(
         "data partition {id} remains discarded: no replica is reported by {}. Start any nodes \
          that are down. A node that has restarted since the discard keeps the replica in \
          expired_datapartition_{id}_… on its disk",
@@ -598,12 +605,12 @@ async fn without_replica(ctx: &Ctx, partition: &DataPartition) -> Result<Vec<Str
 }
 
 /// `/admin/getDiscardDp`.
-pub async fn discarded(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn discarded(ctx: Ctx) -> Result<Reply, ApiError> {
     Ok(Reply::ok(&look(&ctx, DiscardDataPartitionInfos::of)))
 }
 
 /// `/client/disk/partitions`.
-pub async fn on_disk(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn on_disk(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let addr = ctx.addr(&p).await?;
     let disk = p.required("disk")?;

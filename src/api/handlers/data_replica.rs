@@ -9,7 +9,7 @@ use crate::master;
 use crate::master::moves::Deletion;
 use crate::plan::placement::refuse_same_machine;
 use crate::view::decommission_text::decommission_text;
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 
 pub const ROUTES: &[Route] = &[
     open(
@@ -42,13 +42,14 @@ pub const ROUTES: &[Route] = &[
 ];
 
 /// `/dataReplica/add`.
-pub async fn add(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn add(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let id = p.value::<u64>("id")?;
     let addr = ctx.addr(&p).await?;
     let state = ctx.master.state();
     data_node::known(&state, &addr)?;
-    let dp = state.data_partitions.get(&PartitionId(id)).ok_or(fault::DATA_PARTITION_NOT_EXISTS)?;
+    let dp =
+        state.data_partitions.get(&PartitionId(id)).ok_or(errors::DATA_PARTITION_NOT_EXISTS)?;
     if !ctx.master.config.allow_multiple_replicas_on_same_machine && !dp.has_host(&addr) {
         let hosts: Vec<String> = dp.hosts.iter().cloned().chain([addr.clone()]).collect();
         refuse_same_machine(&hosts)?;
@@ -73,17 +74,19 @@ pub async fn add(ctx: Ctx) -> Result<Reply, Fault> {
 
 /// `/dataPartition/recoverBackupDataReplica`. With enough replicas v3.5.3 answers an error and
 /// restores one all the same; ours changes nothing.
-pub async fn restore(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn restore(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let id = p.value::<u64>("id")?;
     let addr = ctx.addr(&p).await?;
     let state = ctx.master.state();
-    let dp = state.data_partitions.get(&PartitionId(id)).ok_or(fault::DATA_PARTITION_NOT_EXISTS)?;
+    let dp =
+        state.data_partitions.get(&PartitionId(id)).ok_or(errors::DATA_PARTITION_NOT_EXISTS)?;
     if state.data_node_by_addr(&addr).is_none() {
-        return Err(Fault::internal(format!("{addr} not found :: data node[{addr}] not found")));
+        return Err(ApiError::internal(format!("{addr} not found :: data node[{addr}] not found")));
     }
-    let refused =
-        |why: &str| Err(Fault::internal(format!("action[recoverBackupDataReplica] [{id}] {why}")));
+    let refused = |why: &str| {
+        Err(ApiError::internal(format!("action[recoverBackupDataReplica] [{id}] {why}")))
+    };
     if dp.partition_type != 0 {
         return refused("is not normal dp, not support add or delete replica");
     }
@@ -107,12 +110,12 @@ pub async fn restore(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/dataReplica/delete`.
-pub async fn delete(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn delete(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let id = p.value::<u64>("id")?;
     let addr = ctx.addr(&p).await?;
     if !ctx.master.state().data_partitions.contains_key(&PartitionId(id)) {
-        return Err(fault::DATA_PARTITION_NOT_EXISTS);
+        return Err(errors::DATA_PARTITION_NOT_EXISTS);
     }
     let raft_force = p.raft_force()?;
     let force = p.bool_val_or("force", false)?;

@@ -8,7 +8,7 @@ use crate::model::User;
 use crate::plan::volume::{inode_count, used_bytes};
 use crate::state::State;
 use crate::view::deletion::{size, DeletionView};
-use crate::wire::reply::{fault, quoted, Fault};
+use crate::wire::reply::{errors, quoted, ApiError};
 use percent_encoding::{utf8_percent_encode, NON_ALPHANUMERIC};
 
 pub const ROUTES: &[Route] = &[open(
@@ -24,19 +24,19 @@ pub const ROUTES: &[Route] = &[open(
 .to(&deletion)];
 
 /// `/deletion`.
-pub async fn deletion(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn deletion(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let state = ctx.master.state();
     let named = ["volume", "user", "node", "master"].map(|kind| p.optional(kind));
     let view = match named {
         [Some(name), None, None, None] => of_volume(&ctx, name)?,
         [None, Some(id), None, None] => {
-            let user = state.users.get(id).ok_or(fault::USER_NOT_EXISTS)?;
+            let user = state.users.get(id).ok_or(errors::USER_NOT_EXISTS)?;
             of_user(user)
         }
         [None, None, Some(addr), None] => of_node(&state, &ctx.resolved(addr).await)?,
         [None, None, None, Some(addr)] => of_master(&ctx, addr)?,
-        _ => return Err(Fault::param("specify exactly one of volume, user, node or master")),
+        _ => return Err(ApiError::param("specify exactly one of volume, user, node or master")),
     };
     ctx.answer(&view, view.text())
 }
@@ -45,7 +45,7 @@ fn encoded(text: &str) -> String {
     utf8_percent_encode(text, NON_ALPHANUMERIC).to_string()
 }
 
-fn of_volume(ctx: &Ctx, name: &str) -> Result<DeletionView, Fault> {
+fn of_volume(ctx: &Ctx, name: &str) -> Result<DeletionView, ApiError> {
     let record = volume::named(ctx, name)?;
     let state = ctx.master.state();
     let (used, inodes) =
@@ -94,14 +94,14 @@ fn of_user(user: &User) -> DeletionView {
     }
 }
 
-fn of_node(state: &State, addr: &str) -> Result<DeletionView, Fault> {
+fn of_node(state: &State, addr: &str) -> Result<DeletionView, ApiError> {
     let (kind, path, partitions, undo) = if state.data_node_by_addr(addr).is_some() {
         let undo = format!("/dataNode/cancelDecommission?addr={}", encoded(addr));
         ("data", "dataNode", state.data_partition_count_on(addr), undo)
     } else if state.meta_node_by_addr(addr).is_some() {
         ("meta", "metaNode", state.meta_partition_count_on(addr), String::new())
     } else {
-        return Err(Fault::param(format!("no storage node has the address {}", quoted(addr)))
+        return Err(ApiError::param(format!("no storage node has the address {}", quoted(addr)))
             .more("addresses have the form HOST:PORT"));
     };
     Ok(DeletionView {
@@ -113,10 +113,10 @@ fn of_node(state: &State, addr: &str) -> Result<DeletionView, Fault> {
     })
 }
 
-fn of_master(ctx: &Ctx, addr: &str) -> Result<DeletionView, Fault> {
+fn of_master(ctx: &Ctx, addr: &str) -> Result<DeletionView, ApiError> {
     let membership = ctx.master.raft().membership();
     let Some((id, _)) = membership.members.iter().find(|(_, member)| member.addr == addr) else {
-        return Err(Fault::param(format!("no master has the address {}", quoted(addr))));
+        return Err(ApiError::param(format!("no master has the address {}", quoted(addr))));
     };
     let left = membership.voters().filter(|voter| voter != id).count();
     Ok(DeletionView {

@@ -19,7 +19,7 @@ use crate::view::disk::{
     DecommissionInfoStat, DecommissionProgress, DecommissionTokenStatus, DiskInfo, DiskInfos,
 };
 use crate::wire::opcode::Opcode;
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 use crate::wire::report::BadDiskRecoverProgress;
 use crate::wire::request::DiskRequest;
 use crate::wire::task::Subject;
@@ -244,21 +244,21 @@ struct Place {
 
 impl Place {
     /// Reads `addr` and `disk`.
-    async fn read(ctx: &Ctx) -> Result<Self, Fault> {
+    async fn read(ctx: &Ctx) -> Result<Self, ApiError> {
         Self::named(ctx, &ctx.form()?).await
     }
 
-    async fn named(ctx: &Ctx, p: &Params) -> Result<Self, Fault> {
+    async fn named(ctx: &Ctx, p: &Params) -> Result<Self, ApiError> {
         let addr = ctx.addr(p).await?;
         Ok(Self { addr, disk: p.required("disk")?.to_owned() })
     }
 
     /// Reads the disk, and checks the parameters that only a decommission needs.
-    async fn read_with_options(ctx: &Ctx) -> Result<Self, Fault> {
+    async fn read_with_options(ctx: &Ctx) -> Result<Self, ApiError> {
         Ok(Self::read_request(ctx, &ctx.form()?).await?.0)
     }
 
-    async fn read_request(ctx: &Ctx, p: &Params) -> Result<(Self, DiskDecommission), Fault> {
+    async fn read_request(ctx: &Ctx, p: &Params) -> Result<(Self, DiskDecommission), ApiError> {
         let place = Self::named(ctx, p).await?;
         let disable = p.value_or("diskDisable", true)?;
         let kind = p.legal_i32("decommissionType")?;
@@ -291,17 +291,17 @@ impl Place {
         Key::DecommissionDisk(self.addr.clone(), self.disk.clone()).to_string()
     }
 
-    fn node(&self, ctx: &Ctx) -> Result<Arc<DataNode>, Fault> {
+    fn node(&self, ctx: &Ctx) -> Result<Arc<DataNode>, ApiError> {
         known(&ctx.master.state(), &self.addr)
     }
 
     /// Sends the node a request about the disk.
-    async fn ask(&self, ctx: &Ctx, opcode: Opcode) -> Result<Bytes, Fault> {
+    async fn ask(&self, ctx: &Ctx, opcode: Opcode) -> Result<Bytes, ApiError> {
         let request = DiskRequest { disk_path: self.disk.clone() };
         ctx.master
             .call(&self.addr, opcode, Subject::Node, request)
             .await
-            .map_err(|e| Fault::internal(e.to_string()))
+            .map_err(|e| ApiError::internal(e.to_string()))
     }
 
     /// Deletes the disk's record, its success mark and the mark that keeps new partitions off it.
@@ -324,7 +324,7 @@ impl Place {
 }
 
 /// `/disk/queryDisks`.
-pub async fn list(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn list(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let addr = p.optional("addr");
     if let Some(addr) = addr {
@@ -334,26 +334,26 @@ pub async fn list(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/disk/queryBadDisks`.
-pub async fn bad(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn bad(ctx: Ctx) -> Result<Reply, ApiError> {
     Ok(Reply::ok(&look(&ctx, DiskInfos::bad)))
 }
 
 /// `/disk/detail`.
-pub async fn detail(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn detail(ctx: Ctx) -> Result<Reply, ApiError> {
     let place = Place::read(&ctx).await?;
     let node = place.node(&ctx)?;
     let disk = look(&ctx, |cluster| DiskInfo::of(cluster, &node, &place.disk));
     Ok(Reply::ok(&disk.ok_or_else(|| no_disk(&node))?))
 }
 
-fn no_disk(node: &DataNode) -> Fault {
+fn no_disk(node: &DataNode) -> ApiError {
     let disks =
         if node.all_disks.is_empty() { "none".to_owned() } else { node.all_disks.join(", ") };
-    Fault::internal("disk not exists").more(format!("disks reported by the node: {disks}"))
+    ApiError::internal("disk not exists").more(format!("disks reported by the node: {disks}"))
 }
 
 /// `/disk/decommission`.
-pub async fn decommission(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn decommission(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let (place, mut request) = Place::read_request(&ctx, &p).await?;
     request.raft_force = p.raft_force()?;
@@ -373,13 +373,13 @@ pub async fn decommission(ctx: Ctx) -> Result<Reply, Fault> {
     )))
 }
 
-fn no_task(action: &str, blank: &str, place: &Place) -> Fault {
+fn no_task(action: &str, blank: &str, place: &Place) -> ApiError {
     let Place { addr, disk } = place;
-    Fault::param(format!("action[{action}]cannot found decommission task for {blank}node[{addr}] disk[{disk}], may be already offline"))
+    ApiError::param(format!("action[{action}]cannot found decommission task for {blank}node[{addr}] disk[{disk}], may be already offline"))
 }
 
 /// `/disk/queryDecommissionProgress`.
-pub async fn progress(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn progress(ctx: Ctx) -> Result<Reply, ApiError> {
     let place = Place::read_with_options(&ctx).await?;
     if let Some(record) = place.record(&ctx) {
         return Ok(Reply::ok(&look(&ctx, |cluster| DecommissionProgress::of(cluster, &record))));
@@ -394,7 +394,7 @@ pub async fn progress(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/disk/queryDecommissionFailedDps`: partitions that could not leave the disk.
-pub async fn failed_partitions(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn failed_partitions(ctx: Ctx) -> Result<Reply, ApiError> {
     let place = Place::read_with_options(&ctx).await?;
     let state = ctx.master.state();
     let failed = state.data_partitions_leaving(&place.addr).filter(|dp| {
@@ -406,7 +406,7 @@ pub async fn failed_partitions(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/disk/queryAllDecommissionDisk`. Without `showAll` only failed, running and marked disks.
-pub async fn all_records(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn all_records(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let kind = p.legal_i32("decommissionType")?;
     let show_all = p.bool_val_or("showAll", false)?;
@@ -432,7 +432,7 @@ fn is_of_type(record: &DecommissionDisk, kind: i32) -> bool {
 }
 
 /// `/admin/queryDecommissionFailedDisk`.
-pub async fn failed_disks(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn failed_disks(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let kind = parse::<i32>("decommissionType", p.required("decommissionType")?)?;
     let state = ctx.master.state();
@@ -450,8 +450,8 @@ pub async fn failed_disks(ctx: Ctx) -> Result<Reply, Fault> {
 async fn delete_record(
     ctx: &Ctx,
     place: &Place,
-    missing: impl Fn() -> Fault + Sync,
-) -> Result<(), Fault> {
+    missing: impl Fn() -> ApiError + Sync,
+) -> Result<(), ApiError> {
     ctx.master
         .commit(ctx.route.path, |_, txn| {
             txn.read::<DecommissionDisk>(&place.key()).ok_or_else(&missing)?;
@@ -462,18 +462,18 @@ async fn delete_record(
 }
 
 /// `/disk/deleteDecommissionDiskRecord`.
-pub async fn delete_decommission_record(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn delete_decommission_record(ctx: Ctx) -> Result<Reply, ApiError> {
     let place = Place::read_with_options(&ctx).await?;
     delete_record(&ctx, &place, || no_task("deleteDecommissionDiskRecord", " ", &place)).await?;
     Ok(Reply::text("success"))
 }
 
 /// `/admin/abortDecommissionDisk`: deletes only the record.
-pub async fn abort(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn abort(ctx: Ctx) -> Result<Reply, ApiError> {
     let place = Place::read(&ctx).await?;
     let Place { addr, disk } = &place;
     delete_record(&ctx, &place, || {
-        Fault::param(format!("decommission datanode {addr} disk {disk} not found"))
+        ApiError::param(format!("decommission datanode {addr} disk {disk} not found"))
     })
     .await?;
     Ok(Reply::text(format!("cancel decommission datanode({addr}) disk({disk}) success")))
@@ -481,14 +481,14 @@ pub async fn abort(ctx: Ctx) -> Result<Reply, Fault> {
 
 /// `/disk/restoreStoppedAutoDecommissionDisk`: always refuses, because v3.5.3 has its test
 /// inverted. Without a record v3.5.3 closes the connection.
-pub async fn restore_stopped(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn restore_stopped(ctx: Ctx) -> Result<Reply, ApiError> {
     let place = Place::read_with_options(&ctx).await?;
-    Err(Fault::internal(format!("cannot find auto decommission disk {}", place.name()))
+    Err(ApiError::internal(format!("cannot find auto decommission disk {}", place.name()))
         .more("to start a decommission manually, call /disk/decommission"))
 }
 
 /// `/disk/pauseDecommission`.
-pub async fn pause(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn pause(ctx: Ctx) -> Result<Reply, ApiError> {
     let place = Place::read_with_options(&ctx).await?;
     place.record(&ctx).ok_or_else(|| no_task("queryDiskDecoProgress", "", &place))?;
     let Place { addr, disk } = &place;
@@ -501,17 +501,20 @@ pub async fn pause(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/disk/cancelDecommission`.
-pub async fn cancel(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn cancel(ctx: Ctx) -> Result<Reply, ApiError> {
     const ACTION: &str = "cancelDecommissionDisk";
     let place = Place::read_with_options(&ctx).await?;
     let record = place.record(&ctx).ok_or_else(|| no_task(ACTION, "", &place))?;
     if place.node(&ctx).is_err() {
-        return Err(Fault::param(format!("action[{ACTION}]cannot find dataNode[{}]", place.addr)));
+        return Err(ApiError::param(format!(
+            "action[{ACTION}]cannot find dataNode[{}]",
+            place.addr
+        )));
     }
     if matches!(record.decommission_status, DecommissionStatus::SUCCESS | DecommissionStatus::FAIL)
     {
         let (name, status) = (place.name(), record.decommission_status.0);
-        return Err(Fault::param(format!(
+        return Err(ApiError::param(format!(
             "action[{ACTION}] disk {name} status {status} do not support cancel"
         ))
         .more("the decommission has already finished"));
@@ -522,21 +525,21 @@ pub async fn cancel(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/disk/recommission`: the disk may be used again.
-pub async fn recommission(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn recommission(ctx: Ctx) -> Result<Reply, ApiError> {
     let place = Place::read(&ctx).await?;
     let Place { addr, disk } = &place;
     ctx.master
         .commit(ctx.route.path, |_, txn| {
-            let node = txn.data_node_by_addr(addr).ok_or(fault::DATA_NODE_NOT_EXISTS)?;
+            let node = txn.data_node_by_addr(addr).ok_or(errors::DATA_NODE_NOT_EXISTS)?;
             if let Some(record) = txn.read::<DecommissionDisk>(&place.key()) {
                 let status = record.decommission_status;
                 if matches!(status, DecommissionStatus::MARKED | DecommissionStatus::RUNNING) {
                     let text = status.text();
-                    return Err(Fault::internal(format!("disk.decommissionStatus is {text}, can't do recommission")));
+                    return Err(ApiError::internal(format!("disk.decommissionStatus is {text}, can't do recommission")));
                 }
             }
             if node.bad_disks.contains(disk) {
-                return Err(Fault::internal(format!("disk {disk} on dataNode {addr} is bad disk, can't delete decommissionedDisk record")));
+                return Err(ApiError::internal(format!("disk {disk} on dataNode {addr} is bad disk, can't delete decommissionedDisk record")));
             }
             place.forget(txn);
             Ok(())
@@ -548,7 +551,7 @@ pub async fn recommission(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/disk/recoverBadDisk`.
-pub async fn recover_bad(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn recover_bad(ctx: Ctx) -> Result<Reply, ApiError> {
     let place = Place::read_with_options(&ctx).await?;
     let node = place.node(&ctx)?;
     let bad = look(&ctx, |cluster| {
@@ -556,7 +559,7 @@ pub async fn recover_bad(ctx: Ctx) -> Result<Reply, Fault> {
     });
     if !bad {
         let Place { addr, disk } = &place;
-        return Err(Fault::param(format!(
+        return Err(ApiError::param(format!(
             "disk {disk} is not bad disk on dataNode {addr}, do not support recover"
         )));
     }
@@ -565,18 +568,18 @@ pub async fn recover_bad(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/disk/queryBadDiskRecoverProgress`: what the node says.
-pub async fn recover_progress(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn recover_progress(ctx: Ctx) -> Result<Reply, ApiError> {
     let place = Place::read_with_options(&ctx).await?;
     place.node(&ctx)?;
     let answer = place.ask(&ctx, Opcode::QUERY_BAD_DISK_RECOVER_PROGRESS).await?;
-    go::json::parse(&answer).map_err(|e| Fault::internal(e.to_string()))?;
+    go::json::parse(&answer).map_err(|e| ApiError::internal(e.to_string()))?;
     let progress: BadDiskRecoverProgress =
-        serde_json::from_slice(&answer).map_err(|e| Fault::internal(e.to_string()))?;
+        serde_json::from_slice(&answer).map_err(|e| ApiError::internal(e.to_string()))?;
     Ok(Reply::ok(&progress))
 }
 
 /// `/disk/deleteBackupDirectories`.
-pub async fn delete_backups(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn delete_backups(ctx: Ctx) -> Result<Reply, ApiError> {
     let place = Place::read_with_options(&ctx).await?;
     place.node(&ctx)?;
     place.ask(&ctx, Opcode::DELETE_BACKUP_DIRECTORIES).await?;
@@ -587,7 +590,7 @@ pub async fn delete_backups(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/disk/queryBackupDirectories`. Disk and address are swapped in the text, as in v3.5.3.
-pub async fn backups(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn backups(ctx: Ctx) -> Result<Reply, ApiError> {
     let place = Place::read_with_options(&ctx).await?;
     let node = place.node(&ctx)?;
     let ids = look(&ctx, |cluster| {
@@ -605,18 +608,18 @@ pub async fn backups(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// Sends `opcode` for a lost disk without partitions, then deletes its decommission record.
-async fn lost(ctx: &Ctx, place: &Place, left: &str, opcode: Opcode) -> Result<(), Fault> {
+async fn lost(ctx: &Ctx, place: &Place, left: &str, opcode: Opcode) -> Result<(), ApiError> {
     let node = place.node(ctx)?;
     let disk = &place.disk;
     if !look(ctx, |cluster| cluster.data_node(&node.addr).lost_disks.contains(disk)) {
-        return Err(Fault::internal(format!("disk {disk} is not lost")));
+        return Err(ApiError::internal(format!("disk {disk} is not lost")));
     }
     let state = ctx.master.state();
     let mut there = state
         .data_partitions_on(&node.addr)
         .filter(|dp| !dp.is_discard && dp.disk_on(&node.addr) == Some(disk));
     if there.next().is_some() {
-        return Err(Fault::internal(format!("disk {disk} still has partitions{left}"))
+        return Err(ApiError::internal(format!("disk {disk} still has partitions{left}"))
             .more("drain the disk with /disk/decommission first"));
     }
     place.ask(ctx, opcode).await?;
@@ -628,30 +631,30 @@ async fn lost(ctx: &Ctx, place: &Place, left: &str, opcode: Opcode) -> Result<()
 }
 
 /// `/disk/deleteLostDisk`.
-pub async fn delete_lost(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn delete_lost(ctx: Ctx) -> Result<Reply, ApiError> {
     let place = Place::read(&ctx).await?;
     lost(&ctx, &place, ", can't delete", Opcode::DELETE_LOST_DISK).await?;
     Ok(Reply::text(format!("delete lost disk[{}] success", place.name())))
 }
 
 /// `/disk/reloadDisk`.
-pub async fn reload(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn reload(ctx: Ctx) -> Result<Reply, ApiError> {
     let place = Place::read(&ctx).await?;
     lost(&ctx, &place, " not decommission", Opcode::RELOAD_DISK).await?;
     Ok(Reply::text(format!("reload disk[{}] success", place.name())))
 }
 
 /// `/admin/queryDecommissionToken`.
-pub async fn tokens(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn tokens(ctx: Ctx) -> Result<Reply, ApiError> {
     Ok(Reply::ok(&look(&ctx, DecommissionTokenStatus::all)))
 }
 
 /// `/admin/queryDiskDecommissionInfoStat`.
-pub async fn disk_repairs(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn disk_repairs(ctx: Ctx) -> Result<Reply, ApiError> {
     Ok(Reply::ok(&look(&ctx, |cluster| DecommissionInfoStat::all(cluster, true))))
 }
 
 /// `/admin/queryDataNodeDecommissionInfoStat`.
-pub async fn node_repairs(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn node_repairs(ctx: Ctx) -> Result<Reply, ApiError> {
     Ok(Reply::ok(&look(&ctx, |cluster| DecommissionInfoStat::all(cluster, false))))
 }

@@ -4,13 +4,13 @@ use crate::api::openapi;
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 
 pub const ROUTES: &[Route] =
     &[open("/openapi.json", GET, Any, Read, Anyone, "OpenAPI description of this API")
         .to(&openapi)];
 
 /// `/openapi.json`.
-pub async fn openapi(_: Ctx) -> Result<Reply, Fault> {
+pub async fn openapi(_: Ctx) -> Result<Reply, ApiError> {
     Ok(Reply::cached(openapi::text()))
 }

@@ -8,7 +8,7 @@ use crate::api::route::*;
 use crate::master;
 use crate::model::Volume;
 use crate::view::meta_partition::VolEmptyMpStats;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use std::sync::Arc;
 
 pub const ROUTES: &[Route] = &[
@@ -57,16 +57,16 @@ pub const ROUTES: &[Route] = &[
 ];
 
 /// `/metaPartition/emptyStatus`.
-pub async fn status(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn status(ctx: Ctx) -> Result<Reply, ApiError> {
     Ok(Reply::ok(&look(&ctx, VolEmptyMpStats::all)))
 }
 
-fn volume(ctx: &Ctx, p: &Params) -> Result<Arc<Volume>, Fault> {
+fn volume(ctx: &Ctx, p: &Params) -> Result<Arc<Volume>, ApiError> {
     ctx.master
         .state()
         .volume_by_name(p.name()?)
         .cloned()
-        .ok_or_else(|| Fault::param("vol not exists"))
+        .ok_or_else(|| ApiError::param("vol not exists"))
 }
 
 fn deleted(volume: &Volume) -> Option<Reply> {
@@ -76,7 +76,7 @@ fn deleted(volume: &Volume) -> Option<Reply> {
 }
 
 /// `/metaPartition/freezeEmpty`. A refusal marks no partitions, unlike in v3.5.3.
-pub async fn freeze(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn freeze(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     p.name()?;
     let keep = p.legal_u32("count")?;
@@ -96,7 +96,7 @@ pub async fn freeze(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/metaPartition/cleanEmpty`.
-pub async fn clean(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn clean(ctx: Ctx) -> Result<Reply, ApiError> {
     let volume = volume(&ctx, &ctx.form()?)?;
     if let Some(reply) = deleted(&volume) {
         return Ok(reply);
@@ -109,13 +109,13 @@ pub async fn clean(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/metaPartition/removeBackup`.
-pub async fn remove_backup(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn remove_backup(ctx: Ctx) -> Result<Reply, ApiError> {
     master::empty_partitions::remove_backups(&ctx.master).await;
     Ok(Reply::text("Remove all backup meta partitions successfully."))
 }
 
 /// `/metaPartition/getCleanTask`.
-pub async fn tasks(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn tasks(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     match p.optional("name") {
         Some(name) => Ok(Reply::ok(&[master::empty_partitions::clean_task(&ctx.master, name)?])),

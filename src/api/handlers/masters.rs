@@ -5,7 +5,7 @@ use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::master::leadership::Leadership;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 
 pub const ROUTES: &[Route] = &[
     open(
@@ -41,7 +41,7 @@ pub const ROUTES: &[Route] = &[
 ];
 
 /// `/master/changeleader`: the answering master tries to become leader.
-pub async fn change_leader(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn change_leader(ctx: Ctx) -> Result<Reply, ApiError> {
     if matches!(ctx.master.leadership(), Leadership::Follower { .. }) {
         ctx.master.raft().campaign();
     }
@@ -49,21 +49,21 @@ pub async fn change_leader(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/master/opFollowerPartitionRead`: a switch without effect, as in v3.5.3.
-pub async fn check_follower_reads(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn check_follower_reads(ctx: Ctx) -> Result<Reply, ApiError> {
     let check = ctx.form()?.enable()?;
     Ok(Reply::text(format!(" OpFollowerPartitionsRead. set needCheck {check} command success. ")))
 }
 
 /// `/dataPartitions/set`: a leader of v3.5.3 gives a follower its view of a volume. It is read and
 /// not kept: our followers fetch theirs, and anybody could send a wrong one.
-pub async fn set_data_partitions(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn set_data_partitions(ctx: Ctx) -> Result<Reply, ApiError> {
     ctx.params().name()?;
     ctx.form()?;
     if matches!(ctx.master.leadership(), Leadership::Leader { .. }) {
         // The text is v3.5.3's, and says the opposite of what it means.
         let why = "this master is the leader and builds its own view";
         return Err(
-            Fault::param("current node isn't raft leader,it cann't be grant dps info").more(why)
+            ApiError::param("current node isn't raft leader,it cann't be grant dps info").more(why)
         );
     }
     follower_views::received(&ctx.body)?;

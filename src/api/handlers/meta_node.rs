@@ -6,7 +6,7 @@ use super::data_node::{
 };
 use super::look;
 use super::meta_replica::allowed;
-use crate::api::kept::kept;
+use crate::api::cache::cached;
 use crate::api::params::parse;
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
@@ -19,7 +19,7 @@ use crate::plan::cluster::Cluster;
 use crate::plan::usable::meta_node_can_allocate;
 use crate::state::State;
 use crate::view::node::MetaNodeInfo;
-use crate::wire::reply::{code, fault, Fault};
+use crate::wire::reply::{code, errors, ApiError};
 use std::sync::Arc;
 
 pub const ROUTES: &[Route] = &[
@@ -90,23 +90,23 @@ pub const ROUTES: &[Route] = &[
 /// Meta partitions that one migration of a node may move.
 const MIGRATION_MAX: i32 = 3;
 
-fn known(state: &State, addr: &str) -> Result<Arc<MetaNode>, Fault> {
+fn known(state: &State, addr: &str) -> Result<Arc<MetaNode>, ApiError> {
     state
         .meta_node_by_addr(addr)
         .cloned()
-        .ok_or_else(|| fault::META_NODE_NOT_EXISTS.more(unregistered(addr)))
+        .ok_or_else(|| errors::META_NODE_NOT_EXISTS.more(unregistered(addr)))
 }
 
 /// `/metaNode/add`.
-pub async fn add(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn add(ctx: Ctx) -> Result<Reply, ApiError> {
     let registration = registration(&ctx, &ctx.form()?).await?;
     Ok(Reply::ok(&master::register::register_meta_node(&ctx.master, registration).await?))
 }
 
 /// `/metaNode/get`.
-pub async fn get(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn get(ctx: Ctx) -> Result<Reply, ApiError> {
     let addr = ctx.addr(&ctx.form()?).await?;
-    kept(&ctx, || {
+    cached(&ctx, || {
         let node = known(&ctx.master.state(), &addr)?;
         let selected = ctx.master.live().selectors.times_chosen(PartitionKind::Meta, &addr);
         Ok(Reply::ok(&look(&ctx, |cluster| MetaNodeInfo::of(cluster, &node, selected))))
@@ -114,13 +114,13 @@ pub async fn get(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/metaNode/setMpCntLimit`: 0 means the cluster's limit. v3.5.3 forgets it with its leader.
-pub async fn set_partition_limit(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn set_partition_limit(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let addr = ctx.addr(&p).await?;
     known(&ctx.master.state(), &addr)?;
     let limit = parse::<u64>("maxMpCntLimit", p.get("maxMpCntLimit"))?;
     let stored = ctx.master.commit(ctx.route.path, |_, txn| {
-        let node = txn.meta_node_by_addr(&addr).ok_or(fault::META_NODE_NOT_EXISTS)?;
+        let node = txn.meta_node_by_addr(&addr).ok_or(errors::META_NODE_NOT_EXISTS)?;
         txn.put(MetaNode { partition_limit: limit, ..MetaNode::clone(&node) });
         Ok(())
     });
@@ -130,7 +130,7 @@ pub async fn set_partition_limit(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/metaNode/update`: gives a node back the id that its partitions know.
-pub async fn update_id(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn update_id(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let addr = ctx.addr(&p).await?;
     let id = NodeId(p.value::<u64>("id")?);
@@ -138,12 +138,12 @@ pub async fn update_id(ctx: Ctx) -> Result<Reply, Fault> {
         .commit(ctx.route.path, |state, txn| {
             let node = txn
                 .meta_node_by_addr(&addr)
-                .ok_or_else(|| Fault::internal(format!("node {addr} is not exist")))?;
+                .ok_or_else(|| ApiError::internal(format!("node {addr} is not exist")))?;
             if node.id == id {
                 return Ok(());
             }
             if state.meta_nodes.contains_key(&id) {
-                return Err(Fault::internal(format!("node ID {id} is already in use")));
+                return Err(ApiError::internal(format!("node ID {id} is already in use")));
             }
             let peers = state.meta_partitions_on(&addr).flat_map(|mp| &mp.peers);
             id_known_to_partitions(peers, &addr, id)?;
@@ -157,7 +157,7 @@ pub async fn update_id(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/metaNode/decommission`. `plan=true`, our own, only shows what it would do, also in migrations.
-pub async fn decommission(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn decommission(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let addr = ctx.addr(&p).await?;
     let count = p.legal_i32("count")?;
@@ -183,15 +183,17 @@ fn usable(cluster: &Cluster<'_>, node: &MetaNode) -> bool {
 }
 
 /// `/metaNode/migrate`.
-pub async fn migrate(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn migrate(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let (source, target, count) = migration(&ctx, &p).await?;
     if count > MIGRATION_MAX {
-        return Err(Fault::internal(format!("limit {count} can't be bigger than {MIGRATION_MAX}")));
+        return Err(ApiError::internal(format!(
+            "limit {count} can't be bigger than {MIGRATION_MAX}"
+        )));
     }
     let state = ctx.master.state();
     let find = |addr: &str| {
-        let unknown = || Fault::new(code::META_NODE_NOT_EXISTS, not_found("meta", addr));
+        let unknown = || ApiError::new(code::META_NODE_NOT_EXISTS, not_found("meta", addr));
         state.meta_node_by_addr(addr).cloned().ok_or_else(unknown)
     };
     let (from, to) = (find(&source)?, find(&target)?);
@@ -217,9 +219,9 @@ pub async fn migrate(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/metaNode/migratePartition`.
-pub async fn migrate_partition(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn migrate_partition(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
-    let wrong = |text: &str| Fault::internal(format!("parseMigratePartitionParam {text}"));
+    let wrong = |text: &str| ApiError::internal(format!("parseMigratePartitionParam {text}"));
     let missing = |text: &str, key: &str| wrong(text).more(p.also_missing(key));
     let source =
         p.optional("srcAddr").ok_or_else(|| missing("source address is empty", "srcAddr"))?;
@@ -230,16 +232,16 @@ pub async fn migrate_partition(ctx: Ctx) -> Result<Reply, Fault> {
         return Err(wrong(&format!("srcAddr {source} can't be equal to targetAddr {target}")));
     }
     let id = p.optional("id").ok_or_else(|| wrong("meta partition id is needed"))?;
-    let id = parse::<u64>("id", id).map_err(Fault::into_internal)?;
+    let id = parse::<u64>("id", id).map_err(ApiError::into_internal)?;
     let state = ctx.master.state();
     let to = state.meta_node_by_addr(&target).cloned();
     let to =
-        to.ok_or_else(|| Fault::new(code::META_NODE_NOT_EXISTS, not_found("meta", &target)))?;
+        to.ok_or_else(|| ApiError::new(code::META_NODE_NOT_EXISTS, not_found("meta", &target)))?;
     if !look(&ctx, |cluster| usable(cluster, &to)) {
         return Err(unusable_target(&target));
     }
     if !state.meta_partitions.contains_key(&PartitionId(id)) {
-        return Err(Fault::internal(format!("Failed to get meta partition ({id})")));
+        return Err(ApiError::internal(format!("Failed to get meta partition ({id})")));
     }
     let request = MetaMove { partition: PartitionId(id), from: source, to: target };
     if p.bool_val_or("plan", false)? {

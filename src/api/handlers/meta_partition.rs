@@ -2,7 +2,7 @@
 
 use super::addr::check_ip;
 use super::{look, volume};
-use crate::api::kept::kept;
+use crate::api::cache::cached;
 use crate::api::params::{parse, Params};
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
@@ -15,7 +15,7 @@ use crate::view::meta_partition::{
     MetaPartitionDiagnosis, MetaPartitionDiagnosisV1, MetaPartitionInfo,
 };
 use crate::wire::opcode::Opcode;
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 use crate::wire::task::Subject;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -90,22 +90,22 @@ pub const ROUTES: &[Route] = &[
 /// Meta partitions that one request may create.
 const COUNT_MAX: i64 = 10;
 
-pub(super) fn known(ctx: &Ctx, id: u64) -> Result<Arc<MetaPartition>, Fault> {
+pub(super) fn known(ctx: &Ctx, id: u64) -> Result<Arc<MetaPartition>, ApiError> {
     ctx.master
         .state()
         .meta_partitions
         .get(&PartitionId(id))
         .cloned()
-        .ok_or(fault::META_PARTITION_NOT_EXISTS)
+        .ok_or(errors::META_PARTITION_NOT_EXISTS)
 }
 
-pub(crate) fn named(ctx: &Ctx, p: &Params) -> Result<Arc<MetaPartition>, Fault> {
+pub(crate) fn named(ctx: &Ctx, p: &Params) -> Result<Arc<MetaPartition>, ApiError> {
     known(ctx, p.value::<u64>("id")?)
 }
 
 /// `/metaPartition/get`.
-pub async fn get(ctx: Ctx) -> Result<Reply, Fault> {
-    kept(&ctx, || {
+pub async fn get(ctx: Ctx) -> Result<Reply, ApiError> {
+    cached(&ctx, || {
         let partition = named(&ctx, &ctx.form()?)?;
         let loaded = ctx.master.live().loads.responses(partition.partition_id).cloned();
         let loaded = loaded.unwrap_or_else(|| Vec::new().into());
@@ -114,14 +114,14 @@ pub async fn get(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/metaPartition/create`.
-pub async fn create(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn create(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let count = match atoi(p.required("count")?) {
         Ok(count) if count != 0 => count,
-        _ => return Err(Fault::bad_key("count").more("count must be a non-zero integer")),
+        _ => return Err(ApiError::bad_key("count").more("count must be a non-zero integer")),
     };
     if count > COUNT_MAX {
-        return Err(Fault::param(format!("count[{count}] exceeds maximum limit[{COUNT_MAX}]")));
+        return Err(ApiError::param(format!("count[{count}] exceeds maximum limit[{COUNT_MAX}]")));
     }
     let record = volume::named(&ctx, p.name()?)?;
     if record.is_deleted() || record.forbidden {
@@ -139,7 +139,7 @@ pub async fn create(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/metaPartition/load`: asks the replicas for their state, in the background.
-pub async fn load(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn load(ctx: Ctx) -> Result<Reply, ApiError> {
     let id = named(&ctx, &ctx.form()?)?.partition_id;
     let master = ctx.master.clone();
     ctx.master.env.spawn("load meta partition", async move {
@@ -149,28 +149,28 @@ pub async fn load(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/metaPartition/changeleader`.
-pub async fn change_leader(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn change_leader(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let partition = named(&ctx, &p)?;
     let addr = ctx.addr(&p).await?;
     check_ip(&addr)?;
     if !partition.has_host(&addr) {
-        return Err(Fault::param(format!("host not found[{addr}]"))
+        return Err(ApiError::param(format!("host not found[{addr}]"))
             .more(format!("the partition's hosts are {}", partition.hosts.join(", "))));
     }
     let key = (crate::model::PartitionKind::Meta, partition.partition_id);
     if !crate::plan::copies::is_complete(&ctx.master.state(), key, &addr) {
-        return Err(Fault::param(format!("the replica on {addr} cannot become leader"))
+        return Err(ApiError::param(format!("the replica on {addr} cannot become leader"))
             .more("it has not been verified yet"));
     }
     let subject = Subject::MetaPartition(partition.partition_id);
     let sent = ctx.master.call(&addr, Opcode::META_PARTITION_TRY_TO_LEADER, subject, ()).await;
-    sent.map_err(|e| Fault::param(e.to_string()))?;
+    sent.map_err(|e| ApiError::param(e.to_string()))?;
     Ok(Reply::text(" changeMetaPartitionLeader command success send to dest host but need check. "))
 }
 
 /// `/metaPartition/balanceLeader`.
-pub async fn balance_leader(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn balance_leader(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.params();
     // An empty part counts: as a node set it is refused, as a zone it matches none.
     let list = |key: &str| {
@@ -198,7 +198,7 @@ pub async fn balance_leader(ctx: Ctx) -> Result<Reply, Fault> {
         .map(|node| node.addr.clone())
         .collect();
     if nodes.is_empty() {
-        return Err(Fault::param("no metaNode be selected")
+        return Err(ApiError::param("no metaNode be selected")
             .more("no meta node is registered in these zones or node sets"));
     }
     master::leaders::balance_meta_leaders(&ctx.master, &nodes).await;
@@ -206,7 +206,7 @@ pub async fn balance_leader(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/metaPartition/diagnose`.
-pub async fn diagnose(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn diagnose(ctx: Ctx) -> Result<Reply, ApiError> {
     let unlike = ctx.master.live().loads.differences().clone();
     if ctx.params().has("v1") {
         return Ok(Reply::ok(&look(&ctx, |cluster| {

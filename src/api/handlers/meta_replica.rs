@@ -9,7 +9,7 @@ use crate::ids::PartitionId;
 use crate::master;
 use crate::master::moves::MetaMove;
 use crate::plan::placement::refuse_same_machine;
-use crate::wire::reply::{code, Fault};
+use crate::wire::reply::{code, ApiError};
 
 pub const ROUTES: &[Route] = &[
     route(
@@ -40,7 +40,7 @@ pub const ROUTES: &[Route] = &[
 ];
 
 /// `/metaReplica/add`.
-pub async fn add(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn add(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let id = p.value::<u64>("id")?;
     let addr = ctx.addr(&p).await?;
@@ -55,7 +55,7 @@ pub async fn add(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/metaReplica/delete`.
-pub async fn delete(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn delete(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let id = p.value::<u64>("id")?;
     let addr = ctx.addr(&p).await?;
@@ -74,9 +74,10 @@ pub async fn delete(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// Refuses moves of meta partitions while the cluster forbids them.
-pub fn allowed(ctx: &Ctx) -> Result<(), Fault> {
+pub fn allowed(ctx: &Ctx) -> Result<(), ApiError> {
     match ctx.master.state().settings.forbid_mp_decommission {
-        true => Err(Fault::internal("cluster mataPartition decommission switch is disabled").more(
+        true => Err(ApiError::internal("cluster mataPartition decommission switch is disabled")
+            .more(
             "to allow it again, call /cluster/forbidMetaPartitionDecommission with enable=false",
         )),
         false => Ok(()),
@@ -84,7 +85,7 @@ pub fn allowed(ctx: &Ctx) -> Result<(), Fault> {
 }
 
 /// `/metaPartition/decommission`. Our own `plan=true` only shows what it would do.
-pub async fn decommission(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn decommission(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let id = p.value::<u64>("id")?;
     let addr = ctx.addr(&p).await?;

@@ -10,7 +10,7 @@ use crate::observe::alarms;
 use crate::view::metrics;
 use crate::wire::gzip::gzip;
 use crate::wire::prometheus::{Page, CONTENT_TYPE};
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use http::header::CONTENT_ENCODING;
 use http::{HeaderValue, StatusCode};
 use std::sync::Arc;
@@ -19,7 +19,7 @@ pub const ROUTES: &[Route] =
     &[open("/metrics", GET, Any, Read, Reader, "Prometheus metrics").to(&page)];
 
 /// The page of this master: what the leader knows of the cluster, or the state of a follower.
-pub async fn page(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn page(ctx: Ctx) -> Result<Reply, ApiError> {
     let master = &ctx.master;
     if !master.config.exporter_enable {
         return Ok(Reply::plain(StatusCode::NOT_FOUND, "404 page not found"));

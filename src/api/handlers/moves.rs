@@ -8,7 +8,7 @@ use crate::master;
 use crate::master::moves::abandon::abandon;
 use crate::model::{Move, PartitionKind};
 use crate::view::moves::MoveView;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use std::sync::Arc;
 
 pub const ROUTES: &[Route] = &[
@@ -25,7 +25,7 @@ const SHOWN: u64 = 100;
 
 /// The running moves, or with `history=true` the past ones, newest first. `number` selects one
 /// move, `id` those of one partition; `count` limits the list.
-pub async fn list(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn list(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let history = p.bool_val_or("history", false)?;
     let number = if p.has("number") { Some(p.value::<u64>("number")?) } else { None };
@@ -43,7 +43,7 @@ pub async fn list(ctx: Ctx) -> Result<Reply, Fault> {
             .map(|mv| MoveView::of(&cluster, mv, live.moves.waits_for(mv)));
         let then = || state.past_moves.get(&number).map(|past| MoveView::of_past(&cluster, past));
         let found =
-            now.or_else(then).ok_or_else(|| Fault::param(format!("move {number} not found")))?;
+            now.or_else(then).ok_or_else(|| ApiError::param(format!("move {number} not found")))?;
         return Ok(Reply::ok(&found));
     }
     let wanted = |id: u64| partition.is_none_or(|wanted| wanted == id);
@@ -59,12 +59,12 @@ pub async fn list(ctx: Ctx) -> Result<Reply, Fault> {
 
 /// Cancels a move. One that has begun is rolled back, or finished if its source is gone already.
 /// With `force=true` it ends at once, also where its raft group does not answer.
-pub async fn cancel(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn cancel(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let (number, force) = (p.value::<u64>("number")?, p.bool_val_or("force", false)?);
     let state = ctx.master.state();
     let found: Option<&Arc<Move>> = state.moves.values().find(|mv| mv.number == number);
-    let mv = found.ok_or_else(|| Fault::param(format!("move {number} is not in progress")))?;
+    let mv = found.ok_or_else(|| ApiError::param(format!("move {number} is not in progress")))?;
     let (master, actor, key) = (&ctx.master, ctx.route.path, (mv.kind, mv.partition));
     match force {
         true => abandon(master, actor, mv).await?,

@@ -11,7 +11,7 @@ use crate::state::{State, Txn};
 use crate::view::protection::{
     AskerView, AuditView, LackingView, ProtectionView, RightView, UnentitledView,
 };
-use crate::wire::reply::{quoted, Fault};
+use crate::wire::reply::{quoted, ApiError};
 
 pub const ROUTES: &[Route] = &[
     open("/whoami", GET, Leader, Read, Anyone, "the caller's identity and roles")
@@ -77,22 +77,22 @@ const DAY_SECS: u64 = 86_400;
 const DAYS_MAX: u64 = 100 * 366;
 
 /// The only one of [`SHOWN`] that is there.
-fn shown(p: &Params) -> Result<(Proof, &str), Fault> {
+fn shown(p: &Params) -> Result<(Proof, &str), ApiError> {
     let given = |proof: &Proof| Some((*proof, p.optional(proof.text())?));
     let mut all = Proof::ALL.iter().filter_map(given);
     match (all.next(), all.next()) {
         (Some(shown), None) => Ok(shown),
-        _ => Err(Fault::param("specify exactly one of token, address or certificate")),
+        _ => Err(ApiError::param("specify exactly one of token, address or certificate")),
     }
 }
 
-fn one_of(param: &str, found: &str, names: impl Iterator<Item = &'static str>) -> Fault {
+fn one_of(param: &str, found: &str, names: impl Iterator<Item = &'static str>) -> ApiError {
     let names: Vec<&str> = names.collect();
-    Fault::param(format!("{param} must be one of {}, found {}", names.join(", "), quoted(found)))
+    ApiError::param(format!("{param} must be one of {}, found {}", names.join(", "), quoted(found)))
 }
 
 /// `/whoami`.
-pub async fn whoami(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn whoami(ctx: Ctx) -> Result<Reply, ApiError> {
     let view = AskerView {
         address: ctx.asker.addr.clone(),
         name: ctx.asker.name.clone(),
@@ -103,7 +103,7 @@ pub async fn whoami(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/protection`.
-pub async fn protection(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn protection(ctx: Ctx) -> Result<Reply, ApiError> {
     let state = ctx.master.state();
     let unentitled = ctx.service.guard.all().into_iter();
     let view = ProtectionView {
@@ -121,7 +121,7 @@ pub async fn protection(ctx: Ctx) -> Result<Reply, Fault> {
 const SILENCED_NAMED_MAX: usize = 5;
 
 /// Refuses a state in which storage nodes have no right to report.
-fn silences_no_node(ctx: &Ctx, state: &State) -> Result<(), Fault> {
+fn silences_no_node(ctx: &Ctx, state: &State) -> Result<(), ApiError> {
     let silenced = ctx.service.guard.would_silence(state, ctx.master.env.now());
     if silenced.is_empty() {
         return Ok(());
@@ -130,21 +130,23 @@ fn silences_no_node(ctx: &Ctx, state: &State) -> Result<(), Fault> {
         (silenced.len(), silenced[..silenced.len().min(SILENCED_NAMED_MAX)].join(", "));
     let text =
         format!("{count} storage nodes would be denied access and considered unreachable: {first}");
-    Err(Fault::param(text)
+    Err(ApiError::param(text)
         .more("grant the node role to the addresses that they report from, or use force=true"))
 }
 
 /// `/protection/set`. To enforce access control, the caller must be an admin, and the storage nodes
 /// must be allowed to report: without their reports the whole cluster is unavailable.
-pub async fn protect(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn protect(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let text = p.required("mode")?;
     let mode = Mode::parse(text)
         .ok_or_else(|| one_of("mode", text, Mode::ALL.iter().map(|mode| mode.text())))?;
     let (state, force) = (ctx.master.state(), p.bool_val_or("force", false)?);
     if mode == Mode::Enforce && !ctx.asker.may(&state, Admin, "") {
-        return Err(Fault::param("you do not have the admin role and could not undo this change")
-            .more("retry with a token that has the admin role"));
+        return Err(ApiError::param(
+            "you do not have the admin role and could not undo this change",
+        )
+        .more("retry with a token that has the admin role"));
     }
     if mode == Mode::Enforce && !force {
         silences_no_node(&ctx, &state)?;
@@ -163,7 +165,7 @@ pub async fn protect(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/right/list`.
-pub async fn list(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn list(ctx: Ctx) -> Result<Reply, ApiError> {
     let now = ctx.master.env.wall().secs();
     let state = ctx.master.state();
     let all: Vec<RightView> =
@@ -173,7 +175,7 @@ pub async fn list(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/right/grant`. The secret of a new token is in this reply only.
-pub async fn grant(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn grant(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let (proof, name) = shown(&p)?;
     let text = p.required("role")?;
@@ -181,7 +183,7 @@ pub async fn grant(ctx: Ctx) -> Result<Reply, Fault> {
         .ok_or_else(|| one_of("role", text, Role::ALL.iter().skip(1).map(|role| role.text())))?;
     let days = p.valid_or::<u64>("days", 0)?;
     if days > DAYS_MAX {
-        return Err(Fault::param(format!("days must be at most {DAYS_MAX}, found {days}")));
+        return Err(ApiError::param(format!("days must be at most {DAYS_MAX}, found {days}")));
     }
     let until = match days {
         0 => 0,
@@ -201,7 +203,7 @@ pub async fn grant(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/right/revoke`. An address from which storage nodes report keeps its role, unless it is forced.
-pub async fn revoke(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn revoke(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let (proof, name) = shown(&p)?;
     let (state, force) = (ctx.master.state(), p.bool_val_or("force", false)?);
@@ -217,7 +219,7 @@ pub async fn revoke(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/audit`: since a time ago, such as `24h`, of one caller, of one volume; the last `count`.
-pub async fn audited(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn audited(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let since = p.secs("since")?.map_or(0, |ago| ctx.master.env.wall().secs().saturating_sub(ago));
     let (who, volume) = (p.optional("who"), p.optional("volume"));

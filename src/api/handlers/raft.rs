@@ -6,7 +6,7 @@ use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::ids::MasterId;
 use crate::master;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 
 pub const ROUTES: &[Route] = &[
     route("/raftNode/add", GET_POST, Leader, Change, Admin, "add a master to the raft group")
@@ -32,36 +32,37 @@ pub const ROUTES: &[Route] = &[
 ];
 
 /// `id` and `addr` of a master.
-fn member(p: &Params) -> Result<(MasterId, &str), Fault> {
+fn member(p: &Params) -> Result<(MasterId, &str), ApiError> {
     let id = p.value::<u64>("id")?;
     let addr = p.required("addr")?;
     if !addr.contains(':') {
-        return Err(Fault::bad_key("addr").more("addr must have the form ip:port"));
+        return Err(ApiError::bad_key("addr").more("addr must have the form ip:port"));
     }
     Ok((MasterId(id), addr))
 }
 
 /// `/raftNode/add`.
-pub async fn add(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn add(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let (id, addr) = member(&p)?;
     let added = master::masters::add_master(&ctx.master, id, addr).await;
-    added.map_err(|e| Fault::internal(format!("action[addRaftNode] error: {e}")).more_of(&e))?;
+    added.map_err(|e| ApiError::internal(format!("action[addRaftNode] error: {e}")).more_of(&e))?;
     Ok(Reply::text(format!("add  raft node id :{id}, addr:{addr} successfully \n")))
 }
 
 /// `/raftNode/remove`. Our own `force=true` also removes a master that the quorum needs.
-pub async fn remove(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn remove(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let (id, addr) = member(&p)?;
     let force = p.valid_or("force", false)?;
     let removed = master::masters::remove_master(&ctx.master, id, force).await;
-    removed
-        .map_err(|e| Fault::internal(format!("action[removeRaftNode] error: {e}")).more_of(&e))?;
+    removed.map_err(|e| {
+        ApiError::internal(format!("action[removeRaftNode] error: {e}")).more_of(&e)
+    })?;
     Ok(Reply::text(format!("remove  raft node id :{id},adr:{addr} successfully\n")))
 }
 
 /// `/get/raftStatus`.
-pub async fn status(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn status(ctx: Ctx) -> Result<Reply, ApiError> {
     Ok(Reply::ok(&ctx.master.raft_status()))
 }

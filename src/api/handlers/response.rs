@@ -6,7 +6,7 @@ use crate::api::route::*;
 use crate::go;
 use crate::go::json::{parse_start, Object};
 use crate::master::heartbeat;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 
 /// The example of an answer: a heartbeat of the node at this address.
 macro_rules! heartbeat {
@@ -65,7 +65,7 @@ pub const ROUTES: &[Route] = &[
 ];
 
 /// `/dataNode/response` and those of the other nodes. Acknowledges every answer that can be read.
-pub async fn take(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn take(ctx: Ctx) -> Result<Reply, ApiError> {
     let body = ctx.unread_body();
     let (task, repeats) = heartbeat::read(&ctx.master, body).map_err(|e| refusal(body, &e))?;
     ctx.service.guard.hear(&ctx, &task.operator_addr);
@@ -74,7 +74,7 @@ pub async fn take(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// Why a body is no task, in Go's words.
-fn refusal(body: &[u8], error: &go::json::Error) -> Fault {
+fn refusal(body: &[u8], error: &go::json::Error) -> ApiError {
     let in_words = || {
         let json = parse_start(body)?;
         let mut task = Object::new(&json, "proto.AdminTask")?;
@@ -90,7 +90,7 @@ fn refusal(body: &[u8], error: &go::json::Error) -> Fault {
         task.text("RequestID");
         task.finish(())
     };
-    Fault::param(in_words().err().as_ref().unwrap_or(error).to_string())
+    ApiError::param(in_words().err().as_ref().unwrap_or(error).to_string())
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use crate::api::route::*;
 use crate::go;
 use crate::go::json::Object;
 use crate::model::{Key, S3Limit, S3Nodes};
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use serde::Serialize;
 use std::collections::BTreeMap;
 
@@ -36,14 +36,14 @@ struct Request {
     nodes: u64,
 }
 
-fn request(body: &[u8]) -> Result<Request, Fault> {
+fn request(body: &[u8]) -> Result<Request, ApiError> {
     let json = go::json::parse(body)?;
     let mut object = Object::new(&json, "proto.S3QosRequest")?;
     let (uid, api, kind) =
         (object.text("uid"), object.text("api").to_lowercase(), object.text("type"));
     let (quota, nodes) = (object.number("quota", "uint64"), object.number("nodes", "uint64"));
     object.finish(())?;
-    let wrong = |why: &'static str| Fault::param("s3 qos param err").more(why);
+    let wrong = |why: &'static str| ApiError::param("s3 qos param err").more(why);
     let kind =
         match kind.as_str() {
             "f" => 'f',
@@ -62,7 +62,7 @@ fn request(body: &[u8]) -> Result<Request, Fault> {
 }
 
 /// `/s3/qos/set`: a limit, the number of gateways, or both; 0 changes nothing.
-pub async fn set(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn set(ctx: Ctx) -> Result<Reply, ApiError> {
     let request = request(&ctx.body)?;
     ctx.master
         .commit(ctx.route.path, |_, txn| {
@@ -79,7 +79,7 @@ pub async fn set(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/s3/qos/delete`: also where there is no such limit.
-pub async fn delete(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn delete(ctx: Ctx) -> Result<Reply, ApiError> {
     let S3Limit { api, user, kind, .. } = request(&ctx.body)?.limit;
     ctx.master
         .commit(ctx.route.path, |state, txn| {
@@ -108,7 +108,7 @@ struct OfApi<'a> {
 }
 
 /// `/s3/qos/get`: all limits, except those of users with a `#` in their names, as in v3.5.3.
-pub async fn get(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn get(ctx: Ctx) -> Result<Reply, ApiError> {
     let state = ctx.master.state();
     let nodes = state.s3_nodes.as_ref().map_or(0, |nodes| nodes.count);
     let mut limits = Limits { user_limit_conf: BTreeMap::new(), nodes };

@@ -15,7 +15,7 @@ use crate::master;
 use crate::master::setting_history;
 use crate::model::ClusterValue;
 use crate::view::settings::{self as view, SettingView};
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 
 pub const ROUTES: &[Route] = &[
     open(
@@ -328,7 +328,7 @@ const FILE_STATS_DEFAULT: [u64; 7] =
     [1 << 10, 1 << 20, 16 << 20, 32 << 20, 64 << 20, 128 << 20, 256 << 20];
 
 /// Changes the cluster record.
-async fn set(ctx: &Ctx, change: impl Fn(&mut ClusterValue) + Sync) -> Result<(), Fault> {
+async fn set(ctx: &Ctx, change: impl Fn(&mut ClusterValue) + Sync) -> Result<(), ApiError> {
     let change = |c: &mut ClusterValue| {
         change(c);
         Ok(())
@@ -336,12 +336,12 @@ async fn set(ctx: &Ctx, change: impl Fn(&mut ClusterValue) + Sync) -> Result<(),
     master::settings::change_settings(&ctx.master, ctx.route.path, change).await
 }
 
-fn not_worked(e: Fault) -> Fault {
-    Fault::internal(format!("set master not worked {e}")).more_of(&e)
+fn not_worked(e: ApiError) -> ApiError {
+    ApiError::internal(format!("set master not worked {e}")).more_of(&e)
 }
 
 /// `/settings`. With `changed=true` those that differ from the default, or were changed.
-pub async fn settings(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn settings(ctx: Ctx) -> Result<Reply, ApiError> {
     let only_changed = ctx.form()?.bool_val_or("changed", false)?;
     let state = ctx.master.state();
     let (values, defaults) =
@@ -354,7 +354,7 @@ pub async fn settings(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/settings/undo`.
-pub async fn undo(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn undo(ctx: Ctx) -> Result<Reply, ApiError> {
     let number = ctx.form()?.value::<u64>("number")?;
     let change = setting_history::undo(&ctx.master, ctx.route.path, number).await?;
     let said = format!("{} reverted to {}", change.setting, change.before);
@@ -362,7 +362,7 @@ pub async fn undo(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/admin/setClusterInfo`: the limit of directory children.
-pub async fn set_cluster_info(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn set_cluster_info(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let key = if !p.has("dirSizeLimit") && p.has("dirQuota") { "dirQuota" } else { "dirSizeLimit" };
     let limit = p.value::<u32>(key)?.max(ClusterValue::DIR_CHILDREN_MIN);
@@ -375,21 +375,21 @@ pub async fn set_cluster_info(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/cluster/freeze`: a frozen cluster allocates no partitions by itself and creates no volumes.
-pub async fn freeze(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn freeze(ctx: Ctx) -> Result<Reply, ApiError> {
     let on = ctx.form()?.enable()?;
     set(&ctx, |c| c.disable_auto_allocate = on).await?;
     Ok(Reply::text(format!("set DisableAutoAllocate to {on} successfully")))
 }
 
 /// `/threshold/set`: the share of its memory that a meta node may use.
-pub async fn set_threshold(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn set_threshold(ctx: Ctx) -> Result<Reply, ApiError> {
     let given = ctx.form()?.value::<f64>("threshold")?;
     let threshold = given as f32;
     let text = go::text::float(given);
     // NaN passes the comparison of v3.5.3 and then cannot be stored.
     if !threshold.is_nan() && !(0.0..=1.0).contains(&threshold) {
         let text = go::text::float32(threshold);
-        return Err(Fault::internal(format!(
+        return Err(ApiError::internal(format!(
             "set threshold failed: threshold ({text}) should between 0.0 and 1.0"
         )));
     }
@@ -398,7 +398,7 @@ pub async fn set_threshold(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/volDeletionDelayTime/set`, hours.
-pub async fn set_volume_deletion_delay(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn set_volume_deletion_delay(ctx: Ctx) -> Result<Reply, ApiError> {
     let hours = ctx.form()?.value::<isize>("volDeletionDelayTime")? as i64;
     // A stored 0 would mean the default.
     let stored = if hours == 0 { -1 } else { hours };
@@ -407,40 +407,44 @@ pub async fn set_volume_deletion_delay(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/metaNodeGOGC/set`. v3.5.3 stores a value that it refuses; here a refusal changes nothing.
-pub async fn set_meta_node_gogc(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn set_meta_node_gogc(ctx: Ctx) -> Result<Reply, ApiError> {
     set_gogc(ctx, "metaNodeGOGC", |c, n| c.meta_node_gogc = n).await
 }
 
 /// `/dataNodeGOGC/set`.
-pub async fn set_data_node_gogc(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn set_data_node_gogc(ctx: Ctx) -> Result<Reply, ApiError> {
     set_gogc(ctx, "dataNodeGOGC", |c, n| c.data_node_gogc = n).await
 }
 
-async fn set_gogc(ctx: Ctx, key: &str, change: fn(&mut ClusterValue, i64)) -> Result<Reply, Fault> {
+async fn set_gogc(
+    ctx: Ctx,
+    key: &str,
+    change: fn(&mut ClusterValue, i64),
+) -> Result<Reply, ApiError> {
     let value = ctx.form()?.value::<isize>(key)? as i64;
     if !(GOGC_MIN..=GOGC_MAX).contains(&value) {
-        return Err(Fault::param(format!("{key} must be greater than or equal to {GOGC_MIN} and less than or equal to {GOGC_MAX}")));
+        return Err(ApiError::param(format!("{key} must be greater than or equal to {GOGC_MIN} and less than or equal to {GOGC_MAX}")));
     }
     set(&ctx, |c| change(c, value)).await?;
     Ok(Reply::text(format!("set {key} to {value} successfully")))
 }
 
 /// `/cluster/setCheckDataReplicasEnable`.
-pub async fn set_check_data_replicas(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn set_check_data_replicas(ctx: Ctx) -> Result<Reply, ApiError> {
     let on = ctx.form()?.enable()?;
     set(&ctx, |c| c.check_data_replicas_enable = on).await?;
     Ok(Reply::text(format!("set checkDataReplicasEnable to [{on}] successfully")))
 }
 
 /// `/admin/setFileStats`: what cannot be read is left as it is.
-pub async fn set_file_stats(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn set_file_stats(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.params();
     let on = p.optional("enable").and_then(|text| parse_bool(text).ok());
     let sizes = p.optional("threshold").and_then(|text| {
         text.split(',').map(|part| parse_uint(part, 64).ok()).collect::<Option<Vec<_>>>()
     });
     if sizes.iter().flatten().any(|size| *size == 0) {
-        return Err(Fault::internal("threshold can't be zero"));
+        return Err(ApiError::internal("threshold can't be zero"));
     }
     let (on, sizes) = master::settings::change_settings(&ctx.master, ctx.route.path, |c| {
         c.file_stats_enable = on.unwrap_or(c.file_stats_enable);
@@ -457,7 +461,7 @@ pub async fn set_file_stats(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/admin/getFileStats`.
-pub async fn get_file_stats(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn get_file_stats(ctx: Ctx) -> Result<Reply, ApiError> {
     let state = ctx.master.state();
     let sizes = &state.settings.file_stats_thresholds;
     let sizes = if sizes.is_empty() { FILE_STATS_DEFAULT.to_vec() } else { sizes.to_vec() };
@@ -469,13 +473,13 @@ pub async fn get_file_stats(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/admin/generateClusterUuid`.
-pub async fn generate_uuid(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn generate_uuid(ctx: Ctx) -> Result<Reply, ApiError> {
     let uuid = master::settings::generate_cluster_uuid(&ctx.master).await?;
     Ok(Reply::text(format!("generate ClusterUUID [{uuid}] successfully")))
 }
 
 /// `/admin/getClusterUuid`.
-pub async fn get_uuid(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn get_uuid(ctx: Ctx) -> Result<Reply, ApiError> {
     let state = ctx.master.state();
     let settings = &state.settings;
     Ok(Reply::text(format!(
@@ -485,9 +489,9 @@ pub async fn get_uuid(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/admin/setClusterUuidEnable`.
-pub async fn set_uuid_enable(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn set_uuid_enable(ctx: Ctx) -> Result<Reply, ApiError> {
     if ctx.master.state().settings.cluster_uuid.is_empty() {
-        return Err(Fault::internal("no ClusterUuid, generate it first")
+        return Err(ApiError::internal("no ClusterUuid, generate it first")
             .more("call /admin/generateClusterUuid"));
     }
     let on = ctx.form()?.enable()?;
@@ -496,16 +500,16 @@ pub async fn set_uuid_enable(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/qos/masterLimit`: how many uploads of client statistics are taken a second.
-pub async fn set_qos_master_limit(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn set_qos_master_limit(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.params();
     let text = p
         .optional("qosLimit")
-        .ok_or_else(|| Fault::internal("no param of limit").more("qosLimit is missing"))?;
+        .ok_or_else(|| ApiError::internal("no param of limit").more("qosLimit is missing"))?;
     let limit = parse_uint(text, 64).map_err(|_| {
-        Fault::internal("wrong param of limit").more(must_be("qosLimit", Type::U64))
+        ApiError::internal("wrong param of limit").more(must_be("qosLimit", Type::U64))
     })?;
     if limit < ClusterValue::QOS_LIMIT_MIN {
-        return Err(Fault::internal("limit too less than 3000"));
+        return Err(ApiError::internal("limit too less than 3000"));
     }
     set(&ctx, |c| c.qos_limit_upload = limit).await.map_err(not_worked)?;
     Ok(Reply::text("success"))

@@ -1,7 +1,7 @@
 //! Routes of zones, node sets and fault domains.
 
 use super::look;
-use crate::api::kept::kept;
+use crate::api::cache::cached;
 use crate::api::params::Params;
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
@@ -16,7 +16,7 @@ use crate::plan::placement::Selectors as Chosen;
 use crate::state::State;
 use crate::view::domain::{DomainNodeSetGrpInfoList, SimpleNodeSetGrpInfo};
 use crate::view::topology::{IsDomainOn, NodeSetStat, NodeSetStatInfo, TopologyView, ZoneView};
-use crate::wire::reply::{code, quoted, Fault};
+use crate::wire::reply::{code, quoted, ApiError};
 use std::sync::Arc;
 
 /// How nodes and node sets are chosen.
@@ -159,8 +159,8 @@ const NODE_TYPES: &str = "nodeType must be 1 (meta node) or 2 (data node)";
 /// Range of a node set's capacity, in nodes of each kind.
 const NODE_SET_CAPACITY: std::ops::RangeInclusive<u64> = 3..=100;
 
-fn unknown_zone(name: &str) -> Fault {
-    Fault::new(code::ZONE_NOT_EXISTS, format!("zone[{name}] is not found"))
+fn unknown_zone(name: &str) -> ApiError {
+    ApiError::new(code::ZONE_NOT_EXISTS, format!("zone[{name}] is not found"))
 }
 
 fn has_zone(state: &State, name: &str) -> bool {
@@ -179,12 +179,12 @@ pub(super) fn selectors(p: &Params) -> Selectors {
 }
 
 /// `/topo/get`.
-pub async fn get(ctx: Ctx) -> Result<Reply, Fault> {
-    kept(&ctx, || Ok(Reply::ok(&look(&ctx, TopologyView::of))))
+pub async fn get(ctx: Ctx) -> Result<Reply, ApiError> {
+    cached(&ctx, || Ok(Reply::ok(&look(&ctx, TopologyView::of))))
 }
 
 /// `/zone/list`.
-pub async fn zones(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn zones(ctx: Ctx) -> Result<Reply, ApiError> {
     let zones = look(&ctx, |cluster| {
         cluster.state.zone_names().map(|name| ZoneView::brief(cluster, name)).collect::<Vec<_>>()
     });
@@ -192,7 +192,7 @@ pub async fn zones(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/zone/update`: a zone's status and its selectors. v3.5.3 forgets the status with its leader.
-pub async fn update_zone(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn update_zone(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.params();
     let name = p.required("name")?;
     let on = p.enable()?;
@@ -217,7 +217,7 @@ pub async fn update_zone(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/nodeSet/list`.
-pub async fn node_sets(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn node_sets(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.params();
     let zone = p.optional("zoneName");
     if let Some(name) = zone.filter(|name| !has_zone(&ctx.master.state(), name)) {
@@ -235,31 +235,32 @@ pub async fn node_sets(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// The node set that `nodesetId` names.
-fn named_set(ctx: &Ctx, p: &Params) -> Result<Arc<NodeSet>, Fault> {
+fn named_set(ctx: &Ctx, p: &Params) -> Result<Arc<NodeSet>, ApiError> {
     let text = p.required("nodesetId")?;
     let id =
-        parse_uint(text, 64).map_err(|_| Fault::param(format!("invalid nodeSetId: {text}")))?;
+        parse_uint(text, 64).map_err(|_| ApiError::param(format!("invalid nodeSetId: {text}")))?;
     let state = ctx.master.state();
     let set = state.node_sets.get(&NodeSetId(id));
-    set.cloned()
-        .ok_or_else(|| Fault::new(code::NODE_SET_NOT_EXISTS, format!("node set[{id}] not found")))
+    set.cloned().ok_or_else(|| {
+        ApiError::new(code::NODE_SET_NOT_EXISTS, format!("node set[{id}] not found"))
+    })
 }
 
 /// `/nodeSet/get`.
-pub async fn node_set(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn node_set(ctx: Ctx) -> Result<Reply, ApiError> {
     let set = named_set(&ctx, &ctx.params())?;
     Ok(Reply::ok(&look(&ctx, |cluster| NodeSetStatInfo::of(cluster, &set))))
 }
 
 /// `/nodeSet/update`.
-pub async fn update_node_set(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn update_node_set(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.params();
     let set = named_set(&ctx, &p)?;
     set_node_selectors(&ctx, &p, &set).await?;
     Ok(Reply::text("success"))
 }
 
-async fn set_node_selectors(ctx: &Ctx, p: &Params, set: &NodeSet) -> Result<(), Fault> {
+async fn set_node_selectors(ctx: &Ctx, p: &Params, set: &NodeSet) -> Result<(), ApiError> {
     let selectors = selectors(p);
     ctx.master
         .commit(ctx.route.path, |_, txn| {
@@ -278,11 +279,12 @@ fn searched(zone: &str) -> String {
     format!("zoneName selects the zone to search; searched {}", quoted(zone))
 }
 
-fn known_zone(state: &State, zone: &str) -> Result<(), Fault> {
+fn known_zone(state: &State, zone: &str) -> Result<(), ApiError> {
     if has_zone(state, zone) {
         Ok(())
     } else {
-        Err(Fault::param(format!("zonename [{zone}] not found")).more("/zone/list lists the zones"))
+        Err(ApiError::param(format!("zonename [{zone}] not found"))
+            .more("/zone/list lists the zones"))
     }
 }
 
@@ -291,13 +293,13 @@ fn set_in_zone<'a>(state: &'a State, zone: &str, id: u64) -> Option<&'a Arc<Node
 }
 
 /// `/admin/updateNodeSetCapcity`.
-pub async fn update_capacity(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn update_capacity(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let number = |key: &str| {
         let text = p
             .optional(key)
-            .ok_or_else(|| Fault::param(format!("not found {key}")).more(p.also_missing(key)))?;
-        parse_uint(text, 64).map_err(|_| Fault::bad_key(key).more(must_be(key, Type::U64)))
+            .ok_or_else(|| ApiError::param(format!("not found {key}")).more(p.also_missing(key)))?;
+        parse_uint(text, 64).map_err(|_| ApiError::bad_key(key).more(must_be(key, Type::U64)))
     };
     let capacity = number("count")?;
     let zone = zone_of(&p);
@@ -308,14 +310,14 @@ pub async fn update_capacity(ctx: Ctx) -> Result<Reply, Fault> {
             NODE_SET_CAPACITY.start(),
             NODE_SET_CAPACITY.end()
         );
-        return Err(Fault::param(format!("capcity [{capacity}] value out of scope")).more(range));
+        return Err(ApiError::param(format!("capcity [{capacity}] value out of scope")).more(range));
     }
     ctx.master
         .commit(ctx.route.path, |state, txn| {
             known_zone(state, &zone)?;
             let set = set_in_zone(state, &zone, id).and_then(|set| txn.node_set(set.id));
             let set = set.ok_or_else(|| {
-                Fault::param(format!("nodesetId [{id}] not found")).more(searched(&zone))
+                ApiError::param(format!("nodesetId [{id}] not found")).more(searched(&zone))
             })?;
             txn.put(NodeSet { capacity, ..(*set).clone() });
             Ok(())
@@ -325,23 +327,23 @@ pub async fn update_capacity(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/admin/updateNodeSetId`: moves a node to another set of its zone.
-pub async fn move_node(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn move_node(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let zone = zone_of(&p);
     let addr = ctx.addr(&p).await?;
     let id = p.value::<u64>("id")?;
     if !p.has("nodeType") {
-        return Err(Fault::param("need param nodeType").more(NODE_TYPES));
+        return Err(ApiError::param("need param nodeType").more(NODE_TYPES));
     }
     let kind = p.value::<u64>("nodeType")?;
-    let unknown = || Fault::param(format!("addr {addr} not found")).more(searched(&zone));
-    let same = || Fault::param("addr belong to same nodeset");
+    let unknown = || ApiError::param(format!("addr {addr} not found")).more(searched(&zone));
+    let same = || ApiError::param("addr belong to same nodeset");
     ctx.master
         .commit(ctx.route.path, |state, txn| {
             known_zone(state, &zone)?;
             let set = set_in_zone(state, &zone, id).and_then(|set| txn.node_set(set.id));
             let set = set.ok_or_else(|| {
-                Fault::param(format!("{id} destNodesetId not found")).more(searched(&zone))
+                ApiError::param(format!("{id} destNodesetId not found")).more(searched(&zone))
             })?;
             match kind {
                 2 => {
@@ -364,7 +366,9 @@ pub async fn move_node(ctx: Ctx) -> Result<Reply, Fault> {
                     }
                     txn.put(MetaNode { node_set_id: set.id, ..(*node).clone() });
                 }
-                other => return Err(Fault::param(format!("{other} wrong type")).more(NODE_TYPES)),
+                other => {
+                    return Err(ApiError::param(format!("{other} wrong type")).more(NODE_TYPES))
+                }
             }
             Ok(())
         })
@@ -373,19 +377,19 @@ pub async fn move_node(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/admin/updateNodeSetNodeSelector`.
-pub async fn update_node_selector(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn update_node_selector(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let zone = zone_of(&p);
     let id = p.value::<u64>("id")?;
     let state = ctx.master.state();
     known_zone(&state, &zone)?;
-    let unknown = || Fault::param(format!("nodesetId [{id}] not found")).more(searched(&zone));
+    let unknown = || ApiError::param(format!("nodesetId [{id}] not found")).more(searched(&zone));
     let set = set_in_zone(&state, &zone, id).ok_or_else(unknown)?;
     set_node_selectors(&ctx, &p, set).await?;
     Ok(Reply::text("update nodeset selector successfully"))
 }
 
-async fn set_ratio(ctx: &Ctx, set: impl Fn(&mut ZoneDomain) + Sync) -> Result<(), Fault> {
+async fn set_ratio(ctx: &Ctx, set: impl Fn(&mut ZoneDomain) + Sync) -> Result<(), ApiError> {
     let changed = ctx.master.commit(ctx.route.path, |_, txn| {
         let present = txn.read::<ZoneDomain>(&Key::ZoneDomain.to_string());
         let mut domain = present.map_or_else(ZoneDomain::new, |domain| (*domain).clone());
@@ -397,12 +401,12 @@ async fn set_ratio(ctx: &Ctx, set: impl Fn(&mut ZoneDomain) + Sync) -> Result<()
 }
 
 /// `/admin/updateDomainDataRatio`.
-pub async fn update_data_ratio(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn update_data_ratio(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.params();
     let ratio = p.value::<f64>("ratio")?;
     if ratio == 0.0 || ratio > 1.0 || !ratio.is_finite() {
         return Err(
-            Fault::param("ratioVal is not legal").more("ratio must be above 0 and at most 1")
+            ApiError::param("ratioVal is not legal").more("ratio must be above 0 and at most 1")
         );
     }
     set_ratio(&ctx, |domain| domain.data_ratio = ratio).await?;
@@ -413,11 +417,11 @@ pub async fn update_data_ratio(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/admin/updateZoneExcludeRatio`.
-pub async fn update_exclude_ratio(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn update_exclude_ratio(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.params();
     let ratio = p.value::<f64>("ratio")?;
     if !ratio.is_finite() {
-        return Err(Fault::param("ratioVal is not legal"));
+        return Err(ApiError::param("ratioVal is not legal"));
     }
     set_ratio(&ctx, |domain| domain.exclude_zone_use_ratio = ratio).await?;
     Ok(Reply::text(format!(
@@ -427,12 +431,12 @@ pub async fn update_exclude_ratio(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/admin/getIsDomainOn`.
-pub async fn is_domain_on(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn is_domain_on(ctx: Ctx) -> Result<Reply, ApiError> {
     Ok(Reply::ok(&IsDomainOn { domain_on: ctx.master.config.fault_domain }))
 }
 
 /// `/admin/getDomainInfo`: domains with their groups, node sets and nodes.
-pub async fn domains(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn domains(ctx: Ctx) -> Result<Reply, ApiError> {
     let capacity = ctx.master.config.node_set_cap;
     Ok(Reply::ok(&look_with_selectors(&ctx, |cluster, selectors| {
         DomainNodeSetGrpInfoList::of(cluster, selectors, capacity)
@@ -441,15 +445,15 @@ pub async fn domains(ctx: Ctx) -> Result<Reply, Fault> {
 
 /// `/admin/getDomainNodeSetGrpInfo`: one group. An unknown domain is taken for the first one, as in
 /// v3.5.3.
-pub async fn domain_group(ctx: Ctx) -> Result<Reply, Fault> {
-    let p = ctx.form().map_err(Fault::into_internal)?;
+pub async fn domain_group(ctx: Ctx) -> Result<Reply, ApiError> {
+    let p = ctx.form().map_err(ApiError::into_internal)?;
     let (id, domain) = (p.value_or("id", 0)?, p.value_or("domainId", 0)?);
     let state = ctx.master.state();
     let groups = || state.node_set_groups.values();
     let domain = if groups().any(|group| group.domain_id == domain) { domain } else { 0 };
     let group = groups().find(|group| group.domain_id == domain && group.id == id);
     let unknown = || {
-        Fault::internal("id not found")
+        ApiError::internal("id not found")
             .more(format!("domain {domain} has no node set group with ID {id}"))
     };
     let group = group.cloned().ok_or_else(unknown)?;

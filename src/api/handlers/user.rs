@@ -8,7 +8,7 @@ use crate::go::json::Object;
 use crate::master;
 use crate::master::users::{is_access_key, no_policy, NewUser, Transfer, UserChange};
 use crate::model::{User, UserType};
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 
 pub const ROUTES: &[Route] = &[
     route("/user/create", POST, Leader, Change, Admin, "create a user")
@@ -102,7 +102,7 @@ fn given(text: String) -> Option<String> {
 }
 
 /// `/user/create`.
-pub async fn create(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn create(ctx: Ctx) -> Result<Reply, ApiError> {
     let json = go::json::parse(&ctx.body)?;
     let mut body = Object::new(&json, "proto.UserCreateParam")?;
     let new = NewUser {
@@ -118,7 +118,7 @@ pub async fn create(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/user/delete`.
-pub async fn delete(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn delete(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let id = p.required("user")?;
     master::users::delete_user(&ctx.master, id).await?;
@@ -126,7 +126,7 @@ pub async fn delete(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/user/update`.
-pub async fn update(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn update(ctx: Ctx) -> Result<Reply, ApiError> {
     let json = go::json::parse(&ctx.body)?;
     let mut body = Object::new(&json, "proto.UserUpdateParam")?;
     let kind = body.number("type", "proto.UserType");
@@ -143,30 +143,30 @@ pub async fn update(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/user/akInfo`.
-pub async fn of_access_key(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn of_access_key(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let key = p.required("ak")?;
     if !is_access_key(key) {
-        return Err(Fault::param("accesskey can only be number and letters")
+        return Err(ApiError::param("accesskey can only be number and letters")
             .more("an access key must be 16 letters or digits"));
     }
     let state = ctx.master.state();
-    let record = state.access_keys.get(key).ok_or(fault::ACCESS_KEY_NOT_EXISTS)?;
-    let user = state.users.get(&record.user_id).ok_or(fault::USER_NOT_EXISTS)?;
+    let record = state.access_keys.get(key).ok_or(errors::ACCESS_KEY_NOT_EXISTS)?;
+    let user = state.users.get(&record.user_id).ok_or(errors::USER_NOT_EXISTS)?;
     Ok(Reply::ok(&**user))
 }
 
 /// `/user/info`.
-pub async fn info(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn info(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let id = p.required("user")?;
     let state = ctx.master.state();
-    let user = state.users.get(id).ok_or(fault::USER_NOT_EXISTS)?;
+    let user = state.users.get(id).ok_or(errors::USER_NOT_EXISTS)?;
     Ok(Reply::ok(&**user))
 }
 
 /// `/user/list`: users whose id contains a text.
-pub async fn list(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn list(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let part = p.get("keywords");
     let state = ctx.master.state();
@@ -180,7 +180,7 @@ pub async fn list(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/user/updatePolicy`.
-pub async fn update_policy(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn update_policy(ctx: Ctx) -> Result<Reply, ApiError> {
     let json = go::json::parse(&ctx.body)?;
     let mut body = Object::new(&json, "proto.UserPermUpdateParam")?;
     let wanted =
@@ -190,7 +190,7 @@ pub async fn update_policy(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/user/removePolicy`.
-pub async fn remove_policy(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn remove_policy(ctx: Ctx) -> Result<Reply, ApiError> {
     let json = go::json::parse(&ctx.body)?;
     let mut body = Object::new(&json, "proto.UserPermRemoveParam")?;
     let wanted = (body.text("user_id"), body.text("volume"));
@@ -199,7 +199,7 @@ pub async fn remove_policy(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/user/deleteVolPolicy`.
-pub async fn delete_volume_policy(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn delete_volume_policy(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let name = p.name()?;
     master::users::delete_volume_policy(&ctx.master, name).await?;
@@ -207,7 +207,7 @@ pub async fn delete_volume_policy(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/user/transferVol`.
-pub async fn transfer_volume(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn transfer_volume(ctx: Ctx) -> Result<Reply, ApiError> {
     let json = go::json::parse(&ctx.body)?;
     let mut body = Object::new(&json, "proto.UserTransferVolParam")?;
     let transfer = Transfer {
@@ -221,7 +221,7 @@ pub async fn transfer_volume(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/vol/users`.
-pub async fn of_volume(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn of_volume(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let name = p.name()?;
     let state = ctx.master.state();

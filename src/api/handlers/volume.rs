@@ -10,7 +10,7 @@ use crate::mutants::mutant;
 pub(super) use update::{auth_key, is_auth_key, wrong_key};
 
 use super::look;
-use crate::api::kept::kept;
+use crate::api::cache::cached;
 use crate::api::params::Params;
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
@@ -22,7 +22,7 @@ use crate::plan::storage_class::{available, class_name, class_names, scope};
 use crate::plan::{data_partition, meta_partition, volume, zone_check};
 use crate::view::tx_mask;
 use crate::view::volume::{SimpleVolView, VolInfo};
-use crate::wire::reply::{code, fault, quoted, Fault};
+use crate::wire::reply::{code, errors, quoted, ApiError};
 use std::sync::Arc;
 
 /// Transactions of a volume.
@@ -205,16 +205,16 @@ pub const ROUTES: &[Route] = &[
 const REPAIR_BLOCK_SIZE: std::ops::RangeInclusive<u64> = 131_072..=5_242_880;
 const REPAIR_BLOCK_SIZE_DEFAULT: u64 = 524_288;
 
-pub(crate) fn named(ctx: &Ctx, name: &str) -> Result<Arc<Volume>, Fault> {
+pub(crate) fn named(ctx: &Ctx, name: &str) -> Result<Arc<Volume>, ApiError> {
     ctx.master.state().volume_by_name(name).cloned().ok_or_else(|| unknown(name))
 }
 
-fn unknown(name: &str) -> Fault {
-    fault::VOL_NOT_EXISTS.more(format!("volume {} does not exist", quoted(name)))
+fn unknown(name: &str) -> ApiError {
+    errors::VOL_NOT_EXISTS.more(format!("volume {} does not exist", quoted(name)))
 }
 
 /// `/admin/createVol`.
-pub async fn create(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn create(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let new = create::new_volume(
         &p,
@@ -229,8 +229,8 @@ pub async fn create(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/admin/getVol`.
-pub async fn get(ctx: Ctx) -> Result<Reply, Fault> {
-    kept(&ctx, || {
+pub async fn get(ctx: Ctx) -> Result<Reply, ApiError> {
+    cached(&ctx, || {
         let volume = named(&ctx, ctx.form()?.name()?)?;
         let flow = hooks::flow_use(&ctx.master, &volume);
         let checked =
@@ -242,8 +242,8 @@ pub async fn get(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/vol/list`.
-pub async fn list(ctx: Ctx) -> Result<Reply, Fault> {
-    kept(&ctx, || {
+pub async fn list(ctx: Ctx) -> Result<Reply, ApiError> {
+    cached(&ctx, || {
         let p = ctx.form()?;
         let part = p.get("keywords");
         let volumes = look(&ctx, |cluster| {
@@ -259,8 +259,8 @@ async fn change(
     ctx: &Ctx,
     p: &Params,
     name: &str,
-    wanted: impl Fn(&Cluster<'_>, &Volume) -> Result<Volume, Fault> + Sync,
-) -> Result<Volume, Fault> {
+    wanted: impl Fn(&Cluster<'_>, &Volume) -> Result<Volume, ApiError> + Sync,
+) -> Result<Volume, ApiError> {
     let master = &ctx.master;
     let used = look(ctx, |cluster| {
         let volume = cluster.state.volume_by_name(name)?;
@@ -287,7 +287,7 @@ async fn change(
         .await;
     // A failed write is wrapped like the other refusals of this operation.
     changed.map_err(|e| match e {
-        e if e == fault::PERSISTENCE_BY_RAFT => {
+        e if e == errors::PERSISTENCE_BY_RAFT => {
             update::refused(&master.config.cluster_name, name, &e)
         }
         e => e,
@@ -295,7 +295,7 @@ async fn change(
 }
 
 /// `/vol/update`.
-pub async fn update(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn update(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let name = p.name()?.to_owned();
     let changed =
@@ -312,7 +312,10 @@ pub async fn update(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `refuse` gets the new capacity, the present one, and the smallest possible one.
-async fn resize(ctx: Ctx, refuse: fn(u64, u64, u64) -> Option<Fault>) -> Result<Reply, Fault> {
+async fn resize(
+    ctx: Ctx,
+    refuse: fn(u64, u64, u64) -> Option<ApiError>,
+) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let name = p.name()?.to_owned();
     p.required("authKey")?;
@@ -329,10 +332,10 @@ async fn resize(ctx: Ctx, refuse: fn(u64, u64, u64) -> Option<Fault>) -> Result<
 }
 
 /// `/vol/expand`.
-pub async fn expand(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn expand(ctx: Ctx) -> Result<Reply, ApiError> {
     resize(ctx, |new, old, _| {
         (new <= old).then(|| {
-            Fault::param(format!(
+            ApiError::param(format!(
                 "expand capacity[{new}] should be larger than the old capacity[{old}]"
             ))
         })
@@ -340,25 +343,27 @@ pub async fn expand(ctx: Ctx) -> Result<Reply, Fault> {
     .await
 }
 
-fn no_shrink(new: u64, old: u64, least: u64) -> Option<Fault> {
+fn no_shrink(new: u64, old: u64, least: u64) -> Option<ApiError> {
     let range = match old.saturating_sub(1) {
         largest if least > largest => "the volume holds too much data to shrink".to_owned(),
         largest if least == largest => format!("the only valid capacity is {least} GB"),
         largest => format!("valid capacities are {least} to {largest} GB"),
     };
     (new >= old).then(|| {
-        Fault::param(format!("shrink capacity[{new}] should be less than the old capacity[{old}]"))
-            .more(range)
+        ApiError::param(format!(
+            "shrink capacity[{new}] should be less than the old capacity[{old}]"
+        ))
+        .more(range)
     })
 }
 
 /// `/vol/shrink`.
-pub async fn shrink(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn shrink(ctx: Ctx) -> Result<Reply, ApiError> {
     resize(ctx, no_shrink).await
 }
 
 /// `/vol/setTrashInterval`.
-pub async fn set_trash_interval(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn set_trash_interval(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let name = p.name()?.to_owned();
     p.required("authKey")?;
@@ -372,8 +377,8 @@ pub async fn set_trash_interval(ctx: Ctx) -> Result<Reply, Fault> {
 async fn set(
     ctx: &Ctx,
     name: &str,
-    set: impl Fn(&mut Volume) -> Result<(), Fault> + Sync,
-) -> Result<(), Fault> {
+    set: impl Fn(&mut Volume) -> Result<(), ApiError> + Sync,
+) -> Result<(), ApiError> {
     let is_old = mutant!("a setting is put into an old record");
     let old = is_old.then(|| named(ctx, name)).transpose()?;
     ctx.master
@@ -388,7 +393,7 @@ async fn set(
 }
 
 /// `/vol/setDpRepairBlockSize`. Out of range v3.5.3 sends an empty reply.
-pub async fn set_repair_block_size(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn set_repair_block_size(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let name = p.name()?;
     let size = match p.value::<u64>("dpRepairBlockSize")? {
@@ -397,7 +402,7 @@ pub async fn set_repair_block_size(ctx: Ctx) -> Result<Reply, Fault> {
     };
     if !REPAIR_BLOCK_SIZE.contains(&size) {
         let (least, most) = (REPAIR_BLOCK_SIZE.start(), REPAIR_BLOCK_SIZE.end());
-        return Err(Fault::param(format!(
+        return Err(ApiError::param(format!(
             "dpRepairBlockSize({size}) should be between {least} and {most}"
         )));
     }
@@ -410,14 +415,14 @@ pub async fn set_repair_block_size(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/vol/forbidden`: forbids writes, or allows them again.
-pub async fn set_forbidden(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn set_forbidden(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let name = p.name()?;
     let on = p.value::<bool>("forbidden")?;
     set(&ctx, name, |volume| {
         if volume.is_deleted() {
             let text = "vol has been mark delete, freeze operation is not allowed";
-            return Err(Fault::new(code::VOL_HAS_DELETED, text));
+            return Err(ApiError::new(code::VOL_HAS_DELETED, text));
         }
         volume.forbidden = on;
         Ok(())
@@ -427,7 +432,7 @@ pub async fn set_forbidden(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/vol/auditlog`: `enable=true` switches the volume's audit log on meta nodes off, as in v3.5.3.
-pub async fn set_audit_log(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn set_audit_log(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let name = p.name()?;
     let on = p.enable()?;
@@ -440,16 +445,15 @@ pub async fn set_audit_log(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/vol/addAllowedStorageClass`.
-pub async fn add_storage_class(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn add_storage_class(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let name = p.name()?.to_owned();
     p.required("authKey")?;
     let force = p.valid_or("force", false)?;
     if !crate::view::cluster::media_types_known(&ctx.master.state()) {
         let way_out = "set it with /admin/setNodeInfo and dataMediaType=1 (SSD) or 2 (HDD)";
-        return Err(
-            Fault::param("cluster media type still not set, can't add storage class").more(way_out)
-        );
+        return Err(ApiError::param("cluster media type still not set, can't add storage class")
+            .more(way_out));
     }
     let class = p.valid_or("allowedStorageClass", 0)?;
     let block_size = p.legal_u32("ebsBlkSize")?;
@@ -463,21 +467,21 @@ pub async fn add_storage_class(ctx: Ctx) -> Result<Reply, Fault> {
                     "first block writes from protocol version 0 clients: call /vol/update with forbidWriteOpOfProtoVersion0=true"
                 }
             };
-            return Err(Fault::new(code::VOL_NOT_EXISTS, "there is still some dp or mp not forbidden write").more(way_out));
+            return Err(ApiError::new(code::VOL_NOT_EXISTS, "there is still some dp or mp not forbidden write").more(way_out));
         }
         let wanted = update::with_class(present, class, block_size)?;
         let available = available(cluster, &present.zone_name);
         if !available.contains(&class) {
             let (scope, class, cross) = (scope(&present.zone_name), class_name(class), present.cross_zone);
             let text = format!("{scope} has no resoure to support storageClass({class}), and be sure crossZone({cross}) enabled");
-            return Err(Fault::param(text).more(format!("available storage classes: {}", class_names(&available))));
+            return Err(ApiError::param(text).more(format!("available storage classes: {}", class_names(&available))));
         }
         if fault_domain {
-            return Err(Fault::internal("cluster fault domain is on, not support multiple allowedStorageClass at the same time"));
+            return Err(ApiError::internal("cluster fault domain is on, not support multiple allowedStorageClass at the same time"));
         }
         let versions = cluster.state.version_lists.get(&present.id).map_or(1, |list| list.versions.len());
         if versions != 1 {
-            return Err(Fault::internal(format!(
+            return Err(ApiError::internal(format!(
                 "vol({name}) now has or used to have snapshot version, not support multiple allowedStorageClass, verListLen({versions})"
             )));
         }
@@ -504,7 +508,7 @@ fn forbids_old_clients(cluster: &Cluster<'_>, volume: &Volume, force: bool) -> b
 
 /// `/vol/delete`: at once, or after a delay if `enableDirectDeleteVol` is false. `delete=false`
 /// takes back a deletion that still waits, and never deletes.
-pub async fn delete(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn delete(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let name = p.name()?;
     let auth_key = p.required("authKey")?;
@@ -513,8 +517,8 @@ pub async fn delete(ctx: Ctx) -> Result<Reply, Fault> {
     let from = ctx.peer;
     let volume = named(&ctx, name)?;
     let is_key = |owner: &str| update::is_auth_key(auth_key, owner);
-    let explained = |why: Fault| {
-        if why == fault::VOL_AUTH_KEY_NOT_MATCH {
+    let explained = |why: ApiError| {
+        if why == errors::VOL_AUTH_KEY_NOT_MATCH {
             wrong_key(name, auth_key)
         } else {
             why
@@ -536,7 +540,7 @@ pub async fn delete(ctx: Ctx) -> Result<Reply, Fault> {
         return Ok(Reply::text(format!("delete vol[{name}] successfully,from[{from}]")));
     }
     if volume.is_deleted() {
-        return Err(Fault::new(
+        return Err(ApiError::new(
             code::VOL_HAS_DELETED,
             "vol has been mark delete, repeated deletions are not allowed",
         ));
@@ -549,7 +553,7 @@ pub async fn delete(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// Refuses to delete a volume that is not empty. `volForceDeletion` allows it for replicated ones.
-async fn may_be_deleted(ctx: &Ctx, volume: &Volume) -> Result<(), Fault> {
+async fn may_be_deleted(ctx: &Ctx, volume: &Volume) -> Result<(), ApiError> {
     let (config, name) = (&ctx.master.config, &volume.name);
     if !config.volume_force_deletion {
         let (dentries, most) = (
@@ -557,7 +561,7 @@ async fn may_be_deleted(ctx: &Ctx, volume: &Volume) -> Result<(), Fault> {
             config.volume_deletion_dentry_threshold,
         );
         if dentries > most {
-            return Err(Fault::internal(format!(
+            return Err(ApiError::internal(format!(
                 "vol {name} is not empty ! it's dentry count {dentries} > dentry count deletion threshold {most}, deletion not permitted ! "
             ))
             .more("delete its files first, or set volForceDeletion in the master configuration"));
@@ -567,7 +571,7 @@ async fn may_be_deleted(ctx: &Ctx, volume: &Volume) -> Result<(), Fault> {
         let used = look(ctx, |cluster| volume::used_bytes(cluster, volume));
         if used > 0 {
             let text = format!("ec-vol can't be deleted if ec used size not equal 0, now({used})");
-            return Err(Fault::internal(text).more("delete its files first"));
+            return Err(ApiError::internal(text).more("delete its files first"));
         }
     }
     Ok(())

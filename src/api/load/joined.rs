@@ -6,13 +6,13 @@ use crate::api::request::Ctx;
 use crate::env::Mono;
 use crate::limits;
 use crate::mutants::mutant;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use tokio::sync::watch;
 
-pub type Outcome = Result<Reply, Fault>;
+pub type Outcome = Result<Reply, ApiError>;
 
 /// What makes two requests the same: content and client.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]

@@ -1,7 +1,7 @@
 //! What keeps the leader responsive: rate limits, caches, worker threads, and request metrics.
 
+pub(crate) mod cache;
 pub(super) mod joined;
-pub(crate) mod kept;
 pub mod limiter;
 pub(super) mod long_reads;
 pub(crate) mod share;

@@ -2,7 +2,7 @@
 
 use crate::api::route::{Effect, Input, Route, Served, Type};
 use crate::api::table::routes;
-use crate::wire::reply::{code, fault};
+use crate::wire::reply::{code, errors};
 use bytes::Bytes;
 use http::Method;
 use serde_json::{json, Map, Value};
@@ -262,10 +262,11 @@ fn envelope_schema() -> Value {
 
 /// The codes with their texts.
 fn code_schema() -> Value {
-    let codes: Vec<i32> =
-        std::iter::once(code::SUCCESS).chain(fault::CODED.iter().map(|fault| fault.code)).collect();
+    let codes: Vec<i32> = std::iter::once(code::SUCCESS)
+        .chain(errors::CODED.iter().map(|fault| fault.code))
+        .collect();
     let meanings: Vec<String> =
-        fault::CODED.iter().map(|fault| format!("{}: {}", fault.code, fault.msg)).collect();
+        errors::CODED.iter().map(|fault| format!("{}: {}", fault.code, fault.msg)).collect();
     json!({"type": "integer", "format": "int32", "enum": codes, "description": format!("0: success; {}", meanings.join("; "))})
 }
 

@@ -9,13 +9,13 @@
 //! | `arg`, `arg_or` | `key(k) can not omit …` | flash nodes and remote cache |
 //! | `bool_val_or` | `parse k bool val err …` | partitions and nodes |
 //!
-//! Errors have code 2; for code 1 there is [`Fault::into_internal`]. A parameter that is present but
+//! Errors have code 2; for code 1 there is [`ApiError::into_internal`]. A parameter that is present but
 //! empty counts as missing.
 
 use crate::api::route::{must_be, Route, Type};
 use crate::go::form::Form;
 use crate::go::number::{atoi, parse_bool, parse_float, parse_int, parse_uint, NumError};
-use crate::wire::reply::{quoted, Fault};
+use crate::wire::reply::{quoted, ApiError};
 use std::fmt::Display;
 use std::sync::Arc;
 
@@ -47,8 +47,8 @@ impl Params {
     }
 
     /// The same, or `parameter k not found`.
-    fn needed(&self, key: &str, kind: Type) -> Result<&str, Fault> {
-        self.given(key, kind).ok_or_else(|| Fault::no_key(key).more(self.also_missing(key)))
+    fn needed(&self, key: &str, kind: Type) -> Result<&str, ApiError> {
+        self.given(key, kind).ok_or_else(|| ApiError::no_key(key).more(self.also_missing(key)))
     }
 
     /// The other required parameters that are missing, for a refusal that names only `key`.
@@ -87,37 +87,36 @@ impl Params {
     }
 
     /// A value, or `parameter k not found`.
-    pub fn required(&self, key: &str) -> Result<&str, Fault> {
+    pub fn required(&self, key: &str) -> Result<&str, ApiError> {
         self.needed(key, Type::Text)
     }
 
     /// The parameter `name`, a volume name.
-    pub fn name(&self) -> Result<&str, Fault> {
+    pub fn name(&self) -> Result<&str, ApiError> {
         let name = self.required("name")?;
         if !is_volume_name(name) {
-            return Err(
-                Fault::param("name can only be number and letters").more(why_no_volume_name(name))
-            );
+            return Err(ApiError::param("name can only be number and letters")
+                .more(why_no_volume_name(name)));
         }
         Ok(name)
     }
 
     /// The parameter `enable`.
-    pub fn enable(&self) -> Result<bool, Fault> {
+    pub fn enable(&self) -> Result<bool, ApiError> {
         self.value("enable")
     }
 
     /// Required.
-    pub fn value<T: Value>(&self, key: &str) -> Result<T, Fault> {
+    pub fn value<T: Value>(&self, key: &str) -> Result<T, ApiError> {
         parse(key, self.needed(key, T::TYPE)?)
     }
 
-    pub fn value_or<T: Value>(&self, key: &str, default: T) -> Result<T, Fault> {
+    pub fn value_or<T: Value>(&self, key: &str, default: T) -> Result<T, ApiError> {
         self.given(key, T::TYPE).map_or(Ok(default), |text| parse(key, text))
     }
 
     /// Numbers from 0.
-    pub fn valid_or<T: Value>(&self, key: &str, default: T) -> Result<T, Fault> {
+    pub fn valid_or<T: Value>(&self, key: &str, default: T) -> Result<T, ApiError> {
         let Some(text) = self.given(key, T::TYPE) else { return Ok(default) };
         let (value, error) = match T::read(text) {
             Ok(n) if n.to_string().starts_with('-') => (n, "<nil>".to_owned()),
@@ -127,7 +126,7 @@ impl Params {
                 (e.value, error)
             }
         };
-        let refused = |what| Fault::param(format!("parse [{key}] is not {what}"));
+        let refused = |what| ApiError::param(format!("parse [{key}] is not {what}"));
         Err(match T::TYPE {
             Type::Bool => refused("a bool val [false]".to_owned())
                 .more(format!("{} is neither true nor false", quoted(text))),
@@ -138,12 +137,12 @@ impl Params {
     }
 
     /// As [`Params::valid_or`] for Go's `int`.
-    pub fn valid_int_or(&self, key: &str, default: i64) -> Result<i64, Fault> {
+    pub fn valid_int_or(&self, key: &str, default: i64) -> Result<i64, ApiError> {
         self.valid_or(key, default as isize).map(|n| n as i64)
     }
 
     /// Missing gives 0; at most `i32::MAX`.
-    pub fn legal_u32(&self, key: &str) -> Result<u32, Fault> {
+    pub fn legal_u32(&self, key: &str) -> Result<u32, ApiError> {
         let Some(text) = self.given(key, Type::U32) else { return Ok(0) };
         i32::read(text)
             .ok()
@@ -152,36 +151,38 @@ impl Params {
     }
 
     /// Missing gives 0.
-    pub fn legal_u64(&self, key: &str) -> Result<u64, Fault> {
+    pub fn legal_u64(&self, key: &str) -> Result<u64, ApiError> {
         let Some(text) = self.given(key, Type::U64) else { return Ok(0) };
         u64::read(text).map_err(|_| not_legal(key, text, Type::U64.words()))
     }
 
     /// Missing gives 0; negative numbers too.
-    pub fn legal_i32(&self, key: &str) -> Result<i32, Fault> {
+    pub fn legal_i32(&self, key: &str) -> Result<i32, ApiError> {
         let Some(text) = self.given(key, Type::I32) else { return Ok(0) };
-        i32::read(text)
-            .map_err(|e| Fault::param(format!("parseUintParam {key}-{text} is not legal, err {e}")))
+        i32::read(text).map_err(|e| {
+            ApiError::param(format!("parseUintParam {key}-{text} is not legal, err {e}"))
+        })
     }
 
     /// Required.
-    pub fn arg<T: Value>(&self, key: &str) -> Result<T, Fault> {
-        let missing =
-            || Fault::param(format!("key({key}) can not omit empty")).more(self.also_missing(key));
+    pub fn arg<T: Value>(&self, key: &str) -> Result<T, ApiError> {
+        let missing = || {
+            ApiError::param(format!("key({key}) can not omit empty")).more(self.also_missing(key))
+        };
         arg(key, self.given(key, T::TYPE).ok_or_else(missing)?)
     }
 
-    pub fn arg_or<T: Value>(&self, key: &str, default: T) -> Result<T, Fault> {
+    pub fn arg_or<T: Value>(&self, key: &str, default: T) -> Result<T, ApiError> {
         self.given(key, T::TYPE).map_or(Ok(default), |text| arg(key, text))
     }
 
-    pub fn bool_val_or(&self, key: &str, default: bool) -> Result<bool, Fault> {
+    pub fn bool_val_or(&self, key: &str, default: bool) -> Result<bool, ApiError> {
         let Some(text) = self.given(key, Type::Bool) else { return Ok(default) };
-        parse_bool(text).map_err(|e| Fault::param(format!("parse {key} bool val err, err {e}")))
+        parse_bool(text).map_err(|e| ApiError::param(format!("parse {key} bool val err, err {e}")))
     }
 
     /// A span of time of our own routes, in seconds: `90s`, `1h30m`, `2d`, `1 week`.
-    pub fn secs(&self, key: &str) -> Result<Option<i64>, Fault> {
+    pub fn secs(&self, key: &str) -> Result<Option<i64>, ApiError> {
         let Some(text) = self.optional(key).map(str::trim) else { return Ok(None) };
         let secs =
             crate::go::duration::parse(text).map(|nanos| nanos / 1_000_000_000).or_else(|| {
@@ -193,20 +194,20 @@ impl Params {
                 quoted(text)
             )
         };
-        secs.filter(|secs| *secs > 0).map(Some).ok_or_else(|| Fault::param(wrong()))
+        secs.filter(|secs| *secs > 0).map(Some).ok_or_else(|| ApiError::param(wrong()))
     }
 
     /// The parameter `verify`: `full` compares the bytes of a new replica in any case.
-    pub fn verifies_bytes(&self) -> Result<bool, Fault> {
+    pub fn verifies_bytes(&self) -> Result<bool, ApiError> {
         match self.get("verify") {
             "" | "auto" => Ok(false),
             "full" => Ok(true),
-            other => Err(Fault::param(format!("verify must be auto or full, not {other:?}"))),
+            other => Err(ApiError::param(format!("verify must be auto or full, not {other:?}"))),
         }
     }
 
     /// The parameter `raftForceDel`; missing gives false.
-    pub fn raft_force(&self) -> Result<bool, Fault> {
+    pub fn raft_force(&self) -> Result<bool, ApiError> {
         self.bool_val_or("raftForceDel", false)
     }
 
@@ -214,20 +215,20 @@ impl Params {
     pub const WEIGHT_DEFAULT: i64 = 2;
 
     /// The parameter `weight`; missing gives [`Params::WEIGHT_DEFAULT`].
-    pub fn weight(&self) -> Result<i64, Fault> {
+    pub fn weight(&self) -> Result<i64, ApiError> {
         let Some(text) = self.given("weight", Type::I64) else { return Ok(Self::WEIGHT_DEFAULT) };
         match atoi(text) {
-            Ok(n) if n < 0 => Err(Fault::param("weight should not be set to less than 0")),
+            Ok(n) if n < 0 => Err(ApiError::param("weight should not be set to less than 0")),
             Ok(n) => Ok(n),
-            Err(e) => Err(Fault::param(format!("parse weight int val err, err {e}"))),
+            Err(e) => Err(ApiError::param(format!("parse weight int val err, err {e}"))),
         }
     }
 
     /// The parameter `dstNodeSet`; missing gives 0.
-    pub fn dst_node_set(&self) -> Result<u64, Fault> {
+    pub fn dst_node_set(&self) -> Result<u64, ApiError> {
         let Some(text) = self.given("dstNodeSet", Type::U64) else { return Ok(0) };
         u64::read(text)
-            .map_err(|e| Fault::param(format!("parse dstNodeSet uint64 vaal err, err {e}")))
+            .map_err(|e| ApiError::param(format!("parse dstNodeSet uint64 vaal err, err {e}")))
     }
 }
 
@@ -263,19 +264,19 @@ values! {
 }
 
 /// Reads a text as [`Params::value`] does. `key` is what a refusal calls it.
-pub fn parse<T: Value>(key: &str, text: &str) -> Result<T, Fault> {
+pub fn parse<T: Value>(key: &str, text: &str) -> Result<T, ApiError> {
     // Go's text does not say which parameter it is, nor what it must be.
-    T::read(text).map_err(|e| Fault::param(e.to_string()).more(must_be(key, T::TYPE)))
+    T::read(text).map_err(|e| ApiError::param(e.to_string()).more(must_be(key, T::TYPE)))
 }
 
-fn arg<T: Value>(key: &str, text: &str) -> Result<T, Fault> {
+fn arg<T: Value>(key: &str, text: &str) -> Result<T, ApiError> {
     T::read(text).map_err(|e| {
-        Fault::param(format!("key({key}) can not omit error({e})")).more(must_be(key, T::TYPE))
+        ApiError::param(format!("key({key}) can not omit error({e})")).more(must_be(key, T::TYPE))
     })
 }
 
-fn not_legal(key: &str, text: &str, wanted: &str) -> Fault {
-    Fault::param(format!("args [{key}] is not legal, val {text}"))
+fn not_legal(key: &str, text: &str, wanted: &str) -> ApiError {
+    ApiError::param(format!("args [{key}] is not legal, val {text}"))
         .more(format!("{key} must be {wanted}"))
 }
 
@@ -315,7 +316,7 @@ mod tests {
         params
     }
 
-    fn text<T: Display>(result: Result<T, Fault>) -> String {
+    fn text<T: Display>(result: Result<T, ApiError>) -> String {
         match result {
             Ok(value) => value.to_string(),
             Err(fault) => {
@@ -440,7 +441,7 @@ mod tests {
 
     #[test]
     fn a_refusal_says_what_a_parameter_must_be() {
-        fn more<T: std::fmt::Debug>(result: Result<T, Fault>) -> String {
+        fn more<T: std::fmt::Debug>(result: Result<T, ApiError>) -> String {
             result.unwrap_err().text().split_once("; ").expect("more is said").1.to_owned()
         }
         assert_eq!(more(params("x").value::<bool>("k")), "k must be true or false");

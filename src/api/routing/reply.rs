@@ -3,7 +3,7 @@
 use crate::go;
 use crate::mutants::mutant;
 use crate::wire::gzip::Ready;
-use crate::wire::reply::{code, Fault};
+use crate::wire::reply::{code, ApiError};
 use axum::body::Body;
 use axum::response::Response;
 use bytes::Bytes;
@@ -89,7 +89,7 @@ impl Reply {
     }
 
     /// A refusal that carries data: never compressed.
-    pub fn refused<T: Serialize + ?Sized>(why: &Fault, data: &T) -> Self {
+    pub fn refused<T: Serialize + ?Sized>(why: &ApiError, data: &T) -> Self {
         match envelope(why.code, &why.text(), data) {
             Some(bytes) => Self::cached(bytes),
             None => Self::plain(StatusCode::BAD_REQUEST, "fail to marshal http reply"),
@@ -199,7 +199,7 @@ impl Reply {
 }
 
 /// The reply to a refusal: never compressed.
-pub fn refusal(fault: &Fault) -> Response {
+pub fn refusal(fault: &ApiError) -> Response {
     let body = if mutant!("refusal without a body") {
         Bytes::new()
     } else {
@@ -248,12 +248,12 @@ mod tests {
             r#"{"code":0,"msg":"success","data":"\u003ca\u003e"}"#
         );
         assert_eq!(text(Reply::said("started")).await, r#"{"code":0,"msg":"started","data":null}"#);
-        let refused = bytes(refusal(&Fault::param("bad & wrong"))).await;
+        let refused = bytes(refusal(&ApiError::param("bad & wrong"))).await;
         assert_eq!(refused, br#"{"code":2,"msg":"bad \u0026 wrong","data":null}"#);
-        let refused = bytes(refusal(&Fault::param("bad").more("be good"))).await;
+        let refused = bytes(refusal(&ApiError::param("bad").more("be good"))).await;
         assert_eq!(refused, br#"{"code":2,"msg":"bad; be good","data":null}"#);
         assert_eq!(
-            text(Reply::refused(&Fault::param("bad").more("be good"), &[1])).await,
+            text(Reply::refused(&ApiError::param("bad").more("be good"), &[1])).await,
             r#"{"code":2,"msg":"bad; be good","data":[1]}"#
         );
     }

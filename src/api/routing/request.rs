@@ -1,6 +1,6 @@
 //! The request as its handler gets it: parameters, headers, body and caller.
 
-use crate::api::guard::Asker;
+use crate::api::guard::Principal;
 use crate::api::params::Params;
 use crate::api::reply::Reply;
 use crate::api::route::Route;
@@ -12,7 +12,7 @@ use crate::master::caller::Caller;
 use crate::master::masters::masters;
 use crate::master::Master;
 use crate::model::{Mode, Role};
-use crate::wire::reply::{inert, Fault};
+use crate::wire::reply::{inert, ApiError};
 use bytes::Bytes;
 use http::request::Parts;
 use serde::Serialize;
@@ -41,7 +41,7 @@ pub struct Ctx {
     /// The sender's address: that of the follower, if the request was forwarded.
     pub peer: SocketAddr,
     /// The caller, as far as it is authenticated.
-    pub asker: Arc<Asker>,
+    pub asker: Arc<Principal>,
     /// The same for the records of changes.
     pub caller: Arc<Caller>,
     pub head: Arc<Parts>,
@@ -52,10 +52,10 @@ pub struct Ctx {
 
 impl Ctx {
     /// The parameters for handlers that parse the form explicitly: code 2 with the first error.
-    pub fn form(&self) -> Result<Params, Fault> {
+    pub fn form(&self) -> Result<Params, ApiError> {
         match &self.form.explicit {
             Ok(form) => Ok(Params::of(form.clone(), self.route)),
-            Err(why) => Err(Fault::param(why.clone())),
+            Err(why) => Err(ApiError::param(why.clone())),
         }
     }
 
@@ -76,13 +76,15 @@ impl Ctx {
 
     /// JSON for programs, text for people: the parameter `format` says which, or the header
     /// `Accept`.
-    pub fn answer(&self, view: &impl Serialize, text: String) -> Result<Reply, Fault> {
+    pub fn answer(&self, view: &impl Serialize, text: String) -> Result<Reply, ApiError> {
         let is_json = match self.form()?.get("format") {
             "json" => true,
             "text" => false,
             "" => self.header("accept").contains("application/json"),
             other => {
-                return Err(Fault::param(format!("format must be json or text, found {other:?}")))
+                return Err(ApiError::param(format!(
+                    "format must be json or text, found {other:?}"
+                )))
             }
         };
         Ok(if is_json {
@@ -98,18 +100,18 @@ impl Ctx {
     }
 
     /// The required parameter `addr`, with a host name replaced by its address.
-    pub async fn addr(&self, params: &Params) -> Result<String, Fault> {
+    pub async fn addr(&self, params: &Params) -> Result<String, ApiError> {
         Ok(self.resolved(params.required("addr")?).await)
     }
 
     /// The same for several addresses, separated by commas, all in `addr`.
-    pub async fn addrs(&self, params: &Params) -> Result<Vec<String>, Fault> {
+    pub async fn addrs(&self, params: &Params) -> Result<Vec<String>, ApiError> {
         let mut addrs = Vec::new();
         for addr in params.required("addr")?.split(',').take(ADDRS_MAX + 1) {
             addrs.push(self.resolved(addr.trim()).await);
         }
         if addrs.len() > ADDRS_MAX {
-            return Err(Fault::param(format!("addr lists more than {ADDRS_MAX} addresses")));
+            return Err(ApiError::param(format!("addr lists more than {ADDRS_MAX} addresses")));
         }
         Ok(addrs)
     }

@@ -6,7 +6,7 @@ use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::table::routes;
 use crate::env::BoxFuture;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use http::Method;
 use parking_lot::Mutex;
 use std::collections::BTreeSet;
@@ -166,17 +166,17 @@ pub struct JsonBody {
     pub example: &'static str,
 }
 
-/// A handler. Every `async fn(Ctx) -> Result<Reply, Fault>` is one.
+/// A handler. Every `async fn(Ctx) -> Result<Reply, ApiError>` is one.
 pub trait Handle: Send + Sync {
-    fn call(&self, ctx: Ctx) -> BoxFuture<'static, Result<Reply, Fault>>;
+    fn call(&self, ctx: Ctx) -> BoxFuture<'static, Result<Reply, ApiError>>;
 }
 
 impl<F, Fut> Handle for F
 where
     F: Fn(Ctx) -> Fut + Send + Sync,
-    Fut: Future<Output = Result<Reply, Fault>> + Send + 'static,
+    Fut: Future<Output = Result<Reply, ApiError>> + Send + 'static,
 {
-    fn call(&self, ctx: Ctx) -> BoxFuture<'static, Result<Reply, Fault>> {
+    fn call(&self, ctx: Ctx) -> BoxFuture<'static, Result<Reply, ApiError>> {
         Box::pin(self(ctx))
     }
 }

@@ -7,7 +7,7 @@ use crate::api::request::Ctx;
 use crate::api::route::{Effect, Role, Route, TICKET};
 use crate::go::number::parse_bool;
 use crate::limits;
-use crate::wire::reply::{quoted, Fault};
+use crate::wire::reply::{quoted, ApiError};
 use said::{Item, Place};
 
 /// The parameter by which some routes show what they would do.
@@ -68,12 +68,12 @@ pub fn only_reads(ctx: &Ctx) -> bool {
 /// # Errors
 /// The request asks for a dry run that the route does not offer, has a text that is too long, or
 /// says something that must not be ignored.
-pub fn examine(ctx: &Ctx) -> Result<Option<String>, Fault> {
+pub fn examine(ctx: &Ctx) -> Result<Option<String>, ApiError> {
     let route = ctx.route;
     if route.effect != Effect::Change {
         return Ok(None);
     }
-    let unchanged = |why: String| Err(Fault::param(why).more("nothing was changed"));
+    let unchanged = |why: String| Err(ApiError::param(why).more("nothing was changed"));
     let acts = !only_reads(ctx);
     let is_cubefs = ctx.header("user-agent").starts_with(CUBEFS);
     let mut ignored = Vec::new();

@@ -2,13 +2,13 @@
 
 use super::Service;
 use crate::api::auth::AuthNodes;
-use crate::api::guard::{self, Asker};
+use crate::api::guard::{self, Principal};
 use crate::api::request::Ctx;
 use crate::api::route::TICKET;
 use crate::model::{Mode, Role};
 use crate::mutants::mutant;
 use crate::state::State;
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 use http::request::Parts;
 use std::net::SocketAddr;
 
@@ -17,7 +17,8 @@ impl Service {
     pub(in crate::api) fn allows(&self, head: &Parts, peer: SocketAddr, needed: Role) -> bool {
         let state = self.master.state();
         self.mode(&state) != Mode::Enforce
-            || Asker::of(&state, self.master.env.wall().secs(), head, peer).may(&state, needed, "")
+            || Principal::of(&state, self.master.env.wall().secs(), head, peer)
+                .may(&state, needed, "")
     }
 
     pub(in crate::api) fn mode(&self, state: &State) -> Mode {
@@ -33,7 +34,7 @@ impl Service {
         &self,
         ctx: &Ctx,
         state: &State,
-    ) -> Result<Option<String>, Fault> {
+    ) -> Result<Option<String>, ApiError> {
         let config = &self.master.config;
         let (mode, role) = (self.mode(state), guard::needed(ctx));
         let volume = (role == Role::Owner).then(|| ctx.volume()).flatten().unwrap_or_default();
@@ -58,9 +59,9 @@ impl Service {
         }
     }
 
-    async fn check_ticket(&self, ctx: &Ctx) -> Result<String, Fault> {
+    async fn check_ticket(&self, ctx: &Ctx) -> Result<String, ApiError> {
         let config = &self.master.config;
-        let needed = ctx.route.ticket.ok_or(fault::INVALID_TICKET)?;
+        let needed = ctx.route.ticket.ok_or(errors::INVALID_TICKET)?;
         let service_key = config.service_key.bytes();
         let nodes = AuthNodes {
             env: &self.master.env,

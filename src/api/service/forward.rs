@@ -7,7 +7,7 @@ use crate::api::proxy::{self, Unanswered};
 use crate::api::reply::refusal;
 use crate::api::route::{Effect, Route};
 use crate::master::leadership::Leadership;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use axum::response::Response;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -36,7 +36,7 @@ impl Service {
             // Reads, reports and registrations can be repeated without harm.
             Err(Unanswered::InDoubt(_)) if route.effect != Effect::Change || route.asked_at_start => Err(NotServed::no_leader()),
             // With any other status a client would repeat the change at the next master.
-            Err(Unanswered::InDoubt(why)) => Ok(refusal(&Fault::internal(format!(
+            Err(Unanswered::InDoubt(why)) => Ok(refusal(&ApiError::internal(format!(
                 "the leader {leader} did not respond ({why}): the change may have been applied; check the outcome before retrying"
             )))),
         }

@@ -10,7 +10,7 @@ use crate::limits;
 use crate::master;
 use crate::master::caller::work_for;
 use crate::mutants::mutant;
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 use futures::FutureExt;
 use std::any::Any;
 use std::future::Future;
@@ -24,7 +24,7 @@ pub const ANSWER_WITHIN: Duration = Duration::from_secs(25);
 impl Service {
     /// Runs the request, or joins the same one under way, and returns the outcome.
     pub(super) async fn run(&self, ctx: Ctx, since: Mono) -> Outcome {
-        let stops = || Err(Fault::internal("the master is shutting down"));
+        let stops = || Err(ApiError::internal("the master is shutting down"));
         let route = ctx.route;
         let due = since + ANSWER_WITHIN.saturating_sub(proxy::waited(&ctx.head.headers));
         let Some(words) = joined::words(&ctx) else {
@@ -62,14 +62,14 @@ impl Service {
         due: Mono,
         outcome: impl Future<Output = T>,
         advice: &str,
-    ) -> Result<T, Fault> {
+    ) -> Result<T, ApiError> {
         if route.is_awaited || mutant!("a reply waits as long as the nodes take") {
             return Ok(outcome.await);
         }
         let (env, secs) = (&self.master.env, ANSWER_WITHIN.as_secs());
         let outcome = env.until(due, outcome).await;
         outcome.map_err(|_| {
-            Fault::internal(format!(
+            ApiError::internal(format!(
                 "timed out after {secs} s; the operation is still running, {advice}"
             ))
         })
@@ -82,7 +82,7 @@ impl Service {
         let work = Box::pin(async move {
             let outcome = outcome(ctx).await;
             if effect == Effect::Change {
-                service.kept.outdate();
+                service.cache.outdate();
             }
             done(outcome);
         });
@@ -111,9 +111,9 @@ async fn outcome(ctx: Ctx) -> Outcome {
     outcome.unwrap_or_else(|panic| {
         let reason = panic_text(panic.as_ref());
         tracing::error!(path, reason, "request handler panicked, which is a bug");
-        Err(Fault::internal(format!(
+        Err(ApiError::internal(format!(
             "{}: the handler of {path} failed: {reason}",
-            fault::INTERNAL_ERROR
+            errors::INTERNAL_ERROR
         )))
     })
 }

@@ -34,7 +34,7 @@ pub struct Files {
 }
 
 /// What the files hold, as it was when it was last right.
-pub struct Kept {
+pub struct Reloadable {
     files: Files,
     /// The certificate is shown to other masters.
     to_masters: bool,
@@ -91,7 +91,7 @@ impl Files {
     }
 }
 
-impl Kept {
+impl Reloadable {
     /// # Errors
     /// A file cannot be read, or does not fit the others.
     pub fn read(files: Files, to_masters: bool) -> Result<Self, TlsError> {

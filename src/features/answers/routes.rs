@@ -14,9 +14,9 @@ use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::ids::PartitionId;
-use crate::model::{Move, Quiet, QuietKind};
+use crate::model::{Move, QuietKind, Silence};
 use crate::state::State;
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 
 const FORMAT: Input = may("format", Text);
 
@@ -90,7 +90,7 @@ const QUIET_SECS: i64 = 3_600;
 const QUIET_SECS_MAX: i64 = 30 * 86_400;
 
 /// `/health`.
-pub async fn health(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn health(ctx: Ctx) -> Result<Reply, ApiError> {
     let (health, masters) = (run::health(&ctx.master), ctx.master.members());
     let view = look(&ctx, |cluster| HealthView::of(cluster, health, &masters));
     ctx.answer(&view, view.text())
@@ -102,40 +102,43 @@ fn is_node(state: &State, addr: &str) -> bool {
 }
 
 /// `/maintenance`.
-pub async fn maintenance(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn maintenance(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let state = ctx.master.state();
     let (kind, name) = match (p.optional("node"), p.optional("zone")) {
         (Some(node), None) => {
             let node = ctx.resolved(node).await;
             if !is_node(&state, &node) {
-                return Err(Fault::param(format!("no storage node has the address {node:?}")));
+                return Err(ApiError::param(format!("no storage node has the address {node:?}")));
             }
             (QuietKind::Node, node)
         }
         (None, Some(zone)) if state.zone_names().any(|known| known == zone) => {
             (QuietKind::Zone, zone.to_owned())
         }
-        (None, Some(zone)) => return Err(Fault::param(format!("there is no zone {zone:?}"))),
-        _ => return Err(Fault::param("specify either a node or a zone")),
+        (None, Some(zone)) => return Err(ApiError::param(format!("there is no zone {zone:?}"))),
+        _ => return Err(ApiError::param("specify either a node or a zone")),
     };
     be_quiet(&ctx, kind, name).await
 }
 
 /// `/mute`.
-pub async fn mute(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn mute(ctx: Ctx) -> Result<Reply, ApiError> {
     let code = ctx.form()?.required("code")?.to_ascii_uppercase();
     if !health::CODES.contains(&code.as_str()) {
-        return Err(Fault::param(format!("code must be one of {}", health::CODES.join(", "))));
+        return Err(ApiError::param(format!("code must be one of {}", health::CODES.join(", "))));
     }
     be_quiet(&ctx, QuietKind::Code, code).await
 }
 
-async fn be_quiet(ctx: &Ctx, kind: QuietKind, name: String) -> Result<Reply, Fault> {
+async fn be_quiet(ctx: &Ctx, kind: QuietKind, name: String) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let secs = if p.bool_val_or("end", false)? { 0 } else { p.secs("for")?.unwrap_or(QUIET_SECS) };
     if secs > QUIET_SECS_MAX {
-        return Err(Fault::param(format!("for must be at most 30 days, found {:?}", p.get("for"))));
+        return Err(ApiError::param(format!(
+            "for must be at most 30 days, found {:?}",
+            p.get("for")
+        )));
     }
     let reason = p.optional("reason").unwrap_or_default().to_owned();
     let said = match (secs, kind) {
@@ -144,15 +147,15 @@ async fn be_quiet(ctx: &Ctx, kind: QuietKind, name: String) -> Result<Reply, Fau
         _ => format!("{name} is in maintenance for {}", rules::age(secs.unsigned_abs())),
     };
     if secs == 0 && !ctx.master.state().quiets.contains_key(&(kind, name.clone())) {
-        return Err(Fault::param(format!("{name} is neither muted nor in maintenance")));
+        return Err(ApiError::param(format!("{name} is neither muted nor in maintenance")));
     }
-    let quiet = Quiet { kind, name, reason, by: ctx.caller.text(), ..Quiet::default() };
+    let quiet = Silence { kind, name, reason, by: ctx.caller.text(), ..Silence::default() };
     run::leave_out(&ctx.master, quiet, secs).await?;
     ctx.answer(&said, format!("{said}\n"))
 }
 
 /// `/fsck`: of one volume, or of all and of what belongs to none.
-pub async fn fsck(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn fsck(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let (reports, checked) = {
         let live = ctx.master.live();
@@ -162,7 +165,7 @@ pub async fn fsck(ctx: Ctx) -> Result<Reply, Fault> {
     let cluster = moment.view(&reports);
     let (partitions, found) = match p.optional("volume") {
         Some(name) => {
-            let volume = moment.state.volume_by_name(name).ok_or(fault::VOL_NOT_EXISTS)?;
+            let volume = moment.state.volume_by_name(name).ok_or(errors::VOL_NOT_EXISTS)?;
             fsck::of_volume(&cluster, volume)
         }
         None => fsck::of_all(&cluster, &checked),
@@ -172,7 +175,7 @@ pub async fn fsck(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/overview`.
-pub async fn overview(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn overview(ctx: Ctx) -> Result<Reply, ApiError> {
     let moment = ctx.master.moment();
     let live = ctx.master.live();
     Ok(Reply::ok(&Overview {
@@ -183,17 +186,17 @@ pub async fn overview(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/`: the page, which asks the other routes.
-pub async fn page(_: Ctx) -> Result<Reply, Fault> {
+pub async fn page(_: Ctx) -> Result<Reply, ApiError> {
     Ok(Reply::raw("text/html; charset=utf-8", include_str!("page.html")))
 }
 
 /// `/why`.
-pub async fn why(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn why(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let asked = ["dataPartition", "metaPartition", "volume", "node", "move"];
     let given: Vec<&str> = asked.into_iter().filter(|key| p.has(key)).collect();
     let [key] = given[..] else {
-        return Err(Fault::param(format!("specify exactly one of {}", asked.join(", "))));
+        return Err(ApiError::param(format!("specify exactly one of {}", asked.join(", "))));
     };
     let number = if matches!(key, "volume" | "node") { 0 } else { p.value::<u64>(key)? };
     let addr = if key == "node" { ctx.resolved(p.get(key)).await } else { String::new() };
@@ -228,6 +231,6 @@ pub async fn why(ctx: Ctx) -> Result<Reply, Fault> {
         }
     };
     let answer =
-        answer.ok_or_else(|| Fault::param(format!("there is no {key} {:?}", p.get(key))))?;
+        answer.ok_or_else(|| ApiError::param(format!("there is no {key} {:?}", p.get(key))))?;
     ctx.answer(&answer, answer.text())
 }

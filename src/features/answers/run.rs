@@ -8,11 +8,11 @@ use crate::master::fresh::report_now;
 use crate::master::heartbeat::send_heartbeat_now;
 use crate::master::leaders::ask_to_lead;
 use crate::master::Master;
-use crate::model::{PartitionKind, Quiet};
+use crate::model::{PartitionKind, Silence};
 use crate::mutants::mutant;
 use crate::plan::liveness::Liveness;
 use crate::plan::reports::NodeKey;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use futures::stream::{self, StreamExt};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -140,7 +140,7 @@ pub async fn give_leaders_back(master: &Master) {
 }
 
 /// Leaves something out of the answers for a while, or no longer when `secs` is 0.
-pub async fn leave_out(master: &Master, quiet: Quiet, secs: i64) -> Result<(), Fault> {
+pub async fn leave_out(master: &Master, quiet: Silence, secs: i64) -> Result<(), ApiError> {
     let now = master.env.wall().secs();
     master
         .commit("leave out of health", |state, txn| {
@@ -152,12 +152,12 @@ pub async fn leave_out(master: &Master, quiet: Quiet, secs: i64) -> Result<(), F
                 return Ok(());
             }
             if state.quiets.len() >= QUIETS_MAX {
-                return Err(Fault::param(format!(
+                return Err(ApiError::param(format!(
                     "the limit of {} mutes and maintenance windows has been reached",
                     QUIETS_MAX
                 )));
             }
-            txn.put(Quiet { since: now, until: now + secs, ..quiet.clone() });
+            txn.put(Silence { since: now, until: now + secs, ..quiet.clone() });
             Ok(())
         })
         .await

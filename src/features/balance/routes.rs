@@ -7,7 +7,7 @@ use crate::api::route::*;
 use crate::features::balance::run;
 use crate::features::balance::run::{NoPlan, DRAW_UP};
 use crate::master;
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 
 pub const ROUTES: &[Route] = &[
     open(
@@ -48,7 +48,7 @@ pub const ROUTES: &[Route] = &[
 ];
 
 /// A refusal shows the plan that it is about.
-fn refused(none: NoPlan) -> Result<Reply, Fault> {
+fn refused(none: NoPlan) -> Result<Reply, ApiError> {
     match none.plan {
         Some(plan) => Ok(Reply::refused(&none.why, &plan)),
         None => Err(none.why),
@@ -56,7 +56,7 @@ fn refused(none: NoPlan) -> Result<Reply, Fault> {
 }
 
 /// `/metaNode/createBalanceTask`.
-pub async fn create_balance_task(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn create_balance_task(ctx: Ctx) -> Result<Reply, ApiError> {
     match run::create_plan(&ctx.master, ctx.route.path).await {
         Ok(plan) => Ok(Reply::ok(&plan)),
         Err(none) => refused(*none),
@@ -64,45 +64,47 @@ pub async fn create_balance_task(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/metaNode/getBalanceTask`.
-pub async fn get_balance_task(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn get_balance_task(ctx: Ctx) -> Result<Reply, ApiError> {
     let state = ctx.master.state();
     let plan = state
         .balance_plan
         .as_ref()
-        .ok_or_else(|| Fault::internal("no meta partition migrate plan").more(DRAW_UP))?;
+        .ok_or_else(|| ApiError::internal("no meta partition migrate plan").more(DRAW_UP))?;
     if plan.total <= 0 {
-        return Err(Fault::internal("Meta partition migrate plan doesn't existed.").more(DRAW_UP));
+        return Err(
+            ApiError::internal("Meta partition migrate plan doesn't existed.").more(DRAW_UP)
+        );
     }
     Ok(Reply::ok(&**plan))
 }
 
 /// `/metaNode/runBalanceTask`.
-pub async fn run_balance_task(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn run_balance_task(ctx: Ctx) -> Result<Reply, ApiError> {
     run::run_plan(&ctx.master, ctx.route.path).await?;
     Ok(Reply::text("Start running balance task successfully."))
 }
 
 /// `/metaNode/stopBalanceTask`.
-pub async fn stop_balance_task(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn stop_balance_task(ctx: Ctx) -> Result<Reply, ApiError> {
     run::stop_plan(&ctx.master, ctx.route.path).await?;
     Ok(Reply::text("Stop balance task successfully."))
 }
 
 /// `/metaNode/deleteBalanceTask`.
-pub async fn delete_balance_task(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn delete_balance_task(ctx: Ctx) -> Result<Reply, ApiError> {
     run::delete_plan(&ctx.master, ctx.route.path).await?;
     Ok(Reply::text("Delete balance plan task successfully."))
 }
 
 /// `/metaNode/offline`: removes an empty node at once, any other when a plan has emptied it.
-pub async fn offline(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn offline(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
-    let addr = p.optional("addr").ok_or_else(|| fault::PARAM_ERROR.more("addr is missing"))?;
+    let addr = p.optional("addr").ok_or_else(|| errors::PARAM_ERROR.more("addr is missing"))?;
     let addr = ctx.resolved(addr).await;
     let state = ctx.master.state();
     state
         .meta_node_by_addr(&addr)
-        .ok_or_else(|| fault::META_NODE_NOT_EXISTS.more(unregistered(&addr)))?;
+        .ok_or_else(|| errors::META_NODE_NOT_EXISTS.more(unregistered(&addr)))?;
     if state.meta_partition_count_on(&addr) > 0 {
         return match run::empty_node(&ctx.master, ctx.route.path, &addr).await {
             Ok(()) => {
@@ -112,7 +114,7 @@ pub async fn offline(ctx: Ctx) -> Result<Reply, Fault> {
         };
     }
     if !master::moves::meta_nodes::remove_meta_node_if_empty(&ctx.master, &addr).await? {
-        return Err(Fault::internal(format!(
+        return Err(ApiError::internal(format!(
             "meta node {addr} is still needed by meta partition moves"
         )));
     }

@@ -21,7 +21,7 @@ use crate::plan::cluster::Cluster;
 use crate::plan::reports::{sum, MetaNodeReport, Reports};
 use crate::plan::usable::meta_node_can_allocate;
 use crate::state::State;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use room::{Need, Room};
 use std::cmp::Reverse;
 
@@ -46,7 +46,7 @@ pub mod kind {
 pub struct Draft {
     pub plan: BalancePlan,
     /// Why the plan was refused.
-    pub refused: Option<Fault>,
+    pub refused: Option<ApiError>,
 }
 
 /// A node that is to lose replicas.
@@ -60,8 +60,8 @@ struct Loaded<'a> {
 }
 
 /// No node has room.
-fn not_enough() -> Fault {
-    Fault::internal("not enough resource")
+fn not_enough() -> ApiError {
+    ApiError::internal("not enough resource")
         .more("no other meta node has room for the replicas to be moved")
 }
 
@@ -79,7 +79,7 @@ pub fn relieve(cluster: &Cluster<'_>) -> Draft {
             continue;
         }
         if own <= 0.0 || system <= 0.0 {
-            return refused(Fault::internal(format!("The meta node ratio ({own:.6}) is <= 0")));
+            return refused(ApiError::internal(format!("The meta node ratio ({own:.6}) is <= 0")));
         }
         let ratio = own.max(system);
         let count = cluster.state.meta_partition_count_on(&node.addr);
@@ -98,7 +98,7 @@ pub fn empty(cluster: &Cluster<'_>, addr: &str) -> Draft {
     }
     let nothing = MetaNodeReport::default();
     let Some(node) = cluster.state.meta_node_by_addr(addr) else {
-        return refused(Fault::internal(format!("Failed to load {addr} from c.metaNodes")));
+        return refused(ApiError::internal(format!("Failed to load {addr} from c.metaNodes")));
     };
     let report = cluster.reports.meta_node(addr).unwrap_or(&nothing);
     let estimate = cluster.state.meta_partition_count_on(addr);
@@ -110,7 +110,7 @@ pub fn emptied(plan: &BalancePlan) -> Option<&str> {
     plan.plan.first()?.over_load.first().map(|replica| replica.source.as_str())
 }
 
-fn refused(why: Fault) -> Draft {
+fn refused(why: ApiError) -> Draft {
     Draft { plan: blank(), refused: Some(why) }
 }
 
@@ -119,13 +119,16 @@ fn blank() -> BalancePlan {
 }
 
 /// A new leader makes no plan before every node has reported how much memory it has.
-fn unheard(cluster: &Cluster<'_>) -> Option<Fault> {
+fn unheard(cluster: &Cluster<'_>) -> Option<ApiError> {
     let mut nodes = cluster.state.meta_nodes.values();
     let unknown = nodes.find(|node| {
         cluster.reports.meta_liveness(&node.addr, cluster.now)
             == crate::plan::liveness::Liveness::Unknown
     })?;
-    Some(Fault::internal(format!("meta node {} has not reported to this leader yet", unknown.addr)))
+    Some(ApiError::internal(format!(
+        "meta node {} has not reported to this leader yet",
+        unknown.addr
+    )))
 }
 
 /// May the node take more replicas? Not one that is being emptied itself.
@@ -303,6 +306,6 @@ fn of_set(replicas: &[ReplicaBalance], set: NodeSetId) -> Vec<&ReplicaBalance> {
 fn other_destinations(
     cluster: &Cluster<'_>,
     entry: &PartitionBalance,
-) -> Result<Vec<ReplicaBalance>, Fault> {
+) -> Result<Vec<ReplicaBalance>, ApiError> {
     destinations(cluster, &mut Room::of(cluster), entry).ok_or_else(not_enough)
 }

@@ -12,7 +12,7 @@ use crate::master::Master;
 use crate::model::{BalancePlan, Key, MetaNode, PartitionKind};
 use crate::state::Txn;
 use crate::wire::opcode::Opcode;
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 use crate::wire::request::IsRaftStatusOkRequest;
 use crate::wire::task::Subject;
 use std::sync::Arc;
@@ -27,18 +27,18 @@ const REMOVE: &str = "delete the plan with /metaNode/deleteBalanceTask";
 /// Why no plan was created, with the existing plan or the incomplete draft.
 #[derive(Debug)]
 pub struct NoPlan {
-    pub why: Fault,
+    pub why: ApiError,
     pub plan: Option<BalancePlan>,
 }
 
-impl From<Fault> for Box<NoPlan> {
-    fn from(why: Fault) -> Self {
+impl From<ApiError> for Box<NoPlan> {
+    fn from(why: ApiError) -> Self {
         Box::new(NoPlan { why, plan: None })
     }
 }
 
 impl NoPlan {
-    fn because(why: Fault, plan: BalancePlan) -> Box<Self> {
+    fn because(why: ApiError, plan: BalancePlan) -> Box<Self> {
         Box::new(Self { why, plan: Some(plan) })
     }
 }
@@ -63,7 +63,7 @@ async fn store_plan(
     master.commit(actor, |state, txn| {
         if let Some(plan) = stored_plan(txn) {
             let text = "There is a meta partition task plan already. Please remove it before create a new one.";
-            let why = Fault::internal(text).more(REMOVE);
+            let why = ApiError::internal(text).more(REMOVE);
             return Ok(Err(NoPlan::because(why, BalancePlan::clone(&plan))));
         }
         let rules = master.rules_of(state);
@@ -72,7 +72,7 @@ async fn store_plan(
             return Ok(Err(NoPlan::because(why, plan)));
         }
         if plan.total == 0 {
-            return Err(Fault::internal("Not find meta node that needs partition rebalance."));
+            return Err(ApiError::internal("Not find meta node that needs partition rebalance."));
         }
         let plan = BalancePlan { kind: kind.to_owned(), status: status.to_owned(), ..plan };
         txn.put(plan.clone());
@@ -89,9 +89,9 @@ async fn store_plan(
 pub async fn empty_node(master: &Master, actor: &str, addr: &str) -> Result<(), Box<NoPlan>> {
     master
         .commit(actor, |state, txn| {
-            let node = txn.meta_node_by_addr(addr).ok_or(fault::META_NODE_NOT_EXISTS)?;
+            let node = txn.meta_node_by_addr(addr).ok_or(errors::META_NODE_NOT_EXISTS)?;
             if let Some(plan) = stored_plan(txn).filter(|plan| plan.status != status::DONE) {
-                let why = Fault::internal(
+                let why = ApiError::internal(
                     "There is a meta partition task plan. Clear it before kick out new metanode",
                 )
                 .more(REMOVE);
@@ -104,7 +104,7 @@ pub async fn empty_node(master: &Master, actor: &str, addr: &str) -> Result<(), 
                 return Err(why);
             }
             if plan.total == 0 {
-                return Err(Fault::internal(format!(
+                return Err(ApiError::internal(format!(
                     "kick out plan is empty for metanode({addr})"
                 )));
             }
@@ -125,10 +125,10 @@ pub async fn empty_node(master: &Master, actor: &str, addr: &str) -> Result<(), 
 ///
 /// # Errors
 /// There is no plan.
-pub async fn run_plan(master: &Master, actor: &str) -> Result<(), Fault> {
+pub async fn run_plan(master: &Master, actor: &str) -> Result<(), ApiError> {
     master.commit(actor, |_, txn| {
         let missing = "can't find meta partition balance task in raft storage: no meta partition migrate plan";
-        let plan = stored_plan(txn).ok_or_else(|| Fault::internal(missing).more(DRAW_UP))?;
+        let plan = stored_plan(txn).ok_or_else(|| ApiError::internal(missing).more(DRAW_UP))?;
         if plan.status != status::RUNNING {
             txn.put(execution::run(&plan));
         }
@@ -141,11 +141,11 @@ pub async fn run_plan(master: &Master, actor: &str) -> Result<(), Fault> {
 ///
 /// # Errors
 /// No plan is running.
-pub async fn stop_plan(master: &Master, actor: &str) -> Result<(), Fault> {
+pub async fn stop_plan(master: &Master, actor: &str) -> Result<(), ApiError> {
     master
         .commit(actor, |_, txn| {
             let plan = stored_plan(txn).filter(|plan| plan.status == status::RUNNING);
-            let plan = plan.ok_or_else(|| Fault::internal("Balance task is not running"))?;
+            let plan = plan.ok_or_else(|| ApiError::internal("Balance task is not running"))?;
             txn.put(execution::stop(&plan));
             Ok(())
         })
@@ -156,12 +156,12 @@ pub async fn stop_plan(master: &Master, actor: &str) -> Result<(), Fault> {
 ///
 /// # Errors
 /// The plan is running.
-pub async fn delete_plan(master: &Master, actor: &str) -> Result<(), Fault> {
+pub async fn delete_plan(master: &Master, actor: &str) -> Result<(), ApiError> {
     master
         .commit(actor, |_, txn| {
             let Some(plan) = stored_plan(txn) else { return Ok(()) };
             if plan.status == status::RUNNING {
-                return Err(Fault::internal("Please stop the running task before deleting it.")
+                return Err(ApiError::internal("Please stop the running task before deleting it.")
                     .more("stop the plan with /metaNode/stopBalanceTask"));
             }
             txn.remove(&*plan);

@@ -14,7 +14,7 @@ use crate::go::number::{parse_bool, parse_uint};
 use crate::master::settings;
 use crate::model::{ClusterValue, MediaType, Volume, Zone};
 use crate::wire::qos::ClientReportLimitInfo;
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 use std::sync::Arc;
 
 pub const ROUTES: &[Route] = &[
@@ -111,19 +111,22 @@ const IOPS_MIN: u64 = 100;
 const DEFAULT_ZONE: &str = "default";
 
 /// The volume of a request. A bad name is answered like an unknown volume.
-fn named(ctx: &Ctx, p: &Params) -> Result<Arc<Volume>, Fault> {
-    volume::named(ctx, p.name().map_err(|why| fault::VOL_NOT_EXISTS.more(why.text().into_owned()))?)
+fn named(ctx: &Ctx, p: &Params) -> Result<Arc<Volume>, ApiError> {
+    volume::named(
+        ctx,
+        p.name().map_err(|why| errors::VOL_NOT_EXISTS.more(why.text().into_owned()))?,
+    )
 }
 
 /// `/qos/getStatus`.
-pub async fn status(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn status(ctx: Ctx) -> Result<Reply, ApiError> {
     let record = named(&ctx, &ctx.params())?;
     let limits = run::with_limits(&ctx.master, &record, |limits| limits.clone());
     Ok(Reply::ok(&look(&ctx, |cluster| QosStatus::of(cluster, &limits))))
 }
 
 /// `/qos/getClientsInfo`: one client, those of a host, or all.
-pub async fn clients(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn clients(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.params();
     let record = named(&ctx, &p)?;
     let host = p.get("addr");
@@ -132,15 +135,15 @@ pub async fn clients(ctx: Ctx) -> Result<Reply, Fault> {
     }
     let id = match p.optional("id") {
         None => 0,
-        Some(text) => parse::<u64>("id", text).map_err(Fault::into_internal)?,
+        Some(text) => parse::<u64>("id", text).map_err(ApiError::into_internal)?,
     };
     let known = run::with_limits(&ctx.master, &record, |limits| limits.clients().clone());
     let not_found =
-        || Fault::internal("not found").more("no such client has reported usage of this volume");
+        || ApiError::internal("not found").more("no such client has reported usage of this volume");
     if id > 0 {
         let client = known.get(&id).ok_or_else(not_found)?;
         if !host.is_empty() && client.host != host {
-            return Err(Fault::internal(format!(
+            return Err(ApiError::internal(format!(
                 "ip info [{}] not equal with request [{host}]",
                 client.host
             )));
@@ -156,19 +159,19 @@ pub async fn clients(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/qos/update`: switch and flow limits together. v3.5.3 keeps the switch when a limit is refused.
-pub async fn update(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn update(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.params();
-    let name = p.name().map_err(Fault::into_internal)?;
+    let name = p.name().map_err(ApiError::into_internal)?;
     volume::named(&ctx, name)?;
     let switch = match p.optional("qosEnable") {
         None => None,
-        Some(text) => Some(parse::<bool>("qosEnable", text).map_err(Fault::into_internal)?),
+        Some(text) => Some(parse::<bool>("qosEnable", text).map_err(ApiError::into_internal)?),
     };
-    let flow = flow::read(&p).map_err(Fault::into_internal)?;
+    let flow = flow::read(&p).map_err(ApiError::into_internal)?;
     let changed = ctx
         .master
         .commit(ctx.route.path, |_, txn| {
-            let present = txn.volume_by_name(name).ok_or(fault::VOL_NOT_EXISTS)?;
+            let present = txn.volume_by_name(name).ok_or(errors::VOL_NOT_EXISTS)?;
             let changed = Volume {
                 vol_qos_enable: switch.unwrap_or(present.vol_qos_enable),
                 flow_r_limit: flow.read.unwrap_or(present.flow_r_limit),
@@ -186,14 +189,14 @@ pub async fn update(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/qos/updateClientParam`: in memory only, as in v3.5.3. A missing value stays.
-pub async fn update_client_param(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn update_client_param(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.params();
-    let record = volume::named(&ctx, p.name().map_err(Fault::into_internal)?)?;
+    let record = volume::named(&ctx, p.name().map_err(ApiError::into_internal)?)?;
     let number = |key: &str, what: &str| match p.optional(key) {
         None => Ok(None),
         Some(text) => match parse_uint(text, 32) {
             Ok(n) if n > 0 => Ok(Some(n as u32)),
-            _ => Err(Fault::internal(format!("wrong param of {what}"))
+            _ => Err(ApiError::internal(format!("wrong param of {what}"))
                 .more(format!("{key} must be a positive integer"))),
         },
     };
@@ -213,29 +216,29 @@ fn report(body: &[u8]) -> Option<ClientReportLimitInfo> {
 }
 
 /// `/admin/qosUpload`: a client's report and its new limits. v3.5.3 panics on a missing factor.
-pub async fn upload(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn upload(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let record = volume::named(&ctx, p.name()?)?;
     let enable =
-        p.optional("qosEnable").ok_or_else(|| fault::PARAM_ERROR.more("qosEnable is missing"))?;
+        p.optional("qosEnable").ok_or_else(|| errors::PARAM_ERROR.more("qosEnable is missing"))?;
     if parse_bool(enable) != Ok(true) {
         return Ok(Reply::ok(&()));
     }
     let Some(body) = report(&ctx.body) else { return Ok(Reply::ok(&())) };
     let (host, version) = (body.host.clone(), body.version.clone());
     let report = views::read_report(body)
-        .ok_or_else(|| Fault::param("a report must include limits 1, 2, 3 and 4"))?;
+        .ok_or_else(|| ApiError::param("a report must include limits 1, 2, 3 and 4"))?;
     let (given, is_first) = run::take_report(&ctx.master, &record, host, report).await?;
     Ok(Reply::ok(&views::reply(&given, version.filter(|_| is_first))))
 }
 
 /// The record of a zone; `None` before its first setting is stored.
-fn zone(ctx: &Ctx, name: &str) -> Result<Option<Arc<Zone>>, Fault> {
+fn zone(ctx: &Ctx, name: &str) -> Result<Option<Arc<Zone>>, ApiError> {
     let state = ctx.master.state();
     match state.zones.get(name) {
         Some(zone) => Ok(Some(zone.clone())),
         None if state.node_sets_of_zone(name).next().is_some() => Ok(None),
-        None => Err(Fault::internal(format!("zonename [{name}] not found"))),
+        None => Err(ApiError::internal(format!("zonename [{name}] not found"))),
     }
 }
 
@@ -244,7 +247,7 @@ fn zone_name(p: &Params) -> &str {
 }
 
 /// `/qos/getZoneLimit`.
-pub async fn zone_limit(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn zone_limit(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.params();
     let name = zone_name(&p);
     let record = zone(&ctx, name)?;
@@ -261,7 +264,7 @@ struct DiskLimits {
 
 impl DiskLimits {
     /// A bad limit is ignored if a later one is good. A negative number is a huge one.
-    fn read(p: &Params) -> Result<Self, Fault> {
+    fn read(p: &Params) -> Result<Self, ApiError> {
         let mut limits = Self::default();
         let mut not_a_number = None;
         for (key, slot, text) in [
@@ -273,14 +276,14 @@ impl DiskLimits {
                 Ok(n) => {
                     not_a_number = None;
                     if (n as u64) < IOPS_MIN {
-                        return Err(Fault::internal(format!("{}{n}{}", text.0, text.1)));
+                        return Err(ApiError::internal(format!("{}{n}{}", text.0, text.1)));
                     }
                     *slot = n as u64;
                 }
                 Err(why) => not_a_number = Some(why.into_internal()),
             }
         }
-        limits.flow = flow::read(p).map_err(Fault::into_internal)?;
+        limits.flow = flow::read(p).map_err(ApiError::into_internal)?;
         match not_a_number {
             Some(fault) if limits.flow == Flow::default() => Err(fault),
             _ => Ok(limits),
@@ -301,7 +304,7 @@ impl DiskLimits {
 }
 
 /// `/qos/updateZoneLimit`: a zone's limits and the switch of the whole cluster, together.
-pub async fn update_zone_limit(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn update_zone_limit(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.params();
     let name = zone_name(&p);
     let limits = DiskLimits::read(&p)?;

@@ -3,7 +3,7 @@
 use crate::features::flow_limits::rules::{Assignment, FlowLimits, Report, CLIENTS_MAX};
 use crate::master::Master;
 use crate::model::{Counter, Volume};
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 
 /// Looks at the flow limits of a volume, after adapting them to its present record.
 pub fn with_limits<T>(
@@ -28,7 +28,7 @@ pub async fn take_report(
     volume: &Volume,
     host: String,
     mut report: Report,
-) -> Result<(Assignment, bool), Fault> {
+) -> Result<(Assignment, bool), ApiError> {
     let wall = master.env.wall().secs();
     let fresh = report.id == 0;
     if fresh {
@@ -37,7 +37,7 @@ pub async fn take_report(
     with_limits(master, volume, |limits| {
         let known = limits.clients().contains_key(&report.id);
         if !known && !limits.has_room() {
-            return Err(Fault::internal(format!(
+            return Err(ApiError::internal(format!(
                 "volume {} has reached the limit of {CLIENTS_MAX} clients",
                 volume.name
             )));
@@ -52,7 +52,7 @@ pub async fn take_report(
 }
 
 /// Commits ids a thousand at a time. Those left over at a change of leader are never used.
-async fn next_client_id(master: &Master) -> Result<u64, Fault> {
+async fn next_client_id(master: &Master) -> Result<u64, ApiError> {
     if let Some(id) = master.live().features.client_ids.next() {
         return Ok(id);
     }
@@ -66,7 +66,7 @@ async fn next_client_id(master: &Master) -> Result<u64, Fault> {
         .await?;
     let mut live = master.live();
     live.features.client_ids = first..first + Counter::CLIENT_STEP;
-    live.features.client_ids.next().ok_or_else(|| Fault::internal("no client ID is available"))
+    live.features.client_ids.next().ok_or_else(|| ApiError::internal("no client ID is available"))
 }
 
 /// Recomputes the limits of all clients, every half second.

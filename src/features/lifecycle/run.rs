@@ -8,7 +8,7 @@ use crate::model::{Counter, Key, LcNode, LcResult, LcTask, VersionList, VersionS
 use crate::nodes::http;
 use crate::state::State;
 use crate::wire::opcode::Opcode;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use crate::wire::report::{
     LcNodeHeartbeatResponse, LcNodeRuleTaskResponse, SnapshotVerDelTaskResponse,
 };
@@ -50,7 +50,7 @@ fn time_now(master: &Master) -> Time {
 ///
 /// # Errors
 /// The change could not be committed.
-pub async fn register(master: &Master, actor: &str, addr: &str) -> Result<NodeId, Fault> {
+pub async fn register(master: &Master, actor: &str, addr: &str) -> Result<NodeId, ApiError> {
     let id = master
         .commit(actor, |_, txn| {
             let known = txn.read::<LcNode>(&Key::LcNode(addr.to_owned()).to_string());
@@ -91,7 +91,7 @@ pub(crate) async fn send_heartbeats(master: &Master, state: &State) {
     }
 }
 
-async fn remove_node(master: &Master, addr: &str) -> Result<(), Fault> {
+async fn remove_node(master: &Master, addr: &str) -> Result<(), ApiError> {
     tracing::warn!(node = addr, "removing an unresponsive lifecycle node from the cluster");
     let key = Key::LcNode(addr.to_owned()).to_string();
     master
@@ -143,7 +143,7 @@ pub(crate) async fn heard(master: &Master, addr: &str, said: LcNodeHeartbeatResp
     }
 }
 
-async fn give_scan(master: &Master, addr: &str, task: &LcTask) -> Result<(), Fault> {
+async fn give_scan(master: &Master, addr: &str, task: &LcTask) -> Result<(), ApiError> {
     let key = Key::LcTask(task.id.clone()).to_string();
     let given = given(task, addr, time_now(master));
     let taken = master
@@ -240,7 +240,7 @@ pub(crate) async fn version_deletion_answered(
 }
 
 /// Removes a version whose files are deleted from the list of its volume.
-async fn drop_version(master: &Master, task: &SnapshotVerDelTask) -> Result<(), Fault> {
+async fn drop_version(master: &Master, task: &SnapshotVerDelTask) -> Result<(), ApiError> {
     let wanted = task.vol_version_info.unwrap_or_default().ver;
     master
         .commit("version deleted", |_, txn| {
@@ -269,7 +269,11 @@ async fn drop_version(master: &Master, task: &SnapshotVerDelTask) -> Result<(), 
 ///
 /// # Errors
 /// The change could not be committed.
-pub async fn start_scans(master: &Master, actor: &str, scope: Scope<'_>) -> Result<Started, Fault> {
+pub async fn start_scans(
+    master: &Master,
+    actor: &str,
+    scope: Scope<'_>,
+) -> Result<Started, ApiError> {
     let start = master
         .commit(actor, |state, txn| {
             let start = master.live().features.lifecycle.start(state, scope);
@@ -295,7 +299,11 @@ pub async fn start_scans(master: &Master, actor: &str, scope: Scope<'_>) -> Resu
 ///
 /// # Errors
 /// The waiting scans could not be deleted.
-pub async fn stop_scans(master: &Master, actor: &str, scope: Scope<'_>) -> Result<Stopped, Fault> {
+pub async fn stop_scans(
+    master: &Master,
+    actor: &str,
+    scope: Scope<'_>,
+) -> Result<Stopped, ApiError> {
     let now = master.env.now().0;
     let stop = master
         .commit(actor, |state, txn| {
@@ -393,7 +401,7 @@ pub(crate) async fn check(master: &Master) {
     }
 }
 
-async fn requeue_lost_scans(master: &Master, actor: &str) -> Result<(), Fault> {
+async fn requeue_lost_scans(master: &Master, actor: &str) -> Result<(), ApiError> {
     let now = master.env.now().0;
     let lost = master
         .commit(actor, |state, txn| {

@@ -14,7 +14,7 @@ use crate::limits::QUOTA_PATHS_MAX;
 use crate::model::{Quota, QuotaPath};
 use crate::plan::usage_limits;
 use crate::view::volume::VolInfo;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 
 pub const ROUTES: &[Route] = &[
     open("/quota/create", GET_POST, Leader, Change, Owner, "create a directory quota")
@@ -49,7 +49,7 @@ pub const ROUTES: &[Route] = &[
 const UNLIMITED: QuotaMaximum = QuotaMaximum { files: u64::MAX, bytes: u64::MAX };
 
 /// `maxFiles` and `maxBytes`; what is missing is as in `or`.
-fn maximum(p: &Params, or: QuotaMaximum) -> Result<QuotaMaximum, Fault> {
+fn maximum(p: &Params, or: QuotaMaximum) -> Result<QuotaMaximum, ApiError> {
     Ok(QuotaMaximum {
         files: p.valid_or("maxFiles", or.files)?,
         bytes: p.valid_or("maxBytes", or.bytes)?,
@@ -77,13 +77,13 @@ fn paths(body: &[u8]) -> Result<Vec<QuotaPath>, go::json::Error> {
 }
 
 /// `/quota/create`: the directories are the body, also of a GET.
-pub async fn create(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn create(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let name = p.name()?;
     let maximum = maximum(&p, UNLIMITED)?;
     let paths = paths(ctx.unread_body())?;
     if paths.len() > QUOTA_PATHS_MAX {
-        return Err(Fault::param(format!(
+        return Err(ApiError::param(format!(
             "a quota can have at most {QUOTA_PATHS_MAX} directories"
         )));
     }
@@ -92,7 +92,7 @@ pub async fn create(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/quota/update`: a limit that is missing stays. v3.5.3 lifts it.
-pub async fn update(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn update(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let name = p.name()?;
     let id = p.value::<u32>("quotaId")?;
@@ -103,7 +103,7 @@ pub async fn update(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/quota/delete`.
-pub async fn delete(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn delete(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let name = p.name()?;
     let id = p.value::<u32>("quotaId")?;
@@ -111,20 +111,20 @@ pub async fn delete(ctx: Ctx) -> Result<Reply, Fault> {
     Ok(Reply::text(format!("delete quota successfully, vol [{name}] quotaId [{id}]")))
 }
 
-fn of_volume(ctx: &Ctx, name: &str) -> Result<Vec<Quota>, Fault> {
+fn of_volume(ctx: &Ctx, name: &str) -> Result<Vec<Quota>, ApiError> {
     let id = volume::named(ctx, name)?.id;
     Ok(look(ctx, |cluster| usage_limits::quotas(cluster.state, cluster.reports, id)))
 }
 
 /// `/quota/list`.
-pub async fn list(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn list(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let quotas = of_volume(&ctx, p.name()?)?;
     Ok(Reply::ok(&ListMasterQuotaResponse { quotas: quotas.iter().map(QuotaInfo::of).collect() }))
 }
 
 /// `/quota/get`.
-pub async fn get(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn get(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let name = p.name()?;
     let id = p.value::<u32>("quotaId")?;
@@ -134,7 +134,7 @@ pub async fn get(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/quota/listAll`: volumes with quotas, null when there is none.
-pub async fn volumes(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn volumes(ctx: Ctx) -> Result<Reply, ApiError> {
     let with_quotas: Vec<VolInfo> = look(&ctx, |cluster| {
         let found = cluster
             .state

@@ -4,7 +4,7 @@ use crate::features::quotas::rules::{clash, Clash};
 use crate::master::usage_limits::record_limits;
 use crate::master::Master;
 use crate::model::{Counter, Key, Quota, QuotaPath};
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 use std::sync::Arc;
 
 /// The limits of a quota.
@@ -17,7 +17,7 @@ pub struct QuotaMaximum {
 /// Puts directories of a volume under a new quota and returns its id.
 ///
 /// # Errors
-/// [`fault::VOL_NOT_EXISTS`]; code 1 when the volume has quotas switched off or too many, or a
+/// [`errors::VOL_NOT_EXISTS`]; code 1 when the volume has quotas switched off or too many, or a
 /// directory is under one already.
 pub async fn create(
     master: &Master,
@@ -25,23 +25,23 @@ pub async fn create(
     volume: &str,
     paths: Vec<QuotaPath>,
     maximum: QuotaMaximum,
-) -> Result<u32, Fault> {
+) -> Result<u32, ApiError> {
     let now = master.env.wall().secs();
     master
         .commit(actor, |state, txn| {
-            let record = txn.volume_by_name(volume).ok_or(fault::VOL_NOT_EXISTS)?;
+            let record = txn.volume_by_name(volume).ok_or(errors::VOL_NOT_EXISTS)?;
             if !record.enable_quota {
                 return Err(switched_off(volume));
             }
             let most = master.config.quotas_per_volume_max;
             if state.quotas_of_volume(record.id).count() as u64 >= most {
                 let text = format!("the number of quota has reached the upper limit {most}");
-                return Err(Fault::internal(text)
+                return Err(ApiError::internal(text)
                     .more("the limit is maxQuotaNumPerVol in the master configuration"));
             }
             for quota in state.quotas_of_volume(record.id) {
                 if let Some(found) = clash(&quota.paths, &paths) {
-                    return Err(Fault::internal(match found {
+                    return Err(ApiError::internal(match found {
                         Clash::Same(path) => {
                             format!("path [{path}] is the same as quotaId [{}]", quota.quota_id)
                         }
@@ -53,7 +53,7 @@ pub async fn create(
             }
             // New quotas move this counter: two at once conflict, and are checked again.
             let id = u32::try_from(txn.alloc(Counter::Quota))
-                .map_err(|_| Fault::internal("quota IDs are exhausted"))?;
+                .map_err(|_| ApiError::internal("quota IDs are exhausted"))?;
             txn.put(Quota {
                 volume: record.id,
                 vol_name: volume.to_owned(),
@@ -72,14 +72,14 @@ pub async fn create(
 /// Changes the limits of a quota.
 ///
 /// # Errors
-/// [`fault::VOL_NOT_EXISTS`]; code 1 when the volume has quotas switched off or no such quota.
+/// [`errors::VOL_NOT_EXISTS`]; code 1 when the volume has quotas switched off or no such quota.
 pub async fn update(
     master: &Master,
     actor: &str,
     volume: &str,
     id: u32,
     maximum: QuotaMaximum,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     change(master, actor, volume, id, |_| Ok(maximum)).await.map(drop)
 }
 
@@ -89,11 +89,11 @@ pub(super) async fn change(
     actor: &str,
     volume: &str,
     id: u32,
-    wanted: impl Fn(QuotaMaximum) -> Result<QuotaMaximum, Fault> + Sync,
-) -> Result<QuotaMaximum, Fault> {
+    wanted: impl Fn(QuotaMaximum) -> Result<QuotaMaximum, ApiError> + Sync,
+) -> Result<QuotaMaximum, ApiError> {
     let (volume, maximum) = master
         .commit(actor, |_, txn| {
-            let record = txn.volume_by_name(volume).ok_or(fault::VOL_NOT_EXISTS)?;
+            let record = txn.volume_by_name(volume).ok_or(errors::VOL_NOT_EXISTS)?;
             if !record.enable_quota {
                 return Err(switched_off(volume));
             }
@@ -114,11 +114,11 @@ pub(super) async fn change(
 /// Removes a quota.
 ///
 /// # Errors
-/// [`fault::VOL_NOT_EXISTS`]; code 1 when there is no such quota.
-pub async fn delete(master: &Master, actor: &str, volume: &str, id: u32) -> Result<(), Fault> {
+/// [`errors::VOL_NOT_EXISTS`]; code 1 when there is no such quota.
+pub async fn delete(master: &Master, actor: &str, volume: &str, id: u32) -> Result<(), ApiError> {
     master
         .commit(actor, |_, txn| {
-            let record = txn.volume_by_name(volume).ok_or(fault::VOL_NOT_EXISTS)?;
+            let record = txn.volume_by_name(volume).ok_or(errors::VOL_NOT_EXISTS)?;
             let key = Key::Quota(record.id, id).to_string();
             txn.read::<Quota>(&key).ok_or_else(no_quota)?;
             txn.delete::<Quota>(&key);
@@ -128,11 +128,11 @@ pub async fn delete(master: &Master, actor: &str, volume: &str, id: u32) -> Resu
 }
 
 /// A volume has no quota of that id.
-pub fn no_quota() -> Fault {
-    Fault::internal("quota is not exist.").more("/quota/list lists the volume's quotas")
+pub fn no_quota() -> ApiError {
+    ApiError::internal("quota is not exist.").more("/quota/list lists the volume's quotas")
 }
 
-fn switched_off(volume: &str) -> Fault {
-    Fault::internal(format!("vol {volume} disableQuota."))
+fn switched_off(volume: &str) -> ApiError {
+    ApiError::internal(format!("vol {volume} disableQuota."))
         .more("to enable quotas, call /vol/update with enableQuota=true")
 }

@@ -9,7 +9,7 @@ use crate::api::route::*;
 use crate::master::fresh::{report_now, STARTING};
 use crate::model::PartitionKind;
 use crate::plan::liveness::Liveness;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use std::collections::BTreeMap;
 
 pub const ROUTES: &[Route] = &[route(
@@ -28,13 +28,13 @@ pub const ROUTES: &[Route] = &[route(
 
 /// `/recover`: `addr` names nodes that are permanently lost, or that run and have lost replicas,
 /// separated by commas. Only `yes=true` changes something.
-pub async fn recover(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn recover(ctx: Ctx) -> Result<Reply, ApiError> {
     let (p, master) = (ctx.form()?, &ctx.master);
     let yes = p.bool_val_or("yes", false)?;
     let named = ctx.addrs(&p).await?;
     let state = master.state();
     if yes && state.restored.is_some() {
-        return Err(Fault::param(
+        return Err(ApiError::param(
             "the metadata was restored from a backup and may list the wrong hosts",
         )
         .more("finish the restore first: cfs-master ctl adopt --yes --force"));
@@ -44,14 +44,14 @@ pub async fn recover(ctx: Ctx) -> Result<Reply, Fault> {
         let kind = [PartitionKind::Data, PartitionKind::Meta]
             .into_iter()
             .find(|kind| state.peer(*kind, addr).is_some());
-        let kind =
-            kind.ok_or_else(|| Fault::param(format!("no storage node has the address {addr:?}")))?;
+        let kind = kind
+            .ok_or_else(|| ApiError::param(format!("no storage node has the address {addr:?}")))?;
         nodes.push((kind, addr.clone()));
     }
     // A node may have just come back, or loaded more.
     let silent = report_now(master, nodes.iter().cloned().collect()).await;
     if let Some(((_, addr), _)) = silent.iter().find(|(_, why)| *why == STARTING) {
-        return Err(Fault::param(format!("{addr} is not lost: {STARTING}"))
+        return Err(ApiError::param(format!("{addr} is not lost: {STARTING}"))
             .more("wait until it has loaded its partitions"));
     }
     let mut work = look(&ctx, &nodes)?;
@@ -65,7 +65,7 @@ pub async fn recover(ctx: Ctx) -> Result<Reply, Fault> {
     ctx.answer(&view, view.text())
 }
 
-fn look(ctx: &Ctx, nodes: &[(PartitionKind, String)]) -> Result<Work, Fault> {
+fn look(ctx: &Ctx, nodes: &[(PartitionKind, String)]) -> Result<Work, ApiError> {
     let (moment, reports, actor) = (ctx.master.moment(), ctx.master.reports(), ctx.route.path);
     let (cluster, state) = (moment.view(&reports), &moment.state);
     let named: Vec<String> = nodes.iter().map(|(_, addr)| addr.clone()).collect();
@@ -78,7 +78,7 @@ fn look(ctx: &Ctx, nodes: &[(PartitionKind, String)]) -> Result<Work, Fault> {
             Liveness::Inactive => {}
             Liveness::Active if has_lost => {}
             _ => {
-                return Err(Fault::param(format!("{addr} is not known to be unreachable")).more(
+                return Err(ApiError::param(format!("{addr} is not known to be unreachable")).more(
                     "specify only nodes that are permanently lost, or that have lost replicas",
                 ))
             }

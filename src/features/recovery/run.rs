@@ -10,7 +10,7 @@ use crate::master::moves::replicas::{delete_data_replica, Deletion};
 use crate::master::Master;
 use crate::model::{PartitionKey, PartitionKind, Task};
 use crate::mutants::mutant;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use futures::stream::{self, StreamExt};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -40,7 +40,11 @@ pub async fn go_on(master: &Master, actor: &str, broken: &[Broken], incomplete: 
 
 /// Takes the lost hosts off the partitions, one after the other, and begins one more replica of each
 /// incomplete one. Returns why steps failed.
-pub async fn carry_out(master: &Master, actor: &str, work: &Work) -> BTreeMap<PartitionKey, Fault> {
+pub async fn carry_out(
+    master: &Master,
+    actor: &str,
+    work: &Work,
+) -> BTreeMap<PartitionKey, ApiError> {
     let (until, failed) = (master.env.now() + WITHIN, Mutex::new(BTreeMap::new()));
     let usable =
         work.broken.iter().filter(|it| it.of.0 == PartitionKind::Data && !it.left.is_empty());
@@ -70,8 +74,8 @@ pub async fn carry_out(master: &Master, actor: &str, work: &Work) -> BTreeMap<Pa
     failed.into_inner()
 }
 
-async fn each<F: Future<Output = Result<(), Fault>>>(
-    failed: &Mutex<BTreeMap<PartitionKey, Fault>>,
+async fn each<F: Future<Output = Result<(), ApiError>>>(
+    failed: &Mutex<BTreeMap<PartitionKey, ApiError>>,
     steps: Vec<(PartitionKey, F)>,
 ) {
     let take = |(of, step): (PartitionKey, F)| async move {
@@ -89,7 +93,7 @@ async fn take_off(
     actor: &str,
     broken: &Broken,
     is_forced: bool,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     let (kind, id) = broken.of;
     let mut lost = broken.lost.clone();
     let under_way = || master.state().moves.get(&broken.of).cloned();
@@ -122,7 +126,12 @@ async fn take_off(
     Ok(())
 }
 
-async fn add(master: &Master, actor: &str, id: PartitionId, named: &[String]) -> Result<(), Fault> {
+async fn add(
+    master: &Master,
+    actor: &str,
+    id: PartitionId,
+    named: &[String],
+) -> Result<(), ApiError> {
     let state = master.state();
     match state.data_partitions.get(&id).zip(state.moves.get(&(PartitionKind::Data, id))) {
         Some((dp, mv)) if holds_up(dp, mv, named) => abandon(master, actor, mv).await?,

@@ -3,7 +3,7 @@
 use super::rules::Broken;
 use crate::model::{PartitionKey, PartitionKind};
 use crate::state::State;
-use crate::wire::reply::{printable, quoted, Fault};
+use crate::wire::reply::{printable, quoted, ApiError};
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -57,7 +57,7 @@ impl RecoveryView {
         state: &State,
         missing: &[Broken],
         incomplete_meta: usize,
-        failed: &BTreeMap<PartitionKey, Fault>,
+        failed: &BTreeMap<PartitionKey, ApiError>,
     ) {
         let line = |it: &Broken| {
             let volume = state.volumes.get(&it.volume).map_or("", |volume| &volume.name);
@@ -72,7 +72,7 @@ impl RecoveryView {
         self.missing = missing.iter().map(line).collect();
         self.incomplete += incomplete_meta;
         self.ok &= missing.is_empty() && incomplete_meta == 0;
-        let why = |((kind, id), why): (&PartitionKey, &Fault)| {
+        let why = |((kind, id), why): (&PartitionKey, &ApiError)| {
             format!("{} {id}: {}", kind.text(), printable(&why.text()))
         };
         self.waits = failed.iter().filter(|_| !self.ok).map(why).collect();

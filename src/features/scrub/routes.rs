@@ -7,7 +7,7 @@ use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::ids::PartitionId;
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 use std::ops::RangeInclusive;
 
 pub const ROUTES: &[Route] = &[
@@ -62,7 +62,7 @@ const HOURS: RangeInclusive<u64> = 0..=87_600;
 const MIB: RangeInclusive<u64> = 1..=1_000_000;
 
 /// `/scrub/start`: of the cluster, of a `volume`, or of the partition `id`.
-pub async fn start(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn start(ctx: Ctx) -> Result<Reply, ApiError> {
     let (p, state) = (ctx.form()?, ctx.master.state());
     let mut order = Order {
         deep: p.bool_val_or("deep", false)?,
@@ -70,25 +70,26 @@ pub async fn start(ctx: Ctx) -> Result<Reply, Fault> {
         ..Order::default()
     };
     if p.names("volume") {
-        order.volume = Some(state.volume_by_name(p.get("volume")).ok_or(fault::VOL_NOT_EXISTS)?.id);
+        order.volume =
+            Some(state.volume_by_name(p.get("volume")).ok_or(errors::VOL_NOT_EXISTS)?.id);
     }
     if p.names("id") {
         let dp = state.data_partitions.get(&PartitionId(p.value("id")?));
         let dp = dp.filter(|dp| order.volume.is_none_or(|volume| volume == dp.vol_id));
-        order.partition = Some(dp.ok_or(fault::DATA_PARTITION_NOT_EXISTS)?.partition_id);
+        order.partition = Some(dp.ok_or(errors::DATA_PARTITION_NOT_EXISTS)?.partition_id);
     }
     let number = run::start(&ctx.master, ctx.route.path, order).await?;
     show(&ctx, Some(number))
 }
 
 /// `/scrub/status`: of all runs, or of one.
-pub async fn status(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn status(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     show(&ctx, p.has("number").then(|| p.value("number")).transpose()?)
 }
 
 /// `/scrub/stop`. The findings so far stay.
-pub async fn stop(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn stop(ctx: Ctx) -> Result<Reply, ApiError> {
     let (number, wall) = (ctx.form()?.value::<u64>("number")?, ctx.master.env.wall().secs());
     run::change(&ctx.master, ctx.route.path, |_, scrub| {
         let run = scrub
@@ -105,11 +106,11 @@ pub async fn stop(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/scrub/set`: changes the settings that are named.
-pub async fn set(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn set(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let within = |key: &str, range: RangeInclusive<u64>, old: u64| match p.value_or(key, old)? {
         value if range.contains(&value) => Ok(value),
-        value => Err(Fault::param(format!(
+        value => Err(ApiError::param(format!(
             "{key} must be from {} to {}, not {value}",
             range.start(),
             range.end()
@@ -129,7 +130,7 @@ pub async fn set(ctx: Ctx) -> Result<Reply, Fault> {
     ctx.answer(&view, view.settings_text())
 }
 
-fn show(ctx: &Ctx, number: Option<u64>) -> Result<Reply, Fault> {
+fn show(ctx: &Ctx, number: Option<u64>) -> Result<Reply, ApiError> {
     let state = ctx.master.state();
     let find = |number| {
         let mut runs = state.scrub.iter().flat_map(|scrub| &scrub.runs);
@@ -140,6 +141,6 @@ fn show(ctx: &Ctx, number: Option<u64>) -> Result<Reply, Fault> {
     ctx.answer(&view, view.text() + &settings)
 }
 
-fn unknown(number: u64) -> Fault {
-    Fault::param(format!("no scrub has the number {number}"))
+fn unknown(number: u64) -> ApiError {
+    ApiError::param(format!("no scrub has the number {number}"))
 }

@@ -6,7 +6,7 @@ pub mod lists;
 use crate::ids::{PartitionId, VolumeId};
 use crate::model::{Scrub, ScrubRun};
 use crate::state::State;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -48,13 +48,18 @@ impl Order {
 ///
 /// # Errors
 /// Too many are under way.
-pub fn start(state: &State, scrub: &mut Scrub, order: Order, wall_secs: i64) -> Result<u64, Fault> {
+pub fn start(
+    state: &State,
+    scrub: &mut Scrub,
+    order: Order,
+    wall_secs: i64,
+) -> Result<u64, ApiError> {
     let under_way = || scrub.runs.iter().filter(|run| run.ended.is_none());
     if let Some(same) = under_way().find(|run| Order::of(run) == order) {
         return Ok(same.number);
     }
     if under_way().count() >= RUNS_MAX && !order.scheduled {
-        return Err(Fault::param(format!("{RUNS_MAX} scrubs are already running"))
+        return Err(ApiError::param(format!("{RUNS_MAX} scrubs are already running"))
             .more("wait for one to finish, or stop one"));
     }
     let Order { volume, partition, deep, repair, scheduled } = order;

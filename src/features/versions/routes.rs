@@ -8,7 +8,7 @@ use crate::features::versions::run;
 use crate::go::number::{parse_bool, parse_uint};
 use crate::go::{GoTime, List};
 use crate::model::{Key, VersionList, VersionStrategy, Volume, VolumeType, VolumeVersion};
-use crate::wire::reply::{code, fault, Fault};
+use crate::wire::reply::{code, errors, ApiError};
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -114,16 +114,16 @@ fn versions(ctx: &Ctx, volume: &Volume) -> Arc<VersionList> {
         .unwrap_or_else(|| Arc::new(VersionList::new(volume.id)))
 }
 
-fn hot(volume: &Volume, code: i32) -> Result<(), Fault> {
+fn hot(volume: &Volume, code: i32) -> Result<(), ApiError> {
     let cold = || {
-        Fault::new(code, "vol need be hot one")
+        ApiError::new(code, "vol need be hot one")
             .more("blobstore volumes do not support snapshot versions")
     };
     (volume.vol_type == VolumeType::HOT).then_some(()).ok_or_else(cold)
 }
 
 /// `/multiVer/get`. To bad parameters v3.5.3 sends an empty reply.
-pub async fn get(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn get(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let (name, wanted) = (p.name()?, p.legal_u64("verSeq")?);
     let volume = named(&ctx, name)?;
@@ -131,13 +131,13 @@ pub async fn get(ctx: Ctx) -> Result<Reply, Fault> {
     let list = versions(&ctx, &volume);
     match list.versions.iter().find(|v| v.ver == wanted) {
         Some(version) => Ok(Reply::ok(&VersionView::from(version))),
-        None => Err(Fault::new(code::VERSION_OP_ERROR, format!("ver [{wanted}] not found"))
+        None => Err(ApiError::new(code::VERSION_OP_ERROR, format!("ver [{wanted}] not found"))
             .more("/multiVer/getAll lists the volume's versions")),
     }
 }
 
 /// `/multiVer/getAll`.
-pub async fn get_all(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn get_all(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let volume = named(&ctx, p.name()?)?;
     let list = versions(&ctx, &volume);
@@ -157,7 +157,7 @@ pub async fn get_all(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/vol/getVer`.
-pub async fn of_volume(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn of_volume(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let volume = named(&ctx, p.name()?)?;
     hot(&volume, code::VOL_NOT_EXISTS)?;
@@ -174,7 +174,7 @@ pub async fn of_volume(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/vol/SetVerStrategy`.
-pub async fn set_strategy(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn set_strategy(ctx: Ctx) -> Result<Reply, ApiError> {
     snapshots_enabled(&ctx)?;
     let p = ctx.form()?;
     let name = p.name()?;
@@ -186,7 +186,7 @@ pub async fn set_strategy(ctx: Ctx) -> Result<Reply, Fault> {
     hot(&volume, code::VOL_NOT_EXISTS)?;
     if enable && !((0..=30).contains(&count) && (0..=168).contains(&periodic)) {
         let text = format!("SetVerStrategy.vol {name} keepCnt {count} need in [1-30], peroidic {periodic} need in [1-168] not qualified");
-        return Err(Fault::new(code::VOL_NOT_EXISTS, text));
+        return Err(ApiError::new(code::VOL_NOT_EXISTS, text));
     }
     let now = GoTime::from_unix_nanos(ctx.master.env.wall().0);
     let id = volume.id;
@@ -220,16 +220,16 @@ pub async fn set_strategy(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/multiVer/del`.
-pub async fn delete(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn delete(ctx: Ctx) -> Result<Reply, ApiError> {
     snapshots_enabled(&ctx)?;
     let p = ctx.form()?;
     // v3.5.3 leaves the name out of this text.
     let name = p
         .name()
-        .map_err(|why| Fault::internal("volName  not exist").more(why.text().into_owned()))?;
-    let wanted = p
-        .optional("verSeq")
-        .ok_or_else(|| Fault::internal("verSeq not exist").more("parameter verSeq is missing"))?;
+        .map_err(|why| ApiError::internal("volName  not exist").more(why.text().into_owned()))?;
+    let wanted = p.optional("verSeq").ok_or_else(|| {
+        ApiError::internal("verSeq not exist").more("parameter verSeq is missing")
+    })?;
     let wanted = parse_uint(wanted, 64).unwrap_or(0);
     let volume = named(&ctx, name)?;
     hot(&volume, code::VERSION_OP_ERROR)?;
@@ -238,11 +238,11 @@ pub async fn delete(ctx: Ctx) -> Result<Reply, Fault> {
     Ok(Reply::text("success!"))
 }
 
-fn snapshots_enabled(ctx: &Ctx) -> Result<(), Fault> {
+fn snapshots_enabled(ctx: &Ctx) -> Result<(), ApiError> {
     let way_out = "to enable snapshots, set enableSnapshot in the master configuration";
     ctx.master
         .config
         .enable_snapshot
         .then_some(())
-        .ok_or_else(|| fault::SNAPSHOT_NOT_ENABLED.more(way_out))
+        .ok_or_else(|| errors::SNAPSHOT_NOT_ENABLED.more(way_out))
 }

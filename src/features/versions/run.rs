@@ -10,7 +10,7 @@ use crate::master::volume::volume_name;
 use crate::master::Master;
 use crate::model::{Key, VersionList, VersionStatus, VersionStrategy, VolumeVersion};
 use crate::wire::opcode::Opcode;
-use crate::wire::reply::{code, fault, Fault};
+use crate::wire::reply::{code, errors, ApiError};
 use crate::wire::report::MultiVersionOpResponse;
 use crate::wire::request::{version_op, MultiVersionOpRequest, VolVersionInfo};
 use crate::wire::task::{task_id, Subject};
@@ -33,8 +33,8 @@ impl Drop for Working<'_> {
     }
 }
 
-fn failed(text: impl Into<std::borrow::Cow<'static, str>>) -> Fault {
-    Fault::new(code::VERSION_OP_ERROR, text)
+fn failed(text: impl Into<std::borrow::Cow<'static, str>>) -> ApiError {
+    ApiError::new(code::VERSION_OP_ERROR, text)
 }
 
 /// One phase: what is asked of the nodes of a volume.
@@ -46,7 +46,7 @@ struct Phase<'a> {
     force: bool,
 }
 
-fn work_on(master: &Master, volume: VolumeId) -> Result<Working<'_>, Fault> {
+fn work_on(master: &Master, volume: VolumeId) -> Result<Working<'_>, ApiError> {
     if !master.live().features.versions.begin(volume) {
         return Err(failed("have task still working,try it later"));
     }
@@ -71,7 +71,7 @@ pub async fn delete(
     volume: VolumeId,
     ver: u64,
     force: bool,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     let _working = work_on(master, volume)?;
     let list = list_of(master, volume);
     may_delete(&list, ver).map_err(failed)?;
@@ -91,7 +91,7 @@ pub async fn delete(
 }
 
 /// Creates a version in two phases: the nodes prepare it, it is recorded, and they commit it.
-async fn create(master: &Master, volume: VolumeId, ver: u64) -> Result<(), Fault> {
+async fn create(master: &Master, volume: VolumeId, ver: u64) -> Result<(), ApiError> {
     let _working = work_on(master, volume)?;
     let list = list_of(master, volume);
     let force = list.strategy.force_update;
@@ -101,7 +101,7 @@ async fn create(master: &Master, volume: VolumeId, ver: u64) -> Result<(), Fault
     let list = master
         .commit("version of the strategy", |state, txn| {
             if !state.volumes.contains_key(&volume) {
-                return Err(fault::VOL_NOT_EXISTS);
+                return Err(errors::VOL_NOT_EXISTS);
             }
             let present = txn.read::<VersionList>(&Key::VersionList(volume).to_string());
             let mut list = present.map_or_else(|| VersionList::new(volume), |list| (*list).clone());
@@ -124,7 +124,7 @@ async fn create(master: &Master, volume: VolumeId, ver: u64) -> Result<(), Fault
 }
 
 /// Asks every node that holds a partition of the volume, and waits until all have answered.
-async fn ask_nodes(master: &Master, volume: VolumeId, phase: Phase<'_>) -> Result<(), Fault> {
+async fn ask_nodes(master: &Master, volume: VolumeId, phase: Phase<'_>) -> Result<(), ApiError> {
     let Phase { op, ver, list, force } = phase;
     let moment = master.moment();
     let all = nodes(&moment.view(&master.live().reports), volume);
@@ -164,7 +164,12 @@ async fn ask_nodes(master: &Master, volume: VolumeId, phase: Phase<'_>) -> Resul
     outcome
 }
 
-async fn wait_for_nodes(master: &Master, volume: VolumeId, ver: u64, op: u8) -> Result<(), Fault> {
+async fn wait_for_nodes(
+    master: &Master,
+    volume: VolumeId,
+    ver: u64,
+    op: u8,
+) -> Result<(), ApiError> {
     let deadline = master.env.now() + VERSION_PHASE_TIMEOUT;
     loop {
         let standing = master.live().features.versions.standing(volume);

@@ -8,7 +8,7 @@ use crate::master::Master;
 use crate::model::protection::contains;
 use crate::model::{Key, Mode, Proof, Protection, Right, Role};
 use crate::state::{State, Txn};
-use crate::wire::reply::{fault, quoted, Fault};
+use crate::wire::reply::{errors, quoted, ApiError};
 use sha2::{Digest, Sha256};
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -42,7 +42,11 @@ pub struct Grant {
 ///
 /// # Errors
 /// The name, the role and the volume do not fit each other, or the last admin would be gone.
-pub async fn grant(master: &Master, actor: &str, grant: &Grant) -> Result<Option<String>, Fault> {
+pub async fn grant(
+    master: &Master,
+    actor: &str,
+    grant: &Grant,
+) -> Result<Option<String>, ApiError> {
     check(grant)?;
     let secret = (grant.proof == Proof::Token).then(|| random_secret(master));
     let (key, now) = (random_secret(master), master.env.wall().secs());
@@ -53,20 +57,19 @@ pub async fn grant(master: &Master, actor: &str, grant: &Grant) -> Result<Option
             let Grant { proof, name, role, volume, until } = grant;
             let is_new = !state.rights.contains_key(&(*proof, name.clone()));
             if is_new && state.rights.len() >= RIGHTS_MAX {
-                return Err(Fault::param(format!(
+                return Err(ApiError::param(format!(
                     "the limit of {} role grants has been reached",
                     RIGHTS_MAX
                 ))
                 .more("revoke unused roles first"));
             }
             if *proof == Proof::Token && !is_new {
-                return Err(Fault::param(format!("token {} already exists", quoted(name)))
+                return Err(ApiError::param(format!("token {} already exists", quoted(name)))
                     .more("revoke it first, or choose another name"));
             }
             if !volume.is_empty() && txn.volume_by_name(volume).is_none_or(|it| it.is_deleted()) {
-                return Err(
-                    fault::VOL_NOT_EXISTS.more(format!("volume {} does not exist", quoted(volume)))
-                );
+                return Err(errors::VOL_NOT_EXISTS
+                    .more(format!("volume {} does not exist", quoted(volume))));
             }
             let right = Right {
                 proof: *proof,
@@ -90,7 +93,7 @@ pub async fn grant(master: &Master, actor: &str, grant: &Grant) -> Result<Option
     Ok(secret.map(|secret| format!("{}.{secret}", grant.name)))
 }
 
-fn check(grant: &Grant) -> Result<(), Fault> {
+fn check(grant: &Grant) -> Result<(), ApiError> {
     let Grant { proof, name, role, volume, .. } = grant;
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
     let fits = match proof {
@@ -105,15 +108,15 @@ fn check(grant: &Grant) -> Result<(), Fault> {
             Proof::Certificate => "a name exactly as it appears in the certificate",
         };
         let (proof, found) = (proof.text(), quoted(name));
-        return Err(Fault::param(format!("{proof} must be {expected}, found {found}")));
+        return Err(ApiError::param(format!("{proof} must be {expected}, found {found}")));
     }
     match (role, volume.is_empty()) {
         (Role::Anyone, _) => {
-            Err(Fault::param("the anyone role cannot be granted: every caller has it"))
+            Err(ApiError::param("the anyone role cannot be granted: every caller has it"))
         }
-        (Role::Owner, true) => Err(Fault::param("the owner role requires a volume")),
+        (Role::Owner, true) => Err(ApiError::param("the owner role requires a volume")),
         (Role::Owner, false) | (_, true) => Ok(()),
-        _ => Err(Fault::param("only the owner role takes a volume")),
+        _ => Err(ApiError::param("only the owner role takes a volume")),
     }
 }
 
@@ -121,13 +124,18 @@ fn check(grant: &Grant) -> Result<(), Fault> {
 ///
 /// # Errors
 /// Nobody has it, or the last admin would be gone.
-pub async fn revoke(master: &Master, actor: &str, proof: Proof, name: &str) -> Result<(), Fault> {
+pub async fn revoke(
+    master: &Master,
+    actor: &str,
+    proof: Proof,
+    name: &str,
+) -> Result<(), ApiError> {
     let now = master.env.wall().secs();
     master
         .commit(actor, |state, txn| {
             let Some(right) = state.rights.get(&(proof, name.to_owned())) else {
                 let (proof, name) = (proof.text(), quoted(name));
-                return Err(Fault::param(format!("the {proof} {name} has no role")));
+                return Err(ApiError::param(format!("the {proof} {name} has no role")));
             };
             leaves_an_admin(state, txn, &Key::Right(proof, name.to_owned()), now)?;
             txn.remove(&**right);
@@ -140,7 +148,7 @@ pub async fn revoke(master: &Master, actor: &str, proof: Proof, name: &str) -> R
 ///
 /// # Errors
 /// Nobody could take it back: there is no admin.
-pub async fn protect(master: &Master, actor: &str, mode: Mode) -> Result<(), Fault> {
+pub async fn protect(master: &Master, actor: &str, mode: Mode) -> Result<(), ApiError> {
     let (key, now) = (random_secret(master), master.env.wall().secs());
     master
         .commit(actor, |state, txn| {
@@ -169,7 +177,12 @@ fn protection(txn: &mut Txn<'_>, key: &str) -> Protection {
 }
 
 /// While rights are enforced, an admin must stay.
-fn leaves_an_admin(state: &State, txn: &mut Txn<'_>, without: &Key, now: i64) -> Result<(), Fault> {
+fn leaves_an_admin(
+    state: &State,
+    txn: &mut Txn<'_>,
+    without: &Key,
+    now: i64,
+) -> Result<(), ApiError> {
     let protection = txn.read::<Protection>(&Key::Protection.to_string());
     match protection.is_some_and(|protection| protection.mode() == Mode::Enforce) {
         true => has_an_admin(state, txn, Some(without), now),
@@ -182,14 +195,14 @@ fn has_an_admin(
     txn: &mut Txn<'_>,
     without: Option<&Key>,
     now: i64,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     let admins =
         state.rights.values().map(|right| (right, Key::Right(right.proof, right.name.clone())));
     let mut others = admins.filter(|(right, key)| {
         right.role() == Role::Admin && right.is_valid(now) && Some(key) != without
     });
     let Some((_, key)) = others.next() else {
-        return Err(Fault::param(
+        return Err(ApiError::param(
             "this would leave the cluster without an admin, and nobody could grant the role again",
         )
         .more("grant the admin role to a token first"));

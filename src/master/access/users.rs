@@ -14,7 +14,7 @@ use crate::master::Master;
 use crate::model::{AccessKey, Key, User, UserType, Volume, VolumeUsers};
 use crate::mutants::mutant;
 use crate::state::Txn;
-use crate::wire::reply::{fault, quoted, Fault};
+use crate::wire::reply::{errors, quoted, ApiError};
 use sha1::{Digest, Sha1};
 use std::sync::Arc;
 
@@ -75,9 +75,9 @@ impl NewKeys {
     }
 
     /// The first access key that is not in use.
-    fn free_access_key(&self, txn: &mut Txn) -> Result<&str, Fault> {
+    fn free_access_key(&self, txn: &mut Txn) -> Result<&str, ApiError> {
         let mut keys = self.pairs.iter().map(|(access, _)| access.as_str());
-        keys.find(|key| access_key(txn, key).is_none()).ok_or(fault::DUPLICATE_ACCESS_KEY)
+        keys.find(|key| access_key(txn, key).is_none()).ok_or(errors::DUPLICATE_ACCESS_KEY)
     }
 
     fn secret_key(&self) -> &str {
@@ -192,34 +192,34 @@ fn volume_users(txn: &mut Txn, volume: &str) -> Option<Arc<VolumeUsers>> {
     txn.read(&Key::VolumeUsers(volume.to_owned()).to_string())
 }
 
-fn known_user(txn: &mut Txn, id: &str) -> Result<User, Fault> {
+fn known_user(txn: &mut Txn, id: &str) -> Result<User, ApiError> {
     txn.user(id).map(|user| (*user).clone()).ok_or_else(|| no_user(id))
 }
 
-fn no_user(id: &str) -> Fault {
-    fault::USER_NOT_EXISTS.more(format!("user {} does not exist", quoted(id)))
+fn no_user(id: &str) -> ApiError {
+    errors::USER_NOT_EXISTS.more(format!("user {} does not exist", quoted(id)))
 }
 
 /// The error for a volume that has no list of users.
-pub fn no_policy(volume: &str) -> Fault {
-    fault::HAVE_NO_POLICY.more(format!("no user has a policy for volume {}", quoted(volume)))
+pub fn no_policy(volume: &str) -> ApiError {
+    errors::HAVE_NO_POLICY.more(format!("no user has a policy for volume {}", quoted(volume)))
 }
 
-fn wrong_type() -> Fault {
-    fault::INVALID_USER_TYPE.more("the type must be 2 (administrator) or 3 (normal user)")
+fn wrong_type() -> ApiError {
+    errors::INVALID_USER_TYPE.more("the type must be 2 (administrator) or 3 (normal user)")
 }
 
-fn root_stays(id: &str) -> Fault {
-    fault::NO_PERMISSION
+fn root_stays(id: &str) -> ApiError {
+    errors::NO_PERMISSION
         .more(format!("{} is the root user, which cannot be changed or deleted", quoted(id)))
 }
 
 /// Names the volumes that a user owns, ten at most.
-fn owns_volumes(volumes: &[String]) -> Fault {
+fn owns_volumes(volumes: &[String]) -> ApiError {
     const NAMED_MAX: usize = 10;
     let named: Vec<&str> = volumes.iter().take(NAMED_MAX).map(String::as_str).collect();
     let rest = if volumes.len() > NAMED_MAX { ", …" } else { "" };
-    fault::OWN_VOL_EXISTS.more(format!(
+    errors::OWN_VOL_EXISTS.more(format!(
         "delete these volumes first, or transfer them with /user/transferVol: {}{rest}",
         named.join(", ")
     ))
@@ -234,7 +234,7 @@ pub fn add_own_volume(
     owner: &str,
     volume: &str,
     keys: &NewKeys,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     let mut user = match txn.user(owner) {
         Some(user) => (*user).clone(),
         None => {
@@ -277,7 +277,7 @@ fn list_user(txn: &mut Txn, volume: &str, id: &str) {
     }
 }
 
-fn unlist_user(txn: &mut Txn, volume: &str, id: &str) -> Result<(), Fault> {
+fn unlist_user(txn: &mut Txn, volume: &str, id: &str) -> Result<(), ApiError> {
     let mut users = (*volume_users(txn, volume).ok_or_else(|| no_policy(volume))?).clone();
     users.user_ids.retain(|u| u != id);
     txn.put(users);
@@ -287,8 +287,8 @@ fn unlist_user(txn: &mut Txn, volume: &str, id: &str) -> Result<(), Fault> {
 /// Drops a volume from all its users. Part of deleting a volume.
 ///
 /// # Errors
-/// [`fault::HAVE_NO_POLICY`] when the volume has no list of users.
-pub fn drop_volume(txn: &mut Txn, volume: &str) -> Result<(), Fault> {
+/// [`errors::HAVE_NO_POLICY`] when the volume has no list of users.
+pub fn drop_volume(txn: &mut Txn, volume: &str) -> Result<(), ApiError> {
     let users = volume_users(txn, volume).ok_or_else(|| no_policy(volume))?;
     for id in &users.user_ids {
         let Some(user) = txn.user(id) else { continue };
@@ -302,18 +302,18 @@ pub fn drop_volume(txn: &mut Txn, volume: &str) -> Result<(), Fault> {
 }
 
 /// The same, also for a volume without users.
-pub(crate) fn drop_volume_if_used(txn: &mut Txn, volume: &str) -> Result<(), Fault> {
+pub(crate) fn drop_volume_if_used(txn: &mut Txn, volume: &str) -> Result<(), ApiError> {
     drop_volume(txn, volume)
-        .or_else(|why| if why == fault::HAVE_NO_POLICY { Ok(()) } else { Err(why) })
+        .or_else(|why| if why == errors::HAVE_NO_POLICY { Ok(()) } else { Err(why) })
 }
 
 /// Creates a user. An access key that is in use is replaced by a random one, as in v3.5.3.
 ///
 /// # Errors
 /// A malformed id, type or key; the id is in use.
-pub async fn create_user(master: &Master, new: NewUser) -> Result<User, Fault> {
+pub async fn create_user(master: &Master, new: NewUser) -> Result<User, ApiError> {
     if !is_user_id(&new.id) {
-        return Err(fault::INVALID_USER_ID.more(why_no_user_id(&new.id)));
+        return Err(errors::INVALID_USER_ID.more(why_no_user_id(&new.id)));
     }
     if new.kind != UserType::ADMIN && new.kind != UserType::NORMAL {
         return Err(wrong_type());
@@ -324,7 +324,7 @@ pub async fn create_user(master: &Master, new: NewUser) -> Result<User, Fault> {
     master
         .commit("create user", |_, txn| {
             if txn.user(&new.id).is_some() {
-                return Err(fault::DUPLICATE_USER_ID);
+                return Err(errors::DUPLICATE_USER_ID);
             }
             let wished = new.access_key.as_deref().filter(|key| access_key(txn, key).is_none());
             let access = match wished {
@@ -346,7 +346,7 @@ pub async fn create_user(master: &Master, new: NewUser) -> Result<User, Fault> {
 ///
 /// # Errors
 /// Unknown; owns volumes; root; its key record is missing.
-pub async fn delete_user(master: &Master, id: &str) -> Result<(), Fault> {
+pub async fn delete_user(master: &Master, id: &str) -> Result<(), ApiError> {
     master
         .commit("delete user", |state, txn| {
             let user = known_user(txn, id)?;
@@ -356,7 +356,7 @@ pub async fn delete_user(master: &Master, id: &str) -> Result<(), Fault> {
             if user.user_type == UserType::ROOT {
                 return Err(root_stays(id));
             }
-            let key = access_key(txn, &user.access_key).ok_or(fault::ACCESS_KEY_NOT_EXISTS)?;
+            let key = access_key(txn, &user.access_key).ok_or(errors::ACCESS_KEY_NOT_EXISTS)?;
             if !mutant!("the key of a deleted user stays") {
                 txn.remove(&*key);
             }
@@ -375,12 +375,12 @@ pub async fn delete_user(master: &Master, id: &str) -> Result<(), Fault> {
 ///
 /// # Errors
 /// Unknown; root; a malformed or used key; a wrong type; its present key record is missing.
-pub async fn update_user(master: &Master, change: UserChange) -> Result<User, Fault> {
+pub async fn update_user(master: &Master, change: UserChange) -> Result<User, ApiError> {
     if change.kind == Some(UserType::ROOT) {
         return Err(wrong_type());
     }
     if change.id.is_empty() {
-        return Err(fault::INVALID_USER_ID.more("user_id is missing"));
+        return Err(errors::INVALID_USER_ID.more("user_id is missing"));
     }
     master
         .commit("update user", |_, txn| {
@@ -391,14 +391,14 @@ pub async fn update_user(master: &Master, change: UserChange) -> Result<User, Fa
             if let Some(key) = &change.access_key {
                 check_keys(Some(key), None)?;
                 if access_key(txn, key).is_some() {
-                    return Err(fault::DUPLICATE_ACCESS_KEY);
+                    return Err(errors::DUPLICATE_ACCESS_KEY);
                 }
             }
             check_keys(None, change.secret_key.as_deref())?;
             if change.kind.is_some_and(|kind| kind != UserType::ADMIN && kind != UserType::NORMAL) {
                 return Err(wrong_type());
             }
-            let old_key = access_key(txn, &user.access_key).ok_or(fault::ACCESS_KEY_NOT_EXISTS)?;
+            let old_key = access_key(txn, &user.access_key).ok_or(errors::ACCESS_KEY_NOT_EXISTS)?;
             let mut key = (*old_key).clone();
             if let Some(access) = &change.access_key {
                 txn.remove(&*old_key);
@@ -431,12 +431,12 @@ pub async fn update_user_policy(
     id: &str,
     volume: &str,
     permissions: &[String],
-) -> Result<User, Fault> {
+) -> Result<User, ApiError> {
     let kept: Vec<String> =
         permissions.iter().filter(|text| policy::is_known(text)).cloned().collect();
     master
         .commit("update user policy", |_, txn| {
-            txn.volume_by_name(volume).ok_or(fault::VOL_NOT_EXISTS)?;
+            txn.volume_by_name(volume).ok_or(errors::VOL_NOT_EXISTS)?;
             let mut user = not_owner(txn, id, volume)?;
             user.policy.authorized_vols.insert(volume.to_owned(), kept.clone());
             txn.put(user.clone());
@@ -450,10 +450,10 @@ pub async fn update_user_policy(
 ///
 /// # Errors
 /// As [`update_user_policy`]; the volume has no list of users.
-pub async fn remove_user_policy(master: &Master, id: &str, volume: &str) -> Result<User, Fault> {
+pub async fn remove_user_policy(master: &Master, id: &str, volume: &str) -> Result<User, ApiError> {
     master
         .commit("remove user policy", |_, txn| {
-            txn.volume_by_name(volume).ok_or(fault::VOL_NOT_EXISTS)?;
+            txn.volume_by_name(volume).ok_or(errors::VOL_NOT_EXISTS)?;
             let mut user = not_owner(txn, id, volume)?;
             user.policy.authorized_vols.remove(volume);
             txn.put(user.clone());
@@ -466,8 +466,8 @@ pub async fn remove_user_policy(master: &Master, id: &str, volume: &str) -> Resu
 /// Drops a volume from all its users.
 ///
 /// # Errors
-/// [`fault::HAVE_NO_POLICY`] when it has no list of users.
-pub async fn delete_volume_policy(master: &Master, volume: &str) -> Result<(), Fault> {
+/// [`errors::HAVE_NO_POLICY`] when it has no list of users.
+pub async fn delete_volume_policy(master: &Master, volume: &str) -> Result<(), ApiError> {
     master.commit("delete volume policy", |_, txn| drop_volume(txn, volume)).await
 }
 
@@ -475,14 +475,14 @@ pub async fn delete_volume_policy(master: &Master, volume: &str) -> Result<(), F
 ///
 /// # Errors
 /// Unknown volume or users; the giver does not own it. Nothing is taken from the giver then.
-pub async fn transfer_volume(master: &Master, transfer: &Transfer) -> Result<User, Fault> {
+pub async fn transfer_volume(master: &Master, transfer: &Transfer) -> Result<User, ApiError> {
     let Transfer { volume: name, from, to, force } = transfer;
     master
         .commit("transfer volume", |_, txn| {
-            let volume = txn.volume_by_name(name).ok_or(fault::VOL_NOT_EXISTS)?;
+            let volume = txn.volume_by_name(name).ok_or(errors::VOL_NOT_EXISTS)?;
             // The error must not name the owner: the volume's authKey is made of that name.
             let no_owner = || {
-                fault::HAVE_NO_POLICY.more(format!(
+                errors::HAVE_NO_POLICY.more(format!(
                     "{} does not own {name}; force=true transfers it anyway",
                     quoted(from)
                 ))
@@ -513,21 +513,21 @@ pub async fn transfer_volume(master: &Master, transfer: &Transfer) -> Result<Use
         .await
 }
 
-fn not_owner(txn: &mut Txn, id: &str, volume: &str) -> Result<User, Fault> {
+fn not_owner(txn: &mut Txn, id: &str, volume: &str) -> Result<User, ApiError> {
     let user = known_user(txn, id)?;
     if user.policy.own_vols.iter().any(|v| v == volume) {
-        return Err(fault::IS_OWNER);
+        return Err(errors::IS_OWNER);
     }
     Ok(user)
 }
 
-fn check_keys(access: Option<&str>, secret: Option<&str>) -> Result<(), Fault> {
+fn check_keys(access: Option<&str>, secret: Option<&str>) -> Result<(), ApiError> {
     if access.is_some_and(|key| !is_access_key(key)) {
-        return Err(fault::INVALID_ACCESS_KEY
+        return Err(errors::INVALID_ACCESS_KEY
             .more(format!("an access key must be {ACCESS_KEY_CHARS} letters or digits")));
     }
     if secret.is_some_and(|key| !is_key(key, SECRET_KEY_CHARS)) {
-        return Err(fault::INVALID_SECRET_KEY
+        return Err(errors::INVALID_SECRET_KEY
             .more(format!("a secret key must be {SECRET_KEY_CHARS} letters or digits")));
     }
     Ok(())
@@ -554,8 +554,8 @@ mod tests {
 
     fn apply<T>(
         state: &mut State,
-        build: impl FnOnce(&mut Txn) -> Result<T, Fault>,
-    ) -> Result<T, Fault> {
+        build: impl FnOnce(&mut Txn) -> Result<T, ApiError>,
+    ) -> Result<T, ApiError> {
         let base = state.clone();
         let mut txn = Txn::new(&base);
         let value = build(&mut txn)?;
@@ -589,7 +589,7 @@ mod tests {
         apply(&mut state, |txn| drop_volume(txn, "vol1")).unwrap();
         assert!(state.users["alice"].policy.own_vols.is_empty());
         assert!(state.volume_users.is_empty());
-        assert_eq!(apply(&mut state, |txn| drop_volume(txn, "vol1")), Err(fault::HAVE_NO_POLICY));
+        assert_eq!(apply(&mut state, |txn| drop_volume(txn, "vol1")), Err(errors::HAVE_NO_POLICY));
     }
 
     #[test]

@@ -5,19 +5,19 @@ use crate::limits;
 use crate::master::moves::replicas::{asked_now, start};
 use crate::master::Master;
 use crate::model::{
-    DataPartition, Few, Key, MetaPartition, Move, PartitionKey, PartitionKind, Phase, Task,
+    DataPartition, InternedList, Key, MetaPartition, Move, PartitionKey, PartitionKind, Phase, Task,
 };
 use crate::plan::adoption::{Group, Step};
 use crate::state::{State, Txn};
 use crate::wire::peer::Peer;
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 
 const ACTOR: &str = "adopt partitions";
 
 /// Takes the steps that concern partitions. Those of one partition are one transaction, so that an
 /// unfinished replica never counts.
-pub(super) async fn take(master: &Master, steps: &[Step]) -> Result<(), Fault> {
-    let term = master.ready_term().ok_or(fault::NO_LEADER)?;
+pub(super) async fn take(master: &Master, steps: &[Step]) -> Result<(), ApiError> {
+    let term = master.ready_term().ok_or(errors::NO_LEADER)?;
     let together: Vec<&[Step]> = steps
         .chunk_by(|a, b| subject(a) == subject(b))
         .filter(|it| subject(&it[0]).is_some())
@@ -50,8 +50,8 @@ fn take_one(
     step: &Step,
     wall: i64,
     term: Term,
-) -> Result<(), Fault> {
-    let members = |kind, group: &Group| -> Few<Peer> {
+) -> Result<(), ApiError> {
+    let members = |kind, group: &Group| -> InternedList<Peer> {
         let recorded =
             |member: &Peer| state.peer(kind, &member.addr).filter(|it| it.id == member.id);
         group.members.iter().map(|it| recorded(it).unwrap_or_else(|| it.clone())).collect()
@@ -81,7 +81,7 @@ fn take_one(
             txn.put(record);
         }
         Step::New { of: (kind, id), volume, group, hosts } => {
-            let volume = txn.volume(*volume).ok_or(fault::VOL_NOT_EXISTS)?;
+            let volume = txn.volume(*volume).ok_or(errors::VOL_NOT_EXISTS)?;
             let (hosts, peers) = (hosts.clone(), members(*kind, group).to_vec());
             match kind {
                 PartitionKind::Data => {
@@ -108,7 +108,7 @@ fn take_one(
                 cancelled: true,
                 ..asked_now(ACTOR, wall, term)
             };
-            start(txn, mv).map_err(|()| Fault::internal("a replica is being moved"))?;
+            start(txn, mv).map_err(|()| ApiError::internal("a replica is being moved"))?;
         }
         _ => {}
     }
@@ -116,7 +116,7 @@ fn take_one(
 }
 
 /// The hosts that stay, in their order, then the new ones.
-fn hosts(before: &Few<String>, members: &Few<Peer>) -> Few<String> {
+fn hosts(before: &InternedList<String>, members: &InternedList<Peer>) -> InternedList<String> {
     let is_member = |host: &&String| members.iter().any(|member| member.addr == **host);
     let new = members.iter().map(|member| &member.addr).filter(|addr| !before.contains(addr));
     before.iter().filter(is_member).chain(new).cloned().collect()

@@ -7,7 +7,7 @@ use crate::master::Master;
 use crate::model::PartitionKind;
 use crate::plan::adoption::Step;
 use crate::plan::reports::NodeKey;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 
@@ -30,7 +30,7 @@ pub fn has_asked_for(master: &Master, id: PartitionId) {
 ///
 /// # Errors
 /// A named node does not answer.
-pub async fn search(master: &Master, named: &BTreeSet<NodeKey>) -> Result<(), Fault> {
+pub async fn search(master: &Master, named: &BTreeSet<NodeKey>) -> Result<(), ApiError> {
     let (state, known) = (master.state(), master.reports().newcomers);
     let ports: BTreeSet<(PartitionKind, u16)> = {
         let (moment, reports) = (master.moment(), master.reports());
@@ -67,9 +67,10 @@ pub async fn search(master: &Master, named: &BTreeSet<NodeKey>) -> Result<(), Fa
         .iter()
         .find(|(node, _)| named.contains(node) && state.peer(node.0, &node.1).is_none())
     {
-        Some(((_, addr), why)) => Err(Fault::param(format!("{addr} did not report: {why}")).more(
-            "specify only running nodes: a node that starts later is found when it registers",
-        )),
+        Some(((_, addr), why)) => Err(ApiError::param(format!("{addr} did not report: {why}"))
+            .more(
+                "specify only running nodes: a node that starts later is found when it registers",
+            )),
         None => Ok(()),
     }
 }

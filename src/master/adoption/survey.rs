@@ -8,7 +8,7 @@ use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
 use crate::plan::unrecorded::{ids_ahead, is_surveyed, silent_hosts, unrecorded, was_restored};
 use crate::state::{State, Txn};
-use crate::wire::reply::{quoted, Fault};
+use crate::wire::reply::{quoted, ApiError};
 use std::collections::BTreeSet;
 
 /// Whether nodes held replicas without a record at the last look, and since when that is so.
@@ -73,7 +73,7 @@ fn raise(cluster: &Cluster<'_>, txn: &mut Txn<'_>) {
 }
 
 /// The same in a transaction of its own.
-pub(super) async fn raise_counters(master: &Master) -> Result<(), Fault> {
+pub(super) async fn raise_counters(master: &Master) -> Result<(), ApiError> {
     let raised = master.commit("raise counters", |state, txn| {
         raise_ids(master, state, txn);
         Ok(())
@@ -97,7 +97,7 @@ pub(crate) fn make_room(
     state: &State,
     txn: &mut Txn<'_>,
     name: Option<&str>,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     if !was_restored(state) {
         return Ok(());
     }
@@ -106,14 +106,16 @@ pub(crate) fn make_room(
     if state.restored.is_some()
         && (reports.presumes(cluster.now) || silent_hosts(&cluster).next().is_some())
     {
-        return Err(Fault::internal("the masters were restored, and not all nodes have reported")
-            .more("finish the restore first: cfs-master ctl adopt"));
+        return Err(ApiError::internal(
+            "the masters were restored, and not all nodes have reported",
+        )
+        .more("finish the restore first: cfs-master ctl adopt"));
     }
     let is_held = |name: &&str| {
         unrecorded(&cluster).any(|it| it.vol_name == *name && !is_surveyed(state, it.on))
     };
     if let Some(name) = name.filter(is_held) {
-        return Err(Fault::internal(format!(
+        return Err(ApiError::internal(format!(
             "nodes hold a volume {} that is missing from the metadata",
             quoted(name)
         ))

@@ -12,20 +12,20 @@ use crate::model::{
     ClassQuota, Counter, MediaType, PartitionKey, VersionList, Volume, VolumeStatus,
 };
 use crate::plan::adoption::NewVolume;
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 use std::collections::{BTreeMap, BTreeSet};
 
 const ACTOR: &str = "adopt volume";
 
 /// Makes the record of a volume, with the settings of a new one.
-pub(super) async fn create(master: &Master, new: &NewVolume) -> Result<(), Fault> {
+pub(super) async fn create(master: &Master, new: &NewVolume) -> Result<(), ApiError> {
     let mut random = || master.env.entropy.next_u64(Purpose::Secret);
     let (access, secret) =
         (users::random_text(16, &mut random), users::random_text(32, &mut random));
     let (keys, now) = (NewKeys::draw(master), master.env.wall().secs());
     let made = master.commit(ACTOR, |state, txn| {
         if state.volume_by_name(&new.name).is_some() {
-            return Err(fault::DUPLICATE_VOL);
+            return Err(errors::DUPLICATE_VOL);
         }
         let legacy = state.settings.legacy_data_media_type.or_legacy(MediaType::SSD);
         let hosts = || new.data_hosts.iter().filter_map(|host| state.data_node_by_addr(host));
@@ -58,10 +58,10 @@ pub(super) async fn create(master: &Master, new: &NewVolume) -> Result<(), Fault
 }
 
 /// Takes the deletion of a volume back, if there is one, and gives it to this user.
-pub(super) async fn keep(master: &Master, id: VolumeId, owner: &str) -> Result<(), Fault> {
+pub(super) async fn keep(master: &Master, id: VolumeId, owner: &str) -> Result<(), ApiError> {
     let keys = NewKeys::draw(master);
     let kept = master.commit(ACTOR, |_, txn| {
-        let mut volume = Volume::clone(&*txn.volume(id).ok_or(fault::VOL_NOT_EXISTS)?);
+        let mut volume = Volume::clone(&*txn.volume(id).ok_or(errors::VOL_NOT_EXISTS)?);
         if volume.is_deleted() {
             (volume.status, volume.forbidden) = (VolumeStatus::NORMAL, false);
             (volume.delete_exec_time, volume.deletion_remaining_secs) = (Time::ZERO, None);
@@ -79,7 +79,7 @@ pub(super) async fn keep(master: &Master, id: VolumeId, owner: &str) -> Result<(
 }
 
 /// The volume has been given more replicas of each data partition.
-pub(super) async fn set_replicas(master: &Master, id: VolumeId, count: u8) -> Result<(), Fault> {
+pub(super) async fn set_replicas(master: &Master, id: VolumeId, count: u8) -> Result<(), ApiError> {
     let all: Vec<_> =
         master.state().data_partitions_of_volume(id).map(|it| it.partition_id).collect();
     for some in all.chunks(limits::records_per_commit_max()) {
@@ -93,7 +93,7 @@ pub(super) async fn set_replicas(master: &Master, id: VolumeId, count: u8) -> Re
         set.await?;
     }
     let set = master.commit(ACTOR, |_, txn| {
-        let volume = txn.volume(id).ok_or(fault::VOL_NOT_EXISTS)?;
+        let volume = txn.volume(id).ok_or(errors::VOL_NOT_EXISTS)?;
         txn.put(Volume { dp_replica_num: count, ..(*volume).clone() });
         Ok(())
     });
@@ -105,7 +105,7 @@ pub(super) async fn forget(
     master: &Master,
     volume: Option<VolumeId>,
     delete: &BTreeMap<PartitionKey, BTreeSet<String>>,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     let id = volume.unwrap_or_default();
     let state = master.state();
     let data: Vec<_> = state.data_partitions_of_volume(id).cloned().collect();

@@ -6,13 +6,13 @@
 //! it.
 
 use crate::limits;
-use crate::master::ahead::Prepared;
+use crate::master::speculative::Prepared;
 use crate::master::Master;
 use crate::master::{audit, setting_history};
 use crate::mutants::mutant;
 use crate::raft::{ProposeError, Refusal};
 use crate::state::{Outcome, State, Txn};
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 use std::time::Duration;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
@@ -39,7 +39,7 @@ impl Proposers {
 }
 
 /// Puts a change into a transaction.
-type Build<'a> = &'a mut (dyn FnMut(&State, &mut Txn) -> Result<(), Fault> + Send);
+type Build<'a> = &'a mut (dyn FnMut(&State, &mut Txn) -> Result<(), ApiError> + Send);
 
 impl Master {
     /// Commits what `build` puts into the transaction and returns its value, after the change is
@@ -49,13 +49,13 @@ impl Master {
     /// of what it has read through the transaction is a conflict. `actor` names the caller.
     ///
     /// # Errors
-    /// What `build` refuses; [`fault::PERSISTENCE_BY_RAFT`] when this master does not lead, or when
+    /// What `build` refuses; [`errors::PERSISTENCE_BY_RAFT`] when this master does not lead, or when
     /// the outcome is not known.
     pub async fn commit<T>(
         &self,
         actor: &str,
-        mut build: impl FnMut(&State, &mut Txn) -> Result<T, Fault> + Send,
-    ) -> Result<T, Fault>
+        mut build: impl FnMut(&State, &mut Txn) -> Result<T, ApiError> + Send,
+    ) -> Result<T, ApiError>
     where
         T: Send,
     {
@@ -69,7 +69,7 @@ impl Master {
     }
 
     /// [`Master::commit`] without the value: compiled once, not for each caller.
-    async fn commit_built(&self, actor: &str, build: Build<'_>) -> Result<(), Fault> {
+    async fn commit_built(&self, actor: &str, build: Build<'_>) -> Result<(), ApiError> {
         let deadline = self.env.now() + limits::PROPOSAL_DEADLINE;
         let (mut conflicts, mut only_committed) = (0, false);
         while conflicts < CONFLICT_RETRIES_MAX {
@@ -77,7 +77,7 @@ impl Master {
             else {
                 break;
             };
-            let prepared = self.ahead.prepare(
+            let prepared = self.speculative.prepare(
                 || self.state(),
                 only_committed,
                 |state| {
@@ -99,7 +99,7 @@ impl Master {
                 Prepared::NotSent(why) => return self.not_committed(actor, &why),
                 Prepared::Unsure(number) => {
                     drop(turn);
-                    if self.env.until(deadline, self.ahead.decided(number)).await.is_err() {
+                    if self.env.until(deadline, self.speculative.decided(number)).await.is_err() {
                         break;
                     }
                     only_committed = true;
@@ -132,7 +132,7 @@ impl Master {
                 }
                 Err(ProposeError::Refused(Refusal::Displaced)) => conflicts += 1,
                 Ok((_, Outcome::Invalid { key, reason })) => {
-                    return Err(Fault::internal(format!(
+                    return Err(ApiError::internal(format!(
                         "the change to {key} was rejected: {reason}"
                     )))
                 }
@@ -140,26 +140,26 @@ impl Master {
             }
         }
         tracing::warn!(actor, "transaction aborted: too many conflicts; nothing was changed");
-        Err(fault::PERSISTENCE_BY_RAFT
+        Err(errors::PERSISTENCE_BY_RAFT
             .more("nothing was changed, and it is safe to retry: other changes took too long"))
     }
 
     /// The answer to a change that was not committed, or may not have been.
-    fn not_committed(&self, actor: &str, why: &ProposeError) -> Result<(), Fault> {
+    fn not_committed(&self, actor: &str, why: &ProposeError) -> Result<(), ApiError> {
         match why {
-            ProposeError::Refused(Refusal::TooLarge { bytes }) => Err(Fault::internal(format!(
+            ProposeError::Refused(Refusal::TooLarge { bytes }) => Err(ApiError::internal(format!(
                 "the change is {bytes} bytes, which exceeds the limit of {}",
                 limits::COMMAND_BYTES_MAX
             ))),
             ProposeError::Refused(why) => {
                 tracing::warn!(actor, %why, "transaction rejected by raft: nothing was changed");
-                Err(fault::PERSISTENCE_BY_RAFT
+                Err(errors::PERSISTENCE_BY_RAFT
                     .more(format!("nothing was changed, and it is safe to retry: {why}")))
             }
             ProposeError::Unknown if mutant!("unknown outcome answered as done") => Ok(()),
             ProposeError::Unknown => {
                 tracing::warn!(actor, "transaction outcome unknown: it may have been committed");
-                Err(fault::PERSISTENCE_BY_RAFT
+                Err(errors::PERSISTENCE_BY_RAFT
                     .more("the change may have been applied: check the outcome before retrying"))
             }
         }

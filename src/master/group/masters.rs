@@ -5,7 +5,7 @@ use crate::limits;
 use crate::master::Master;
 use crate::mutants::mutant;
 use crate::raft::{Change, MemberStatus, MembershipError, ProposeError, Refusal};
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -27,7 +27,7 @@ pub fn masters(master: &Master) -> BTreeMap<MasterId, String> {
 ///
 /// # Errors
 /// Code 1: the group does not allow it, this master does not lead, or the outcome is not known.
-pub async fn add_master(master: &Master, id: MasterId, addr: &str) -> Result<(), Fault> {
+pub async fn add_master(master: &Master, id: MasterId, addr: &str) -> Result<(), ApiError> {
     crate::master::version::check_newcomer(master, addr).await?;
     let takes_part = |status: &MemberStatus| {
         status.member.addr == addr && status.progress.is_some_and(|progress| progress.active)
@@ -39,7 +39,7 @@ pub async fn add_master(master: &Master, id: MasterId, addr: &str) -> Result<(),
         {
             Ok(())
         }
-        outcome => outcome.map_err(|why| Fault::internal(why.to_string())),
+        outcome => outcome.map_err(|why| ApiError::internal(why.to_string())),
     }
 }
 
@@ -48,18 +48,18 @@ pub async fn add_master(master: &Master, id: MasterId, addr: &str) -> Result<(),
 /// # Errors
 /// As [`add_master`]. Without `force` also when the other live masters would be no
 /// quorum: then nothing could be committed any more, not even a new member.
-pub async fn remove_master(master: &Master, id: MasterId, force: bool) -> Result<(), Fault> {
+pub async fn remove_master(master: &Master, id: MasterId, force: bool) -> Result<(), ApiError> {
     if !force && !mutant!("a master is removed while another is down") {
         leaves_a_quorum(master, id).await?;
     }
     match change_masters(master, Change::Remove { id }).await {
         Err(ProposeError::Refused(Refusal::Membership(MembershipError::NotMember(_)))) => Ok(()),
-        outcome => outcome.map_err(|why| Fault::internal(why.to_string())),
+        outcome => outcome.map_err(|why| ApiError::internal(why.to_string())),
     }
 }
 
 /// Waits until a quorum of the other voters has answered, for an election time-out at most.
-async fn leaves_a_quorum(master: &Master, removed: MasterId) -> Result<(), Fault> {
+async fn leaves_a_quorum(master: &Master, removed: MasterId) -> Result<(), ApiError> {
     let began = master.env.now();
     loop {
         let status = master.raft().status();
@@ -81,7 +81,7 @@ async fn leaves_a_quorum(master: &Master, removed: MasterId) -> Result<(), Fault
                 .iter()
                 .map(|(id, member)| format!("{id} ({})", member.member.addr))
                 .collect();
-            return Err(Fault::internal(format!(
+            return Err(ApiError::internal(format!(
                 "removing master {removed} would leave the group without a quorum; unreachable \
                  masters: {}. Bring them back or remove them first, or use force=true to remove \
                  master {removed} anyway",

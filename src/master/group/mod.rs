@@ -1,10 +1,10 @@
 //! The raft group of the masters: its state machine, commits, members and version.
 
-pub(super) mod ahead;
 pub mod commit;
 pub mod machine;
 pub mod masters;
 mod raft_status;
 pub mod safeguards;
+pub(super) mod speculative;
 pub(crate) mod standstill;
 pub mod version;

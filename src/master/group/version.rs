@@ -6,7 +6,7 @@ use crate::master::Master;
 use crate::model::{Counter, GroupVersion, Key};
 use crate::plan::moves::UPGRADE_FIRST;
 use crate::state::State;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use futures::future::join_all;
 use std::collections::BTreeMap;
 
@@ -21,8 +21,8 @@ impl OldMasters {
 }
 
 /// Refuses what would store something that a master of version 2 misreads.
-pub fn require_verification(state: &State) -> Result<(), Fault> {
-    state.verifies().then_some(()).ok_or_else(|| Fault::internal(UPGRADE_FIRST))
+pub fn require_verification(state: &State) -> Result<(), ApiError> {
+    state.verifies().then_some(()).ok_or_else(|| ApiError::internal(UPGRADE_FIRST))
 }
 
 /// The highest version that a master supports. Programs from before versions name none.
@@ -53,7 +53,7 @@ pub(crate) async fn raise_version(master: &Master) {
     let since = master.env.wall().secs();
     let raised = master.commit("raise version", |state, txn| {
         if members() != asked {
-            return Err(Fault::internal("the set of masters has changed"));
+            return Err(ApiError::internal("the set of masters has changed"));
         }
         let last_data_partition = state.counter(Counter::DataPartition);
         let first = || GroupVersion { since, last_data_partition, ..GroupVersion::default() };
@@ -70,10 +70,10 @@ pub(crate) async fn raise_version(master: &Master) {
 
 /// Refuses a new master whose program could not read what the group stores. One that is not up yet
 /// cannot be asked.
-pub(crate) async fn check_newcomer(master: &Master, addr: &str) -> Result<(), Fault> {
+pub(crate) async fn check_newcomer(master: &Master, addr: &str) -> Result<(), ApiError> {
     let needed = master.state().group_version();
     match supported_by(master, addr).await {
-        Ok(version) if version < needed => Err(Fault::internal(format!(
+        Ok(version) if version < needed => Err(ApiError::internal(format!(
             "{addr} supports version {version}, but the group is at version {needed}: upgrade it first"
         ))),
         _ => Ok(()),

@@ -9,14 +9,14 @@ use crate::model::{DataPartition, Ending, Key, Leftover, Move, PartitionKind, Ph
 use crate::plan::moves::allowed::is_healthy;
 use crate::plan::moves::MoveChange;
 use crate::plan::partition::Partition;
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 
 /// Ends this move now.
 ///
 /// # Errors
 /// Its new replica may be all that is left of the partition, or nothing could be committed.
-pub async fn abandon(master: &Master, actor: &str, mv: &Move) -> Result<(), Fault> {
-    let term = master.ready_term().ok_or(fault::NO_LEADER)?;
+pub async fn abandon(master: &Master, actor: &str, mv: &Move) -> Result<(), ApiError> {
+    let term = master.ready_term().ok_or(errors::NO_LEADER)?;
     let (id, stamp) = (mv.partition, stamp(master, term, true, 0));
     let before = master.state().data_partitions.get(&id).map(|dp| dp.peers.clone());
     let ended = master.commit(actor, |state, txn| {
@@ -25,12 +25,12 @@ pub async fn abandon(master: &Master, actor: &str, mv: &Move) -> Result<(), Faul
         let mut taken_off = None;
         match (mv.kind, mv.unverified()) {
             (PartitionKind::Data, Some(new)) => {
-                let dp = txn.data_partition(id).ok_or(fault::DATA_PARTITION_NOT_EXISTS)?;
+                let dp = txn.data_partition(id).ok_or(errors::DATA_PARTITION_NOT_EXISTS)?;
                 let (rules, reports) = (master.rules_of(state), master.reports());
                 let cluster = master.view_of(state, &rules, &reports);
                 let has_copy = dp.hosts.iter().any(|host| is_healthy(&cluster, &dp, host));
                 if dp.has_host(new) && !has_copy && !dp.is_discard {
-                    return Err(Fault::internal(format!("the incomplete replica on {new} may be the only copy left"))
+                    return Err(ApiError::internal(format!("the incomplete replica on {new} may be the only copy left"))
                         .more("start another of the partition's nodes, or discard its data with /admin/setDpDiscard"));
                 }
                 let mut rest = DataPartition::clone(&dp);
@@ -49,7 +49,7 @@ pub async fn abandon(master: &Master, actor: &str, mv: &Move) -> Result<(), Faul
             }
             _ => {}
         }
-        let why = Some(Fault::internal(format!("aborted by {actor}")));
+        let why = Some(ApiError::internal(format!("aborted by {actor}")));
         let change = MoveChange::Finish { ending: Ending::Cancelled, why, confirmed: false };
         make(state, txn, &change, &mv, &stamp);
         Ok(taken_off)

@@ -15,7 +15,7 @@ use crate::plan::moves::{allowed, Answer, Ask};
 use crate::plan::partition::leader;
 use crate::wire::opcode::Opcode;
 use crate::wire::peer::Peer;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use crate::wire::request::{
     AddDataPartitionRaftMemberRequest, CreateDataPartitionRequest, DeleteDataPartitionRequest,
     RecoverBackupDataReplicaRequest, RemoveDataPartitionRaftMemberRequest,
@@ -41,7 +41,7 @@ pub(super) async fn call(
 ) -> Answer {
     match master.call(node, opcode, subject, request).await {
         Err(why @ CallError::Refused { .. }) => {
-            Answer::No(Fault::from(why).more(format!("refused by {node}")))
+            Answer::No(ApiError::from(why).more(format!("refused by {node}")))
         }
         outcome => answer_of(outcome),
     }
@@ -96,10 +96,10 @@ pub(crate) async fn ask_nodes(master: &Master, mv: &Move, ask: &Ask) -> Answer {
         }
         Ask::Create { on } => match master.state().data_partitions.get(&id) {
             Some(dp) => create_replica(master, on, dp).await,
-            None => Answer::No(Fault::internal("the partition no longer exists")),
+            None => Answer::No(ApiError::internal("the partition no longer exists")),
         },
         Ask::Find { .. } => {
-            Answer::No(Fault::internal("data replicas are created again instead of looked up"))
+            Answer::No(ApiError::internal("data replicas are created again instead of looked up"))
         }
         Ask::Restore { on, disk } => restore_replica(master, on, id, disk).await,
         Ask::Prime { from } => prime::prime(Target { master, mv, from }).await.into(),
@@ -138,7 +138,7 @@ where
     F: std::future::Future<Output = Answer>,
 {
     let decided_at = master.env.now().0;
-    let mut last = Answer::No(Fault::internal("no host is available for the request"));
+    let mut last = Answer::No(ApiError::internal("no host is available for the request"));
     for (i, host) in via.iter().enumerate() {
         if i > 0 {
             master.env.sleep(MEMBER_ASK_PAUSE).await;
@@ -190,7 +190,7 @@ async fn forget_member(
         Answer::Done(_) | Answer::Reached(_) => 2,
     };
     let best = forget_on_each(master, of, via, id, peer).await.into_iter().max_by_key(rank);
-    best.unwrap_or_else(|| Answer::No(Fault::internal("no host is available for the request")))
+    best.unwrap_or_else(|| Answer::No(ApiError::internal("no host is available for the request")))
 }
 
 async fn forget_on_each(

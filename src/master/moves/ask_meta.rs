@@ -7,7 +7,7 @@ use crate::model::Move;
 use crate::plan::moves::{Answer, Ask};
 use crate::wire::opcode::Opcode;
 use crate::wire::peer::Peer;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use crate::wire::request::{
     AddMetaPartitionRaftMemberRequest, CreateMetaPartitionRequest, MetaPartitionRequest,
     RemoveMetaPartitionRaftMemberRequest,
@@ -34,7 +34,7 @@ pub(crate) async fn ask_meta(master: &Master, mv: &Move, ask: &Ask) -> Answer {
         | Ask::Copy { .. }
         | Ask::Repair { .. }
         | Ask::EndRepair { .. } => {
-            Answer::No(Fault::internal("meta nodes perform this step themselves"))
+            Answer::No(ApiError::internal("meta nodes perform this step themselves"))
         }
         Ask::Lead { on } => lead_meta(master, on, id).await,
         Ask::Delete { on, lead, .. } => {
@@ -76,7 +76,7 @@ pub(crate) async fn remove_meta_member(
 async fn create_meta_replica(master: &Master, on: &str, id: PartitionId) -> Answer {
     let state = master.state();
     let Some(mp) = state.meta_partitions.get(&id) else {
-        return Answer::No(Fault::internal("the partition no longer exists"));
+        return Answer::No(ApiError::internal("the partition no longer exists"));
     };
     let request = CreateMetaPartitionRequest {
         vol_name: mp.vol_name.clone(),

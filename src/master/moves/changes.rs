@@ -6,14 +6,14 @@ use crate::ids::Term;
 use crate::limits;
 use crate::master::moves::repairing::end_repairing;
 use crate::model::{
-    Damage, DataPartition, Ending, Few, Key, Leftover, MetaPartition, Move, PartitionKey,
+    Damage, DataPartition, Ending, InternedList, Key, Leftover, MetaPartition, Move, PartitionKey,
     PartitionKind, PartitionStatus, PastMove, Phase,
 };
 use crate::plan::moves::movable::{apply_change, Effect, Stamp};
 use crate::plan::moves::{MoveChange, MoveView, LATE_MAX};
 use crate::state::{State, Txn};
 use crate::wire::peer::Peer;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use std::sync::Arc;
 
 /// The move has changed since the decision.
@@ -40,7 +40,7 @@ pub(crate) async fn change_move(
     let made = master
         .commit(&mv.actor, |state, txn| {
             let now = txn.read::<Move>(&crate::model::Record::key(mv)).filter(|now| **now == *mv);
-            let now = now.ok_or_else(|| Fault::internal(OVERTAKEN))?;
+            let now = now.ok_or_else(|| ApiError::internal(OVERTAKEN))?;
             Ok(make(state, txn, &change, &now, &stamp))
         })
         .await;
@@ -66,7 +66,7 @@ pub(crate) async fn change_together(
     master: &Master,
     changes: &[(Arc<Move>, MoveChange)],
     term: Term,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     let stamp = stamp(master, term, false, 0);
     master
         .commit("begin moves", |state, txn| {
@@ -122,7 +122,7 @@ fn after_change(
     mv: &Move,
     change: &MoveChange,
     effect: &Effect,
-    peers_before: &Few<Peer>,
+    peers_before: &InternedList<Peer>,
 ) {
     tracing::info!(partition = mv.partition.0, number = mv.number, phase = ?mv.phase, ?change, "replica move advanced");
     let now = master.env.now().0;
@@ -179,7 +179,7 @@ pub(crate) async fn end_leftover(master: &Master, left: &Leftover) -> bool {
     confirmed.is_ok()
 }
 
-fn peers(state: &State, mv: &Move) -> Few<Peer> {
+fn peers(state: &State, mv: &Move) -> InternedList<Peer> {
     let peers = match mv.kind {
         PartitionKind::Data => state.data_partitions.get(&mv.partition).map(|dp| &dp.peers),
         PartitionKind::Meta => state.meta_partitions.get(&mv.partition).map(|mp| &mp.peers),

@@ -8,7 +8,7 @@ use crate::mutants::mutant;
 use crate::plan::moves::{Answer, Reached};
 use crate::plan::reports::sum;
 use crate::wire::opcode::Opcode;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use crate::wire::request::{Extent, RepairExtentsRequest};
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ const BATCH_EXTENTS_MAX: usize = 200;
 const STUCK_AFTER: Duration = Duration::from_secs(90);
 const STUCK_PAUSE: Duration = Duration::from_secs(5);
 
-pub(super) async fn copy(target: Target<'_>) -> Result<Reached, Fault> {
+pub(super) async fn copy(target: Target<'_>) -> Result<Reached, ApiError> {
     let env = &target.master.env;
     target.pause(false).await?;
     if mutant!("a replica applies the log during the copy") {
@@ -42,7 +42,7 @@ pub(super) async fn copy(target: Target<'_>) -> Result<Reached, Fault> {
         } else if env.now().since(progressed_at) > STUCK_AFTER {
             let (to, id, source) = (target.addr(), first.id, &first.source);
             let why = format!("{to} is not copying extent {id} from {source}: check its log, and whether its auto repair is disabled");
-            return Ok(Reached::Flawed(Fault::internal(why)));
+            return Ok(Reached::Flawed(ApiError::internal(why)));
         } else {
             env.sleep(STUCK_PAUSE).await;
             reopen_tiny_extents(target, &lacking).await?;
@@ -103,7 +103,10 @@ fn batches(lacking: &[(Extent, u64)]) -> Vec<(Vec<Extent>, u64)> {
 /// Two copies of a tiny extent at once, ours and that of the first host's timer, can leave its size
 /// behind the end of its file, where the node refuses the next hole. It takes the size from the file
 /// when it opens that again.
-async fn reopen_tiny_extents(target: Target<'_>, lacking: &[(Extent, u64)]) -> Result<(), Fault> {
+async fn reopen_tiny_extents(
+    target: Target<'_>,
+    lacking: &[(Extent, u64)],
+) -> Result<(), ApiError> {
     let tiny: Vec<u64> =
         lacking.iter().map(|(it, _)| it.id).filter(|id| Extent::SHARED.contains(id)).collect();
     if !tiny.is_empty() {
@@ -118,7 +121,7 @@ async fn reopen_tiny_extents(target: Target<'_>, lacking: &[(Extent, u64)]) -> R
 /// By itself the node would start raft a minute after the copy. The reload also ends every copy that is
 /// still in flight, and could land on top of a replayed overwrite. Returns the baseline, unless raft has
 /// run meanwhile.
-async fn start_raft(target: Target<'_>) -> Result<Option<Baseline>, Fault> {
+async fn start_raft(target: Target<'_>) -> Result<Option<Baseline>, ApiError> {
     let before = target.applied().await?;
     if let Answer::No(why) | Answer::Unknown(why) =
         target.replicas().remove_nobody(target.addr(), true).await

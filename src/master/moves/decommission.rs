@@ -15,7 +15,7 @@ use crate::plan::moves::mark::{self, DecommissionRequest, Verdict};
 use crate::plan::moves::MoveChange;
 use crate::state::{State, Txn};
 use crate::wire::opcode::Opcode;
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 use crate::wire::request::StopDataPartitionRepairRequest;
 use crate::wire::task::Subject;
 
@@ -26,7 +26,7 @@ pub const STOP_REPAIR_TRIES: u32 = 6;
 #[derive(Clone, Debug, PartialEq)]
 pub enum Marked {
     /// Queued. In some cases v3.5.3 answers this error all the same.
-    Queued(Option<Fault>),
+    Queued(Option<ApiError>),
     /// Resumed after a pause. This node has to go on with its repair.
     Resumed {
         repairs_on: Option<String>,
@@ -34,9 +34,9 @@ pub enum Marked {
     /// Another move is under way.
     Performing {
         same_source: bool,
-        why: Fault,
+        why: ApiError,
     },
-    Refused(Fault),
+    Refused(ApiError),
 }
 
 /// Marks a replica to be moved.
@@ -48,11 +48,11 @@ pub async fn decommission_data_replica(
     master: &Master,
     id: PartitionId,
     request: &DecommissionRequest,
-) -> Result<(), Fault> {
-    let term = master.ready_term().ok_or(fault::NO_LEADER)?;
+) -> Result<(), ApiError> {
+    let term = master.ready_term().ok_or(errors::NO_LEADER)?;
     let marked = master
         .commit(&request.actor, |state, txn| {
-            txn.data_partition(id).ok_or(fault::DATA_PARTITION_NOT_EXISTS)?;
+            txn.data_partition(id).ok_or(errors::DATA_PARTITION_NOT_EXISTS)?;
             Ok(mark_in(master, state, txn, id, request, term))
         })
         .await?;
@@ -76,7 +76,7 @@ pub(crate) fn mark_in(
     term: Term,
 ) -> Marked {
     let Some(dp) = txn.data_partition(id) else {
-        return Marked::Refused(fault::DATA_PARTITION_NOT_EXISTS);
+        return Marked::Refused(errors::DATA_PARTITION_NOT_EXISTS);
     };
     let under_way = txn.read::<Move>(&Key::Move(PartitionKind::Data, id).to_string());
     let under_way = under_way.filter(|_| !mutant!("two moves of a partition at once"));
@@ -136,10 +136,10 @@ pub(crate) async fn resume_repair(
     master: &Master,
     id: PartitionId,
     on: Option<String>,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     match on {
         Some(on) => stop_repair(master, id, &on, false).await.map_err(|_| {
-            Fault::internal(format!(
+            ApiError::internal(format!(
                 "action[MarkDecommissionStatus] dp [{id}] recover from stop failed"
             ))
         }),
@@ -149,8 +149,13 @@ pub(crate) async fn resume_repair(
 
 /// Has the node of a new replica stop its repair, or go on with it (v3.5.3: six tries, a second
 /// apart).
-async fn stop_repair(master: &Master, id: PartitionId, on: &str, stop: bool) -> Result<(), Fault> {
-    let mut last = fault::NO_LEADER;
+async fn stop_repair(
+    master: &Master,
+    id: PartitionId,
+    on: &str,
+    stop: bool,
+) -> Result<(), ApiError> {
+    let mut last = errors::NO_LEADER;
     for _ in 0..STOP_REPAIR_TRIES {
         let request = StopDataPartitionRepairRequest { partition_id: id, stop };
         match master
@@ -169,7 +174,11 @@ async fn stop_repair(master: &Master, id: PartitionId, on: &str, stop: bool) -> 
 ///
 /// # Errors
 /// It is in a step that has to end first, or the node does not stop.
-pub(crate) async fn pause_move(master: &Master, actor: &str, id: PartitionId) -> Result<(), Fault> {
+pub(crate) async fn pause_move(
+    master: &Master,
+    actor: &str,
+    id: PartitionId,
+) -> Result<(), ApiError> {
     let state = master.state();
     let Some(mv) =
         state.moves.get(&(PartitionKind::Data, id)).filter(|mv| mv.task.is_decommission())
@@ -179,7 +188,7 @@ pub(crate) async fn pause_move(master: &Master, actor: &str, id: PartitionId) ->
     match mv.phase {
         Phase::Waiting | Phase::Priming | Phase::Verifying => {}
         Phase::Repairing => stop_repair(master, id, &mv.to.addr, true).await?,
-        _ => return Err(Fault::internal("a step of the move is in progress")),
+        _ => return Err(ApiError::internal("a step of the move is in progress")),
     }
     master
         .commit(actor, |_, txn| {
@@ -205,7 +214,11 @@ pub(crate) async fn pause_move(master: &Master, actor: &str, id: PartitionId) ->
 ///
 /// # Errors
 /// Nothing could be committed.
-pub async fn cancel_moves(master: &Master, actor: &str, ids: &[PartitionId]) -> Result<(), Fault> {
+pub async fn cancel_moves(
+    master: &Master,
+    actor: &str,
+    ids: &[PartitionId],
+) -> Result<(), ApiError> {
     let keys: Vec<PartitionKey> = ids.iter().map(|id| (PartitionKind::Data, *id)).collect();
     cancel_moves_of(master, actor, &keys).await
 }
@@ -218,8 +231,8 @@ pub async fn cancel_moves_of(
     master: &Master,
     actor: &str,
     keys: &[PartitionKey],
-) -> Result<(), Fault> {
-    let term = master.ready_term().ok_or(fault::NO_LEADER)?;
+) -> Result<(), ApiError> {
+    let term = master.ready_term().ok_or(errors::NO_LEADER)?;
     for keys in keys.chunks(limits::records_per_commit_max()) {
         master
             .commit(actor, |state, txn| {
@@ -263,11 +276,11 @@ pub async fn reset_decommission(
     master: &Master,
     actor: &str,
     id: PartitionId,
-) -> Result<(), Fault> {
-    let term = master.ready_term().ok_or(fault::NO_LEADER)?;
+) -> Result<(), ApiError> {
+    let term = master.ready_term().ok_or(errors::NO_LEADER)?;
     master
         .commit(actor, |state, txn| {
-            txn.data_partition(id).ok_or(fault::DATA_PARTITION_NOT_EXISTS)?;
+            txn.data_partition(id).ok_or(errors::DATA_PARTITION_NOT_EXISTS)?;
             cancel_in(master, state, txn, (PartitionKind::Data, id), term);
             let key = Key::Move(PartitionKind::Data, id).to_string();
             if txn.read::<Move>(&key).is_none() {

@@ -16,7 +16,7 @@ use crate::plan::moves::disks::{self, DiskKey, Tally};
 use crate::plan::moves::drain::broken::{self, Remedy};
 use crate::plan::moves::drain::disk::{self, Step};
 use crate::state::Txn;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 
 pub use disk::DiskDecommission;
 
@@ -28,7 +28,7 @@ pub async fn decommission_disk(
     master: &Master,
     actor: &str,
     request: &DiskDecommission,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     let wall = master.env.wall().secs();
     master.commit(actor, |_, txn| Ok(disk::queue(txn, request, wall)?)).await?;
     master.moves.tell();
@@ -82,7 +82,7 @@ async fn record(
     master: &Master,
     actor: &str,
     change: impl Fn(&mut Txn) + Send + Sync,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     let committed = master.commit(actor, |_, txn| {
         change(txn);
         Ok(())
@@ -91,7 +91,7 @@ async fn record(
 }
 
 /// Queues the moves of a disk's partitions, and then records the disk as running.
-async fn start(master: &Master, key: &DiskKey, term: Term) -> Result<(), Fault> {
+async fn start(master: &Master, key: &DiskKey, term: Term) -> Result<(), ApiError> {
     let state = master.state();
     let Some(disk) = state.decommission_disks.get(key) else { return Ok(()) };
     let ids = disks::leavers(&state, disk);
@@ -113,7 +113,7 @@ async fn queue_moves(
     disk: &DecommissionDisk,
     ids: &[PartitionId],
     term: Term,
-) -> Result<Vec<IgnoredPartition>, Fault> {
+) -> Result<Vec<IgnoredPartition>, ApiError> {
     let queued = master.commit("disk decommission", |state, txn| {
         let (mut skipped, mut repairs) = (Vec::new(), Vec::new());
         for &id in ids {
@@ -142,7 +142,11 @@ async fn queue_moves(
     Ok(skipped)
 }
 
-async fn retry_skipped(master: &Master, disk: &DecommissionDisk, term: Term) -> Result<(), Fault> {
+async fn retry_skipped(
+    master: &Master,
+    disk: &DecommissionDisk,
+    term: Term,
+) -> Result<(), ApiError> {
     let (before, left) = (&disk.ignore_decommission_dps, disk::skipped(&master.state(), disk));
     let (now, later) = left.split_at(left.len().min(limits::records_per_commit_max() / 2));
     let mut skipped = queue_moves(master, disk, now, term).await?;
@@ -162,7 +166,7 @@ pub async fn pause_disk(
     actor: &str,
     addr: &str,
     disk: &str,
-) -> Result<Vec<PartitionId>, Fault> {
+) -> Result<Vec<PartitionId>, ApiError> {
     let state = master.state();
     let Some(drain) = state.decommission_disks.get(&(addr.to_owned(), disk.to_owned())) else {
         return Ok(Vec::new());
@@ -190,7 +194,7 @@ pub async fn cancel_disk(
     actor: &str,
     addr: &str,
     disk: &str,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     let state = master.state();
     let Some(drain) = state.decommission_disks.get(&(addr.to_owned(), disk.to_owned())) else {
         return Ok(());

@@ -18,7 +18,7 @@ use crate::plan::partition::life;
 use crate::plan::placement::{Random, Selectors};
 use crate::view::moves::PlannedMove;
 use crate::wire::peer::Peer;
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -36,12 +36,12 @@ pub struct MetaMove {
 
 impl MetaMove {
     /// The text in which v3.5.3 wraps most errors.
-    fn wrapped(&self, mp: &MetaPartition, why: &Fault) -> Fault {
+    fn wrapped(&self, mp: &MetaPartition, why: &ApiError) -> ApiError {
         let text = format!(
             "action[migrateMetaPartition] vol[{}],partition[{}],err[{why}]",
             mp.vol_name, self.partition
         );
-        Fault::internal(text).more_of(why)
+        ApiError::internal(text).more_of(why)
     }
 
     /// Checks the move and chooses its target. The errors have v3.5.3's texts.
@@ -50,14 +50,14 @@ impl MetaMove {
         cluster: &Cluster<'_>,
         selectors: &mut Selectors,
         random: &mut Random<'_>,
-    ) -> Result<Peer, Fault> {
+    ) -> Result<Peer, ApiError> {
         let mp = cluster
             .state
             .meta_partitions
             .get(&self.partition)
-            .ok_or(fault::META_PARTITION_NOT_EXISTS)?;
+            .ok_or(errors::META_PARTITION_NOT_EXISTS)?;
         self.check(cluster, mp)?;
-        let wrapped = |why: Fault| self.wrapped(mp, &why);
+        let wrapped = |why: ApiError| self.wrapped(mp, &why);
         let given = (!self.to.is_empty()).then_some(self.to.as_str());
         let to =
             target::choose(cluster, selectors, mp, (&self.from, given), random).map_err(wrapped)?;
@@ -66,7 +66,7 @@ impl MetaMove {
         Ok(to)
     }
 
-    fn check(&self, cluster: &Cluster<'_>, mp: &MetaPartition) -> Result<(), Fault> {
+    fn check(&self, cluster: &Cluster<'_>, mp: &MetaPartition) -> Result<(), ApiError> {
         self.check_hosts(mp)?;
         let from = &self.from;
         allowed::may_lose(cluster, mp, from, false).map_err(|why| self.wrapped(mp, &why))?;
@@ -76,16 +76,16 @@ impl MetaMove {
         }
     }
 
-    fn check_hosts(&self, mp: &MetaPartition) -> Result<(), Fault> {
+    fn check_hosts(&self, mp: &MetaPartition) -> Result<(), ApiError> {
         let MetaMove { partition, from, to } = self;
         if !mp.has_host(from) {
-            return Err(Fault::internal(format!(
+            return Err(ApiError::internal(format!(
                 "migrateMetaPartition src [{from}] is not exist in mp({partition})"
             )));
         }
         if !to.is_empty() && mp.has_host(to) {
             let hosts = mp.hosts.join(" ");
-            return Err(Fault::internal(format!(
+            return Err(ApiError::internal(format!(
                 "migrateMetaPartition target [{to}] is already exist in mp({partition}) hosts:[[{hosts}]]"
             )));
         }
@@ -94,11 +94,11 @@ impl MetaMove {
 }
 
 /// Refuses a node that is a host already.
-fn is_new_host(mp: &MetaPartition, addr: &str) -> Result<(), Fault> {
+fn is_new_host(mp: &MetaPartition, addr: &str) -> Result<(), ApiError> {
     match mp.has_host(addr) {
         true => {
             let (vol, id, hosts) = (&mp.vol_name, mp.partition_id, mp.hosts.join(" "));
-            Err(Fault::internal(format!(
+            Err(ApiError::internal(format!(
                 "vol[{vol}],mp[{id}] hosts[[{hosts}]] has contains host[{addr}]"
             )))
         }
@@ -106,8 +106,8 @@ fn is_new_host(mp: &MetaPartition, addr: &str) -> Result<(), Fault> {
     }
 }
 
-fn moving() -> Fault {
-    Fault::internal("a replica of the meta partition is already being moved")
+fn moving() -> ApiError {
+    ApiError::internal("a replica of the meta partition is already being moved")
         .more("see /moves, or cancel the move with /moves/cancel")
 }
 
@@ -122,8 +122,8 @@ pub async fn add_meta_replica(
     actor: &str,
     id: PartitionId,
     addr: &str,
-) -> Result<(), Fault> {
-    let term = master.ready_term().ok_or(fault::NO_LEADER)?;
+) -> Result<(), ApiError> {
+    let term = master.ready_term().ok_or(errors::NO_LEADER)?;
     let adds = |mv: &Move| mv.task == Task::Add && mv.to.addr == addr;
     if let Some(outcome) = same_move(master, (PartitionKind::Meta, id), adds, term).await {
         return outcome;
@@ -134,7 +134,7 @@ pub async fn add_meta_replica(
     let wall = master.env.wall().secs();
     let number = master
         .commit(actor, |state, txn| {
-            let mp = txn.meta_partition(id).ok_or(fault::META_PARTITION_NOT_EXISTS)?;
+            let mp = txn.meta_partition(id).ok_or(errors::META_PARTITION_NOT_EXISTS)?;
             is_new_host(&mp, addr)?;
             let rules = master.rules_of(state);
             allowed::may_gain(&master.view_of(state, &rules, &master.live().reports), &mp, addr)?;
@@ -165,8 +165,8 @@ pub async fn delete_meta_replica(
     id: PartitionId,
     addr: &str,
     force: bool,
-) -> Result<(), Fault> {
-    let term = master.ready_term().ok_or(fault::NO_LEADER)?;
+) -> Result<(), ApiError> {
+    let term = master.ready_term().ok_or(errors::NO_LEADER)?;
     let removes = |mv: &Move| mv.task == Task::Remove && mv.from == addr;
     if let Some(outcome) = same_move(master, (PartitionKind::Meta, id), removes, term).await {
         return outcome;
@@ -177,7 +177,7 @@ pub async fn delete_meta_replica(
     let wall = master.env.wall().secs();
     let number = master
         .commit(actor, |state, txn| {
-            let mp = txn.meta_partition(id).ok_or(fault::META_PARTITION_NOT_EXISTS)?;
+            let mp = txn.meta_partition(id).ok_or(errors::META_PARTITION_NOT_EXISTS)?;
             allowed::is_time(&mp, wall)?;
             let rules = master.rules_of(state);
             allowed::may_lose(
@@ -214,8 +214,8 @@ pub async fn migrate_meta_replica(
     master: &Master,
     actor: &str,
     request: &MetaMove,
-) -> Result<(), Fault> {
-    let term = master.ready_term().ok_or(fault::NO_LEADER)?;
+) -> Result<(), ApiError> {
+    let term = master.ready_term().ok_or(errors::NO_LEADER)?;
     let id = request.partition;
     let replaces = |mv: &Move| mv.task.is_decommission() && mv.from == request.from;
     if let Some(outcome) = same_move(master, (PartitionKind::Meta, id), replaces, term).await {
@@ -234,7 +234,7 @@ pub async fn migrate_meta_replica(
     let wall = master.env.wall().secs();
     let number = master
         .commit(actor, |state, txn| {
-            let mp = txn.meta_partition(id).ok_or(fault::META_PARTITION_NOT_EXISTS)?;
+            let mp = txn.meta_partition(id).ok_or(errors::META_PARTITION_NOT_EXISTS)?;
             let rules = master.rules_of(state);
             let live = master.live();
             let cluster = master.view_of(state, &rules, &live.reports);
@@ -297,11 +297,11 @@ pub fn preview_meta_moves(master: &Master, requests: &[MetaMove]) -> Vec<Planned
     requests.iter().map(&mut one).collect()
 }
 
-fn meta_partition_record(master: &Master, id: PartitionId) -> Result<Arc<MetaPartition>, Fault> {
-    master.state().meta_partitions.get(&id).cloned().ok_or(fault::META_PARTITION_NOT_EXISTS)
+fn meta_partition_record(master: &Master, id: PartitionId) -> Result<Arc<MetaPartition>, ApiError> {
+    master.state().meta_partitions.get(&id).cloned().ok_or(errors::META_PARTITION_NOT_EXISTS)
 }
 
-async fn wait_until_meta_free(master: &Master, id: PartitionId) -> Result<(), Fault> {
+async fn wait_until_meta_free(master: &Master, id: PartitionId) -> Result<(), ApiError> {
     let key: PartitionKey = (PartitionKind::Meta, id);
     wait_until_free(master, META_MOVE_WAIT_TIMEOUT, |state| !state.moves.contains_key(&key))
         .await

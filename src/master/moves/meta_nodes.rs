@@ -13,7 +13,7 @@ use crate::plan::moves::meta::allowed::unknown;
 use crate::plan::moves::ASK_AGAIN_AFTER;
 use crate::state::{State, Txn};
 use crate::view::moves::PlannedMove;
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 use futures::future::join_all;
 use std::collections::BTreeSet;
 
@@ -39,7 +39,7 @@ struct Leavers {
 }
 
 impl MetaNodeDecommission {
-    fn leavers(&self, state: &State) -> Result<Leavers, Fault> {
+    fn leavers(&self, state: &State) -> Result<Leavers, ApiError> {
         let (addr, to) = (&self.addr, &self.to);
         let here: Vec<PartitionId> =
             state.meta_partitions_on(addr).map(|mp| mp.partition_id).collect();
@@ -49,7 +49,7 @@ impl MetaNodeDecommission {
         let movable: Vec<PartitionId> = here.iter().copied().filter(|id| !stays(id)).collect();
         if movable.is_empty() && !here.is_empty() {
             let limit = self.count;
-            return Err(Fault::internal(format!(
+            return Err(ApiError::internal(format!(
                 "migrateMataNode no partition can migrate from [{addr}] to [{to}] limit [{limit}]"
             )));
         }
@@ -68,10 +68,10 @@ struct Working<'a> {
 }
 
 impl<'a> Working<'a> {
-    fn on(master: &'a Master, addr: &'a str) -> Result<Self, Fault> {
+    fn on(master: &'a Master, addr: &'a str) -> Result<Self, ApiError> {
         match master.live().moves.emptied_by_request.insert(addr.to_owned()) {
             true => Ok(Self { master, addr }),
-            false => Err(Fault::internal(format!("meta node {addr} is being drained"))),
+            false => Err(ApiError::internal(format!("meta node {addr} is being drained"))),
         }
     }
 }
@@ -92,8 +92,8 @@ pub async fn migrate_meta_node(
     master: &Master,
     actor: &str,
     request: &MetaNodeDecommission,
-) -> Result<(), Fault> {
-    let term = master.ready_term().ok_or(fault::NO_LEADER)?;
+) -> Result<(), ApiError> {
+    let term = master.ready_term().ok_or(errors::NO_LEADER)?;
     let addr = request.addr.as_str();
     let _working = Working::on(master, addr)?;
     let deadline = master.env.now() + limits::MOVE_REPLY_TIMEOUT;
@@ -127,7 +127,7 @@ pub async fn migrate_meta_node(
     let mut changed = master.moves.changed.subscribe();
     while !remove_meta_node_if_empty(master, addr).await? {
         if master.ready_term() != Some(term) || master.env.now() >= deadline {
-            return Err(Fault::internal(format!(
+            return Err(ApiError::internal(format!(
                 "meta node {addr} will be removed once its replicas have been moved to other nodes"
             )));
         }
@@ -146,7 +146,7 @@ pub async fn migrate_meta_node(
 pub fn preview_meta_node(
     master: &Master,
     request: &MetaNodeDecommission,
-) -> Result<Vec<PlannedMove>, Fault> {
+) -> Result<Vec<PlannedMove>, ApiError> {
     Ok(preview_meta_moves(master, &request.leavers(&master.state())?.moves))
 }
 
@@ -154,7 +154,7 @@ pub fn preview_meta_node(
 ///
 /// # Errors
 /// It is unknown, or nothing could be committed.
-pub async fn remove_meta_node_if_empty(master: &Master, addr: &str) -> Result<bool, Fault> {
+pub async fn remove_meta_node_if_empty(master: &Master, addr: &str) -> Result<bool, ApiError> {
     // Partitions whose replicas the node has confirmed to be deleted.
     let (down, confirmed) = {
         let live = master.live();
@@ -171,7 +171,7 @@ pub async fn remove_meta_node_if_empty(master: &Master, addr: &str) -> Result<bo
     };
     let removed = master
         .commit("remove meta node", |state, txn| {
-            let node = txn.meta_node_by_addr(addr).ok_or(fault::META_NODE_NOT_EXISTS)?;
+            let node = txn.meta_node_by_addr(addr).ok_or(errors::META_NODE_NOT_EXISTS)?;
             if is_needed(state, &node, down, &confirmed) {
                 return Ok(false);
             }
@@ -190,7 +190,7 @@ pub async fn remove_meta_node_if_empty(master: &Master, addr: &str) -> Result<bo
 }
 
 /// Cancels the removal of a node.
-async fn keep_meta_node(master: &Master, addr: &str) -> Result<(), Fault> {
+async fn keep_meta_node(master: &Master, addr: &str) -> Result<(), ApiError> {
     master
         .commit("keep meta node", |_, txn| {
             forget(txn, addr);

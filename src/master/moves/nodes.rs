@@ -6,7 +6,7 @@ use crate::master::Master;
 use crate::model::{DataNode, DecommissionStatus, PartitionKind};
 use crate::plan::moves::disks::{is_given_up, Tally};
 use crate::plan::moves::drain::node::{self, Step};
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use std::sync::Arc;
 
 pub use node::NodeDecommission;
@@ -19,7 +19,7 @@ pub async fn decommission_data_node(
     master: &Master,
     actor: &str,
     request: &NodeDecommission,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     let wall = master.env.wall().secs();
     master.commit(actor, |_, txn| Ok(node::queue(txn, request, wall)?)).await?;
     master.moves.tell();
@@ -52,16 +52,20 @@ pub(super) async fn poll_nodes(master: &Master, term: Term) {
     }
 }
 
-async fn start(master: &Master, addr: &str) -> Result<(), Fault> {
+async fn start(master: &Master, addr: &str) -> Result<(), ApiError> {
     let wall = master.env.wall().secs();
     let started = master.commit("node decommission", |_, txn| Ok(node::start(txn, addr, wall)));
     for (disk, why) in started.await? {
-        tracing::warn!(node = addr, disk, why = %Fault::from(why), "disk excluded from the drain of its data node");
+        tracing::warn!(node = addr, disk, why = %ApiError::from(why), "disk excluded from the drain of its data node");
     }
     Ok(())
 }
 
-async fn finish(master: &Master, node: &DataNode, status: DecommissionStatus) -> Result<(), Fault> {
+async fn finish(
+    master: &Master,
+    node: &DataNode,
+    status: DecommissionStatus,
+) -> Result<(), ApiError> {
     let wall = master.env.wall().secs();
     let finished = master.commit("node stands", |_, txn| {
         node::finish(txn, node, status, wall);
@@ -70,7 +74,7 @@ async fn finish(master: &Master, node: &DataNode, status: DecommissionStatus) ->
     finished.await
 }
 
-async fn remove(master: &Master, node: &DataNode, given_up: bool) -> Result<(), Fault> {
+async fn remove(master: &Master, node: &DataNode, given_up: bool) -> Result<(), ApiError> {
     if master.commit("remove data node", |_, txn| Ok(node::remove(txn, node, given_up))).await? {
         tracing::info!(node = node.addr.as_str(), "empty data node removed from the cluster");
         let mut live = master.live();
@@ -88,7 +92,7 @@ pub async fn pause_data_node(
     master: &Master,
     actor: &str,
     addr: &str,
-) -> Result<Vec<PartitionId>, Fault> {
+) -> Result<Vec<PartitionId>, ApiError> {
     let wall = master.env.wall().secs();
     let disks = master.commit(actor, |_, txn| Ok(node::pause(txn, addr, wall)?)).await?;
     let mut failed = Vec::new();
@@ -105,7 +109,7 @@ pub async fn pause_data_node(
 ///
 /// # Errors
 /// The node is unknown, or a commit fails.
-pub async fn cancel_data_node(master: &Master, actor: &str, addr: &str) -> Result<(), Fault> {
+pub async fn cancel_data_node(master: &Master, actor: &str, addr: &str) -> Result<(), ApiError> {
     let disks = master.commit(actor, |_, txn| Ok(node::cancel(txn, addr)?)).await?;
     for disk in node::unfinished(&master.state(), addr, &disks) {
         cancel_disk(master, actor, addr, &disk).await?;

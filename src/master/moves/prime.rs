@@ -10,7 +10,7 @@ use crate::mutants::mutant;
 use crate::nodes::CallError;
 use crate::plan::moves::Reached;
 use crate::wire::opcode::Opcode;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use crate::wire::request::Extent;
 use crate::wire::result_code::ResultCode;
 use serde_json::json;
@@ -32,7 +32,7 @@ const BEYOND_ANY_END: i64 = 1 << 42;
 /// The lock that refuses writes.
 const LOCKED_FOR_DELETION: u8 = 2;
 
-pub(super) async fn prime(target: Target<'_>) -> Result<Reached, Fault> {
+pub(super) async fn prime(target: Target<'_>) -> Result<Reached, ApiError> {
     let (replicas, from) = (target.replicas(), target.from);
     let target_started = target.started();
     target.pause(true).await?;
@@ -57,7 +57,7 @@ pub(super) async fn prime(target: Target<'_>) -> Result<Reached, Fault> {
     // The sources must have all that the snapshot stands for.
     let (_, applied) = replicas.applied_range(from).await?;
     if !replicas.reach(from, applied).await? {
-        return Err(Fault::internal(format!(
+        return Err(ApiError::internal(format!(
             "some replicas on {} are behind the raft log",
             from.join(", ")
         )));
@@ -73,7 +73,7 @@ pub(super) async fn prime(target: Target<'_>) -> Result<Reached, Fault> {
                         extent.id,
                         target.addr()
                     );
-                    return Ok(Reached::Flawed(Fault::internal(why)));
+                    return Ok(Reached::Flawed(ApiError::internal(why)));
                 }
                 Err(CallError::Refused { code: ResultCode::DP_REPAIR_ERR, .. }) => {}
                 _ => is_empty = false,
@@ -92,7 +92,7 @@ pub(super) async fn prime(target: Target<'_>) -> Result<Reached, Fault> {
 /// Overwrites that the replica applies meanwhile find no normal extent, and are skipped. Tiny extents
 /// exist from the start: a write would make the file longer, and the copy would then refuse its
 /// holes. So they are locked. The first entry for one stops the replica's raft, and stays in its log.
-async fn take_snapshot(target: Target<'_>) -> Result<(), Fault> {
+async fn take_snapshot(target: Target<'_>) -> Result<(), ApiError> {
     let env = &target.master.env;
     target.reload(true).await?;
     let starts_at = env.now() + RAFT_STARTS_AFTER;

@@ -16,7 +16,7 @@ use crate::plan::moves::queue::best_target;
 use crate::plan::moves::replica_meta::Repair;
 use crate::plan::moves::room::Incoming;
 use crate::state::State;
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 
 /// Actor of these moves.
 const ACTOR: &str = "replica meta repair";
@@ -104,8 +104,8 @@ fn replica_meta_repairs(master: &Master) -> Vec<(PartitionId, Repair)> {
 ///
 /// # Errors
 /// Another change of its replicas is under way, or no node can take it.
-pub(crate) async fn add_one(master: &Master, id: PartitionId) -> Result<(), Fault> {
-    let term = master.ready_term().ok_or(fault::NO_LEADER)?;
+pub(crate) async fn add_one(master: &Master, id: PartitionId) -> Result<(), ApiError> {
+    let term = master.ready_term().ok_or(errors::NO_LEADER)?;
     repair_one(master, id, &Repair::AddOne, term).await?;
     master.moves.wake();
     Ok(())
@@ -116,7 +116,7 @@ async fn repair_one(
     id: PartitionId,
     repair: &Repair,
     term: Term,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     let wall = master.env.wall().secs();
     let peers_before =
         master.state().data_partitions.get(&id).map(|dp| dp.peers.clone()).unwrap_or_default();
@@ -126,13 +126,13 @@ async fn repair_one(
     };
     master
         .commit(ACTOR, |state, txn| {
-            let dp = txn.data_partition(id).ok_or(fault::DATA_PARTITION_NOT_EXISTS)?;
+            let dp = txn.data_partition(id).ok_or(errors::DATA_PARTITION_NOT_EXISTS)?;
             let is_busy = match repair {
                 Repair::Expel(_) => changes_members(state, id),
                 _ => is_moving(state, id),
             };
             if is_busy || dp.restore_replica == RestoreReplica::RUNNING {
-                return Err(Fault::internal("a replica is being moved"));
+                return Err(ApiError::internal("a replica is being moved"));
             }
             let mut changed = DataPartition::clone(&dp);
             let left = |addr: &str| Leftover { force: true, ..stray(&dp, addr, wall, term) };
@@ -156,7 +156,7 @@ async fn repair_one(
                         from_id: peer.id,
                         ..asked(&dp, ACTOR, wall, term)
                     };
-                    start(txn, mv).map_err(|()| Fault::internal("a replica is being moved"))?;
+                    start(txn, mv).map_err(|()| ApiError::internal("a replica is being moved"))?;
                 }
                 Repair::Expel(addr) => {
                     txn.expect_absent(
@@ -185,7 +185,7 @@ async fn repair_one(
                         &dp,
                         to,
                     )?;
-                    let to = txn.data_node_by_addr(to).ok_or(fault::DATA_NODE_NOT_EXISTS)?.peer();
+                    let to = txn.data_node_by_addr(to).ok_or(errors::DATA_NODE_NOT_EXISTS)?.peer();
                     changed.restore_replica = RestoreReplica::FORBIDDEN;
                     let mv = Move {
                         task: Task::Add,
@@ -193,7 +193,7 @@ async fn repair_one(
                         to,
                         ..asked(&dp, ACTOR, wall, term)
                     };
-                    start(txn, mv).map_err(|()| Fault::internal("a replica is being moved"))?;
+                    start(txn, mv).map_err(|()| ApiError::internal("a replica is being moved"))?;
                 }
             }
             txn.put(changed);
@@ -210,9 +210,9 @@ async fn repair_one(
 }
 
 /// Chooses the node for one more replica, as if it replaced the first host.
-fn choose_target(master: &Master, id: PartitionId) -> Result<String, Fault> {
+fn choose_target(master: &Master, id: PartitionId) -> Result<String, ApiError> {
     let moment = master.moment();
-    let dp = moment.state.data_partitions.get(&id).ok_or(fault::DATA_PARTITION_NOT_EXISTS)?;
+    let dp = moment.state.data_partitions.get(&id).ok_or(errors::DATA_PARTITION_NOT_EXISTS)?;
     let mut random = || master.env.entropy.next_u64(Purpose::Placement);
     let mut live = master.live();
     let live = &mut *live;

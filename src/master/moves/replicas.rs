@@ -19,7 +19,7 @@ use crate::plan::moves::room::{size_of, Incoming};
 use crate::plan::moves::{allowed, Answer, ASK_AGAIN_AFTER};
 use crate::plan::partition::is_lost;
 use crate::state::{State, Txn};
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 use std::time::Duration;
 
 /// A request to add or delete a replica waits this long for another move of the partition to end
@@ -48,7 +48,7 @@ pub async fn add_data_replica(
     actor: &str,
     id: PartitionId,
     addr: &str,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     join(master, actor, id, addr, "", false).await
 }
 
@@ -61,7 +61,7 @@ pub async fn add_compared_data_replica(
     actor: &str,
     id: PartitionId,
     addr: &str,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     join(master, actor, id, addr, "", true).await
 }
 
@@ -74,7 +74,7 @@ pub async fn restore_data_replica(
     actor: &str,
     id: PartitionId,
     addr: &str,
-) -> Result<String, Fault> {
+) -> Result<String, ApiError> {
     let disk = {
         let live = master.live();
         let backups = live.reports.data_node(addr).map(|node| &node.backup_partitions);
@@ -82,19 +82,19 @@ pub async fn restore_data_replica(
         backup.map(|backup| backup.disk.clone())
     };
     let disk = disk.ok_or_else(|| {
-        Fault::internal(format!("cannot find backup info for dp ({id}) on datanode ({addr})"))
+        ApiError::internal(format!("cannot find backup info for dp ({id}) on datanode ({addr})"))
     })?;
     if !master.state().data_partitions.get(&id).is_some_and(|dp| dp.has_host(addr)) {
         join(master, actor, id, addr, &disk, false).await?;
         return Ok(disk);
     }
     // A host that lost its replica is a member of the raft group already.
-    let term = master.ready_term().ok_or(fault::NO_LEADER)?;
+    let term = master.ready_term().ok_or(errors::NO_LEADER)?;
     if is_moving(&master.state(), id) {
         return Err(taken());
     }
     if !still_leads(master, term).await {
-        return Err(fault::NO_LEADER);
+        return Err(errors::NO_LEADER);
     }
     match restore_replica(master, addr, id, &disk).await {
         Answer::No(why) | Answer::Unknown(why) => Err(why),
@@ -110,8 +110,8 @@ async fn join(
     addr: &str,
     backup_disk: &str,
     verifies_bytes: bool,
-) -> Result<(), Fault> {
-    let term = master.ready_term().ok_or(fault::NO_LEADER)?;
+) -> Result<(), ApiError> {
+    let term = master.ready_term().ok_or(errors::NO_LEADER)?;
     let adds =
         |mv: &Move| mv.task == Task::Add && mv.to.addr == addr && mv.backup_disk == backup_disk;
     if let Some(outcome) = same_move(master, (PartitionKind::Data, id), adds, term).await {
@@ -134,12 +134,12 @@ async fn join(
     let wall = master.env.wall().secs();
     let number = master
         .commit(actor, |state, txn| {
-            let dp = txn.data_partition(id).ok_or(fault::DATA_PARTITION_NOT_EXISTS)?;
+            let dp = txn.data_partition(id).ok_or(errors::DATA_PARTITION_NOT_EXISTS)?;
             let rules = master.rules_of(state);
             allowed::may_gain(&master.view_of(state, &rules, &master.live().reports), &dp, addr)?;
             if dp.has_host(addr) {
                 if is_lost(&master.view_of(state, &rules, &master.live().reports), &*dp, addr) {
-                    return Err(Fault::internal(format!(
+                    return Err(ApiError::internal(format!(
                         "{addr} is a host of data partition {id}, but has lost its replica"
                     ))
                     .more(format!("rebuild it: cfs-master ctl recover {addr} --yes")));
@@ -156,7 +156,7 @@ async fn join(
                 Incoming::of(&cluster, None).full_disks(&cluster, addr, size_of(&cluster, id))?;
             }
             txn.expect_absent(&key);
-            let node = txn.data_node_by_addr(addr).ok_or(fault::DATA_NODE_NOT_EXISTS)?;
+            let node = txn.data_node_by_addr(addr).ok_or(errors::DATA_NODE_NOT_EXISTS)?;
             let mv = Move {
                 task: Task::Add,
                 phase: Phase::Joining,
@@ -188,17 +188,17 @@ pub async fn delete_data_replica(
     id: PartitionId,
     addr: &str,
     how: Deletion,
-) -> Result<(), Fault> {
-    let term = master.ready_term().ok_or(fault::NO_LEADER)?;
+) -> Result<(), ApiError> {
+    let term = master.ready_term().ok_or(errors::NO_LEADER)?;
     let removes = |mv: &Move| mv.task == Task::Remove && mv.from == addr;
     if let Some(outcome) = same_move(master, (PartitionKind::Data, id), removes, term).await {
         return outcome;
     }
-    let performing = || Fault::internal("one replica is performing decommission");
+    let performing = || ApiError::internal("one replica is performing decommission");
     {
         // As in v3.5.3, a forbidden deletion is refused at once.
         let moment = master.moment();
-        let dp = moment.state.data_partitions.get(&id).ok_or(fault::DATA_PARTITION_NOT_EXISTS)?;
+        let dp = moment.state.data_partitions.get(&id).ok_or(errors::DATA_PARTITION_NOT_EXISTS)?;
         check_deletion(&moment.view(&master.live().reports), dp, addr, how)?;
     }
     wait_until_free(master, MOVE_WAIT_TIMEOUT, |state| !is_moving(state, id))
@@ -207,15 +207,15 @@ pub async fn delete_data_replica(
     let wall = master.env.wall().secs();
     let number = master
         .commit(actor, |state, txn| {
-            let dp = txn.data_partition(id).ok_or(fault::DATA_PARTITION_NOT_EXISTS)?;
+            let dp = txn.data_partition(id).ok_or(errors::DATA_PARTITION_NOT_EXISTS)?;
             let rules = master.rules_of(state);
             check_deletion(&master.view_of(state, &rules, &master.live().reports), &dp, addr, how)?;
             let node = txn.data_node_by_addr(addr);
             let node = node.ok_or_else(|| {
-                Fault::internal(format!("{addr} not found :: data node[{addr}] not found"))
+                ApiError::internal(format!("{addr} not found :: data node[{addr}] not found"))
             })?;
             if dp.partition_type != 0 {
-                return Err(Fault::internal(format!(
+                return Err(ApiError::internal(format!(
                     "[{id}] is not normal dp, not support add or delete replica"
                 )));
             }
@@ -242,7 +242,7 @@ pub(crate) async fn same_move(
     key: PartitionKey,
     same: impl Fn(&Move) -> bool,
     term: Term,
-) -> Option<Result<(), Fault>> {
+) -> Option<Result<(), ApiError>> {
     // A move that has been answered belongs to an earlier request.
     let number = master
         .state()
@@ -285,12 +285,12 @@ pub(crate) async fn wait_for_move(
     key: PartitionKey,
     number: u64,
     term: Term,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     let deadline = master.env.now() + limits::MOVE_REPLY_TIMEOUT;
     let patient_until = master.env.now() + META_MOVE_AWAITED_FOR;
     let mut changed = master.moves.changed.subscribe();
     master.moves.wake();
-    let mut last = Fault::internal("the replica move is still in progress");
+    let mut last = ApiError::internal("the replica move is still in progress");
     loop {
         let state = master.state();
         match state.moves.get(&key).filter(|mv| mv.number == number) {
@@ -306,7 +306,7 @@ pub(crate) async fn wait_for_move(
             }
             // The move goes on after this answer, towards another node.
             Some(mv) if mv.kind == PartitionKind::Meta && mv.phase == Phase::Waiting => {
-                return Err(Fault::internal(mv.error.clone()))
+                return Err(ApiError::internal(mv.error.clone()))
             }
             Some(mv) => {
                 let known = master.live().moves.fault(mv);
@@ -319,7 +319,7 @@ pub(crate) async fn wait_for_move(
             None => return ended(&state, number).unwrap_or(Err(last)),
         }
         if master.ready_term() != Some(term) {
-            return Err(Fault::internal(format!("the leader has changed: {last}")));
+            return Err(ApiError::internal(format!("the leader has changed: {last}")));
         }
         // Leadership may end without a change of any move.
         let look = (master.env.now() + ASK_AGAIN_AFTER).min(deadline);
@@ -331,21 +331,21 @@ pub(crate) async fn wait_for_move(
 }
 
 /// How a move ended, as far as it is remembered.
-fn ended(state: &State, number: u64) -> Option<Result<(), Fault>> {
+fn ended(state: &State, number: u64) -> Option<Result<(), ApiError>> {
     let past = state.past_moves.get(&number)?;
     Some(match past.ending {
         Ending::Done => Ok(()),
         Ending::PartitionGone if past.kind == PartitionKind::Meta => {
-            Err(fault::META_PARTITION_NOT_EXISTS)
+            Err(errors::META_PARTITION_NOT_EXISTS)
         }
-        Ending::PartitionGone => Err(fault::DATA_PARTITION_NOT_EXISTS),
-        Ending::Failed | Ending::Cancelled if past.last.error == fault::NO_LEADER.msg => {
-            Err(fault::NO_LEADER)
+        Ending::PartitionGone => Err(errors::DATA_PARTITION_NOT_EXISTS),
+        Ending::Failed | Ending::Cancelled if past.last.error == errors::NO_LEADER.msg => {
+            Err(errors::NO_LEADER)
         }
         Ending::Cancelled if past.last.error.is_empty() => {
-            Err(Fault::internal("the move was cancelled"))
+            Err(ApiError::internal("the move was cancelled"))
         }
-        Ending::Failed | Ending::Cancelled => Err(Fault::internal(past.last.error.clone())),
+        Ending::Failed | Ending::Cancelled => Err(ApiError::internal(past.last.error.clone())),
     })
 }
 
@@ -405,8 +405,8 @@ pub(crate) fn start(txn: &mut Txn, mv: Move) -> Result<u64, ()> {
 }
 
 /// Another change of the partition's replicas came first.
-fn taken() -> Fault {
-    Fault::internal("set RestoreReplicaMetaForbidden failed")
+fn taken() -> ApiError {
+    ApiError::internal("set RestoreReplicaMetaForbidden failed")
         .more("another change to its replicas is in progress: see /moves")
 }
 
@@ -415,7 +415,7 @@ fn check_deletion(
     dp: &DataPartition,
     addr: &str,
     how: Deletion,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     if !how.force && !how.raft_force {
         allowed::may_lose(cluster, dp, addr, false)?;
     }

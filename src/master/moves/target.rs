@@ -10,7 +10,7 @@ use crate::plan::compare::wanted;
 use crate::plan::reports::sum;
 use crate::wire::opcode::Opcode;
 use crate::wire::packet::Packet;
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 use crate::wire::request::{Extent, RecoverDataReplicaMetaRequest, StopDataPartitionRepairRequest};
 use crate::wire::task::Subject;
 use bytes::Bytes;
@@ -34,7 +34,7 @@ impl<'a> Target<'a> {
         Replicas { master: self.master, id: self.mv.partition }
     }
 
-    pub async fn applied(&self) -> Result<u64, Fault> {
+    pub async fn applied(&self) -> Result<u64, ApiError> {
         self.replicas().applied(self.addr()).await
     }
 
@@ -58,7 +58,7 @@ impl<'a> Target<'a> {
         self.master.live().moves.progressed(self.mv, text);
     }
 
-    async fn call(&self, opcode: Opcode, request: impl Serialize) -> Result<(), Fault> {
+    async fn call(&self, opcode: Opcode, request: impl Serialize) -> Result<(), ApiError> {
         let subject = Subject::DataPartition(self.mv.partition);
         self.master
             .call(self.addr(), opcode, subject, request)
@@ -73,7 +73,7 @@ impl<'a> Target<'a> {
         opcode: Opcode,
         extent: u64,
         body: &impl Serialize,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), ApiError> {
         let body = go::json::to_vec(body).expect("numbers and texts");
         let mut request = Packet::request(opcode, 0, self.mv.partition, body.into());
         request.header.extent_id = extent;
@@ -81,7 +81,7 @@ impl<'a> Target<'a> {
     }
 
     /// While a new replica is paused it copies nothing, whoever tells it to.
-    pub async fn pause(&self, stop: bool) -> Result<(), Fault> {
+    pub async fn pause(&self, stop: bool) -> Result<(), ApiError> {
         let request = StopDataPartitionRepairRequest { partition_id: self.mv.partition, stop };
         self.call(Opcode::STOP_DATA_PARTITION_REPAIR, request).await
     }
@@ -89,12 +89,12 @@ impl<'a> Target<'a> {
     /// Has the node close and open the replica. That ends copies in flight and drops locks. A new
     /// replica then waits with raft stopped, for five seconds only if it is told to be `first` host.
     /// An ordinary one starts raft at once.
-    pub async fn reload(&self, first: bool) -> Result<(), Fault> {
+    pub async fn reload(&self, first: bool) -> Result<(), ApiError> {
         let state = self.master.state();
         let dp = state
             .data_partitions
             .get(&self.mv.partition)
-            .ok_or(fault::DATA_PARTITION_NOT_EXISTS)?;
+            .ok_or(errors::DATA_PARTITION_NOT_EXISTS)?;
         let mut hosts = dp.hosts.to_vec();
         hosts.sort_by_key(|host| (host == self.addr()) != first);
         let (partition_id, peers) = (dp.partition_id, dp.peers.to_vec().into());
@@ -112,7 +112,7 @@ impl<'a> Target<'a> {
     }
 
     /// The extents of each old host that is up.
-    pub async fn lists(&self) -> Result<Vec<Vec<Extent>>, Fault> {
+    pub async fn lists(&self) -> Result<Vec<Vec<Extent>>, ApiError> {
         let Self { master, mv, from } = *self;
         let list = |host: &'a String| async move {
             extents(master, host, mv.partition).await.map_err(on(host))
@@ -121,12 +121,12 @@ impl<'a> Target<'a> {
     }
 
     /// The extents that it has to hold, in the order of their numbers, each with its source.
-    pub async fn wanted(&self) -> Result<Vec<Extent>, Fault> {
+    pub async fn wanted(&self) -> Result<Vec<Extent>, ApiError> {
         self.wanted_of(&self.lists().await?)
     }
 
     /// The same by these lists. A damaged extent is copied only if no host can have a better one.
-    pub fn wanted_of(&self, lists: &[Vec<Extent>]) -> Result<Vec<Extent>, Fault> {
+    pub fn wanted_of(&self, lists: &[Vec<Extent>]) -> Result<Vec<Extent>, ApiError> {
         let Self { master, mv, .. } = *self;
         let damage = master.state().damage.get(&mv.partition).cloned();
         let is_bad = |extent: &Extent| {
@@ -138,7 +138,7 @@ impl<'a> Target<'a> {
         let is_condemned = damage.as_ref().is_some_and(|damage| damage.condemns(&mv.from));
         let wanted = wanted(lists, if is_condemned { "" } else { &mv.from }, is_bad);
         match wanted.iter().find(|extent| is_bad(extent) && !self.has_all_hosts()) {
-            Some(Extent { id, source, .. }) => Err(Fault::internal(format!(
+            Some(Extent { id, source, .. }) => Err(ApiError::internal(format!(
                 "extent {id} is damaged on {source}, and no other live replica has it"
             ))),
             None => Ok(wanted),
@@ -146,7 +146,7 @@ impl<'a> Target<'a> {
     }
 
     /// Bytes that it has of the extents numbered from `first` to `last`.
-    pub async fn bytes(&self, first: u64, last: u64) -> Result<u64, Fault> {
+    pub async fn bytes(&self, first: u64, last: u64) -> Result<u64, ApiError> {
         let up_to = |number| bytes_up_to(self.master, self.addr(), self.mv.partition, number);
         let (before, all) = (up_to(first - 1).await, up_to(last).await);
         Ok(all.map_err(on(self.addr()))?.saturating_sub(before.map_err(on(self.addr()))?))
@@ -154,7 +154,7 @@ impl<'a> Target<'a> {
 
     /// Those of these extents that it has not in full, each with the bytes that it has. A node does
     /// not list what it has just copied, but sums it up.
-    pub async fn lacking(&self, wanted: &[Extent]) -> Result<Vec<(Extent, u64)>, Fault> {
+    pub async fn lacking(&self, wanted: &[Extent]) -> Result<Vec<(Extent, u64)>, ApiError> {
         let (mut lacking, mut ranges) = (Vec::new(), vec![wanted]);
         while let Some(range) = ranges.pop() {
             let Some((first, last)) = range.first().zip(range.last()) else { continue };

@@ -10,12 +10,12 @@ use crate::plan::compare::{contested, PAGE};
 use crate::plan::moves::Reached;
 use crate::plan::reports::sum;
 use crate::wire::opcode::Opcode;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use crate::wire::request::Extent;
 use serde_json::json;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-pub(super) async fn verify(target: Target<'_>) -> Result<Reached, Fault> {
+pub(super) async fn verify(target: Target<'_>) -> Result<Reached, ApiError> {
     let (replicas, to) = (target.replicas(), target.addr());
     let all: Vec<String> = target.from.iter().cloned().chain([to.to_owned()]).collect();
     let markers = replicas.pass_markers(&all).await?;
@@ -32,7 +32,7 @@ pub(super) async fn verify(target: Target<'_>) -> Result<Reached, Fault> {
     let lists = target.lists().await?;
     let mut wanted = target.wanted_of(&lists)?;
     if let Some(why) = wrong_extents(target, &wanted).await? {
-        return Ok(Reached::Flawed(Fault::internal(why)));
+        return Ok(Reached::Flawed(ApiError::internal(why)));
     }
     // If the markers are all that the log has got, the sources have not changed since before the copy,
     // and the replica has missed nothing that it would have to replay.
@@ -59,13 +59,13 @@ pub(super) async fn verify(target: Target<'_>) -> Result<Reached, Fault> {
     if let Some((source, Difference { extent, offset, .. })) = differences.first() {
         let why =
             format!("the copy on {to} differs from {source} in extent {extent} at offset {offset}");
-        return Ok(Reached::Flawed(Fault::internal(why)));
+        return Ok(Reached::Flawed(ApiError::internal(why)));
     }
     if baseline.is_none() {
         // That took time: it must still be a member that follows, and no append may have passed it.
         replicas.pass_markers(&all).await?;
         if let Some(why) = wrong_extents(target, &target.wanted().await?).await? {
-            return Ok(Reached::Flawed(Fault::internal(why)));
+            return Ok(Reached::Flawed(ApiError::internal(why)));
         }
     }
     let evidence = if baseline.is_some() { Evidence::AppliedIndex } else { Evidence::Bytes };
@@ -73,7 +73,7 @@ pub(super) async fn verify(target: Target<'_>) -> Result<Reached, Fault> {
 }
 
 /// What is wrong with the sizes of its extents.
-async fn wrong_extents(target: Target<'_>, wanted: &[Extent]) -> Result<Option<String>, Fault> {
+async fn wrong_extents(target: Target<'_>, wanted: &[Extent]) -> Result<Option<String>, ApiError> {
     let to = target.addr();
     if let Some((extent, has)) = target.lacking(wanted).await?.first() {
         return Ok(Some(format!(
@@ -91,7 +91,7 @@ async fn wrong_extents(target: Target<'_>, wanted: &[Extent]) -> Result<Option<S
         .then(|| format!("{to} has {surplus} bytes that the other replicas have deleted")))
 }
 
-async fn has_holes(target: Target<'_>) -> Result<bool, Fault> {
+async fn has_holes(target: Target<'_>) -> Result<bool, ApiError> {
     let Some(first) = target.from.first() else { return Ok(false) };
     let (length, used) =
         disk_use(target.master, first, target.mv.partition).await.map_err(on(first))?;
@@ -103,7 +103,7 @@ async fn has_holes(target: Target<'_>) -> Result<bool, Fault> {
 async fn compare_with_sources(
     target: Target<'_>,
     wanted: &[Extent],
-) -> Result<(Vec<(String, Difference)>, u64), Fault> {
+) -> Result<(Vec<(String, Difference)>, u64), ApiError> {
     let (all, done) = (sum(wanted.iter().map(Extent::bytes)), AtomicU64::new(0));
     let progress = |bytes| {
         target.note_progress(

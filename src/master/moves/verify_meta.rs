@@ -7,7 +7,7 @@ use crate::model::{Evidence, Move};
 use crate::mutants::mutant;
 use crate::plan::moves::Reached;
 use crate::wire::opcode::Opcode;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use crate::wire::report::MetaPartitionLoadResponse as Loaded;
 use crate::wire::request::MetaPartitionRequest;
 use crate::wire::task::Subject;
@@ -21,7 +21,11 @@ const WAITS_MAX: u32 = 12;
 /// index, so only as many mismatches in a row are real.
 const COUNTS_MAX: u32 = 3;
 
-pub(super) async fn verify(master: &Master, mv: &Move, from: &[String]) -> Result<Reached, Fault> {
+pub(super) async fn verify(
+    master: &Master,
+    mv: &Move,
+    from: &[String],
+) -> Result<Reached, ApiError> {
     let to = &mv.to.addr;
     let old = || try_join_all(from.iter().map(|host| load(master, mv, host)));
     // The joining of the new member is an entry, so no complete replica is at index 0.
@@ -33,7 +37,9 @@ pub(super) async fn verify(master: &Master, mv: &Move, from: &[String]) -> Resul
         if applied >= wanted {
             break;
         } else if waits == WAITS_MAX {
-            return Err(Fault::internal(format!("{to} has applied index {applied} of {wanted}")));
+            return Err(ApiError::internal(format!(
+                "{to} has applied index {applied} of {wanted}"
+            )));
         }
         master.env.sleep(LOOK_AGAIN).await;
     }
@@ -50,17 +56,17 @@ pub(super) async fn verify(master: &Master, mv: &Move, from: &[String]) -> Resul
                 "at index {}, {to} has {ours:?} inodes and dentries, but {} has {theirs:?}",
                 new.apply_id, from[0]
             );
-            return Ok(Reached::Flawed(Fault::internal(why)));
+            return Ok(Reached::Flawed(ApiError::internal(why)));
         }
         master.env.sleep(LOOK_AGAIN).await;
     }
     Ok(Reached::Verified { evidence: Evidence::AppliedIndex, bytes_read: 0 })
 }
 
-async fn load(master: &Master, mv: &Move, host: &str) -> Result<Loaded, Fault> {
+async fn load(master: &Master, mv: &Move, host: &str) -> Result<Loaded, ApiError> {
     let (request, subject) =
         (MetaPartitionRequest { partition_id: mv.partition }, Subject::MetaPartition(mv.partition));
     let body =
         master.call(host, Opcode::LOAD_META_PARTITION, subject, request).await.map_err(on(host))?;
-    serde_json::from_slice(&body).map_err(|why| Fault::internal(format!("{host}: {why}")))
+    serde_json::from_slice(&body).map_err(|why| ApiError::internal(format!("{host}: {why}")))
 }

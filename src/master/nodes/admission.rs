@@ -10,7 +10,7 @@ use crate::model::{Admission, PartitionKind};
 use crate::mutants::mutant;
 use crate::plan::adoption::may_take_id;
 use crate::plan::unrecorded::{former_id, is_surveyed, silent_hosts};
-use crate::wire::reply::{code, Fault};
+use crate::wire::reply::{code, ApiError};
 
 /// The id that raft groups have for a node that registers, where the records may lack it.
 ///
@@ -20,7 +20,7 @@ pub(crate) fn admit(
     master: &Master,
     kind: PartitionKind,
     addr: &str,
-) -> Result<Option<NodeId>, Fault> {
+) -> Result<Option<NodeId>, ApiError> {
     let (moment, reports) = (master.moment(), master.reports());
     let (cluster, state) = (moment.view(&reports), &moment.state);
     let is_asked =
@@ -40,7 +40,7 @@ pub(crate) fn admit(
         return Ok(None);
     };
     master.live().reports.newcomers.hold((kind, addr.to_owned()), moment.now);
-    Err(Fault::new(code::NO_LEADER, why)
+    Err(ApiError::new(code::NO_LEADER, why)
         .more(format!("to admit the node, run: cfs-master ctl admit {addr}")))
 }
 
@@ -48,7 +48,7 @@ pub(crate) fn admit(
 ///
 /// # Errors
 /// Nothing could be committed.
-pub async fn allow(master: &Master, actor: &str, addrs: &[String]) -> Result<(), Fault> {
+pub async fn allow(master: &Master, actor: &str, addrs: &[String]) -> Result<(), ApiError> {
     let at = master.env.wall().secs();
     let allowed = master.commit(actor, |state, txn| {
         let too_many =

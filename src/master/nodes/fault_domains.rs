@@ -8,7 +8,7 @@ use crate::master::Master;
 use crate::model::{Counter, GroupStatus, Key, NodeSetGroup, Volume, ZoneDomain};
 use crate::plan::placement::domain;
 use crate::state::{State, Txn};
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 
 /// Stores the first record of fault domains. Zones that exist by then stay outside of them.
 pub(crate) fn found_fault_domains(master: &Master, state: &State, txn: &mut Txn) {
@@ -23,14 +23,14 @@ pub(crate) fn found_fault_domains(master: &Master, state: &State, txn: &mut Txn)
 /// sets, that is recorded permanently, and a group is built where enough node sets are free.
 ///
 /// # Errors
-/// [`fault::VOL_NOT_EXISTS`]; nothing could be committed.
-pub(crate) async fn prepare_groups(master: &Master, id: VolumeId) -> Result<(), Fault> {
+/// [`errors::VOL_NOT_EXISTS`]; nothing could be committed.
+pub(crate) async fn prepare_groups(master: &Master, id: VolumeId) -> Result<(), ApiError> {
     if !master.config.fault_domain {
         return Ok(());
     }
     let (domain, recorded) = {
         let moment = master.moment();
-        let volume = moment.state.volumes.get(&id).ok_or(fault::VOL_NOT_EXISTS)?;
+        let volume = moment.state.volumes.get(&id).ok_or(errors::VOL_NOT_EXISTS)?;
         if !domain::is_used_by(&moment.view(&master.live().reports), volume) {
             return Ok(());
         }
@@ -39,7 +39,7 @@ pub(crate) async fn prepare_groups(master: &Master, id: VolumeId) -> Result<(), 
     if !recorded {
         master
             .commit("place volume in fault domains", |_, txn| {
-                let volume = txn.volume(id).ok_or(fault::VOL_NOT_EXISTS)?;
+                let volume = txn.volume(id).ok_or(errors::VOL_NOT_EXISTS)?;
                 txn.put(Volume { domain_on: true, ..(*volume).clone() });
                 Ok(())
             })
@@ -48,7 +48,7 @@ pub(crate) async fn prepare_groups(master: &Master, id: VolumeId) -> Result<(), 
     build_group(master, domain).await
 }
 
-async fn build_group(master: &Master, domain_id: u64) -> Result<(), Fault> {
+async fn build_group(master: &Master, domain_id: u64) -> Result<(), ApiError> {
     master
         .commit("build node set group", |state, txn| {
             let rules = master.rules_of(state);

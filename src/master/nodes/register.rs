@@ -15,7 +15,7 @@ use crate::plan::node_set::{set_with_most_room, sets_to_make};
 use crate::plan::reports::Start;
 use crate::state::{State, Txn};
 use crate::wire::peer::Peer;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -45,7 +45,7 @@ impl Registration {
 /// # Errors
 /// The texts of v3.5.3 for a changed zone, media type or node set, a missing media type or
 /// port, an unknown node set.
-pub async fn register_data_node(master: &Master, mut r: Registration) -> Result<NodeId, Fault> {
+pub async fn register_data_node(master: &Master, mut r: Registration) -> Result<NodeId, ApiError> {
     r.zone = zone_or_default(&r.zone).to_owned();
     let former = admit(master, PartitionKind::Data, &r.addr)?;
     let id = master
@@ -53,7 +53,7 @@ pub async fn register_data_node(master: &Master, mut r: Registration) -> Result<
             let legacy = state.settings.legacy_data_media_type;
             let media = r.media_type.or_legacy(legacy);
             if !media.is_valid() {
-                return Err(Fault::internal(format!(
+                return Err(ApiError::internal(format!(
                     "invalid mediaType({}) in req when adding datanode({}), and cluster LegacyDataMediaType not set",
                     r.media_type.0, r.addr
                 ))
@@ -63,14 +63,14 @@ pub async fn register_data_node(master: &Master, mut r: Registration) -> Result<
                 let mut node = (*node).clone();
                 if r.node_set > 0 && r.node_set != node.node_set_id.0 {
                     let why = format!("the node is in node set {}: move it with /admin/updateNodeSetId", node.node_set_id);
-                    return Err(Fault::internal(format!("addr already in nodeset [{}]", r.addr)).more(why));
+                    return Err(ApiError::internal(format!("addr already in nodeset [{}]", r.addr)).more(why));
                 }
                 if r.zone != node.zone_name {
-                    return Err(Fault::internal(format!("zoneName not equalt old, new {}, old {}", r.zone, node.zone_name)));
+                    return Err(ApiError::internal(format!("zoneName not equalt old, new {}, old {}", r.zone, node.zone_name)));
                 }
                 let known = node.effective_media_type(legacy);
                 if media != known {
-                    return Err(Fault::internal(format!("mediaType not equalt old, new {}, old {}", media.0, known.0)));
+                    return Err(ApiError::internal(format!("mediaType not equalt old, new {}, old {}", media.0, known.0)));
                 }
                 if r.has_ports() && (node.heartbeat_port.is_empty() || node.replica_port.is_empty()) {
                     node.heartbeat_port = r.heartbeat_port.clone();
@@ -88,7 +88,7 @@ pub async fn register_data_node(master: &Master, mut r: Registration) -> Result<
             } else if of_zone != media {
                 let text = format!("zone mediaType not equalt old, new {}, old {}", media.0, of_zone.0);
                 let why = format!("the data nodes in zone {} have {} disks: assign this node to another zone", r.zone, of_zone.text());
-                return Err(Fault::internal(text).more(why));
+                return Err(ApiError::internal(text).more(why));
             }
             let set = join_set(master, state, txn, PartitionKind::Data, &r.zone, r.node_set)?;
             let id = former.unwrap_or_else(|| NodeId(txn.alloc(Counter::Common)));
@@ -106,7 +106,7 @@ pub async fn register_data_node(master: &Master, mut r: Registration) -> Result<
 /// # Errors
 /// As [`register_data_node`], without media types; the zone of a known node is not
 /// compared.
-pub async fn register_meta_node(master: &Master, mut r: Registration) -> Result<NodeId, Fault> {
+pub async fn register_meta_node(master: &Master, mut r: Registration) -> Result<NodeId, ApiError> {
     r.zone = zone_or_default(&r.zone).to_owned();
     let former = admit(master, PartitionKind::Meta, &r.addr)?;
     let id = master
@@ -122,9 +122,11 @@ pub async fn register_meta_node(master: &Master, mut r: Registration) -> Result<
                         "the node is already registered in node set {}: omit id",
                         node.node_set_id
                     );
-                    return Err(
-                        Fault::internal(format!("addr already in nodeset [{}]", r.addr)).more(why)
-                    );
+                    return Err(ApiError::internal(format!(
+                        "addr already in nodeset [{}]",
+                        r.addr
+                    ))
+                    .more(why));
                 }
                 if r.has_ports() && (node.heartbeat_port.is_empty() || node.replica_port.is_empty())
                 {
@@ -183,7 +185,7 @@ pub(crate) async fn adopt_node(
     kind: PartitionKind,
     node: &Peer,
     hdd: &BTreeSet<String>,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     let (id, addr) = (node.id, node.addr.as_str());
     let visitor = master.reports().newcomers.visitors.get(&(kind, addr.to_owned())).cloned();
     let said = visitor.as_ref().map(|it| zone_or_default(&it.zone));
@@ -256,7 +258,11 @@ fn greet(master: &Master, kind: PartitionKind, addr: &str) {
 }
 
 /// Moves a data node that reports another zone into a node set of that zone.
-pub(crate) async fn move_data_node(master: &Master, addr: &str, zone: &str) -> Result<(), Fault> {
+pub(crate) async fn move_data_node(
+    master: &Master,
+    addr: &str,
+    zone: &str,
+) -> Result<(), ApiError> {
     master
         .commit("data node changed its zone", |state, txn| {
             let Some(node) =
@@ -273,7 +279,7 @@ pub(crate) async fn move_data_node(master: &Master, addr: &str, zone: &str) -> R
             if !of_zone.is_valid() {
                 txn.put(Zone { data_media_type: of_node, ..record });
             } else if of_zone != of_node {
-                return Err(Fault::internal(format!(
+                return Err(ApiError::internal(format!(
                     "the media type of zone {zone} differs from that of {addr}"
                 )));
             }
@@ -285,7 +291,11 @@ pub(crate) async fn move_data_node(master: &Master, addr: &str, zone: &str) -> R
 }
 
 /// As [`move_data_node`], without media types.
-pub(crate) async fn move_meta_node(master: &Master, addr: &str, zone: &str) -> Result<(), Fault> {
+pub(crate) async fn move_meta_node(
+    master: &Master,
+    addr: &str,
+    zone: &str,
+) -> Result<(), ApiError> {
     master
         .commit("meta node changed its zone", |state, txn| {
             let Some(node) =
@@ -300,11 +310,11 @@ pub(crate) async fn move_meta_node(master: &Master, addr: &str, zone: &str) -> R
         .await
 }
 
-fn ports_needed(master: &Master, r: &Registration, kind: &str, new: &str) -> Result<(), Fault> {
+fn ports_needed(master: &Master, r: &Registration, kind: &str, new: &str) -> Result<(), ApiError> {
     if !master.config.raft_partition_can_use_different_port || r.has_ports() {
         return Ok(());
     }
-    Err(Fault::internal(format!(
+    Err(ApiError::internal(format!(
         "when master enable raftPartitionCanUseDifferentPort, only allow new {new} with valid heartbeatPort and replicaPort to register. \
          {kind}({}, heartbeatPort:{}, replicaPort:{}) may need to upgrade",
         r.addr, r.heartbeat_port, r.replica_port
@@ -321,10 +331,10 @@ fn join_set(
     kind: PartitionKind,
     zone: &str,
     wanted: u64,
-) -> Result<NodeSetId, Fault> {
+) -> Result<NodeSetId, ApiError> {
     let is_there = |set: &Arc<NodeSet>| set.effective_zone_name() == zone;
     if wanted != 0 && !state.node_sets.get(&NodeSetId(wanted)).is_some_and(is_there) {
-        return Err(Fault::internal(format!("nodeset {wanted} not found"))
+        return Err(ApiError::internal(format!("nodeset {wanted} not found"))
             .more(format!("zone {zone} has no such node set")));
     }
     let rules = master.rules_of(state);

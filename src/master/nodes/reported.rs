@@ -4,7 +4,7 @@
 use crate::limits;
 use crate::master::Master;
 use crate::model::{
-    DataNode, DataPartition, DecommissionDisk, Few, Key, MetaPartition, ReplicaDisk,
+    DataNode, DataPartition, DecommissionDisk, InternedList, Key, MetaPartition, ReplicaDisk,
 };
 use crate::mutants::mutant;
 use crate::plan::reports::{Change, Correction};
@@ -72,7 +72,7 @@ fn record(txn: &mut Txn<'_>, correction: &Correction) -> Option<()> {
 }
 
 /// The members with the ports that became known. Members may have joined and left since the report.
-fn with_ports_of(members: &Few<Peer>, known: &[Peer]) -> Few<Peer> {
+fn with_ports_of(members: &InternedList<Peer>, known: &[Peer]) -> InternedList<Peer> {
     if mutant!("a report of ports brings old members back") {
         return known.to_vec().into();
     }

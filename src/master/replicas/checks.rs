@@ -20,7 +20,7 @@ use crate::plan::statistics::Statistics;
 use crate::plan::unrecorded::was_restored;
 use crate::plan::volume::{self, Facts};
 use crate::plan::{data_partition, statistics};
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 use futures::stream::{self, StreamExt};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -265,9 +265,9 @@ pub(crate) async fn change_inode_ranges(master: &Master, term: Term) {
 ///
 /// # Errors
 /// The split is not allowed now, or the new partition cannot be created.
-pub(crate) async fn split(master: &Master, id: VolumeId, split: Split) -> Result<(), Fault> {
+pub(crate) async fn split(master: &Master, id: VolumeId, split: Split) -> Result<(), ApiError> {
     let moment = master.moment();
-    let record = moment.state.volumes.get(&id).ok_or(fault::VOL_NOT_EXISTS)?;
+    let record = moment.state.volumes.get(&id).ok_or(errors::VOL_NOT_EXISTS)?;
     meta_partition::split_allowed(&moment.view(&master.live().reports), record, split)?;
     let version = moment.state.version_lists.get(&id).map_or(0, |list| list.ver_seq);
     let range = meta_partition::Range { start: split.end + 1, end: limits::INODE_MAX };
@@ -276,7 +276,7 @@ pub(crate) async fn split(master: &Master, id: VolumeId, split: Split) -> Result
         let old = txn
             .meta_partition(split.partition)
             .filter(|p| p.is_open())
-            .ok_or(fault::META_PARTITION_NOT_EXISTS)?;
+            .ok_or(errors::META_PARTITION_NOT_EXISTS)?;
         txn.put(MetaPartition { end: split.end, ..(*old).clone() });
         Ok(())
     })
@@ -286,7 +286,7 @@ pub(crate) async fn split(master: &Master, id: VolumeId, split: Split) -> Result
 }
 
 /// Sets the end of the last meta partition of a volume to 2^63-1, as it must be.
-async fn open_end(master: &Master, id: VolumeId, partition: PartitionId) -> Result<(), Fault> {
+async fn open_end(master: &Master, id: VolumeId, partition: PartitionId) -> Result<(), ApiError> {
     if was_restored(&master.state())
         && !mutant!("the inodes of a missing partition are given again")
     {
@@ -306,9 +306,13 @@ async fn open_end(master: &Master, id: VolumeId, partition: PartitionId) -> Resu
 
 /// After a restore the inodes behind the last range are those of partitions without a record, whose
 /// nodes may return. So a new partition begins far behind them.
-async fn go_on_far_behind(master: &Master, id: VolumeId, last: PartitionId) -> Result<(), Fault> {
+async fn go_on_far_behind(
+    master: &Master,
+    id: VolumeId,
+    last: PartitionId,
+) -> Result<(), ApiError> {
     let state = master.state();
-    let end = state.meta_partitions.get(&last).ok_or(fault::META_PARTITION_NOT_EXISTS)?.end;
+    let end = state.meta_partitions.get(&last).ok_or(errors::META_PARTITION_NOT_EXISTS)?.end;
     let start = end.saturating_add(INODES_LEFT_OUT).min(limits::INODE_MAX);
     let version = state.version_lists.get(&id).map_or(0, |list| list.ver_seq);
     let range = meta_partition::Range { start, end: limits::INODE_MAX };
@@ -316,7 +320,7 @@ async fn go_on_far_behind(master: &Master, id: VolumeId, last: PartitionId) -> R
     let committed =
         commit_meta_partitions(master, "open range end", id, vec![built], |state, _| {
             let is_last = state.meta_partitions_of_volume(id).all(|it| it.end <= end);
-            is_last.then_some(()).ok_or(fault::META_PARTITION_NOT_EXISTS)
+            is_last.then_some(()).ok_or(errors::META_PARTITION_NOT_EXISTS)
         });
     committed.await.map(drop)
 }

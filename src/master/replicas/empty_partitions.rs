@@ -15,7 +15,7 @@ use crate::plan::empty_partitions::{judge, to_freeze, Frozen};
 use crate::plan::meta_partition::leader;
 use crate::view::meta_partition::CleanTask;
 use crate::wire::opcode::Opcode;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use crate::wire::request::{FreezeMetaPartitionRequest, MetaPartitionRequest};
 use crate::wire::task::Subject;
 use futures::future::join_all;
@@ -87,7 +87,7 @@ pub async fn freeze_empty(
     actor: &str,
     (volume, name): (VolumeId, &str),
     keep: usize,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     let moment = master.moment();
     let ids = to_freeze(&moment.view(&master.live().reports), volume, keep)?;
     no_task_runs(master, name)?;
@@ -123,7 +123,7 @@ pub async fn freeze_empty(
 ///
 /// # Errors
 /// A task of the volume is under way.
-pub fn clean_empty(master: &Arc<Master>, (volume, name): (VolumeId, &str)) -> Result<(), Fault> {
+pub fn clean_empty(master: &Arc<Master>, (volume, name): (VolumeId, &str)) -> Result<(), ApiError> {
     no_task_runs(master, name)?;
     master
         .live()
@@ -139,9 +139,9 @@ pub fn clean_empty(master: &Arc<Master>, (volume, name): (VolumeId, &str)) -> Re
     Ok(())
 }
 
-fn no_task_runs(master: &Master, name: &str) -> Result<(), Fault> {
+fn no_task_runs(master: &Master, name: &str) -> Result<(), ApiError> {
     match master.live().cleanings.0.get(name).filter(|task| task.stage.ended().is_none()) {
-        Some(task) => Err(Fault::internal(format!(
+        Some(task) => Err(ApiError::internal(format!(
             "The clean task for volume({name}) is {}",
             task.stage.text()
         ))),
@@ -153,17 +153,17 @@ fn no_task_runs(master: &Master, name: &str) -> Result<(), Fault> {
 ///
 /// # Errors
 /// There is none, or the volume is gone.
-pub fn clean_task(master: &Master, name: &str) -> Result<CleanTask, Fault> {
+pub fn clean_task(master: &Master, name: &str) -> Result<CleanTask, ApiError> {
     let state = master.state();
     let live = master.live();
     let task = live
         .cleanings
         .0
         .get(name)
-        .ok_or_else(|| Fault::param(format!("Can't find task for volume({name})")))?;
-    let volume = state.volume_by_name(name).ok_or_else(|| Fault::internal("vol not exists"))?;
+        .ok_or_else(|| ApiError::param(format!("Can't find task for volume({name})")))?;
+    let volume = state.volume_by_name(name).ok_or_else(|| ApiError::internal("vol not exists"))?;
     if volume.is_deleted() {
-        return Err(Fault::internal(format!(
+        return Err(ApiError::internal(format!(
             "volume({name}) is deleted before cleaned empty meta partitions."
         )));
     }

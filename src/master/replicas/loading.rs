@@ -10,7 +10,7 @@ use crate::plan::meta_contents::compare;
 use crate::plan::meta_contents::Differences;
 use crate::plan::reports::{sum, MetaPartitionReports};
 use crate::wire::opcode::Opcode;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use crate::wire::report::{LoadDataPartitionResponse, MetaPartitionLoadResponse};
 use crate::wire::request::{LoadDataPartitionRequest, MetaPartitionRequest};
 use crate::wire::task::{status, Subject};
@@ -133,7 +133,7 @@ pub async fn load_meta_partition(master: &Master, id: PartitionId) {
 ///
 /// # Errors
 /// A partition has neither an answer nor a report.
-pub async fn count_dentries(master: &Master, volume: VolumeId) -> Result<u64, Fault> {
+pub async fn count_dentries(master: &Master, volume: VolumeId) -> Result<u64, ApiError> {
     let state = master.state();
     let ids: Vec<PartitionId> =
         state.meta_partitions_of_volume(volume).map(|mp| mp.partition_id).collect();
@@ -155,7 +155,7 @@ pub async fn count_dentries(master: &Master, volume: VolumeId) -> Result<u64, Fa
             .filter(|reported| reported.replicas.iter().any(|replica| !replica.assumed));
         let reported = reported.map(MetaPartitionReports::dentry_count);
         loaded.chain(reported).max().ok_or_else(|| {
-            Fault::internal(format!("meta partition {id} has not reported its contents"))
+            ApiError::internal(format!("meta partition {id} has not reported its contents"))
         })
     });
     counts.collect::<Result<Vec<_>, _>>().map(sum)

@@ -25,7 +25,7 @@ use crate::plan::unrecorded::counter_of;
 use crate::state::{State, Txn};
 use crate::wire::opcode::Opcode;
 use crate::wire::peer::Peer;
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 use crate::wire::request::{CreateDataPartitionRequest, CreateMetaPartitionRequest};
 use crate::wire::task::Subject;
 use futures::future::join_all;
@@ -43,7 +43,7 @@ pub const CREATIONS_AT_A_TIME: usize = 16;
 /// How many partitions were created, and why another one was not.
 pub struct Created {
     pub count: usize,
-    pub failed: Option<Fault>,
+    pub failed: Option<ApiError>,
 }
 
 /// Creates data partitions of a volume: `count`, or [`CREATIONS_AT_A_TIME`] if that is less. One commit
@@ -58,14 +58,14 @@ pub async fn create_data_partitions(
     count: usize,
 ) -> Created {
     let Some(name) = master.state().volumes.get(&volume).map(|v| v.name.clone()) else {
-        return Created { count: 0, failed: Some(fault::VOL_NOT_EXISTS) };
+        return Created { count: 0, failed: Some(errors::VOL_NOT_EXISTS) };
     };
     let built = build_data_partitions(master, volume, media, count.min(CREATIONS_AT_A_TIME)).await;
     let Created { count, failed } =
         built.unwrap_or_else(|why| Created { count: 0, failed: Some(why) });
     let failed = failed.map(|e| {
         let (cluster, media) = (&master.config.cluster_name, media.text());
-        Fault::internal(format!("action[createDataPartition],clusterID[{cluster}] vol[{name}] mediaType({media}) Err:{e} ")).more_of(&e)
+        ApiError::internal(format!("action[createDataPartition],clusterID[{cluster}] vol[{name}] mediaType({media}) Err:{e} ")).more_of(&e)
     });
     Created { count, failed }
 }
@@ -75,11 +75,11 @@ async fn build_data_partitions(
     volume: VolumeId,
     media: MediaType,
     count: usize,
-) -> Result<Created, Fault> {
-    let term = master.ready_term().ok_or(fault::NO_LEADER)?;
+) -> Result<Created, ApiError> {
+    let term = master.ready_term().ok_or(errors::NO_LEADER)?;
     prepare_groups(master, volume).await?;
     let moment = master.moment();
-    let record = moment.state.volumes.get(&volume).ok_or(fault::VOL_NOT_EXISTS)?;
+    let record = moment.state.volumes.get(&volume).ok_or(errors::VOL_NOT_EXISTS)?;
     let (mut all, mut failed) = (Vec::new(), Vec::new());
     for _ in 0..count {
         let demand = |live: &Live| Demand::data(&moment.view(&live.reports), record, media);
@@ -107,7 +107,7 @@ async fn build_data_partition(
     media: MediaType,
     chosen: &Chosen,
     (id, _creation): Intended,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     let request = CreateDataPartitionRequest {
         partition_id: id,
         partition_size: record.data_partition_size as i64,
@@ -154,7 +154,7 @@ async fn build_data_partition(
             // A volume that is marked or deleted meanwhile must not get one more.
             let alive = txn.volume(record.id).is_some_and(|v| v.status == VolumeStatus::NORMAL);
             if txn.read::<CreateIntent>(&intent).is_none() || !alive {
-                return Err(fault::VOL_NOT_EXISTS);
+                return Err(errors::VOL_NOT_EXISTS);
             }
             txn.delete::<CreateIntent>(&intent);
             txn.put(partition.clone());
@@ -181,11 +181,11 @@ pub async fn build_meta_partition(
     volume: VolumeId,
     range: Range,
     version: u64,
-) -> Result<BuiltMetaPartition, Fault> {
-    let term = master.ready_term().ok_or(fault::NO_LEADER)?;
+) -> Result<BuiltMetaPartition, ApiError> {
+    let term = master.ready_term().ok_or(errors::NO_LEADER)?;
     prepare_groups(master, volume).await?;
     let moment = master.moment();
-    let record = moment.state.volumes.get(&volume).cloned().ok_or(fault::VOL_NOT_EXISTS)?;
+    let record = moment.state.volumes.get(&volume).cloned().ok_or(errors::VOL_NOT_EXISTS)?;
     let chosen =
         choose(master, &moment, |live| Demand::meta(&moment.view(&live.reports), &record))?;
     let one = std::slice::from_ref(&chosen);
@@ -239,16 +239,16 @@ pub async fn commit_meta_partitions(
     actor: &str,
     volume: VolumeId,
     built: Vec<BuiltMetaPartition>,
-    also: impl Fn(&State, &mut Txn) -> Result<(), Fault> + Send + Sync,
-) -> Result<Vec<PartitionId>, Fault> {
+    also: impl Fn(&State, &mut Txn) -> Result<(), ApiError> + Send + Sync,
+) -> Result<Vec<PartitionId>, ApiError> {
     let committed = master
         .commit(actor, |state, txn| {
             if txn.volume(volume).is_none_or(|v| v.status != VolumeStatus::NORMAL) {
-                return Err(fault::VOL_NOT_EXISTS);
+                return Err(errors::VOL_NOT_EXISTS);
             }
             for part in &built {
                 if txn.read::<CreateIntent>(&part.intent).is_none() {
-                    return Err(fault::VOL_NOT_EXISTS);
+                    return Err(errors::VOL_NOT_EXISTS);
                 }
                 txn.delete::<CreateIntent>(&part.intent);
                 txn.put(part.partition.clone());
@@ -303,7 +303,7 @@ fn choose(
     master: &Master,
     moment: &Moment,
     demand: impl FnOnce(&Live) -> Demand,
-) -> Result<Chosen, Fault> {
+) -> Result<Chosen, ApiError> {
     let mut live = master.live();
     let live = &mut *live;
     let demand = demand(live);
@@ -322,7 +322,7 @@ async fn commit_intents(
     volume: &Volume,
     all: &[Chosen],
     term: Term,
-) -> Result<Vec<Intended>, Fault> {
+) -> Result<Vec<Intended>, ApiError> {
     let (wall, creations) =
         (master.env.wall().secs(), master.live().in_flight.new_partitions.clone());
     let counter = counter_of(kind);
@@ -331,7 +331,7 @@ async fn commit_intents(
             // A node that left meanwhile must not be given a replica.
             let known = |p: &Peer| state.peer(kind, &p.addr).is_some_and(|node| node.id == p.id);
             if !all.iter().flat_map(|chosen| &chosen.peers).all(known) {
-                return Err(Fault::internal("a selected node has left the cluster"));
+                return Err(ApiError::internal("a selected node has left the cluster"));
             }
             make_room(master, state, txn, None)?;
             let intend = |chosen: &Chosen| {

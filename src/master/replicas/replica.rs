@@ -10,7 +10,7 @@ use crate::plan::moves::Answer;
 use crate::wire::opcode::Opcode;
 use crate::wire::packet::Packet;
 use crate::wire::peer::Peer;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use crate::wire::request::RemoveDataPartitionRaftMemberRequest;
 use crate::wire::task::Subject;
 use bytes::Bytes;
@@ -42,28 +42,28 @@ fn nobody() -> Peer {
 }
 
 /// A failure, with the node that it happened on.
-pub fn on(host: &str) -> impl Fn(CallError) -> Fault + '_ {
-    move |why| Fault::internal(format!("{host}: {why}"))
+pub fn on(host: &str) -> impl Fn(CallError) -> ApiError + '_ {
+    move |why| ApiError::internal(format!("{host}: {why}"))
 }
 
 impl Replicas<'_> {
     /// The index of the last overwrite or change of members that a replica has applied. A snapshot
     /// does not raise it.
-    pub async fn applied(&self, host: &str) -> Result<u64, Fault> {
+    pub async fn applied(&self, host: &str) -> Result<u64, ApiError> {
         let request = Packet::request(Opcode::GET_APPLIED_ID, 0, self.id, Bytes::new());
         let reply = self.master.call_plain(host, request).await.map_err(on(host))?;
         let index = reply.first_chunk().map(|bytes| u64::from_be_bytes(*bytes));
-        index.ok_or_else(|| Fault::internal(format!("{host} did not return an applied index")))
+        index.ok_or_else(|| ApiError::internal(format!("{host} did not return an applied index")))
     }
 
     /// The lowest and the highest of them.
-    pub async fn applied_range(&self, hosts: &[String]) -> Result<(u64, u64), Fault> {
+    pub async fn applied_range(&self, hosts: &[String]) -> Result<(u64, u64), ApiError> {
         let all = try_join_all(hosts.iter().map(|host| self.applied(host))).await?;
         Ok((all.iter().copied().min().unwrap_or(0), all.iter().copied().max().unwrap_or(0)))
     }
 
     /// Waits until all have applied this index. False: one has stopped before it.
-    pub async fn reach(&self, hosts: &[String], index: u64) -> Result<bool, Fault> {
+    pub async fn reach(&self, hosts: &[String], index: u64) -> Result<bool, ApiError> {
         let env = &self.master.env;
         let (mut last, mut risen_at, mut pause) = (0, env.now(), LOOK_AGAIN[0]);
         loop {
@@ -82,7 +82,7 @@ impl Replicas<'_> {
 
     /// Waits until each has applied what any of them has now. One that has only a snapshot shows that
     /// by the next entry, so it may take a marker.
-    pub async fn catch_up(&self, hosts: &[String]) -> Result<(), Fault> {
+    pub async fn catch_up(&self, hosts: &[String]) -> Result<(), ApiError> {
         let (lowest, highest) = self.applied_range(hosts).await?;
         if lowest < highest && !self.reach(hosts, highest).await? {
             self.pass_markers(hosts).await?;
@@ -92,9 +92,9 @@ impl Replicas<'_> {
 
     /// Proves that all run raft and have caught up: sends markers through the log until each has
     /// applied one. Returns how many were committed for certain.
-    pub async fn pass_markers(&self, hosts: &[String]) -> Result<u64, Fault> {
+    pub async fn pass_markers(&self, hosts: &[String]) -> Result<u64, ApiError> {
         let mut committed = 0;
-        let mut why = Fault::internal(format!(
+        let mut why = ApiError::internal(format!(
             "some replicas on {} are behind the raft log",
             hosts.join(", ")
         ));

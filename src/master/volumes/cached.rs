@@ -14,7 +14,7 @@ use crate::plan::cluster::{Cluster, Moment};
 use crate::view::data_partition::DataPartitionsView;
 use crate::view::{client, inherited};
 use crate::wire::gzip::Ready;
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
@@ -207,20 +207,20 @@ impl Master {
     /// The ready replies of `/client/vol` and `/client/metaPartitions`.
     ///
     /// # Errors
-    /// [`fault::VOL_NOT_EXISTS`].
-    pub fn volume_replies(&self, name: &str) -> Result<(Bytes, Partitions), Fault> {
+    /// [`errors::VOL_NOT_EXISTS`].
+    pub fn volume_replies(&self, name: &str) -> Result<(Bytes, Partitions), ApiError> {
         let id = self.volume_id(name)?;
         self.ready(id, |views| views.volume.as_mut(), |cached| cached.refresh_volume(self, id))
-            .ok_or(fault::VOL_NOT_EXISTS)
+            .ok_or(errors::VOL_NOT_EXISTS)
     }
 
     /// The ready reply of `/client/partitions`.
     ///
     /// # Errors
-    /// [`fault::VOL_NOT_EXISTS`]; [`fault::NO_AVAIL_DATA_PARTITION`] for a hot volume without data
+    /// [`errors::VOL_NOT_EXISTS`]; [`errors::NO_AVAIL_DATA_PARTITION`] for a hot volume without data
     /// partitions.
-    pub fn data_partitions_reply(&self, name: &str) -> Result<Partitions, Fault> {
-        self.data_partitions_view(self.volume_id(name)?).ok_or(fault::NO_AVAIL_DATA_PARTITION)
+    pub fn data_partitions_reply(&self, name: &str) -> Result<Partitions, ApiError> {
+        self.data_partitions_view(self.volume_id(name)?).ok_or(errors::NO_AVAIL_DATA_PARTITION)
     }
 
     fn data_partitions_view(&self, id: VolumeId) -> Option<Partitions> {
@@ -243,8 +243,8 @@ impl Master {
         self.cached.changed(since)
     }
 
-    fn volume_id(&self, name: &str) -> Result<VolumeId, Fault> {
-        self.state().volume_by_name(name).map(|v| v.id).ok_or(fault::VOL_NOT_EXISTS)
+    fn volume_id(&self, name: &str) -> Result<VolumeId, ApiError> {
+        self.state().volume_by_name(name).map(|v| v.id).ok_or(errors::VOL_NOT_EXISTS)
     }
 
     /// A ready reply, built now when there is none yet or the volume has changed.

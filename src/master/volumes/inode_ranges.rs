@@ -9,7 +9,7 @@ use crate::master::partitions::{
 use crate::master::Master;
 use crate::model::MetaPartition;
 use crate::plan::meta_partition::{last_of_volume, leader, new_end_allowed, ranges_after};
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 
 /// Ends the last meta partition of a volume above its inodes and adds `count` partitions behind
 /// it. The new end and the new partitions are one commit: v3.5.3 keeps the end when a partition
@@ -23,10 +23,10 @@ pub async fn add_meta_partitions(
     actor: &str,
     volume: VolumeId,
     count: u64,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     let moment = master.moment();
     let last =
-        last_of_volume(&moment.state, volume).cloned().ok_or(fault::META_PARTITION_NOT_EXISTS)?;
+        last_of_volume(&moment.state, volume).cloned().ok_or(errors::META_PARTITION_NOT_EXISTS)?;
     let id = last.partition_id;
     let step = moment.rules.inode_step;
     let (end, told) = {
@@ -54,7 +54,7 @@ pub async fn add_meta_partitions(
         let old = txn
             .meta_partition(id)
             .filter(|p| p.end == limits::INODE_MAX)
-            .ok_or(fault::META_PARTITION_NOT_EXISTS)?;
+            .ok_or(errors::META_PARTITION_NOT_EXISTS)?;
         txn.put(MetaPartition { end, ..(*old).clone() });
         Ok(())
     })

@@ -8,7 +8,7 @@ use crate::ids::VolumeId;
 use crate::master::{users, Master};
 use crate::model::{Volume, VolumeStatus};
 use crate::plan::volume::{counts_as_deleted, deletion_step, DeletionStep};
-use crate::wire::reply::{code, fault, Fault};
+use crate::wire::reply::{code, errors, ApiError};
 use std::collections::BTreeMap;
 
 /// When the remaining delay of each deletion was last stored, or first seen by this leader.
@@ -21,23 +21,23 @@ const SECS_PER_HOUR: i64 = 3_600;
 /// Marks a volume for deletion and takes it from its users. `is_key` tests a key for an owner.
 ///
 /// # Errors
-/// [`fault::VOL_NOT_EXISTS`], [`fault::VOL_AUTH_KEY_NOT_MATCH`]; [`fault::HAVE_NO_POLICY`] for
+/// [`errors::VOL_NOT_EXISTS`], [`errors::VOL_AUTH_KEY_NOT_MATCH`]; [`errors::HAVE_NO_POLICY`] for
 /// one that is marked already.
 pub async fn mark_volume_deleted(
     master: &Master,
     actor: &str,
     name: &str,
     is_key: impl Fn(&str) -> bool + Sync,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     master
         .commit(actor, |_, txn| {
-            let volume = txn.volume_by_name(name).ok_or(fault::VOL_NOT_EXISTS)?;
+            let volume = txn.volume_by_name(name).ok_or(errors::VOL_NOT_EXISTS)?;
             if !is_key(&volume.owner) {
-                return Err(fault::VOL_AUTH_KEY_NOT_MATCH);
+                return Err(errors::VOL_AUTH_KEY_NOT_MATCH);
             }
             match users::drop_volume(txn, name) {
                 // A volume without users can be deleted too.
-                Err(fault) if fault == fault::HAVE_NO_POLICY && !volume.is_deleted() => {}
+                Err(fault) if fault == errors::HAVE_NO_POLICY && !volume.is_deleted() => {}
                 dropped => dropped?,
             }
             txn.put(Volume { status: VolumeStatus::MARK_DELETE, ..(*volume).clone() });
@@ -57,19 +57,19 @@ pub async fn delete_volume_later(
     name: &str,
     auth_key: &str,
     is_key: impl Fn(&str) -> bool + Sync,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     let now = master.env.wall().0;
     master
         .commit(actor, |state, txn| {
-            let volume = txn.volume_by_name(name).ok_or(fault::VOL_NOT_EXISTS)?;
+            let volume = txn.volume_by_name(name).ok_or(errors::VOL_NOT_EXISTS)?;
             if volume.is_deleted() {
-                return Err(Fault::new(
+                return Err(ApiError::new(
                     code::VOL_HAS_DELETED,
                     "vol has been mark delete, repeated deletions are not allowed",
                 ));
             }
             if !is_key(&volume.owner) {
-                return Err(fault::VOL_AUTH_KEY_NOT_MATCH);
+                return Err(errors::VOL_AUTH_KEY_NOT_MATCH);
             }
             let hours = state.settings.deletion_delay_hours();
             let delay = hours.saturating_mul(NANOS_PER_HOUR);
@@ -89,23 +89,23 @@ pub async fn delete_volume_later(
 /// Takes the mark of a delayed deletion back.
 ///
 /// # Errors
-/// [`fault::VOL_NOT_EXISTS`], [`fault::VOL_AUTH_KEY_NOT_MATCH`]; code 9 when no deletion waits.
+/// [`errors::VOL_NOT_EXISTS`], [`errors::VOL_AUTH_KEY_NOT_MATCH`]; code 9 when no deletion waits.
 pub async fn undelete_volume(
     master: &Master,
     actor: &str,
     name: &str,
     is_key: impl Fn(&str) -> bool + Sync,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     let now = master.env.wall().secs();
     master
         .commit(actor, |_, txn| {
-            let volume = txn.volume_by_name(name).ok_or(fault::VOL_NOT_EXISTS)?;
+            let volume = txn.volume_by_name(name).ok_or(errors::VOL_NOT_EXISTS)?;
             if !volume.waits_for_deletion() || counts_as_deleted(&volume, now) {
                 let text = format!("vol[{name}] was not previously deleted or already deleted");
-                return Err(Fault::new(code::VOL_NOT_DELETE, text));
+                return Err(ApiError::new(code::VOL_NOT_DELETE, text));
             }
             if !is_key(&volume.owner) {
-                return Err(fault::VOL_AUTH_KEY_NOT_MATCH);
+                return Err(errors::VOL_AUTH_KEY_NOT_MATCH);
             }
             txn.put(Volume {
                 status: VolumeStatus::NORMAL,

@@ -6,7 +6,7 @@ use crate::master::Master;
 use crate::model::{Quota, Record, UidLimit, UidSpace};
 use crate::mutants::mutant;
 use crate::plan::usage_limits::{quotas, users};
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use std::collections::BTreeSet;
 
 /// One round over all volumes that have limits.
@@ -26,7 +26,7 @@ pub(crate) async fn record_all_limits(master: &Master) {
 ///
 /// # Errors
 /// Those of [`Master::commit`].
-pub async fn record_limits(master: &Master, id: VolumeId) -> Result<(), Fault> {
+pub async fn record_limits(master: &Master, id: VolumeId) -> Result<(), ApiError> {
     let reports = master.reports();
     master
         .commit("limits reached", |state, txn| {

@@ -18,7 +18,7 @@ use crate::model::{Counter, Key, VersionList, Volume, VolumeIntent, VolumeStatus
 use crate::mutants::mutant;
 use crate::plan::meta_partition::initial_ranges;
 use crate::plan::zone_check;
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 
 /// Rounds in which missing data partitions of a new volume are tried.
 const INITIAL_ROUNDS: usize = 3;
@@ -38,20 +38,22 @@ pub struct NewVolume {
 /// # Errors
 /// The texts of v3.5.3: frozen cluster, zone rules, name in use, partitions that could not be
 /// created.
-pub async fn create_volume(master: &Master, new: NewVolume) -> Result<usize, Fault> {
+pub async fn create_volume(master: &Master, new: NewVolume) -> Result<usize, ApiError> {
     let moment = master.moment();
     if moment.rules.frozen {
-        return Err(Fault::internal("the cluster is frozen, can not create volume").more(UNFREEZE));
+        return Err(
+            ApiError::internal("the cluster is frozen, can not create volume").more(UNFREEZE)
+        );
     }
     let mut record = new.record;
     record.zone_name = zone_check::zone_name(&moment.view(&master.live().reports), &record)?;
     let name = record.name.clone();
-    let wrapped = |text: &dyn std::fmt::Display, e: &Fault| {
+    let wrapped = |text: &dyn std::fmt::Display, e: &ApiError| {
         let text = format!(
             "action[createVol], clusterID[{}] name:{name}, err:{text}",
             master.config.cluster_name
         );
-        Fault::internal(text).more_of(e)
+        ApiError::internal(text).more_of(e)
     };
     let (id, _creation) = commit_volume(master, &record).await.map_err(|e| {
         let inner = format!(
@@ -60,7 +62,7 @@ pub async fn create_volume(master: &Master, new: NewVolume) -> Result<usize, Fau
         );
         let refused = wrapped(&format!("{inner} "), &e);
         // By this code the object node knows that the bucket exists.
-        if e == fault::DUPLICATE_VOL && !mutant!("a name that is taken is an internal error") {
+        if e == errors::DUPLICATE_VOL && !mutant!("a name that is taken is an internal error") {
             refused.with_code(e.code)
         } else {
             refused
@@ -89,8 +91,8 @@ pub async fn create_volume(master: &Master, new: NewVolume) -> Result<usize, Fau
 async fn commit_volume(
     master: &Master,
     record: &Volume,
-) -> Result<(VolumeId, Doing<VolumeId>), Fault> {
-    let term = master.ready_term().ok_or(fault::NO_LEADER)?;
+) -> Result<(VolumeId, Doing<VolumeId>), ApiError> {
+    let term = master.ready_term().ok_or(errors::NO_LEADER)?;
     let mut random = || master.env.entropy.next_u64(Purpose::Secret);
     let (access, secret) =
         (users::random_text(16, &mut random), users::random_text(32, &mut random));
@@ -107,7 +109,7 @@ async fn commit_volume(
                 } else {
                     "it has the same owner and capacity"
                 };
-                return Err(fault::DUPLICATE_VOL.more(why));
+                return Err(errors::DUPLICATE_VOL.more(why));
             }
             make_room(master, state, txn, Some(&record.name))?;
             let id = VolumeId(txn.alloc(Counter::Common));
@@ -136,7 +138,7 @@ async fn create_initial_meta_partitions(
     master: &Master,
     id: VolumeId,
     count: u64,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     let step = master.state().settings.meta_partition_inode_id_step;
     let ranges = initial_ranges(count, step);
     let expected = ranges.len();
@@ -149,7 +151,7 @@ async fn create_initial_meta_partitions(
                 let made = built.len();
                 discard_meta_partitions(master, built).await;
                 let name = volume_name(master, id);
-                return Err(Fault::internal(format!(
+                return Err(ApiError::internal(format!(
                     "action[initMetaPartitions] vol[{name}] init meta partition failed,mpCount[{made}],expectCount[{expected}],err[{e}]"
                 ))
                 .more_of(&e));
@@ -164,7 +166,7 @@ async fn create_initial_data_partitions(
     master: &Master,
     volume: &Volume,
     wanted: u64,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     if volume.capacity == 0 {
         return Ok(());
     }
@@ -185,7 +187,7 @@ async fn create_initial_data_partitions(
             }
         }
         if created < limits::DATA_PARTITIONS_INITIAL_MIN as usize {
-            return Err(Fault::internal(format!(
+            return Err(ApiError::internal(format!(
                 "action[initDataPartitionsForCreateVol] vol[{}] mediaType[{}] initDataPartitions failed, createdCount({created}), \
                  less than minLimit({})",
                 volume.name,
@@ -199,7 +201,7 @@ async fn create_initial_data_partitions(
 }
 
 /// The last step: the volume belongs to its user and is complete.
-async fn give_to_owner(master: &Master, volume: &Volume) -> Result<(), Fault> {
+async fn give_to_owner(master: &Master, volume: &Volume) -> Result<(), ApiError> {
     let fresh = users::NewKeys::draw(master);
     master
         .commit("create volume", |_, txn| {

@@ -243,7 +243,7 @@ fn splits_are_refused_where_v3_5_3_refuses_them() {
     assert_eq!(&*refused(&world, &volume, 3, start + 1).msg, "volume is forbidden");
     volume.forbidden = false;
     hear_each(&mut world, &partitions, |report, _| report.is_leader = false);
-    assert_eq!(refused(&world, &volume, 3, start + 1), fault::NO_LEADER);
+    assert_eq!(refused(&world, &volume, 3, start + 1), errors::NO_LEADER);
     let tolerant = Split { partition: PartitionId(3), end: start + 1, needs_leader: false };
     assert_eq!(split_allowed(&world.view(), &volume, tolerant), Ok(()));
 }

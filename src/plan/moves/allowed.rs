@@ -6,13 +6,13 @@ use crate::copies::is_complete;
 use crate::data_partition::{leader, life, live_hosts};
 use crate::life::Life;
 use crate::liveness::Liveness;
-use crate::model::{DataPartition, Few, Move, PartitionKind, PartitionStatus};
+use crate::model::{DataPartition, InternedList, Move, PartitionKind, PartitionStatus};
 use crate::mutants::mutant;
 pub use crate::partition::has_unheard_hosts;
 use crate::partition::{count_hosts, spread, Partition};
 use crate::reports::Reports;
 use crate::wire::peer::Peer;
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 use std::time::Duration;
 
 /// A recovering partition loses no replica while the used sizes of live ones differ by this, bytes.
@@ -50,7 +50,11 @@ pub fn leaves_first(cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move) -> boo
 }
 
 /// The raft members that the replica on `host` reported; `None`: none, or the record has changed.
-fn members<'a>(reports: &'a Reports, dp: &'a DataPartition, host: &str) -> Option<&'a Few<Peer>> {
+fn members<'a>(
+    reports: &'a Reports,
+    dp: &'a DataPartition,
+    host: &str,
+) -> Option<&'a InternedList<Peer>> {
     dp.replica(reports, host)?.local_peers.list(&dp.peers)
 }
 
@@ -102,8 +106,11 @@ pub fn expelled_by(
         return None;
     }
     let live = live_hosts(cluster, dp);
-    let members =
-        live.iter().filter_map(|host| members(cluster.reports, dp, host)).map(Few::len).max()?;
+    let members = live
+        .iter()
+        .filter_map(|host| members(cluster.reports, dp, host))
+        .map(InternedList::len)
+        .max()?;
     let stuck = live.len() * 2 > dp.hosts.len() && live.len() * 2 <= members;
     stuck.then(|| (owned(live), true))
 }
@@ -153,7 +160,7 @@ pub fn majority_is_left(
     cluster: &Cluster<'_>,
     dp: &DataPartition,
     addr: &str,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     let members = leader(cluster, dp)
         .and_then(|leader| members(cluster.reports, dp, &leader))
         .cloned()
@@ -162,7 +169,7 @@ pub fn majority_is_left(
     let holders = staying().filter(|peer| dp.has_host(&peer.addr)).count();
     match staying().count() < holders * 2 || members.is_empty() {
         true => Ok(()),
-        false => Err(Fault::internal(format!(
+        false => Err(ApiError::internal(format!(
             "without {addr}, only {holders} of {} raft members would have a replica: the members without one are removed first",
             staying().count()
         ))),
@@ -177,20 +184,20 @@ pub fn healthy_replica_is_left(
     cluster: &Cluster<'_>,
     dp: &DataPartition,
     addr: &str,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     if mutant!("last healthy replica drained") {
         return Ok(());
     }
     let id = dp.partition_id;
     if dp.replicas.len() == 1 && dp.replicas[0].addr == addr {
-        return Err(Fault::internal(format!("partition {id} has only one replica {addr}")));
+        return Err(ApiError::internal(format!("partition {id} has only one replica {addr}")));
     }
     if dp.hosts.len() == 1 && dp.hosts[0] == addr {
-        return Err(Fault::internal(format!("partition {id} has only one host {addr}")));
+        return Err(ApiError::internal(format!("partition {id} has only one host {addr}")));
     }
     let mut healthy = dp.hosts.iter().filter(|host| is_healthy(cluster, dp, host)).peekable();
     if healthy.peek().is_some() && healthy.all(|host| host == addr) {
-        return Err(Fault::internal(format!("partition {id} only has one normal host, {addr}")));
+        return Err(ApiError::internal(format!("partition {id} only has one normal host, {addr}")));
     }
     Ok(())
 }
@@ -209,8 +216,8 @@ pub fn may_lose(
     dp: &DataPartition,
     addr: &str,
     retrying: bool,
-) -> Result<(), Fault> {
-    let volume = cluster.state.volumes.get(&dp.vol_id).ok_or(fault::VOL_NOT_EXISTS)?;
+) -> Result<(), ApiError> {
+    let volume = cluster.state.volumes.get(&dp.vol_id).ok_or(errors::VOL_NOT_EXISTS)?;
     if lacks_replica(dp, volume.dp_replica_num) && dp.has_host(addr) {
         let why = format!(
             "data partition {} has {} hosts and should have {}",
@@ -218,7 +225,7 @@ pub fn may_lose(
             dp.hosts.len(),
             volume.dp_replica_num
         );
-        return Err(fault::HAS_ONE_MISSING_REPLICA.more(why + ": add one with /dataReplica/add"));
+        return Err(errors::HAS_ONE_MISSING_REPLICA.more(why + ": add one with /dataReplica/add"));
     }
     let live = live_hosts(cluster, dp);
     let others: Vec<&str> = live.iter().copied().filter(|host| *host != addr).collect();
@@ -226,9 +233,10 @@ pub fn may_lose(
         let (id, hosts) = (dp.partition_id, dp.hosts.join(" "));
         let text = format!(
             "action[canOffLine],partitionID:{id}  RocksDBHost:[{hosts}]  offLine:{addr}  err:{} {why}",
-            fault::CANNOT_BE_OFF_LINE.msg
+            errors::CANNOT_BE_OFF_LINE.msg
         );
-        Err(Fault::internal(text).more("too few other replicas are live: start their nodes first"))
+        Err(ApiError::internal(text)
+            .more("too few other replicas are live: start their nodes first"))
     };
     let quorum = usize::from(dp.replica_num) / 2 + 1;
     if dp.replica_num >= 3 && others.len() < quorum {
@@ -247,7 +255,7 @@ pub fn may_lose(
     let differ = spread(cluster, dp, &live, |contents| contents.used) >= USED_SIZE_DIFFERENCE_MAX;
     if dp.is_recover && differ {
         let (vol, id) = (&dp.vol_name, dp.partition_id);
-        return Err(Fault::internal(format!(
+        return Err(ApiError::internal(format!(
             "vol[{vol}],data partition[{id}] is recovering,[{addr}] can't be decommissioned"
         )));
     }
@@ -264,9 +272,9 @@ pub fn may_be_replaced(
     dp: &DataPartition,
     addr: &str,
     retrying: bool,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     may_lose(cluster, dp, addr, retrying).or_else(|why| {
-        if why == fault::HAS_ONE_MISSING_REPLICA {
+        if why == errors::HAS_ONE_MISSING_REPLICA {
             Ok(())
         } else {
             Err(why)
@@ -291,21 +299,21 @@ pub fn keeps_majority(cluster: &Cluster<'_>, dp: &DataPartition) -> Option<bool>
 /// # Errors
 /// The node is unknown, has other disks, or may still hold an earlier replica; the partition is not
 /// a normal one or has one too many.
-pub fn may_gain(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> Result<(), Fault> {
+pub fn may_gain(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> Result<(), ApiError> {
     let (state, legacy) = (cluster.state, cluster.rules.legacy_media_type);
     let Some(node) = state.data_node_by_addr(addr) else {
-        return Err(Fault::internal(format!("{addr} not found :: data node[{addr}] not found")));
+        return Err(ApiError::internal(format!("{addr} not found :: data node[{addr}] not found")));
     };
     let (theirs, ours) = (node.effective_media_type(legacy), dp.effective_media_type(legacy));
     if theirs != ours {
         let (theirs, ours) = (theirs.text(), ours.text());
-        return Err(Fault::internal(format!(
+        return Err(ApiError::internal(format!(
             "target datanode mediaType({theirs}) not match datapartition mediaType({ours})"
         )));
     }
     let id = dp.partition_id;
     if dp.partition_type != 0 {
-        return Err(Fault::internal(format!(
+        return Err(ApiError::internal(format!(
             "action[addDataReplica] [{id}] is not normal dp, not support add or delete replica"
         )));
     }
@@ -314,10 +322,10 @@ pub fn may_gain(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> Result
     }
     if dp.hosts.len() > usize::from(dp.replica_num) {
         let hosts = dp.hosts.join(" ");
-        return Err(Fault::internal(format!("action[addDataReplica] [{id}] already has hosts [{hosts}], one more than its replica count")));
+        return Err(ApiError::internal(format!("action[addDataReplica] [{id}] already has hosts [{hosts}], one more than its replica count")));
     }
     if keeps_majority(cluster, dp) == Some(false) {
-        return Err(Fault::internal(format!(
+        return Err(ApiError::internal(format!(
             "action[addDataReplica] [{id}] the raft group would have no quorum"
         ))
         .more(
@@ -326,7 +334,7 @@ pub fn may_gain(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> Result
     }
     let left = state.leftovers.contains_key(&(PartitionKind::Data, id, addr.to_owned()));
     if left && !mutant!("a node hosts again before its old replica is settled") {
-        return Err(Fault::internal(format!(
+        return Err(ApiError::internal(format!(
             "action[addDataReplica] [{id}] an earlier replica on {addr} is still being deleted"
         )));
     }

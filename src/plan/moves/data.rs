@@ -19,7 +19,7 @@ use crate::life::Life;
 use crate::model::{DataPartition, DecommissionStatus, Ending, Move, PartitionKind, Phase, Task};
 use crate::partition::life;
 use crate::volume::may_be_removed;
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 use std::time::Duration;
 
 type View<'a> = MoveOf<'a, DataPartition>;
@@ -51,7 +51,7 @@ impl Movable for DataPartition {
                      replica first, then this one: {why}",
                     mv.from
                 );
-                let why = Some(Fault::internal(why));
+                let why = Some(ApiError::internal(why));
                 MoveChange::Finish { ending: Ending::Failed, why, confirmed: false }
             }
             (Ask::AddMember { .. }, Answer::No(why))
@@ -61,16 +61,19 @@ impl Movable for DataPartition {
             }
             (Ask::Forget { peer, .. }, Answer::Done(_)) if mv.phase == Phase::Joining => {
                 let why = format!("some replicas still listed {} as a raft member", peer.addr);
-                return AfterAnswer::Again(Fault::internal(why));
+                return AfterAnswer::Again(ApiError::internal(why));
             }
             (Ask::Create { .. }, Answer::Done(disk)) => MoveChange::Created { disk },
             (Ask::Restore { disk, .. }, Answer::Done(_)) => {
                 MoveChange::Created { disk: disk.clone() }
             }
             (_, Answer::Reached(Reached::Primed(baseline))) => MoveChange::Primed { baseline },
-            (_, Answer::Reached(Reached::RaftRuns)) if mv.transfer.skips_priming => view.give_up(
-                Fault::internal(format!("{} started raft before its data was copied", mv.to.addr)),
-            ),
+            (_, Answer::Reached(Reached::RaftRuns)) if mv.transfer.skips_priming => {
+                view.give_up(ApiError::internal(format!(
+                    "{} started raft before its data was copied",
+                    mv.to.addr
+                )))
+            }
             (_, Answer::Reached(Reached::RaftRuns)) => MoveChange::Restart,
             (_, Answer::Reached(Reached::Copied { bytes, baseline })) => {
                 MoveChange::Copied { bytes, baseline }
@@ -192,13 +195,13 @@ fn leaving(view: &View<'_>, dp: &DataPartition) -> Next {
         && !mv.to.addr.is_empty()
         && !allowed::leaves_first(cluster, dp, mv)
     {
-        let why = Fault::internal(format!("{} is up: the new replica is added first", mv.from));
+        let why = ApiError::internal(format!("{} is up: the new replica is added first", mv.from));
         return Next::Change(failed(view, why));
     }
     let doubt = view.in_doubt();
     let is_early =
         mv.task.is_decommission() && view.lasted().as_secs() < PATIENCE_SECS.unsigned_abs();
-    let give_up = |why: Fault| match doubt || is_relieved(mv) || is_early {
+    let give_up = |why: ApiError| match doubt || is_relieved(mv) || is_early {
         // The move cannot be given up: the replica may have left already, or its replacement is
         // there. In the first minute a missing host may return.
         true => wait(format!("{} cannot be removed now: {why}", mv.from)),
@@ -215,7 +218,7 @@ fn leaving(view: &View<'_>, dp: &DataPartition) -> Next {
         None if mv.raft_force => {
             dp.hosts.iter().filter(|host| **host != mv.from).cloned().collect()
         }
-        None => return give_up(fault::NO_LEADER),
+        None => return give_up(errors::NO_LEADER),
     };
     Next::Ask(Ask::RemoveMember { via, peer: source(&dp.peers, mv), force: mv.raft_force })
 }
@@ -229,7 +232,7 @@ fn joining(view: &View<'_>, dp: &DataPartition) -> Next {
         return Next::Wait(wait);
     }
     if !view.cluster.state.verifies() && !mv.restores() {
-        return Next::Change(not_joined(view, Fault::internal(UPGRADE_FIRST)));
+        return Next::Change(not_joined(view, ApiError::internal(UPGRADE_FIRST)));
     }
     if let Err(why) = allowed::may_gain(&view.cluster, dp, &mv.to.addr) {
         return Next::Change(not_joined(view, why));
@@ -259,7 +262,7 @@ fn joining(view: &View<'_>, dp: &DataPartition) -> Next {
     Next::Ask(Ask::AddMember { via, peer: mv.to.clone() })
 }
 
-fn not_joined(view: &View<'_>, why: Fault) -> MoveChange {
+fn not_joined(view: &View<'_>, why: ApiError) -> MoveChange {
     match view.in_doubt() {
         true => MoveChange::Retract { why, doubtful: true },
         false => failed(view, why),
@@ -268,7 +271,7 @@ fn not_joined(view: &View<'_>, why: Fault) -> MoveChange {
 
 /// Gives up a verified replica that has died before the old one has left.
 fn lost(view: &View<'_>) -> Next {
-    let why = Fault::internal(format!("New replica {} is unavailable", view.mv.to.addr));
+    let why = ApiError::internal(format!("New replica {} is unavailable", view.mv.to.addr));
     Next::Change(view.give_up(why))
 }
 
@@ -319,7 +322,7 @@ fn electing(view: &View<'_>, dp: &DataPartition) -> Next {
         (Some(leader), Some(on), None) if leader == mv.from => Next::Ask(Ask::Lead { on }),
         (Some(_), ..) => Next::Change(MoveChange::Elected),
         _ if memory.asked >= ELECTIONS_MAX && is_spare => Next::Change(MoveChange::Retract {
-            why: Fault::internal(format!(
+            why: ApiError::internal(format!(
                 "wait leader selection  new addr {}  timeout",
                 mv.to.addr
             )),
@@ -354,7 +357,7 @@ fn retracting(view: &View<'_>, dp: &DataPartition) -> Next {
 }
 
 /// An attempt failed and left nothing behind.
-fn failed(view: &View<'_>, why: Fault) -> MoveChange {
+fn failed(view: &View<'_>, why: ApiError) -> MoveChange {
     let mv = view.mv;
     let gives_up = |dp: &DataPartition| {
         (mv.cancelled || dp.decommission_retry + 1 >= FAILURES_MAX) && dp.has_host(&mv.from)

@@ -14,9 +14,9 @@ use super::UPGRADE_FIRST;
 use crate::go::List;
 use crate::model::{DataNode, DecommissionStatus, MediaType};
 use crate::state::State;
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 
-/// Why a drain cannot start or pause. Its `Fault` has the text of v3.5.3.
+/// Why a drain cannot start or pause. Its `ApiError` has the text of v3.5.3.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DrainError {
     /// The node is not in the records.
@@ -48,15 +48,15 @@ pub enum DrainError {
     },
 }
 
-impl From<DrainError> for Fault {
+impl From<DrainError> for ApiError {
     fn from(error: DrainError) -> Self {
         const WAIT: &str = "still on working, please wait,check or cancel if abnormal";
         let media = |role: &str, source: MediaType, target: MediaType| {
             let (source, target) = (source.text(), target.text());
             format!("{role} mediaType({target}) not match srcNode mediaType({source})")
         };
-        Fault::internal(match error {
-            DrainError::NoSuchNode => return fault::DATA_NODE_NOT_EXISTS,
+        ApiError::internal(match error {
+            DrainError::NoSuchNode => return errors::DATA_NODE_NOT_EXISTS,
             DrainError::UnknownAddress(addr) => {
                 format!("{addr} not found :: data node[{addr}] not found")
             }

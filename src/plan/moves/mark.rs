@@ -11,7 +11,7 @@ use crate::model::{
 use crate::partition::Partition;
 use crate::reports::Reports;
 use crate::wire::peer::Peer;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 
 /// v3.5.3 tells these refusals apart by their texts.
 const PERFORMING: &str = "one replica is performing decommission";
@@ -53,7 +53,7 @@ pub enum Verdict {
         from: String,
         raft_force: bool,
         weight: i64,
-        carried: Option<Fault>,
+        carried: Option<ApiError>,
     },
     /// Resume the move, which was paused.
     Resume,
@@ -61,18 +61,18 @@ pub enum Verdict {
     Performing {
         heavier: Option<i64>,
         same_source: bool,
-        why: Fault,
+        why: ApiError,
     },
-    Refuse(Fault),
+    Refuse(ApiError),
 }
 
 /// The refusal while a move of the partition is under way.
-pub fn performing() -> Fault {
+pub fn performing() -> ApiError {
     text(PERFORMING).more("see /moves, or cancel the move with /moves/cancel")
 }
 
-fn text(text: impl Into<String>) -> Fault {
-    Fault::internal(text.into())
+fn text(text: impl Into<String>) -> ApiError {
+    ApiError::internal(text.into())
 }
 
 /// The disk under a replica is broken.
@@ -142,7 +142,7 @@ pub fn judge(
 }
 
 /// The target has the same disks as the source.
-fn media_fit(cluster: &Cluster<'_>, request: &DecommissionRequest) -> Result<(), Fault> {
+fn media_fit(cluster: &Cluster<'_>, request: &DecommissionRequest) -> Result<(), ApiError> {
     let (state, legacy) = (cluster.state, cluster.rules.legacy_media_type);
     let unknown = |addr: &str| text(format!("{addr} not found :: data node[{addr}] not found"));
     let node = |addr: &str| state.data_node_by_addr(addr).ok_or_else(|| unknown(addr));

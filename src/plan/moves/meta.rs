@@ -23,7 +23,7 @@ use crate::model::{Ending, MetaPartition, Move, PartitionKind, Phase, Task};
 use crate::partition::{life, Partition};
 use crate::volume::may_be_removed;
 use crate::wire::peer::Peer;
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 use std::time::Duration;
 
 /// Attempts on the requested node. After that any will do, because the partition lacks a replica.
@@ -67,7 +67,7 @@ impl Movable for MetaPartition {
                 MoveChange::Retract { why, doubtful: false }
             }
             (Ask::Lead { .. }, Answer::Done(_)) => {
-                return AfterAnswer::Again(Fault::internal("leadership transfer requested"))
+                return AfterAnswer::Again(ApiError::internal("leadership transfer requested"))
             }
             (ask, answer) => return view.after_usual_answer(ask, answer),
         })
@@ -171,7 +171,7 @@ fn waiting(view: &View<'_>, mp: &MetaPartition) -> Next {
         return finish(Ending::Done, None);
     }
     if view.has_source() && view.mv.failures >= GIVEN_TRIES {
-        return finish(Ending::Failed, Some(Fault::internal(view.mv.error.clone())));
+        return finish(Ending::Failed, Some(ApiError::internal(view.mv.error.clone())));
     }
     let is_left = |addr: &String| *addr == view.mv.to.addr;
     if cluster.state.leftovers_of(PartitionKind::Meta, mp.partition_id).any(is_left)
@@ -217,7 +217,7 @@ fn leaving(view: &View<'_>, mp: &MetaPartition) -> Next {
         match allowed::is_member(cluster, mp, &mv.from, since) {
             Some(false) => {}
             Some(true) if view.is_settled() => {
-                let why = Fault::internal(format!("New replica {to} is unavailable"));
+                let why = ApiError::internal(format!("New replica {to} is unavailable"));
                 return Next::Change(view.give_up(why));
             }
             _ => {
@@ -228,7 +228,7 @@ fn leaving(view: &View<'_>, mp: &MetaPartition) -> Next {
             }
         }
     }
-    let give_up = |why: Fault| match view.in_doubt() || is_relieved(mv) {
+    let give_up = |why: ApiError| match view.in_doubt() || is_relieved(mv) {
         // It may have left already, or its replacement is there.
         true => wait(format!("{} cannot be removed now: {why}", mv.from)),
         false => Next::Change(failed(view, why)),
@@ -236,7 +236,7 @@ fn leaving(view: &View<'_>, mp: &MetaPartition) -> Next {
     if let Err(why) = allowed::majority_is_left(cluster, mp, &mv.from) {
         return give_up(why);
     }
-    let Some(leader) = view.leader() else { return give_up(fault::NO_LEADER) };
+    let Some(leader) = view.leader() else { return give_up(errors::NO_LEADER) };
     Next::Ask(Ask::RemoveMember { via: vec![leader], peer: source(&mp.peers, mv), force: false })
 }
 
@@ -283,7 +283,7 @@ fn lead(mp: &MetaPartition) -> Next {
     }
 }
 
-fn not_joined(view: &View<'_>, why: Fault) -> MoveChange {
+fn not_joined(view: &View<'_>, why: ApiError) -> MoveChange {
     match view.in_doubt() {
         true => MoveChange::Retract { why, doubtful: true },
         false => failed(view, why),
@@ -303,7 +303,7 @@ fn creating(view: &View<'_>) -> Next {
         return Next::Ask(Ask::Find { on: mv.to.addr.clone() });
     }
     let why =
-        Fault::internal(format!("{} has not confirmed its new replica within 10 s", mv.to.addr));
+        ApiError::internal(format!("{} has not confirmed its new replica within 10 s", mv.to.addr));
     Next::Change(MoveChange::Retract { why, doubtful: true })
 }
 
@@ -311,8 +311,9 @@ fn creating(view: &View<'_>) -> Next {
 fn repairing(view: &View<'_>, mp: &MetaPartition) -> Next {
     let (mv, cluster) = (view.mv, &view.cluster);
     let to = mv.to.addr.as_str();
-    let retract =
-        || Next::Change(view.give_up(Fault::internal(format!("New replica {to} is unavailable"))));
+    let retract = || {
+        Next::Change(view.give_up(ApiError::internal(format!("New replica {to} is unavailable"))))
+    };
     let timeout = cluster.rules.meta_replica_timeout;
     if life(cluster, mp, to) != Life::Live {
         let heard = view.replica(to).map(|replica| replica.heard_at()).max(view.memory.since);
@@ -365,7 +366,7 @@ fn is_member(view: &View<'_>, mp: &MetaPartition) -> Option<bool> {
 }
 
 /// An attempt failed and left nothing behind.
-fn failed(view: &View<'_>, why: Fault) -> MoveChange {
+fn failed(view: &View<'_>, why: ApiError) -> MoveChange {
     match view.mv.task == Task::Replace && !view.has_source() {
         true => MoveChange::Later { why },
         false => MoveChange::Finish { ending: Ending::Failed, why: Some(why), confirmed: false },
@@ -373,7 +374,7 @@ fn failed(view: &View<'_>, why: Fault) -> MoveChange {
 }
 
 /// Puts the move back to the start: it tries another target later.
-fn later(mv: &mut Move, why: Option<&Fault>) {
+fn later(mv: &mut Move, why: Option<&ApiError>) {
     mv.failures += 1;
     if let Some(why) = why {
         mv.error = why.to_string();

@@ -33,10 +33,11 @@ mod tests;
 use crate::cluster::Cluster;
 use crate::ids::Term;
 use crate::model::{
-    Baseline, DataPartition, Ending, Evidence, Few, MetaPartition, Move, PartitionKind, Phase,
+    Baseline, DataPartition, Ending, Evidence, InternedList, MetaPartition, Move, PartitionKind,
+    Phase,
 };
 use crate::wire::peer::Peer;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use movable::{Movable, MoveOf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -99,15 +100,15 @@ pub enum Answer {
     /// Done; the text that came with it.
     Done(String),
     /// Not done for certain: refused, or never sent.
-    No(Fault),
+    No(ApiError),
     /// Done or not, or it may still be done later.
-    Unknown(Fault),
+    Unknown(ApiError),
     /// A step of many requests has reached this result.
     Reached(Reached),
 }
 
-impl From<Result<Reached, Fault>> for Answer {
-    fn from(result: Result<Reached, Fault>) -> Self {
+impl From<Result<Reached, ApiError>> for Answer {
+    fn from(result: Result<Reached, ApiError>) -> Self {
         result.map_or_else(Answer::No, Answer::Reached)
     }
 }
@@ -128,7 +129,7 @@ pub enum Reached {
         bytes_read: u64,
     },
     /// The replica is wrong, and will stay so.
-    Flawed(Fault),
+    Flawed(ApiError),
 }
 
 impl Ask {
@@ -165,20 +166,20 @@ pub enum MoveChange {
     /// The raft group has a leader.
     Elected,
     /// Remove `to` again.
-    Retract { why: Fault, doubtful: bool },
+    Retract { why: ApiError, doubtful: bool },
     /// The same after its replica was created: another attempt follows, also of an `Add`.
-    Reject { why: Fault },
+    Reject { why: ApiError },
     /// Remove `to`, and begin again at once without priming. This is no failure.
     Restart,
     /// The raft group has removed `to` again.
     Retracted,
     /// The attempt failed and left nothing behind: try again later.
-    Later { why: Fault },
+    Later { why: ApiError },
     /// It cannot be done. `condition` is v3.5.3's text for where it failed.
-    Fail { condition: String, why: Fault },
+    Fail { condition: String, why: ApiError },
     /// The end. `confirmed`: the node that lost its replica confirmed it, and nothing more is under
     /// way there.
-    Finish { ending: Ending, why: Option<Fault>, confirmed: bool },
+    Finish { ending: Ending, why: Option<ApiError>, confirmed: bool },
 }
 
 /// What follows from an answer.
@@ -187,9 +188,9 @@ pub enum AfterAnswer {
     /// The records change.
     Change(MoveChange),
     /// Ask again later.
-    Again(Fault),
+    Again(ApiError),
     /// Ask again later, knowing that it may have been done.
-    InDoubt(Fault),
+    InDoubt(ApiError),
 }
 
 /// What the executor remembers of a move between steps; lost with its process.
@@ -200,7 +201,7 @@ pub struct Memory {
     /// When the last request of this phase failed, monotonic.
     pub failed_at: Option<Duration>,
     /// Why the last request failed, in this phase or an earlier one.
-    pub fault: Option<Fault>,
+    pub fault: Option<ApiError>,
     /// When the last request of this phase was answered or given up, monotonic.
     pub asked_at: Option<Duration>,
     /// Number of requests in this phase.
@@ -220,7 +221,7 @@ impl Memory {
     /// The pause after a failed request, if it is not over.
     fn resting(&self, now: Duration) -> Option<Wait> {
         let at = self.failed_at? + ASK_AGAIN_AFTER;
-        let why = self.fault.as_ref().map(Fault::to_string).unwrap_or_default();
+        let why = self.fault.as_ref().map(ApiError::to_string).unwrap_or_default();
         let why = format!("retrying within 3 s: {why}");
         (now < at).then_some(Wait { why, until: Some(at) })
     }
@@ -368,12 +369,12 @@ fn wait_until(why: impl Into<String>, until: Duration) -> Next {
     Next::Wait(Wait { why: why.into(), until: Some(until) })
 }
 
-fn finish(ending: Ending, why: Option<Fault>) -> Next {
+fn finish(ending: Ending, why: Option<ApiError>) -> Next {
     Next::Change(MoveChange::Finish { ending, why, confirmed: false })
 }
 
 /// The raft identity of the source: that of the record's peers, else that of its node.
-fn source(peers: &Few<Peer>, mv: &Move) -> Peer {
+fn source(peers: &InternedList<Peer>, mv: &Move) -> Peer {
     let peer = peers.iter().find(|peer| peer.addr == mv.from).cloned();
     peer.unwrap_or_else(|| Peer { id: mv.from_id, addr: mv.from.clone(), ..Peer::default() })
 }

@@ -13,7 +13,7 @@ use crate::model::{
 use crate::mutants::mutant;
 use crate::partition::{has_unheard_hosts, leader, life, Partition};
 use crate::reports::Replica;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use std::time::Duration;
 
 /// Steps kept in the record of a move.
@@ -63,7 +63,7 @@ impl<'a, P: Movable> MoveOf<'a, P> {
         let cancelled =
             MoveChange::Finish { ending: Ending::Cancelled, why: None, confirmed: false };
         let retract =
-            |doubtful| MoveChange::Retract { why: Fault::internal("cancelled"), doubtful };
+            |doubtful| MoveChange::Retract { why: ApiError::internal("cancelled"), doubtful };
         match mv.phase {
             Phase::Waiting if self.has_source() => Some(cancelled),
             Phase::Leaving if self.in_doubt() => None,
@@ -160,7 +160,7 @@ impl<'a, P: Movable> MoveOf<'a, P> {
     }
 
     /// The requests of this phase have failed for so long without any progress: why the last one did.
-    pub(super) fn failing_for(&self, patience: Duration) -> Option<Fault> {
+    pub(super) fn failing_for(&self, patience: Duration) -> Option<ApiError> {
         let (since, last) = self.memory.failing_since.zip(self.memory.failed_at)?;
         self.memory.fault.clone().filter(|_| last.saturating_sub(since) >= patience)
     }
@@ -208,7 +208,7 @@ impl<'a, P: Movable> MoveOf<'a, P> {
 
     /// Gives up a replica that was created. A master of version 2 would misread an `Add` that waits
     /// for another attempt.
-    pub(super) fn give_up(&self, why: Fault) -> MoveChange {
+    pub(super) fn give_up(&self, why: ApiError) -> MoveChange {
         match self.cluster.state.verifies() {
             true => MoveChange::Reject { why },
             false => MoveChange::Retract { why, doubtful: false },
@@ -245,7 +245,7 @@ impl<'a, P: Movable> MoveOf<'a, P> {
             (_, Answer::No(why) | Answer::Unknown(why)) => return AfterAnswer::Again(why),
             (_, Answer::Done(_) | Answer::Reached(_)) => {
                 let why = "the node accepted the request and needs a few seconds";
-                return AfterAnswer::Again(Fault::internal(why));
+                return AfterAnswer::Again(ApiError::internal(why));
             }
         })
     }
@@ -355,7 +355,7 @@ fn note(change: &MoveChange, mv: &mut Move, stamp: &Stamp) {
         }
         MoveChange::Finish { ending, why, .. } => (
             format!("ended: {ending:?}").to_lowercase(),
-            why.as_ref().map(Fault::to_string).unwrap_or_default(),
+            why.as_ref().map(ApiError::to_string).unwrap_or_default(),
         ),
     };
     let has_failed = match change {

@@ -15,7 +15,7 @@ use crate::placement::{self, data_target, refuse_same_machine, Random, Selectors
 use crate::state::State;
 use crate::usable::data_node_has_room;
 use crate::wire::peer::Peer;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use std::collections::BTreeMap;
 
 /// How much of each limit is in use.
@@ -99,7 +99,7 @@ pub fn start(
     let fail = |condition: &str, why: String| {
         Start::Change(MoveChange::Fail {
             condition: condition.to_owned(),
-            why: Fault::internal(why),
+            why: ApiError::internal(why),
         })
     };
     let id = dp.partition_id;
@@ -181,7 +181,7 @@ pub fn start(
     };
     let Some(node) = cluster.state.data_node_by_addr(&to) else {
         return Start::Change(MoveChange::Later {
-            why: Fault::internal(format!("{to} not found :: data node[{to}] not found")),
+            why: ApiError::internal(format!("{to} not found :: data node[{to}] not found")),
         });
     };
     let limit = usize::try_from(cluster.state.settings.decommission_limit).unwrap_or(usize::MAX);
@@ -231,7 +231,7 @@ fn target(
     dp: &DataPartition,
     mv: &Move,
     random: &mut Random<'_>,
-) -> Result<String, Fault> {
+) -> Result<String, ApiError> {
     let to = match mv.to_given {
         true => {
             let to = given(cluster, dp, mv)?;
@@ -259,7 +259,7 @@ pub fn best_target(
     dp: &DataPartition,
     (from, to_set): (&str, Option<NodeSetId>),
     random: &mut Random<'_>,
-) -> Result<String, Fault> {
+) -> Result<String, ApiError> {
     let from = dp.hosts.first().filter(|_| from.is_empty()).map_or(from, String::as_str);
     let left = cluster.state.leftovers_of(PartitionKind::Data, dp.partition_id);
     let left = left.filter(|_| !mutant!("a node hosts again before its old replica is settled"));
@@ -279,10 +279,10 @@ pub fn best_target(
     }
 }
 
-fn given(cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move) -> Result<String, Fault> {
+fn given(cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move) -> Result<String, ApiError> {
     let to = &mv.to.addr;
     if dp.has_host(to) {
-        return Err(Fault::internal(format!(
+        return Err(ApiError::internal(format!(
             "target {to} already has a replica of data partition {}",
             dp.partition_id
         )));
@@ -303,7 +303,7 @@ fn given(cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move) -> Result<String,
             cluster.reports.data_liveness(to, cluster.now).is_active(),
             node.is_some_and(|node| node.rd_only),
         );
-        return Err(Fault::internal(format!(
+        return Err(ApiError::internal(format!(
             "new datanode {to} is not writable AvailableSpace({}) isActive({active}) RdOnly({read_only}) Total({}) Used({})",
             report.available, report.total, report.used
         )));

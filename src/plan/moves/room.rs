@@ -4,7 +4,7 @@ use crate::cluster::Cluster;
 use crate::ids::PartitionId;
 use crate::limits::DATA_NODE_RESERVED;
 use crate::model::{PartitionKind, PartitionStatus};
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use std::collections::BTreeMap;
 
 /// Bytes that moves have still to bring, by node and disk. Until its node has chosen the disk, a
@@ -53,7 +53,7 @@ impl Incoming {
         cluster: &Cluster<'_>,
         node: &str,
         bytes: u64,
-    ) -> Result<Vec<String>, Fault> {
+    ) -> Result<Vec<String>, ApiError> {
         let (report, record) = (cluster.data_node(node), cluster.state.data_node_by_addr(node));
         let needed = bytes.saturating_add(DATA_NODE_RESERVED);
         let is_open =
@@ -71,7 +71,7 @@ impl Incoming {
             free.iter().map(|(_, free)| *free).max().unwrap_or_default().min(report.available);
         // A new leader knows nothing of a node yet.
         if most <= needed && report.heard_at.is_some() {
-            return Err(Fault::internal(format!(
+            return Err(ApiError::internal(format!(
                 "no disk on {node} has room for the replica: it needs {} GiB including the reserve, and {} GiB are free after counting incoming replicas",
                 needed.div_ceil(1 << 30),
                 most >> 30

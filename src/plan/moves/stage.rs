@@ -10,7 +10,7 @@ use crate::life::Life;
 use crate::model::{Ending, Evidence, Leftover, Move, PartitionKind, Phase, Record, Task};
 use crate::partition::life;
 use crate::wire::peer::Peer;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use crate::world::World;
 use proptest::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
@@ -67,15 +67,15 @@ pub struct Stage<P> {
 }
 
 pub fn no() -> Answer {
-    Answer::No(Fault::internal("refused"))
+    Answer::No(ApiError::internal("refused"))
 }
 
 pub fn unknown() -> Answer {
-    Answer::Unknown(Fault::internal("lost"))
+    Answer::Unknown(ApiError::internal("lost"))
 }
 
 pub fn flawed() -> Answer {
-    Answer::Reached(Reached::Flawed(Fault::internal("it differs")))
+    Answer::Reached(Reached::Flawed(ApiError::internal("it differs")))
 }
 
 pub fn done() -> Answer {
@@ -266,7 +266,7 @@ impl<P: Staged> Stage<P> {
                         old_first,
                     });
                 } else if P::KIND == PartitionKind::Meta {
-                    self.change(&MoveChange::Later { why: Fault::internal("no node") });
+                    self.change(&MoveChange::Later { why: ApiError::internal("no node") });
                 }
             }
             Next::Change(change) => drop(self.change(change)),

@@ -11,7 +11,7 @@ use crate::ids::NodeSetId;
 use crate::model::{GroupStatus, NodeSetGroup, PartitionKind, Volume, ZoneDomain};
 use crate::reports::sum;
 use crate::wire::peer::Peer;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -200,28 +200,28 @@ pub(super) fn choose(
     domain: u64,
     replicas: usize,
     random: &mut Random<'_>,
-) -> Result<Vec<Peer>, Fault> {
+) -> Result<Vec<Peer>, ApiError> {
     if !exists(census.cluster, domain) {
-        return Err(Fault::internal(format!(
+        return Err(ApiError::internal(format!(
             "action[getHostFromNodeSetGrp] not found domainid[{domain}]"
         )));
     }
     let groups: Vec<&Arc<NodeSetGroup>> = groups(census.cluster, domain).collect();
     if groups.is_empty() {
-        return Err(Fault::internal("no usable group"));
+        return Err(ApiError::internal("no usable group"));
     }
     let statuses: Vec<GroupStatus> = groups.iter().map(|group| status_of(census, group)).collect();
     if combined(statuses.iter().copied()) != GroupStatus::NORMAL {
         let found = anywhere(census, selectors, &groups, replicas, random);
         return found.ok_or_else(|| {
-            Fault::internal("action[getHostFromNodeSetGrpSpecific] cann't alloc host")
+            ApiError::internal("action[getHostFromNodeSetGrpSpecific] cann't alloc host")
         });
     }
     let found = in_groups(census, selectors, domain, &groups, &statuses, replicas, random);
     if found.len() == replicas {
         return Ok(found);
     }
-    Err(Fault::internal(format!(
+    Err(ApiError::internal(format!(
         "action[getHostFromNodeSetGrp] need replica cnt [{replicas}] but get host cnt [{}] from nodesetgrps count[{}]",
         found.len(),
         groups.len()

@@ -9,7 +9,7 @@ use super::zones::{self, Avoid, Wanted};
 use crate::cluster::Cluster;
 use crate::ids::NodeSetId;
 use crate::model::{DataPartition, MediaType, MetaPartition, PartitionKind, Volume};
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 use crate::{data_partition, meta_partition};
 
 /// A replica that moves.
@@ -35,8 +35,8 @@ pub fn data_target(
     volume: Option<&Volume>,
     step: Move<'_>,
     random: &mut Random<'_>,
-) -> Result<String, Fault> {
-    let source = cluster.state.data_node_by_addr(step.from).ok_or(fault::DATA_NODE_NOT_EXISTS)?;
+) -> Result<String, ApiError> {
+    let source = cluster.state.data_node_by_addr(step.from).ok_or(errors::DATA_NODE_NOT_EXISTS)?;
     let mut hosts = partition.hosts.to_vec();
     if !partition.has_host(step.from) {
         hosts.push(step.from.to_owned());
@@ -71,8 +71,8 @@ pub fn meta_target(
     volume: Option<&Volume>,
     step: Move<'_>,
     random: &mut Random<'_>,
-) -> Result<String, Fault> {
-    let source = cluster.state.meta_node_by_addr(step.from).ok_or(fault::META_NODE_NOT_EXISTS)?;
+) -> Result<String, ApiError> {
+    let source = cluster.state.meta_node_by_addr(step.from).ok_or(errors::META_NODE_NOT_EXISTS)?;
     let live = meta_partition::live_hosts(cluster, partition);
     let first = live
         .iter()
@@ -106,7 +106,7 @@ impl Search<'_> {
         census: &Census<'_>,
         selectors: &mut Selectors,
         random: &mut Random<'_>,
-    ) -> Result<String, Fault> {
+    ) -> Result<String, ApiError> {
         let avoid =
             Avoid { hosts: self.hosts.clone(), sets: vec![self.set], zones: self.zones.clone() };
         let set = self.to_set.unwrap_or(self.set);
@@ -119,7 +119,7 @@ impl Search<'_> {
                 found = zones::choose(census, selectors, &wanted, random);
             }
         }
-        let peer = found?.pop().ok_or(fault::NO_DATA_NODE_TO_CREATE_DATA_PARTITION)?;
+        let peer = found?.pop().ok_or(errors::NO_DATA_NODE_TO_CREATE_DATA_PARTITION)?;
         Ok(peer.addr)
     }
 }

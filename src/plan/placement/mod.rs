@@ -28,7 +28,7 @@ pub(crate) use zones::{excluded_zones, names, zone_exists};
 use crate::cluster::Cluster;
 use crate::model::{MediaType, PartitionKind, Volume};
 use crate::wire::peer::Peer;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use census::Census;
 use std::collections::BTreeMap;
 use zones::Wanted;
@@ -99,7 +99,7 @@ pub fn choose(
     selectors: &mut Selectors,
     demand: &Demand,
     random: &mut Random<'_>,
-) -> Result<Chosen, Fault> {
+) -> Result<Chosen, ApiError> {
     let peers = presuming_if_needed(cluster, selectors, demand.kind, |census, selectors| {
         match demand.domain {
             Some(id) => domain::choose(census, selectors, id, demand.replicas, random),
@@ -169,8 +169,8 @@ fn presuming_if_needed<T>(
     cluster: &Cluster<'_>,
     selectors: &mut Selectors,
     kind: PartitionKind,
-    mut choice: impl FnMut(&Census<'_>, &mut Selectors) -> Result<T, Fault>,
-) -> Result<T, Fault> {
+    mut choice: impl FnMut(&Census<'_>, &mut Selectors) -> Result<T, ApiError>,
+) -> Result<T, ApiError> {
     let census = Census { cluster, kind, presume: false };
     if !cluster.reports.presumes(cluster.now) {
         return choice(&census, selectors);
@@ -193,12 +193,12 @@ pub fn machine(addr: &str) -> &str {
 ///
 /// # Errors
 /// Two hosts have the same ip.
-pub fn refuse_same_machine(hosts: &[String]) -> Result<(), Fault> {
+pub fn refuse_same_machine(hosts: &[String]) -> Result<(), ApiError> {
     let mut machines = BTreeMap::new();
     for host in hosts {
         let ip = machine(host);
         if machines.insert(ip, ()).is_some() {
-            return Err(Fault::internal(format!(
+            return Err(ApiError::internal(format!(
                 "Don't allow multiple replicas on same machine while create dp/mp. Multiple replicas locate on [{ip}] "
             )));
         }

@@ -6,7 +6,7 @@
 
 use super::machine;
 use crate::ids::NodeId;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Draws random numbers.
@@ -97,7 +97,7 @@ pub fn select(
     n: usize,
     memory: &mut NodeMemory,
     random: &mut Random<'_>,
-) -> Result<Vec<NodeId>, Fault> {
+) -> Result<Vec<NodeId>, ApiError> {
     if memory.selector != selector {
         *memory = NodeMemory { selector, ..NodeMemory::default() };
     }
@@ -123,8 +123,8 @@ pub fn select(
     Ok(chosen)
 }
 
-fn refusal(selector: NodeSelector, n: usize, found: usize) -> Fault {
-    Fault::internal(match selector {
+fn refusal(selector: NodeSelector, n: usize, found: usize) -> ApiError {
+    ApiError::internal(match selector {
         NodeSelector::CarryWeight => {
             format!("action[CarryWeight NodeSelector-Select] no enough writable hosts,replicaNum: {n} MatchNodeCount:{found}")
         }

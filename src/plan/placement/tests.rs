@@ -7,7 +7,7 @@ use super::*;
 use crate::ids::{NodeId, NodeSetId};
 use crate::limits::GIB;
 use crate::model::{DataNode, GroupStatus, NodeSet, NodeSetGroup, StorageClass, Zone, ZoneDomain};
-use crate::wire::reply::{code, fault};
+use crate::wire::reply::{code, errors};
 use crate::world::*;
 use proptest::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
@@ -315,7 +315,7 @@ fn demand(cross_zone: bool, zone_name: &str, replicas: usize) -> Demand {
     }
 }
 
-fn chosen(world: &World, selectors: &mut Selectors, demand: &Demand) -> Result<Chosen, Fault> {
+fn chosen(world: &World, selectors: &mut Selectors, demand: &Demand) -> Result<Chosen, ApiError> {
     choose(&world.view(), selectors, demand, &mut random(5))
 }
 
@@ -415,13 +415,13 @@ fn a_zone_with_other_disks_or_an_unknown_zone_is_refused() {
     world.zone("empty", MediaType::SSD, 2, 0, 0);
     let selectors = &mut Selectors::default();
     let hdd = Demand { media: MediaType::HDD, ..demand(false, "default", 3) };
-    assert_eq!(chosen(&world, selectors, &hdd), Err(fault::NO_ZONE_TO_CREATE_DATA_PARTITION));
+    assert_eq!(chosen(&world, selectors, &hdd), Err(errors::NO_ZONE_TO_CREATE_DATA_PARTITION));
     assert_eq!(
         chosen(&world, selectors, &demand(false, "empty", 3)),
-        Err(fault::NO_ZONE_TO_CREATE_DATA_PARTITION)
+        Err(errors::NO_ZONE_TO_CREATE_DATA_PARTITION)
     );
     let meta = Demand { kind: PartitionKind::Meta, ..demand(false, "empty", 3) };
-    assert_eq!(chosen(&world, selectors, &meta), Err(fault::NO_ZONE_TO_CREATE_META_PARTITION));
+    assert_eq!(chosen(&world, selectors, &meta), Err(errors::NO_ZONE_TO_CREATE_META_PARTITION));
     let refused = chosen(&world, selectors, &demand(false, "zx", 3)).unwrap_err();
     assert_eq!(&*refused.msg, "action[checkZoneName] the zonename[zx] not found");
 }
@@ -491,7 +491,7 @@ fn an_unavailable_zone_is_left_out_unless_it_is_the_only_one() {
         world.reports.set_zone_unavailable(zone, true);
     }
     let refused = chosen(&world, &mut Selectors::default(), &demand(true, "z1,z2,z3", 3));
-    assert_eq!(refused, Err(fault::NO_ZONE_TO_CREATE_DATA_PARTITION));
+    assert_eq!(refused, Err(errors::NO_ZONE_TO_CREATE_DATA_PARTITION));
 }
 
 #[test]

@@ -9,7 +9,7 @@ use crate::ids::NodeSetId;
 use crate::model::topology::{DEFAULT_NODE_SELECTOR, DEFAULT_NODE_SET_SELECTOR};
 use crate::model::{MediaType, NodeSet, PartitionKind};
 use crate::wire::peer::Peer;
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 use crate::zone_check;
 
 /// What a choice must avoid.
@@ -90,7 +90,7 @@ pub(super) fn choose(
     selectors: &mut Selectors,
     wanted: &Wanted<'_>,
     random: &mut Random<'_>,
-) -> Result<Vec<Peer>, Fault> {
+) -> Result<Vec<Peer>, ApiError> {
     let mut zone_number = wanted.zones.min(wanted.replicas);
     for name in names(wanted.zone_name) {
         zone_check::known(census.cluster, name)?;
@@ -134,8 +134,8 @@ pub(super) fn choose(
     let peers = match zones[..] {
         [] => {
             return Err(match census.kind {
-                PartitionKind::Data => fault::NO_ZONE_TO_CREATE_DATA_PARTITION,
-                PartitionKind::Meta => fault::NO_ZONE_TO_CREATE_META_PARTITION,
+                PartitionKind::Data => errors::NO_ZONE_TO_CREATE_DATA_PARTITION,
+                PartitionKind::Meta => errors::NO_ZONE_TO_CREATE_META_PARTITION,
             })
         }
         [zone] => in_zone(census, selectors, zone, wanted.replicas, &wanted.avoid, random)?,
@@ -147,12 +147,12 @@ pub(super) fn choose(
         _ => two_zones(census, selectors, &zones, wanted, random)?,
     };
     if peers.len() != wanted.replicas {
-        return Err(Fault::internal(format!(
+        return Err(ApiError::internal(format!(
             "hosts len[{}],replicaNum[{}],zoneNum[{zone_number}],selectedZones[{}] :: {}",
             peers.len(),
             wanted.replicas,
             zones.len(),
-            fault::NO_DATA_NODE_TO_CREATE_DATA_PARTITION
+            errors::NO_DATA_NODE_TO_CREATE_DATA_PARTITION
         )));
     }
     Ok(peers)
@@ -165,11 +165,11 @@ fn one_per_zone(
     zones: &[&str],
     wanted: &Wanted<'_>,
     random: &mut Random<'_>,
-) -> Result<Vec<Peer>, Fault> {
+) -> Result<Vec<Peer>, ApiError> {
     let mut avoid = wanted.avoid.clone();
     let mut peers: Vec<Peer> = Vec::new();
     for _ in 0..wanted.replicas {
-        let mut found = Err(fault::NO_DATA_NODE_TO_CREATE_DATA_PARTITION);
+        let mut found = Err(errors::NO_DATA_NODE_TO_CREATE_DATA_PARTITION);
         for _ in 0..zones.len() {
             let zone = zones[selectors.zone % zones.len()];
             selectors.zone = (selectors.zone + 1) % zones.len();
@@ -193,9 +193,9 @@ fn two_zones(
     zones: &[&str],
     wanted: &Wanted<'_>,
     random: &mut Random<'_>,
-) -> Result<Vec<Peer>, Fault> {
+) -> Result<Vec<Peer>, ApiError> {
     if !(2..=3).contains(&wanted.replicas) {
-        return Err(Fault::internal(format!(
+        return Err(ApiError::internal(format!(
             "action[chooseZone2Plus1] replicaNum [{}]",
             wanted.replicas
         )));
@@ -223,7 +223,7 @@ pub(super) fn in_zone(
     n: usize,
     avoid: &Avoid,
     random: &mut Random<'_>,
-) -> Result<Vec<Peer>, Fault> {
+) -> Result<Vec<Peer>, ApiError> {
     let record = census.cluster.state.zones.get(zone);
     let name = match (census.kind, record) {
         (_, None) => DEFAULT_NODE_SET_SELECTOR,
@@ -235,15 +235,15 @@ pub(super) fn in_zone(
     let memory = selectors.sets.entry((census.kind, zone.to_owned())).or_default();
     match node_set_selector::select(NodeSetSelector::named(name), sets, look, memory, random) {
         Some(set) => in_set(census, selectors, set, n, &avoid.hosts, random),
-        None => Err(Fault::internal(match census.kind {
+        None => Err(ApiError::internal(match census.kind {
             PartitionKind::Data => {
                 format!(
                     "zone[{zone}] alloc node set,replicaNum[{n}] :: {}",
-                    fault::NO_NODE_SET_TO_CREATE_DATA_PARTITION
+                    errors::NO_NODE_SET_TO_CREATE_DATA_PARTITION
                 )
             }
             PartitionKind::Meta => {
-                format!("zone[{zone}],err[{}]", fault::NO_NODE_SET_TO_CREATE_META_PARTITION)
+                format!("zone[{zone}],err[{}]", errors::NO_NODE_SET_TO_CREATE_META_PARTITION)
             }
         })),
     }
@@ -257,7 +257,7 @@ pub(super) fn in_set(
     n: usize,
     avoid: &[String],
     random: &mut Random<'_>,
-) -> Result<Vec<Peer>, Fault> {
+) -> Result<Vec<Peer>, ApiError> {
     let selector = |set: &NodeSet| match census.kind {
         PartitionKind::Data => NodeSelector::named(set.effective_data_node_selector()),
         PartitionKind::Meta => NodeSelector::named(set.effective_meta_node_selector()),

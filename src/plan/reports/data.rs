@@ -10,7 +10,7 @@ use crate::cluster::Moment;
 use crate::go::List;
 use crate::limits::{DATA_NODE_RESERVED, NODE_TIMEOUT};
 use crate::model::topology::zone_or_default;
-use crate::model::{DataNode, DataPartition, DecommissionStatus, Few, PartitionKind};
+use crate::model::{DataNode, DataPartition, DecommissionStatus, InternedList, PartitionKind};
 use crate::rules::Rules;
 use crate::state::State;
 use crate::wire::peer::Peer;
@@ -206,7 +206,7 @@ fn update(
     replica: &mut DataReplica,
     report: DataPartitionReport,
     disk: Arc<str>,
-    recorded: &Few<Peer>,
+    recorded: &InternedList<Peer>,
     now: Duration,
 ) -> bool {
     let shown = |replica: &DataReplica| {
@@ -244,7 +244,7 @@ pub(super) fn lacks_ports(peer: &Peer) -> bool {
 /// The recorded peers with their missing raft ports filled in, if any could be: from what the
 /// replica reports, else from the node.
 pub(super) fn with_ports(
-    recorded: &Few<Peer>,
+    recorded: &InternedList<Peer>,
     local: &[Peer],
     node: impl Fn(&str) -> Option<Peer>,
 ) -> Option<Vec<Peer>> {

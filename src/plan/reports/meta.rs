@@ -10,7 +10,7 @@ use crate::go::List;
 use crate::ids::VolumeId;
 use crate::meta_partition::last_of_volume;
 use crate::model::topology::zone_or_default;
-use crate::model::{Few, MetaPartition, PartitionKind};
+use crate::model::{InternedList, MetaPartition, PartitionKind};
 use crate::partition::leader;
 use crate::usable::meta_node_over_threshold;
 use crate::wire::peer::Peer;
@@ -146,7 +146,7 @@ fn take_replica(
 fn update(
     replica: &mut MetaReplica,
     report: MetaPartitionReport,
-    recorded: &Few<Peer>,
+    recorded: &InternedList<Peer>,
     now: Duration,
 ) -> bool {
     let shown = |replica: &MetaReplica| {

@@ -2,7 +2,7 @@
 
 use super::peers::LocalPeers;
 use super::repeats::Link;
-use crate::model::{Few, PartitionStatus};
+use crate::model::{InternedList, PartitionStatus};
 use crate::partition::Partition;
 use crate::wire::peer::Peer;
 use std::sync::Arc;
@@ -78,7 +78,7 @@ impl<C> Replica<C> {
         &mut self,
         status: i64,
         local: &[Peer],
-        recorded: &Few<Peer>,
+        recorded: &InternedList<Peer>,
         now: Duration,
     ) {
         if !self.local_peers.is(local, recorded) {

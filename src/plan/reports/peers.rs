@@ -1,7 +1,7 @@
 //! The raft peers that a replica says it has. Nearly always they are those of the record, so only a
 //! fingerprint is kept then.
 
-use crate::model::Few;
+use crate::model::InternedList;
 use crate::wire::peer::Peer;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -11,12 +11,12 @@ pub struct LocalPeers {
     /// Of ids and addresses, 0 when nothing was reported.
     fingerprint: u64,
     /// The list itself, if it is not identical to that of the record.
-    other: Option<Box<Few<Peer>>>,
+    other: Option<Box<InternedList<Peer>>>,
 }
 
 impl LocalPeers {
     /// Keeps `reported`, given the peers of the record.
-    pub fn new(reported: Vec<Peer>, recorded: &Few<Peer>) -> Self {
+    pub fn new(reported: Vec<Peer>, recorded: &InternedList<Peer>) -> Self {
         if reported.is_empty() {
             return Self::default();
         }
@@ -26,7 +26,7 @@ impl LocalPeers {
     }
 
     /// Whether keeping `reported` would change nothing.
-    pub fn is(&self, reported: &[Peer], recorded: &Few<Peer>) -> bool {
+    pub fn is(&self, reported: &[Peer], recorded: &InternedList<Peer>) -> bool {
         match &self.other {
             Some(other) => **other == *reported && recorded != reported,
             None if reported.is_empty() => self.fingerprint == 0,
@@ -41,19 +41,19 @@ impl LocalPeers {
 
     /// Whether the replica reported other members than the record has: another number, a missing
     /// address or another id. A replica that reported none differs too, as in v3.5.3.
-    pub fn differ_from(&self, recorded: &Few<Peer>) -> bool {
+    pub fn differ_from(&self, recorded: &InternedList<Peer>) -> bool {
         self.fingerprint != fingerprint(recorded)
     }
 
     /// The record is about to get other peers than `recorded`: the report stays as it was.
-    pub fn pin(&mut self, recorded: &Few<Peer>) {
+    pub fn pin(&mut self, recorded: &InternedList<Peer>) {
         if self.other.is_none() && self.fingerprint != 0 && !self.differ_from(recorded) {
             self.other = Some(Box::new(recorded.clone()));
         }
     }
 
     /// The reported list. `None`: none was reported, or the record has changed since.
-    pub fn list<'a>(&'a self, recorded: &'a Few<Peer>) -> Option<&'a Few<Peer>> {
+    pub fn list<'a>(&'a self, recorded: &'a InternedList<Peer>) -> Option<&'a InternedList<Peer>> {
         match &self.other {
             Some(other) => Some(other),
             None => (self.fingerprint != 0 && !self.differ_from(recorded)).then_some(recorded),
@@ -87,7 +87,7 @@ mod tests {
 
     #[test]
     fn peers_equal_to_the_record_are_shown_from_the_record() {
-        let recorded = Few::from(vec![peer(1, ""), peer(2, "")]);
+        let recorded = InternedList::from(vec![peer(1, ""), peer(2, "")]);
         let kept = LocalPeers::new(recorded.to_vec(), &recorded);
         assert!(!kept.differ_from(&recorded));
         assert_eq!(kept.list(&recorded), Some(&recorded));
@@ -96,7 +96,7 @@ mod tests {
 
     #[test]
     fn order_and_ports_do_not_make_a_difference_but_are_shown() {
-        let recorded = Few::from(vec![peer(1, ""), peer(2, "")]);
+        let recorded = InternedList::from(vec![peer(1, ""), peer(2, "")]);
         let reported = vec![peer(2, "17330"), peer(1, "17330")];
         let kept = LocalPeers::new(reported.clone(), &recorded);
         assert!(!kept.differ_from(&recorded));
@@ -105,7 +105,7 @@ mod tests {
 
     #[test]
     fn nothing_reported_differs_and_is_shown_as_nothing() {
-        let recorded = Few::from(vec![peer(1, "")]);
+        let recorded = InternedList::from(vec![peer(1, "")]);
         let kept = LocalPeers::new(Vec::new(), &recorded);
         assert!(kept.differ_from(&recorded));
         assert_eq!(kept.list(&recorded), None);
@@ -114,8 +114,8 @@ mod tests {
 
     #[test]
     fn a_record_that_moved_on_makes_the_report_differ() {
-        let old = Few::from(vec![peer(1, ""), peer(2, "")]);
-        let new = Few::from(vec![peer(1, ""), peer(3, "")]);
+        let old = InternedList::from(vec![peer(1, ""), peer(2, "")]);
+        let new = InternedList::from(vec![peer(1, ""), peer(3, "")]);
         let kept = LocalPeers::new(old.to_vec(), &old);
         assert!(kept.differ_from(&new));
         assert_eq!(kept.list(&new), None);
@@ -124,8 +124,8 @@ mod tests {
 
     #[test]
     fn a_pinned_report_outlives_the_record_until_the_next_one() {
-        let old = Few::from(vec![peer(1, ""), peer(2, "")]);
-        let new = Few::from(vec![peer(1, "")]);
+        let old = InternedList::from(vec![peer(1, ""), peer(2, "")]);
+        let new = InternedList::from(vec![peer(1, "")]);
         let mut kept = LocalPeers::new(old.to_vec(), &old);
         kept.pin(&old);
         assert_eq!(kept.list(&new), Some(&old));
@@ -136,7 +136,7 @@ mod tests {
 
     #[test]
     fn another_id_at_the_same_address_differs() {
-        let recorded = Few::from(vec![peer(1, "")]);
+        let recorded = InternedList::from(vec![peer(1, "")]);
         let mut wrong = recorded.to_vec();
         wrong[0].id = NodeId(9);
         assert!(LocalPeers::new(wrong, &recorded).differ_from(&recorded));

@@ -13,7 +13,7 @@ use crate::api::route::Ticket as Needed;
 use crate::env::{Env, Purpose};
 use crate::go;
 use crate::go::json::Object;
-use crate::wire::reply::{code, fault, Fault};
+use crate::wire::reply::{code, errors, ApiError};
 use axum::body::Body;
 use base64::engine::general_purpose::STANDARD;
 use base64::Engine;
@@ -108,9 +108,9 @@ impl AuthNodes<'_> {
     /// Code 42 with the text of v3.5.3.
     pub async fn check(
         &self,
-        form: Result<Params, Fault>,
+        form: Result<Params, ApiError>,
         needed: Needed,
-    ) -> Result<String, Fault> {
+    ) -> Result<String, ApiError> {
         self.check_form(form, needed)
             .await
             .map_err(|fault| fault.with_code(code::INVALID_CLIENT_ID_KEY))
@@ -118,17 +118,17 @@ impl AuthNodes<'_> {
 
     async fn check_form(
         &self,
-        form: Result<Params, Fault>,
+        form: Result<Params, ApiError>,
         needed: Needed,
-    ) -> Result<String, Fault> {
+    ) -> Result<String, ApiError> {
         let form = form?;
         let (client, key) = client_and_key(form.required("clientIDKey")?)?;
         let ticket = self.fetch(&client, &key).await;
         let ticket = ticket.map_err(|e| {
-            Fault::param(format!("get ticket from auth node failed, client[{client}], err[{e}]"))
+            ApiError::param(format!("get ticket from auth node failed, client[{client}], err[{e}]"))
         })?;
         let refused = |e: TicketError| {
-            Fault::param(format!("check ticket failed, client[{client}], err[{e}]"))
+            ApiError::param(format!("check ticket failed, client[{client}], err[{e}]"))
         };
         let ticket =
             Ticket::open(&ticket, self.service_key, self.env.wall().secs()).map_err(refused)?;
@@ -176,9 +176,9 @@ impl AuthNodes<'_> {
 }
 
 /// Reads `clientIDKey`: base64 of `{"id","auth_key"}`.
-fn client_and_key(text: &str) -> Result<(String, String), Fault> {
+fn client_and_key(text: &str) -> Result<(String, String), ApiError> {
     let json = go::base64::decode(text)
-        .map_err(|e| Fault::param(format!("decode authIDKey failed {e}")))?;
+        .map_err(|e| ApiError::param(format!("decode authIDKey failed {e}")))?;
     let read = |json: &[u8]| {
         let json = go::json::parse(json)?;
         let mut object = Object::new(&json, "proto.AuthIDKey")?;
@@ -186,9 +186,9 @@ fn client_and_key(text: &str) -> Result<(String, String), Fault> {
         object.finish(pair)
     };
     let (client, key) = read(&json).map_err(|e: go::json::Error| {
-        Fault::param(format!("json unmarshal authIDKey failed {e}"))
+        ApiError::param(format!("json unmarshal authIDKey failed {e}"))
     })?;
-    check_client(&client).map_err(Fault::param)?;
+    check_client(&client).map_err(ApiError::param)?;
     Ok((client, key))
 }
 
@@ -239,11 +239,11 @@ fn encoded(env: &Env, payload: &[u8], key: &[u8]) -> Result<String, String> {
 pub fn volume_reply(
     env: &Env,
     service_key: &[u8],
-    form: Result<Params, Fault>,
+    form: Result<Params, ApiError>,
     volume: &str,
     reply: &[u8],
-) -> Result<String, Fault> {
-    let invalid = |text: String| Fault::new(code::INVALID_TICKET, text);
+) -> Result<String, ApiError> {
+    let invalid = |text: String| ApiError::new(code::INVALID_TICKET, text);
     let form = form.map_err(|fault| fault.with_code(code::INVALID_TICKET))?;
     let token = form.required("Token").map_err(|fault| fault.with_code(code::INVALID_TICKET))?;
     let now = env.wall().secs();
@@ -251,7 +251,7 @@ pub fn volume_reply(
     let request: AccessRequest = go::json::from_slice(&json).map_err(|e| invalid(e.to_string()))?;
     let (session_key, asked) =
         admitted(&request, service_key, volume, now).map_err(|error| match error {
-            TicketError::Expired => fault::EXPIRED_TICKET,
+            TicketError::Expired => errors::EXPIRED_TICKET,
             TicketError::Invalid(text) => invalid(text),
         })?;
     let head = AccessReplyHead {
@@ -260,7 +260,7 @@ pub fn volume_reply(
         service_id: &request.service_id,
         verifier: asked.wrapping_add(1),
     };
-    let failed = |text: String| Fault::new(code::MASTER_API_GEN_RESP_ERROR, text);
+    let failed = |text: String| ApiError::new(code::MASTER_API_GEN_RESP_ERROR, text);
     let plain = go::json::to_vec(&AccessReply { api_resp: head, data: STANDARD.encode(reply) });
     let plain = plain.map_err(|e| failed(format!("json marshal for response failed {e}")))?;
     encoded(env, &plain, &session_key)

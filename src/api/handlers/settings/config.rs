@@ -6,11 +6,11 @@ use crate::api::request::Ctx;
 use crate::go;
 use crate::master;
 use crate::model::ClusterValue;
-use crate::wire::reply::{quoted, Fault};
+use crate::wire::reply::{quoted, ApiError};
 use std::collections::BTreeMap;
 
 /// A parameter of `/admin/setConfig`: sets the field to it if it is there, and shows the field.
-type Config = fn(&mut ClusterValue, &Params, &str) -> Result<String, Fault>;
+type Config = fn(&mut ClusterValue, &Params, &str) -> Result<String, ApiError>;
 
 const CONFIG: [(&str, Config); 9] = [
     ("metaPartitionInodeIdStep", |c, p, k| config(p, k, &mut c.meta_partition_inode_id_step)),
@@ -28,25 +28,25 @@ const CONFIG: [(&str, Config); 9] = [
     ("flashWriteFlowLimit", |c, p, k| config(p, k, &mut c.flash_write_flow_limit)),
 ];
 
-fn config<T: Value + Copy>(p: &Params, key: &str, field: &mut T) -> Result<String, Fault> {
+fn config<T: Value + Copy>(p: &Params, key: &str, field: &mut T) -> Result<String, ApiError> {
     *field = p.value_or(key, *field)?;
     Ok(field.to_string())
 }
 
 /// For Go's `int`.
-fn config_int(p: &Params, key: &str, field: &mut i64) -> Result<String, Fault> {
+fn config_int(p: &Params, key: &str, field: &mut i64) -> Result<String, ApiError> {
     *field = p.value_or(key, *field as isize)? as i64;
     Ok(field.to_string())
 }
 
 /// `/admin/setConfig`: sets all named values, or none.
-pub async fn set_config(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn set_config(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let given: BTreeMap<&str, String> =
         CONFIG.iter().filter_map(|(key, _)| Some((*key, p.optional(key)?.to_owned()))).collect();
     if given.is_empty() {
         let why = format!("specify at least one of {}", config_keys());
-        return Err(Fault::no_key("config").more(why));
+        return Err(ApiError::no_key("config").more(why));
     }
     master::settings::change_settings(&ctx.master, ctx.route.path, |c| {
         let low = p.value_or("metaNodeMemoryLowPer", c.meta_node_memory_low_per)?;
@@ -59,14 +59,14 @@ pub async fn set_config(ctx: Ctx) -> Result<Reply, Fault> {
                     format!("{share:.6}")
                 }
             };
-            return Err(Fault::param(format!(
+            return Err(ApiError::param(format!(
                 "metaNodeMemoryLowPer({}) >= metaNodeMemoryHighPer({})",
                 text(low),
                 text(high)
             )));
         }
         if let Some(share) = [low, high].into_iter().find(|share| !share.is_finite()) {
-            return Err(Fault::param(format!(
+            return Err(ApiError::param(format!(
                 "json: unsupported value: {}",
                 go::text::float(share)
             )));
@@ -82,7 +82,7 @@ fn config_keys() -> String {
 }
 
 /// `/admin/getConfig`: one value as text.
-pub async fn get_config(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn get_config(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let key = p.required("config")?;
     let mut settings = (*ctx.master.state().settings).clone();
@@ -91,7 +91,7 @@ pub async fn get_config(ctx: Ctx) -> Result<Reply, Fault> {
     }
     let Some((_, show)) = CONFIG.iter().find(|(name, _)| *name == key) else {
         let why = format!("{} is not one of {}, remoteClientFlowLimit", quoted(key), config_keys());
-        return Err(Fault::no_key("config").more(why));
+        return Err(ApiError::no_key("config").more(why));
     };
     Ok(Reply::text(show(&mut settings, &Params::default(), key)?))
 }

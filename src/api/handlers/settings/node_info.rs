@@ -8,14 +8,14 @@ use crate::go;
 use crate::go::duration;
 use crate::master;
 use crate::model::{ClusterValue, MediaType};
-use crate::wire::reply::{quoted, Fault};
+use crate::wire::reply::{quoted, ApiError};
 use std::collections::BTreeMap;
 
 /// A shorter backup time-out is raised to this. Meant as seconds by v3.5.3, used as nanoseconds.
 const DP_BACKUP_TIMEOUT_MIN: u64 = 604_800;
 
 /// `/admin/getNodeInfo`: texts by name.
-pub async fn get_node_info(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn get_node_info(ctx: Ctx) -> Result<Reply, ApiError> {
     let state = ctx.master.state();
     let s = &state.settings;
     let info: BTreeMap<&str, String> = [
@@ -97,14 +97,14 @@ const NODE_INFO: &[(&str, Setter)] = &[
 fn read_node_info(
     p: &Params,
     c: &mut ClusterValue,
-) -> Result<BTreeMap<&'static str, String>, Fault> {
+) -> Result<BTreeMap<&'static str, String>, ApiError> {
     let mut shown = BTreeMap::new();
     for (key, set) in NODE_INFO {
         let Some(text) = p.optional(key) else { continue };
         let value = set(c, text).ok_or_else(|| {
             // v3.5.3 blames the wrong key here.
             let blamed = if *key == "deleteWorkerSleepMs" { "markDeleteRate" } else { key };
-            Fault::bad_key(blamed).more(format!("{key} cannot be {}", quoted(text)))
+            ApiError::bad_key(blamed).more(format!("{key} cannot be {}", quoted(text)))
         })?;
         shown.insert(*key, value);
     }
@@ -112,7 +112,7 @@ fn read_node_info(
 }
 
 /// `/admin/setNodeInfo`: sets all named settings, or none. v3.5.3 keeps those before a failure.
-pub async fn set_node_info(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn set_node_info(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let mut named = ClusterValue::default();
     let mut shown = read_node_info(&p, &mut named)?;
@@ -126,11 +126,11 @@ pub async fn set_node_info(ctx: Ctx) -> Result<Reply, Fault> {
         shown.extend(p.optional(key).map(|text| (key, text.to_owned())));
     }
     if shown.is_empty() {
-        return Err(Fault::param("no key assigned")
+        return Err(ApiError::param("no key assigned")
             .more("no setting was specified: see /admin/getNodeInfo for examples"));
     }
     let created = p.optional("clusterCreateTime").map(go::date::parse_date_time);
-    let created = created.transpose().map_err(Fault::internal)?;
+    let created = created.transpose().map_err(ApiError::internal)?;
     let media_type = p.has("dataMediaType").then_some(named.legacy_data_media_type);
     let change = |c: &mut ClusterValue| {
         c.create_time = created.unwrap_or(c.create_time);

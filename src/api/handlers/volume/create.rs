@@ -13,7 +13,7 @@ use crate::master::volume::NewVolume;
 use crate::model::{ClassQuota, StorageClass, Volume, VolumeType};
 use crate::plan::cluster::Cluster;
 use crate::plan::storage_class;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 
 /// A data partition must be larger than this, GB.
 const PARTITION_GB_MIN: i64 = 10;
@@ -38,7 +38,11 @@ struct Wanted {
 ///
 /// # Errors
 /// The text of the first parameter or rule that fails, code 2.
-pub fn new_volume(p: &Params, cluster: &Cluster<'_>, config: &Config) -> Result<NewVolume, Fault> {
+pub fn new_volume(
+    p: &Params,
+    cluster: &Cluster<'_>,
+    config: &Config,
+) -> Result<NewVolume, ApiError> {
     let mut wanted = read(p, config)?;
     check(&mut wanted, cluster)?;
     let Wanted { record, meta_partitions, data_partitions, .. } = wanted;
@@ -50,12 +54,12 @@ pub fn new_volume(p: &Params, cluster: &Cluster<'_>, config: &Config) -> Result<
     })
 }
 
-fn read(p: &Params, config: &Config) -> Result<Wanted, Fault> {
+fn read(p: &Params, config: &Config) -> Result<Wanted, ApiError> {
     let name = p.name()?;
     let owner = p.required("owner")?;
     if !is_user_id(owner) {
         return Err(
-            Fault::param("owner can only be number and letters").more(why_no_user_id(owner))
+            ApiError::param("owner can only be number and letters").more(why_no_user_id(owner))
         );
     }
     let mut v = Volume::new(VolumeId(0), name, owner, 0, StorageClass::UNSPECIFIED);
@@ -69,7 +73,7 @@ fn read(p: &Params, config: &Config) -> Result<Wanted, Fault> {
     let data_partitions = p.valid_int_or("dpCount", 3)?;
     let replicas = p.legal_u32("replicaNum")?;
     if replicas > u32::from(u8::MAX) {
-        return Err(Fault::param(format!("invalid arg dpReplicaNum: {replicas}"))
+        return Err(ApiError::param(format!("invalid arg dpReplicaNum: {replicas}"))
             .more("replicaNum must be 1 to 3, or up to 16 for a blobstore volume"));
     }
     let partition_gb = p.valid_int_or("dpSize", 120)?;
@@ -103,34 +107,34 @@ fn read(p: &Params, config: &Config) -> Result<Wanted, Fault> {
 }
 
 /// The class asked for by `volStorageClass`, or by the older `volType`.
-fn class(p: &Params) -> Result<StorageClass, Fault> {
+fn class(p: &Params) -> Result<StorageClass, ApiError> {
     if p.has("volStorageClass") {
         return p.valid_or("volStorageClass", 0).map(StorageClass);
     }
     match p.legal_u32("volType")? {
         0 => Ok(StorageClass::UNSPECIFIED),
         1 => Ok(StorageClass::BLOBSTORE),
-        other => Err(Fault::param(format!("invalid volType: {other}"))
+        other => Err(ApiError::param(format!("invalid volType: {other}"))
             .more("volType must be 0 (replicated) or 1 (blobstore)")),
     }
 }
 
 /// Volumes with one or two replicas are read from followers.
-fn follower_read(p: &Params, class: StorageClass, replicas: u32) -> Result<bool, Fault> {
+fn follower_read(p: &Params, class: StorageClass, replicas: u32) -> Result<bool, ApiError> {
     let needed = class != StorageClass::BLOBSTORE && (replicas == 1 || replicas == 2);
     if needed && p.has("followerRead") && !p.value::<bool>("followerRead")? {
-        return Err(Fault::param("vol with 1 ro 2 replia should enable followerRead"));
+        return Err(ApiError::param("vol with 1 ro 2 replia should enable followerRead"));
     }
     Ok(p.value_or("followerRead", false)? || needed)
 }
 
 /// `allowedStorageClass`: a comma list without repetitions, in the order given.
-fn allowed_classes(p: &Params) -> Result<Vec<StorageClass>, Fault> {
+fn allowed_classes(p: &Params) -> Result<Vec<StorageClass>, ApiError> {
     let mut classes = Vec::new();
     let Some(text) = p.optional("allowedStorageClass") else { return Ok(classes) };
     for part in text.split(',') {
         let class = crate::go::number::parse_uint(part, 32).map_err(|e| {
-            Fault::param(format!(
+            ApiError::param(format!(
                 "parse (allowedStorageClass) failed, content({text}) is not valid uint32, err({e})"
             ))
         })?;
@@ -142,7 +146,7 @@ fn allowed_classes(p: &Params) -> Result<Vec<StorageClass>, Fault> {
     Ok(classes)
 }
 
-fn check(wanted: &mut Wanted, cluster: &Cluster<'_>) -> Result<(), Fault> {
+fn check(wanted: &mut Wanted, cluster: &Cluster<'_>) -> Result<(), ApiError> {
     let record = &mut wanted.record;
     let classes = storage_class::of_new_volume(
         cluster,
@@ -161,24 +165,24 @@ fn check(wanted: &mut Wanted, cluster: &Cluster<'_>) -> Result<(), Fault> {
     record.quota_of_class =
         record.allowed_storage_class.iter().map(|class| ClassQuota::of(*class)).collect();
     if record.capacity == 0 {
-        return Err(Fault::param("vol capacity can't be zero, 0")
+        return Err(ApiError::param("vol capacity can't be zero, 0")
             .more("capacity is the size of the volume in GB"));
     }
     if wanted.partition_gb > 0 {
         if wanted.partition_gb <= PARTITION_GB_MIN {
-            return Err(Fault::param("datapartition size must be bigger than 10 G"));
+            return Err(ApiError::param("datapartition size must be bigger than 10 G"));
         }
         record.data_partition_size = wanted.partition_gb.unsigned_abs().saturating_mul(GIB);
     }
     if wanted.data_partitions > DATA_PARTITIONS_PER_REQUEST_MAX as i64 {
         let (count, most) = (wanted.data_partitions, DATA_PARTITIONS_PER_REQUEST_MAX);
-        return Err(Fault::param(format!("dpCount[{count}] exceeds maximum limit[{most}]")));
+        return Err(ApiError::param(format!("dpCount[{count}] exceeds maximum limit[{most}]")));
     }
     wanted.data_partitions = wanted.data_partitions.max(DATA_PARTITIONS_INITIAL_MIN as i64);
     let replicas = wanted.replicas;
     if record.vol_type == VolumeType::HOT {
         if replicas > HOT_REPLICAS_MAX {
-            return Err(Fault::param(format!(
+            return Err(ApiError::param(format!(
                 "hot vol's replicaNum should be 1 to 3, received replicaNum is[{replicas}]"
             )));
         }
@@ -186,7 +190,7 @@ fn check(wanted: &mut Wanted, cluster: &Cluster<'_>) -> Result<(), Fault> {
         return Ok(());
     }
     if replicas > COLD_REPLICAS_MAX {
-        return Err(Fault::param(format!(
+        return Err(ApiError::param(format!(
             "cold vol's replicaNum should less then 17, received replicaNum is[{replicas}]"
         )));
     }
@@ -194,19 +198,18 @@ fn check(wanted: &mut Wanted, cluster: &Cluster<'_>) -> Result<(), Fault> {
     record.follower_read = true;
     let nodes = cluster.state.data_nodes.len();
     if replicas as usize > nodes {
-        return Err(Fault::param(format!(
+        return Err(ApiError::param(format!(
             "dp replicaNum {replicas} can't be large than dataNodeCnt {nodes}"
         )));
     }
     if record.access_time_interval < ACCESS_TIME_INTERVAL_MIN {
         let least =
             format!("the minimum for a blobstore volume is {ACCESS_TIME_INTERVAL_MIN} seconds");
-        return Err(
-            Fault::param("accessTimeValidInterval must greater than or equal to 1800").more(least)
-        );
+        return Err(ApiError::param("accessTimeValidInterval must greater than or equal to 1800")
+            .more(least));
     }
     if record.remote_cache_read_timeout < REMOTE_CACHE_READ_TIMEOUT_MIN {
-        return Err(Fault::param(format!(
+        return Err(ApiError::param(format!(
             "remoteCacheReadTimeout({}) less than 5",
             record.remote_cache_read_timeout
         )));

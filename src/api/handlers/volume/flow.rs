@@ -1,7 +1,7 @@
 //! Flow limits of a volume or a zone, given in MB per second.
 
 use crate::api::params::{parse, Params};
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 
 const MB: u64 = 1 << 20;
 /// Bytes per second.
@@ -20,7 +20,7 @@ pub struct Flow {
 ///
 /// # Errors
 /// A limit out of range, or the last text that is no number; code 2.
-pub fn read(p: &Params) -> Result<Flow, Fault> {
+pub fn read(p: &Params) -> Result<Flow, ApiError> {
     let mut flow = Flow::default();
     let mut not_a_number = None;
     for (key, slot, word, end) in
@@ -38,7 +38,7 @@ pub fn read(p: &Params) -> Result<Flow, Fault> {
                         FLOW_MIN / MB,
                         FLOW_MAX / MB
                     );
-                    return Err(Fault::param(format!(
+                    return Err(ApiError::param(format!(
                         "flow {word} {mb} should be between 100M and 10TB{end}"
                     ))
                     .more(unit));

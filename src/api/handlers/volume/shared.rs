@@ -5,7 +5,7 @@ use crate::api::params::{Params, Value};
 use crate::api::route::*;
 use crate::model::{Attribute, Place, Volume};
 use crate::view::tx_mask;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use std::fmt::Display;
 use std::ops::RangeInclusive;
 
@@ -33,8 +33,8 @@ pub const ATTRIBUTES: &[Input] = &{
 
 /// Sets the attributes that a request names. v3.5.3 refuses a wrong value in other words when it
 /// creates a volume.
-pub fn set_attributes(p: &Params, volume: &mut Volume, creating: bool) -> Result<(), Fault> {
-    fn read<T: Value + Default>(p: &Params, key: &str, creating: bool) -> Result<T, Fault> {
+pub fn set_attributes(p: &Params, volume: &mut Volume, creating: bool) -> Result<(), ApiError> {
+    fn read<T: Value + Default>(p: &Params, key: &str, creating: bool) -> Result<T, ApiError> {
         if creating {
             p.valid_or(key, T::default())
         } else {
@@ -54,7 +54,7 @@ pub fn set_attributes(p: &Params, volume: &mut Volume, creating: bool) -> Result
 }
 
 /// `enableTxMask` with `txForceReset`, given the present mask; `None` when it is missing.
-pub fn transaction_mask(p: &Params, present: u8) -> Result<Option<u8>, Fault> {
+pub fn transaction_mask(p: &Params, present: u8) -> Result<Option<u8>, ApiError> {
     let Some(text) = p.optional("enableTxMask") else { return Ok(None) };
     let reset = p.valid_or("txForceReset", false)?;
     let wanted = tx_mask::parse(text)?;
@@ -62,7 +62,7 @@ pub fn transaction_mask(p: &Params, present: u8) -> Result<Option<u8>, Fault> {
 }
 
 /// Time-out, conflict retries and their interval of transactions.
-pub fn set_transactions(p: &Params, volume: &mut Volume) -> Result<(), Fault> {
+pub fn set_transactions(p: &Params, volume: &mut Volume) -> Result<(), ApiError> {
     let (timeout, retries, interval) = (
         &mut volume.tx_timeout,
         &mut volume.tx_conflict_retry_num,
@@ -81,10 +81,10 @@ pub fn set_transactions(p: &Params, volume: &mut Volume) -> Result<(), Fault> {
 }
 
 /// `trashInterval`, minutes.
-pub fn trash_interval(p: &Params, present: i64) -> Result<i64, Fault> {
+pub fn trash_interval(p: &Params, present: i64) -> Result<i64, ApiError> {
     let minutes = p.valid_or("trashInterval", present)?;
     if minutes > TRASH_INTERVAL_MAX {
-        return Err(Fault::param(format!(
+        return Err(ApiError::param(format!(
             "trash interval can't great than {TRASH_INTERVAL_MAX}, now {minutes}"
         )));
     }
@@ -97,10 +97,10 @@ fn within<T: PartialOrd + Display>(
     value: T,
     name: &str,
     unit: &str,
-) -> Result<T, Fault> {
+) -> Result<T, ApiError> {
     if range.contains(&value) {
         return Ok(value);
     }
     let (least, most) = (range.start(), range.end());
-    Err(Fault::param(format!("{name}({value}) value range [{least}-{most}]{unit}")))
+    Err(ApiError::param(format!("{name}({value}) value range [{least}-{most}]{unit}")))
 }

@@ -10,7 +10,7 @@ use crate::limits::GIB;
 use crate::model::{ClassQuota, StorageClass, Volume, VolumeType};
 use crate::plan::storage_class::{class_name, class_names, CLASS_NUMBERS};
 use crate::state::State;
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 use md5::{Digest, Md5};
 
 /// Data partitions that a refusal names at most.
@@ -20,7 +20,7 @@ const NAMED_PARTITIONS_MAX: usize = 21;
 ///
 /// # Errors
 /// The text of the first parameter or rule that fails, code 2.
-pub fn wanted(p: &Params, state: &State, present: &Volume) -> Result<Volume, Fault> {
+pub fn wanted(p: &Params, state: &State, present: &Volume) -> Result<Volume, ApiError> {
     let mut v = present.clone();
     if let Some(text) = p.optional("description") {
         v.description = text.to_owned();
@@ -59,14 +59,14 @@ pub fn wanted(p: &Params, state: &State, present: &Volume) -> Result<Volume, Fau
         }
         (None, None) => {}
         _ => {
-            return Err(
-                Fault::no_key("dpSelectorName or dpSelectorParm").more("specify both or neither")
-            )
+            return Err(ApiError::no_key("dpSelectorName or dpSelectorParm")
+                .more("specify both or neither"))
         }
     }
     let class = p.valid_or("volStorageClass", v.vol_storage_class.0).map(StorageClass);
-    let class = class
-        .map_err(|_| Fault::param("failed to extract key: volStorageClass").more(CLASS_NUMBERS))?;
+    let class = class.map_err(|_| {
+        ApiError::param("failed to extract key: volStorageClass").more(CLASS_NUMBERS)
+    })?;
     quota_of_class(p, &mut v)?;
     v.vol_storage_class = changed_class(present, class)?;
     if v.vol_storage_class == StorageClass::BLOBSTORE {
@@ -83,30 +83,30 @@ pub fn wanted(p: &Params, state: &State, present: &Volume) -> Result<Volume, Fau
         && v.allowed_storage_class.len() > 1
     {
         let why = "the volume has several storage classes, which protocol version 0 clients do not support";
-        return Err(Fault::param("can't update forbidWriteOpOfProtoVer0 to false").more(why));
+        return Err(ApiError::param("can't update forbidWriteOpOfProtoVer0 to false").more(why));
     }
     Ok(v)
 }
 
 /// `quotaClass` with `quotaOfStorageClass`, GB.
-fn quota_of_class(p: &Params, v: &mut Volume) -> Result<(), Fault> {
+fn quota_of_class(p: &Params, v: &mut Volume) -> Result<(), ApiError> {
     let class = StorageClass(p.valid_or("quotaClass", 0)?);
     let named = class != StorageClass::UNSPECIFIED;
     if named && !(class.is_replica() && v.allowed_storage_class.contains(&class)) {
-        return Err(Fault::param(format!(
+        return Err(ApiError::param(format!(
             "quotaClass is not vaild, only support update replica mode, and need in allowd class, now {}",
             class.0
         ))
         .more(format!("the volume's storage classes are {}", class_names(&v.allowed_storage_class))));
     }
     if named && !p.has("quotaOfStorageClass") {
-        return Err(Fault::param(
+        return Err(ApiError::param(
             "quotaOfStorageClass can't be emtpy when set capacityClass info. ",
         ));
     }
     let quota = p.legal_u64("quotaOfStorageClass")?;
     if quota > v.capacity {
-        return Err(Fault::param(format!(
+        return Err(ApiError::param(format!(
             "parseVolUpdateReq: quotaOfClass {quota} can't bigger than capacity {}",
             v.capacity
         )));
@@ -121,46 +121,46 @@ fn quota_of_class(p: &Params, v: &mut Volume) -> Result<(), Fault> {
     Ok(())
 }
 
-fn changed_class(present: &Volume, class: StorageClass) -> Result<StorageClass, Fault> {
+fn changed_class(present: &Volume, class: StorageClass) -> Result<StorageClass, ApiError> {
     let now = present.vol_storage_class;
     if class == now {
         return Ok(class);
     }
     if now == StorageClass::BLOBSTORE {
-        return Err(Fault::param(
+        return Err(ApiError::param(
             "volume volStorageClass is StorageClass_BlobStore, not allow to change it",
         ));
     }
     let name = class_name(class);
     if now.is_replica() && !class.is_replica() {
-        return Err(Fault::param(format!(
+        return Err(ApiError::param(format!(
             "volume volStorageClass is replica, not allow to change to: {name}"
         )));
     }
     if !present.allowed_storage_class.contains(&class) {
         let text = format!("requeset volStorageClass({name}) not in volume's allowedStorageClass");
-        return Err(Fault::param(text).more("add the class with /vol/addAllowedStorageClass"));
+        return Err(ApiError::param(text).more("add the class with /vol/addAllowedStorageClass"));
     }
     Ok(class)
 }
 
 /// `replicaNum`: lowered by one at a time, and only after every data partition has the present
 /// number.
-fn replicas(p: &Params, state: &State, present: &Volume, v: &mut Volume) -> Result<(), Fault> {
+fn replicas(p: &Params, state: &State, present: &Volume, v: &mut Volume) -> Result<(), ApiError> {
     let now = i64::from(present.dp_replica_num);
     let count = match p.optional("replicaNum") {
         None => now,
         Some(text) => parse_int(text, 8)
-            .map_err(|_| Fault::bad_key("replicaNum").more("it must be a small integer"))?,
+            .map_err(|_| ApiError::bad_key("replicaNum").more("it must be a small integer"))?,
     };
     if count != 0 && count != now {
         if count + 1 != now {
             let text = "replicaNum only need be reduced one replica one time";
-            return Err(Fault::param(text)
+            return Err(ApiError::param(text)
                 .more(format!("replicaNum is currently {now} and can only be reduced by one")));
         }
         if v.vol_type != VolumeType::HOT {
-            return Err(Fault::param(format!(
+            return Err(ApiError::param(format!(
                 "vol type({}) replicaNum cann't be changed",
                 v.vol_type.0
             )));
@@ -172,7 +172,7 @@ fn replicas(p: &Params, state: &State, present: &Volume, v: &mut Volume) -> Resu
             .take(NAMED_PARTITIONS_MAX)
             .collect();
         if !others.is_empty() {
-            return Err(Fault::param(format!(
+            return Err(ApiError::param(format!(
                 "vol have dataPartitions[[{}]] with inconsistent dataPartitions cnt to volume's ",
                 others.join(" ")
             ))
@@ -191,9 +191,9 @@ fn replicas(p: &Params, state: &State, present: &Volume, v: &mut Volume) -> Resu
         } else {
             "the volume needs followerRead=true"
         };
-        return Err(Fault::param("replica or follower read status error").more(why));
+        return Err(ApiError::param("replica or follower read status error").more(why));
     }
-    v.dp_replica_num = u8::try_from(count).map_err(|_| Fault::bad_key("replicaNum"))?;
+    v.dp_replica_num = u8::try_from(count).map_err(|_| ApiError::bad_key("replicaNum"))?;
     Ok(())
 }
 
@@ -234,9 +234,9 @@ pub fn is_auth_key(key: &str, owner: &str) -> bool {
 }
 
 /// The refusal of a wrong key. It does not name the owner: the key is made from that name.
-pub fn wrong_key(volume: &str, key: &str) -> Fault {
+pub fn wrong_key(volume: &str, key: &str) -> ApiError {
     let why = if key.is_empty() { "authKey is missing" } else { "authKey is wrong" };
-    fault::VOL_AUTH_KEY_NOT_MATCH.more(format!(
+    errors::VOL_AUTH_KEY_NOT_MATCH.more(format!(
         "volume {volume:?} exists, but {why}: it must be the MD5 hash of the owner's name, in hexadecimal"
     ))
 }
@@ -263,9 +263,9 @@ pub fn check(
     mut wanted: Volume,
     auth_key: &str,
     used: u64,
-    zone: impl FnOnce(&Volume) -> Result<String, Fault>,
-) -> Result<Volume, Fault> {
-    let refused = |why: &Fault| refused(cluster, &present.name, why);
+    zone: impl FnOnce(&Volume) -> Result<String, ApiError>,
+) -> Result<Volume, ApiError> {
+    let refused = |why: &ApiError| refused(cluster, &present.name, why);
     if present.is_deleted() {
         let way_out = if present.waits_for_deletion() {
             "; to cancel the deletion, call /vol/delete with delete=false"
@@ -273,7 +273,7 @@ pub fn check(
             ""
         };
         return Err(refused(
-            &fault::VOL_NOT_EXISTS
+            &errors::VOL_NOT_EXISTS
                 .more(format!("volume {:?} is being deleted{way_out}", present.name)),
         ));
     }
@@ -286,7 +286,7 @@ pub fn check(
             wanted.capacity,
             used / GIB
         );
-        return Err(refused(&Fault::internal(text).more(format!(
+        return Err(refused(&ApiError::internal(text).more(format!(
             "the volume needs a capacity of at least {} GB",
             least_capacity(used)
         ))));
@@ -296,8 +296,8 @@ pub fn check(
 }
 
 /// A refusal of the operation in the words of v3.5.3.
-pub fn refused(cluster: &str, name: &str, why: &Fault) -> Fault {
-    Fault::internal(format!("action[updateVol], clusterID[{cluster}] name:{name}, err:{why} "))
+pub fn refused(cluster: &str, name: &str, why: &ApiError) -> ApiError {
+    ApiError::internal(format!("action[updateVol], clusterID[{cluster}] name:{name}, err:{why} "))
         .more_of(why)
 }
 
@@ -305,11 +305,15 @@ pub fn refused(cluster: &str, name: &str, why: &Fault) -> Fault {
 ///
 /// # Errors
 /// Code 2 with the text of the rule that fails.
-pub fn with_class(present: &Volume, class: StorageClass, block_size: u32) -> Result<Volume, Fault> {
+pub fn with_class(
+    present: &Volume,
+    class: StorageClass,
+    block_size: u32,
+) -> Result<Volume, ApiError> {
     let numbers: Vec<String> =
         present.allowed_storage_class.iter().map(|c| c.0.to_string()).collect();
     if present.allowed_storage_class.contains(&class) {
-        return Err(Fault::param(format!(
+        return Err(ApiError::param(format!(
             "storageClass({}) already in vol allowedStorageClass([{}])",
             class.0,
             numbers.join(" ")
@@ -318,10 +322,14 @@ pub fn with_class(present: &Volume, class: StorageClass, block_size: u32) -> Res
     let mut all = present.allowed_storage_class.clone();
     all.push(class);
     if all.contains(&StorageClass::BLOBSTORE) && all.iter().any(|c| c.is_replica()) {
-        return Err(Fault::param("vol not support both replica and blobstore").more(CLASS_NUMBERS));
+        return Err(
+            ApiError::param("vol not support both replica and blobstore").more(CLASS_NUMBERS)
+        );
     }
     if present.vol_storage_class == StorageClass::BLOBSTORE {
-        return Err(Fault::param("volStorageClass is BlobStore, can not add allowedStorageClass"));
+        return Err(ApiError::param(
+            "volStorageClass is BlobStore, can not add allowedStorageClass",
+        ));
     }
     all.sort();
     let mut v = Volume { allowed_storage_class: all, ..present.clone() };
@@ -335,12 +343,12 @@ pub fn with_class(present: &Volume, class: StorageClass, block_size: u32) -> Res
 ///
 /// # Errors
 /// Code 2.
-pub fn addable(class: u32) -> Result<StorageClass, Fault> {
+pub fn addable(class: u32) -> Result<StorageClass, ApiError> {
     let class = StorageClass(class);
     if class.is_replica() || class == StorageClass::BLOBSTORE {
         Ok(class)
     } else {
-        Err(Fault::param(format!("invalid storageClass({})", class.0)).more(CLASS_NUMBERS))
+        Err(ApiError::param(format!("invalid storageClass({})", class.0)).more(CLASS_NUMBERS))
     }
 }
 
@@ -359,7 +367,7 @@ mod tests {
         assert!(!is_auth_key("", "owner1"));
     }
 
-    fn changed(present: &Volume, capacity: u64, key: &str, used: u64) -> Result<Volume, Fault> {
+    fn changed(present: &Volume, capacity: u64, key: &str, used: u64) -> Result<Volume, ApiError> {
         check("c", present, Volume { capacity, ..present.clone() }, key, used, |volume| {
             Ok(volume.zone_name.clone())
         })
@@ -396,7 +404,7 @@ mod tests {
         let refused = |present: &Volume, key| changed(present, 1, key, 0).unwrap_err();
         for (key, why) in [("x", "is wrong"), ("", "is missing")] {
             let refused = refused(&present, key);
-            assert_eq!(refused, fault::VOL_AUTH_KEY_NOT_MATCH);
+            assert_eq!(refused, errors::VOL_AUTH_KEY_NOT_MATCH);
             let text = refused.text();
             assert!(
                 text.contains(&format!("; volume \"vol1\" exists, but authKey {why}: "))

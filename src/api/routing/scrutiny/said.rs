@@ -4,7 +4,7 @@ use super::declares;
 use crate::api::request::Ctx;
 use crate::go::form::PAIRS_MAX;
 use crate::go::json::{self, Json};
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use percent_encoding::percent_decode;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,7 +28,7 @@ pub struct Item {
 
 /// # Errors
 /// It has too many parameters or values.
-pub fn by(ctx: &Ctx) -> Result<Vec<Item>, Fault> {
+pub fn by(ctx: &Ctx) -> Result<Vec<Item>, ApiError> {
     let (route, form) = (ctx.route, &ctx.form.implicit);
     let item = |place: Place| {
         move |(name, value): (String, String)| {
@@ -62,7 +62,7 @@ pub fn by(ctx: &Ctx) -> Result<Vec<Item>, Fault> {
         );
     }
     if all.len() > PAIRS_MAX {
-        return Err(Fault::param(format!("a request can have at most {PAIRS_MAX} parameters")));
+        return Err(ApiError::param(format!("a request can have at most {PAIRS_MAX} parameters")));
     }
     // The handler says what is wrong with a body that it reads.
     match is_json.then(|| json::parse(body)) {

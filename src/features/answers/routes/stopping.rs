@@ -7,22 +7,22 @@ use crate::features::answers::rules::stops;
 use crate::features::answers::run;
 use crate::features::answers::views::{voters_without, BlockedView, RestartView, StopView};
 use crate::master::masters::silent_from_now;
-use crate::wire::reply::{printable, quoted, Fault};
+use crate::wire::reply::{printable, quoted, ApiError};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 /// `/okToStop`: of several addresses, separated by commas, all at the same time.
-pub async fn ok_to_stop(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn ok_to_stop(ctx: Ctx) -> Result<Reply, ApiError> {
     let view = may_stop(&ctx, &named(&ctx).await?).await?;
     ctx.answer(&view, view.text())
 }
 
 /// `/prepareRestart`: if the nodes may stop, moves raft leaders off them.
-pub async fn prepare_restart(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn prepare_restart(ctx: Ctx) -> Result<Reply, ApiError> {
     let (addrs, state) = (named(&ctx).await?, ctx.master.state());
     let nodes: Vec<&String> = addrs.iter().filter(|addr| is_node(&state, addr)).collect();
     if nodes.is_empty() {
-        return Err(Fault::param(format!("no storage node has the address {:?}", addrs[0])));
+        return Err(ApiError::param(format!("no storage node has the address {:?}", addrs[0])));
     }
     let mut view = RestartView { ok: false, led: 0, leads: 0, stop: may_stop(&ctx, &addrs).await? };
     if view.stop.ok {
@@ -37,7 +37,7 @@ pub async fn prepare_restart(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// The storage nodes and masters in `addr`. A host without a port stands for all on that machine.
-async fn named(ctx: &Ctx) -> Result<Vec<String>, Fault> {
+async fn named(ctx: &Ctx) -> Result<Vec<String>, ApiError> {
     let (state, masters) = (ctx.master.state(), ctx.master.members());
     let data = state.data_nodes.values().map(|it| &it.addr);
     let all = data
@@ -70,7 +70,7 @@ async fn named(ctx: &Ctx) -> Result<Vec<String>, Fault> {
         let meant: Vec<&String> =
             known().filter(|(at, _)| is_meant(at)).map(|(_, addr)| addr).collect();
         if meant.is_empty() {
-            return Err(Fault::param(format!(
+            return Err(ApiError::param(format!(
                 "no storage node or master has the address {}",
                 quoted(&asked)
             ))
@@ -81,7 +81,7 @@ async fn named(ctx: &Ctx) -> Result<Vec<String>, Fault> {
     Ok(found.into_iter().collect())
 }
 
-async fn may_stop(ctx: &Ctx, addrs: &[String]) -> Result<StopView, Fault> {
+async fn may_stop(ctx: &Ctx, addrs: &[String]) -> Result<StopView, ApiError> {
     let (master, keeps_writable) = (&ctx.master, ctx.form()?.bool_val_or("keepWritable", false)?);
     let stopping: Vec<&str> = addrs.iter().map(String::as_str).collect();
     let has_master = master.members().iter().any(|it| addrs.contains(&it.addr));

@@ -1,7 +1,7 @@
 //! Compares what the records, the raft groups and the nodes say of each partition.
 
 use crate::ids::PartitionId;
-use crate::model::{DataPartition, Few, PartitionKind, Volume};
+use crate::model::{DataPartition, InternedList, PartitionKind, Volume};
 use crate::plan::cluster::Cluster;
 use crate::plan::copies::describe;
 use crate::plan::life::Life;
@@ -125,7 +125,7 @@ fn look<P: Partition>(cluster: &Cluster<'_>, partition: &P, found: &mut Vec<Mism
     }
 }
 
-fn addrs(peers: &Few<Peer>) -> impl Iterator<Item = &str> + Clone {
+fn addrs(peers: &InternedList<Peer>) -> impl Iterator<Item = &str> + Clone {
     peers.iter().map(|peer| peer.addr.as_str())
 }
 

@@ -9,7 +9,7 @@ pub use services::Outages;
 
 use crate::ids::{PartitionId, VolumeId};
 use crate::model::PartitionKey;
-use crate::model::{PartitionKind, Phase, Quiet, QuietKind};
+use crate::model::{PartitionKind, Phase, QuietKind, Silence};
 use crate::plan::cluster::Cluster;
 use crate::plan::copies::describe;
 use crate::plan::liveness::Liveness;
@@ -223,7 +223,7 @@ pub fn with(cluster: &Cluster<'_>, found: &Found, others: &Masters, known: &Know
     }
 }
 
-fn left_out(cluster: &Cluster<'_>, quiet: &Quiet, suspended: bool) -> (String, u64, String) {
+fn left_out(cluster: &Cluster<'_>, quiet: &Silence, suspended: bool) -> (String, u64, String) {
     let (what, but) = match quiet.kind {
         QuietKind::Code => (format!("{} is muted", quiet.name), ""),
         kind if suspended => (
@@ -530,17 +530,17 @@ mod tests {
             ]
         );
         let until = world.wall() + 3_600;
-        world.put(Quiet { name: "VOLUME_NO_WRITES".into(), until, ..Quiet::default() });
+        world.put(Silence { name: "VOLUME_NO_WRITES".into(), until, ..Silence::default() });
         // What is done on purpose is no problem.
         let (kind, name) = (QuietKind::Node, data_addr(1, 3));
-        world.put(Quiet { kind, name, until, ..Quiet::default() });
+        world.put(Silence { kind, name, until, ..Silence::default() });
         assert_eq!(codes(&mut world), []);
         reports(&mut world, &[1]);
         assert_eq!(
             codes(&mut world),
             [("PARTITION_NO_MAJORITY", 1, Some(40)), ("NODE_DOWN", 2, Some(40))]
         );
-        world.put(Quiet { name: "NODE_DOWN".into(), until, ..Quiet::default() });
+        world.put(Silence { name: "NODE_DOWN".into(), until, ..Silence::default() });
         assert_eq!(codes(&mut world), [("PARTITION_NO_MAJORITY", 1, Some(40))]);
     }
 }

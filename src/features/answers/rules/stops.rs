@@ -2,7 +2,7 @@
 //! would take no appends, which need all hosts of a partition?
 
 use crate::ids::{PartitionId, VolumeId};
-use crate::model::{Few, PartitionKind, VolumeType};
+use crate::model::{InternedList, PartitionKind, VolumeType};
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
 use crate::plan::copies::is_complete;
@@ -118,7 +118,7 @@ pub fn writable<'a>(
     cluster: &Cluster<'a>,
     stopping: &[&str],
     gone: &[&str],
-) -> Vec<(&'a str, Option<&'a Few<String>>)> {
+) -> Vec<(&'a str, Option<&'a InternedList<String>>)> {
     let state = cluster.state;
     let ids: BTreeSet<VolumeId> = stopping
         .iter()

@@ -14,7 +14,7 @@ use crate::plan::life::Life;
 use crate::plan::liveness::Liveness;
 use crate::plan::meta_partition::{leader, life};
 use crate::plan::moves::meta::allowed;
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 use std::time::Duration;
 
 /// Longest wait for a recovering or leaderless partition, and for a leader to leave the source.
@@ -112,7 +112,7 @@ impl PlanView<'_> {
         let (plan, cluster) = (self.plan, self.cluster);
         let (entry, mv) = (&plan.plan[i], &plan.plan[i].moves[j]);
         let Some(mp) = cluster.state.meta_partitions.get(&entry.id) else {
-            return record(passed_by(plan, i, fault::META_PARTITION_NOT_EXISTS.to_string(), true));
+            return record(passed_by(plan, i, errors::META_PARTITION_NOT_EXISTS.to_string(), true));
         };
         let moving = cluster.state.moves.contains_key(&(PartitionKind::Meta, entry.id));
         let begun = mv.status == status::RUNNING;
@@ -212,7 +212,7 @@ impl PlanView<'_> {
         }
         let late = self.lasted() >= READY_TIMEOUT;
         let Some(leader) = self.leader(mp) else {
-            return if late { fail(fault::NO_LEADER.to_string()) } else { Step::Wait };
+            return if late { fail(errors::NO_LEADER.to_string()) } else { Step::Wait };
         };
         if leader == mv.source {
             let asked = self.memory.lead.clone();
@@ -329,7 +329,7 @@ fn replanned(plan: &BalancePlan, i: usize, moves: Vec<ReplicaBalance>) -> Balanc
     plan
 }
 
-fn failed_entry(plan: &BalancePlan, i: usize, why: &Fault) -> BalancePlan {
+fn failed_entry(plan: &BalancePlan, i: usize, why: &ApiError) -> BalancePlan {
     let mut plan = passed_by(plan, i, why.to_string(), true);
     plan.status = status::ERROR.into();
     plan
@@ -348,7 +348,7 @@ pub fn could_not_begin(
     plan: &BalancePlan,
     partition: PartitionId,
     from: &str,
-    why: &Fault,
+    why: &ApiError,
 ) -> Option<BalancePlan> {
     let i = plan.plan.iter().position(|entry| entry.id == partition)?;
     let begun = |mv: &ReplicaBalance| mv.source == from && mv.status == status::RUNNING;

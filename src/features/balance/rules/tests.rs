@@ -11,7 +11,7 @@ use crate::model::{
     ReplicaBalance, StorageClass, Task, Volume,
 };
 use crate::plan::world::{meta_addr, meta_heartbeat, meta_report, World, WALL};
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use crate::wire::report::{MetaNodeHeartbeatResponse, MetaPartitionReport};
 use proptest::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
@@ -172,7 +172,7 @@ fn a_plan_says_how_much_of_it_there_is_room_for() {
     assert_eq!(emptied(&draft.plan), Some(meta_addr(1, 3).as_str()));
     stage.used.insert(meta_addr(1, 4), 40);
     let draft = stage.empty(&meta_addr(1, 3));
-    assert_eq!(draft.refused, Some(Fault::internal("not enough resource")));
+    assert_eq!(draft.refused, Some(ApiError::internal("not enough resource")));
     assert_eq!(
         (draft.plan.msg.as_str(), draft.plan.total),
         ("require to migrate (3) mp, but not create plan", 0)
@@ -206,7 +206,7 @@ fn a_volume_across_zones_stays_in_its_zones() {
     assert_eq!(mv.destination, meta_addr(2, 1));
     stage.used.insert(meta_addr(3, 1), 50);
     let draft = stage.relieve();
-    assert_eq!(draft.refused, Some(Fault::internal("not enough resource")), "{draft:?}");
+    assert_eq!(draft.refused, Some(ApiError::internal("not enough resource")), "{draft:?}");
 }
 
 #[test]
@@ -224,7 +224,7 @@ fn a_full_node_of_which_the_machine_says_nothing_is_refused_as_in_v3_5_3() {
     stage.hear();
     stage.world.hear_meta(&meta_addr(1, 3), meta_heartbeat(MEMORY, 55, &[]));
     let draft = relieve(&stage.world.view());
-    assert_eq!(draft.refused, Some(Fault::internal("The meta node ratio (0.859375) is <= 0")));
+    assert_eq!(draft.refused, Some(ApiError::internal("The meta node ratio (0.859375) is <= 0")));
 }
 
 // ---- any cluster
@@ -640,7 +640,7 @@ fn a_destination_that_has_filled_up_is_replaced_or_fails_the_plan() {
 fn a_move_that_cannot_begin_fails_the_plan() {
     let mut run = Run::relief(one_full_node());
     run.go();
-    let why = Fault::internal("refused");
+    let why = ApiError::internal("refused");
     let plan = execution::could_not_begin(&run.plan(), PartitionId(1), &meta_addr(1, 3), &why)
         .expect("it is on its way");
     assert_eq!(

@@ -11,7 +11,7 @@ use crate::features::flash::run::groups::{no_group, Nodes};
 use crate::features::flash::views::{FlashGroupAdminView, FlashGroupView, FlashGroupsAdminView};
 use crate::go;
 use crate::model::FlashGroupStatus;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 
 /// The largest weight of a flash group: 2^20 slots.
 pub const FLASH_WEIGHT_MAX: u32 = 1 << 15;
@@ -73,12 +73,12 @@ pub const ROUTES: &[Route] = &[
         .to(&client_view),
 ];
 
-fn id(p: &Params) -> Result<u64, Fault> {
-    p.arg("id").map_err(Fault::into_internal)
+fn id(p: &Params) -> Result<u64, ApiError> {
+    p.arg("id").map_err(ApiError::into_internal)
 }
 
 /// The group as it is now.
-fn shown(ctx: &Ctx, id: u64) -> Result<Reply, Fault> {
+fn shown(ctx: &Ctx, id: u64) -> Result<Reply, ApiError> {
     let view = look(ctx, |cluster, fleet| {
         cluster
             .state
@@ -90,10 +90,10 @@ fn shown(ctx: &Ctx, id: u64) -> Result<Reply, Fault> {
 }
 
 /// Slots to change per minute (`step`); `None` without `gradualFlag`.
-fn gradual(p: &Params, action: &str) -> Result<Option<u32>, Fault> {
+fn gradual(p: &Params, action: &str) -> Result<Option<u32>, ApiError> {
     let (gradual, step) = (p.value_or("gradualFlag", false)?, p.value_or("step", 0)?);
     if gradual && step == 0 {
-        return Err(Fault::param(format!(
+        return Err(ApiError::param(format!(
             "the step size(0) must be greater than 0 when flashGroup gradually {action} the slots"
         )));
     }
@@ -101,15 +101,15 @@ fn gradual(p: &Params, action: &str) -> Result<Option<u32>, Fault> {
 }
 
 /// `/flashGroup/turn`: shows the groups to clients, or hides them all.
-pub async fn turn(ctx: Ctx) -> Result<Reply, Fault> {
-    let p = ctx.form().map_err(Fault::into_internal)?;
-    let on: bool = p.arg("enable").map_err(Fault::into_internal)?;
+pub async fn turn(ctx: Ctx) -> Result<Reply, ApiError> {
+    let p = ctx.form().map_err(ApiError::into_internal)?;
+    let on: bool = p.arg("enable").map_err(ApiError::into_internal)?;
     run::groups::turn_groups(&ctx.master, ctx.route.path, on).await?;
     Ok(Reply::text(format!("turn {on}")))
 }
 
 /// `/flashGroup/create`.
-pub async fn create(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn create(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let named = p
         .optional("slots")
@@ -121,7 +121,10 @@ pub async fn create(ctx: Ctx) -> Result<Reply, Fault> {
         named.map(|text| parse::<u32>("each slot", text)).collect::<Result<_, _>>()?;
     let weight = p.value_or("weight", 0)?;
     if weight > FLASH_WEIGHT_MAX {
-        return Err(Fault::param(format!("weight({weight}) is larger than {}", FLASH_WEIGHT_MAX)));
+        return Err(ApiError::param(format!(
+            "weight({weight}) is larger than {}",
+            FLASH_WEIGHT_MAX
+        )));
     }
     let step = gradual(&p, "creates")?;
     let group =
@@ -131,8 +134,8 @@ pub async fn create(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/flashGroup/remove`.
-pub async fn remove(ctx: Ctx) -> Result<Reply, Fault> {
-    let p = ctx.form().map_err(Fault::into_internal)?;
+pub async fn remove(ctx: Ctx) -> Result<Reply, ApiError> {
+    let p = ctx.form().map_err(ApiError::into_internal)?;
     let id = id(&p)?;
     let step = gradual(&p, "deletes")?;
     let (slots, nodes) = run::groups::remove_group(&ctx.master, ctx.route.path, id, step).await?;
@@ -143,25 +146,25 @@ pub async fn remove(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/flashGroup/set`: whether clients use the group.
-pub async fn set(ctx: Ctx) -> Result<Reply, Fault> {
-    let p = ctx.form().map_err(Fault::into_internal)?;
+pub async fn set(ctx: Ctx) -> Result<Reply, ApiError> {
+    let p = ctx.form().map_err(ApiError::into_internal)?;
     let id = id(&p)?;
-    let enable: bool = p.arg("enable").map_err(Fault::into_internal)?;
+    let enable: bool = p.arg("enable").map_err(ApiError::into_internal)?;
     run::groups::enable_group(&ctx.master, ctx.route.path, id, enable).await?;
     shown(&ctx, id)
 }
 
 /// `/flashGroup/get`.
-pub async fn get(ctx: Ctx) -> Result<Reply, Fault> {
-    let p = ctx.form().map_err(Fault::into_internal)?;
+pub async fn get(ctx: Ctx) -> Result<Reply, ApiError> {
+    let p = ctx.form().map_err(ApiError::into_internal)?;
     shown(&ctx, id(&p)?)
 }
 
 /// `/flashGroup/list`: all groups, or with `enable` the active or the inactive ones.
-pub async fn list(ctx: Ctx) -> Result<Reply, Fault> {
-    let p = ctx.form().map_err(Fault::into_internal)?;
+pub async fn list(ctx: Ctx) -> Result<Reply, ApiError> {
+    let p = ctx.form().map_err(ApiError::into_internal)?;
     let wanted: Option<bool> =
-        p.has("enable").then(|| p.arg("enable").map_err(Fault::into_internal)).transpose()?;
+        p.has("enable").then(|| p.arg("enable").map_err(ApiError::into_internal)).transpose()?;
     let view = look(&ctx, |cluster, fleet| {
         let groups = cluster.state.flash_groups.values();
         let wanted = groups.filter(|group| {
@@ -177,36 +180,36 @@ pub async fn list(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// Reads a group, and one node or a number of nodes of a zone.
-fn members(p: &Params) -> Result<(u64, Nodes<'_>), Fault> {
+fn members(p: &Params) -> Result<(u64, Nodes<'_>), ApiError> {
     let id = id(p)?;
     if let Some(addr) = p.optional("addr") {
         return Ok((id, Nodes::One(addr)));
     }
-    p.arg::<String>("zoneName").map_err(Fault::into_internal)?;
-    let count: i64 = p.arg("count").map_err(Fault::into_internal)?;
+    p.arg::<String>("zoneName").map_err(ApiError::into_internal)?;
+    let count: i64 = p.arg("count").map_err(ApiError::into_internal)?;
     Ok((id, Nodes::OfZone { zone: p.get("zoneName"), count }))
 }
 
 /// `/flashGroup/addFlashNode`.
-pub async fn add_node(ctx: Ctx) -> Result<Reply, Fault> {
-    let p = ctx.form().map_err(Fault::into_internal)?;
+pub async fn add_node(ctx: Ctx) -> Result<Reply, ApiError> {
+    let p = ctx.form().map_err(ApiError::into_internal)?;
     let (id, nodes) = members(&p)?;
     run::groups::join_group(&ctx.master, ctx.route.path, id, nodes).await?;
     shown(&ctx, id)
 }
 
 /// `/flashGroup/removeFlashNode`.
-pub async fn remove_node(ctx: Ctx) -> Result<Reply, Fault> {
-    let p = ctx.form().map_err(Fault::into_internal)?;
+pub async fn remove_node(ctx: Ctx) -> Result<Reply, ApiError> {
+    let p = ctx.form().map_err(ApiError::into_internal)?;
     let (id, nodes) = members(&p)?;
     run::groups::leave_group(&ctx.master, ctx.route.path, id, nodes).await?;
     shown(&ctx, id)
 }
 
 /// `/client/flashGroups`: which group has which slots. Never compressed.
-pub async fn client_view(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn client_view(ctx: Ctx) -> Result<Reply, ApiError> {
     let view = look(&ctx, FlashGroupView::of);
     let body = crate::api::reply::success(&view)
-        .ok_or_else(|| Fault::internal("fail to marshal http reply"))?;
+        .ok_or_else(|| ApiError::internal("fail to marshal http reply"))?;
     Ok(Reply::cached(body))
 }

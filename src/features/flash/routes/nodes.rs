@@ -11,7 +11,7 @@ use crate::features::flash::views::{nodes_by_zone, FlashNodeViewInfo};
 use crate::go::number::parse_int;
 use crate::plan::cluster::Cluster;
 use crate::wire::opcode::Opcode;
-use crate::wire::reply::{quoted, Fault};
+use crate::wire::reply::{quoted, ApiError};
 use crate::wire::request::FlashNodeSetIoLimitsRequest;
 use std::net::Ipv4Addr;
 
@@ -71,13 +71,13 @@ pub(super) fn look<T>(ctx: &Ctx, view: impl FnOnce(&Cluster<'_>, &Fleet) -> T) -
 }
 
 /// Reads `addr`: an IPv4 address with a port, or a host name that resolves to one.
-async fn addr(ctx: &Ctx, p: &Params) -> Result<String, Fault> {
+async fn addr(ctx: &Ctx, p: &Params) -> Result<String, ApiError> {
     let given: String = p.arg("addr")?;
     let addr = ctx.resolved(&given).await;
     if is_node_addr(&addr) {
         Ok(addr)
     } else {
-        Err(Fault::bad_key("addr")
+        Err(ApiError::bad_key("addr")
             .more(format!("{} is not an IPv4 address with a port", quoted(&addr))))
     }
 }
@@ -91,7 +91,7 @@ fn is_node_addr(text: &str) -> bool {
 
 /// `/flashNode/add`. Without a zone v3.5.3 registers the node but answers an error to the first
 /// call; ours answers the id.
-pub async fn add(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn add(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let addr = addr(&ctx, &p).await?;
     let id = run::nodes::register(
@@ -106,7 +106,7 @@ pub async fn add(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/flashNode/set`: switch and role. A bad `enable` changes nothing; v3.5.3 switches the node off.
-pub async fn set(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn set(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let addr = addr(&ctx, &p).await?;
     if ctx.master.state().flash_node_by_addr(&addr).is_none() {
@@ -118,7 +118,7 @@ pub async fn set(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/flashNode/remove`.
-pub async fn remove(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn remove(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let addr = addr(&ctx, &p).await?;
     run::nodes::remove(&ctx.master, ctx.route.path, &addr).await?;
@@ -126,12 +126,12 @@ pub async fn remove(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/flashNode/removeAllInactive`.
-pub async fn remove_inactive(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn remove_inactive(ctx: Ctx) -> Result<Reply, ApiError> {
     Ok(Reply::ok(&run::nodes::remove_inactive(&ctx.master, ctx.route.path).await?))
 }
 
 /// `/flashNode/get`.
-pub async fn get(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn get(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let addr = addr(&ctx, &p).await?;
     let info = look(&ctx, |cluster, fleet| {
@@ -144,7 +144,7 @@ pub async fn get(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/flashNode/list`: all nodes, those that serve (`active=1`), or the others.
-pub async fn list(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn list(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let wanted = if p.names("active") { parse_int(p.get("active"), 64).unwrap_or(0) } else { -1 };
     let zones = look(&ctx, |cluster, fleet| {
@@ -158,7 +158,7 @@ pub async fn list(ctx: Ctx) -> Result<Reply, Fault> {
     Ok(Reply::ok(&zones))
 }
 
-fn limit(ctx: &Ctx, opcode: Opcode, kind: &str) -> Result<Reply, Fault> {
+fn limit(ctx: &Ctx, opcode: Opcode, kind: &str) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let (flow, iocc, factor) =
         (p.arg_or("flow", -1i64)?, p.arg_or("iocc", -1i64)?, p.arg_or("factor", -1i64)?);
@@ -167,12 +167,12 @@ fn limit(ctx: &Ctx, opcode: Opcode, kind: &str) -> Result<Reply, Fault> {
 }
 
 /// `/flashNode/setReadIOLimits`.
-pub async fn set_read_limits(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn set_read_limits(ctx: Ctx) -> Result<Reply, ApiError> {
     limit(&ctx, Opcode::FLASH_NODE_SET_READ_IO_LIMITS, "Read")
 }
 
 /// `/flashNode/SetWriteIOLimits`.
-pub async fn set_write_limits(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn set_write_limits(ctx: Ctx) -> Result<Reply, ApiError> {
     limit(&ctx, Opcode::FLASH_NODE_SET_WRITE_IO_LIMITS, "Write")
 }
 

@@ -10,7 +10,7 @@ use crate::go;
 use crate::go::json::Object;
 use crate::go::List;
 use crate::model::{FlashTask, FlashTaskConfig, FlashTaskStatistics, FlashTaskStatus};
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 
 pub const ROUTES: &[Route] = &[
     open(
@@ -114,14 +114,14 @@ fn task(body: &[u8]) -> Result<FlashTask, go::json::Error> {
 }
 
 /// `/flashNode/createFlashManualTask`: the body is the task.
-pub async fn create(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn create(ctx: Ctx) -> Result<Reply, ApiError> {
     let task = task(&ctx.body)?;
     run::tasks::create_task(&ctx.master, ctx.route.path, task).await?;
     Ok(Reply::text("set flashNode manual task success"))
 }
 
 /// `/flashNode/manualTask`: lists and controls tasks, and limits how many run at a time.
-pub async fn admin(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn admin(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let id = p.get("tid");
     let actor = ctx.route.path;
@@ -149,12 +149,12 @@ pub async fn admin(ctx: Ctx) -> Result<Reply, Fault> {
         "pause" => Command::Pause,
         "resume" => Command::Resume,
         _ => {
-            return Err(Fault::param("invalid op")
+            return Err(ApiError::param("invalid op")
                 .more("op must be one of info, set, delete, stop, pause or resume"))
         }
     };
     if id.is_empty() {
-        return Err(Fault::param("req param miss tid info").more("tid is missing"));
+        return Err(ApiError::param("req param miss tid info").more("tid is missing"));
     }
     run::tasks::command_task(&ctx.master, actor, id, command).await?;
     Ok(Reply::said(&format!("tid({id}), op({}), send to flashnode", command.text())))

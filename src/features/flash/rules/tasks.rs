@@ -4,7 +4,7 @@ use super::Fleet;
 use crate::go::{self, Time};
 use crate::model::{FlashNode, FlashTask, FlashTaskStatistics, FlashTaskStatus};
 use crate::state::State;
-use crate::wire::reply::{code, fault, Fault};
+use crate::wire::reply::{code, errors, ApiError};
 use crate::wire::report::FlashNodeManualTaskResponse;
 use crate::wire::request::FlashManualTask;
 use crate::wire::task::status;
@@ -50,16 +50,21 @@ fn directory(task: &FlashTask) -> &str {
 ///
 /// # Errors
 /// The texts and codes of v3.5.3, by the first check that fails.
-pub fn check(state: &State, fleet: &Fleet, task: &FlashTask, now: Duration) -> Result<(), Fault> {
+pub fn check(
+    state: &State,
+    fleet: &Fleet,
+    task: &FlashTask,
+    now: Duration,
+) -> Result<(), ApiError> {
     let config = &task.config;
     if config.min_file_size_limit > config.max_file_size_limit {
         let (min, max) = (config.min_file_size_limit, config.max_file_size_limit);
-        return Err(Fault::param(format!(
+        return Err(ApiError::param(format!(
             "MinFileSizeLimit({min}) cannot be greater than MaxFileSizeLimit({max})"
         )));
     }
-    let volume = state.volume_by_name(&task.vol_name).ok_or(fault::VOL_NOT_EXISTS)?;
-    let refused = |text: String| Fault::new(code::INVALID_CFG, text);
+    let volume = state.volume_by_name(&task.vol_name).ok_or(errors::VOL_NOT_EXISTS)?;
+    let refused = |text: String| ApiError::new(code::INVALID_CFG, text);
     if !fleet.any_serves(state, now) {
         return Err(refused("no available distributed cache nodes".into())
             .more("no active flash group has a live flash node"));

@@ -11,7 +11,7 @@ use crate::model::{
     SlotStatus,
 };
 use crate::state::{State, Txn};
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use std::sync::Arc;
 
 /// Which nodes enter or leave a group.
@@ -22,11 +22,11 @@ pub enum Nodes<'a> {
 }
 
 /// The error for an unknown group.
-pub fn no_group(id: u64) -> Fault {
-    Fault::internal(format!("flashGroup[{id}] is not found"))
+pub fn no_group(id: u64) -> ApiError {
+    ApiError::internal(format!("flashGroup[{id}] is not found"))
 }
 
-fn group(txn: &mut Txn<'_>, id: u64) -> Result<Arc<FlashGroup>, Fault> {
+fn group(txn: &mut Txn<'_>, id: u64) -> Result<Arc<FlashGroup>, ApiError> {
     txn.read(&Key::FlashGroup(id).to_string()).ok_or_else(|| no_group(id))
 }
 
@@ -58,7 +58,7 @@ pub async fn create_group(
     master: &Master,
     actor: &str,
     new: &NewGroup,
-) -> Result<FlashGroup, Fault> {
+) -> Result<FlashGroup, ApiError> {
     master
         .commit(actor, |state, txn| {
             let id = txn.alloc(Counter::Common);
@@ -66,7 +66,7 @@ pub async fn create_group(
                 create(state, id, new, || master.env.entropy.next_u64(Purpose::Placement) as u32);
             let slots = group.slots.len() + group.pending_slots.len();
             if let Some(step) = new.step.filter(|step| *step as usize > slots) {
-                return Err(Fault::param(format!(
+                return Err(ApiError::param(format!(
                     "the step size({step}) is larger than the {slots} slots of the flashGroup"
                 )));
             }
@@ -86,13 +86,13 @@ pub async fn remove_group(
     actor: &str,
     id: u64,
     step: Option<u32>,
-) -> Result<(Vec<u32>, usize), Fault> {
+) -> Result<(Vec<u32>, usize), ApiError> {
     let wall = master.env.wall().secs();
     master.commit(actor, |state, txn| {
         let group = group(txn, id)?;
         if group.slot_status == SlotStatus::DELETING {
             let text = format!("the flashGroup({id}) is in slotDeleting status, it cannot be deleted repeatedly");
-            return Err(Fault::internal(text));
+            return Err(ApiError::internal(text));
         }
         let left = match step.and_then(|step| remove_gradually(&group, step)) {
             Some(going) => {
@@ -118,7 +118,7 @@ pub async fn enable_group(
     actor: &str,
     id: u64,
     enable: bool,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     let status = if enable { FlashGroupStatus::ACTIVE } else { FlashGroupStatus::INACTIVE };
     master
         .commit(actor, |_, txn| {
@@ -135,12 +135,12 @@ pub async fn enable_group(
 ///
 /// # Errors
 /// The change could not be committed.
-pub async fn turn_groups(master: &Master, actor: &str, on: bool) -> Result<(), Fault> {
+pub async fn turn_groups(master: &Master, actor: &str, on: bool) -> Result<(), ApiError> {
     master
         .commit(actor, |_, txn| {
             let cluster = txn
                 .cluster()
-                .ok_or_else(|| Fault::internal("the cluster record does not exist"))?;
+                .ok_or_else(|| ApiError::internal("the cluster record does not exist"))?;
             if cluster.flash_groups_off == on {
                 txn.put(ClusterValue { flash_groups_off: !on, ..(*cluster).clone() });
             }
@@ -159,7 +159,7 @@ pub async fn join_group(
     actor: &str,
     id: u64,
     nodes: Nodes<'_>,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     let now = master.env.now().0;
     master.commit(actor, |state, txn| {
         group(txn, id)?;
@@ -168,7 +168,7 @@ pub async fn join_group(
                 let node = flash_node(txn, addr).ok_or_else(|| no_flash_node(addr))?;
                 if node.flash_group_id != 0 {
                     let text = format!("flashNode[{addr}] FlashGroupID[{}] can not add to flash group:{id}", node.flash_group_id);
-                    return Err(Fault::internal(text).more(format!("the node is in group {}", node.flash_group_id)));
+                    return Err(ApiError::internal(text).more(format!("the node is in group {}", node.flash_group_id)));
                 }
                 heard_lately(master, addr)?;
                 vec![addr.to_owned()]
@@ -182,7 +182,7 @@ pub async fn join_group(
                 if found.len() as i64 != count {
                     let (found, detail) = (found.len(), go::text::list(found));
                     let text = format!("expect count:{count} newHostsCount:{found},detail:{detail},excludeHosts:[]");
-                    return Err(Fault::internal(text).more("only live flash nodes that are not in a group are eligible"));
+                    return Err(ApiError::internal(text).more("only live flash nodes that are not in a group are eligible"));
                 }
                 found
             }
@@ -196,7 +196,7 @@ pub async fn join_group(
     .await
 }
 
-fn heard_lately(master: &Master, addr: &str) -> Result<(), Fault> {
+fn heard_lately(master: &Master, addr: &str) -> Result<(), ApiError> {
     let live = master.live();
     if live.features.flash.is_active(addr, master.env.now().0) {
         return Ok(());
@@ -207,7 +207,7 @@ fn heard_lately(master: &Master, addr: &str) -> Result<(), Fault> {
         .report(addr)
         .map_or(Time::ZERO.unix_secs(), |report| report.heard_wall_secs);
     let heard = go::date::time_text(heard);
-    Err(Fault::internal(format!("flashNode[{addr}] is inactive lastReportTime:{heard}")))
+    Err(ApiError::internal(format!("flashNode[{addr}] is inactive lastReportTime:{heard}")))
 }
 
 /// Takes nodes out of a group. Their caches are emptied 65 s later.
@@ -220,7 +220,7 @@ pub async fn leave_group(
     actor: &str,
     id: u64,
     nodes: Nodes<'_>,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     let wall = master.env.wall().secs();
     master.commit(actor, |state, txn| {
         group(txn, id)?;
@@ -229,7 +229,7 @@ pub async fn leave_group(
                 let node = flash_node(txn, addr).ok_or_else(|| no_flash_node(addr))?;
                 if node.flash_group_id != id {
                     let text = format!("flashNode[{addr}] FlashGroupID[{}] not equal to target flash group:{id}", node.flash_group_id);
-                    return Err(Fault::internal(text));
+                    return Err(ApiError::internal(text));
                 }
                 vec![addr.to_owned()]
             }
@@ -239,7 +239,7 @@ pub async fn leave_group(
                 if (found.len() as i64) < count {
                     let (number, hosts) = (found.len(), go::text::list(found));
                     let text = format!("flashNodeHostsCount:{number} less than expectCount:{count},flashNodeHosts:{hosts}");
-                    return Err(Fault::internal(text).more(format!("the group has {number} flash nodes in zone {zone}")));
+                    return Err(ApiError::internal(text).more(format!("the group has {number} flash nodes in zone {zone}")));
                 }
                 found.truncate(usize::try_from(count).unwrap_or(0));
                 found
@@ -252,7 +252,7 @@ pub async fn leave_group(
 }
 
 /// Moves slots in the background: gradually, and when groups lose or regain all their nodes.
-pub(crate) async fn move_slots(master: &Master) -> Result<(), Fault> {
+pub(crate) async fn move_slots(master: &Master) -> Result<(), ApiError> {
     const ACTOR: &str = "flash slots";
     let state = master.state();
     let (now, wall) = (master.env.now().0, master.env.wall().secs());
@@ -295,10 +295,10 @@ pub(crate) async fn move_slots(master: &Master) -> Result<(), Fault> {
     Ok(())
 }
 
-fn zone_exists(state: &State, zone: &str) -> Result<(), Fault> {
+fn zone_exists(state: &State, zone: &str) -> Result<(), ApiError> {
     if zone.is_empty() {
-        return Err(Fault::internal("zone name is empty"));
+        return Err(ApiError::internal("zone name is empty"));
     }
     let exists = state.flash_nodes.values().any(|node| node.zone_name == zone);
-    exists.then_some(()).ok_or_else(|| Fault::internal(format!("zone[{zone}] not found")))
+    exists.then_some(()).ok_or_else(|| ApiError::internal(format!("zone[{zone}] not found")))
 }

@@ -10,15 +10,15 @@ use crate::model::{Counter, FlashEviction, FlashNode, Key, Record};
 use crate::nodes::http;
 use crate::state::{State, Txn};
 use crate::wire::opcode::Opcode;
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 use crate::wire::report::FlashNodeHeartbeatResponse;
 use crate::wire::request::{FlashNodeSetIoLimitsRequest, HeartBeatRequest};
 use crate::wire::task::{status, Subject};
 use std::sync::Arc;
 
 /// The error for an address without a flash node.
-pub fn no_flash_node(addr: &str) -> Fault {
-    Fault::internal(format!(": flashnode[{addr}] not found"))
+pub fn no_flash_node(addr: &str) -> ApiError {
+    ApiError::internal(format!(": flashnode[{addr}] not found"))
 }
 
 /// Reads a flash node by address. A change of it meanwhile is a conflict.
@@ -38,7 +38,7 @@ pub async fn register(
     addr: &str,
     zone: &str,
     version: &str,
-) -> Result<NodeId, Fault> {
+) -> Result<NodeId, ApiError> {
     let (id, is_new) = master
         .commit(actor, |_, txn| {
             if let Some(node) = flash_node(txn, addr) {
@@ -73,7 +73,7 @@ pub async fn set(
     addr: &str,
     enable: Option<bool>,
     role: Option<&str>,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     master
         .commit(actor, |_, txn| {
             let node = flash_node(txn, addr).ok_or_else(|| no_flash_node(addr))?;
@@ -91,19 +91,19 @@ pub async fn set(
 /// Removes a flash node that is in no group. Its cache is emptied 65 s later.
 ///
 /// # Errors
-/// [`fault::DATA_NODE_NOT_EXISTS`] for an unknown address, as in v3.5.3; code 1 for a node that
+/// [`errors::DATA_NODE_NOT_EXISTS`] for an unknown address, as in v3.5.3; code 1 for a node that
 /// is in a group.
-pub async fn remove(master: &Master, actor: &str, addr: &str) -> Result<(), Fault> {
+pub async fn remove(master: &Master, actor: &str, addr: &str) -> Result<(), ApiError> {
     let wall = master.env.wall().secs();
     master
         .commit(actor, |_, txn| {
-            let node = flash_node(txn, addr).ok_or(fault::DATA_NODE_NOT_EXISTS)?;
+            let node = flash_node(txn, addr).ok_or(errors::DATA_NODE_NOT_EXISTS)?;
             if node.flash_group_id != 0 {
                 let way_out = format!(
                     "remove it from group {} with /flashGroup/removeFlashNode",
                     node.flash_group_id
                 );
-                return Err(Fault::internal(
+                return Err(ApiError::internal(
                     "to delete a flashnode, it needs to be removed from the flashgroup first",
                 )
                 .more(way_out));
@@ -126,7 +126,7 @@ pub async fn remove(master: &Master, actor: &str, addr: &str) -> Result<(), Faul
 ///
 /// # Errors
 /// One could not be removed; those before it are.
-pub async fn remove_inactive(master: &Master, actor: &str) -> Result<Vec<String>, Fault> {
+pub async fn remove_inactive(master: &Master, actor: &str) -> Result<Vec<String>, ApiError> {
     let state = master.state();
     let idle: Vec<String> = {
         let (live, now) = (master.live(), master.env.now().0);

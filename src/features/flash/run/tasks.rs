@@ -6,7 +6,7 @@ use crate::go::Time;
 use crate::master::Master;
 use crate::model::{ClusterValue, FlashTask, FlashTaskStatus, Key};
 use crate::wire::opcode::Opcode;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use crate::wire::report::FlashNodeManualTaskResponse;
 use crate::wire::request::{FlashNodeManualTaskCommand, FlashNodeManualTaskRequest};
 use crate::wire::task::{uuid_text, Subject};
@@ -39,7 +39,11 @@ fn time_now(master: &Master) -> Time {
 ///
 /// # Errors
 /// See [`check`]; code 1 when the change could not be committed.
-pub async fn create_task(master: &Master, actor: &str, mut task: FlashTask) -> Result<(), Fault> {
+pub async fn create_task(
+    master: &Master,
+    actor: &str,
+    mut task: FlashTask,
+) -> Result<(), ApiError> {
     let now = time_now(master);
     (task.start_time, task.update_time) = (Some(now), Some(now));
     task.statistics.get_or_insert_with(Box::default);
@@ -72,12 +76,12 @@ pub fn all_tasks(master: &Master, volume: Option<&str>, id: Option<&str>) -> Vec
 ///
 /// # Errors
 /// The change could not be committed.
-pub async fn limit_tasks(master: &Master, actor: &str, limit: i32) -> Result<(), Fault> {
+pub async fn limit_tasks(master: &Master, actor: &str, limit: i32) -> Result<(), ApiError> {
     master
         .commit(actor, |_, txn| {
             let cluster = txn
                 .cluster()
-                .ok_or_else(|| Fault::internal("the cluster record does not exist"))?;
+                .ok_or_else(|| ApiError::internal("the cluster record does not exist"))?;
             txn.put(ClusterValue { flash_task_limit: Some(limit), ..(*cluster).clone() });
             Ok(())
         })
@@ -93,35 +97,35 @@ pub async fn command_task(
     actor: &str,
     id: &str,
     command: Command,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     let state = master.state();
     let task = state
         .flash_tasks
         .get(id)
-        .ok_or_else(|| Fault::param(format!("no record found for tid[{id}]")))?;
+        .ok_or_else(|| ApiError::param(format!("no record found for tid[{id}]")))?;
     let node = task
         .statistics
         .as_ref()
         .map(|statistics| statistics.flash_node.clone())
         .unwrap_or_default();
     if node.is_empty() {
-        return Err(Fault::param(format!(
+        return Err(ApiError::param(format!(
             "tid[{id}] is not currently running in flashnode worker"
         )));
     }
     if has_ended(task) {
-        return Err(Fault::param(format!(
+        return Err(ApiError::param(format!(
             "task[{id}] has already ended. No further actions can be performed"
         )));
     }
     if state.flash_node_by_addr(&node).is_none() {
-        return Err(Fault::param(format!("nodeAddr[{node}] is not available")));
+        return Err(ApiError::param(format!("nodeAddr[{node}] is not available")));
     }
     let told = FlashNodeManualTaskCommand { id: id.to_owned(), command: command.text().to_owned() };
     master
         .call(&node, Opcode::FLASH_NODE_TASK_COMMAND, Subject::Job(id), told)
         .await
-        .map_err(|e| Fault::param(e.to_string()))?;
+        .map_err(|e| ApiError::param(e.to_string()))?;
     let status = match command {
         Command::Stop => return Ok(()),
         Command::Pause => FlashTaskStatus::PAUSE,
@@ -137,7 +141,7 @@ pub async fn command_task(
 ///
 /// # Errors
 /// Code 2: it runs, or is paused.
-pub async fn delete_task(master: &Master, actor: &str, id: &str) -> Result<(), Fault> {
+pub async fn delete_task(master: &Master, actor: &str, id: &str) -> Result<(), ApiError> {
     master
         .commit(actor, |_, txn| {
             let Some(task) = txn.read::<FlashTask>(&Key::FlashTask(id.to_owned()).to_string())
@@ -145,7 +149,7 @@ pub async fn delete_task(master: &Master, actor: &str, id: &str) -> Result<(), F
                 return Ok(());
             };
             if matches!(task.status, FlashTaskStatus::RUNNING | FlashTaskStatus::PAUSE) {
-                return Err(Fault::param(format!(
+                return Err(ApiError::param(format!(
                     "tid({id}), invaild status[{}] can not delete",
                     task.status.0
                 )));
@@ -161,7 +165,7 @@ async fn change_task(
     actor: &str,
     id: &str,
     change: impl Fn(&FlashTask) -> Option<FlashTask> + Sync,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     master
         .commit(actor, |_, txn| {
             let task: Option<Arc<FlashTask>> = txn.read(&Key::FlashTask(id.to_owned()).to_string());
@@ -186,7 +190,7 @@ pub(crate) async fn answered(master: &Master, addr: &str, said: &FlashNodeManual
 }
 
 /// Fails tasks without news for five minutes, and starts the oldest waiting one when due.
-pub(crate) async fn check_tasks(master: &Master) -> Result<(), Fault> {
+pub(crate) async fn check_tasks(master: &Master) -> Result<(), ApiError> {
     const ACTOR: &str = "flash tasks";
     let (now, time) = (master.env.now().0, time_now(master));
     let lost = master.live().features.flash.lost_tasks(&master.state(), now);

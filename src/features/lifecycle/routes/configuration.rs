@@ -8,7 +8,7 @@ use crate::features::lifecycle::rules::configuration;
 use crate::go;
 use crate::go::json::{Json, Object};
 use crate::model::{Key, LcConfiguration, LcExpiration, LcFilter, LcRule, LcTransition};
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 
 pub const ROUTES: &[Route] = &[
     open(
@@ -61,9 +61,9 @@ fn days(object: &mut Object<'_>) -> Option<i64> {
     object.get("Days").map(|_| object.number("Days", "int"))
 }
 
-fn rule(configuration: &Object<'_>, json: &Json) -> Result<LcRule, Fault> {
+fn rule(configuration: &Object<'_>, json: &Json) -> Result<LcRule, ApiError> {
     if *json == Json::Null {
-        return Err(Fault::param("a rule is null"));
+        return Err(ApiError::param("a rule is null"));
     }
     let mut object = configuration.inner("Rules", json, "proto.Rule")?;
     let filter = match object.member("Filter", "proto.Filter")? {
@@ -105,7 +105,7 @@ fn rule(configuration: &Object<'_>, json: &Json) -> Result<LcRule, Fault> {
     Ok(object.finish(read)?)
 }
 
-fn configuration(body: &[u8]) -> Result<LcConfiguration, Fault> {
+fn configuration(body: &[u8]) -> Result<LcConfiguration, ApiError> {
     let json = go::json::parse(body)?;
     let mut object = Object::new(&json, "proto.LcConfiguration")?;
     let rules = object.items("Rules", "[]*proto.Rule")?.iter();
@@ -116,14 +116,14 @@ fn configuration(body: &[u8]) -> Result<LcConfiguration, Fault> {
 }
 
 /// `/s3/setLifecycle`: the body is the configuration. v3.5.3 panics on a null rule.
-pub async fn set(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn set(ctx: Ctx) -> Result<Reply, ApiError> {
     let wanted = configuration(&ctx.body)?;
     let name = wanted.vol_name.clone();
     volume::named(&ctx, &name)?;
     configuration::check(&wanted)?;
     ctx.master
         .commit(ctx.route.path, |_, txn| {
-            let volume = txn.volume_by_name(&name).ok_or(fault::VOL_NOT_EXISTS)?;
+            let volume = txn.volume_by_name(&name).ok_or(errors::VOL_NOT_EXISTS)?;
             configuration::check_classes(&wanted, &volume)?;
             txn.put(wanted.clone());
             Ok(())
@@ -133,28 +133,28 @@ pub async fn set(ctx: Ctx) -> Result<Reply, Fault> {
     Ok(Reply::text(format!("set vol[{name}] lifecycle successfully")))
 }
 
-fn not_written(ctx: &Ctx, fault: Fault, action: &str, volume: &str) -> Fault {
-    if fault != fault::PERSISTENCE_BY_RAFT {
+fn not_written(ctx: &Ctx, fault: ApiError, action: &str, volume: &str) -> ApiError {
+    if fault != errors::PERSISTENCE_BY_RAFT {
         return fault;
     }
     let cluster = &ctx.master.config.cluster_name;
-    Fault::internal(format!("action[{action}],clusterID[{cluster}] vol:{volume} err:{fault} "))
+    ApiError::internal(format!("action[{action}],clusterID[{cluster}] vol:{volume} err:{fault} "))
         .more_of(&fault)
 }
 
 /// `/s3/getLifecycle`.
-pub async fn get(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn get(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let name = p.name()?;
     volume::named(&ctx, name)?;
     let state = ctx.master.state();
     let configuration =
-        state.lc_configurations.get(name).ok_or(fault::NO_SUCH_LIFECYCLE_CONFIGURATION)?;
+        state.lc_configurations.get(name).ok_or(errors::NO_SUCH_LIFECYCLE_CONFIGURATION)?;
     Ok(Reply::ok(&**configuration))
 }
 
 /// `/s3/deleteLifecycle`: also where there are no rules.
-pub async fn delete(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn delete(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let name = p.name()?;
     volume::named(&ctx, name)?;

@@ -10,7 +10,7 @@ use crate::features::lifecycle::run::Stopped;
 use crate::features::lifecycle::views::{Filter, LcNodeInfoResponse};
 use crate::go;
 use crate::go::duration;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 
 pub const ROUTES: &[Route] = &[
     open("/lcNode/add", GET_POST, Leader, Change, Node, "register a lifecycle node")
@@ -31,13 +31,13 @@ pub const ROUTES: &[Route] = &[
 ];
 
 /// `/lcNode/add`.
-pub async fn add(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn add(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let addr = ctx.addr(&p).await?;
     check_ip(&addr)?;
     let id = run::register(&ctx.master, ctx.route.path, &addr).await.map_err(|e| {
         let cluster = &ctx.master.config.cluster_name;
-        Fault::internal(format!(
+        ApiError::internal(format!(
             "action[addLcNode], clusterID[{cluster}], lcNodeAddr: {addr}, err: {e} "
         ))
         .more_of(&e)
@@ -46,20 +46,22 @@ pub async fn add(ctx: Ctx) -> Result<Reply, Fault> {
 }
 
 /// `/admin/lcnode`: nodes and scans; starting and stopping scans by hand.
-pub async fn admin(ctx: Ctx) -> Result<Reply, Fault> {
+pub async fn admin(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let (volume, rule) = (p.optional("vol"), p.optional("ruleid"));
     match p.get("op") {
         "info" => {
             if rule.is_some() && volume.is_none() {
-                return Err(Fault::param("err: ruleid must be used with vol"));
+                return Err(ApiError::param("err: ruleid must be used with vol"));
             }
             let done = match p.get("done") {
                 "" => None,
                 "true" => Some(true),
                 "false" => Some(false),
                 _ => {
-                    return Err(Fault::param("err: invalid done").more("done must be true or false"))
+                    return Err(
+                        ApiError::param("err: invalid done").more("done must be true or false")
+                    )
                 }
             };
             let state = ctx.master.state();
@@ -72,38 +74,39 @@ pub async fn admin(ctx: Ctx) -> Result<Reply, Fault> {
         }
         "start" => start(&ctx, volume, rule).await,
         "stop" => stop(&ctx, volume, rule).await,
-        _ => Err(Fault::param("invalid op").more("op must be one of info, start or stop")),
+        _ => Err(ApiError::param("invalid op").more("op must be one of info, start or stop")),
     }
 }
 
 /// Refuses while a new leader does not know yet which scans are running.
-fn too_early(ctx: &Ctx, action: &str) -> Result<(), Fault> {
+fn too_early(ctx: &Ctx, action: &str) -> Result<(), ApiError> {
     let delay = ctx.master.live().features.lifecycle.start_delay(ctx.master.env.now().0);
     match delay {
         None => Ok(()),
         Some(left) => {
             let left = duration::to_text(i64::try_from(left.as_nanos()).unwrap_or(i64::MAX));
-            Err(Fault::param(format!(
+            Err(ApiError::param(format!(
                 "{action} failed: master restart or leader change just now, wait {left}"
             )))
         }
     }
 }
 
-async fn start(ctx: &Ctx, volume: Option<&str>, rule: Option<&str>) -> Result<Reply, Fault> {
+async fn start(ctx: &Ctx, volume: Option<&str>, rule: Option<&str>) -> Result<Reply, ApiError> {
     const ACTION: &str = "startLcScan";
     too_early(ctx, ACTION)?;
     let scope = match (volume, rule) {
         (Some(volume), Some(rule)) => Scope::Rule { volume, rule },
         (Some(volume), None) => Scope::Volume(volume),
         (None, Some(_)) => {
-            return Err(Fault::param(format!("{ACTION} failed: ruleid must be used with vol")))
+            return Err(ApiError::param(format!("{ACTION} failed: ruleid must be used with vol")))
         }
         (None, None) => Scope::All,
     };
     let started = run::start_scans(&ctx.master, ctx.route.path, scope).await;
-    let started = started
-        .map_err(|e| Fault::param(format!("{ACTION} failed: err: {e}, need retry")).more_of(&e))?;
+    let started = started.map_err(|e| {
+        ApiError::param(format!("{ACTION} failed: err: {e}, need retry")).more_of(&e)
+    })?;
     Ok(Reply::said(&match started.added {
         0 => format!(
             "{ACTION} success: no lifecycle task to start, task({}) now todo or doing",
@@ -113,16 +116,17 @@ async fn start(ctx: &Ctx, volume: Option<&str>, rule: Option<&str>) -> Result<Re
     }))
 }
 
-async fn stop(ctx: &Ctx, volume: Option<&str>, rule: Option<&str>) -> Result<Reply, Fault> {
+async fn stop(ctx: &Ctx, volume: Option<&str>, rule: Option<&str>) -> Result<Reply, ApiError> {
     const ACTION: &str = "stopLcScan";
     too_early(ctx, ACTION)?;
     let volume = volume.ok_or_else(|| {
-        Fault::param(format!("{ACTION} failed: invalid vol name")).more("vol is missing")
+        ApiError::param(format!("{ACTION} failed: invalid vol name")).more("vol is missing")
     })?;
     let scope = rule.map_or(Scope::Volume(volume), |rule| Scope::Rule { volume, rule });
     let stopped = run::stop_scans(&ctx.master, ctx.route.path, scope).await;
-    let stopped = stopped
-        .map_err(|e| Fault::param(format!("{ACTION} failed: err: {e}, need retry")).more_of(&e))?;
+    let stopped = stopped.map_err(|e| {
+        ApiError::param(format!("{ACTION} failed: err: {e}, need retry")).more_of(&e)
+    })?;
     if stopped == Stopped::default() {
         return Ok(Reply::said(&format!(
             "{ACTION} success: no tasks to stop in vol({volume}), ruleid({})",
@@ -137,7 +141,7 @@ async fn stop(ctx: &Ctx, volume: Option<&str>, rule: Option<&str>) -> Result<Rep
         )));
     }
     let errors = go::text::list(&stopped.errors);
-    Err(Fault::param(format!(
+    Err(ApiError::param(format!(
         "{ACTION} failed: {errors}, already success stopTodo: {waiting}, already success stopDoing: {running}, please retry"
     )))
 }

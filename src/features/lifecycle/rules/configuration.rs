@@ -2,7 +2,7 @@
 
 use crate::model::{LcConfiguration, LcRule, LcTransition, StorageClass, Volume};
 use crate::plan::storage_class::class_names;
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 use std::collections::BTreeSet;
 
 const RULES_MAX: usize = 1000;
@@ -11,8 +11,8 @@ const MALFORMED: &str =
     "The XML you provided was not well-formed or did not validate against our published schema";
 
 /// v3.5.3 answers with this text alone; the reason is added.
-fn malformed(rule: &str, why: &str) -> Fault {
-    Fault::param(MALFORMED).more(format!("rule {rule:?}: {why}"))
+fn malformed(rule: &str, why: &str) -> ApiError {
+    ApiError::param(MALFORMED).more(format!("rule {rule:?}: {why}"))
 }
 
 const HDD: &str = "HDD";
@@ -22,18 +22,18 @@ const BLOBSTORE: &str = "BLOBSTORE";
 ///
 /// # Errors
 /// Code 2 with the text of the first check that fails.
-pub fn check(configuration: &LcConfiguration) -> Result<(), Fault> {
+pub fn check(configuration: &LcConfiguration) -> Result<(), ApiError> {
     let rules = &configuration.rules;
     if rules.len() > RULES_MAX {
-        return Err(Fault::param("Rules number should not exceed allowed limit of 1000"));
+        return Err(ApiError::param("Rules number should not exceed allowed limit of 1000"));
     }
     if rules.is_empty() {
-        return Err(Fault::param("No Lifecycle Rules found in request"));
+        return Err(ApiError::param("No Lifecycle Rules found in request"));
     }
     let mut ids = BTreeSet::new();
     for rule in rules.iter() {
         if !ids.insert(rule.id.as_str()) {
-            return Err(Fault::param(
+            return Err(ApiError::param(
                 "Rule ID must be unique. Found same ID for more than one rule",
             ));
         }
@@ -42,30 +42,30 @@ pub fn check(configuration: &LcConfiguration) -> Result<(), Fault> {
     check_prefixes(rules)
 }
 
-fn check_rule(rule: &LcRule) -> Result<(), Fault> {
+fn check_rule(rule: &LcRule) -> Result<(), ApiError> {
     if rule.id.is_empty() {
-        return Err(Fault::param("No Lifecycle Rule ID in request"));
+        return Err(ApiError::param("No Lifecycle Rule ID in request"));
     }
     if rule.id.len() > ID_BYTES_MAX {
-        return Err(Fault::param("ID length should not exceed allowed limit of 255"));
+        return Err(ApiError::param("ID length should not exceed allowed limit of 255"));
     }
     if !rule.id.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'.' || b == b'-') {
-        return Err(Fault::param("Invalid Rule ID")
+        return Err(ApiError::param("Invalid Rule ID")
             .more(format!("{:?} may contain only letters, digits, '.' and '-'", rule.id)));
     }
     if !matches!(rule.status.as_str(), LcRule::ENABLED | "Disabled") {
         return Err(malformed(&rule.id, "Status must be Enabled or Disabled"));
     }
     if rule.expiration.is_none() && rule.transitions.is_empty() {
-        return Err(Fault::param("At least one action needs to be specified in a rule"));
+        return Err(ApiError::param("At least one action needs to be specified in a rule"));
     }
     if rule.expiration.is_some() {
-        return Err(Fault::param("expiration is temporarily disabled"));
+        return Err(ApiError::param("expiration is temporarily disabled"));
     }
     let mut classes = BTreeSet::new();
     for transition in &rule.transitions {
         if !classes.insert(transition.storage_class.as_str()) {
-            return Err(Fault::param(
+            return Err(ApiError::param(
                 "'StorageClass' must be different for 'Transition' actions in same 'Rule'",
             ));
         }
@@ -81,7 +81,7 @@ fn check_rule(rule: &LcRule) -> Result<(), Fault> {
     }
 }
 
-fn check_transition(rule: &LcRule, transition: &LcTransition) -> Result<(), Fault> {
+fn check_transition(rule: &LcRule, transition: &LcTransition) -> Result<(), ApiError> {
     if transition.date.is_some() == transition.days.is_some() {
         return Err(malformed(&rule.id, "a transition must have either Days or Date"));
     }
@@ -92,10 +92,10 @@ fn check_transition(rule: &LcRule, transition: &LcTransition) -> Result<(), Faul
         ));
     }
     if transition.date.is_some_and(|date| !date.is_midnight()) {
-        return Err(Fault::param("'Date' must be at midnight GMT"));
+        return Err(ApiError::param("'Date' must be at midnight GMT"));
     }
     if transition.days.is_some_and(|days| days <= 0) {
-        return Err(Fault::param("'Days' for Expiration action must be a positive integer"));
+        return Err(ApiError::param("'Days' for Expiration action must be a positive integer"));
     }
     Ok(())
 }
@@ -109,9 +109,9 @@ fn follows(first: &LcTransition, then: &LcTransition) -> bool {
     }
 }
 
-fn check_prefixes(rules: &[LcRule]) -> Result<(), Fault> {
+fn check_prefixes(rules: &[LcRule]) -> Result<(), ApiError> {
     let conflict = || {
-        Fault::param("Conflicting rule prefix")
+        ApiError::param("Conflicting rule prefix")
             .more("one rule's prefix must not begin with another's, and an empty prefix conflicts with all others")
     };
     let prefix = |rule: &LcRule| {
@@ -123,7 +123,7 @@ fn check_prefixes(rules: &[LcRule]) -> Result<(), Fault> {
             return Err(conflict());
         }
         if prefix.starts_with('/') {
-            return Err(Fault::param("Rule prefix cannot start with '/'"));
+            return Err(ApiError::param("Rule prefix cannot start with '/'"));
         }
     }
     // After sorting, a prefix stands right before a string that begins with it.
@@ -138,8 +138,8 @@ fn check_prefixes(rules: &[LcRule]) -> Result<(), Fault> {
 /// Whether the volume has the classes that the rules move files to.
 ///
 /// # Errors
-/// [`fault::NO_SUPPORT_STORAGE_CLASS`].
-pub fn check_classes(configuration: &LcConfiguration, volume: &Volume) -> Result<(), Fault> {
+/// [`errors::NO_SUPPORT_STORAGE_CLASS`].
+pub fn check_classes(configuration: &LcConfiguration, volume: &Volume) -> Result<(), ApiError> {
     let allowed = &volume.allowed_storage_class;
     let known = |transition: &LcTransition| match transition.storage_class.as_str() {
         HDD => allowed.contains(&StorageClass::REPLICA_HDD),
@@ -152,7 +152,7 @@ pub fn check_classes(configuration: &LcConfiguration, volume: &Volume) -> Result
             "the volume allows {}, but the rules need other storage classes: add them with /vol/addAllowedStorageClass",
             class_names(allowed)
         );
-        return Err(fault::NO_SUPPORT_STORAGE_CLASS.more(there));
+        return Err(errors::NO_SUPPORT_STORAGE_CLASS.more(there));
     }
     Ok(())
 }

@@ -8,7 +8,7 @@ use crate::master::moves::extents::extents;
 use crate::master::replica::{on, Replicas};
 use crate::model::{DataPartition, Finding, FindingKind};
 use crate::plan::compare::PAGE;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use futures::future::try_join_all;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -24,7 +24,7 @@ pub(super) struct Examiner<'a> {
 }
 
 impl Examiner<'_> {
-    pub async fn lists(&self) -> Result<BTreeMap<u64, Listed>, Fault> {
+    pub async fn lists(&self) -> Result<BTreeMap<u64, Listed>, ApiError> {
         let Replicas { master, id } = self.replicas;
         let list = |host| async move { extents(master, host, id).await.map_err(on(host)) };
         Ok(by_extent(try_join_all(self.dp.hosts.iter().map(|host| list(host.as_str()))).await?))
@@ -44,7 +44,7 @@ impl Examiner<'_> {
     }
 
     /// Those of these extents that a replica still lacks after a pause, each with what it has of it.
-    pub async fn still_missing(&self, uneven: &[(u64, u64)]) -> Result<Vec<Finding>, Fault> {
+    pub async fn still_missing(&self, uneven: &[(u64, u64)]) -> Result<Vec<Finding>, ApiError> {
         if uneven.is_empty() {
             return Ok(Vec::new());
         }
@@ -68,7 +68,7 @@ impl Examiner<'_> {
         &self,
         lists: &[(u64, &Listed)],
         bytes_read: &mut u64,
-    ) -> Result<Vec<Finding>, Fault> {
+    ) -> Result<Vec<Finding>, ApiError> {
         let mut by_hosts: BTreeMap<Vec<String>, Vec<Span>> = BTreeMap::new();
         for (extent, listed) in lists.iter().filter(|(_, listed)| listed.0.len() > 1) {
             let spans = listed.common().ranges().map(|range| Span { extent: *extent, range });
@@ -105,7 +105,7 @@ impl Examiner<'_> {
         offset: u64,
         end: u64,
         bytes_read: &mut u64,
-    ) -> Result<Option<Difference>, Fault> {
+    ) -> Result<Option<Difference>, ApiError> {
         let start = offset - offset % PAGE as u64;
         let span = Span { extent, range: start..end.min(start + PAGE as u64) };
         Ok(self.compare(hosts, &[span], bytes_read).await?.pop())
@@ -117,7 +117,7 @@ impl Examiner<'_> {
         hosts: &[String],
         spans: &[Span],
         bytes_read: &mut u64,
-    ) -> Result<Vec<Difference>, Fault> {
+    ) -> Result<Vec<Difference>, ApiError> {
         let mut compared = compare(self.replicas, hosts, spans, Use::Scrub, &|_| {}).await?;
         *bytes_read += compared.bytes_read;
         compared.differences.retain(|it| {
@@ -127,7 +127,7 @@ impl Examiner<'_> {
         Ok(compared.differences)
     }
 
-    async fn blame(&self, found: Difference, bytes_read: &mut u64) -> Result<Finding, Fault> {
+    async fn blame(&self, found: Difference, bytes_read: &mut u64) -> Result<Finding, ApiError> {
         let Difference { extent, offset, kind, mut groups, .. } = found;
         let Blame { nodes, certain } = match kind {
             FindingKind::Missing => blame::of_missing(groups.remove(1), groups[0].len()),
@@ -140,7 +140,11 @@ impl Examiner<'_> {
     }
 
     /// For each replica that has a CRC of the extent, and gets no overwrite meanwhile.
-    async fn check_crcs(&self, extent: u64, bytes_read: &mut u64) -> Result<Vec<CrcCheck>, Fault> {
+    async fn check_crcs(
+        &self,
+        extent: u64,
+        bytes_read: &mut u64,
+    ) -> Result<Vec<CrcCheck>, ApiError> {
         let before = self.lists().await?.remove(&extent).unwrap_or_default();
         let mut checks = Vec::new();
         for listed in before.0.iter().filter(|it| it.crc != 0 && it.bytes() == it.size) {

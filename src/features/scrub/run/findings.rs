@@ -15,7 +15,7 @@ use crate::model::{
 use crate::plan::copies::is_complete;
 use crate::plan::moves::mark::DecommissionRequest;
 use crate::plan::partition::{leader, live_hosts};
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use std::time::Duration;
 
 /// Findings are confirmed this often: an overwrite, a deletion or the nodes' repair may end them.
@@ -35,7 +35,7 @@ pub(super) async fn record(
     found: Vec<Finding>,
     is_outdated: impl Fn(&Finding) -> bool + Send + Sync,
     repair: bool,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     let (id, wall) = (examined.partition_id, master.env.wall().secs());
     if found.is_empty() && !master.state().damage.contains_key(&id) {
         return Ok(());
@@ -47,7 +47,7 @@ pub(super) async fn record(
             .get(&(PartitionKind::Data, id))
             .is_some_and(|mv| mv.phase != Phase::Waiting);
         let dp = txn.data_partition(id).filter(|dp| dp.peers == examined.peers && !is_moving);
-        let dp = dp.ok_or_else(|| Fault::internal("its hosts changed during the scrub"))?;
+        let dp = dp.ok_or_else(|| ApiError::internal("its hosts changed during the scrub"))?;
         let before = txn.read::<Damage>(&key);
         let new = || Damage { partition: id, since: wall, ..Damage::default() };
         let mut damage = before.as_deref().cloned().unwrap_or_else(new);
@@ -133,7 +133,7 @@ async fn confirm(
     master: &Master,
     id: PartitionId,
     mut uneven: Vec<(u64, u64)>,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     let state = master.state();
     if state.data_partitions.get(&id).is_none_or(|dp| dp.is_discard) {
         let key = Key::Damage(id).to_string();
@@ -209,7 +209,7 @@ pub async fn act(master: &Master, term: Term) {
     }
 }
 
-async fn replace_one(master: &Master, id: PartitionId, term: Term) -> Result<(), Fault> {
+async fn replace_one(master: &Master, id: PartitionId, term: Term) -> Result<(), ApiError> {
     let wall = master.env.wall().secs();
     let started = master.commit("scrub repair", |state, txn| {
         let damage = txn.read::<Damage>(&Key::Damage(id).to_string());

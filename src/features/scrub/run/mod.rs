@@ -12,7 +12,7 @@ use crate::model::{DataPartition, FindingKind, Key, PartitionKind, Scrub, ScrubR
 use crate::plan::life::Life;
 use crate::plan::partition::lives;
 use crate::state::Txn;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use crate::wire::request::Extent;
 use examine::Examiner;
 use std::sync::Arc;
@@ -32,8 +32,8 @@ const BETWEEN_PARTITIONS: Duration = Duration::from_millis(50);
 pub async fn change<T: Send>(
     master: &Master,
     actor: &str,
-    mut change: impl FnMut(&crate::state::State, &mut Scrub) -> Result<T, Fault> + Send,
-) -> Result<T, Fault> {
+    mut change: impl FnMut(&crate::state::State, &mut Scrub) -> Result<T, ApiError> + Send,
+) -> Result<T, ApiError> {
     let changed = master.commit(actor, |state, txn: &mut Txn| {
         require_verification(state)?;
         let before = txn.read::<Scrub>(&Key::Scrub.to_string()).unwrap_or_default();
@@ -51,7 +51,7 @@ pub async fn change<T: Send>(
 ///
 /// # Errors
 /// As [`change`] and [`rules::start`].
-pub async fn start(master: &Master, actor: &str, order: Order) -> Result<u64, Fault> {
+pub async fn start(master: &Master, actor: &str, order: Order) -> Result<u64, ApiError> {
     let wall = master.env.wall().secs();
     change(master, actor, |state, scrub| {
         match order {
@@ -120,8 +120,8 @@ fn has_unheard_nodes(master: &Master) -> bool {
 }
 
 /// The record of a partition whose replicas can be compared now.
-fn comparable(master: &Master, id: PartitionId) -> Result<Arc<DataPartition>, Fault> {
-    let (moment, refuse) = (master.moment(), |why: &str| Fault::internal(why.to_owned()));
+fn comparable(master: &Master, id: PartitionId) -> Result<Arc<DataPartition>, ApiError> {
+    let (moment, refuse) = (master.moment(), |why: &str| ApiError::internal(why.to_owned()));
     let dp =
         moment.state.data_partitions.get(&id).filter(|dp| !dp.is_discard && !dp.hosts.is_empty());
     let dp = dp.ok_or_else(|| refuse("it is deleted or discarded"))?;
@@ -144,7 +144,7 @@ async fn step(
     run: &mut ScrubRun,
     id: PartitionId,
     from: u64,
-) -> Result<Option<u64>, Fault> {
+) -> Result<Option<u64>, ApiError> {
     let dp = comparable(master, id)?;
     let examiner = Examiner { replicas: Replicas { master, id }, dp: &dp };
     let lists = examiner.lists().await?;

@@ -24,7 +24,7 @@ use crate::plan::data_partition;
 use crate::plan::meta_partition::Split;
 use crate::plan::reports::{self, Change, Repeats};
 use crate::wire::opcode::Opcode;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use crate::wire::report::{Incoming, PostedHeartbeat, Response};
 use crate::wire::request::UpdateMetaPartitionRequest;
 use crate::wire::task::{status, Subject};
@@ -159,7 +159,7 @@ fn note_changed(master: &Master, moment: &Moment, changes: &[Change]) {
     }
 }
 
-async fn carry_out(master: &Master, change: Change) -> Result<(), Fault> {
+async fn carry_out(master: &Master, change: Change) -> Result<(), ApiError> {
     match change {
         // The node may know better than the records of a backup.
         Change::MetaEnd { .. } | Change::Split { .. } if master.is_restored() => Ok(()),

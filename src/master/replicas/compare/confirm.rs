@@ -6,7 +6,7 @@ use crate::master::replica::Replicas;
 use crate::model::FindingKind;
 use crate::nodes::read::Contents;
 use crate::plan::compare::Suspects;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use std::time::Duration;
 
 /// Rounds in which a byte must differ in the same way while the partition is being overwritten.
@@ -30,7 +30,7 @@ pub(super) async fn confirm(
     hosts: &[String],
     Span { extent, range }: &Span,
     bytes_read: &mut u64,
-) -> Result<Vec<Difference>, Fault> {
+) -> Result<Vec<Difference>, ApiError> {
     let env = &replicas.master.env;
     let mut readers = Readers::new(env, replicas.id, hosts);
     let (mut suspects, mut holes, mut applied) = (None::<Suspects>, Vec::new(), None);

@@ -15,7 +15,7 @@ use crate::limits;
 use crate::master::replica::Replicas;
 use crate::master::Master;
 use crate::model::FindingKind;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use scan::{Scan, Scanned};
@@ -68,7 +68,7 @@ pub(crate) async fn compare(
     spans: &[Span],
     of: Use,
     progress: &(dyn Fn(u64) + Sync),
-) -> Result<Compared, Fault> {
+) -> Result<Compared, ApiError> {
     let Replicas { master, id } = replicas;
     let (mut compared, mut decided) = (Compared::default(), BTreeSet::new());
     for mut spans in scans(spans) {
@@ -117,7 +117,7 @@ pub(crate) async fn crc_of(
     host: &str,
     extent: u64,
     size: u64,
-) -> Result<u32, Fault> {
+) -> Result<u32, ApiError> {
     let (env, hosts) = (replicas.master.env.clone(), [host.to_owned()]);
     let id = replicas.id;
     replicas
@@ -154,7 +154,7 @@ fn disks(Replicas { master, id }: Replicas<'_>, hosts: &[String]) -> Vec<String>
 }
 
 /// Lets the next master do a scan. What another one cannot do, the leader does itself.
-async fn hand_out(master: &Master, scan: Scan) -> Result<Scanned, Fault> {
+async fn hand_out(master: &Master, scan: Scan) -> Result<Scanned, ApiError> {
     let status = master.raft().status();
     let is_up = |id, member: &crate::raft::MemberStatus| {
         id == status.id || member.progress.is_some_and(|it| it.active)

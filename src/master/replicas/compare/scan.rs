@@ -5,7 +5,7 @@ use crate::env::Env;
 use crate::ids::PartitionId;
 use crate::limits;
 use crate::nodes::read::{Contents, ReadError, Reader};
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 use std::ops::Range;
@@ -43,14 +43,14 @@ impl<'a> Readers<'a> {
         extent: u64,
         range: Range<u64>,
         bytes_read: &mut u64,
-    ) -> Result<Vec<Option<Contents>>, Fault> {
+    ) -> Result<Vec<Option<Contents>>, ApiError> {
         let range = &range;
         let reads = self.0.iter_mut().map(|(host, reader)| async move {
             match reader.read(extent, range.clone()).await {
                 Ok(contents) => Ok(Some(contents)),
                 Err(ReadError::Missing) => Ok(None),
                 Err(why) => {
-                    Err(Fault::internal(format!("{host} cannot read extent {extent}: {why}")))
+                    Err(ApiError::internal(format!("{host} cannot read extent {extent}: {why}")))
                 }
             }
         });
@@ -68,12 +68,12 @@ impl Scan {
     }
 
     /// Runs on a thread of its own: raft and requests do not wait for it.
-    pub async fn run_apart(self, env: &Env) -> Result<Scanned, Fault> {
+    pub async fn run_apart(self, env: &Env) -> Result<Scanned, ApiError> {
         let inside = env.clone();
         env.apart("scan", async move { self.run(&inside).await }).await
     }
 
-    async fn run(&self, env: &Env) -> Result<Scanned, Fault> {
+    async fn run(&self, env: &Env) -> Result<Scanned, ApiError> {
         let (mut readers, mut scanned) =
             (Readers::new(env, self.partition, &self.hosts), Scanned::default());
         for Span { extent, range } in &self.spans {
@@ -110,7 +110,7 @@ pub(super) async fn crc_of(
     host: &[String; 1],
     extent: u64,
     size: u64,
-) -> Result<u32, Fault> {
+) -> Result<u32, ApiError> {
     let (mut readers, mut crc) = (Readers::new(env, partition, host), crc32fast::Hasher::new());
     for start in (0..size).step_by(READ_BYTES as usize) {
         let read = readers.read(extent, start..size.min(start + READ_BYTES), &mut 0).await?;

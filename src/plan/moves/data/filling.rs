@@ -12,7 +12,7 @@ use crate::model::{
 use crate::moves::{allowed, finish, wait, Ask, MoveChange, Next, UPGRADE_FIRST};
 use crate::mutants::mutant;
 use crate::partition::life;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 
 pub(super) fn creating(view: &View<'_>, dp: &DataPartition) -> Next {
     let mv = view.mv;
@@ -24,7 +24,7 @@ pub(super) fn creating(view: &View<'_>, dp: &DataPartition) -> Next {
         return Next::Ask(Ask::Restore { on, disk: mv.backup_disk.clone() });
     }
     if !view.cluster.state.verifies() {
-        let why = Fault::internal(UPGRADE_FIRST);
+        let why = ApiError::internal(UPGRADE_FIRST);
         return Next::Change(MoveChange::Retract { why, doubtful: true });
     }
     view.not_yet().or_else(|| other_source(view, dp)).unwrap_or(Next::Ask(Ask::Create { on }))
@@ -33,7 +33,7 @@ pub(super) fn creating(view: &View<'_>, dp: &DataPartition) -> Next {
 pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Next {
     let (mv, cluster) = (view.mv, &view.cluster);
     let to = mv.to.addr.as_str();
-    let give_up = |why: String| Next::Change(view.give_up(Fault::internal(why)));
+    let give_up = |why: String| Next::Change(view.give_up(ApiError::internal(why)));
     let (mut from, all) = view.old_hosts();
     if all == 0 {
         // A v3.5.3 master has removed the old replica. Nothing is left to compare this one with.

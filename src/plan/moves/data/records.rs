@@ -9,7 +9,7 @@ use crate::moves::{advance, allowed, MoveChange, ROLLBACKS_MAX};
 use crate::mutants::mutant;
 use crate::partition::Partition;
 use crate::wire::peer::Peer;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 
 pub(super) fn change(
     dp: &mut DataPartition,
@@ -213,7 +213,7 @@ fn special_step(dp: &mut DataPartition, step: u32) {
     }
 }
 
-fn retract(mv: &mut Move, dp: &mut DataPartition, why: &Fault, stamp: &Stamp) {
+fn retract(mv: &mut Move, dp: &mut DataPartition, why: &ApiError, stamp: &Stamp) {
     mv.error = why.to_string();
     mv.transfer = Transfer { is_broken_off: mv.phase == Phase::Repairing, ..Transfer::default() };
     dp.offline_peer_id = 0;
@@ -234,7 +234,7 @@ fn retracted(mv: &mut Move, dp: &mut DataPartition, effect: &mut Effect, stamp: 
     let may_copy = std::mem::take(&mut mv.transfer.is_broken_off);
     effect.left = Some(Leftover { may_copy, ..leftover(mv, &mv.to.addr, mv.doubtful, stamp) });
     dp.is_recover = false;
-    let why = Fault::internal(mv.error.clone());
+    let why = ApiError::internal(mv.error.clone());
     // Only a restart keeps this.
     if mv.transfer.skips_priming && !mv.cancelled {
         dp.special_replica_decommission_step = 0;
@@ -265,7 +265,7 @@ fn retracted(mv: &mut Move, dp: &mut DataPartition, effect: &mut Effect, stamp: 
 }
 
 /// The attempt has failed: the next one follows after a pause.
-fn later(mv: &mut Move, dp: &mut DataPartition, why: &Fault, stamp: &Stamp) {
+fn later(mv: &mut Move, dp: &mut DataPartition, why: &ApiError, stamp: &Stamp) {
     mv.failures += 1;
     mv.error = why.to_string();
     dp.decommission_retry += 1;
@@ -287,7 +287,7 @@ fn back_to_start(mv: &mut Move, dp: &mut DataPartition, error: &str, stamp: &Sta
 }
 
 /// Ends a decommission as failed. The record keeps its fields, so that operators see what failed.
-fn fail(mv: &mut Move, dp: &mut DataPartition, why: &Fault, condition: &str, stamp: &Stamp) {
+fn fail(mv: &mut Move, dp: &mut DataPartition, why: &ApiError, condition: &str, stamp: &Stamp) {
     mv.error = why.to_string();
     dp.offline_peer_id = 0;
     dp.decommission_error_message = why.to_string().into();
@@ -300,7 +300,13 @@ fn fail(mv: &mut Move, dp: &mut DataPartition, why: &Fault, condition: &str, sta
 }
 
 /// Ends a move in the partition's record.
-fn end(mv: &mut Move, dp: &mut DataPartition, ending: Ending, why: Option<&Fault>, stamp: &Stamp) {
+fn end(
+    mv: &mut Move,
+    dp: &mut DataPartition,
+    ending: Ending,
+    why: Option<&ApiError>,
+    stamp: &Stamp,
+) {
     if let Some(why) = why {
         mv.error = why.to_string();
     }
@@ -325,7 +331,7 @@ fn end(mv: &mut Move, dp: &mut DataPartition, ending: Ending, why: Option<&Fault
             }
         }
         (_, Ending::Failed) => {
-            let why = why.cloned().unwrap_or_else(|| Fault::internal("failed"));
+            let why = why.cloned().unwrap_or_else(|| ApiError::internal("failed"));
             // A verified replica stays.
             dp.is_recover &= mv.transfer.evidence.is_none();
             fail(mv, dp, &why, "failed", stamp);

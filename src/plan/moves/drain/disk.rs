@@ -11,7 +11,7 @@ use crate::moves::disks::{on_disk, standing, Tally};
 use crate::moves::mark::DecommissionRequest;
 use crate::moves::ROLLBACKS_MAX;
 use crate::state::{State, Txn};
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use std::sync::Arc;
 
 /// A request to drain a disk.
@@ -120,7 +120,7 @@ pub fn request_for(disk: &DecommissionDisk, id: PartitionId) -> DecommissionRequ
 }
 
 /// Counts a partition whose move cannot be queued as a failure of the disk's drain.
-pub fn fail_partition(txn: &mut Txn, disk: &DecommissionDisk, id: PartitionId, why: &Fault) {
+pub fn fail_partition(txn: &mut Txn, disk: &DecommissionDisk, id: PartitionId, why: &ApiError) {
     let Some(dp) = txn.data_partition(id) else { return };
     let mut dp = DataPartition::clone(&dp);
     dp.reset_decommission();

@@ -12,7 +12,7 @@ use crate::model::{
 };
 use crate::moves::disks::Tally;
 use crate::state::{Outcome, State, Txn};
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use crate::wire::report::BadDiskStat;
 use crate::world::{data_addr, World, WALL};
 
@@ -122,7 +122,7 @@ fn refusals_have_a_type_and_the_text_of_v3_5_3() {
     let again = cluster.drain_node(NodeDecommission::default()).unwrap_err();
     assert!(matches!(again, DrainError::NodeInProgress { .. }));
     assert_eq!(
-        Fault::from(cluster.drain_disk("/a").unwrap_err()).msg,
+        ApiError::from(cluster.drain_disk("/a").unwrap_err()).msg,
         "migrate src(10.1.1.1:17310) diskPath(/a)s still on working, please wait,check or cancel if abnormal"
     );
 }

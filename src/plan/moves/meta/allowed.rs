@@ -5,7 +5,7 @@ use crate::meta_partition::{leader, live_hosts};
 use crate::model::{MetaPartition, PartitionKind};
 pub use crate::partition::has_unheard_hosts;
 use crate::partition::{spread, Partition};
-use crate::wire::reply::{fault, Fault};
+use crate::wire::reply::{errors, ApiError};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -37,12 +37,12 @@ pub fn majority_is_left(
     cluster: &Cluster<'_>,
     mp: &MetaPartition,
     addr: &str,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     let rest = mp.hosts.iter().filter(|host| *host != addr).count();
     let live = live_hosts(cluster, mp).into_iter().filter(|host| *host != addr).count();
     match live * 2 > rest {
         true => Ok(()),
-        false => Err(Fault::internal(format!(
+        false => Err(ApiError::internal(format!(
             "without {addr}, {live} of {rest} replicas of meta partition {} are live: start the other replicas' nodes",
             mp.partition_id
         ))),
@@ -59,7 +59,7 @@ pub fn may_join(
     mp: &MetaPartition,
     from: &str,
     to: &str,
-) -> Result<(), Fault> {
+) -> Result<(), ApiError> {
     let leader = leader(cluster, mp).and_then(|leader| mp.replica(cluster.reports, &leader));
     let reported = leader.and_then(|replica| replica.local_peers.list(&mp.peers));
     let mut members: BTreeSet<&str> =
@@ -73,7 +73,7 @@ pub fn may_join(
         true => Ok(()),
         false => {
             let (id, count) = (mp.partition_id, members.len());
-            Err(Fault::internal(format!("meta partition {id} has {live} live replicas, too few for a quorum of {count} raft members including {to}: start the other replicas' nodes")))
+            Err(ApiError::internal(format!("meta partition {id} has {live} live replicas, too few for a quorum of {count} raft members including {to}: start the other replicas' nodes")))
         }
     }
 }
@@ -88,8 +88,8 @@ pub fn may_lose(
     mp: &MetaPartition,
     addr: &str,
     force: bool,
-) -> Result<(), Fault> {
-    let volume = cluster.state.volumes.get(&mp.vol_id).ok_or(fault::VOL_NOT_EXISTS)?;
+) -> Result<(), ApiError> {
+    let volume = cluster.state.volumes.get(&mp.vol_id).ok_or(errors::VOL_NOT_EXISTS)?;
     let live = live_hosts(cluster, mp);
     let too_few = || {
         format!(
@@ -99,13 +99,13 @@ pub fn may_lose(
         )
     };
     if live.len() < usize::from(mp.replica_num) / 2 + 1 {
-        return Err(fault::NO_ENOUGH_REPLICA.more(too_few()));
+        return Err(errors::NO_ENOUGH_REPLICA.more(too_few()));
     }
     let wanted = usize::from(volume.replica_num);
     if live.len() == wanted / 2 + 1 && live.contains(&addr) {
         let text =
             format!("live replicas num will be less than majority after offline nodeAddr: {addr}");
-        return Err(Fault::internal(text).more(too_few()));
+        return Err(ApiError::internal(text).more(too_few()));
     }
     if force {
         return Ok(());
@@ -116,13 +116,13 @@ pub fn may_lose(
             mp.partition_id,
             mp.hosts.len()
         );
-        return Err(fault::HAS_ONE_MISSING_REPLICA.more(why + ": add one with /metaReplica/add"));
+        return Err(errors::HAS_ONE_MISSING_REPLICA.more(why + ": add one with /metaReplica/add"));
     }
     let differ =
         spread(cluster, mp, &live, |contents| contents.max_inode_id) >= INODE_DIFFERENCE_MAX;
     if mp.is_recover && differ {
         let (vol, id) = (&mp.vol_name, mp.partition_id);
-        return Err(Fault::internal(format!(
+        return Err(ApiError::internal(format!(
             "vol[{vol}],meta partition[{id}] is recovering,[{addr}] can't be decommissioned"
         )));
     }
@@ -145,11 +145,11 @@ pub fn has_recovered(cluster: &Cluster<'_>, mp: &MetaPartition) -> bool {
 ///
 /// # Errors
 /// It is not.
-pub fn is_time(mp: &MetaPartition, wall_secs: i64) -> Result<(), Fault> {
+pub fn is_time(mp: &MetaPartition, wall_secs: i64) -> Result<(), ApiError> {
     let last = mp.last_del_replica_time;
     let due = last.saturating_add(BETWEEN_DELETIONS_SECS);
     match due >= wall_secs {
-        true => Err(Fault::internal(format!(
+        true => Err(ApiError::internal(format!(
             "deleteMetaReplica: the interval between deleting or decommission mp replica should over 5 minute. last {last}"
         ))
         .more(format!("retry in {} s", due.saturating_sub(wall_secs).saturating_add(1)))),
@@ -161,19 +161,19 @@ pub fn is_time(mp: &MetaPartition, wall_secs: i64) -> Result<(), Fault> {
 ///
 /// # Errors
 /// The node is unknown or may still hold an earlier replica; the partition has one too many.
-pub fn may_gain(cluster: &Cluster<'_>, mp: &MetaPartition, addr: &str) -> Result<(), Fault> {
+pub fn may_gain(cluster: &Cluster<'_>, mp: &MetaPartition, addr: &str) -> Result<(), ApiError> {
     if cluster.state.meta_node_by_addr(addr).is_none() {
         return Err(unknown(addr));
     }
     let (vol, id) = (&mp.vol_name, mp.partition_id);
     if mp.hosts.len() > usize::from(mp.replica_num) {
         let hosts = mp.hosts.join(" ");
-        return Err(Fault::internal(format!(
+        return Err(ApiError::internal(format!(
             "vol[{vol}],mp[{id}] already has hosts[[{hosts}]], one more than its replica count"
         )));
     }
     if cluster.state.leftovers.contains_key(&(PartitionKind::Meta, id, addr.to_owned())) {
-        return Err(Fault::internal(format!(
+        return Err(ApiError::internal(format!(
             "vol[{vol}],mp[{id}] an earlier replica on {addr} is still being deleted"
         )));
     }
@@ -184,16 +184,16 @@ pub fn may_gain(cluster: &Cluster<'_>, mp: &MetaPartition, addr: &str) -> Result
 ///
 /// # Errors
 /// It is being emptied.
-pub fn stays(cluster: &Cluster<'_>, addr: &str) -> Result<(), Fault> {
+pub fn stays(cluster: &Cluster<'_>, addr: &str) -> Result<(), ApiError> {
     match cluster.state.empty_nodes.contains_key(addr) {
-        true => {
-            Err(Fault::internal(format!("meta node {addr} is being drained: choose another one")))
-        }
+        true => Err(ApiError::internal(format!(
+            "meta node {addr} is being drained: choose another one"
+        ))),
         false => Ok(()),
     }
 }
 
 /// v3.5.3's text about a meta node that it does not know.
-pub fn unknown(addr: &str) -> Fault {
-    Fault::internal(format!("{addr} not found :: meta node[{addr}] not found"))
+pub fn unknown(addr: &str) -> ApiError {
+    ApiError::internal(format!("{addr} not found :: meta node[{addr}] not found"))
 }

@@ -5,7 +5,7 @@ use crate::cluster::Cluster;
 use crate::model::{MetaPartition, PartitionKind};
 use crate::placement::{self, meta_target, refuse_same_machine, Random, Selectors};
 use crate::wire::peer::Peer;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 
 /// Chooses the node for the replica that leaves `from`: `given`, or the best one that is not being
 /// emptied. Never one that may still hold an earlier replica.
@@ -18,7 +18,7 @@ pub fn choose(
     mp: &MetaPartition,
     (from, given): (&str, Option<&str>),
     random: &mut Random<'_>,
-) -> Result<Peer, Fault> {
+) -> Result<Peer, ApiError> {
     let state = cluster.state;
     let to = match given {
         Some(to) => {
@@ -43,7 +43,12 @@ pub fn choose(
 ///
 /// # Errors
 /// It may not.
-pub fn fits(cluster: &Cluster<'_>, mp: &MetaPartition, from: &str, to: &str) -> Result<(), Fault> {
+pub fn fits(
+    cluster: &Cluster<'_>,
+    mp: &MetaPartition,
+    from: &str,
+    to: &str,
+) -> Result<(), ApiError> {
     if cluster.rules.several_replicas_per_machine {
         return Ok(());
     }

@@ -5,7 +5,7 @@
 use crate::ids::Index;
 use crate::raft::{Course, Guess, ProposeError};
 use crate::state::{Command, Expect, State};
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -14,7 +14,7 @@ use std::sync::Arc;
 use tokio::sync::Notify;
 
 #[derive(Default)]
-pub struct Ahead {
+pub struct SpeculativeState {
     line: Mutex<Line>,
     /// The last change read what another one writes. The next one is likely to do so too.
     is_crowded: AtomicBool,
@@ -42,7 +42,7 @@ const SENT_MAX: usize = 256;
 /// What became of a change that was to be prepared.
 pub enum Prepared<'a, P> {
     /// It was refused, or there is nothing to change. Both follow from committed changes alone.
-    Ended(Result<(), Fault>),
+    Ended(Result<(), ApiError>),
     /// The same, but it may follow from a change up to this one, which is not committed yet.
     Unsure(u64),
     NotSent(ProposeError),
@@ -51,12 +51,12 @@ pub enum Prepared<'a, P> {
 
 /// A change under way. Dropped without [`UnderWay::done`] it may have failed.
 pub struct UnderWay<'a> {
-    ahead: &'a Ahead,
+    speculative: &'a SpeculativeState,
     number: u64,
     done: bool,
 }
 
-impl Ahead {
+impl SpeculativeState {
     /// Prepares a change and sends it. `committed` is the newest applied state. `make` prepares it on
     /// a state, and `send` puts it into the log behind the ones before. With `only_committed` it is
     /// not prepared on changes under way.
@@ -64,7 +64,7 @@ impl Ahead {
         &self,
         committed: impl Fn() -> Arc<State>,
         only_committed: bool,
-        mut make: impl FnMut(&State) -> Result<Option<Command>, Fault>,
+        mut make: impl FnMut(&State) -> Result<Option<Command>, ApiError>,
         send: impl FnOnce(Bytes, Option<Guess>) -> Result<P, ProposeError>,
     ) -> Prepared<'_, P> {
         if !only_committed && self.is_crowded.load(Ordering::Relaxed) {
@@ -88,12 +88,12 @@ impl Ahead {
             line.state = Some((State::clone(&committed), Course::after(committed.applied)));
             line.sent.clear();
         }
-        let ahead = match !only_committed && line.changes_what_is_read_by(&command) {
+        let speculative = match !only_committed && line.changes_what_is_read_by(&command) {
             true => line.follow(),
             false => None,
         };
-        let is_speculative = ahead.is_some();
-        if let Some(state) = ahead {
+        let is_speculative = speculative.is_some();
+        if let Some(state) = speculative {
             command = match make(state) {
                 Ok(Some(command)) => command,
                 _ => return Prepared::Unsure(line.last),
@@ -124,7 +124,7 @@ impl Ahead {
         match send(bytes.clone(), guess) {
             Ok(sent) => {
                 let number = line.add(command, bytes);
-                Prepared::Sent(sent, UnderWay { ahead: self, number, done: false })
+                Prepared::Sent(sent, UnderWay { speculative: self, number, done: false })
             }
             Err(why) => Prepared::NotSent(why),
         }
@@ -198,13 +198,13 @@ impl UnderWay<'_> {
 
 impl Drop for UnderWay<'_> {
     fn drop(&mut self) {
-        let mut line = self.ahead.line.lock();
+        let mut line = self.speculative.line.lock();
         line.end(self.number);
         if !self.done {
             line.forget();
         }
         drop(line);
-        self.ahead.ended.notify_waiters();
+        self.speculative.ended.notify_waiters();
     }
 }
 
@@ -213,22 +213,31 @@ mod tests {
     use super::*;
     use crate::model::User;
     use crate::state::Txn;
-    use crate::wire::reply::fault;
+    use crate::wire::reply::errors;
 
     /// A change that appends a letter to a user's description.
-    fn write(state: &State, letter: &str) -> Result<Option<Command>, Fault> {
+    fn write(state: &State, letter: &str) -> Result<Option<Command>, ApiError> {
         let mut txn = Txn::new(state);
         let user = txn.read::<User>("#user#a").map(|user| User::clone(&user)).unwrap_or_default();
         if user.description.ends_with(letter) {
-            return Err(fault::DUPLICATE_USER_ID);
+            return Err(errors::DUPLICATE_USER_ID);
         }
         let description = user.description + letter;
         txn.put(User { user_id: "a".into(), description, ..Default::default() });
         Ok(Some(txn.finish("test", 0)))
     }
 
-    fn prepare<'a>(ahead: &'a Ahead, state: &Arc<State>, letter: &str) -> Prepared<'a, Bytes> {
-        ahead.prepare(|| state.clone(), false, |state| write(state, letter), |bytes, _| Ok(bytes))
+    fn prepare<'a>(
+        speculative: &'a SpeculativeState,
+        state: &Arc<State>,
+        letter: &str,
+    ) -> Prepared<'a, Bytes> {
+        speculative.prepare(
+            || state.clone(),
+            false,
+            |state| write(state, letter),
+            |bytes, _| Ok(bytes),
+        )
     }
 
     fn apply(state: &mut Arc<State>, bytes: &[u8]) -> bool {
@@ -240,10 +249,10 @@ mod tests {
 
     #[test]
     fn changes_of_one_record_follow_each_other() {
-        let (ahead, mut state) = (Ahead::default(), Arc::new(State::new()));
+        let (speculative, mut state) = (SpeculativeState::default(), Arc::new(State::new()));
         let mut sent = Vec::new();
         for letter in ["x", "y", "z"] {
-            let Prepared::Sent(bytes, change) = prepare(&ahead, &state, letter) else {
+            let Prepared::Sent(bytes, change) = prepare(&speculative, &state, letter) else {
                 panic!("{letter} was not sent")
             };
             sent.push((bytes, change));
@@ -257,14 +266,14 @@ mod tests {
 
     #[test]
     fn in_a_crowd_a_change_is_prepared_once_and_a_stranger_sees_only_what_is_committed() {
-        let (ahead, state) = (Ahead::default(), Arc::new(State::new()));
-        let _before = [prepare(&ahead, &state, "x"), prepare(&ahead, &state, "y")];
+        let (speculative, state) = (SpeculativeState::default(), Arc::new(State::new()));
+        let _before = [prepare(&speculative, &state, "x"), prepare(&speculative, &state, "y")];
         let mut times = 0;
         let make = |state: &State| {
             times += 1;
             write(state, "z")
         };
-        let _third = ahead.prepare(|| state.clone(), false, make, |bytes, _| Ok(bytes));
+        let _third = speculative.prepare(|| state.clone(), false, make, |bytes, _| Ok(bytes));
         assert_eq!(times, 1);
         let count_users = |state: &State| {
             let mut txn = Txn::new(state);
@@ -272,7 +281,7 @@ mod tests {
             Ok(Some(txn.finish("test", 0)))
         };
         let Prepared::Sent(bytes, _) =
-            ahead.prepare(|| state.clone(), false, count_users, |bytes, _| Ok(bytes))
+            speculative.prepare(|| state.clone(), false, count_users, |bytes, _| Ok(bytes))
         else {
             panic!("not sent")
         };
@@ -281,11 +290,13 @@ mod tests {
 
     #[test]
     fn a_refusal_waits_for_what_it_follows_from() {
-        let (ahead, state) = (Ahead::default(), Arc::new(State::new()));
-        let Prepared::Sent(_, change) = prepare(&ahead, &state, "x") else { panic!("not sent") };
-        assert!(matches!(prepare(&ahead, &state, "x"), Prepared::Unsure(1)));
+        let (speculative, state) = (SpeculativeState::default(), Arc::new(State::new()));
+        let Prepared::Sent(_, change) = prepare(&speculative, &state, "x") else {
+            panic!("not sent")
+        };
+        assert!(matches!(prepare(&speculative, &state, "x"), Prepared::Unsure(1)));
         // The first one fails: nothing stands in the way of the second.
         drop(change);
-        assert!(matches!(prepare(&ahead, &state, "x"), Prepared::Sent(..)));
+        assert!(matches!(prepare(&speculative, &state, "x"), Prepared::Sent(..)));
     }
 }

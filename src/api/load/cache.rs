@@ -7,7 +7,7 @@ use crate::api::request::Ctx;
 use crate::env::Mono;
 use crate::ids::Index;
 use crate::limits;
-use crate::wire::reply::Fault;
+use crate::wire::reply::ApiError;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -20,7 +20,7 @@ pub const REPLIES_KEPT_BYTES_MAX: usize = 64 << 20;
 
 /// The kept replies, by path and query.
 #[derive(Default)]
-pub struct Kept {
+pub struct ResponseCache {
     replies: Mutex<Replies>,
     /// Requests for a change that have ended.
     asked: AtomicU64,
@@ -63,25 +63,28 @@ impl Basis {
 ///
 /// # Errors
 /// Those of `make`, which are not kept.
-pub fn kept(ctx: &Ctx, make: impl FnOnce() -> Result<Reply, Fault>) -> Result<Reply, Fault> {
+pub fn cached(
+    ctx: &Ctx,
+    make: impl FnOnce() -> Result<Reply, ApiError>,
+) -> Result<Reply, ApiError> {
     if !ctx.body.is_empty() {
         return make();
     }
-    let (master, kept) = (&ctx.master, &ctx.service.kept);
+    let (master, cache) = (&ctx.master, &ctx.service.cache);
     let target = (ctx.route.path, ctx.head.uri.query().unwrap_or_default().to_owned());
     let basis =
-        Basis { applied: master.state().applied, asked: kept.asked.load(Ordering::Acquire) };
+        Basis { applied: master.state().applied, asked: cache.asked.load(Ordering::Acquire) };
     let (changes, now) = (master.live_changes(), master.env.now());
-    if let Some(reply) = kept.get(basis, changes, now, &target) {
+    if let Some(reply) = cache.get(basis, changes, now, &target) {
         return Ok(reply);
     }
     let reply = make()?;
     let lasts = now + master.env.now().since(now) * limits::BUILDS_APART;
-    kept.put(basis, target, Made { reply: reply.clone(), changes, lasts });
+    cache.put(basis, target, Made { reply: reply.clone(), changes, lasts });
     Ok(reply)
 }
 
-impl Kept {
+impl ResponseCache {
     /// A request for a change has ended, and is about to be answered.
     pub fn outdate(&self) {
         self.asked.fetch_add(1, Ordering::Release);
@@ -112,14 +115,14 @@ mod tests {
 
     #[test]
     fn a_reply_is_kept_until_something_changes_or_time_has_passed() {
-        let kept = Kept::default();
+        let cache = ResponseCache::default();
         let basis = |applied, asked| Basis { applied: Index(applied), asked };
         let at = |millis| Mono(Duration::from_millis(millis));
         let target = || ("/admin/getVol", "name=a".to_owned());
         let get =
-            |basis, changes, millis| kept.get(basis, changes, at(millis), &target()).is_some();
+            |basis, changes, millis| cache.get(basis, changes, at(millis), &target()).is_some();
         let made = || Made { reply: Reply::text("a"), changes: 1, lasts: at(1_150) };
-        let put = |basis| kept.put(basis, target(), made());
+        let put = |basis| cache.put(basis, target(), made());
         assert!(!get(basis(1, 1), 1, 1_000));
         put(basis(1, 1));
         assert!(get(basis(1, 1), 1, 1_100));

@@ -18,7 +18,7 @@ use std::{fmt, iter, slice};
 
 /// A short list of items that many lists have.
 #[derive(Clone)]
-pub struct Few<T>(SmallVec<[Arc<T>; 3]>);
+pub struct InternedList<T>(SmallVec<[Arc<T>; 3]>);
 
 pub type Iter<'a, T> = iter::Map<slice::Iter<'a, Arc<T>>, fn(&Arc<T>) -> &T>;
 
@@ -54,7 +54,7 @@ fn share<T: Common>(known: &mut HashSet<Arc<T>, FxBuildHasher>, item: T) -> Arc<
     item
 }
 
-impl<T> Few<T> {
+impl<T> InternedList<T> {
     pub fn iter(&self) -> Iter<'_, T> {
         self.0.iter().map(|item| item)
     }
@@ -88,7 +88,7 @@ impl<T> Few<T> {
     }
 }
 
-impl<T: Common> Few<T> {
+impl<T: Common> InternedList<T> {
     pub fn contains(&self, item: &T) -> bool {
         self.iter().any(|other| other == item)
     }
@@ -109,19 +109,19 @@ impl<T: Common> Few<T> {
     }
 }
 
-impl Few<String> {
+impl InternedList<String> {
     pub fn join(&self, between: &str) -> String {
         self.iter().map(String::as_str).collect::<Vec<_>>().join(between)
     }
 }
 
-impl<T> Default for Few<T> {
+impl<T> Default for InternedList<T> {
     fn default() -> Self {
         Self(SmallVec::new())
     }
 }
 
-impl<T> Index<usize> for Few<T> {
+impl<T> Index<usize> for InternedList<T> {
     type Output = T;
 
     fn index(&self, at: usize) -> &T {
@@ -129,7 +129,7 @@ impl<T> Index<usize> for Few<T> {
     }
 }
 
-impl<'a, T> IntoIterator for &'a Few<T> {
+impl<'a, T> IntoIterator for &'a InternedList<T> {
     type Item = &'a T;
     type IntoIter = Iter<'a, T>;
 
@@ -138,62 +138,65 @@ impl<'a, T> IntoIterator for &'a Few<T> {
     }
 }
 
-impl<T: Common> FromIterator<T> for Few<T> {
+impl<T: Common> FromIterator<T> for InternedList<T> {
     fn from_iter<I: IntoIterator<Item = T>>(items: I) -> Self {
         Self(items.into_iter().map(T::shared).collect())
     }
 }
 
-impl<T: Common> From<Vec<T>> for Few<T> {
+impl<T: Common> From<Vec<T>> for InternedList<T> {
     fn from(items: Vec<T>) -> Self {
         items.into_iter().collect()
     }
 }
 
-impl<T: Eq> PartialEq for Few<T> {
+impl<T: Eq> PartialEq for InternedList<T> {
     fn eq(&self, other: &Self) -> bool {
         self.0 == other.0
     }
 }
 
-impl<T: Eq> Eq for Few<T> {}
+impl<T: Eq> Eq for InternedList<T> {}
 
-impl<T: PartialEq<U>, U> PartialEq<[U]> for Few<T> {
+impl<T: PartialEq<U>, U> PartialEq<[U]> for InternedList<T> {
     fn eq(&self, other: &[U]) -> bool {
         self.len() == other.len() && self.iter().zip(other).all(|(ours, theirs)| ours == theirs)
     }
 }
 
-impl<T: PartialEq<U>, U, const N: usize> PartialEq<[U; N]> for Few<T> {
+impl<T: PartialEq<U>, U, const N: usize> PartialEq<[U; N]> for InternedList<T> {
     fn eq(&self, other: &[U; N]) -> bool {
         *self == other[..]
     }
 }
 
-impl<T: fmt::Debug> fmt::Debug for Few<T> {
+impl<T: fmt::Debug> fmt::Debug for InternedList<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.fmt(f)
     }
 }
 
-impl<T: Serialize> Serialize for Few<T> {
+impl<T: Serialize> Serialize for InternedList<T> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_seq(self)
     }
 }
 
-impl<'de, T: Common + Deserialize<'de>> Deserialize<'de> for Few<T> {
+impl<'de, T: Common + Deserialize<'de>> Deserialize<'de> for InternedList<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         struct Items<T>(PhantomData<T>);
 
         impl<'de, T: Common + Deserialize<'de>> Visitor<'de> for Items<T> {
-            type Value = Few<T>;
+            type Value = InternedList<T>;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 f.write_str("a sequence")
             }
 
-            fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Few<T>, A::Error> {
+            fn visit_seq<A: SeqAccess<'de>>(
+                self,
+                mut items: A,
+            ) -> Result<InternedList<T>, A::Error> {
                 iter::from_fn(|| items.next_element().transpose()).collect()
             }
         }
@@ -207,8 +210,9 @@ mod tests {
 
     #[test]
     fn lists_share_their_items_and_change_alone() {
-        let one: Few<String> = ["a", "b", "c", "d"].map(String::from).into_iter().collect();
-        let mut other: Few<String> = serde_json::from_str(r#"["b","a"]"#).unwrap();
+        let one: InternedList<String> =
+            ["a", "b", "c", "d"].map(String::from).into_iter().collect();
+        let mut other: InternedList<String> = serde_json::from_str(r#"["b","a"]"#).unwrap();
         assert!(std::ptr::eq(&one[0], &other[1]));
         other.edit(|items| items[1].push('!'));
         assert_eq!((one.join(""), other.join("")), ("abcd".into(), "ba!".into()));
