@@ -52,21 +52,21 @@ pub const MOVE_REPLY_TIMEOUT: Duration = Duration::from_secs(120);
 // ---- comparisons of replicas
 
 /// One master compares this much of each replica in one go, bytes.
-pub const SCAN_BYTES_MAX: u64 = 32 << 20;
+pub(crate) const SCAN_BYTES_MAX: u64 = 32 << 20;
 /// Extents in one go.
-pub const SCAN_SPANS_MAX: usize = 256;
+pub(crate) const SCAN_SPANS_MAX: usize = 256;
 
 // ---- after a restore
 
 /// If nodes hold IDs above a restore's new ones, IDs continue this far above the highest: unreachable
 /// nodes may hold the next ones.
-pub const IDS_LEFT_OUT_AGAIN: u64 = 10_000;
+pub(crate) const IDS_LEFT_OUT_AGAIN: u64 = 10_000;
 
 // ---- input
 
 /// Bytes of one text in a request that changes something.
 pub const TEXT_BYTES_MAX: usize = 4_096;
 /// Bytes of a parameter that is a list, a ticket or a GraphQL document.
-pub const LONG_TEXT_BYTES_MAX: usize = 256 << 10;
+pub(crate) const LONG_TEXT_BYTES_MAX: usize = 256 << 10;
 /// Directories of one quota.
 pub const QUOTA_PATHS_MAX: usize = 100;

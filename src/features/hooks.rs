@@ -89,7 +89,7 @@ pub async fn answered(master: &Master, addr: &str, response: Response) {
 }
 
 /// Has the scrubber compare the replicas of a data partition, in the background.
-pub async fn compare_replicas(master: &Master, actor: &str, id: PartitionId) {
+pub(crate) async fn compare_replicas(master: &Master, actor: &str, id: PartitionId) {
     let order = scrub::rules::Order { partition: Some(id), ..Default::default() };
     if let Err(why) = scrub::run::start(master, actor, order).await {
         tracing::warn!(partition = id.0, %why, "failed to start comparing the replicas of a data partition");

@@ -57,7 +57,7 @@ impl Memory {
     }
 
     /// What does not work of the flash cache and the lifecycle scans.
-    pub fn outages(&self, cluster: &Cluster<'_>) -> Outages {
+    pub(crate) fn outages(&self, cluster: &Cluster<'_>) -> Outages {
         let (flash_nodes, flash_groups) = self.flash.outages(cluster.state, cluster.now);
         Outages { flash_nodes, flash_groups, unscanned: lifecycle::rules::unscanned(cluster.state) }
     }

@@ -26,7 +26,7 @@ pub fn missing(master: &Master) -> Plan {
 }
 
 /// The same with an operator's decisions.
-pub fn missing_with(master: &Master, orders: &Orders) -> Plan {
+pub(crate) fn missing_with(master: &Master, orders: &Orders) -> Plan {
     plan_with(&master.moment().view(&master.reports()), orders)
 }
 
@@ -35,7 +35,7 @@ pub fn missing_with(master: &Master, orders: &Orders) -> Plan {
 ///
 /// # Errors
 /// One could not be committed. Those before it stand.
-pub async fn catch_up(
+pub(crate) async fn catch_up(
     master: &Master,
     orders: &Orders,
     hdd: &BTreeSet<String>,

@@ -130,7 +130,7 @@ impl Master {
 
     /// A volume is deleted at once, without the cluster's delay. Where the configuration does not say,
     /// an imported cluster keeps the delay that it had under v3.5.3.
-    pub fn deletes_at_once(&self) -> bool {
+    pub(crate) fn deletes_at_once(&self) -> bool {
         let keeps_delay = self.config.direct_deletion_is_default && self.state().imported.is_some();
         self.config.enable_direct_delete_volume && !keeps_delay
     }

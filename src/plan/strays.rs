@@ -57,14 +57,14 @@ pub fn strays<'a>(cluster: &Cluster<'a>) -> impl Iterator<Item = Stray<'a>> {
 }
 
 /// Whether a node without a record has just reported, or one that has got its record since.
-pub fn is_visitor(cluster: &Cluster<'_>, kind: PartitionKind, addr: &str) -> bool {
+pub(crate) fn is_visitor(cluster: &Cluster<'_>, kind: PartitionKind, addr: &str) -> bool {
     let visitor = cluster.reports.newcomers.visitors.get(&(kind, addr.to_owned()));
     visitor.is_some_and(|it| cluster.now <= it.heard_at + NODE_TIMEOUT)
         && cluster.reports.heard(kind, addr, cluster.now).0.is_none()
 }
 
 /// Those on nodes that are up, with or without a record.
-pub fn live_strays<'a>(cluster: &Cluster<'a>) -> impl Iterator<Item = Stray<'a>> {
+pub(crate) fn live_strays<'a>(cluster: &Cluster<'a>) -> impl Iterator<Item = Stray<'a>> {
     let cluster = *cluster;
     let is_up =
         move |it: &Stray<'_>| cluster.reports.liveness(it.of.0, it.on, cluster.now).is_active();

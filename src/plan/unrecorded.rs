@@ -179,7 +179,7 @@ pub fn former_id(cluster: &Cluster<'_>, kind: PartitionKind, addr: &str) -> Opti
 }
 
 /// The ids that the records of a node's partitions have for it.
-pub fn recorded_ids<'a>(
+pub(crate) fn recorded_ids<'a>(
     state: &'a State,
     kind: PartitionKind,
     addr: &'a str,

@@ -53,7 +53,7 @@ impl Trust {
     }
 
     /// Whether a frame with this claim is taken.
-    pub async fn admits(&self, claim: Claim) -> bool {
+    pub(crate) async fn admits(&self, claim: Claim) -> bool {
         let is_known = || self.confirmed.lock().get(&claim.id) == Some(&claim.token);
         if !self.is_guarded() || is_known() {
             return true;

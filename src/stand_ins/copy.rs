@@ -46,7 +46,7 @@ impl State {
     }
 
     /// The repair that the first host orders by its timer.
-    pub fn copy_all(&mut self, from: &str, to: &str, pid: u64) {
+    pub(crate) fn copy_all(&mut self, from: &str, to: &str, pid: u64) {
         let is_up = self.node(from).is_some_and(|node| node.view.up);
         let Some((source, _)) = self.replica(from, pid).filter(|_| is_up) else { return };
         let sizes: Vec<(u64, u64)> = source.extents.iter().map(|(id, it)| (*id, it.size)).collect();

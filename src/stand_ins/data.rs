@@ -260,7 +260,12 @@ impl State {
         })
     }
 
-    pub fn create_extent(&mut self, hosts: &[String], pid: u64, id: u64) -> Result<(), Refusal> {
+    pub(crate) fn create_extent(
+        &mut self,
+        hosts: &[String],
+        pid: u64,
+        id: u64,
+    ) -> Result<(), Refusal> {
         self.takes_appends(hosts, pid, false)?;
         let now = self.now;
         for host in hosts {

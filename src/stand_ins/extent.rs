@@ -7,9 +7,9 @@ use std::ops::Range;
 /// Holes are made of pages, and tiny extents grow by whole ones. Bytes.
 pub const PAGE: u64 = 4_096;
 /// A stand-in keeps its files in memory: it takes no write beyond this offset.
-pub const FILE_BYTES_MAX: u64 = 16 << 20;
+pub(crate) const FILE_BYTES_MAX: u64 = 16 << 20;
 
-pub fn is_tiny(id: u64) -> bool {
+pub(crate) fn is_tiny(id: u64) -> bool {
     Listed::SHARED.contains(&id)
 }
 
@@ -46,7 +46,7 @@ impl Extent {
     }
 
     /// Copies a hole. A node refuses one that lies before the end of the file.
-    pub fn append_hole(&mut self, hole: Range<u64>) -> bool {
+    pub(crate) fn append_hole(&mut self, hole: Range<u64>) -> bool {
         let fits = hole.start == self.size && hole.start >= self.file.len() as u64;
         if fits {
             self.file.resize(hole.end as usize, 0);
@@ -63,7 +63,7 @@ impl Extent {
     }
 
     /// The run of data or of holes that begins at `offset`, `len_max` bytes of data at most.
-    pub fn run_at(&self, offset: u64, len_max: u64) -> (Range<u64>, bool) {
+    pub(crate) fn run_at(&self, offset: u64, len_max: u64) -> (Range<u64>, bool) {
         let is_data = self.pages.contains(&(offset / PAGE));
         let pages = offset / PAGE..(self.file.len() as u64).div_ceil(PAGE);
         let same = pages.take_while(|page| self.pages.contains(page) == is_data).count() as u64;
@@ -80,7 +80,7 @@ impl Extent {
     }
 
     /// The node opens the file again, and takes its length for its size.
-    pub fn reopen(&mut self, id: u64) {
+    pub(crate) fn reopen(&mut self, id: u64) {
         let len = self.file.len() as u64;
         self.size = if is_tiny(id) { len.next_multiple_of(PAGE) } else { len };
     }
@@ -90,13 +90,13 @@ impl Extent {
     }
 
     /// The disk inverts a byte.
-    pub fn rot(&mut self, offset: u64) {
+    pub(crate) fn rot(&mut self, offset: u64) {
         self.file[offset as usize] ^= 0xFF;
         self.rotten.insert(offset);
     }
 
     /// The CRC-32 of the CRCs that its blocks had when they were written.
-    pub fn stored_crc(&self) -> u32 {
+    pub(crate) fn stored_crc(&self) -> u32 {
         let mut written = self.file.clone();
         self.rotten.iter().for_each(|at| written[*at as usize] ^= 0xFF);
         let blocks = written.chunks(128 << 10).flat_map(|it| crc32fast::hash(it).to_be_bytes());
@@ -104,7 +104,7 @@ impl Extent {
     }
 
     /// Has it every byte that `wanted` has outside its holes?
-    pub fn has_all_of(&self, wanted: &Self) -> bool {
+    pub(crate) fn has_all_of(&self, wanted: &Self) -> bool {
         wanted.pages.iter().all(|page| {
             let range = page * PAGE..(wanted.file.len() as u64).min((page + 1) * PAGE);
             self.read(range.clone()) == wanted.read(range)

@@ -291,7 +291,7 @@ impl State {
 
     /// Lets the timers of a node's replicas run. A new meta replica gets its snapshot at one of the
     /// next three heartbeats.
-    pub fn pass_time(&mut self, addr: &str) {
+    pub(crate) fn pass_time(&mut self, addr: &str) {
         let Some(node) = self.node(addr) else { return };
         if node.view.kind == Kind::Meta {
             node.heartbeats += 1;

@@ -12,7 +12,7 @@ pub const SECOND: i64 = 1_000_000_000;
 /// A new replica checks this often whether it may start raft.
 const START_CHECK_EVERY: i64 = 5 * SECOND;
 /// A normal extent is listed, and counts for the start of raft, this long after its last append.
-pub const LISTED_AFTER: i64 = 60 * SECOND;
+pub(crate) const LISTED_AFTER: i64 = 60 * SECOND;
 /// The first host lets the others copy what they lack this often.
 const REPAIR_EVERY: i64 = 120 * SECOND;
 /// A log is cut this long after its start, and then every minute.
@@ -21,9 +21,9 @@ const CUT_EVERY: i64 = 60 * SECOND;
 /// Entries that a cut leaves at least.
 const ENTRIES_RETAINED: u64 = 10;
 /// A replica that was reloaded hears from its leader after this time.
-pub const RECONNECTS_AFTER: i64 = SECOND / 4;
+pub(crate) const RECONNECTS_AFTER: i64 = SECOND / 4;
 /// The lowest number of a normal extent.
-pub const FIRST_EXTENT: u64 = 1_025;
+pub(crate) const FIRST_EXTENT: u64 = 1_025;
 
 pub type Extents = BTreeMap<u64, Extent>;
 
@@ -122,7 +122,7 @@ impl Replica {
     }
 
     /// Bytes of the extents up to this number.
-    pub fn bytes_up_to(&self, last: u64) -> u64 {
+    pub(crate) fn bytes_up_to(&self, last: u64) -> u64 {
         self.extents.range(..=last).map(|(_, extent)| extent.size).sum()
     }
 
@@ -189,7 +189,7 @@ impl State {
     }
 
     /// The node has created an empty replica, which is to be repaired.
-    pub fn created_empty(&mut self, addr: &str, pid: u64) {
+    pub(crate) fn created_empty(&mut self, addr: &str, pid: u64) {
         let now = self.now;
         if let Some((replica, _)) = self.replica(addr, pid) {
             *replica = Replica::new(now);
@@ -217,7 +217,7 @@ impl State {
     }
 
     /// The group has committed an entry.
-    pub fn append_entry(&mut self, pid: u64, entry: Entry) {
+    pub(crate) fn append_entry(&mut self, pid: u64, entry: Entry) {
         let group = self.group(pid);
         if let Entry::Overwrite { extent, offset, data } = &entry {
             group

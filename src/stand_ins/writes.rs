@@ -31,7 +31,7 @@ const EXTENTS_MAX: usize = 5;
 
 impl State {
     /// Has the replica every extent at its full length? Overwrites are not looked at.
-    pub fn has_all_extents(&self, addr: &str, pid: u64) -> Option<bool> {
+    pub(crate) fn has_all_extents(&self, addr: &str, pid: u64) -> Option<bool> {
         let node = self.nodes.iter().find(|node| node.view.addr == addr)?;
         let part = node.view.parts.get(&pid)?;
         let Some((replica, group)) = node.replicas.get(&pid).zip(self.groups.get(&pid)) else {

@@ -176,7 +176,7 @@ impl NodeView {
     }
 
     /// The same without those whose raft groups may know another id, after a restore.
-    pub fn data_nodes_with_certain_ids(cluster: &Cluster<'_>) -> Vec<Self> {
+    pub(crate) fn data_nodes_with_certain_ids(cluster: &Cluster<'_>) -> Vec<Self> {
         let all = cluster.state.data_nodes.values();
         let certain = all.filter(|it| {
             is_id_certain(cluster, it.id, &it.addr) || mutant!("an uncertain id is shown")

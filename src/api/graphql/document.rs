@@ -1,7 +1,7 @@
 //! The text of a GraphQL request, parsed. Errors have the text of the library that v3.5.3 uses: they
 //! quote the token at which it stops, which parsers of other libraries report in words of their own.
 
-pub mod definitions;
+pub(crate) mod definitions;
 
 use serde_json::Value;
 

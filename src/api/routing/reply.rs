@@ -141,7 +141,7 @@ impl Reply {
     }
 
     /// The same with a warning: the member `warning` of an envelope, or a last line of a text.
-    pub fn with_warning(mut self, warning: Option<String>) -> Self {
+    pub(crate) fn with_warning(mut self, warning: Option<String>) -> Self {
         let Some(warning) = warning else { return self };
         let within = |json: &Bytes| {
             let text = go::json::to_vec(&warning).unwrap_or_default();

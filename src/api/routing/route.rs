@@ -287,15 +287,15 @@ impl Route {
         Self { acts_with: Some(param), ..self }
     }
 
-    pub const fn only_reads_with(self, param: &'static str, value: &'static str) -> Self {
+    pub(crate) const fn only_reads_with(self, param: &'static str, value: &'static str) -> Self {
         Self { only_reads_with: Some((param, value)), ..self }
     }
 
-    pub const fn strict(self) -> Self {
+    pub(crate) const fn strict(self) -> Self {
         Self { is_strict: true, ..self }
     }
 
-    pub const fn download(self) -> Self {
+    pub(crate) const fn download(self) -> Self {
         Self { is_download: true, ..self }
     }
 

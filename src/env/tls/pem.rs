@@ -61,7 +61,11 @@ pub fn key(file: &Path, provider: &CryptoProvider) -> Result<PrivateKeyDer<'stat
 
 /// Checks the certificate that a process shows. `to_masters`: other masters must accept it, from a
 /// server and from a client.
-pub fn check_own(file: &Path, own: &CertificateDer<'_>, to_masters: bool) -> Result<(), TlsError> {
+pub(crate) fn check_own(
+    file: &Path,
+    own: &CertificateDer<'_>,
+    to_masters: bool,
+) -> Result<(), TlsError> {
     let Ok(own) = Certificate::from_der(own) else { return Ok(()) };
     let own = own.tbs_certificate();
     let usages = own.get_extension::<ExtendedKeyUsage>().ok().flatten();
@@ -76,7 +80,7 @@ pub fn check_own(file: &Path, own: &CertificateDer<'_>, to_masters: bool) -> Res
 }
 
 /// When a certificate expires, unix seconds.
-pub fn end_of(certificate: &CertificateDer<'_>) -> Option<i64> {
+pub(crate) fn end_of(certificate: &CertificateDer<'_>) -> Option<i64> {
     let end = Certificate::from_der(certificate).ok()?.tbs_certificate().validity().not_after;
     i64::try_from(end.to_unix_duration().as_secs()).ok()
 }

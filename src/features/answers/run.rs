@@ -52,7 +52,7 @@ pub fn health(master: &Master) -> Health {
 }
 
 /// Finds the partitions of changed volumes that break their zones.
-pub async fn check_zones(master: &Master) {
+pub(crate) async fn check_zones(master: &Master) {
     let (moment, reports) = (master.moment(), master.reports());
     if moment.state.zone_names().nth(1).is_none() && master.live().features.misplaced.is_empty() {
         return;
@@ -75,7 +75,10 @@ pub async fn check_zones(master: &Master) {
 
 /// Asks the nodes for a report whose word it takes to let these stop, and those that are restarting.
 /// Returns the ones that were up until now and do not answer, and why.
-pub async fn hear_witnesses(master: &Master, stopping: &[&str]) -> BTreeMap<NodeKey, String> {
+pub(crate) async fn hear_witnesses(
+    master: &Master,
+    stopping: &[&str],
+) -> BTreeMap<NodeKey, String> {
     /// A second round asks the hosts of another writable partition.
     const ROUNDS: usize = 2;
     let (mut asked, mut failed) = (BTreeSet::new(), BTreeMap::<NodeKey, String>::new());

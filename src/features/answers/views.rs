@@ -384,7 +384,7 @@ impl ZoneView {
 
 impl Answer {
     /// About a master.
-    pub fn of_master(master: &MasterView) -> Self {
+    pub(crate) fn of_master(master: &MasterView) -> Self {
         let state = match (master.leads, master.active, master.votes) {
             (true, ..) => "is the leader",
             (_, false, _) => "is unreachable from the leader",

@@ -125,7 +125,7 @@ impl Fleet {
     }
 
     /// The enabled nodes that do not report, and the active groups in which no node serves.
-    pub fn outages(&self, state: &State, now: Duration) -> (Vec<String>, Vec<u64>) {
+    pub(crate) fn outages(&self, state: &State, now: Duration) -> (Vec<String>, Vec<u64>) {
         if now.saturating_sub(self.began) <= limits::NODE_TIMEOUT {
             return Default::default();
         }

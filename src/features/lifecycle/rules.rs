@@ -28,7 +28,7 @@ pub const LC_DELETION_KEPT: Duration = Duration::from_secs(600);
 pub const LC_DELETIONS_WAITING_MAX: usize = 10_000;
 
 /// Volumes with enabled rules while there is no lc node. One that falls silent is removed.
-pub fn unscanned(state: &State) -> Vec<String> {
+pub(crate) fn unscanned(state: &State) -> Vec<String> {
     let all = state.lc_configurations.values().filter(|_| state.lc_nodes.is_empty());
     let is_due = |it: &&std::sync::Arc<LcConfiguration>| {
         state.volume_by_name(&it.vol_name).is_some_and(|volume| !volume.is_deleted())

@@ -108,7 +108,7 @@ pub fn has_left(past: &PastMove, actor: &str, addr: &str) -> bool {
 }
 
 /// Meta partitions whose lost replica the recovery has removed, and the node that is to get it again.
-pub fn incomplete_meta(
+pub(crate) fn incomplete_meta(
     cluster: &Cluster<'_>,
     actor: &str,
     named: &[String],

@@ -1,6 +1,6 @@
 //! Which partition is scrubbed next, and what follows from a difference.
 
-pub mod blame;
+pub(crate) mod blame;
 pub mod lists;
 
 use crate::ids::{PartitionId, VolumeId};
@@ -11,11 +11,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// Runs under way at a time.
-pub const RUNS_MAX: usize = 16;
+pub(crate) const RUNS_MAX: usize = 16;
 /// Runs that are remembered after their end.
 const ENDED_MAX: usize = 16;
 /// Findings that are kept of a partition.
-pub const FINDINGS_MAX: usize = 16;
+pub(crate) const FINDINGS_MAX: usize = 16;
 
 /// What this leader knows of the scrubber besides its records. Times are monotonic.
 #[derive(Default)]
@@ -112,7 +112,7 @@ pub fn current(scrub: &Scrub) -> Option<&ScrubRun> {
 }
 
 /// The partition that a run goes on with.
-pub fn next_partition(state: &State, run: &ScrubRun) -> Option<PartitionId> {
+pub(crate) fn next_partition(state: &State, run: &ScrubRun) -> Option<PartitionId> {
     let from = run.next.0;
     match (run.partition, run.volume) {
         (Some(id), _) => Some(id).filter(|id| *id >= from),

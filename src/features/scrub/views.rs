@@ -195,7 +195,7 @@ impl StatusView {
         text
     }
 
-    pub fn settings_text(&self) -> String {
+    pub(crate) fn settings_text(&self) -> String {
         let SettingsView { interval_hours, deep_interval_hours, scrub_mib, verify_mib, disk_mib } =
             self.settings;
         let every = |hours| if hours == 0 { "off".to_owned() } else { format!("every {hours} h") };

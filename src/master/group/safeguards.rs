@@ -52,7 +52,7 @@ impl Master {
     }
 
     /// When that was last so, unix seconds; 0: not since its start.
-    pub fn current_as_of(&self) -> i64 {
+    pub(crate) fn current_as_of(&self) -> i64 {
         let (is_current, mut at) = (self.is_current(), self.own.current_at.lock());
         if is_current {
             *at = self.env.wall().secs();

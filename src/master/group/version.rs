@@ -21,7 +21,7 @@ impl OldMasters {
 }
 
 /// Refuses what would store something that a master of version 2 misreads.
-pub fn require_verification(state: &State) -> Result<(), ApiError> {
+pub(crate) fn require_verification(state: &State) -> Result<(), ApiError> {
     state.verifies().then_some(()).ok_or_else(|| ApiError::internal(UPGRADE_FIRST))
 }
 

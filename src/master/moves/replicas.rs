@@ -56,7 +56,7 @@ pub async fn add_data_replica(
 ///
 /// # Errors
 /// As there.
-pub async fn add_compared_data_replica(
+pub(crate) async fn add_compared_data_replica(
     master: &Master,
     actor: &str,
     id: PartitionId,

@@ -44,7 +44,7 @@ impl<'a> Target<'a> {
     }
 
     /// All old hosts are up.
-    pub fn has_all_hosts(&self) -> bool {
+    pub(crate) fn has_all_hosts(&self) -> bool {
         let state = self.master.state();
         state
             .data_partitions
@@ -53,7 +53,7 @@ impl<'a> Target<'a> {
     }
 
     /// Tells operators how far the step is, and the plan that it is not stuck.
-    pub fn note_progress(&self, verb: &str, done: u64, all: u64) {
+    pub(crate) fn note_progress(&self, verb: &str, done: u64, all: u64) {
         let text = format!("{} {verb}: {} of {} MiB", self.addr(), done >> 20, all >> 20);
         self.master.live().moves.progressed(self.mv, text);
     }
@@ -126,7 +126,7 @@ impl<'a> Target<'a> {
     }
 
     /// The same by these lists. A damaged extent is copied only if no host can have a better one.
-    pub fn wanted_of(&self, lists: &[Vec<Extent>]) -> Result<Vec<Extent>, ApiError> {
+    pub(crate) fn wanted_of(&self, lists: &[Vec<Extent>]) -> Result<Vec<Extent>, ApiError> {
         let Self { master, mv, .. } = *self;
         let damage = master.state().damage.get(&mv.partition).cloned();
         let is_bad = |extent: &Extent| {

@@ -21,7 +21,7 @@ const REPORT_AWAITED_FOR: Duration = Duration::from_secs(8);
 const REPORTS_AWAITED_AT_A_TIME: usize = 64;
 
 /// Why a node that refuses the heartbeat sends no report.
-pub const STARTING: &str = "it is still starting";
+pub(crate) const STARTING: &str = "it is still starting";
 
 /// Heartbeats whose reports are waited for, by request id.
 #[derive(Default)]
@@ -45,7 +45,10 @@ impl Awaited {
 
 /// Sends each node a heartbeat, and waits until its report to this very one has been taken in. Returns
 /// the nodes that sent none, and why.
-pub async fn report_now(master: &Master, nodes: BTreeSet<NodeKey>) -> BTreeMap<NodeKey, String> {
+pub(crate) async fn report_now(
+    master: &Master,
+    nodes: BTreeSet<NodeKey>,
+) -> BTreeMap<NodeKey, String> {
     let by = master.env.now() + REPORT_AWAITED_FOR;
     let asked = stream::iter(nodes).map(|node| async move {
         let answer = master.env.until(by, ask(master, &node)).await;

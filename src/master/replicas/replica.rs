@@ -57,7 +57,7 @@ impl Replicas<'_> {
     }
 
     /// The lowest and the highest of them.
-    pub async fn applied_range(&self, hosts: &[String]) -> Result<(u64, u64), ApiError> {
+    pub(crate) async fn applied_range(&self, hosts: &[String]) -> Result<(u64, u64), ApiError> {
         let all = try_join_all(hosts.iter().map(|host| self.applied(host))).await?;
         Ok((all.iter().copied().min().unwrap_or(0), all.iter().copied().max().unwrap_or(0)))
     }
@@ -82,7 +82,7 @@ impl Replicas<'_> {
 
     /// Waits until each has applied what any of them has now. One that has only a snapshot shows that
     /// by the next entry, so it may take a marker.
-    pub async fn catch_up(&self, hosts: &[String]) -> Result<(), ApiError> {
+    pub(crate) async fn catch_up(&self, hosts: &[String]) -> Result<(), ApiError> {
         let (lowest, highest) = self.applied_range(hosts).await?;
         if lowest < highest && !self.reach(hosts, highest).await? {
             self.pass_markers(hosts).await?;
@@ -92,7 +92,7 @@ impl Replicas<'_> {
 
     /// Proves that all run raft and have caught up: sends markers through the log until each has
     /// applied one. Returns how many were committed for certain.
-    pub async fn pass_markers(&self, hosts: &[String]) -> Result<u64, ApiError> {
+    pub(crate) async fn pass_markers(&self, hosts: &[String]) -> Result<u64, ApiError> {
         let mut committed = 0;
         let mut why = ApiError::internal(format!(
             "some replicas on {} are behind the raft log",
@@ -119,7 +119,7 @@ impl Replicas<'_> {
     /// Removes a member that does not exist. Through raft that is a marker: an entry that raises the
     /// applied index of every member by one, and only sets the repairing flag. By force it turns the
     /// new replica on `host` into an ordinary one.
-    pub async fn remove_nobody(&self, host: &str, force: bool) -> Answer {
+    pub(crate) async fn remove_nobody(&self, host: &str, force: bool) -> Answer {
         let Self { master, id } = *self;
         let request = RemoveDataPartitionRaftMemberRequest {
             partition_id: id,
@@ -136,7 +136,7 @@ impl Replicas<'_> {
     /// What their repairing flag has to be now: set while a replica is added, and until all clients
     /// know it. Every change of members sets the flag. A wall clock that jumps must neither cut that
     /// time short nor stretch it for long.
-    pub fn refuse_appends(&self) -> bool {
+    pub(crate) fn refuse_appends(&self) -> bool {
         let (Self { master, id }, state) = (*self, self.master.state());
         let (now, renewal) =
             (master.env.now(), Duration::from_secs(VIEWS_RENEWED_SECS.unsigned_abs()));

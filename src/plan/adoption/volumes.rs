@@ -61,7 +61,7 @@ pub fn root<'a>(held: &Held<'a>) -> Option<(PartitionKey, &'a Sighting)> {
 }
 
 /// Two working meta partitions have the first inode: the name was used again while nodes were away.
-pub fn has_earlier_root(held: &Held<'_>) -> bool {
+pub(crate) fn has_earlier_root(held: &Held<'_>) -> bool {
     let works = |seen: &Sighting| seen.group.range.0 == 0 && seen.has_leader;
     held.iter().filter(|(of, seen)| of.0 == PartitionKind::Meta && works(seen)).count() > 1
 }
@@ -93,7 +93,7 @@ pub fn doubt(cluster: &Cluster<'_>, record: Option<&Volume>, held: &Held<'_>) ->
 }
 
 /// Replicas that most partitions of this kind have.
-pub fn usual_replicas(held: &Held<'_>, kind: PartitionKind) -> Option<u8> {
+pub(crate) fn usual_replicas(held: &Held<'_>, kind: PartitionKind) -> Option<u8> {
     let of_kind = held.iter().filter(|(of, _)| of.0 == kind);
     usual_count(of_kind.map(|(_, seen)| seen.group.members.len()).collect())
 }

@@ -42,7 +42,7 @@ pub fn may_come_back(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> b
 
 /// The old replica of a move is of no use any more, and would cost the raft group its majority
 /// beside a silent new one: it is dead, or an operator forces a group that has no leader.
-pub fn leaves_first(cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move) -> bool {
+pub(crate) fn leaves_first(cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move) -> bool {
     life(cluster, dp, &mv.from) == Life::Dead
         || (mv.raft_force
             && (leader(cluster, dp).is_none() || keeps_majority(cluster, dp) == Some(false)))
@@ -135,7 +135,10 @@ pub fn forgotten_member(cluster: &Cluster<'_>, dp: &DataPartition) -> Option<Str
 }
 
 /// The same member, and the hosts that count it.
-pub fn forgotten_by(cluster: &Cluster<'_>, dp: &DataPartition) -> Option<(Peer, Vec<String>)> {
+pub(crate) fn forgotten_by(
+    cluster: &Cluster<'_>,
+    dp: &DataPartition,
+) -> Option<(Peer, Vec<String>)> {
     let reported = cluster.reports.data_partition(dp.partition_id)?;
     if !reported.replicas.iter().any(|replica| replica.local_peers.differ_from(&dp.peers)) {
         return None;

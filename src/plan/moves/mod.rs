@@ -337,7 +337,7 @@ pub const FAILURES_MAX: i64 = 5;
 pub const ROLLBACKS_MAX: u32 = 3;
 /// A node that restarts is back by then. Only after that does its replica leave before the new one
 /// is verified.
-pub const BACK_WITHIN: Duration = Duration::from_secs(60);
+pub(crate) const BACK_WITHIN: Duration = Duration::from_secs(60);
 /// Why a move waits while the group has a master that would misread it.
 pub const UPGRADE_FIRST: &str = "not all masters support verified moves yet: upgrade or remove \
     those listed by `cfs-master ctl health`";

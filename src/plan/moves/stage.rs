@@ -74,7 +74,7 @@ pub fn unknown() -> Answer {
     Answer::Unknown(ApiError::internal("lost"))
 }
 
-pub fn flawed() -> Answer {
+pub(crate) fn flawed() -> Answer {
     Answer::Reached(Reached::Flawed(ApiError::internal("it differs")))
 }
 

@@ -42,7 +42,7 @@ impl Relieved {
         relief.led.extend(led.iter().map(|one| (one.kind, one.id)));
     }
 
-    pub fn is_prepared(&self, addr: &str) -> bool {
+    pub(crate) fn is_prepared(&self, addr: &str) -> bool {
         self.prepared.contains_key(addr)
     }
 

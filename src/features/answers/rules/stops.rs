@@ -38,7 +38,7 @@ pub fn blocked(cluster: &Cluster<'_>, stopping: &[&str]) -> (usize, Vec<Blocked>
 }
 
 /// The same when all nodes in `gone` are down: those that stop, and those that have just failed.
-pub fn blocked_without(
+pub(crate) fn blocked_without(
     cluster: &Cluster<'_>,
     stopping: &[&str],
     gone: &[&str],
@@ -95,7 +95,7 @@ fn left<'a, P: Partition>(
 
 /// Whether the records cannot tell what these nodes are needed for: they come from a backup, or a
 /// partition that they lack would lose its majority.
-pub fn is_in_doubt(cluster: &Cluster<'_>, stopping: &[&str], gone: &[&str]) -> bool {
+pub(crate) fn is_in_doubt(cluster: &Cluster<'_>, stopping: &[&str], gone: &[&str]) -> bool {
     let mut holders: BTreeMap<_, (usize, Vec<&str>)> = BTreeMap::new();
     for replica in unrecorded(cluster) {
         let (members, on) = holders.entry(replica.of).or_default();
@@ -144,7 +144,11 @@ pub fn writable<'a>(
 }
 
 /// The nodes whose word the answer rests on.
-pub fn witnesses(cluster: &Cluster<'_>, stopping: &[&str], gone: &[&str]) -> BTreeSet<NodeKey> {
+pub(crate) fn witnesses(
+    cluster: &Cluster<'_>,
+    stopping: &[&str],
+    gone: &[&str],
+) -> BTreeSet<NodeKey> {
     let state = cluster.state;
     let data = stopping.iter().flat_map(|addr| state.data_partitions_on(addr)).map(|it| &it.hosts);
     let data =
@@ -157,7 +161,7 @@ pub fn witnesses(cluster: &Cluster<'_>, stopping: &[&str], gone: &[&str]) -> BTr
 }
 
 /// The node reports, and each of its replicas works.
-pub fn has_loaded(cluster: &Cluster<'_>, kind: PartitionKind, addr: &str) -> bool {
+pub(crate) fn has_loaded(cluster: &Cluster<'_>, kind: PartitionKind, addr: &str) -> bool {
     fn works<P: Partition>(cluster: &Cluster<'_>, partition: &P, addr: &str) -> bool {
         life(cluster, partition, addr) == Life::Live
             || cluster.state.moves.contains_key(&(P::KIND, partition.id()))

@@ -43,7 +43,7 @@ pub struct Answer {
 
 impl Answer {
     /// The same about a volume with these partitions in the wrong zones.
-    pub fn with_misplaced(mut self, misplaced: &[PartitionKey]) -> Self {
+    pub(crate) fn with_misplaced(mut self, misplaced: &[PartitionKey]) -> Self {
         const NAMED_MAX: usize = 50;
         let line = |(of, id): &PartitionKey| {
             format!("{} {id} is in the wrong zones or in too few zones", kind(*of))
@@ -361,7 +361,7 @@ fn about_node(
 }
 
 /// About a flash node or an lc node.
-pub fn other_node(cluster: &Cluster<'_>, addr: &str, outages: &Outages) -> Option<Answer> {
+pub(crate) fn other_node(cluster: &Cluster<'_>, addr: &str, outages: &Outages) -> Option<Answer> {
     let Some(node) = cluster.state.flash_node_by_addr(addr) else {
         let because = vec!["an lc node that is unreachable for 18 s is removed".to_owned()];
         let answer =

@@ -25,7 +25,7 @@ impl<'a> Zones<'a> {
     }
 
     /// Those of a volume. Fault domains follow other rules.
-    pub fn misplaced(&self, cluster: &Cluster<'_>, volume: &Volume) -> Vec<PartitionKey> {
+    pub(crate) fn misplaced(&self, cluster: &Cluster<'_>, volume: &Volume) -> Vec<PartitionKey> {
         if volume.is_deleted() || cluster.rules.fault_domain {
             return Vec::new();
         }

@@ -18,12 +18,12 @@ pub struct Blame {
 pub type CrcCheck = (String, bool);
 
 /// Of an extent that these hosts lack and the others have.
-pub fn of_missing(lacking: Vec<String>, having: usize) -> Blame {
+pub(crate) fn of_missing(lacking: Vec<String>, having: usize) -> Blame {
     Blame { certain: having > lacking.len(), nodes: lacking }
 }
 
 /// Of a page that differs. `groups`: the hosts by what they have.
-pub fn of_difference(
+pub(crate) fn of_difference(
     state: &State,
     dp: &DataPartition,
     groups: &[Vec<String>],

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 pub struct Listed(pub Vec<Extent>);
 
 /// By extent.
-pub fn by_extent(lists: Vec<Vec<Extent>>) -> BTreeMap<u64, Listed> {
+pub(crate) fn by_extent(lists: Vec<Vec<Extent>>) -> BTreeMap<u64, Listed> {
     let mut all: BTreeMap<u64, Listed> = BTreeMap::new();
     let with_bytes = lists.into_iter().flatten().filter(|extent| extent.bytes() > 0);
     with_bytes.for_each(|extent| all.entry(extent.id).or_default().0.push(extent));
@@ -38,13 +38,13 @@ impl Listed {
         sizes.get(replicas.div_ceil(2) - 1).copied().unwrap_or_default()
     }
 
-    pub fn bytes_on(&self, host: &str) -> u64 {
+    pub(crate) fn bytes_on(&self, host: &str) -> u64 {
         self.0.iter().find(|extent| extent.source == host).map_or(0, Extent::bytes)
     }
 
     /// Two have the same size and different CRCs. An extent has one only ten minutes after its last
     /// append, and a tiny one never.
-    pub fn crcs_differ(&self) -> bool {
+    pub(crate) fn crcs_differ(&self) -> bool {
         let with_crc = || self.0.iter().filter(|extent| extent.crc != 0);
         with_crc()
             .any(|one| with_crc().any(|other| one.bytes() == other.bytes() && one.crc != other.crc))

@@ -44,7 +44,10 @@ impl Examiner<'_> {
     }
 
     /// Those of these extents that a replica still lacks after a pause, each with what it has of it.
-    pub async fn still_missing(&self, uneven: &[(u64, u64)]) -> Result<Vec<Finding>, ApiError> {
+    pub(crate) async fn still_missing(
+        &self,
+        uneven: &[(u64, u64)],
+    ) -> Result<Vec<Finding>, ApiError> {
         if uneven.is_empty() {
             return Ok(Vec::new());
         }

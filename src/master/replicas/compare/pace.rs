@@ -30,7 +30,7 @@ impl Pace {
     }
 
     /// A scan that began at this time has read so many bytes from these disks together.
-    pub fn charge(
+    pub(crate) fn charge(
         &mut self,
         limits: &ScrubSettings,
         of: Use,

@@ -61,14 +61,14 @@ impl<'a> Readers<'a> {
 }
 
 impl Scan {
-    pub fn is_within_limits(&self) -> bool {
+    pub(crate) fn is_within_limits(&self) -> bool {
         let lens = self.spans.iter().map(|span| span.range.end.saturating_sub(span.range.start));
         self.spans.len() <= limits::SCAN_SPANS_MAX
             && lens.fold(0, u64::saturating_add) <= limits::SCAN_BYTES_MAX
     }
 
     /// Runs on a thread of its own: raft and requests do not wait for it.
-    pub async fn run_apart(self, env: &Env) -> Result<Scanned, ApiError> {
+    pub(crate) async fn run_apart(self, env: &Env) -> Result<Scanned, ApiError> {
         let inside = env.clone();
         env.apart("scan", async move { self.run(&inside).await }).await
     }
