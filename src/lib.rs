@@ -4,31 +4,29 @@
 //! operation, [`plan`] decides, [`raft`] replicates the change, [`state`] applies it to the records
 //! of [`model`], and [`view`] makes the reply.
 //!
-//! The modules, lowest first. Each may use only those above it in this list; `tests/arrows.rs`
-//! checks the exact rules, and ARCHITECTURE.md explains them.
+//! The lower layers are crates of their own, re-exported here. ARCHITECTURE.md explains the layers.
 //!
-//! * [`ids`], [`limits`]: typed ids, and all limits and intervals.
+//! * [`ids`], [`limits`]: typed IDs, and the limits that several files share.
 //! * [`go`]: how Go reads and writes JSON, numbers, forms and times. Knows nothing of CubeFS.
-//! * [`config`]: the configuration file.
-//! * [`wire`]: packets, admin tasks, reports of nodes, and JSON as Go writes it. No I/O.
+//! * [`wire`]: packets, admin tasks and reports of nodes. No I/O.
 //! * [`model`]: the records of the cluster, as they are stored. Data only.
 //! * [`state`]: the replicated state machine, which holds all records in memory. Pure.
-//! * [`plan`]: decisions, as placement and moves of replicas, from state, reports and time. Pure.
-//! * [`view`]: the replies, made from state, reports and time. Pure.
-//! * [`env`]: the interface to clock, tasks, network, disk and randomness, and its production side.
+//! * [`plan`]: decisions, such as placement and moves of replicas. Pure.
+//! * [`mod@env`]: traits for clock, tasks, network, disk and randomness, and their production side.
 //! * [`raft`]: consensus among the masters. Does not look into commands.
+//!
+//! The modules of this crate; `tests/arrows.rs` checks which may use which:
+//!
+//! * [`config`]: the configuration file.
+//! * [`view`]: the replies, made from state, reports and time. Pure.
 //! * [`nodes`]: connections to storage nodes, and their task queues. Does not know volumes.
 //! * [`master`]: the operations of the master, and the background tasks of the leader. No HTTP.
-//! * [`features`]: what a cluster can do besides storing files, one folder for each feature.
 //! * [`api`]: the HTTP server: routes, parameters, authentication, handlers.
-//! * [`import`]: copies the store of a stopped master into that of a new one.
-//! * [`rebuild`]: makes the records anew from what the storage nodes hold.
-//! * [`restore`]: prepares the records of a backup for a new cluster.
-//! * [`start`]: starts a master from an [`env`] and a [`config`].
-//! * [`stand_ins`]: storage nodes without files, to try the masters with. No master uses them.
-//!
-//! Modules at any height may use [`observe`] (logs, and the resources of this process) and
-//! [`mutants`] (planted bugs, which prove that the simulation finds bugs; not in releases).
+//! * [`features`]: what a cluster can do besides storing files. Each has all these layers itself.
+//! * [`import`], [`restore`], [`rebuild`]: make the store of a new master while none runs.
+//! * [`start`]: starts a master from an [`mod@env`] and a [`config`].
+//! * [`stand_ins`]: fake storage nodes, for tests and `cfs-master dev`.
+//! * [`observe`]: logs and process metrics. [`mutants`]: planted bugs, which no release has.
 #![forbid(unsafe_code)]
 #![warn(clippy::disallowed_methods, clippy::disallowed_types)]
 
