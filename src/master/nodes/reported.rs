@@ -60,6 +60,10 @@ fn record(txn: &mut Txn<'_>, correction: &Correction) -> Option<()> {
                 ..(*record).clone()
             });
         }
+        Correction::MetaEnd { partition, end } => {
+            let record = txn.meta_partition(*partition).filter(|it| *end < it.end)?;
+            txn.put(MetaPartition { end: *end, ..(*record).clone() });
+        }
         Correction::MetaPeers { partition, peers } => {
             let record = txn.meta_partition(*partition)?;
             txn.put(MetaPartition {

@@ -2,6 +2,7 @@
 //! alarms, automatic creation) and meta partitions (views, alarms, splits). Every two minutes: the
 //! statistics.
 
+use crate::env::Purpose;
 use crate::ids::{PartitionId, Term, VolumeId};
 use crate::limits;
 use crate::master::heartbeat::tell_end;
@@ -26,7 +27,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Inodes left out behind the last recorded range of a volume, where that has an end.
+/// The least number of inodes left out behind the last recorded range of a volume, where that has an end.
 const INODES_LEFT_OUT: u64 = 1 << 40;
 
 /// What the leader remembers of its periodic checks.
@@ -313,7 +314,9 @@ async fn go_on_far_behind(
 ) -> Result<(), ApiError> {
     let state = master.state();
     let end = state.meta_partitions.get(&last).ok_or(errors::META_PARTITION_NOT_EXISTS)?.end;
-    let start = end.saturating_add(INODES_LEFT_OUT).min(limits::INODE_MAX);
+    // At a random distance: an earlier restore of the same backup may have done the same.
+    let stagger = (master.env.entropy.next_u64(Purpose::Placement) % (1 << 18)) << 32;
+    let start = end.saturating_add(INODES_LEFT_OUT + stagger).min(limits::INODE_MAX);
     let version = state.version_lists.get(&id).map_or(0, |list| list.ver_seq);
     let range = meta_partition::Range { start, end: limits::INODE_MAX };
     let built = build_meta_partition(master, id, range, version).await?;

@@ -2,7 +2,8 @@
 
 use super::*;
 use crate::limits::INODE_MAX;
-use crate::model::{DataPartition, MetaPartition, Restored, VolumeUsers};
+use crate::model::{DataPartition, MetaPartition, Restored, Survey, VolumeUsers};
+use crate::reports::{Change, Correction};
 use crate::wire::report::{DataPartitionReport, MetaPartitionReport};
 use crate::world::{
     data_addr, data_heartbeat, data_report, meta_addr, meta_heartbeat, meta_report, World,
@@ -118,4 +119,20 @@ fn a_marked_volume_with_later_partitions_is_not_deleted() {
     let decisions = [("vol8".to_owned(), Decision::Delete)].into();
     let plan = plan_with(&world.view(), &Orders { decisions, force: true });
     assert_eq!((plan.steps, plan.doubts["vol8"]), (vec![], Doubt::Revived));
+}
+
+#[test]
+fn a_split_that_a_forced_adoption_has_missed_is_recorded_and_never_undone() {
+    let mut world = World::one_zone(3);
+    let volume = world.volume(8);
+    world.put(Survey::default());
+    let split = MetaPartition { end: 99, ..world.meta_partition(&volume, 1, 0, INODE_MAX) };
+    let mut ends = |node, leads| -> Vec<Change> {
+        let heartbeat = meta_heartbeat(64, 1, &[meta_report(&split, leads, 50)]);
+        let changes = world.hear_meta(&meta_addr(1, node), heartbeat).into_iter();
+        changes.filter(|it| !matches!(it, Change::MetaPartition(_))).collect()
+    };
+    let recorded = Correction::MetaEnd { partition: split.partition_id, end: 99 };
+    assert_eq!(ends(1, true), [Change::Record(recorded)]);
+    assert_eq!(ends(2, false), []);
 }

@@ -44,4 +44,6 @@ pub enum Correction {
     DataPeers { partition: PartitionId, peers: Vec<Peer> },
     /// The same for a meta partition.
     MetaPeers { partition: PartitionId, peers: Vec<Peer> },
+    /// The lost masters had split this meta partition: commit it with the end that its leader has.
+    MetaEnd { partition: PartitionId, end: u64 },
 }

@@ -12,6 +12,7 @@ use crate::meta_partition::last_of_volume;
 use crate::model::topology::zone_or_default;
 use crate::model::{InternedList, MetaPartition, PartitionKind};
 use crate::partition::leader;
+use crate::unrecorded::was_restored;
 use crate::usable::meta_node_over_threshold;
 use crate::wire::peer::Peer;
 use crate::wire::report::{MetaNodeHeartbeatResponse, MetaPartitionReport};
@@ -95,6 +96,9 @@ fn split_of_full_node(
     let last = last_of_volume(&moment.state, volume)?;
     let reported = reports.meta_partition(last.partition_id)?;
     let here = reported.replica(addr).filter(|r| !r.assumed)?;
+    if here.contents.end < last.end && was_restored(&moment.state) {
+        return None;
+    }
     let largest = reported.max_inode_id().max(here.contents.max_inode_id);
     let from = if largest == 0 { last.start } else { largest };
     Some(Change::Split {
@@ -114,7 +118,13 @@ fn take_replica(
 ) {
     let (state, rules, now) = (&moment.state, &moment.rules, moment.now);
     let (id, volume) = (record.partition_id, record.vol_id);
-    let wrong_end = report.end != record.end;
+    // Restored records may lack a split. Raising the end would give the next partition's inodes again.
+    let has_split = report.end < record.end && was_restored(state);
+    let wrong_end = report.end != record.end && !has_split;
+    let is_certain = report.is_leader && report.max_inode_id <= report.end && record.has_host(addr);
+    if has_split && is_certain && state.restored.is_none() {
+        changes.push(Change::Record(Correction::MetaEnd { partition: id, end: report.end }));
+    }
     if record.has_host(addr) {
         if rules.different_ports {
             let node = |addr: &str| state.peer(PartitionKind::Meta, addr);
