@@ -372,8 +372,13 @@ impl Making<'_> {
                 continue;
             }
             let agrees = agrees(state, *of, &group);
-            let unfinished =
-                unfinished(cluster, kind, seen, wanted, agrees).filter(|_| is_restored || !agrees);
+            let unfinished = match kind {
+                PartitionKind::Data => unfinished(cluster, seen, wanted, agrees),
+                PartitionKind::Meta => surplus(cluster, seen, wanted, force),
+            };
+            let unfinished = unfinished.filter(|_| {
+                (is_restored || !agrees) && !mutant!("a replica that was being moved counts")
+            });
             if kind == PartitionKind::Meta {
                 let loading = seen.lacking(cluster, kind).filter(|it| Some(*it) != unfinished);
                 self.loading.extend(loading.map(|it| it.addr.clone()));
@@ -428,21 +433,35 @@ fn is_at_rest(cluster: &Cluster<'_>, of: PartitionKey) -> bool {
                 && !past.any(|it| (it.kind, it.partition) == of)))
 }
 
-/// The member that a move of the lost masters had added and not finished. It has joined last.
+/// The surplus member of a meta partition. Meta nodes sort members by ID, so the order does not show
+/// which has joined last: it is the one that holds least.
+fn surplus<'a>(
+    cluster: &'a Cluster<'_>,
+    seen: &'a Sighting,
+    wanted: u8,
+    force: bool,
+) -> Option<&'a Peer> {
+    let members = &seen.group.members;
+    let least = members.iter().rev().min_by_key(|it| seen.on.get(&it.addr));
+    let is_known = force || seen.on.len() >= members.len();
+    let has_surplus = seen.has_leader && members.len() > usize::from(wanted).max(1);
+    let empty = seen.lacking(cluster, PartitionKind::Meta).last();
+    empty.or(least.filter(|_| is_known)).filter(|_| has_surplus)
+}
+
+/// The data replica that a move of the lost masters had added and not finished. It has joined last.
 fn unfinished<'a>(
     cluster: &Cluster<'_>,
-    kind: PartitionKind,
     seen: &'a Sighting,
     wanted: u8,
     is_recorded: bool,
 ) -> Option<&'a Peer> {
     let members = &seen.group.members;
     let last = members.last().filter(|_| members.len() > 1 && seen.has_leader)?;
-    let is_empty =
-        kind == PartitionKind::Data && !is_recorded && seen.lacking(cluster, kind).eq([last]);
+    let is_empty = !is_recorded && seen.lacking(cluster, PartitionKind::Data).eq([last]);
     let is_unfinished =
         members.len() > usize::from(wanted) || seen.filling.contains(&last.addr) || is_empty;
-    (is_unfinished && !mutant!("a replica that was being moved counts")).then_some(last)
+    is_unfinished.then_some(last)
 }
 
 /// Whether the record of a partition says what its raft group says.

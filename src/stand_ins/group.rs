@@ -74,6 +74,9 @@ impl State {
         self.leader(kind, pid, &members).ok_or(NO_LEADER)?;
         self.change(addr, pid, repairing, |part| {
             part.peers.push(add.clone());
+            if kind == Kind::Meta {
+                part.peers.sort_by_key(|peer| peer.id);
+            }
             part.hosts.push(add.addr.to_string());
         });
         Ok(())

@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// What a raft group reports.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Group {
-    /// In the order in which they have joined.
+    /// Data nodes list them in the order in which they have joined, meta nodes by ID.
     pub members: Vec<Peer>,
     pub vol_name: String,
     /// First and last inode of a meta partition.

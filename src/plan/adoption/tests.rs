@@ -136,3 +136,24 @@ fn a_split_that_a_forced_adoption_has_missed_is_recorded_and_never_undone() {
     assert_eq!(ends(1, true), [Change::Record(recorded)]);
     assert_eq!(ends(2, false), []);
 }
+
+#[test]
+fn the_meta_replica_that_holds_least_is_taken_back_wherever_it_is_listed() {
+    for newest_holds in [None, Some(0)] {
+        let mut world = World::one_zone(4);
+        let volume = world.volume(8);
+        restore(&mut world);
+        let peer = |i| world.state.peer(PartitionKind::Meta, &meta_addr(1, i)).unwrap();
+        let peers: Vec<Peer> = (1..=4).map(peer).collect();
+        let recorded = world.meta_partition(&volume, 1, 0, INODE_MAX);
+        let mp = MetaPartition { peers: peers.clone().into(), ..recorded };
+        for i in 1..=4 {
+            let holds = if i == 2 { newest_holds } else { Some(50) };
+            let report = holds.map(|inode| meta_report(&mp, i == 1, inode));
+            world.hear_meta(&meta_addr(1, i), meta_heartbeat(64, 1, report.as_slice()));
+        }
+        let steps = plan(&world.view()).steps;
+        let is_newest = |it: &Step| matches!(it, Step::TakeBack { node, .. } if *node == peers[1]);
+        assert!(steps.iter().any(is_newest), "{steps:?}");
+    }
+}
