@@ -29,6 +29,9 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use volumes::Held;
 
+/// The actor of the moves that carry out [`Step::TakeBack`].
+pub const ACTOR: &str = "adopt partitions";
+
 /// A change that brings the records closer to what the nodes hold.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {

@@ -7,12 +7,10 @@ use crate::master::Master;
 use crate::model::{
     DataPartition, InternedList, Key, MetaPartition, Move, PartitionKey, PartitionKind, Phase, Task,
 };
-use crate::plan::adoption::{Group, Step};
+use crate::plan::adoption::{Group, Step, ACTOR};
 use crate::state::{State, Txn};
 use crate::wire::peer::Peer;
 use crate::wire::reply::{errors, ApiError};
-
-const ACTOR: &str = "adopt partitions";
 
 /// Takes the steps that concern partitions. Those of one partition are one transaction, so that an
 /// unfinished replica never counts.

@@ -14,6 +14,7 @@ use super::{
     BACK_WITHIN, BEGIN_AFTER_SECS, ELECTED_WITHIN, ELECTIONS_MAX, ELECTION_INTERVAL, FAILURES_MAX,
     JOIN_TRIES, LATE_MAX, PATIENCE_SECS, RETRY_AFTER_SECS, RETRY_LACKING_AFTER, UPGRADE_FIRST,
 };
+use crate::adoption;
 use crate::copies::{is_complete, VIEWS_RENEWED_SECS};
 use crate::life::Life;
 use crate::model::{DataPartition, DecommissionStatus, Ending, Move, PartitionKind, Phase, Task};
@@ -337,7 +338,8 @@ fn electing(view: &View<'_>, dp: &DataPartition) -> Next {
 }
 
 /// Removes the new member again. Where the group has no majority without it, each old host drops it
-/// by itself. That is safe: every majority with the new member has a majority of the old ones.
+/// by itself. A member of the lost masters' move may have voted for long, and may hold the only live
+/// copy of acknowledged writes: it stays until a majority of the old hosts is live.
 fn retracting(view: &View<'_>, dp: &DataPartition) -> Next {
     let (mv, cluster) = (view.mv, &view.cluster);
     if let Some(wait) = view.not_yet() {
@@ -352,6 +354,7 @@ fn retracting(view: &View<'_>, dp: &DataPartition) -> Next {
     match view.leader().filter(|_| all > 1 && !view.needs_target()) {
         Some(leader) => Next::Ask(Ask::RemoveMember { via: vec![leader], peer, force: false }),
         None if live.is_empty() => view.needed(),
+        None if mv.actor == adoption::ACTOR && live.len() * 2 <= all => view.needed(),
         None => Next::Ask(Ask::Forget { via: live, peer }),
     }
 }

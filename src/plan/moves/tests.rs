@@ -756,3 +756,20 @@ fn a_copy_that_stays_unavailable_is_given_up() {
         assert_eq!(matches!(stage.next(), Next::Change(MoveChange::Reject { .. })), secs == 300);
     }
 }
+
+#[test]
+fn a_replica_of_the_lost_masters_stays_while_half_of_the_old_hosts_are_down() {
+    let forgets = |actor: &str| {
+        let mut world = World::one_zone(5);
+        let volume = world.volume(1);
+        let record = world.data_partition(&volume, ID.0);
+        let mut stage =
+            Stage::of(world, record, 2).ask_for(Task::Add, Phase::Retracting, "", &node(3));
+        stage.mv.as_mut().unwrap().actor = actor.into();
+        stage.save();
+        stage.world.pass(600);
+        stage.hear_but(&nodes(&[1]));
+        matches!(stage.next(), Next::Ask(Ask::Forget { .. }))
+    };
+    assert_eq!((forgets("operator"), forgets(crate::adoption::ACTOR)), (true, false));
+}
