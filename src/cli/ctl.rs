@@ -53,8 +53,8 @@ enum Question {
         #[arg(long)]
         keep_writable: bool,
     },
-    /// Put a node or zone into maintenance. `health` does not report it as down, and its disks are
-    /// not decommissioned automatically, unless another node is also unreachable.
+    /// Put a node or zone into maintenance. While all other nodes are up, `health` does not report
+    /// it as down and its disks are not decommissioned automatically.
     Maintenance {
         place: Place,
         /// Address of the node, or name of the zone.
@@ -78,8 +78,8 @@ enum Question {
         #[arg(long, value_name = "CHANGE", conflicts_with = "changed")]
         undo: Option<u64>,
     },
-    /// After a restore, reconcile the metadata with the storage nodes and activate it. Exits 0 once
-    /// it is active.
+    /// After a restore, reconcile the metadata with the storage nodes. Exits 0 once the restore is
+    /// complete.
     Adopt(adopt::Adopt),
     /// Allow unknown storage nodes to register. Without an address, list the nodes awaiting
     /// admission.
@@ -88,14 +88,14 @@ enum Question {
         #[arg(value_name = "HOST:PORT")]
         nodes: Vec<String>,
     },
-    /// Recover partitions from their surviving replicas after storage nodes, or replicas on running
-    /// nodes, were permanently lost. Exits 0 once no recoverable data partition is left to repair.
+    /// Rebuild data partitions from surviving replicas after permanent loss of nodes or replicas.
+    /// Exits 0 once all recoverable data partitions are repaired.
     Recover {
-        /// Addresses of the lost nodes, HOST:PORT.
+        /// HOST:PORT of each node that is lost or has lost replicas.
         #[arg(required = true)]
         lost: Vec<String>,
-        /// Continue with the surviving replicas and re-replicate them. Writes that only the lost
-        /// nodes had are lost. The default is a dry run.
+        /// Rebuild from the surviving replicas. Data that only the lost nodes had is
+        /// lost. The default is a dry run.
         #[arg(long)]
         yes: bool,
     },
@@ -144,7 +144,7 @@ enum Question {
     },
     /// Show the audit log of changes, oldest first.
     Audit {
-        /// Show only entries from this recent period, such as 24h.
+        /// Show only entries newer than this, such as 24h.
         #[arg(long, value_name = "TIME")]
         since: Option<String>,
         /// Filter by the caller's address, or by part of its token or certificate name.

@@ -27,7 +27,7 @@ pub struct Scrub {
     /// Wait until the scrub and its repairs have finished, and show progress.
     #[arg(long)]
     wait: bool,
-    /// Show scrubs, findings and settings instead of starting a scrub.
+    /// Only show scrubs, findings and settings. Exits 1 if there are findings.
     #[arg(long, conflicts_with_all = ["volume", "partition", "deep", "repair", "wait"])]
     status: bool,
     /// Stop the scrub with this number.
