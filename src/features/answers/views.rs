@@ -230,7 +230,7 @@ impl StopView {
             let _ = writeln!(text, "safe to stop individually: {}", self.alone.join(", "));
         }
         if !self.others.is_empty() {
-            let _ = writeln!(text, "also safe to stop: {}", self.others.join(", "));
+            let _ = writeln!(text, "can be stopped at the same time: {}", self.others.join(", "));
         }
         text
     }

@@ -124,7 +124,8 @@ async fn may_stop(ctx: &Ctx, addrs: &[String]) -> Result<StopView, ApiError> {
     let loading = restarting
         .iter()
         .filter(|node| !failed.contains_key(node) && !stops::has_loaded(&cluster, node.0, &node.1));
-    let loading = loading.map(|(_, addr)| format!("{addr}: it has not loaded all its partitions"));
+    let loading =
+        loading.map(|(_, addr)| format!("{addr}: it is down, or still loading its partitions"));
     let silent = failed.iter().map(|((_, addr), why)| format!("{addr}: {}", printable(why)));
     Ok(StopView {
         ok,

@@ -16,6 +16,7 @@ use crate::plan::placement::{choose, Demand, Selectors};
 use crate::plan::volume::Facts;
 use crate::plan::{data_partition, meta_partition, usable};
 use serde::Serialize;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// What data nodes say by the bits of a read-only replica, and what the master adds.
@@ -220,9 +221,15 @@ pub fn volume(cluster: &Cluster<'_>, volume: &Volume) -> Answer {
     let (state, facts) = (cluster.state, Facts::of(cluster, volume));
     let writable = |status: PartitionStatus| usize::from(status == PartitionStatus::READ_WRITE);
     let (mut data, mut data_writable) = (0, 0);
+    let mut unreachable: BTreeMap<&str, usize> = BTreeMap::new();
     for dp in state.data_partitions_of_volume(volume.id) {
+        let status = data_partition::assess(cluster, dp, &facts).status;
         data += 1;
-        data_writable += writable(data_partition::assess(cluster, dp, &facts).status);
+        data_writable += writable(status);
+        let hosts = dp.hosts.iter().filter(|_| status != PartitionStatus::READ_WRITE);
+        for host in hosts.filter(|it| cluster.heard_data_node(it).1 == Liveness::Inactive) {
+            *unreachable.entry(host).or_default() += 1;
+        }
     }
     let last = meta_partition::last_of_volume(state, volume.id).map(|last| last.partition_id);
     let (mut meta, mut meta_writable) = (0, 0);
@@ -240,6 +247,11 @@ pub fn volume(cluster: &Cluster<'_>, volume: &Volume) -> Answer {
     ];
     let mut because: Vec<String> =
         reasons.iter().filter(|(holds, _)| *holds).map(|(_, why)| (*why).to_owned()).collect();
+    because.extend(unreachable.into_iter().map(|(host, count)| {
+        format!(
+            "{host} is unreachable, and hosts {count} of the data partitions that are not writable"
+        )
+    }));
     let legacy = cluster.rules.legacy_media_type;
     let classes = volume.effective_allowed_storage_class(legacy);
     let media = classes.into_iter().filter(|class| class.is_replica()).map(|c| c.media_type());
@@ -431,6 +443,19 @@ mod tests {
                 "replica on 10.1.1.2:17310: its node does not report it",
                 "replica on 10.1.1.3:17310: its node has been unreachable for 40 s",
             ]
+        );
+    }
+
+    #[test]
+    fn a_volume_names_the_unreachable_hosts_that_stop_its_writes() {
+        let mut world = World::one_zone(4);
+        let record = world.volume(1);
+        world.data_partition(&record, 7);
+        world.pass(40);
+        world.hear_all_but("10.1.1.3:17310");
+        assert_eq!(
+            volume(&world.view(), &record).because,
+            ["10.1.1.3:17310 is unreachable, and hosts 1 of the data partitions that are not writable"]
         );
     }
 

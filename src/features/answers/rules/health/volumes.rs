@@ -72,7 +72,7 @@ pub(super) fn problems(
             "VOLUME_NO_WRITES",
             Severity::Error,
             "volumes without a writable partition",
-            "appends need all hosts of a partition: cfs-master ctl why volume NAME",
+            "appends need every replica of a partition to be up. For details, run: cfs-master ctl why volume NAME",
         ),
         full.problem("VOLUME_FULL", Severity::Error, "volumes that are read-only because they or a storage class are full", expand),
         filling.problem("VOLUME_NEARLY_FULL", Severity::Warning, "volumes near or above their capacity", expand),
@@ -97,10 +97,12 @@ pub(super) fn limits(cluster: &Cluster<'_>, found: &Found, data: &mut Margins) -
         let all = found.iter().filter(|((of, _), it)| *of == kind && it.checked > 0);
         let tight = all.filter(|(_, it)| it.margins.nodes.working == 0);
         let names: Vec<&str> = tight.map(|((_, id), _)| volume_name(cluster, *id)).collect();
-        limits.extend(
-            (!names.is_empty())
-                .then(|| format!("no spare {nodes} replica in volumes: {}", some(&names))),
-        );
+        limits.extend((!names.is_empty()).then(|| {
+            format!(
+                "one more {nodes} node failure can cost quorum in these volumes: {}",
+                some(&names)
+            )
+        }));
     }
     let exposed = found.iter().filter(|((_, id), it)| {
         !it.needed.is_empty()
