@@ -366,6 +366,8 @@ pub struct Findings {
     /// The failures that all these partitions survive.
     pub margins: Margins,
     pub troubled: Vec<Troubled>,
+    /// Troubled partitions with a host that is up and lacks its replica.
+    pub lost: Vec<PartitionId>,
     /// How many partitions were checked.
     pub checked: usize,
     /// How many data partitions take writes, by medium.
@@ -427,6 +429,13 @@ impl Findings {
             let since = dead.map(|(replica, _)| replica.heard_at()).min();
             let lacks = wanted.saturating_sub(copies);
             self.troubled.push(Troubled { id, trouble, lacks, since });
+            let is_live = |host: &&String| {
+                seen.replicas.iter().any(|it| it.life == Life::Live && *it.addr == **host)
+            };
+            let mut others = partition.hosts().iter().filter(|host| !is_live(host));
+            if others.any(|host| is_lost(&moment.view(reports), partition, host)) {
+                self.lost.push(id);
+            }
         }
         // A move adds its replica first.
         let is_moved = || moment.state.moves.contains_key(&(P::KIND, id));

@@ -122,13 +122,13 @@ pub(super) fn replicas(
     let state = cluster.state;
     let mut lost: BTreeMap<&str, usize> = BTreeMap::new();
     for ((kind, _), findings) in found.iter().filter(|_| state.restored.is_none()) {
-        for id in findings.troubled.iter().map(|it| it.id) {
+        for id in &findings.lost {
             let hosts = match kind {
                 PartitionKind::Data => {
-                    state.data_partitions.get(&id).map(|it| lacking(cluster, &**it))
+                    state.data_partitions.get(id).map(|it| lacking(cluster, &**it))
                 }
                 PartitionKind::Meta => {
-                    state.meta_partitions.get(&id).map(|it| lacking(cluster, &**it))
+                    state.meta_partitions.get(id).map(|it| lacking(cluster, &**it))
                 }
             };
             hosts.into_iter().flatten().for_each(|host| *lost.entry(host).or_default() += 1);

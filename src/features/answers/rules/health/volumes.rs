@@ -41,9 +41,12 @@ pub(super) fn problems(
             found.get(&(kind, volume.id)).is_some_and(|it| it.checked > 0 && it.take_writes == 0)
         };
         let mut data = cluster.state.data_partitions_of_volume(volume.id);
+        let is_all_troubled = found
+            .get(&(PartitionKind::Data, volume.id))
+            .is_some_and(|it| it.troubled.len() == it.checked);
         let lacks_data = volume.vol_type == VolumeType::HOT
             && has_none(PartitionKind::Data)
-            && !data.any(|it| is_writable_soon(cluster, it, &facts));
+            && (is_all_troubled || !data.any(|it| is_writable_soon(cluster, it, &facts)));
         let has_trouble = found
             .get(&(PartitionKind::Meta, volume.id))
             .is_some_and(|it| !it.troubled.is_empty() || it.changed.is_empty());
