@@ -2,6 +2,7 @@
 //! storage nodes.
 
 use super::ask::{done, get, leader, started, terminate, until, READY_WITHIN};
+use super::http::{call, Request};
 use super::masters::Masters;
 use super::signal::signal;
 use cfs_master::env::tokio::production;
@@ -53,7 +54,12 @@ async fn no_change_is_refused_because_others_are_made_at_the_same_time() {
                 let addr = addr.clone();
                 async move {
                     loop {
-                        let reply = get(&addr, &target).await;
+                        let (headers, target) = (Vec::new(), target.as_str());
+                        let request = Request { method: "GET", target, headers, body: None };
+                        // Speed is not judged here: other tests share the machine.
+                        let within = Duration::from_secs(180);
+                        let reply =
+                            call(&production(), &addr, &request, within).await["body"].take();
                         if !reply["msg"]
                             .as_str()
                             .is_some_and(|said| said.starts_with("timed out after"))
