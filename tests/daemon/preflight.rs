@@ -127,7 +127,9 @@ async fn health_names_a_failing_backup_an_expired_certificate_and_another_name()
     };
     until(READY_WITHIN, || "health names all three".into(), names_all).await;
     let metrics = get(&lab.addr(1), "/metrics").await.to_string();
-    assert!(metrics.contains("certificate_end_timestamp_seconds"), "{metrics}");
+    for name in ["certificate_end", "last_backup"] {
+        assert!(metrics.contains(&format!("cfs_master_{name}_timestamp_seconds")), "{metrics}");
+    }
 }
 
 #[tokio::test]
