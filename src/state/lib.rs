@@ -59,6 +59,8 @@ pub struct State {
     stamps: Stamps,
     /// The seal that was stored with the loaded pairs: see `seal.rs`.
     seal: Option<Vec<u8>>,
+    /// Keys of the loaded revisions that belong to no record.
+    stray_revisions: Vec<Vec<u8>>,
 }
 
 impl Deref for State {
@@ -83,6 +85,7 @@ impl State {
             indexes: Indexes::default(),
             stamps: Stamps::default(),
             seal: None,
+            stray_revisions: Vec::new(),
         }
     }
 

@@ -1,7 +1,7 @@
 //! From stored pairs to a state: at start, and when a snapshot is installed.
 
 use super::stamps::Stamp;
-use super::{digest, State, UnreadableValue};
+use super::{digest, State, UnreadableValue, Writes};
 use crate::ids::Index;
 use crate::model::{key, Counter};
 
@@ -33,6 +33,14 @@ impl State {
         pairs.into_iter().try_for_each(|(key, value)| self.load(key, value))
     }
 
+    /// The deletions of loaded revisions that belong to no record, once. v3.5.3 leaves the revision of
+    /// a record that it deletes, and so does a disk that loses the record. No digest covers them.
+    pub fn drop_stray_revisions(&mut self) -> Writes {
+        Writes(
+            std::mem::take(&mut self.stray_revisions).into_iter().map(|key| (key, None)).collect(),
+        )
+    }
+
     fn load(&mut self, key: Vec<u8>, value: Vec<u8>) -> Result<(), LoadError> {
         let text = std::str::from_utf8(&key).unwrap_or_default();
         if text == key::APPLIED {
@@ -49,9 +57,10 @@ impl State {
         }
         if let Some(of) = text.strip_prefix(key::REVISION_PREFIX) {
             let revision = number(text, &value)?;
-            // Revisions sort after their keys. v3.5.3 leaves that of a record that it deletes.
-            if let Some(stamp) = self.stamps.get(of.as_bytes()) {
-                self.stamp(of.as_bytes(), Some(Stamp { revision, ..stamp }));
+            // Revisions sort after their keys.
+            match self.stamps.get(of.as_bytes()) {
+                Some(stamp) => self.stamp(of.as_bytes(), Some(Stamp { revision, ..stamp })),
+                None => self.stray_revisions.push(key),
             }
             return Ok(());
         }
@@ -71,4 +80,17 @@ impl State {
 fn number(key: &str, value: &[u8]) -> Result<u64, LoadError> {
     let text = String::from_utf8_lossy(value);
     text.parse().map_err(|_| LoadError::Damaged { key: key.to_owned(), value: text.into_owned() })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_revision_without_its_record_is_dropped_and_only_once() {
+        let pairs = [("#a", "1"), ("applied", "9"), ("~rev##a", "5"), ("~rev##vol#33", "7")];
+        let mut state = State::from_pairs(pairs.map(|(k, v)| (k.into(), v.into()))).unwrap();
+        assert_eq!(state.drop_stray_revisions().0, [(b"~rev##vol#33".to_vec(), None)]);
+        assert_eq!(state.drop_stray_revisions().0, []);
+    }
 }

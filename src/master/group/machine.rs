@@ -108,7 +108,10 @@ impl StateMachine for Machine {
     ) -> BoxFuture<'a, Result<Vec<Outcome>, StoreError>> {
         Box::pin(async move {
             // Of the writes to one key, such as the applied index, the store gets the last.
-            let mut newest = BTreeMap::new();
+            let mut newest = BTreeMap::from_iter(self.state.drop_stray_revisions().0);
+            if !newest.is_empty() {
+                tracing::warn!(count = newest.len(), "deleting stored revisions of records that no longer exist: if no v3.5.3 master has used this store, check the disk");
+            }
             let last = entries.last().map_or(self.state.applied, |entry| entry.index);
             let commands = entries.into_iter().filter_map(|entry| match entry.payload {
                 Payload::Command(bytes) => Some((entry.index, bytes)),
