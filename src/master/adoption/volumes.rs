@@ -68,7 +68,7 @@ pub(super) async fn keep(master: &Master, id: VolumeId, owner: &str) -> Result<(
             volume.auth_key.clear();
         }
         if volume.owner != owner {
-            users::drop_volume_if_used(txn, &volume.name)?;
+            users::drop_volume_if_used(txn, &volume.name);
             owner.clone_into(&mut volume.owner);
         }
         users::add_own_volume(txn, owner, &volume.name, &keys)?;
@@ -125,7 +125,6 @@ pub(super) async fn forget(
     }
     let removed = master.commit(ACTOR, |state, txn| {
         let Some(volume) = volume.and_then(|id| txn.volume(id)) else { return Ok(()) };
-        users::drop_volume_if_used(txn, &volume.name)?;
         remove_volume(state, txn, &volume);
         Ok(())
     });

@@ -8,7 +8,7 @@ use crate::master::cleanup::{delete_replica, put_tombstone, still_leads};
 use crate::master::marking::release_due_deletions;
 use crate::master::moves::changes::may_come_back;
 use crate::master::volume::volume_name;
-use crate::master::Master;
+use crate::master::{users, Master};
 use crate::model::{
     Counter, DataPartition, Key, MetaPartition, PartitionKey, PartitionKind, Volume,
 };
@@ -139,6 +139,8 @@ async fn delete_volume_record(master: &Master, id: VolumeId) {
 /// else's.
 pub(crate) fn remove_volume(state: &State, txn: &mut Txn<'_>, volume: &Volume) {
     txn.remove(volume);
+    // Permissions can be granted on a volume that is already marked deleted.
+    users::drop_volume_if_used(txn, &volume.name);
     let owners = state.rights.values().filter(|right| right.volume == volume.name);
     owners.for_each(|right| txn.remove(&**right));
     state.lc_configurations.get(&volume.name).into_iter().for_each(|rules| txn.remove(&**rules));

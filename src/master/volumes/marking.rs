@@ -144,7 +144,7 @@ pub(crate) async fn release_due_deletions(master: &Master) {
                     txn.put(Volume { deletion_remaining_secs: Some(left), ..(*volume).clone() });
                     return Ok(());
                 }
-                users::drop_volume_if_used(txn, &volume.name)?;
+                users::drop_volume_if_used(txn, &volume.name);
                 txn.put(Volume {
                     forbidden: false,
                     deletion_remaining_secs: None,
