@@ -102,6 +102,8 @@ pub struct MoveTracker {
     full_until: Option<Duration>,
     /// Meta nodes that are being emptied by a request.
     emptied_by_request: BTreeSet<String>,
+    /// Unanswered requests to clear a repairing flag, and until when each may still be executed.
+    reopenings: Vec<(PartitionKey, Duration)>,
 }
 
 /// A move as this leader carries it out.
@@ -120,7 +122,7 @@ impl MoveTracker {
     /// panic of a task may still be done.
     pub(crate) fn begin(&mut self, state: &State, term: Term, now: Duration) {
         for mv in state.moves.values().filter(|mv| mv.term == term && mv.phase != Phase::Waiting) {
-            self.progress(mv).memory.in_doubt = true;
+            self.progress(mv).memory.doubt();
         }
         for (key, _) in state.leftovers.iter().filter(|(_, left)| left.term == term) {
             self.known(key, now).lost = Some(now);
@@ -137,6 +139,8 @@ impl MoveTracker {
             let fault = progress.memory.fault.take();
             (progress.attempt, progress.memory) = (attempt, Memory { fault, ..Memory::default() });
         }
+        let reopenings = self.reopenings.iter().filter(|(key, _)| *key == (mv.kind, mv.partition));
+        progress.memory.may_reopen_until = reopenings.map(|(_, until)| *until).max();
         progress
     }
 
@@ -240,6 +244,7 @@ fn due_jobs(master: &Master, term: Term, busy: &BTreeSet<Job>) -> (Vec<Job>, cra
     let mut may_begin = false;
     live.moves.moves.retain(|key, _| state.moves.contains_key(key));
     live.moves.leftovers.retain(|key, _| state.leftovers.contains_key(key));
+    live.moves.reopenings.retain(|(_, until)| moment.now < *until);
     for (key, mv) in &state.moves {
         let job = Job::Move(*key);
         if busy.contains(&job) {
@@ -363,7 +368,7 @@ async fn ask_and_change(master: &Master, mv: &Move, ask: Ask, term: Term) -> boo
             let recorded = change_move(master, mv, change, term).await;
             if !recorded {
                 // The node may have done it, but the records do not say so.
-                master.live().moves.progress(mv).memory.in_doubt = true;
+                master.live().moves.progress(mv).memory.doubt();
             }
             recorded
         }

@@ -112,6 +112,8 @@ pub enum Mishap {
     Restart,
     /// The same without the answer.
     Crash,
+    /// Done, but answered with the error of a raft leader that was deposed before the commit.
+    Depose,
 }
 
 /// Faults of the next operations, by opcode: which, and how many times more.

@@ -250,6 +250,11 @@ async fn serve(fleet: &Arc<Fleet>, env: &Env, addr: &str, mut stream: Stream) ->
                 fleet.restart(addr);
                 return Ok(());
             }
+            Some(Mishap::Depose) => {
+                let error = Bytes::from_static(b"raft is not the leader.");
+                packets::write(&mut stream, &packet.reply(ResultCode::ERR, error)).await?;
+                continue;
+            }
             Some(Mishap::LoseReply) => {
                 stream.abort();
                 return Ok(());

@@ -40,11 +40,30 @@ pub(super) async fn call(
     request: impl Serialize,
 ) -> Answer {
     match master.call(node, opcode, subject, request).await {
+        Err(CallError::Refused { code, message }) if may_still_commit(opcode, &message) => {
+            let why = ApiError::from(CallError::Refused { code, message });
+            Answer::Unknown(why.more(format!("{node} does not know the outcome")))
+        }
         Err(why @ CallError::Refused { .. }) => {
             Answer::No(ApiError::from(why).more(format!("refused by {node}")))
         }
         outcome => answer_of(outcome),
     }
+}
+
+/// Can a change of raft members take effect despite this error? A v3.5.3 raft leader that is deposed or
+/// stopped fails its pending proposals, which its successor may commit. A follower reports a broken
+/// connection to the leader after it has forwarded the request.
+fn may_still_commit(opcode: Opcode, error: &str) -> bool {
+    const MEMBER_CHANGES: [Opcode; 4] = [
+        Opcode::ADD_DATA_PARTITION_RAFT_MEMBER,
+        Opcode::REMOVE_DATA_PARTITION_RAFT_MEMBER,
+        Opcode::ADD_META_PARTITION_RAFT_MEMBER,
+        Opcode::REMOVE_META_PARTITION_RAFT_MEMBER,
+    ];
+    const ERRORS: [&str; 4] =
+        ["raft is not the leader", "raft is already shutdown", "EOF", "read tcp"];
+    MEMBER_CHANGES.contains(&opcode) && ERRORS.iter().any(|text| error.contains(text))
 }
 
 /// A lost response means neither done nor refused.
@@ -148,7 +167,7 @@ where
         }
         let answer = one(host).await;
         if let (Some(mv), Answer::Unknown(_)) = (of, &answer) {
-            master.live().moves.progress(mv).memory.in_doubt = true;
+            master.live().moves.progress(mv).memory.doubt();
         }
         last = match (last, answer) {
             (_, Answer::Done(text)) => return Answer::Done(text),
@@ -212,21 +231,20 @@ async fn remove_member(
     peer: &Peer,
     force: bool,
 ) -> Answer {
+    let repairing_status = Replicas { master, id }.refuse_appends();
     let request = RemoveDataPartitionRaftMemberRequest {
         partition_id: id,
         remove_peer: peer.clone(),
-        repairing_status: Replicas { master, id }.refuse_appends(),
+        repairing_status,
         force,
         auto_remove: false,
     };
-    call(
-        master,
-        host,
-        Opcode::REMOVE_DATA_PARTITION_RAFT_MEMBER,
-        Subject::DataPartition(id),
-        request,
-    )
-    .await
+    let opcode = Opcode::REMOVE_DATA_PARTITION_RAFT_MEMBER;
+    let removal = call(master, host, opcode, Subject::DataPartition(id), request);
+    match repairing_status {
+        true => removal.await,
+        false => super::repairing::reopening(master, id, removal).await,
+    }
 }
 
 /// Has a node create its replica, on a disk that has room for it. It does not start raft.

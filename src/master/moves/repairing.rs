@@ -9,12 +9,14 @@ use crate::master::Master;
 use crate::model::PartitionKind;
 use crate::plan::copies::{ended_within, VIEWS_RENEWED_SECS};
 use crate::plan::data_partition::leader;
-use crate::plan::moves::Answer;
+use crate::plan::moves::{Answer, LATE_MAX};
 use crate::wire::opcode::Opcode;
 use crate::wire::request::SetDataPartitionRepairingStatusRequest;
 use crate::wire::task::Subject;
 use futures::stream::{self, StreamExt};
+use futures::FutureExt;
 use std::collections::BTreeSet;
+use std::future::Future;
 
 /// Clears the flag, unless it is still needed. Only the raft leader can: each host is asked in turn,
 /// the one that was last known to lead first. A failure changes nothing.
@@ -40,9 +42,28 @@ async fn clear(master: &Master, host: &str, id: PartitionId) -> Answer {
     }
     let request =
         SetDataPartitionRepairingStatusRequest { partition_id: id, repairing_status: false };
-    answer_of(
-        master.call(host, Opcode::SET_REPAIRING_STATUS, Subject::DataPartition(id), request).await,
-    )
+    let subject = Subject::DataPartition(id);
+    let call = master.call(host, Opcode::SET_REPAIRING_STATUS, subject, request);
+    reopening(master, id, call.map(answer_of)).await
+}
+
+/// Awaits a request that clears the flag. No member joins while it may still be executed.
+pub(super) async fn reopening(
+    master: &Master,
+    id: PartitionId,
+    request: impl Future<Output = Answer>,
+) -> Answer {
+    let sent = ((PartitionKind::Data, id), master.env.now().0 + LATE_MAX);
+    master.live().moves.reopenings.push(sent);
+    let answer = request.await;
+    if !matches!(answer, Answer::Unknown(_)) {
+        let unanswered = &mut master.live().moves.reopenings;
+        if let Some(at) = unanswered.iter().position(|it| *it == sent) {
+            unanswered.swap_remove(at);
+        }
+        master.moves.wake();
+    }
+    answer
 }
 
 /// Clears the flag of partitions whose moves have ended lately, or wait for their next attempt.

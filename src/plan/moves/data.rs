@@ -241,6 +241,11 @@ fn joining(view: &View<'_>, dp: &DataPartition) -> Next {
     if allowed::keeps_majority(&view.cluster, dp).is_none() {
         return wait("the master leader has just changed: waiting for the other hosts to report");
     }
+    // Joining sets the repairing flag. Once that is cleared, appends would bypass the new replica.
+    if let Some(until) = view.memory.may_reopen_until.filter(|until| view.cluster.now < *until) {
+        let why = "an earlier request to allow appends again may still be in flight";
+        return wait_until(why, until);
+    }
     // A leader that has missed a forced removal would agree to add that node, and tell nobody.
     if let Some((peer, via)) = allowed::forgotten_by(&view.cluster, dp) {
         return Next::Ask(Ask::Forget { via, peer });
@@ -284,7 +289,7 @@ fn is_blocked(view: &View<'_>) -> bool {
         && is_relieved(mv)
         && mv.unverified().is_none()
         && live == [mv.from.as_str()]
-        && !view.memory.in_doubt
+        && (!view.memory.in_doubt || view.disproved())
         && view.lasted() >= LATE_MAX + BACK_WITHIN
 }
 

@@ -260,6 +260,9 @@ fn joining(view: &View<'_>, mp: &MetaPartition) -> Next {
             false => wait(why.to_string()),
         };
     }
+    if let Some(late) = allowed::late_member(&view.cluster, mp, &mv.from) {
+        return wait(format!("an earlier request to add {late} may still be in flight"));
+    }
     // The leader first. If it refuses, the others are asked as well.
     let via = match view.leader() {
         Some(leader) => {

@@ -198,6 +198,8 @@ pub enum AfterAnswer {
 pub struct Memory {
     /// A request of this phase was sent, and its outcome is not known.
     pub in_doubt: bool,
+    /// When the last such request was given up, monotonic. `None`: it may be the very last request.
+    pub doubted_at: Option<Duration>,
     /// When the last request of this phase failed, monotonic.
     pub failed_at: Option<Duration>,
     /// Why the last request failed, in this phase or an earlier one.
@@ -210,6 +212,8 @@ pub struct Memory {
     pub failing_since: Option<Duration>,
     /// When this leader first saw the move in this phase, monotonic.
     pub since: Option<Duration>,
+    /// Until when a request to clear the partition's repairing flag may still be executed, monotonic.
+    pub may_reopen_until: Option<Duration>,
 }
 
 impl Memory {
@@ -231,8 +235,15 @@ impl Memory {
         if let AfterAnswer::Again(why) | AfterAnswer::InDoubt(why) = outcome {
             (self.failed_at, self.fault) = (Some(now), Some(why.clone()));
             self.failing_since.get_or_insert(now);
-            self.in_doubt |= matches!(outcome, AfterAnswer::InDoubt(_));
         }
+        if matches!(outcome, AfterAnswer::InDoubt(_)) {
+            (self.in_doubt, self.doubted_at) = (true, Some(now));
+        }
+    }
+
+    /// Notes that some request may have been executed without a trace in the records.
+    pub fn doubt(&mut self) {
+        (self.in_doubt, self.doubted_at) = (true, None);
     }
 }
 

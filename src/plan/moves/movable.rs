@@ -97,12 +97,13 @@ impl<'a, P: Movable> MoveOf<'a, P> {
     }
 
     /// The leader still reports the recorded members long after the request: it was not executed.
-    /// Members say nothing of a request to delete a replica.
-    fn disproved(&self) -> bool {
+    /// Refused retries do not renew the doubt. Members say nothing of a request to delete a replica.
+    pub(super) fn disproved(&self) -> bool {
         if self.mv.phase == Phase::Deleting {
             return false;
         }
-        let Some((partition, asked)) = self.partition.zip(self.memory.asked_at) else {
+        let asked = self.memory.doubted_at.or(self.memory.asked_at);
+        let Some((partition, asked)) = self.partition.zip(asked) else {
             return false;
         };
         let replica = self.leader().and_then(|addr| self.replica(&addr));

@@ -292,7 +292,7 @@ impl<P: Staged> Stage<P> {
                 };
                 match self.with_view(|view| P::after_answer(view, ask, answer)) {
                     AfterAnswer::Change(change) if recorded => drop(self.change(&change)),
-                    AfterAnswer::Change(_) => self.memory.in_doubt = true,
+                    AfterAnswer::Change(_) => self.memory.doubt(),
                     outcome => self.memory.note(&outcome, self.world.now),
                 }
             }

@@ -3,6 +3,7 @@
 use crate::cluster::Cluster;
 use crate::meta_partition::{leader, live_hosts};
 use crate::model::{MetaPartition, PartitionKind};
+use crate::moves::{BACK_WITHIN, LATE_MAX};
 pub use crate::partition::has_unheard_hosts;
 use crate::partition::{spread, Partition};
 use crate::wire::reply::{errors, ApiError};
@@ -76,6 +77,22 @@ pub fn may_join(
             Err(ApiError::internal(format!("meta partition {id} has {live} live replicas, too few for a quorum of {count} raft members including {to}: start the other replicas' nodes")))
         }
     }
+}
+
+/// A former target that a late request may still add to the raft group, if such members and a new
+/// one together would leave the live replicas without a majority. No command repairs that.
+pub(crate) fn late_member(cluster: &Cluster<'_>, mp: &MetaPartition, from: &str) -> Option<String> {
+    let key = |addr: &String| (PartitionKind::Meta, mp.partition_id, addr.clone());
+    // After this time the raft leader reports a late member, and `may_join` counts it.
+    let is_recent =
+        |since: i64| since.abs_diff(cluster.wall_secs) < (LATE_MAX + BACK_WITHIN).as_secs();
+    let is_doubtful = |addr: &&String| {
+        cluster.state.leftovers.get(&key(addr)).is_some_and(|it| it.doubtful && is_recent(it.since))
+    };
+    let left = cluster.state.leftovers_of(PartitionKind::Meta, mp.partition_id);
+    let late: Vec<&String> = left.filter(|addr| *addr != from).filter(is_doubtful).collect();
+    let members = mp.hosts.len() + late.len() + 1;
+    late.first().filter(|_| live_hosts(cluster, mp).len() * 2 <= members).map(|it| (*it).clone())
 }
 
 /// May the partition lose its replica on `addr`? `force`: even while one is missing or recovering.

@@ -4,7 +4,9 @@
 use super::allowed;
 use crate::cluster::Cluster;
 use crate::ids::NodeId;
-use crate::model::{EmptyNode, Ending, GroupVersion, MetaPartition, Phase, Task};
+use crate::model::{
+    EmptyNode, Ending, GroupVersion, Leftover, MetaPartition, PartitionKind, Phase, Task,
+};
 use crate::moves::stage::{events, flawed, no, unknown, Stage, Staged, ID};
 use crate::moves::{Ask, MoveChange, Next};
 use crate::wire::peer::Peer;
@@ -242,6 +244,43 @@ fn a_late_member_is_expelled_although_no_node_was_heard_for_minutes() {
     stage.clean();
     stage.rest(3);
     assert_eq!((stage.ending, stage.hosts()), (Some(Ending::Failed), nodes(&[1, 2, 3])));
+}
+
+#[test]
+fn no_member_joins_two_replicas_while_an_earlier_one_may_still_join() {
+    for (mut stage, waits) in [(Stage::replace(2, 5), true), (Stage::relay(2, 5), false)] {
+        if waits {
+            stage.well();
+        }
+        let (kind, addr, since) = (PartitionKind::Meta, node(4), stage.world.wall());
+        stage.world.put(Leftover {
+            kind,
+            partition: ID,
+            addr,
+            since,
+            doubtful: true,
+            ..Leftover::default()
+        });
+        stage.hear();
+        assert_eq!(matches!(stage.next(), Next::Wait(_)), waits, "three of five are a majority");
+        stage.outwait_late_requests(&nodes(&[]));
+        stage.outwait_late_requests(&nodes(&[]));
+        assert!(matches!(stage.next(), Next::Ask(Ask::AddMember { .. })));
+    }
+}
+
+#[test]
+fn refused_retries_do_not_keep_a_removal_in_doubt() {
+    let mut stage = Stage::new().ask_for(Task::Remove, Phase::Leaving, &node(2), "");
+    stage.step(unknown(), false);
+    let mut secs = 0;
+    while stage.mv.is_some() && secs < 600 {
+        secs += 6;
+        stage.pass(6);
+        stage.hear();
+        stage.step(no(), false);
+    }
+    assert_eq!((stage.ending, secs), (Some(Ending::Failed), 60));
 }
 
 #[test]
