@@ -34,6 +34,22 @@ fn seeds_keep_every_invariant() {
 }
 
 #[test]
+fn a_run_that_exceeds_its_cpu_limit_has_a_verdict_of_its_own() {
+    let large = "sim/scenarios/0014-a-volume-of-100000-partitions.txt";
+    let run = |command| {
+        Command::new(env!("CARGO_BIN_EXE_cfs-sim"))
+            .args([command, large])
+            .env("SIM_CPU_SECS", "0")
+            .current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/.."))
+            .output()
+            .expect("the simulation starts")
+    };
+    assert_eq!(run("scenario").status.code(), Some(114));
+    let line = String::from_utf8(run("one-scenario").stdout).expect("text");
+    assert!(line.contains(" 114 cpu-limit ") && line.contains("CPU LIMIT"), "{line}");
+}
+
+#[test]
 fn a_seed_has_the_same_trace_in_every_process() {
     let hashes = || [1, 2, 3].map(|seed| run(seed).split(' ').nth(2).map(str::to_owned));
     assert_eq!(hashes(), hashes());

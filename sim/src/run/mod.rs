@@ -3,6 +3,7 @@
 #[cfg(madsim)]
 mod about;
 mod clients;
+pub mod cpu_limit;
 #[cfg(madsim)]
 mod disaster;
 #[cfg(madsim)]

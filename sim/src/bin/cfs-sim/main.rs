@@ -22,7 +22,7 @@ static ALLOCATOR: alloc_metrics::MetricAlloc<mimalloc::MiMalloc> =
 
 #[cfg(not(madsim))]
 fn main() {
-    eprintln!("built without --cfg madsim: use ci/sim");
+    eprintln!("built without --cfg madsim: unset RUSTFLAGS, or use ci/sim");
     std::process::exit(2);
 }
 
@@ -40,13 +40,13 @@ use cfs_sim::run::{
 
 #[cfg(madsim)]
 const USAGE: &str = "\
-ci/sim SEED [storm]        replay one seed and print its options, timeline and verdict; exit codes: 101 panic, 110 safety, 111 progress, 113 too few writes
+ci/sim SEED [storm]        replay one seed and print its options, timeline and verdict; exit codes: 101 panic, 110 safety, 111 progress, 113 too few writes, 114 CPU limit
 ci/sim shrink SEED [storm] minimize a failing seed and write the result as a scenario
 ci/sim shrink scenario FILE  minimize a scenario, for example to continue an earlier shrink
 ci/sim scenario FILE       replay a scenario
 ci/sim show SEED [storm]   print a seed as a scenario
 ci/sim sweep N [FROM]      run N seeds on all cores, starting at FROM or chosen at random; one in 20 is replayed in a new process (exit code 112 if the trace differs)
-ci/sim check N             run the commit's seed and seeds 1 to N, as CI does; SIM_MINUTES=M stops after M minutes
+ci/sim check N             run N seeds as CI does, three quarters of them drawn from the commit; SIM_MINUTES=M stops after M minutes
 ci/sim mutants [N [NAME]]  measure how soon each planted bug is found, within N seeds (default 2,000); NAME is one bug, one direction, or `directions` for all directions
 ci/sim replay …            run any of these from an incremental build, which compiles faster but runs slower
 With RUST_LOG=cfs_master=info a replay shows the program's log lines too; SIM_TRACE=FILE writes every event to FILE.
@@ -69,8 +69,8 @@ fn run(args: &[String]) -> u8 {
             &(0..number(count)).map(|n| seed::parse(from).wrapping_add(n)).collect::<Vec<_>>(),
         ),
         ["check", count, rest @ ..] => {
-            let commit = rest.first().map(|text| seed::parse(text));
-            let seeds: Vec<u64> = commit.into_iter().chain(1..=number(count)).collect();
+            let seeds = seed::of_revision(rest.first().unwrap_or(&""), number(count));
+            println!("seeds: {seeds:?}");
             sweep::run(&seeds)
         }
         ["costs"] => {

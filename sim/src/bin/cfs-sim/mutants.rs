@@ -83,7 +83,7 @@ pub fn run(limit: Option<&str>, only: Option<&str>) -> u8 {
         eprintln!("no planted bug or direction has this name: src/mutants.rs lists them");
         return 2;
     }
-    let seed = |seed| (seed, directions(&Options::draw(seed, worker::profile_of(seed))));
+    let seed = |seed| (seed, directions(&Options::draw(seed, cfs_sim::run::seed::profile(seed))));
     let seeds: Vec<Seed> = (1..=seeds_max).map(seed).collect();
     let (mut places, mut by_scenario) = (Vec::new(), 0);
     for (direction, mutant) in &hunted {

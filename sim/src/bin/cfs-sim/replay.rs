@@ -4,7 +4,7 @@
 use crate::again;
 use cfs_sim::run::glimpse::{self, Column};
 use cfs_sim::run::options::{Options, Profile};
-use cfs_sim::run::{execute, scenario as text, Finished};
+use cfs_sim::run::{cpu_limit, execute, scenario as text, Finished};
 use std::fmt::Write as _;
 use std::path::PathBuf;
 use std::time::Instant;
@@ -45,6 +45,10 @@ fn replay(options: &Options, again: &str) -> u8 {
         // The program's own log lines, at virtual time.
         madsim::runtime::init_logger();
     }
+    cpu_limit::enforce(|verdict| {
+        println!("{verdict}");
+        std::process::exit(cpu_limit::EXIT_CODE.into());
+    });
     let start = Instant::now();
     let finished = execute(options);
     let took = start.elapsed().as_secs_f64();

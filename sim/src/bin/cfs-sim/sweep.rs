@@ -5,7 +5,7 @@ use crate::coverage;
 use crate::worker::{self, Line};
 use cfs_sim::run::options::Profile;
 use cfs_sim::run::report::NOT_DETERMINISTIC;
-use cfs_sim::world::entropy::Stream;
+use cfs_sim::run::seed;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc;
@@ -19,9 +19,7 @@ const AHEAD: (&str, &str) = ("SIM_AHEAD", "3600");
 pub fn fresh_seeds(count: u64) -> Vec<u64> {
     let now =
         SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_nanos() as u64);
-    let mut stream = Stream::new(now, &["fresh seeds"]);
-    // Short seeds are easy to type.
-    (0..count).map(|_| stream.below(1_000_000_000)).collect()
+    seed::draw(now, count)
 }
 
 /// Runs seeds on all cores, each in a process of its own, and hands over each line as it comes.
@@ -40,8 +38,7 @@ pub fn spread(
             let (send, next) = (send.clone(), &next);
             scope.spawn(move || {
                 while let Some(seed) = seeds.get(next.fetch_add(1, Ordering::Relaxed)) {
-                    let profile =
-                        Profile::of_word(profile).unwrap_or_else(|| worker::profile_of(*seed));
+                    let profile = Profile::of_word(profile).unwrap_or_else(|| seed::profile(*seed));
                     let line = worker::apart(
                         &["one", profile.word(), &seed.to_string()],
                         *seed,

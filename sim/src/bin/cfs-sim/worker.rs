@@ -2,7 +2,7 @@
 
 use crate::replay::{capsule, with};
 use cfs_sim::run::options::{Options, Profile};
-use cfs_sim::run::{execute, seed};
+use cfs_sim::run::{cpu_limit, execute, seed};
 use std::io::Write as _;
 use std::process::{Command, Stdio};
 
@@ -43,15 +43,6 @@ impl Line {
     }
 }
 
-/// Every fourth seed of a sweep is a storm.
-pub fn profile_of(seed: u64) -> Profile {
-    if seed % 4 == 3 {
-        Profile::Storm
-    } else {
-        Profile::Survivable
-    }
-}
-
 /// Runs a seed in a process of its own and returns its line. Libraries draw from counters of their
 /// process (tokio's watch does), which must not depend on earlier runs.
 pub fn apart(args: &[&str], seed: u64, profile: Profile, environment: &[(&str, &str)]) -> Line {
@@ -79,7 +70,7 @@ pub fn apart(args: &[&str], seed: u64, profile: Profile, environment: &[(&str, &
 /// Runs one seed and prints its line.
 pub fn one(profile: &str, text: &str) -> u8 {
     let seed = seed::parse(text);
-    let profile = Profile::of_word(profile).unwrap_or_else(|| profile_of(seed));
+    let profile = Profile::of_word(profile).unwrap_or_else(|| seed::profile(seed));
     print_line(&Options::draw(seed, profile), true)
 }
 
@@ -89,6 +80,13 @@ pub fn scenario(file: &str) -> u8 {
 }
 
 fn print_line(options: &Options, keep: bool) -> u8 {
+    let (seed, profile) = (options.seed, options.profile);
+    cpu_limit::enforce(move |verdict| {
+        let (word, code) = (profile.word(), cpu_limit::EXIT_CODE);
+        let text = format!("seed {seed} {profile:?}: {verdict}");
+        let _ = writeln!(std::io::stdout(), "{seed} {word} 0 {code} cpu-limit 0 0 - {text}");
+        std::process::exit(0);
+    });
     let finished = execute(options);
     let report = &finished.report;
     let code = report.verdict.exit_code();

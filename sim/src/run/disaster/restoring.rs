@@ -162,7 +162,8 @@ impl Scene {
     /// Runs `adopt --yes` until it is done, and follows its advice. `gives_up`: some nodes stay away.
     async fn adopt(&mut self, late: &[usize], gives_up: bool) -> Result<(), Verdict> {
         let (began, estate) = (self.now(), self.estate());
-        let (mut decisions, mut more, mut advised) = (BTreeMap::new(), String::new(), self.now());
+        let (mut decisions, mut more, mut advised) =
+            (BTreeMap::<&str, &str>::new(), String::new(), self.now());
         loop {
             let listed = |key: &str| {
                 let all = decisions.iter().filter(|(_, decided)| **decided == key);
@@ -170,7 +171,7 @@ impl Scene {
                     if key == "owner" {
                         format!("{volume}%3D{OWNER}")
                     } else {
-                        format!("{volume}")
+                        (*volume).to_owned()
                     }
                 })
                 .collect::<Vec<_>>()

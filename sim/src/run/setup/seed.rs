@@ -1,5 +1,7 @@
-//! Reads a seed from the command line.
+//! Seeds: from the command line, for a revision of the code, and the profile of each.
 
+use crate::run::options::Profile;
+use crate::world::entropy::Stream;
 use crate::world::trace::hash_bytes;
 
 /// A decimal number, or any other word (a commit hash) by its hash.
@@ -7,8 +9,35 @@ pub fn parse(text: &str) -> u64 {
     text.parse().unwrap_or_else(|_| hash_bytes(0, text.trim().to_lowercase().as_bytes()))
 }
 
+/// Every fourth seed is a storm, unless a profile is given.
+pub fn profile(seed: u64) -> Profile {
+    match seed % 4 {
+        3 => Profile::Storm,
+        _ => Profile::Survivable,
+    }
+}
+
+/// `count` seeds drawn from `source`, short enough to type.
+pub fn draw(source: u64, count: u64) -> Vec<u64> {
+    let mut stream = Stream::new(source, &["fresh seeds"]);
+    (0..count).map(|_| stream.below(1_000_000_000)).collect()
+}
+
+/// The seeds of CI: three quarters are drawn from `revision`, the others count from 1.
+pub fn of_revision(revision: &str, count: u64) -> Vec<u64> {
+    let fixed = count / 4;
+    draw(parse(revision), count - fixed).into_iter().chain(1..=fixed).collect()
+}
+
 #[cfg(test)]
 mod tests {
+    #[test]
+    fn two_revisions_share_a_quarter_of_their_seeds() {
+        let [one, same, other] = ["a1", "a1", "b2"].map(|it| super::of_revision(it, 200));
+        assert_eq!((one.len(), &one), (200, &same));
+        assert_eq!(one.iter().filter(|seed| other.contains(seed)).count(), 50);
+    }
+
     #[test]
     fn numbers_stand_for_themselves_and_a_commit_for_its_hash() {
         assert_eq!(super::parse("8241"), 8241);
