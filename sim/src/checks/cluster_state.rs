@@ -2,6 +2,7 @@
 //! is stricter here because the workload cleans no empty partitions: ranges leave no gap, and a
 //! partition that is not being moved has all its replicas, unless a client asked for one less.
 
+use super::exemptions::Exemption;
 use super::Violation;
 use cfs_master::ids::{PartitionId, VolumeId};
 use cfs_master::model::{PartitionKind, PastMove, Phase, Task};
@@ -55,10 +56,9 @@ pub fn check(state: &State, taken_off: &mut TakenOff) -> Result<(), Violation> {
     let past = state.past_moves.values().filter(|past| takes_off(past));
     taken_off.extend(past.map(|past| (past.kind, past.partition)));
     let lacks = |(kind, id, volume, hosts, replicas): &(PartitionKind, _, _, usize, usize)| {
-        hosts < replicas
-            && !state.moves.contains_key(&(*kind, *id))
-            && is_wanted(volume)
-            && !taken_off.contains(&(*kind, *id))
+        let is_short =
+            hosts < replicas && !state.moves.contains_key(&(*kind, *id)) && is_wanted(volume);
+        !Exemption::TakenOff.applies(is_short && taken_off.contains(&(*kind, *id))) && is_short
     };
     match data.chain(meta).find(lacks) {
         Some((kind, id, _, hosts, replicas)) => Err(Violation::new(

@@ -3,6 +3,7 @@
 //! A call of unknown outcome may take effect at any time after it began, or never; a refused one
 //! has none.
 
+use super::exemptions::Exemption;
 use super::Violation;
 use crate::run::history::{Event, Op, Outcome, Seen};
 use std::collections::{BTreeMap, BTreeSet};
@@ -48,7 +49,9 @@ const TRIES_MAX: usize = 20_000;
 pub fn check(history: &[Event]) -> Result<usize, Violation> {
     let mut judged = 0;
     for (name, life) in lives(history) {
-        match search(&life.calls) {
+        let found = search(&life.calls);
+        Exemption::SearchGivenUp.applies(found.is_none());
+        match found {
             Some(true) => judged += 1,
             None => {}
             Some(false) => {

@@ -1,5 +1,5 @@
 //! The invariants, one file each, each with a case that must fail it (V1 and V2 are in `run`). They
-//! are pure functions of their arguments.
+//! are pure functions of their arguments, except that they count their [`exemptions`].
 
 pub mod acknowledged;
 pub mod agreement;
@@ -14,6 +14,7 @@ pub mod diagnosis;
 pub mod digests;
 pub mod durable;
 pub mod envelope;
+pub mod exemptions;
 pub mod first_host;
 pub mod ids;
 pub mod inodes;

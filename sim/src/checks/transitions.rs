@@ -1,5 +1,5 @@
 //! G5: statuses and ranges change only in legal steps. A volume is created, marked deleted and
-//! removed. A meta partition keeps its start, and its end only decreases, in a split. Between two
+//! removed; only a delayed deletion can be cancelled. A meta partition keeps its start, and its end only decreases, in a split. Between two
 //! looks there may be several steps.
 
 use super::Violation;
@@ -7,7 +7,7 @@ use super::Violation;
 /// The part of a record whose changes are restricted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Shape {
-    /// 0: in use, 1: marked deleted.
+    /// 0: in use, 1: marked deleted, [`DELETION_DELAYED`].
     Volume {
         name: String,
         status: u64,
@@ -23,8 +23,12 @@ pub enum Shape {
     },
 }
 
+/// The status of a volume that is marked deleted and can still be undeleted.
+pub const DELETION_DELAYED: u64 = 2;
+
 /// Legal changes of a volume's status.
-const VOLUME: [(u64, u64); 1] = [(0, 1)];
+const VOLUME: [(u64, u64); 4] =
+    [(0, 1), (0, DELETION_DELAYED), (DELETION_DELAYED, 0), (DELETION_DELAYED, 1)];
 
 /// Judges the change of one record between two looks; `None`: the record did not exist.
 pub fn check(id: u64, before: Option<&Shape>, after: Option<&Shape>) -> Result<(), Violation> {
@@ -60,6 +64,8 @@ mod tests {
         let judge = |a: Option<Shape>, b: Option<Shape>| check(7, a.as_ref(), b.as_ref()).is_ok();
         assert!(judge(None, volume(0)) && judge(volume(0), volume(1)) && judge(volume(1), None));
         assert!(!judge(volume(1), volume(0)), "undone");
+        assert!(judge(volume(DELETION_DELAYED), volume(0)), "cancelled in time");
+        assert!(!judge(volume(1), volume(DELETION_DELAYED)), "final, then delayed");
         assert!(judge(meta(0, 100), meta(0, 50)) && judge(None, meta(51, 100)));
         assert!(!judge(meta(0, 50), meta(0, 100)) && !judge(meta(0, 50), meta(1, 50)));
     }

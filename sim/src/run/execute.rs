@@ -26,6 +26,7 @@ use super::tenant::Tenant;
 use super::together::{Pair, Together};
 use super::watch::Watch;
 use super::writer::{Writer, WRITE_EVERY};
+use crate::checks::exemptions::{self, Exemption, Tallies};
 use crate::checks::{patience, Violation};
 use crate::world::trace::{self, What};
 use crate::world::{self, HostId, World};
@@ -86,16 +87,17 @@ pub fn execute(options: &Options) -> Finished {
     let (world, history) = window.lock().expect("lock").take().expect("a world was made");
     let (trace_hash, events) = world.trace_hash();
     let history = history.all();
-    let Ended { verdict, faults, pairs, takeovers, marks, steps, crashes, outcome } = match ended {
-        Ok(ended) => ended,
-        Err(panic) => {
-            let text = panic
-                .downcast_ref::<String>()
-                .cloned()
-                .or_else(|| panic.downcast_ref::<&str>().map(|text| (*text).to_owned()));
-            Ended { verdict: Verdict::Panic(text.unwrap_or_default()), ..Ended::default() }
-        }
-    };
+    let Ended { verdict, faults, pairs, takeovers, marks, steps, crashes, outcome, exemptions } =
+        match ended {
+            Ok(ended) => ended,
+            Err(panic) => {
+                let text = panic
+                    .downcast_ref::<String>()
+                    .cloned()
+                    .or_else(|| panic.downcast_ref::<&str>().map(|text| (*text).to_owned()));
+                Ended { verdict: Verdict::Panic(text.unwrap_or_default()), ..Ended::default() }
+            }
+        };
     let (story, hosts) = (world.story(), world.names());
     let about = match &verdict {
         Verdict::Safety(violation) | Verdict::Progress(violation) => {
@@ -120,6 +122,7 @@ pub fn execute(options: &Options) -> Finished {
         virtual_time: world.now(),
         trace_hash,
         outcome,
+        exemptions,
         events,
     };
     Finished {
@@ -157,6 +160,7 @@ struct Ended {
     steps: BTreeMap<CrashPoint, u64>,
     crashes: BTreeMap<CrashPoint, u64>,
     outcome: u64,
+    exemptions: Tallies,
 }
 
 struct Run {
@@ -225,7 +229,8 @@ impl Run {
                     .iter()
                     .filter(|event| event.is_done() && event.op.is_write())
                     .count();
-                if writes < self.options.writes_min {
+                let least = self.options.writes_min;
+                if !Exemption::NoWriteMinimum.applies(least == 0) && writes < least {
                     Verdict::Quiet
                 } else {
                     Verdict::Passed
@@ -262,6 +267,7 @@ impl Run {
             steps,
             crashes,
             outcome: self.outcome,
+            exemptions: exemptions::take(),
         }
     }
 
@@ -285,11 +291,12 @@ impl Run {
         if owner::is_there(self.options.seed) {
             owner::start(&self.cluster, self.observer.watch(), &self.options);
         }
-        if !self.options.inherits {
+        if !Exemption::NoReader.applies(self.options.inherits) {
             // A replayed report makes a dead node look alive.
             let is_replay =
                 |planned: &Planned| matches!(planned.fault, Fault::ReplayReports { .. });
-            let are_honest = !self.options.faults.iter().any(is_replay);
+            let are_honest =
+                !Exemption::ReplayedReports.applies(self.options.faults.iter().any(is_replay));
             let injector = self.injector.clone();
             // In a storm other faults may be at work.
             let is_prompt =
@@ -322,7 +329,7 @@ impl Run {
             if self.world().now().as_millis() % 1_000 < LOOK_EVERY.as_millis() {
                 self.each_second().map_err(Verdict::Safety)?;
                 // In a storm other faults may be at work.
-                if self.options.profile == Profile::Survivable {
+                if !Exemption::Storm.applies(self.options.profile == Profile::Storm) {
                     self.judge_service().map_err(Verdict::Progress)?;
                 }
                 self.world().tidy();
@@ -361,7 +368,9 @@ impl Run {
             if self.options.work.is_zero() { ANSWERS_EVERY } else { ANSWERS_EVERY_WHEN_BUSY };
         self.injector.judge_leader(self.prober.answered_at(), every)?;
         let unanswered = self.history.take_unanswered();
-        if self.injector.is_calm_since(lately) && self.options.work.is_zero() {
+        if self.injector.is_calm_since(lately)
+            && !Exemption::SlowCpu.applies(!self.options.work.is_zero())
+        {
             unanswered.iter().try_for_each(|target| patience::unanswered(target))?;
         }
         self.observer.look_at_claims(&self.cluster)

@@ -4,6 +4,7 @@ use super::crash_point::{self, CrashPoint};
 use super::options::Options;
 use super::together::Pair;
 use super::variants;
+use crate::checks::exemptions::Tallies;
 use crate::checks::Violation;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -93,11 +94,13 @@ pub struct Report {
     /// A number for what the masters keep in the end, but for times (G8).
     pub outcome: u64,
     pub events: u64,
+    pub exemptions: Tallies,
 }
 
 impl Report {
     /// Every count by its name: `fault/CLASS/NAME`, `pair/CLASS+CLASS`, `takeover/PHASE`,
-    /// `called/PATH`, `done/PATH`, `pass/STEP`, `crash/STEP`, `mark/NAME`, `direction/NAME`.
+    /// `called/PATH`, `done/PATH`, `pass/STEP`, `crash/STEP`, `mark/NAME`, `direction/NAME`,
+    /// and `met/N` and `excused/N` for the exemption at position N.
     pub fn counts(&self) -> Vec<(String, u64)> {
         let faults = self
             .faults
@@ -123,7 +126,11 @@ impl Report {
             ("writes".to_owned(), self.writes as u64),
             ("unknown".to_owned(), self.unknown as u64),
         ];
+        let exemptions = self.exemptions.iter().enumerate().flat_map(|(n, tally)| {
+            [(format!("met/{n}"), tally.met), (format!("excused/{n}"), tally.excused)]
+        });
         faults
+            .chain(exemptions)
             .chain(pairs)
             .chain(takeovers)
             .chain(routes)

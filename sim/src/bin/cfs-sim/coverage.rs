@@ -2,6 +2,7 @@
 //! crash point was hit.
 
 use crate::worker::Line;
+use cfs_sim::checks::exemptions;
 use cfs_sim::run::fault::CLASSES;
 use cfs_sim::run::options::Profile;
 use cfs_sim::run::routes;
@@ -53,6 +54,7 @@ pub fn print(lines: &[Line]) {
         takeovers.collect::<Vec<_>>().join(", ")
     );
     print_routes(&sums);
+    print_exemptions(lines, &sums);
     println!("crash points (power lost there / steps passed):");
     let crashes: Vec<(&str, u64)> =
         sums.iter().filter_map(|(name, sum)| Some((name.strip_prefix("crash/")?, *sum))).collect();
@@ -112,6 +114,24 @@ fn print_routes(sums: &BTreeMap<String, u64>) {
         all - failed.len(),
         failed.join(" ")
     );
+}
+
+/// Prints how often each exemption applied: in checks, and in the seeds that had its subject.
+fn print_exemptions(lines: &[Line], sums: &BTreeMap<String, u64>) {
+    println!("exemptions (times excused / checked; seeds excused / with the subject):");
+    for (n, (_, case)) in exemptions::ALL.iter().enumerate() {
+        let [(excused, excused_seeds), (met, met_seeds)] = ["excused", "met"].map(|kind| {
+            let name = format!("{kind}/{n}");
+            let has =
+                |line: &&Line| line.counts.iter().any(|(it, count)| *it == name && *count > 0);
+            (sums.get(&name).copied().unwrap_or_default(), lines.iter().filter(has).count())
+        });
+        let share = 100 * excused_seeds / met_seeds.max(1);
+        let flag = if excused_seeds * 10 > met_seeds { " OFTEN" } else { "" };
+        println!(
+            "  {case:<50} {excused:>7} / {met:<9} {excused_seeds:>4} / {met_seeds:<4} {share:>3} %{flag}"
+        );
+    }
 }
 
 /// Prints which classes of faults overlapped, and in how many seeds.

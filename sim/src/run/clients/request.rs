@@ -1,6 +1,7 @@
 //! An operation as a request, and what a client knows after the answer. Pure.
 
 use crate::checks::envelope;
+use crate::checks::exemptions::Exemption;
 use crate::http::{self, Answer, CallError};
 use crate::run::history::{Op, Outcome, Seen, NO_CODE};
 use crate::run::routes;
@@ -126,7 +127,9 @@ pub fn outcome(op: &Op, answer: Result<Answer, CallError>) -> Outcome {
         (Some(USER_NOT_EXISTS), Op::GetUser { .. }) => Outcome::Done(Vec::new()),
         (Some(0), _) => Outcome::Done(Vec::new()),
         (Some(7), Op::Get { .. }) => Outcome::Done(Vec::new()),
-        (Some(code), _) if REFUSALS.contains(&code) => Outcome::Refused { code, text: msg },
+        (Some(code), _) if !Exemption::UnknownRefusal.applies(!REFUSALS.contains(&code)) => {
+            Outcome::Refused { code, text: msg }
+        }
         (code, _) => Outcome::Failed(format!("code {code:?}: {msg}")),
     }
 }

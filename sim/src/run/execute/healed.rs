@@ -2,6 +2,7 @@
 
 use super::{Run, LOOK_EVERY};
 use crate::checks::agreement::{self, Replicas};
+use crate::checks::exemptions::Exemption;
 use crate::checks::repeat::{self, Registered};
 use crate::checks::{acknowledged, bounds, contents, linear, progress, reads, times, Violation};
 use crate::http;
@@ -71,7 +72,9 @@ impl Run {
             .map_err(Verdict::Progress)?;
 
         // A master that asks a dead node to create a replica waits for it a while.
-        if !self.options.loss.is_some_and(|loss| loss.is_of_nodes()) {
+        if !Exemption::VolumeAfterLoss
+            .applies(self.options.loss.is_some_and(|loss| loss.is_of_nodes()))
+        {
             let volume = |tries| Op::Create { volume: format!("after-{tries}") };
             let made = self.first_done(healed, progress::VOLUME_WITHIN, &env, volume).await?;
             progress::check("new volume", progress::VOLUME_WITHIN, made, || self.last_answer())
@@ -87,14 +90,18 @@ impl Run {
             self.look_until(self.world().now() + ASK_EVERY).await?;
         }
         let moves = self.cluster.ready_leader().is_some_and(|(_, state)| !state.moves.is_empty());
-        let within = if moves { progress::MOVES_WITHIN } else { progress::AGREEMENT_WITHIN };
+        let within = if Exemption::LongDeadline.applies(moves) {
+            progress::MOVES_WITHIN
+        } else {
+            progress::AGREEMENT_WITHIN
+        };
         let agreed = self.wait(healed, within, Run::agrees).await?;
         progress::check("agreement of nodes and metadata", within, agreed, || {
             self.differences().unwrap_or_default().join("; ")
         })
-        .map_err(Verdict::Safety)?;
+        .map_err(|late| Verdict::Safety(Violation { invariant: "T4", ..late }))?;
         self.is_diagnosed(&env).await?;
-        if self.options.files && self.lost_nodes().is_empty() {
+        if self.options.files && !Exemption::QuotaAfterLoss.applies(!self.lost_nodes().is_empty()) {
             self.tenant_is_told(true).await?;
             self.tenant.delete_files(self.cluster.fleet());
             self.tenant_is_told(false).await?;
@@ -119,7 +126,10 @@ impl Run {
             .cluster
             .ready_leader()
             .ok_or_else(|| Verdict::Progress(Violation::new("L1", "the leader is gone again")))?;
-        let judged = state.volumes.values().filter(|volume| !routes::is_open(&volume.name));
+        let judged = state
+            .volumes
+            .values()
+            .filter(|volume| !Exemption::OpenVolume.applies(routes::is_open(&volume.name)));
         let present =
             judged.map(|volume| (volume.name.clone(), u64::from(volume.status.0))).collect();
         let history = self.history.all();
@@ -431,7 +441,10 @@ impl Run {
         let (lost, set_aside) = (self.lost_nodes(), self.cluster.fleet().set_aside_replicas());
         // A partition that lacks a replica since it was discarded loses no other one.
         let lacks = |id: PartitionId| set_aside.iter().any(|(_, other)| *other == id.0);
-        let may_wait = |mv: &Move| lacks(mv.partition) || holdings::misses(&state, mv, &lost);
+        let may_wait = |mv: &Move| {
+            Exemption::BlockedMove
+                .applies(lacks(mv.partition) || holdings::misses(&state, mv, &lost))
+        };
         let found = holdings::pending(&state, may_wait);
         if !found.is_empty() {
             return Some(found);
@@ -440,7 +453,9 @@ impl Run {
             [holdings::of_metadata(&state), holdings::of_nodes(self.cluster.fleet())];
         // Nodes that restart give discarded replicas up, the others keep them.
         for replicas in [&mut wanted, &mut held] {
-            replicas.retain(|(kind, _, id), _| *kind != "data" || !is_discarded(&state, *id));
+            replicas.retain(|(kind, _, id), _| {
+                *kind != "data" || !Exemption::Discarded.applies(is_discarded(&state, *id))
+            });
         }
         // Taken back, such a partition lacks the replicas that were given up, but never most.
         for (addr, id) in set_aside.iter().cloned() {
@@ -463,7 +478,8 @@ impl Run {
             stuck.extend(kept.map(|mv| (holdings::word(mv.kind), mv.partition.0)));
             for replicas in [&mut wanted, &mut held] {
                 replicas.retain(|(kind, addr, id), _| {
-                    !lost.contains(addr) && !stuck.contains(&(*kind, *id))
+                    !lost.contains(addr)
+                        && !Exemption::LostQuorum.applies(stuck.contains(&(*kind, *id)))
                 });
             }
         }

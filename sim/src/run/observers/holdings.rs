@@ -1,6 +1,7 @@
 //! The replicas that nodes hold, those that they should hold, and pending work of the masters.
 
 use crate::checks::agreement::{Replica, Replicas};
+use crate::checks::exemptions::Exemption;
 use crate::nodes::{Fleet, Kind};
 use cfs_master::model::{Move, PartitionKind, Phase};
 use cfs_master::plan::moves::queue::is_paused;
@@ -86,7 +87,10 @@ pub fn pending(state: &State, may_wait: impl Fn(&Move) -> bool) -> Vec<String> {
             .keys()
             .map(|(kind, id)| format!("{kind:?} partition {id} is still being created")),
     );
-    let moves = state.moves.values().filter(|mv| !is_paused(state, mv) && !may_wait(mv));
+    let moves = state
+        .moves
+        .values()
+        .filter(|mv| !Exemption::PausedMove.applies(is_paused(state, mv)) && !may_wait(mv));
     found.extend(moves.map(|mv| {
         let left: Vec<&String> = state.leftovers_of(mv.kind, mv.partition).collect();
         let how = format!("{:?} from {:?} to {:?}, {:?}", mv.task, mv.from, mv.to.addr, mv.phase);

@@ -4,6 +4,7 @@ use crate::checks::claims::Claims;
 use crate::checks::cluster_state::TakenOff;
 use crate::checks::delays::Delays;
 use crate::checks::digests::Digests;
+use crate::checks::exemptions::Exemption;
 use crate::checks::ids::{Ids, Space};
 use crate::checks::lag::Lag;
 use crate::checks::leaders::Leaders;
@@ -171,7 +172,8 @@ impl Observer {
             return Ok(());
         };
         let (host, status) = (cluster.masters()[n], master.raft().status());
-        if !status.role.ready || world.is_paused(host) || world.disk(host).busy_for() > SYNC_MAX {
+        let is_busy = world.is_paused(host) || world.disk(host).busy_for() > SYNC_MAX;
+        if !status.role.ready || Exemption::BusyLeader.applies(is_busy) {
             return Ok(());
         }
         let leadership = (n, status.role.term.0);
@@ -276,17 +278,21 @@ impl Observer {
             .map(|master| master.raft().membership().voters().count());
         let quorum = voters.filter(|voters| *voters > 0).min().unwrap_or_default() / 2 + 1;
         // An exchanged disk held its entries until then.
-        let lost = usize::from(distrusted.is_some() || self.distrusted.is_some());
+        let is_replaced = distrusted.is_some() || self.distrusted.is_some();
+        let lost = usize::from(Exemption::ReplacedDisk.applies(is_replaced));
         self.distrusted = distrusted;
         self.logs.observe(&views, quorum.saturating_sub(lost))
     }
 
     /// Judges the last inode number of each meta partition.
     pub fn look_at_inodes(&self, cursors: BTreeMap<u64, u64>) -> Result<(), Violation> {
-        cursors.into_iter().filter(|_| !self.has_short_ranges).try_for_each(|(id, last)| {
-            let partition = self.newest.meta_partitions.get(&PartitionId(id));
-            partition.map_or(Ok(()), |partition| inodes::check(partition, last))
-        })
+        cursors
+            .into_iter()
+            .filter(|_| !Exemption::ShortRanges.applies(self.has_short_ranges))
+            .try_for_each(|(id, last)| {
+                let partition = self.newest.meta_partitions.get(&PartitionId(id));
+                partition.map_or(Ok(()), |partition| inodes::check(partition, last))
+            })
     }
 
     /// Judges who says that it leads.
@@ -383,7 +389,11 @@ fn look_at_changes(last: &State, state: &State) -> Result<(), Violation> {
 }
 
 fn volume_shape(volume: &Volume) -> Shape {
-    Shape::Volume { name: volume.name.clone(), status: u64::from(volume.status.0) }
+    let status = match volume.waits_for_deletion() {
+        true => transitions::DELETION_DELAYED,
+        false => u64::from(volume.status.0),
+    };
+    Shape::Volume { name: volume.name.clone(), status }
 }
 
 fn meta_shape(partition: &MetaPartition) -> Shape {
@@ -406,22 +416,23 @@ fn judge<K: Ord + Clone, V: PartialEq>(
     })
 }
 
-/// T2: checks each partition that is new since the last look. Leaves out those that are being
-/// moved, because a host joins before it has a replica.
+/// T2: checks each partition that is new since the last look. Leaves out the target of a move,
+/// because a host joins before it has a replica.
 fn look_at_replies(cluster: &Cluster, last: &State, state: &State) -> Result<(), Violation> {
     let fleet = cluster.fleet();
-    let is_moved = |kind, id| state.moves.contains_key(&(kind, id));
-    for (id, partition) in new(&last.data_partitions, &state.data_partitions)
-        .filter(|(id, _)| !is_moved(PartitionKind::Data, **id))
-    {
+    let settled = |kind, id, mut hosts: Vec<String>| {
+        hosts.retain(|host| state.moves.get(&(kind, id)).is_none_or(|mv| mv.to.addr != *host));
+        hosts
+    };
+    for (id, partition) in new(&last.data_partitions, &state.data_partitions) {
         let answered: BTreeSet<String> = fleet.answered(Kind::Data, id.0);
-        replies::check("data", id.0, &partition.hosts.to_vec(), &answered)?;
+        let hosts = settled(PartitionKind::Data, *id, partition.hosts.to_vec());
+        replies::check("data", id.0, &hosts, &answered)?;
     }
-    for (id, partition) in new(&last.meta_partitions, &state.meta_partitions)
-        .filter(|(id, _)| !is_moved(PartitionKind::Meta, **id))
-    {
+    for (id, partition) in new(&last.meta_partitions, &state.meta_partitions) {
         let answered: BTreeSet<String> = fleet.answered(Kind::Meta, id.0);
-        replies::check("meta", id.0, &partition.hosts.to_vec(), &answered)?;
+        let hosts = settled(PartitionKind::Meta, *id, partition.hosts.to_vec());
+        replies::check("meta", id.0, &hosts, &answered)?;
     }
     Ok(())
 }

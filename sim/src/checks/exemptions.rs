@@ -1,0 +1,96 @@
+//! The cases that a check does not judge, and how often each applied in this run. An exemption that
+//! applies all the time has switched its check off.
+//!
+//! A run has one thread, so the counts are the thread's.
+
+use std::cell::RefCell;
+
+/// A case that a check does not judge.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Exemption {
+    LostQuorum,
+    BlockedMove,
+    PausedMove,
+    Discarded,
+    LongDeadline,
+    QuotaAfterLoss,
+    VolumeAfterLoss,
+    Storm,
+    BusyLeader,
+    OpenVolume,
+    NoReader,
+    UnknownRefusal,
+    SearchGivenUp,
+    ReplayedReports,
+    SlowCpu,
+    TakenOff,
+    ShortRanges,
+    ReplacedDisk,
+    NoWriteMinimum,
+}
+
+/// Each exemption with its invariant and its case, in the order of their declaration.
+pub const ALL: [(Exemption, &str); 19] = [
+    (Exemption::LostQuorum, "T4: a partition without quorum after a loss"),
+    (Exemption::BlockedMove, "T4: a move that waits for a lost node or replica"),
+    (Exemption::PausedMove, "T4: a paused move"),
+    (Exemption::Discarded, "T4: a discarded partition"),
+    (Exemption::LongDeadline, "T4: the long deadline for moves"),
+    (Exemption::QuotaAfterLoss, "T5: quotas after a lost node"),
+    (Exemption::VolumeAfterLoss, "L1: a new volume after a lost node"),
+    (Exemption::Storm, "L1: service during a storm"),
+    (Exemption::BusyLeader, "L4: a paused leader or a busy disk"),
+    (Exemption::OpenVolume, "A1: a volume that gets random requests"),
+    (Exemption::NoReader, "A1: reads in an imported cluster"),
+    (Exemption::UnknownRefusal, "A1: an error that counts as unknown outcome"),
+    (Exemption::SearchGivenUp, "A1: a linearizability search that was given up"),
+    (Exemption::ReplayedReports, "A4: replayed reports"),
+    (Exemption::SlowCpu, "A7: slow CPU"),
+    (Exemption::TakenOff, "G3: a partition that once had a replica removed"),
+    (Exemption::ShortRanges, "G9: short inode ranges"),
+    (Exemption::ReplacedDisk, "R4: a replaced disk"),
+    (Exemption::NoWriteMinimum, "too quiet: no minimum of writes"),
+];
+
+/// How often a check met its subject, and how often it was excused then.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Tally {
+    pub met: u64,
+    pub excused: u64,
+}
+
+/// The tallies of a run, in the order of [`ALL`].
+pub type Tallies = [Tally; ALL.len()];
+
+thread_local!(static TALLIES: RefCell<Tallies> = RefCell::default());
+
+impl Exemption {
+    /// Counts that the check met its subject, and returns `excused`.
+    pub fn applies(self, excused: bool) -> bool {
+        TALLIES.with_borrow_mut(|all| {
+            all[self as usize].met += 1;
+            all[self as usize].excused += u64::from(excused);
+        });
+        excused
+    }
+}
+
+/// The tallies since the last call.
+pub fn take() -> Tallies {
+    TALLIES.take()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_exemption_is_counted_under_its_own_name() {
+        for (at, (exemption, name)) in ALL.into_iter().enumerate() {
+            assert!(exemption.applies(true) && !exemption.applies(false));
+            let mut expected = Tallies::default();
+            expected[at] = Tally { met: 2, excused: 1 };
+            assert_eq!(take(), expected, "{name}");
+        }
+    }
+}
