@@ -2,6 +2,7 @@
 
 use super::extents::{bytes_up_to, extents};
 use crate::go;
+use crate::master::cleanup::still_leads;
 use crate::master::replica::{on, Replicas};
 use crate::master::Master;
 use crate::model::Move;
@@ -90,6 +91,11 @@ impl<'a> Target<'a> {
     /// replica then waits with raft stopped, for five seconds only if it is told to be `first` host.
     /// An ordinary one starts raft at once.
     pub async fn reload(&self, first: bool) -> Result<(), ApiError> {
+        // A leader that was paused in mid-step would stop a replica that its successor has verified.
+        let term = self.master.ready_term().ok_or(errors::NO_LEADER)?;
+        if !still_leads(self.master, term).await {
+            return Err(errors::NO_LEADER);
+        }
         let state = self.master.state();
         let dp = state
             .data_partitions
