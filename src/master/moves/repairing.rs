@@ -67,13 +67,15 @@ pub(super) async fn reopening(
 }
 
 /// Clears the flag of partitions whose moves have ended lately, or wait for their next attempt.
+/// Also removes the members that such a move left with a replica that was down.
 pub(crate) async fn reopen_moved_partitions(master: &Master, term: Term) {
     let (state, wall) = (master.state(), master.env.wall().secs());
     let ended = ended_within(&state, 3 * VIEWS_RENEWED_SECS, wall).map(|past| past.partition);
     let moving =
         state.moves.keys().filter(|(kind, _)| *kind == PartitionKind::Data).map(|(_, id)| *id);
     let ids: BTreeSet<PartitionId> = ended.chain(moving).collect();
-    clear_reported(master, term, ids.into_iter()).await;
+    clear_reported(master, term, ids.iter().copied()).await;
+    super::replica_meta::remove_forgotten_of(master, term, ids.into_iter()).await;
 }
 
 /// Clears the flag of all partitions that report it without need.

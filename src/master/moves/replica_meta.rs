@@ -47,14 +47,21 @@ pub(crate) async fn repair_replica_meta(master: &Master, term: Term) {
 /// Has raft members removed that some replicas still count, but not the others nor the record. Such a
 /// replica was down when the others removed the member by force.
 pub(crate) async fn remove_forgotten_members(master: &Master, term: Term) {
+    remove_forgotten_of(master, term, master.state().data_partitions.keys().copied()).await;
+}
+
+/// The same for these partitions only.
+pub(super) async fn remove_forgotten_of(
+    master: &Master,
+    term: Term,
+    ids: impl Iterator<Item = PartitionId> + Send,
+) {
     let found: Vec<_> = {
         let moment = master.moment();
         let live = master.live();
         let cluster = moment.view(&live.reports);
-        let at_rest = moment
-            .state
-            .data_partitions
-            .values()
+        let at_rest = ids
+            .filter_map(|id| moment.state.data_partitions.get(&id))
             .filter(|dp| !dp.is_discard && !changes_members(&moment.state, dp.partition_id));
         at_rest
             .filter_map(|dp| Some((dp.partition_id, allowed::forgotten_member(&cluster, dp)?)))
