@@ -11,7 +11,8 @@ use crate::master::machine::{Machine, MachineError};
 use crate::master::Master;
 use crate::mutants::mutant;
 use crate::observe::ALWAYS;
-use crate::raft;
+use crate::raft::{self, Raft};
+use crate::state::Outcome;
 use futures::future::BoxFuture;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -47,9 +48,12 @@ pub enum StartError {
 /// A running master.
 pub struct Running {
     pub master: Arc<Master>,
-    consensus: Consensus,
+    raft: Raft<Outcome>,
     server: Server,
     leading: TaskHandle,
+    watchdog: TaskHandle,
+    /// Why this process must not go on.
+    failure: watch::Sender<Option<String>>,
 }
 
 /// Starts a master. It serves HTTP when this returns, and leads or follows as soon as raft knows.
@@ -61,27 +65,7 @@ pub fn start(env: Env, config: Config) -> BoxFuture<'static, Result<Running, Sta
     Box::pin(put_together(env, config))
 }
 
-/// Starts raft, the state machine and the commit path, without HTTP and the leader's tasks.
-///
-/// # Errors
-/// As [`start`].
-#[cfg(feature = "simulation")]
-pub fn start_consensus(
-    env: Env,
-    config: Config,
-) -> BoxFuture<'static, Result<Consensus, StartError>> {
-    Box::pin(consensus(env, config))
-}
-
-/// The part of a master that replicates its state.
-pub struct Consensus {
-    pub master: Arc<Master>,
-    watchdog: TaskHandle,
-    /// Why this process must not go on.
-    failure: watch::Sender<Option<String>>,
-}
-
-async fn consensus(mut env: Env, mut config: Config) -> Result<Consensus, StartError> {
+async fn put_together(mut env: Env, mut config: Config) -> Result<Running, StartError> {
     let failure = watch::Sender::new(None);
     env.tasks = Arc::new(Vital { tasks: env.tasks, failure: failure.clone() });
     if let Some(host) = config.host.as_ref().filter(|_| config.bind_ip) {
@@ -126,24 +110,17 @@ async fn consensus(mut env: Env, mut config: Config) -> Result<Consensus, StartE
         true => raft.await?,
         false => env.apart("raft", raft).await?,
     };
-    let master = Master::new(env.clone(), config, raft, published, disks);
-    let watchdog = env.spawn("disks", master.clone().watch_disks(failure.clone()));
-    Ok(Consensus { master, watchdog, failure })
-}
-
-async fn put_together(env: Env, config: Config) -> Result<Running, StartError> {
-    let consensus = consensus(env, config).await?;
-    let master = consensus.master.clone();
-    let (env, config) = (&master.env, &master.config);
+    let master = Master::new(env.clone(), config.clone(), raft.clone(), published, disks);
     // Its checks of many partitions keep no request waiting.
     let leading = env.tasks.spawn_apart("leadership", Box::pin(master.clone().run()));
+    let watchdog = env.spawn("disks", master.clone().watch_disks(failure.clone()));
     let at = |port| {
         SocketAddr::new(config.bind_addr().unwrap_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED)), port)
     };
     let addr = at(config.listen);
     let ports =
         Ports { api: addr, prof: config.prof.map(at), exporter: config.exporter_port.map(at) };
-    let server = api::serve(env, master.clone(), ports)
+    let server = api::serve(&env, master.clone(), ports)
         .await
         .map_err(|reason| StartError::Http { addr: addr.to_string(), reason })?;
     tracing::info!(id = config.id.0, cluster = config.cluster_name, %addr, "serving requests");
@@ -157,7 +134,7 @@ async fn put_together(env: Env, config: Config) -> Result<Running, StartError> {
              restorable until the cluster's deletion delay expires"
         );
     }
-    Ok(Running { master, consensus, server, leading })
+    Ok(Running { master, raft, server, leading, watchdog, failure })
 }
 
 /// The same world, which speaks TLS where the configuration says so.
@@ -204,11 +181,11 @@ fn secure(env: Env, config: &Config) -> Result<Env, StartError> {
     }
 }
 
-impl Consensus {
+impl Running {
     /// Waits until raft has ended by itself, a disk has hung for too long or a vital task has
     /// panicked: this process must not go on.
     pub fn failed(&self) -> BoxFuture<'static, String> {
-        let (raft, mut failure) = (self.master.raft().clone(), self.failure.subscribe());
+        let (raft, mut failure) = (self.raft.clone(), self.failure.subscribe());
         Box::pin(async move {
             tokio::select! {
                 biased;
@@ -217,23 +194,16 @@ impl Consensus {
             }
         })
     }
-}
-
-impl Running {
-    /// See [`Consensus::failed`].
-    pub fn failed(&self) -> BoxFuture<'static, String> {
-        self.consensus.failed()
-    }
 
     /// Hands leadership over, stops serving, then raft, then the rest; what was acknowledged is on
     /// disk.
     pub fn stop(self) -> BoxFuture<'static, ()> {
         Box::pin(async move {
-            self.consensus.watchdog.abort();
+            self.watchdog.abort();
             // First: while this master finishes its requests it takes no more, so another must lead.
-            self.master.raft().hand_over().await;
+            self.raft.hand_over().await;
             self.server.stop().await;
-            self.master.raft().stop().await;
+            self.raft.stop().await;
             self.leading.join().await;
         })
     }

@@ -3,5 +3,4 @@
 pub mod ids;
 pub mod limits;
 pub mod log_targets;
-pub mod marks;
 pub mod mutants;

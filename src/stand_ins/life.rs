@@ -227,7 +227,11 @@ impl Fleet {
             self.announce_deletion(addr, kind, pid, false);
             let mut state = self.lock();
             state.set_aside.insert((addr.to_owned(), pid));
-            state.delete_replica(addr, pid);
+            if let Some(node) = state.node(addr) {
+                node.view.parts.remove(&pid);
+                node.replicas.remove(&pid);
+                node.changed.notify_one();
+            }
         }
     }
 

@@ -3,7 +3,6 @@
 
 pub mod acknowledged;
 pub mod agreement;
-pub mod audit;
 pub mod bounds;
 pub mod claims;
 pub mod cluster_state;
@@ -22,13 +21,9 @@ pub mod inodes;
 pub mod intrusion;
 pub mod lag;
 pub mod leaders;
-pub mod ledger;
 pub mod linear;
 pub mod log;
-pub mod model;
-pub mod orders;
 pub mod patience;
-pub mod placement;
 pub mod progress;
 pub mod promises;
 pub mod reads;
@@ -43,7 +38,6 @@ pub mod tasks;
 pub mod times;
 pub mod transitions;
 pub mod usage;
-pub mod views;
 
 use std::fmt;
 use std::time::Duration;

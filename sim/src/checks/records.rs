@@ -137,11 +137,6 @@ impl Records {
         }
     }
 
-    /// The store has these records before the first batch.
-    pub fn begin_with(&mut self, pairs: &[(Vec<u8>, Vec<u8>)]) {
-        pairs.iter().for_each(|(key, value)| self.put(Duration::ZERO, key, value));
-    }
-
     fn follow_move(&mut self, now: Duration, key: &[u8], value: &[u8]) {
         let key = std::str::from_utf8(key).ok().and_then(Key::parse);
         let Some(Key::Move(PartitionKind::Data, id)) = key else { return };

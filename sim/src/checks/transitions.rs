@@ -1,6 +1,6 @@
 //! G5: statuses and ranges change only in legal steps. A volume is created, marked deleted and
-//! removed; only a delayed deletion can be cancelled. A meta partition keeps its start, and its end only
-//! decreases, in a split. Between two looks there may be several steps.
+//! removed; only a delayed deletion can be cancelled. A meta partition keeps its start, and its end only decreases, in a split. Between two
+//! looks there may be several steps.
 
 use super::Violation;
 

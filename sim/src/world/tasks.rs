@@ -14,17 +14,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 thread_local! {
-    static RUNNING: Cell<(Option<HostId>, &'static str)> = const { Cell::new((None, "")) };
+    static RUNNING: Cell<&'static str> = const { Cell::new("") };
 }
 
 /// The name of the task that runs now.
 pub fn running_task() -> &'static str {
-    RUNNING.get().1
-}
-
-/// Its host.
-pub fn running_host() -> Option<HostId> {
-    RUNNING.get().0
+    RUNNING.get()
 }
 
 /// What a task panics with that was made to. Any other panic ends the run.
@@ -88,7 +83,7 @@ impl TasksOf {
             if panics.strikes(host, name) {
                 resume_unwind(Box::new(Struck));
             }
-            let before = RUNNING.replace((Some(host), name));
+            let before = RUNNING.replace(name);
             let polled = cpu.run((host, thread), context, |context| future.poll_unpin(context));
             RUNNING.set(before);
             polled

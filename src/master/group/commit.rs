@@ -6,7 +6,6 @@
 //! it.
 
 use crate::limits;
-use crate::marks::Mark;
 use crate::master::speculative::Prepared;
 use crate::master::Master;
 use crate::master::{audit, setting_history};
@@ -99,7 +98,6 @@ impl Master {
                 Prepared::Sent(outcome, under_way) => (outcome, under_way),
                 Prepared::NotSent(why) => return self.not_committed(actor, &why),
                 Prepared::Unsure(number) => {
-                    Mark::CommitUnsure.reach();
                     drop(turn);
                     if self.env.until(deadline, self.speculative.decided(number)).await.is_err() {
                         break;
@@ -129,7 +127,6 @@ impl Master {
                     return Ok(())
                 }
                 Ok((_, Outcome::Conflict { key })) => {
-                    Mark::CommitConflicts.reach();
                     tracing::debug!(actor, key, "retrying transaction after a conflict");
                     conflicts += 1;
                 }
@@ -161,7 +158,6 @@ impl Master {
             }
             ProposeError::Unknown if mutant!("unknown outcome answered as done") => Ok(()),
             ProposeError::Unknown => {
-                Mark::CommitUnknown.reach();
                 tracing::warn!(actor, "transaction outcome unknown: it may have been committed");
                 Err(errors::PERSISTENCE_BY_RAFT
                     .more("the change may have been applied: check the outcome before retrying"))

@@ -18,9 +18,6 @@ use std::time::Duration;
 /// A recovering partition loses no replica while the used sizes of live ones differ by this, bytes.
 const USED_SIZE_DIFFERENCE_MAX: u64 = 1 << 30;
 
-/// A replica reports a change of its raft members within this time, seconds.
-const REPORTED_WITHIN_SECS: i64 = 30;
-
 /// The replica is live and complete. A new one does not report that it is incomplete.
 pub fn is_healthy(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> bool {
     if !is_complete(cluster.state, (PartitionKind::Data, dp.partition_id), addr) {
@@ -132,29 +129,12 @@ fn counted_alone<'a>(
     others.filter(|host| counts(cluster, dp, host, addr) == Some(true)).collect()
 }
 
-/// A raft member that is no host, and that only some live replicas count, or that a move has removed
-/// without their hearing of it. It may cost them their leader.
+/// A raft member that is no host, and that only some live replicas count. It may cost them their leader.
 pub fn forgotten_member(cluster: &Cluster<'_>, dp: &DataPartition) -> Option<String> {
-    forgotten_by(cluster, dp).map(|(peer, _)| peer.addr).or_else(|| removed_unheard(cluster, dp))
+    Some(forgotten_by(cluster, dp)?.0.addr)
 }
 
-/// A leader that removes itself announces that only once. Reports from the time of the move say nothing.
-fn removed_unheard(cluster: &Cluster<'_>, dp: &DataPartition) -> Option<String> {
-    let replicas = &cluster.reports.data_partition(dp.partition_id)?.replicas;
-    let differing =
-        replicas.iter().filter(|it| dp.has_host(&it.addr) && it.local_peers.differ_from(&dp.peers));
-    differing.into_iter().find_map(|replica| {
-        let mut past = cluster.state.past_moves.values().rev();
-        let past =
-            past.find(|it| (it.kind, it.partition) == (PartitionKind::Data, dp.partition_id))?;
-        let from = &past.last.from;
-        let is_later = cluster.wall_of(replica.heard_at()) > past.ended + REPORTED_WITHIN_SECS;
-        let is_counted = counts(cluster, dp, &replica.addr, from) == Some(true);
-        (is_later && is_counted && !dp.has_host(from)).then(|| from.clone())
-    })
-}
-
-/// A member that only some live replicas count, and these hosts.
+/// The same member, and the hosts that count it.
 pub(crate) fn forgotten_by(
     cluster: &Cluster<'_>,
     dp: &DataPartition,

@@ -14,6 +14,7 @@ use super::{
     BACK_WITHIN, BEGIN_AFTER_SECS, ELECTED_WITHIN, ELECTIONS_MAX, ELECTION_INTERVAL, FAILURES_MAX,
     JOIN_TRIES, LATE_MAX, PATIENCE_SECS, RETRY_AFTER_SECS, RETRY_LACKING_AFTER, UPGRADE_FIRST,
 };
+use crate::adoption;
 use crate::copies::{is_complete, VIEWS_RENEWED_SECS};
 use crate::life::Life;
 use crate::model::{DataPartition, DecommissionStatus, Ending, Move, PartitionKind, Phase, Task};
@@ -214,10 +215,11 @@ fn leaving(view: &View<'_>, dp: &DataPartition) -> Next {
         return wait(format!("{} cannot be removed yet: {why}", mv.from));
     }
     let via = match view.leader() {
-        // By force each host acts alone, so those that stay must be asked.
-        Some(leader) if !mv.raft_force || leader != mv.from => vec![leader],
-        _ if mv.raft_force => dp.hosts.iter().filter(|host| **host != mv.from).cloned().collect(),
-        _ => return give_up(errors::NO_LEADER),
+        Some(leader) => vec![leader],
+        None if mv.raft_force => {
+            dp.hosts.iter().filter(|host| **host != mv.from).cloned().collect()
+        }
+        None => return give_up(errors::NO_LEADER),
     };
     Next::Ask(Ask::RemoveMember { via, peer: source(&dp.peers, mv), force: mv.raft_force })
 }
@@ -356,8 +358,8 @@ fn retracting(view: &View<'_>, dp: &DataPartition) -> Next {
     let ((live, all), peer) = (view.old_hosts(), mv.to.clone());
     match view.leader().filter(|_| all > 1 && !view.needs_target()) {
         Some(leader) => Next::Ask(Ask::RemoveMember { via: vec![leader], peer, force: false }),
-        // Force would restore no quorum, and the target may have overwrites that the live hosts lack.
-        None if live.len() * 2 <= all => view.needed(),
+        None if live.is_empty() => view.needed(),
+        None if mv.actor == adoption::ACTOR && live.len() * 2 <= all => view.needed(),
         None => Next::Ask(Ask::Forget { via: live, peer }),
     }
 }

@@ -237,12 +237,6 @@ fn leaving(view: &View<'_>, mp: &MetaPartition) -> Next {
         return give_up(why);
     }
     let Some(leader) = view.leader() else { return give_up(errors::NO_LEADER) };
-    // A leader that removes itself announces that only once. Beside a dead member, those that miss it
-    // have no quorum for good.
-    let is_short = mp.hosts.iter().any(|host| !lives(host));
-    if is_relieved(mv) && is_short && leader == mv.from && view.memory.asked == 0 {
-        return Next::Ask(Ask::Lead { on: mv.to.addr.clone() });
-    }
     Next::Ask(Ask::RemoveMember { via: vec![leader], peer: source(&mp.peers, mv), force: false })
 }
 

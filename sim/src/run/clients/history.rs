@@ -16,8 +16,6 @@ pub enum Way {
     Add,
     /// One replica less, where there are too many.
     Drop,
-    /// Off a node that is down, without a quorum if need be.
-    Force,
 }
 
 /// An operation of a client.
@@ -81,34 +79,13 @@ pub enum Op {
     },
     /// A request to any route; only the form of the answer is judged.
     Any(Request),
-    /// One transaction adds one to two counters.
-    Increment {
-        counters: [u64; 2],
-    },
-    /// A linearizable read of all counters.
-    ReadCounters,
 }
 
 impl Op {
     /// It changes something when it is done.
     pub fn is_write(&self) -> bool {
         use Op::*;
-        !matches!(
-            self,
-            Get { .. } | List | View { .. } | GetUser { .. } | Other { .. } | Any(_) | ReadCounters
-        )
-    }
-
-    /// The operation as the checks of the history know it: a random request may create or delete a volume.
-    pub fn as_judged(&self) -> Op {
-        let Op::Any(request) = self else { return self.clone() };
-        let name =
-            request.params.iter().find(|(name, _)| name == "name").map(|(_, value)| value.clone());
-        match (request.path.as_str(), name) {
-            ("/admin/createVol", Some(volume)) => Op::Create { volume },
-            ("/vol/delete", Some(volume)) => Op::Delete { volume },
-            _ => self.clone(),
-        }
+        !matches!(self, Get { .. } | List | View { .. } | GetUser { .. } | Other { .. } | Any(_))
     }
 
     /// It asks that another master leads.

@@ -10,7 +10,7 @@ use ::http::Method;
 use bytes::Bytes;
 use cfs_master::env::Env;
 use cfs_master::ids::{MasterId, Term};
-use cfs_master::raft::{Change, Membership};
+use cfs_master::raft::Membership;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -192,9 +192,6 @@ impl Operator {
 
     /// Asks for a change of the group; whether it worked shows in the membership.
     async fn ask_about(&self, path: &str, n: usize) {
-        if self.cluster.is_bare() {
-            return self.change_directly(path == "/raftNode/add", n).await;
-        }
         self.ask(
             &format!(
                 "{path}?{}",
@@ -203,30 +200,6 @@ impl Operator {
             n + 1,
         )
         .await;
-    }
-
-    /// The same without HTTP.
-    async fn change_directly(&self, adds: bool, n: usize) {
-        let Some(master) = self.cluster.leader().and_then(|leader| self.cluster.master(leader))
-        else {
-            return;
-        };
-        let id = MasterId(n as u64 + 1);
-        let change = if adds {
-            Change::Add { id, addr: master_addr(n), incarnation: None }
-        } else {
-            Change::Remove { id }
-        };
-        let env = master.env.clone();
-        let changed = env.spawn("membership", async move {
-            // Whether it worked shows in the membership.
-            let _ = master.raft().change(change, master.env.now() + ANSWER_WITHIN).await;
-        });
-        tokio::select! {
-            biased;
-            () = changed.join() => {}
-            () = self.cluster.world().sleep(ANSWER_WITHIN) => {}
-        }
     }
 
     /// Asks the masters in turn from one on until one says that it worked.
@@ -249,7 +222,6 @@ impl Operator {
             let code = answer.ok().and_then(|answer| {
                 serde_json::from_slice::<Value>(&answer.body).ok()?["code"].as_i64()
             });
-            crate::tally::request(target, code == Some(0));
             if code == Some(0) {
                 return true;
             }

@@ -12,7 +12,6 @@ use cfs_master::env::Env;
 use cfs_master::state::State;
 use serde_json::Value;
 use std::net::IpAddr;
-use std::ops::Range;
 use std::time::Duration;
 
 const ASKS_EVERY: Duration = Duration::from_millis(700);
@@ -37,12 +36,12 @@ struct Look {
     is_ready: bool,
 }
 
-/// Reads until the run ends. `replays`: when old reports are sent again. `is_calm_since`:
+/// Reads until the run ends. `asks_to_stop`: it also asks which nodes may stop. `is_calm_since`:
 /// nothing has held the masters up since then.
 pub fn start(
     cluster: &Cluster,
     watch: &Watch,
-    replays: Vec<Range<Duration>>,
+    asks_to_stop: bool,
     is_calm_since: impl Fn(Duration) -> bool + Send + Sync + 'static,
 ) {
     let host = cluster.world().add_host("reader", IpAddr::from([10, 0, 9, 221]));
@@ -51,9 +50,8 @@ pub fn start(
     cluster.world().clone().boot(host, move |env| async move {
         loop {
             env.sleep(ASKS_EVERY).await;
-            if stream.chance(200) {
-                let is_replayed = replays.iter().any(|it| it.contains(&cluster.world().now()));
-                stopping::ask(&env, &mut stream, &cluster, &watch, is_replayed).await;
+            if asks_to_stop && stream.chance(200) {
+                stopping::ask(&env, &mut stream, &cluster, &watch).await;
             }
             let Some((_, state)) = cluster.ready_leader() else { continue };
             let master = stream.below(cluster.masters().len() as u64) as usize;

@@ -1,5 +1,5 @@
-//! Requests to every route of the masters, as values. They concern volumes and users of their own.
-//! None of them keeps the cluster from its work after
+//! Requests to every route of the masters, as values. They concern volumes and users of their own,
+//! which the judges of the history leave out. None of them keeps the cluster from its work after
 //! healing, when everything must succeed.
 
 use crate::http::query;
@@ -31,15 +31,9 @@ const LEFT_OUT: [&str; 9] = [
     "/metaNode/update",
     "/recover",
 ];
-/// Changing routes that succeed in no run, and why.
-pub const NEVER_SUCCEED: &[(&str, &str)] =
-    &[("/disk/restoreStoppedAutoDecommissionDisk", "it always fails, as in v3.5.3")];
-
 /// Parameters that are never given: nodes without room, partitions given up at once, disabled
 /// disks, volumes that cannot be deleted, raft groups changed by force while their nodes answer.
-/// Only the model of the API cancels deletions.
-const UNSAID: [&str; 13] = [
-    "delete",
+const UNSAID: [&str; 12] = [
     "maxDpCntLimit",
     "maxMpCntLimit",
     "loadFactor",
@@ -83,6 +77,11 @@ pub struct Request {
     pub body: String,
 }
 
+/// Paths that are drawn.
+pub fn paths() -> impl Iterator<Item = &'static str> {
+    drawn().map(|route| route.path)
+}
+
 fn drawn() -> impl Iterator<Item = &'static Route> {
     routes().filter(|route| !LEFT_OUT.contains(&route.path))
 }
@@ -97,26 +96,10 @@ pub fn draw_change(stream: &mut Stream) -> Request {
     draw_among(stream, drawn().filter(|route| route.effect == Effect::Change).collect())
 }
 
-/// The path of any route, mostly of one that changes something.
-pub fn draw_path(stream: &mut Stream) -> &'static str {
-    let any = stream.chance(200);
-    pick(stream, drawn().filter(|route| any || route.effect == Effect::Change).collect()).path
-}
-
-fn pick(stream: &mut Stream, mut all: Vec<&'static Route>) -> &'static Route {
+fn draw_among(stream: &mut Stream, mut all: Vec<&Route>) -> Request {
     // A seed means the same wherever a route is declared.
     all.sort_by_key(|route| route.path);
-    stream.pick::<&Route>(&all)
-}
-
-fn draw_among(stream: &mut Stream, all: Vec<&'static Route>) -> Request {
-    let path = pick(stream, all).path;
-    draw_for(stream, path)
-}
-
-/// Any request to this path.
-pub fn draw_for(stream: &mut Stream, path: &str) -> Request {
-    let route = find(path).expect("a path of the table");
+    let route = *stream.pick(&all);
     let volume = format!("{OPEN}{}", stream.range(1, 4));
     request(stream, route, &volume, OTHERS)
 }
@@ -245,7 +228,7 @@ fn value(stream: &mut Stream, path: &str, input: &Input, volume: &str) -> String
     }
 }
 
-/// Random requests may change anything of this volume.
+/// The volume belongs to no client: the history is not judged by it.
 pub fn is_open(volume: &str) -> bool {
     volume.starts_with(OPEN)
 }

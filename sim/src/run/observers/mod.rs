@@ -4,8 +4,6 @@ pub mod active;
 #[cfg(madsim)]
 pub(super) mod calm;
 #[cfg(madsim)]
-pub(super) mod changes;
-#[cfg(madsim)]
 pub(super) mod diagnosis;
 pub mod glimpse;
 pub mod holdings;

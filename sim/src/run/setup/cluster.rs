@@ -5,7 +5,7 @@ use crate::nodes::{Fleet, FleetOptions, Helper, Shape};
 use crate::run::crash_point::{LOG_DIR, STATE_DIR};
 use crate::run::fault::Loss;
 use crate::run::moving::one_of;
-use crate::run::options::{Options, Profile};
+use crate::run::options::Options;
 use crate::run::released;
 use crate::run::start;
 use crate::world::trace::What;
@@ -56,8 +56,6 @@ struct Inner {
     /// Hosts that never start again.
     lost: Mutex<BTreeSet<HostId>>,
     retain_logs: u64,
-    /// See [`Cluster::is_bare`].
-    is_bare: bool,
     /// Every other start of a master is of the last release.
     mixed: bool,
     /// The last data node by position, and when it joins.
@@ -144,7 +142,6 @@ impl Cluster {
             damaged: Mutex::default(),
             lost: Mutex::default(),
             retain_logs: options.retain_logs,
-            is_bare: options.profile == Profile::Raft,
             mixed: options.mixed,
             late: (options.data_nodes.saturating_sub(1), options.joins),
             domains: options.zones == 3,
@@ -155,11 +152,6 @@ impl Cluster {
 
     pub fn world(&self) -> &World {
         &self.inner.world
-    }
-
-    /// The masters run consensus only: no HTTP, and no tasks of a leader.
-    pub fn is_bare(&self) -> bool {
-        self.inner.is_bare
     }
 
     pub fn fleet(&self) -> &Arc<Fleet> {
@@ -219,10 +211,7 @@ impl Cluster {
                 started.inner.running.lock().expect("lock")[n] =
                     Some(Running { incarnation, master });
             };
-            let ended = match cluster.inner.is_bare {
-                true => start::consensus(env, &config, Box::new(ready), stopped).await,
-                false => start::master(env, &config, Box::new(ready), stopped).await,
-            };
+            let ended = start::master(env, &config, Box::new(ready), stopped).await;
             cluster.ended(n, incarnation, &ended);
         });
     }

@@ -8,7 +8,6 @@ pub(super) mod decommissioned;
 pub(super) mod inherited;
 pub(super) mod keys;
 pub mod options;
-pub(super) mod parts;
 #[cfg(madsim)]
 pub(super) mod released;
 pub mod scenario;
@@ -16,6 +15,5 @@ pub mod seed;
 pub mod shrink;
 #[cfg(madsim)]
 pub mod start;
-pub(super) mod swarm;
 pub mod variants;
 pub mod workload;

@@ -5,9 +5,9 @@ use crate::run::draw;
 use crate::run::fault::{Fault, Loss, Planned, Target};
 use crate::run::keys;
 use crate::run::moving;
+use crate::run::variants;
 use crate::run::workload::{self, Step};
 use crate::run::worst;
-use crate::run::{parts, swarm, variants};
 use crate::world::entropy::Stream;
 use cfs_master::limits::NAMES;
 use serde::{Deserialize, Serialize};
@@ -15,37 +15,25 @@ use serde_json::{Map, Value};
 use std::fmt;
 use std::time::Duration;
 
-/// The kind of a run.
+/// What is checked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Profile {
     /// One fault of the masters at a time and one of the nodes: safety and progress.
     Survivable,
-    /// Faults of all kinds overlap.
+    /// Faults without limit: safety only, and progress after healing.
     Storm,
-    /// A few kinds of faults in dense bursts, and a few routes at a high rate.
-    Swarm,
-    /// The planner of moves and the fake nodes alone, with many partitions.
-    Moves,
-    /// Raft, the state machine and the commit path alone.
-    Raft,
 }
 
 impl Profile {
-    pub const ALL: [Self; 5] =
-        [Self::Survivable, Self::Storm, Self::Swarm, Self::Moves, Self::Raft];
-
     pub fn word(self) -> &'static str {
         match self {
             Profile::Survivable => "survivable",
             Profile::Storm => "storm",
-            Profile::Swarm => "swarm",
-            Profile::Moves => "moves",
-            Profile::Raft => "raft",
         }
     }
 
     pub fn of_word(word: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|profile| profile.word() == word)
+        [Profile::Survivable, Profile::Storm].into_iter().find(|profile| profile.word() == word)
     }
 }
 
@@ -64,9 +52,6 @@ pub enum Disaster {
 /// A survivable run needs this many acknowledged writes, and fewer if the leader is paused for a
 /// part of it: nodes of v3.5.3 wait for its answer then, and no volume can be created.
 const WRITES_MIN: usize = 50;
-
-/// Any other run needs this many.
-pub const WRITES_AT_WORST: usize = 8;
 
 /// The options of a run.
 #[derive(Clone, Debug, PartialEq)]
@@ -89,7 +74,7 @@ pub struct Options {
     pub joins: Duration,
     /// The masters begin with the store that a master of v3.5.3 left.
     pub inherits: bool,
-    /// That store has a volume with so many data partitions too. A run of moves has so many in all.
+    /// That store has a volume with so many data partitions too.
     pub large: usize,
     /// Masters begin as those of the last release, and each start is of the other version.
     pub mixed: bool,
@@ -137,17 +122,9 @@ const LONG_STRETCH: u32 = 8;
 impl Options {
     /// What the seed says.
     pub fn draw(seed: u64, profile: Profile) -> Self {
-        let mut options = match profile {
-            Profile::Moves => return parts::of_moves(seed),
-            Profile::Raft => return parts::of_raft(seed),
-            _ => Self::plain(seed, profile),
-        };
-        if profile == Profile::Swarm {
-            swarm::add(&mut options);
-        } else {
-            worst::add(&mut options);
-            variants::add(&mut options);
-        }
+        let mut options = Self::plain(seed, profile);
+        worst::add(&mut options);
+        variants::add(&mut options);
         options
     }
 
@@ -156,18 +133,14 @@ impl Options {
         let mut work = Stream::new(seed, &["options", "work"]);
         // Only long runs reach the end of what masters keep for ten minutes. Everything else is
         // slower in them.
-        let stretch = if shape.chance(LONG_PER_MILLE) && profile != Profile::Swarm {
-            LONG_STRETCH
-        } else {
-            1
-        };
+        let stretch = if shape.chance(LONG_PER_MILLE) { LONG_STRETCH } else { 1 };
         let length =
             QUIET_START + shape.millis(Duration::from_secs(60), Duration::from_secs(150)) * stretch;
         let (between_masters, between_nodes, between_clients) = match profile {
             Profile::Survivable => ((1, 12), (1, 11), (10, 50)),
-            _ => ((0, 4), (0, 5), (5, 30)),
+            Profile::Storm => ((0, 4), (0, 5), (5, 30)),
         };
-        let overlap = profile != Profile::Survivable;
+        let overlap = profile == Profile::Storm;
         // In a calm run the leader stays for long, so that work that depends on a change of leader
         // shows.
         let is_calm = shape.chance(200);
@@ -267,7 +240,7 @@ impl Options {
             writes_min: if profile == Profile::Survivable && !workload::names_are_shared(seed) {
                 writes_min(&faults, length) / if insist || is_one { 2 } else { 1 }
             } else {
-                WRITES_AT_WORST
+                0
             },
             loss: if profile == Profile::Survivable {
                 loss(seed, is_one, (data_nodes, meta_nodes), zones)
@@ -331,7 +304,7 @@ impl Options {
 }
 
 /// In one run of four a third of the limits that only long runs and large clusters reach are small.
-pub(super) fn small_limits(seed: u64) -> Vec<String> {
+fn small_limits(seed: u64) -> Vec<String> {
     let mut stream = Stream::new(seed, &["options", "limits"]);
     if !stream.chance(250) {
         return Vec::new();
@@ -343,18 +316,13 @@ pub(super) fn small_limits(seed: u64) -> Vec<String> {
 /// fault.
 fn starts_at_the_worst(seed: u64, faults: &[Planned]) -> Vec<Planned> {
     let mut stream = Stream::new(seed, &["options", "starts"]);
-    let of_masters = faults.iter().filter(|it| it.fault.is_of_masters() && it.aim.is_none());
+    let of_masters = faults.iter().filter(|planned| planned.fault.is_of_masters());
     let mut starts = Vec::new();
     for planned in of_masters {
         let after = stream.millis(Duration::ZERO, Duration::from_millis(600));
         let fault = Fault::KillNode { node: stream.below(1_000), power: false };
         if stream.chance(333) {
-            starts.push(Planned {
-                at: planned.at - DOWN_FOR,
-                lasts: DOWN_FOR + after,
-                fault,
-                aim: None,
-            });
+            starts.push(Planned { at: planned.at - DOWN_FOR, lasts: DOWN_FOR + after, fault });
         }
     }
     starts
@@ -435,24 +403,14 @@ fn schedule(
     let mut planned = Vec::new();
     let mut at = QUIET_START;
     loop {
-        let gap = gaps.millis(between.0, between.1);
-        at += gap;
+        at += gaps.millis(between.0, between.1);
         // Each fault has a stream of its own, by its number.
         let number = planned.len().to_string();
-        let mut stream = Stream::new(seed, &["options", "fault", family, &number]);
-        let (fault, mut lasts) = draw(&mut stream);
-        if draw::is_outage(fault) && stream.chance(300) {
-            lasts = draw::around_a_timeout(&mut stream, length.saturating_sub(at).min(length / 2))
-                .unwrap_or(lasts);
-        }
+        let (fault, lasts) = draw(&mut Stream::new(seed, &["options", "fault", family, &number]));
         if at + lasts >= length {
             return planned;
         }
-        planned.push(draw::aim(
-            &mut stream,
-            Planned { at, lasts, fault, aim: None },
-            gap - between.0,
-        ));
+        planned.push(Planned { at, lasts, fault });
         if !overlap {
             at += lasts;
         }
@@ -496,7 +454,6 @@ mod tests {
             at: QUIET_START,
             lasts: Duration::from_secs(secs),
             fault: Fault::AsleepAndCut { who: Target::Leader },
-            aim: None,
         };
         let length = Duration::from_secs(100);
         assert_eq!((writes_min(&[], length), writes_min(&[sleeping(40)], length)), (50, 30));

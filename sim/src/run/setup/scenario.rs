@@ -7,11 +7,10 @@
 //! masters 3
 //! …
 //! fault 31.207 9.120 {"kill":{"who":"leader","power":true}}      begins, lasts, what
-//! aimed "TermBegins" 5.000 50.000 7.000 {"kill":{…}}              mark or null, longest wait, and the same
 //! op 14.020 0 2 {"create":{"volume":"vol-0-1"}}                  when, client, master by position, what
 //! ```
 
-use crate::run::fault::{Aim, Planned};
+use crate::run::fault::Planned;
 use crate::run::options::{Options, Profile};
 use crate::run::workload::Step;
 use cfs_master::limits::NAMES;
@@ -39,11 +38,8 @@ pub fn write(options: &Options) -> String {
     if !options.limits.is_empty() {
         let _ = writeln!(out, "limits {}", options.limits.join(" "));
     }
-    for Planned { at, lasts, fault, aim } in &options.faults {
-        let key = aim.map_or("fault".to_owned(), |it| {
-            format!("aimed {} {}", json(&it.mark), secs(it.within))
-        });
-        let _ = writeln!(out, "{key} {} {} {}", secs(*at), secs(*lasts), json(fault));
+    for Planned { at, lasts, fault } in &options.faults {
+        let _ = writeln!(out, "fault {} {} {}", secs(*at), secs(*lasts), json(fault));
     }
     if let Some(loss) = &options.loss {
         let _ = writeln!(out, "loss {}", json(loss));
@@ -139,17 +135,6 @@ fn take(options: &mut Options, line: &str) -> Result<(), String> {
                 at: time(at)?,
                 lasts: time(lasts)?,
                 fault: from_json(fault)?,
-                aim: None,
-            });
-        }
-        "aimed" => {
-            let [mark, within, at, lasts, fault] = words(rest)?;
-            let aim = Some(Aim { mark: from_json(mark)?, within: time(within)? });
-            options.faults.push(Planned {
-                at: time(at)?,
-                lasts: time(lasts)?,
-                fault: from_json(fault)?,
-                aim,
             });
         }
         "op" => {
@@ -194,7 +179,7 @@ mod tests {
     #[test]
     fn what_is_written_is_read_again() {
         for seed in 0..50 {
-            for profile in Profile::ALL {
+            for profile in [Profile::Survivable, Profile::Storm] {
                 let options = Options::draw(seed, profile);
                 assert_eq!(parse(&write(&options)), Ok(options));
             }

@@ -9,14 +9,11 @@ pub fn parse(text: &str) -> u64 {
     text.parse().unwrap_or_else(|_| hash_bytes(0, text.trim().to_lowercase().as_bytes()))
 }
 
-/// The profile of a seed in sweeps and tests, by its last digit.
+/// Every fourth seed is a storm, unless a profile is given.
 pub fn profile(seed: u64) -> Profile {
-    match seed % 10 {
-        0..=2 => Profile::Survivable,
+    match seed % 4 {
         3 => Profile::Storm,
-        4..=6 => Profile::Swarm,
-        7..=8 => Profile::Moves,
-        _ => Profile::Raft,
+        _ => Profile::Survivable,
     }
 }
 

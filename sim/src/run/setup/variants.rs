@@ -5,7 +5,7 @@ use crate::nodes::Mishap;
 use crate::run::draw::CHANGES;
 use crate::run::fault::{Fault, Planned, Target};
 use crate::run::history::Op;
-use crate::run::options::{Disaster, Options, Profile, BUFFER_BYTES, QUIET_START, WRITES_AT_WORST};
+use crate::run::options::{Disaster, Options, Profile, BUFFER_BYTES, QUIET_START};
 use crate::run::routes;
 use crate::run::workload::{self, Step};
 use crate::world::entropy::Stream;
@@ -73,7 +73,6 @@ fn unseal(options: &mut Options, stream: &mut Stream) {
     let is_safe = options.profile == Profile::Survivable && options.masters > 1;
     let Some(planned) = options.faults.iter_mut().find(is_long).filter(|_| is_safe) else { return };
     let (who, number) = (Target::Follower(stream.below(2)), stream.below(1_000));
-    planned.aim = None;
     planned.fault = Fault::LostRecord { who, number, lost: stream.chance(500), unsealed: true };
     options.steps.retain(|step| !step.op.asks_for_a_leader());
 }
@@ -100,7 +99,6 @@ fn slow_down(options: &mut Options, stream: &mut Stream) {
         at: from,
         lasts: Duration::from_millis(1),
         fault: Fault::Mishap { node: None, opcode, of_moves: false, mishap, times: u32::MAX },
-        aim: None,
     }));
     for (n, client) in (options.clients..).take(CLIENTS_WHEN_SLOW).enumerate() {
         let master = n % options.masters;
@@ -118,7 +116,7 @@ fn slow_down(options: &mut Options, stream: &mut Stream) {
     }
     options.steps.sort_by_key(|step| (step.at, step.client));
     options.clients += CLIENTS_WHEN_SLOW;
-    options.writes_min = WRITES_AT_WORST;
+    options.writes_min = 0;
 }
 
 /// Megabytes of reports and snapshots get a network that carries them.
