@@ -18,6 +18,9 @@ use std::time::Duration;
 /// A recovering partition loses no replica while the used sizes of live ones differ by this, bytes.
 const USED_SIZE_DIFFERENCE_MAX: u64 = 1 << 30;
 
+/// A replica reports a change of its raft members within this time, seconds.
+const REPORTED_WITHIN_SECS: u64 = 30;
+
 /// The replica is live and complete. A new one does not report that it is incomplete.
 pub fn is_healthy(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> bool {
     if !is_complete(cluster.state, (PartitionKind::Data, dp.partition_id), addr) {
@@ -130,8 +133,15 @@ fn counted_alone<'a>(
 }
 
 /// A raft member that is no host, and that only some live replicas count. It may cost them their leader.
+/// Reports from the end of a move do not count: the replicas report its last change one by one.
 pub fn forgotten_member(cluster: &Cluster<'_>, dp: &DataPartition) -> Option<String> {
-    Some(forgotten_by(cluster, dp)?.0.addr)
+    let (peer, hosts) = forgotten_by(cluster, dp)?;
+    let mut past = cluster.state.past_moves.values().rev();
+    let last = past.find(|it| (it.kind, it.partition) == (PartitionKind::Data, dp.partition_id));
+    let is_settled =
+        |heard: i64| last.is_none_or(|it| it.ended.abs_diff(heard) > REPORTED_WITHIN_SECS);
+    let mut replicas = hosts.iter().filter_map(|host| dp.replica(cluster.reports, host));
+    replicas.any(|it| is_settled(cluster.wall_of(it.heard_at()))).then_some(peer.addr)
 }
 
 /// The same member, and the hosts that count it.
@@ -394,6 +404,20 @@ mod tests {
             assert_eq!(forgotten_member(&cluster, &dp), forgotten, "{members:?}");
             assert_eq!(is_member(&cluster, &dp, &node(4), before), is_one, "{members:?}");
             assert_eq!(expelled_by(&cluster, &dp, &node(4)), Some((via, by_force)), "{members:?}");
+        }
+    }
+
+    #[test]
+    fn a_report_from_the_end_of_a_move_shows_no_forgotten_member() {
+        for (ended_before, forgotten) in [(0, None), (30, None), (31, Some(data_addr(1, 4)))] {
+            let (mut world, dp) = told([&[1, 2, 3], &[1, 2, 3], &[1, 2, 3, 4]]);
+            world.put(crate::model::PastMove {
+                kind: PartitionKind::Data,
+                partition: dp.partition_id,
+                ended: world.wall() - ended_before,
+                ..Default::default()
+            });
+            assert_eq!(forgotten_member(&world.view(), &dp), forgotten, "{ended_before} s");
         }
     }
 }
