@@ -8,6 +8,7 @@ use crate::world::entropy::Stream;
 use ::http::Method;
 use bytes::Bytes;
 use cfs_master::env::Env;
+use cfs_master::plan::volume::may_be_removed;
 use serde_json::Value;
 use std::time::Duration;
 
@@ -53,25 +54,19 @@ pub async fn ask(env: &Env, stream: &mut Stream, cluster: &Cluster, watch: &Watc
             then.0 == now.0 && !then.1.contains(&id) && !now.1.contains(&id)
         })
     };
-    // Those whose replicas were moved meanwhile are left out.
-    for (id, dp) in &after.data_partitions {
-        if before.data_partitions.get(id).is_some_and(|then| then.hosts == dp.hosts) {
-            watch.judge(judge(
-                &format!("data partition {id}"),
-                &dp.hosts.to_vec(),
-                &stopping,
-                |host| lacks(id.0, host),
-            ));
-        }
-    }
-    for (id, mp) in &after.meta_partitions {
-        if before.meta_partitions.get(id).is_some_and(|then| then.hosts == mp.hosts) {
-            watch.judge(judge(
-                &format!("meta partition {id}"),
-                &mp.hosts.to_vec(),
-                &stopping,
-                |host| lacks(id.0, host),
-            ));
+    let data = after.data_partitions.iter().map(|(id, it)| {
+        ("data", id, it.vol_id, &it.hosts, before.data_partitions.get(id).map(|then| &then.hosts))
+    });
+    let meta = after.meta_partitions.iter().map(|(id, it)| {
+        ("meta", id, it.vol_id, &it.hosts, before.meta_partitions.get(id).map(|then| &then.hosts))
+    });
+    for (kind, id, volume, hosts, hosts_before) in data.chain(meta) {
+        // A deleted volume needs no quorum: the masters are deleting its replicas.
+        let is_needed = after.volumes.get(&volume).is_some_and(|it| !may_be_removed(it));
+        // Partitions whose replicas were moved meanwhile are left out.
+        if is_needed && hosts_before == Some(hosts) {
+            let name = format!("{kind} partition {id}");
+            watch.judge(judge(&name, &hosts.to_vec(), &stopping, |host| lacks(id.0, host)));
         }
     }
 }
