@@ -3,4 +3,5 @@
 pub mod ids;
 pub mod limits;
 pub mod log_targets;
+pub mod marks;
 pub mod mutants;
