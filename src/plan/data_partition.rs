@@ -34,6 +34,8 @@ pub fn assess(cluster: &Cluster<'_>, partition: &DataPartition, volume: &Facts) 
     let fresh = reported.just_created(cluster.now);
     let on_hosts = |r: &&ReplicaState| r.life == Life::Live && partition.has_host(&r.addr);
     let writable = live + unknown == usize::from(partition.replica_num)
+        // Appends go to every host, a surplus one too.
+        && live + unknown == partition.hosts.len()
         && replicas.iter().filter(on_hosts).all(|r| r.status == PartitionStatus::READ_WRITE)
         && (unknown == 0 || presumed)
         && reported

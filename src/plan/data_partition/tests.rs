@@ -52,6 +52,18 @@ fn one_read_only_replica_makes_read_only() {
 }
 
 #[test]
+fn a_dead_surplus_host_makes_read_only() {
+    let (mut world, volume, three) = one_partition();
+    let hosts: Vec<String> = (1..=4).map(|i| data_addr(1, i)).collect();
+    let four = DataPartition { hosts: hosts.into(), ..three.clone() };
+    world.put(four.clone());
+    world.pass(600);
+    (0..3).for_each(|host| hear(&mut world, &three, host, |_| {}));
+    let seen = assessed(&world, &volume, &four);
+    assert_eq!((seen.status, seen.live), (PartitionStatus::READ_ONLY, 3));
+}
+
+#[test]
 fn without_a_leader_it_is_read_only() {
     let (mut world, volume, partition) = one_partition();
     hear(&mut world, &partition, 0, |r| r.is_leader = false);

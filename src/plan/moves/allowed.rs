@@ -132,19 +132,33 @@ fn counted_alone<'a>(
     others.filter(|host| counts(cluster, dp, host, addr) == Some(true)).collect()
 }
 
-/// A raft member that is no host, and that only some live replicas count. It may cost them their leader.
-/// Reports from the end of a move do not count: the replicas report its last change one by one.
+/// A raft member that is no host, and that only some live replicas count, or that a move has removed
+/// without their hearing of it. It may cost them their leader.
 pub fn forgotten_member(cluster: &Cluster<'_>, dp: &DataPartition) -> Option<String> {
-    let (peer, hosts) = forgotten_by(cluster, dp)?;
-    let mut past = cluster.state.past_moves.values().rev();
-    let last = past.find(|it| (it.kind, it.partition) == (PartitionKind::Data, dp.partition_id));
-    let is_settled =
-        |heard: i64| last.is_none_or(|it| it.ended.abs_diff(heard) > REPORTED_WITHIN_SECS);
-    let mut replicas = hosts.iter().filter_map(|host| dp.replica(cluster.reports, host));
-    replicas.any(|it| is_settled(cluster.wall_of(it.heard_at()))).then_some(peer.addr)
+    let replicas = &cluster.reports.data_partition(dp.partition_id)?.replicas;
+    if !replicas.iter().any(|replica| replica.local_peers.differ_from(&dp.peers)) {
+        return None;
+    }
+    let key = (PartitionKind::Data, dp.partition_id);
+    let past = cluster.state.past_moves.values().filter(|it| (it.kind, it.partition) == key);
+    let past: Vec<_> = past.collect();
+    // Reports from the end of a move do not count: the replicas report its last change one by one.
+    let is_settled = |host: &&str| {
+        let heard = dp.replica(cluster.reports, host).map(|it| cluster.wall_of(it.heard_at()));
+        past.last().zip(heard).is_none_or(|(it, at)| it.ended.abs_diff(at) > REPORTED_WITHIN_SECS)
+    };
+    let settled: Vec<&str> = live_hosts(cluster, dp).into_iter().filter(is_settled).collect();
+    let disputed = forgotten_by(cluster, dp).map(|(peer, _)| peer.addr);
+    // A leader that removes itself announces that only once.
+    let removed = past.iter().map(|it| it.last.from.clone());
+    let removed =
+        removed.filter(|it| !dp.has_host(it) && cluster.state.data_node_by_addr(it).is_some());
+    let is_counted =
+        |addr: &String| settled.iter().any(|host| counts(cluster, dp, host, addr) == Some(true));
+    disputed.into_iter().chain(removed).find(is_counted)
 }
 
-/// The same member, and the hosts that count it.
+/// A member that only some live replicas count, and these hosts.
 pub(crate) fn forgotten_by(
     cluster: &Cluster<'_>,
     dp: &DataPartition,
@@ -404,6 +418,23 @@ mod tests {
             assert_eq!(forgotten_member(&cluster, &dp), forgotten, "{members:?}");
             assert_eq!(is_member(&cluster, &dp, &node(4), before), is_one, "{members:?}");
             assert_eq!(expelled_by(&cluster, &dp, &node(4)), Some((via, by_force)), "{members:?}");
+        }
+    }
+
+    #[test]
+    fn a_member_whose_removal_all_replicas_missed_is_removed_again() {
+        let node = |i| data_addr(1, i);
+        let cases = [(4, 31, Some(node(4))), (4, 30, None), (3, 31, None), (5, 31, None)];
+        for (from, ended_before, forgotten) in cases {
+            let (mut world, dp) = told([&[1, 2, 3, 4], &[1, 2, 3, 4], &[1, 2, 3, 4]]);
+            world.put(crate::model::PastMove {
+                kind: PartitionKind::Data,
+                partition: dp.partition_id,
+                ended: world.wall() - ended_before,
+                last: Move { from: node(from), ..Move::default() },
+                ..Default::default()
+            });
+            assert_eq!(forgotten_member(&world.view(), &dp), forgotten, "{from}, {ended_before} s");
         }
     }
 

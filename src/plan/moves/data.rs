@@ -14,11 +14,10 @@ use super::{
     BACK_WITHIN, BEGIN_AFTER_SECS, ELECTED_WITHIN, ELECTIONS_MAX, ELECTION_INTERVAL, FAILURES_MAX,
     JOIN_TRIES, LATE_MAX, PATIENCE_SECS, RETRY_AFTER_SECS, RETRY_LACKING_AFTER, UPGRADE_FIRST,
 };
-use crate::adoption;
 use crate::copies::{is_complete, VIEWS_RENEWED_SECS};
 use crate::life::Life;
 use crate::model::{DataPartition, DecommissionStatus, Ending, Move, PartitionKind, Phase, Task};
-use crate::partition::life;
+use crate::partition::{is_lost, life};
 use crate::volume::may_be_removed;
 use crate::wire::reply::{errors, ApiError};
 use std::time::Duration;
@@ -211,17 +210,29 @@ fn leaving(view: &View<'_>, dp: &DataPartition) -> Next {
     if let Err(why) = allowed::healthy_replica_is_left(cluster, dp, &mv.from) {
         return give_up(why);
     }
-    if let Err(why) = allowed::majority_is_left(cluster, dp, &mv.from) {
+    // Beside a dead member the nodes may refuse to remove any other one.
+    let must_go_first = mv.raft_force && life(cluster, dp, &mv.from) == Life::Dead;
+    if let (Err(why), false) = (allowed::majority_is_left(cluster, dp, &mv.from), must_go_first) {
         return wait(format!("{} cannot be removed yet: {why}", mv.from));
     }
     let via = match view.leader() {
-        Some(leader) => vec![leader],
-        None if mv.raft_force => {
-            dp.hosts.iter().filter(|host| **host != mv.from).cloned().collect()
-        }
-        None => return give_up(errors::NO_LEADER),
+        // By force each host acts alone, so those that stay must be asked.
+        Some(leader) if !mv.raft_force || leader != mv.from => vec![leader],
+        _ if mv.raft_force => staying_holders(view, dp),
+        _ => return give_up(errors::NO_LEADER),
     };
+    if via.is_empty() {
+        return give_up(ApiError::internal(format!("no host but {} has a replica", mv.from)));
+    }
     Next::Ask(Ask::RemoveMember { via, peer: source(&dp.peers, mv), force: mv.raft_force })
+}
+
+/// The hosts that stay, live ones first. A node without the replica would confirm any removal.
+fn staying_holders(view: &View<'_>, dp: &DataPartition) -> Vec<String> {
+    let stays = |host: &&String| **host != view.mv.from && !is_lost(&view.cluster, dp, host);
+    let mut hosts: Vec<String> = dp.hosts.iter().filter(stays).cloned().collect();
+    hosts.sort_by_key(|host| life(&view.cluster, dp, host) != Life::Live);
+    hosts
 }
 
 fn joining(view: &View<'_>, dp: &DataPartition) -> Next {
@@ -248,6 +259,11 @@ fn joining(view: &View<'_>, dp: &DataPartition) -> Next {
     }
     // A leader that has missed a forced removal would agree to add that node, and tell nobody.
     if let Some((peer, via)) = allowed::forgotten_by(&view.cluster, dp) {
+        // The target may have joined already. Adding it again would not undo a forced removal.
+        if peer.addr == mv.to.addr && view.in_doubt() {
+            let why = ApiError::internal("the replicas disagree about the new member");
+            return Next::Change(not_joined(view, why));
+        }
         return Next::Ask(Ask::Forget { via, peer });
     }
     let via = match view.leader() {
@@ -343,8 +359,8 @@ fn electing(view: &View<'_>, dp: &DataPartition) -> Next {
 }
 
 /// Removes the new member again. Where the group has no majority without it, each old host drops it
-/// by itself. A member of the lost masters' move may have voted for long, and may hold the only live
-/// copy of acknowledged writes: it stays until a majority of the old hosts is live.
+/// by itself. It may have voted, and may hold the only live copy of acknowledged writes: it
+/// stays until a majority of the old hosts is live.
 fn retracting(view: &View<'_>, dp: &DataPartition) -> Next {
     let (mv, cluster) = (view.mv, &view.cluster);
     if let Some(wait) = view.not_yet() {
@@ -358,8 +374,8 @@ fn retracting(view: &View<'_>, dp: &DataPartition) -> Next {
     let ((live, all), peer) = (view.old_hosts(), mv.to.clone());
     match view.leader().filter(|_| all > 1 && !view.needs_target()) {
         Some(leader) => Next::Ask(Ask::RemoveMember { via: vec![leader], peer, force: false }),
-        None if live.is_empty() => view.needed(),
-        None if mv.actor == adoption::ACTOR && live.len() * 2 <= all => view.needed(),
+        // Force would restore no quorum, and the target may have overwrites that the live hosts lack.
+        None if live.len() * 2 <= all => view.needed(),
         None => Next::Ask(Ask::Forget { via: live, peer }),
     }
 }

@@ -99,7 +99,9 @@ pub fn leavers(state: &State, disk: &DecommissionDisk) -> Vec<PartitionId> {
     if disk.decommission_dp_total >= 0 {
         return ids;
     }
-    ids.extend(on_disk(state, addr, path).map(|dp| dp.partition_id));
+    // A given target cannot take a second replica of a partition.
+    let movable = on_disk(state, addr, path).filter(|dp| !dp.has_host(&disk.dst_addr));
+    ids.extend(movable.map(|dp| dp.partition_id));
     ids.sort_unstable();
     ids.dedup();
     if let Some(limit) = usize::try_from(disk.decommission_limit).ok().filter(|limit| *limit > 0) {

@@ -237,6 +237,19 @@ fn leaving(view: &View<'_>, mp: &MetaPartition) -> Next {
         return give_up(why);
     }
     let Some(leader) = view.leader() else { return give_up(errors::NO_LEADER) };
+    // A leader that removes itself announces that only once. Beside a dead member, those that miss it
+    // have no quorum for good.
+    let is_short = mp.hosts.iter().any(|host| !lives(host));
+    if is_relieved(mv) && is_short && leader == mv.from && lives(&mv.to.addr) {
+        // Each attempt is an election, which clients notice.
+        let pause = Duration::from_secs(10 << view.memory.asked.min(5));
+        return match view.memory.asked_at.map(|at| at + pause).filter(|at| cluster.now < *at) {
+            Some(at) => {
+                wait_until(format!("{leader} still leads: start the dead replica's node"), at)
+            }
+            None => Next::Ask(Ask::Lead { on: mv.to.addr.clone() }),
+        };
+    }
     Next::Ask(Ask::RemoveMember { via: vec![leader], peer: source(&mp.peers, mv), force: false })
 }
 

@@ -579,6 +579,42 @@ fn a_host_that_dies_during_the_copy_gets_the_silent_member_dropped_by_force() {
 }
 
 #[test]
+fn a_rollback_is_forced_only_while_most_old_hosts_are_live() {
+    let mut stage = Stage::moved_up_to(Phase::Verifying);
+    stage.hear();
+    stage.step(flawed(), true);
+    assert_eq!(stage.phase(), Some(Phase::Retracting));
+    stage.lose(&[1, 3], 24);
+    let next = stage.next();
+    assert!(matches!(&next, Next::Wait(wait) if wait.why.contains("without a quorum")), "{next:?}");
+    stage.lose(&[1], 24);
+    let peer = stage.peer(&node(4));
+    assert_eq!(stage.next(), Next::Ask(Ask::Forget { via: vec![node(2), node(3)], peer }));
+}
+
+#[test]
+fn a_forced_removal_of_the_leader_asks_the_hosts_that_stay() {
+    for (force, via) in [(true, vec![node(2), node(3)]), (false, vec![node(1)])] {
+        let mut stage = Stage::new(3).ask_for(Task::Remove, Phase::Leaving, &node(1), "");
+        stage.mv.as_mut().expect("just asked for").raft_force = force;
+        stage.hear();
+        let next = stage.next();
+        let is_right = matches!(&next, Next::Ask(Ask::RemoveMember { via: it, .. }) if *it == via);
+        assert!(is_right, "{next:?}");
+    }
+}
+
+#[test]
+fn no_member_joins_while_a_late_request_may_allow_appends_again() {
+    let mut stage = Stage::new(3).ask_for(Task::Add, Phase::Joining, "", &node(4));
+    let until = Some(stage.world.now + super::LATE_MAX);
+    stage.memory.may_reopen_until = until;
+    assert!(matches!(stage.next(), Next::Wait(wait) if wait.until == until));
+    stage.outwait_late_requests(&nodes(&[]));
+    assert!(matches!(stage.next(), Next::Ask(Ask::AddMember { .. })));
+}
+
+#[test]
 fn a_host_that_dies_during_the_verification_is_left_out_of_it() {
     let mut stage = Stage::moved_up_to(Phase::Verifying);
     stage.lose(&[1], 24);
@@ -694,6 +730,7 @@ fn a_move_of_one_of_two_replicas_ends_with_both_copies_when_the_other_host_dies(
     stage.step(no(), false);
     assert_eq!((stage.ending, stage.hosts().len()), (Some(Ending::Failed), 3));
     assert!(!stage.record.is_recover);
+    assert_eq!(stage.record.special_replica_decommission_step, 0, "it would stay read-only");
 }
 
 proptest! {
@@ -758,18 +795,44 @@ fn a_copy_that_stays_unavailable_is_given_up() {
 }
 
 #[test]
-fn a_replica_of_the_lost_masters_stays_while_half_of_the_old_hosts_are_down() {
-    let forgets = |actor: &str| {
-        let mut world = World::one_zone(5);
-        let volume = world.volume(1);
-        let record = world.data_partition(&volume, ID.0);
-        let mut stage =
-            Stage::of(world, record, 2).ask_for(Task::Add, Phase::Retracting, "", &node(3));
-        stage.mv.as_mut().unwrap().actor = actor.into();
-        stage.save();
-        stage.world.pass(600);
-        stage.hear_but(&nodes(&[1]));
-        matches!(stage.next(), Next::Ask(Ask::Forget { .. }))
-    };
-    assert_eq!((forgets("operator"), forgets(crate::adoption::ACTOR)), (true, false));
+fn a_new_replica_stays_while_half_of_the_old_hosts_are_down() {
+    let mut stage = Stage::new(2).ask_for(Task::Add, Phase::Retracting, "", &node(3));
+    stage.world.pass(600);
+    stage.hear_but(&nodes(&[1]));
+    assert!(matches!(stage.next(), Next::Wait(wait) if wait.why.contains("without a quorum")));
+}
+
+#[test]
+fn a_forced_removal_asks_no_host_that_has_lost_its_replica() {
+    let mut stage = Stage::new(3).ask_for(Task::Remove, Phase::Leaving, &node(1), "");
+    stage.mv.as_mut().unwrap().raft_force = true;
+    stage.held = nodes(&[3]);
+    stage.world.pass(600);
+    stage.outwait_late_requests(&nodes(&[]));
+    let next = stage.next();
+    assert!(
+        matches!(&next, Next::Ask(Ask::RemoveMember { via, .. }) if *via == [node(3)]),
+        "{next:?}"
+    );
+}
+
+#[test]
+fn a_dead_host_is_forced_out_before_an_abandoned_target() {
+    let mut stage = Stage::new(2).ask_for(Task::Remove, Phase::Leaving, &node(2), "");
+    stage.mv.as_mut().unwrap().raft_force = true;
+    (stage.members, stage.held) = (nodes(&[1, 2, 3]), nodes(&[1, 2, 3]));
+    stage.outwait_late_requests(&nodes(&[2]));
+    let next = stage.next();
+    assert!(matches!(next, Next::Ask(Ask::RemoveMember { force: true, .. })), "{next:?}");
+}
+
+#[test]
+fn a_target_that_may_have_joined_is_not_forced_out_of_one_follower() {
+    let mut stage = Stage::new(3).ask_for(Task::Add, Phase::Joining, "", &node(4));
+    stage.members.insert(node(4));
+    stage.memory.doubt();
+    stage.pass(6);
+    <DataPartition as Staged>::hear(&mut stage, &node(2), false);
+    let next = stage.next();
+    assert!(matches!(next, Next::Change(MoveChange::Retract { doubtful: true, .. })), "{next:?}");
 }

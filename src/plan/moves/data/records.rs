@@ -290,6 +290,8 @@ fn back_to_start(mv: &mut Move, dp: &mut DataPartition, error: &str, stamp: &Sta
 fn fail(mv: &mut Move, dp: &mut DataPartition, why: &ApiError, condition: &str, stamp: &Stamp) {
     mv.error = why.to_string();
     dp.offline_peer_id = 0;
+    // A step that stayed would keep the partition read-only.
+    dp.special_replica_decommission_step = 0;
     dp.decommission_error_message = why.to_string().into();
     dp.decommission_need_rollback = false;
     dp.decommission_need_rollback_times = ROLLBACKS_MAX;

@@ -31,7 +31,9 @@ pub fn remedy(state: &State, node: &DataNode, report: &BadDiskStat) -> Option<Re
         return None;
     }
     let (failing, held) = (&report.disk_err_partition_list, on_disk(state, addr, disk).count());
-    let ratio = if held == 0 { 0.0 } else { failing.len() as f64 / held as f64 };
+    // The report may still list replicas that have moved away.
+    let affected = on_disk(state, addr, disk).filter(|dp| failing.contains(&dp.partition_id.0));
+    let ratio = if held == 0 { 0.0 } else { affected.count() as f64 / held as f64 };
     let threshold = state.settings.mark_disk_broken_threshold;
     if threshold == 0.0 || ratio >= threshold || status == Some(DecommissionStatus::FAIL) {
         let is_stopped =

@@ -30,6 +30,29 @@ pub fn is_member(
     Some(members.iter().any(|peer| peer.addr == addr))
 }
 
+/// The hosts to ask to remove the raft member `addr`, which is no host: the leader. If no host leads, that
+/// member may, and the hosts that have counted it after `since` forward the request to it.
+pub fn expelled_by(
+    cluster: &Cluster<'_>,
+    mp: &MetaPartition,
+    addr: &str,
+    since: Duration,
+) -> Vec<String> {
+    let counts = |host: &&str| {
+        let replica = mp.replica(cluster.reports, host).filter(|it| it.heard_at() > since);
+        let members = replica.and_then(|it| it.local_peers.list(&mp.peers));
+        members.is_some_and(|all| all.iter().any(|peer| peer.addr == addr))
+    };
+    let (leader, live) = (leader(cluster, mp), live_hosts(cluster, mp));
+    // Beside a dead host its vote may be needed.
+    let members =
+        |host: &&str| Some(mp.replica(cluster.reports, host)?.local_peers.list(&mp.peers)?.len());
+    let has_quorum = live.iter().filter_map(members).all(|members| live.len() * 2 > members);
+    let all_live = live.len() == mp.hosts.len() && has_quorum;
+    let is_asked = |host: &&str| leader.as_deref().map_or(all_live, |it| it == *host);
+    live.into_iter().filter(is_asked).filter(counts).map(str::to_owned).collect()
+}
+
 /// Is a majority of the other replicas live? Checked before every request that removes one.
 ///
 /// # Errors

@@ -126,6 +126,34 @@ fn the_old_replica_leaves_when_the_new_one_is_verified() {
 }
 
 #[test]
+fn a_former_target_that_leads_is_removed_through_the_hosts() {
+    let mut stage = Stage::relay(1, 4);
+    stage.members.insert(node(5));
+    stage.pass(6);
+    (1..=3).for_each(|i| <MetaPartition as Staged>::hear(&mut stage, &node(i), false));
+    let via =
+        |i| allowed::expelled_by(&stage.world.view(), &stage.record, &node(i), Duration::ZERO);
+    assert_eq!((via(5), via(6)), (vec![node(1), node(2), node(3)], vec![]));
+}
+
+#[test]
+fn a_leader_hands_over_before_it_leaves_beside_a_dead_member() {
+    let mut stage = Stage::relay(1, 4);
+    while stage.mv.as_ref().is_some_and(|mv| mv.phase != Phase::Leaving) {
+        stage.hear();
+        stage.well();
+    }
+    stage.outwait_late_requests(&nodes(&[3]));
+    assert_eq!(stage.well(), Next::Ask(Ask::Lead { on: node(4) }));
+    stage.pass(6);
+    for i in [1, 2, 4] {
+        <MetaPartition as Staged>::hear(&mut stage, &node(i), i == 4);
+    }
+    assert!(matches!(stage.well(), Next::Ask(Ask::RemoveMember { via, .. }) if via == [node(4)]));
+    assert_eq!((stage.ending, stage.hosts()), (Some(Ending::Done), nodes(&[2, 3, 4])));
+}
+
+#[test]
 fn a_replica_that_is_not_verified_is_taken_back_and_the_old_one_stays() {
     let mut stage = Stage::relay(2, 4);
     stage.well();
