@@ -27,6 +27,7 @@
 //! * [`start`]: starts a master from an [`mod@env`] and a [`config`].
 //! * [`stand_ins`]: fake storage nodes, for tests and `cfs-master dev`.
 //! * [`observe`]: logs and process metrics. [`mutants`]: planted bugs, which no release has.
+//! * [`marks`]: rare branches, at which the simulation aims faults.
 #![forbid(unsafe_code)]
 #![warn(clippy::disallowed_methods, clippy::disallowed_types)]
 
@@ -43,7 +44,7 @@ pub mod stand_ins;
 pub mod start;
 pub mod view;
 
-pub use cfs_master_base::ids;
+pub use cfs_master_base::{ids, marks};
 pub use cfs_master_env as env;
 pub use cfs_master_go as go;
 pub use cfs_master_model as model;

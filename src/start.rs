@@ -11,8 +11,7 @@ use crate::master::machine::{Machine, MachineError};
 use crate::master::Master;
 use crate::mutants::mutant;
 use crate::observe::ALWAYS;
-use crate::raft::{self, Raft};
-use crate::state::Outcome;
+use crate::raft;
 use futures::future::BoxFuture;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -48,12 +47,9 @@ pub enum StartError {
 /// A running master.
 pub struct Running {
     pub master: Arc<Master>,
-    raft: Raft<Outcome>,
+    consensus: Consensus,
     server: Server,
     leading: TaskHandle,
-    watchdog: TaskHandle,
-    /// Why this process must not go on.
-    failure: watch::Sender<Option<String>>,
 }
 
 /// Starts a master. It serves HTTP when this returns, and leads or follows as soon as raft knows.
@@ -65,7 +61,27 @@ pub fn start(env: Env, config: Config) -> BoxFuture<'static, Result<Running, Sta
     Box::pin(put_together(env, config))
 }
 
-async fn put_together(mut env: Env, mut config: Config) -> Result<Running, StartError> {
+/// Starts raft, the state machine and the commit path, without HTTP and the leader's tasks.
+///
+/// # Errors
+/// As [`start`].
+#[cfg(feature = "simulation")]
+pub fn start_consensus(
+    env: Env,
+    config: Config,
+) -> BoxFuture<'static, Result<Consensus, StartError>> {
+    Box::pin(consensus(env, config))
+}
+
+/// The part of a master that replicates its state.
+pub struct Consensus {
+    pub master: Arc<Master>,
+    watchdog: TaskHandle,
+    /// Why this process must not go on.
+    failure: watch::Sender<Option<String>>,
+}
+
+async fn consensus(mut env: Env, mut config: Config) -> Result<Consensus, StartError> {
     let failure = watch::Sender::new(None);
     env.tasks = Arc::new(Vital { tasks: env.tasks, failure: failure.clone() });
     if let Some(host) = config.host.as_ref().filter(|_| config.bind_ip) {
@@ -110,17 +126,24 @@ async fn put_together(mut env: Env, mut config: Config) -> Result<Running, Start
         true => raft.await?,
         false => env.apart("raft", raft).await?,
     };
-    let master = Master::new(env.clone(), config.clone(), raft.clone(), published, disks);
+    let master = Master::new(env.clone(), config, raft, published, disks);
+    let watchdog = env.spawn("disks", master.clone().watch_disks(failure.clone()));
+    Ok(Consensus { master, watchdog, failure })
+}
+
+async fn put_together(env: Env, config: Config) -> Result<Running, StartError> {
+    let consensus = consensus(env, config).await?;
+    let master = consensus.master.clone();
+    let (env, config) = (&master.env, &master.config);
     // Its checks of many partitions keep no request waiting.
     let leading = env.tasks.spawn_apart("leadership", Box::pin(master.clone().run()));
-    let watchdog = env.spawn("disks", master.clone().watch_disks(failure.clone()));
     let at = |port| {
         SocketAddr::new(config.bind_addr().unwrap_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED)), port)
     };
     let addr = at(config.listen);
     let ports =
         Ports { api: addr, prof: config.prof.map(at), exporter: config.exporter_port.map(at) };
-    let server = api::serve(&env, master.clone(), ports)
+    let server = api::serve(env, master.clone(), ports)
         .await
         .map_err(|reason| StartError::Http { addr: addr.to_string(), reason })?;
     tracing::info!(id = config.id.0, cluster = config.cluster_name, %addr, "serving requests");
@@ -134,7 +157,7 @@ async fn put_together(mut env: Env, mut config: Config) -> Result<Running, Start
              restorable until the cluster's deletion delay expires"
         );
     }
-    Ok(Running { master, raft, server, leading, watchdog, failure })
+    Ok(Running { master, consensus, server, leading })
 }
 
 /// The same world, which speaks TLS where the configuration says so.
@@ -181,11 +204,11 @@ fn secure(env: Env, config: &Config) -> Result<Env, StartError> {
     }
 }
 
-impl Running {
+impl Consensus {
     /// Waits until raft has ended by itself, a disk has hung for too long or a vital task has
     /// panicked: this process must not go on.
     pub fn failed(&self) -> BoxFuture<'static, String> {
-        let (raft, mut failure) = (self.raft.clone(), self.failure.subscribe());
+        let (raft, mut failure) = (self.master.raft().clone(), self.failure.subscribe());
         Box::pin(async move {
             tokio::select! {
                 biased;
@@ -194,16 +217,23 @@ impl Running {
             }
         })
     }
+}
+
+impl Running {
+    /// See [`Consensus::failed`].
+    pub fn failed(&self) -> BoxFuture<'static, String> {
+        self.consensus.failed()
+    }
 
     /// Hands leadership over, stops serving, then raft, then the rest; what was acknowledged is on
     /// disk.
     pub fn stop(self) -> BoxFuture<'static, ()> {
         Box::pin(async move {
-            self.watchdog.abort();
+            self.consensus.watchdog.abort();
             // First: while this master finishes its requests it takes no more, so another must lead.
-            self.raft.hand_over().await;
+            self.master.raft().hand_over().await;
             self.server.stop().await;
-            self.raft.stop().await;
+            self.master.raft().stop().await;
             self.leading.join().await;
         })
     }

@@ -50,14 +50,22 @@ fn seed_passes(test: &str, seed: u64) {
     passes(test, &Options::draw(seed, seed::profile(seed)), &rerun);
 }
 
-#[test]
-fn seed_1() {
-    seed_passes("seed_1", 1);
+macro_rules! seeds {
+    ($($test:ident = $seed:literal),* $(,)?) => {$(
+        #[test]
+        fn $test() {
+            seed_passes(stringify!($test), $seed);
+        }
+    )*};
 }
 
-#[test]
-fn seed_3_a_storm() {
-    seed_passes("seed_3_a_storm", 3);
+seeds! {
+    seed_1 = 1,
+    seed_3_a_storm = 3,
+    seed_4_a_swarm = 4,
+    seed_6_operations = 6,
+    seed_7_moves = 7,
+    seed_8_raft = 8,
 }
 
 /// Without SEED, seed 2.
@@ -102,6 +110,9 @@ scenarios! {
     scenario_0015_a_deletion_is_under_way_when_a_task_panics,
     scenario_0016_requests_keep_a_thread_busy,
     scenario_0017_a_node_restarts_while_a_discard_is_taken_back,
+    scenario_0018_migrated_to_a_node_that_shares_partitions,
+    scenario_0019_a_failing_replica_has_left_its_disk,
+    scenario_0020_adopted_again_after_its_record_was_dropped,
 }
 
 /// Too slow without optimisation; `cargo sim --profile sim` runs all scenarios.

@@ -6,6 +6,7 @@
 //! * [`http`]: a small client over the Network seam.
 //! * [`nodes`]: stand-in data nodes and meta nodes.
 //! * [`run`]: a cluster, clients and faults in the world, and the verdict.
+//! * [`tally`]: counts of what happened in a run.
 //! * [`world`]: hosts, clocks, disks and a network on virtual time, with faults; the seams'
 //!   simulated side.
 #![forbid(unsafe_code)]
@@ -15,6 +16,7 @@ pub mod checks;
 pub mod contract;
 pub mod costs;
 pub mod run;
+pub mod tally;
 pub mod world;
 
 pub use cfs_master::stand_ins::{self as nodes, http};

@@ -28,7 +28,7 @@ fn seeds_keep_every_invariant() {
         lines.iter().filter(|line| line.split(' ').nth(3) != Some("0")).collect();
     assert!(
         failed.is_empty(),
-        "{} of {count} seeds failed; again with ci/sim SEED [storm]:\n{failed:#?}",
+        "{} of {count} seeds failed; again with ci/sim SEED [KIND]:\n{failed:#?}",
         failed.len()
     );
 }

@@ -282,7 +282,7 @@ impl Service {
         };
         let (subject, began) = (timings::subject(&ctx), self.master.env.now());
         let answer = self.run(ctx, since).await;
-        audit::write_line(&by, answer.as_ref().err());
+        audit::write_line(&by, answer.as_ref().map_or_else(Some, |it| it.refusal.as_deref()));
         let took = self.master.env.now().since(began);
         self.timings.count(route.path, &subject, &self.master.state(), took, answer.is_ok());
         match answer {

@@ -10,6 +10,7 @@ use crate::env::{Mono, TaskHandle};
 use crate::features::hooks;
 use crate::ids::Term;
 use crate::limits;
+use crate::marks::Mark;
 use crate::master::adoption::survey::survey_nodes;
 use crate::master::checks::{
     change_inode_ranges, check_data_partitions, check_meta_partitions,
@@ -24,7 +25,7 @@ use crate::master::live::Live;
 use crate::master::loading::load_meta_partitions;
 use crate::master::moves::carry_out_moves;
 use crate::master::moves::disks::poll_drains;
-use crate::master::moves::repairing::{clear_repairing_flags, reopen_moved_partitions};
+use crate::master::moves::repairing::{clear_repairing_flags, settle_moved_partitions};
 use crate::master::moves::replica_meta::{remove_forgotten_members, repair_replica_meta};
 use crate::master::usage_limits::record_all_limits;
 use crate::master::version::raise_version;
@@ -115,6 +116,7 @@ impl Master {
             };
             // A task panicked: another master takes over, or this one restarts its tasks.
             if let Some(task) = lost.filter(|_| !mutant!("a task that panics is not missed")) {
+                Mark::TaskPanicked.reach();
                 tracing::error!(task, "leader task panicked: handing over leadership");
                 let now = self.env.now();
                 if handed_over.is_none_or(|at| now.since(at) > HANDOVER_AFTER_PANIC_INTERVAL) {
@@ -168,7 +170,7 @@ const ROUNDS: &[Round] = &[
     Round::new("heartbeats", limits::HEARTBEAT_INTERVAL, |m, _| Box::pin(heartbeat_round(m))),
     Round::new("version", VERSION_CHECK_INTERVAL, |m, _| Box::pin(raise_version(m))),
     Round::changing("moved partitions", MOVED_CHECK_INTERVAL, |m, term| {
-        Box::pin(reopen_moved_partitions(m, term))
+        Box::pin(settle_moved_partitions(m, term))
     }),
     Round::changing("disks and nodes", DISKS_LOOK_INTERVAL, |m, term| {
         Box::pin(poll_drains(m, term))
@@ -233,6 +235,7 @@ impl Drop for Lasting {
 
 impl LeaderTasks {
     async fn begin(master: &Arc<Master>, role: &Role) -> Option<Self> {
+        Mark::TermBegins.reach();
         tracing::info!(term = role.term.0, "this master is now the leader");
         let before =
             std::mem::replace(&mut *master.live(), Live::new(&master.state(), master.env.now()));
@@ -278,6 +281,7 @@ impl LeaderTasks {
     }
 
     async fn end(self, master: &Master) {
+        Mark::TermEnds.reach();
         tracing::info!(term = self.term.0, "this master is no longer the leader");
         for task in &self.tasks {
             task.abort();

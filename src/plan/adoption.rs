@@ -338,6 +338,15 @@ impl Making<'_> {
             self.silent.extend(
                 members.filter(|it| !reports(cluster, kind, &it.addr)).map(|it| it.addr.clone()),
             );
+            // A member only seems to lack it, if its report went with an earlier record.
+            let is_outdated = |it: &&Peer| {
+                let (heard, _) = cluster.reports.heard(kind, &it.addr, cluster.now);
+                heard.is_some() && heard <= cluster.reports.newcomers.dropped_at
+            };
+            if let Some(member) = seen.lacking(cluster, kind).find(is_outdated) {
+                self.silent.insert(member.addr.clone());
+                continue;
+            }
             let mut group = seen.group.clone();
             // Most of its members lack it, so it elects no leader: `recover` makes it work again.
             let is_remnant = seen.lacking(cluster, kind).count() * 2 >= group.members.len();

@@ -45,7 +45,7 @@ mod transport;
 mod trust;
 
 // The lower layers, under the names that they have in every crate.
-use cfs_master_base::{ids, log_targets, mutants};
+use cfs_master_base::{ids, log_targets, marks, mutants};
 use cfs_master_env as env;
 
 pub use course::{Course, Guess};

@@ -191,6 +191,8 @@ pub(super) struct Node {
     pub server: Option<Server>,
     /// When its last heartbeat came, as [`State::now`].
     pub heard: i64,
+    /// What it said.
+    pub orders: Arc<Value>,
     /// How many a meta node has had.
     heartbeats: u64,
     /// When its process last ended, as [`State::now`].
@@ -217,6 +219,8 @@ pub(super) struct State {
     pub groups: BTreeMap<u64, Group>,
     /// As in [`FleetOptions`].
     pub repairs: bool,
+    /// See [`Fleet::vary`].
+    pub varies: bool,
     /// The leaders that partitions were told to have.
     pub leaders: BTreeMap<(Kind, u64), u64>,
     /// Faults for the next operations on any node.
@@ -291,10 +295,12 @@ impl State {
         holders.next().is_some_and(|node| node.view.addr == addr) && holders.next().is_none()
     }
 
-    /// Lets the timers of a node's replicas run. A new meta replica gets its snapshot at one of the
-    /// next three heartbeats.
+    /// A heartbeat has come: lets the timers of the node's replicas run. A new meta replica gets its
+    /// snapshot at one of the next three.
     pub(crate) fn pass_time(&mut self, addr: &str) {
+        let now = self.now;
         let Some(node) = self.node(addr) else { return };
+        node.heard = now;
         if node.view.kind == Kind::Meta {
             node.heartbeats += 1;
             let beat = node.heartbeats;
@@ -401,6 +407,45 @@ impl Fleet {
             self.register(env, &addr).await;
         }
         Ok(())
+    }
+
+    /// From now on nodes differ in size, and partitions in disk and usage; some are full. Without this
+    /// all are alike, as the recorded replies have them.
+    pub fn vary(&self) {
+        self.lock().varies = true;
+    }
+
+    /// What a node reports of a data partition: the bytes in use, and whether it is full.
+    pub fn usage(&self, pid: u64) -> (u64, bool) {
+        self.lock().usage(pid)
+    }
+
+    /// What a data node reports of itself: its capacity, and the bytes in use.
+    pub fn space(&self, addr: &str) -> (u64, u64) {
+        let state = self.lock();
+        state.nodes.iter().find(|it| it.view.addr == addr).map_or((0, 0), |it| state.space(it))
+    }
+
+    /// The zone of a node; empty if there is none at this address.
+    pub fn zone_of(&self, addr: &str) -> String {
+        self.lock().node(addr).map(|node| node.view.zone.clone()).unwrap_or_default()
+    }
+
+    /// The last heartbeat request that a node got.
+    pub fn orders(&self, addr: &str) -> Arc<Value> {
+        self.lock().node(addr).map(|node| node.orders.clone()).unwrap_or_default()
+    }
+
+    /// The node that leads a partition's raft group.
+    pub fn leader_of(&self, kind: Kind, pid: u64) -> Option<String> {
+        let state = self.lock();
+        let mut nodes = state.nodes.iter().map(|node| &node.view).filter(|view| view.kind == kind);
+        let leads = |view: &&NodeView| {
+            view.parts
+                .get(&pid)
+                .is_some_and(|part| state.leader(kind, pid, &part.peers) == Some(view.id))
+        };
+        nodes.find(leads).map(|view| view.addr.clone())
     }
 
     /// Every node as it is now. At the end the metadata must agree with it.
@@ -632,6 +677,7 @@ impl Node {
             backups: BTreeSet::new(),
             server: None,
             heard: 0,
+            orders: Arc::default(),
             down_since: 0,
             is_cut_off: false,
             is_loading: false,

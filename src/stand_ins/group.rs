@@ -11,9 +11,11 @@ const NOTICED_AFTER: i64 = 30_000_000_000;
 const NO_LEADER: &str = "no leader";
 
 impl State {
-    /// The members of a partition's raft group, as a new one sees them; `None` if `own_id` is none.
-    pub fn members(&self, kind: Kind, pid: u64, own_id: u64) -> Option<Vec<Peer>> {
-        let of_kind = self.nodes.iter().filter(|node| node.view.kind == kind);
+    /// The members of a partition's raft group, as a new one sees them; `None` if `own_id` is none. It hears
+    /// only from the peers that it was `told`: a removed replica may have a list from long ago.
+    pub fn members(&self, kind: Kind, pid: u64, own_id: u64, told: &[Peer]) -> Option<Vec<Peer>> {
+        let is_told = |id: u64| told.iter().any(|peer| peer.id.0 == id);
+        let of_kind = self.nodes.iter().filter(|it| it.view.kind == kind && is_told(it.view.id));
         let groups =
             of_kind.filter_map(|node| Some((node.view.up, &node.view.parts.get(&pid)?.peers)));
         let naming = groups.filter(|(_, peers)| peers.iter().any(|peer| peer.id.0 == own_id));

@@ -1,7 +1,7 @@
 //! What an admin operation does to a node's partitions, by opcode.
 
-use super::fleet::{Breach, Kind, Part, State};
-use super::replica::{Entry, RECONNECTS_AFTER};
+use super::fleet::{Kind, Part, State};
+use super::replica::{Entry, RECONNECTS_AFTER, SECOND};
 use crate::wire::opcode::Opcode;
 use crate::wire::peer::Peer;
 use crate::wire::result_code::ResultCode;
@@ -10,8 +10,8 @@ use serde::Deserialize;
 use serde_json::{json, Value};
 
 const GIB: u64 = 1 << 30;
-/// Where every data partition lies.
-const DISK: &str = "/disk1";
+/// An older heartbeat was overtaken by several others.
+const HELD_BACK_SECS: i64 = 20;
 
 /// The result of a request on a node.
 pub(super) struct Outcome {
@@ -92,74 +92,42 @@ pub(super) fn handle(
     match opcode {
         Opcode::DATA_NODE_HEARTBEAT if is_loading => refuse("the data node has not started".into()),
         Opcode::DATA_NODE_HEARTBEAT | Opcode::META_NODE_HEARTBEAT => {
-            let now = state.now;
-            state.node(addr).into_iter().for_each(|node| node.heard = now);
             state.pass_time(addr);
-            if kind == Kind::Meta && !state.is_late {
+            // No master can help a heartbeat that the network has held back.
+            let is_old = request["CurrTime"]
+                .as_i64()
+                .is_some_and(|sent| state.now / SECOND - sent > HELD_BACK_SECS);
+            if kind == Kind::Meta && !state.is_late && !is_old {
                 state.files.obey(addr, request);
             }
             post(Post::Heartbeat)
         }
         Opcode::CREATE_DATA_PARTITION => {
-            let hosts = Vec::deserialize(&request["Hosts"]).unwrap_or_default();
-            // A partition that exists already stays as it is.
-            if let Some(part) = state.node(addr).and_then(|node| node.view.parts.get(&pid)) {
-                let is_same = hosts.iter().zip(&part.hosts).all(|(new, old)| new == old);
-                return if is_same {
-                    ok(DISK)
-                } else {
-                    refuse(format!("exist partition({pid}) has hosts {:?}", part.hosts))
-                };
-            }
-            let is_new = number("CreateType") == Some(1);
             let part = Part {
-                is_stopped: is_new,
-                is_recovering: is_new,
-                is_repairing: is_new,
                 vol: text("VolumeId"),
-                peers: state
-                    .members(kind, pid, own_id)
-                    .unwrap_or_else(|| peers(&request["Members"])),
+                peers: peers(&request["Members"]),
                 total: number("PartitionSize").unwrap_or_default(),
-                disk: DISK.into(),
-                hosts,
+                hosts: Vec::deserialize(&request["Hosts"]).unwrap_or_default(),
                 repl: request["ReplicaNum"].as_i64().unwrap_or_default(),
                 ..Part::default()
             };
-            keep(state, addr, pid, part);
-            if is_new {
-                state.created_empty(addr, pid);
-            }
-            ok(DISK)
+            let avoided = Vec::deserialize(&request["DecommissionedDisks"]).unwrap_or_default();
+            let is_new = number("CreateType") == Some(1);
+            state.create_data(addr, pid, part, is_new, &avoided).map_or_else(refuse, ok)
         }
         Opcode::CREATE_META_PARTITION => {
             let part = Part {
-                is_recovering: state.repairs && state.moved.contains(&(kind, pid)),
                 vol: text("VolName"),
-                peers: state
-                    .members(kind, pid, own_id)
-                    .unwrap_or_else(|| peers(&request["Members"])),
+                peers: peers(&request["Members"]),
                 start: number("Start").unwrap_or_default(),
                 end: number("End").unwrap_or_default(),
                 ..Part::default()
             };
-            if delivery != Delivery::Again && holds(state) {
-                // A v3.5.3 meta node loses the running partition's directory then.
-                let what = format!("meta partition {pid} created where it is already");
-                state.breaches.push(Breach { node: addr.to_owned(), what });
-            }
-            if state.members(kind, pid, own_id).is_none() {
-                state.files.begin(pid, part.start, part.end);
-            }
-            keep(state, addr, pid, part);
+            state.create_meta(addr, pid, part, delivery == Delivery::Again);
             ok("")
         }
         Opcode::DELETE_DATA_PARTITION | Opcode::DELETE_META_PARTITION => {
-            if let Some(node) = state.node(addr) {
-                node.view.parts.remove(&pid);
-                node.replicas.remove(&pid);
-                node.changed.notify_one();
-            }
+            state.delete_replica(addr, pid);
             ok("")
         }
         Opcode::UPDATE_META_PARTITION => {
@@ -230,10 +198,7 @@ pub(super) fn handle(
             }
         }
         Opcode::DATA_PARTITION_TRY_TO_LEADER | Opcode::META_PARTITION_TRY_TO_LEADER => {
-            state.leaders.insert((kind, header_pid), own_id);
-            if kind == Kind::Data && state.groups.contains_key(&header_pid) {
-                state.commit(addr, header_pid, Entry::Elected);
-            }
+            state.try_to_lead(addr, header_pid);
             ok("")
         }
         Opcode::NOTIFY_REPLICAS_TO_REPAIR
@@ -253,8 +218,8 @@ pub(super) fn handle(
         Opcode::RECOVER_DATA_REPLICA_META => {
             // Members change for the whole group at once, so the log has nothing to add to a list
             // that came late.
-            let members =
-                state.members(kind, pid, own_id).unwrap_or_else(|| peers(&request["Peers"]));
+            let told = peers(&request["Peers"]);
+            let members = state.members(kind, pid, own_id, &told).unwrap_or(told);
             let now = state.now;
             if let Some((replica, part)) = state.replica(addr, pid) {
                 // A group of two commits nothing before that.
@@ -322,14 +287,6 @@ fn needs_pid(opcode: Opcode) -> bool {
             | Opcode::FREEZE_EMPTY_META_PARTITION
             | Opcode::BACKUP_EMPTY_META_PARTITION
     )
-}
-
-fn keep(state: &mut State, addr: &str, pid: u64, part: Part) {
-    if let Some(node) = state.node(addr) {
-        node.view.parts.insert(pid, part);
-        node.unloaded.remove(&pid);
-        node.changed.notify_one();
-    }
 }
 
 /// The HTTP path on which a kind of node answers.

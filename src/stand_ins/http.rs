@@ -46,6 +46,19 @@ pub async fn call(
     connect_by: Mono,
     answer_by: Mono,
 ) -> Result<Answer, CallError> {
+    call_with(env, server, (method, &[]), target, body, connect_by, answer_by).await
+}
+
+/// The same with further headers.
+pub async fn call_with(
+    env: &Env,
+    server: &str,
+    (method, headers): (Method, &[(&str, &str)]),
+    target: &str,
+    body: Bytes,
+    connect_by: Mono,
+    answer_by: Mono,
+) -> Result<Answer, CallError> {
     let not_sent = |error| CallError::NotSent(error);
     let addr: SocketAddr =
         server.parse().map_err(|_| not_sent(io::ErrorKind::InvalidInput.into()))?;
@@ -58,7 +71,9 @@ pub async fn call(
         let _ = connection.await;
         std::future::pending().await
     };
-    let request = Request::builder()
+    let request = headers
+        .iter()
+        .fold(Request::builder(), |it, (name, value)| it.header(*name, *value))
         .method(method)
         .uri(target)
         .header("Host", server)

@@ -188,7 +188,7 @@ impl Fleet {
     }
 
     /// The node's replicas, each with its disk.
-    fn held(&self, addr: &str) -> BTreeMap<u64, String> {
+    pub fn held(&self, addr: &str) -> BTreeMap<u64, String> {
         let mut state = self.lock();
         let parts = state.node(addr).into_iter().flat_map(|node| &node.view.parts);
         parts.map(|(pid, part)| (*pid, part.disk.clone())).collect()
@@ -227,11 +227,7 @@ impl Fleet {
             self.announce_deletion(addr, kind, pid, false);
             let mut state = self.lock();
             state.set_aside.insert((addr.to_owned(), pid));
-            if let Some(node) = state.node(addr) {
-                node.view.parts.remove(&pid);
-                node.replicas.remove(&pid);
-                node.changed.notify_one();
-            }
+            state.delete_replica(addr, pid);
         }
     }
 

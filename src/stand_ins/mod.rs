@@ -8,6 +8,7 @@
 
 mod copy;
 mod data;
+mod direct;
 mod extent;
 mod files;
 mod fleet;
@@ -18,12 +19,14 @@ pub mod http;
 mod life;
 mod masters;
 pub mod packets;
+mod parts;
 mod replica;
 mod report;
 mod serve;
 mod task;
 mod writes;
 
+pub use direct::{Call, Heartbeat};
 pub use files::{Order, LIMITED_VOLUME, UID};
 pub use fleet::{
     Breach, Deletion, Fleet, FleetOptions, Kind, LogEntry, Mishap, NodeView, Part, Shape,

@@ -196,6 +196,18 @@ impl State {
         }
     }
 
+    /// A new replica gets the extents of another one with their place in the log, and starts raft.
+    pub(super) fn copy_at_once(&mut self, from: &str, to: &str, pid: u64) -> Option<()> {
+        self.node(from).filter(|node| node.view.up && !node.is_cut_off)?;
+        self.advance(pid);
+        let (source, _) = self.replica(from, pid)?;
+        let copy = Replica::of(source.extents.clone(), source.passed);
+        let (replica, part) = self.replica(to, pid)?;
+        (*replica, part.is_stopped, part.is_recovering) = (copy, false, false);
+        self.advance(pid);
+        Some(())
+    }
+
     /// The replica is closed and opened again, as at the start of its node.
     pub fn reload(&mut self, addr: &str, pid: u64) {
         let now = self.now;

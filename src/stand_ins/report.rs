@@ -16,7 +16,7 @@ const GIB: u64 = 1 << 30;
 const DATA_NODE_BYTES: u64 = 4_096 * GIB;
 /// A node with more replicas has larger disks.
 const REPLICAS_OF_A_NODE: u64 = 1_000;
-const DISKS: [&str; 2] = ["/disk1", "/disk2"];
+pub(super) const DISKS: [&str; 2] = ["/disk1", "/disk2"];
 
 /// What a node reports of a partition.
 #[derive(Serialize)]
@@ -124,7 +124,7 @@ pub(super) fn heartbeat(state: &mut State, addr: &str) -> Option<Vec<u8>> {
     let said: BTreeMap<u64, Said> =
         node.view.parts.iter().filter(|(pid, _)| !node.unloaded.contains(pid)).map(say).collect();
     let (head, name) = match node.view.kind {
-        Kind::Data => (data(node), "PartitionReports"),
+        Kind::Data => (data(state, node), "PartitionReports"),
         Kind::Meta => (meta(node), "MetaPartitionReports"),
     };
     let Value::Object(mut members) = head else { return None };
@@ -162,13 +162,38 @@ fn report<'a>(state: &State, node: &'a Node, part: (&u64, &'a Part)) -> Report<'
     Report::Changed(changed)
 }
 
-fn leads(state: &State, node: &Node, pid: u64, part: &Part) -> bool {
+pub(super) fn leads(state: &State, node: &Node, pid: u64, part: &Part) -> bool {
     state.leader(node.view.kind, pid, &part.peers) == Some(node.view.id)
 }
 
-fn data(node: &Node) -> Value {
+impl State {
+    /// The bytes in a data partition, and whether it takes no more files.
+    pub(super) fn usage(&self, pid: u64) -> (u64, bool) {
+        match self.varies {
+            true => ((pid * 211 % 900) << 20, pid % 11 == 0),
+            false => (GIB, false),
+        }
+    }
+
+    /// A data node's capacity and the bytes in use.
+    pub(super) fn space(&self, node: &Node) -> (u64, u64) {
+        let size = if self.varies { 1 + node.view.id % 3 } else { 1 };
+        let total = DATA_NODE_BYTES * (size + node.view.parts.len() as u64 / REPLICAS_OF_A_NODE);
+        (total, node.view.parts.keys().map(|pid| self.usage(*pid).0).sum())
+    }
+
+    /// What a data replica reports: 0 recovering, 1 read-only, 2 writable.
+    pub(super) fn status(&self, pid: u64, part: &Part) -> u8 {
+        match part.is_recovering {
+            true => 0,
+            false => 2 - u8::from(self.usage(pid).1),
+        }
+    }
+}
+
+fn data(state: &State, node: &Node) -> Value {
     let count = node.view.parts.len() as u64;
-    let (total, used) = (DATA_NODE_BYTES * (1 + count / REPLICAS_OF_A_NODE), count * GIB);
+    let (total, used) = state.space(node);
     let disk = |path: &str| {
         json!({
             "Status": 2, "DiskPath": path, "Total": total / 2, "Used": 0, "Available": total / 2, "IOUtil": 0.0,
@@ -193,9 +218,9 @@ fn data_partition<'a>(
     DataPartition {
         vol_name: &part.vol,
         partition_id: *pid,
-        partition_status: if part.is_recovering { 0 } else { 2 },
+        partition_status: state.status(*pid, part),
         total: part.total,
-        used: GIB,
+        used: state.usage(*pid).0,
         disk_path: &part.disk,
         is_leader: leads(state, node, *pid, part),
         extent_count: 64,

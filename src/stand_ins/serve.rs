@@ -316,6 +316,9 @@ async fn execute(
         let mut state = fleet.lock();
         state.is_late = matches!(delivery, Delivery::Late | Delivery::Again);
         let outcome: Outcome = handle(&mut state, addr, opcode, pid.0, delivery, &task.request);
+        if let (Some(Post::Heartbeat), Some(node)) = (&outcome.post, state.node(addr)) {
+            node.orders = task.request.clone();
+        }
         let answer = state.node(addr).and_then(|node| node.answers.get(&opcode.0).cloned());
         (outcome, answer)
     };

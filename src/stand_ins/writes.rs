@@ -121,9 +121,9 @@ impl Fleet {
             let is_empty = state.node(addr)?.view.parts.get(&pid)?.is_recovering;
             return is_empty.then(|| "all inodes".to_owned());
         }
-        state.node(addr)?.replicas.get(&pid)?;
+        let reconnects_at = state.node(addr)?.replicas.get(&pid)?.reconnects_at;
         state.advance(pid);
-        let follows = state.follows(addr, pid);
+        let follows = state.follows(addr, pid) && state.now >= reconnects_at;
         let node = state.nodes.iter().find(|node| node.view.addr == addr)?;
         let (held, acknowledged) = (&node.replicas[&pid].extents, &state.groups[&pid].acknowledged);
         for (id, wanted) in acknowledged {

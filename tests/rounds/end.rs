@@ -60,7 +60,7 @@ impl End {
             )?;
         }
         agreement::check(&holdings::of_metadata(&self.state), &holdings::of_nodes(fleet))?;
-        cluster_state::check(&self.state, &mut TakenOff::new())?;
+        cluster_state::check(&self.state, &mut TakenOff::default())?;
         self.state.recount().map_err(|text| Violation::new("G6", text))?;
         for (id, partition) in &self.state.data_partitions {
             replies::check(

@@ -10,6 +10,7 @@ pub type Present = BTreeMap<String, u64>;
 
 /// Judges the volumes that exist in the end against what the clients were told.
 pub fn check(history: &[Event], present: &Present) -> Result<(), Violation> {
+    super::ran("acknowledged");
     let mut asked: BTreeMap<&str, (Vec<&Event>, Vec<&Event>)> = BTreeMap::new();
     for event in history {
         match &event.op {

@@ -21,6 +21,7 @@ pub type Replicas = BTreeMap<Place, Replica>;
 
 /// The differences as texts; empty when both agree.
 pub fn differences(metadata: &Replicas, held: &Replicas) -> Vec<String> {
+    super::ran("agreement");
     let mut found = Vec::new();
     for (place, replica) in metadata {
         match held.get(place) {

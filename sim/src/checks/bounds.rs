@@ -4,6 +4,7 @@ use super::Violation;
 
 /// Judges one filling level.
 pub fn check(what: &str, level: u64, limit: u64) -> Result<(), Violation> {
+    super::ran("bounds");
     match level <= limit {
         true => Ok(()),
         false => Err(Violation::new("L2", format!("{what}: {level}, at most {limit}"))),
@@ -12,6 +13,7 @@ pub fn check(what: &str, level: u64, limit: u64) -> Result<(), Violation> {
 
 /// Judges a level of a cluster at rest against what it was some minutes earlier.
 pub fn at_rest(what: &str, before: u64, after: u64, more: u64) -> Result<(), Violation> {
+    super::ran("bounds");
     match after <= before + more {
         true => Ok(()),
         false => {

@@ -13,6 +13,7 @@ pub struct Claims(Duration);
 impl Claims {
     /// Judges the masters that say so now, by id.
     pub fn observe(&mut self, now: Duration, leaders: &[usize]) -> Result<(), Violation> {
+        super::ran("claims");
         if leaders.len() <= 1 {
             self.0 = now;
         }

@@ -2,13 +2,12 @@
 //! is stricter here because the workload cleans no empty partitions: ranges leave no gap, and a
 //! partition that is not being moved has all its replicas, unless a client asked for one less.
 
-use super::exemptions::Exemption;
 use super::Violation;
-use cfs_master::ids::{PartitionId, VolumeId};
-use cfs_master::model::{PartitionKind, PastMove, Phase, Task};
+use cfs_master::ids::VolumeId;
+use cfs_master::model::{Ending, PartitionKey, PartitionKind, PastMove, Phase, Task};
 use cfs_master::state::invariants::{self, Invariant};
 use cfs_master::state::State;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The invariants checked for a simulated cluster. The indexes of G6 are recounted less often.
 const HERE: [Invariant; 6] = [
@@ -20,10 +19,38 @@ const HERE: [Invariant; 6] = [
     invariants::keys_belong_to_users,
 ];
 
-/// Partitions of which a client had a replica removed: masters do not remember such moves for ever.
-pub type TakenOff = BTreeSet<(PartitionKind, PartitionId)>;
+/// How many replicas each partition may lack: masters do not remember their moves for ever.
+#[derive(Default)]
+pub struct TakenOff {
+    allowed: BTreeMap<PartitionKey, usize>,
+    /// The numbers of the moves that are counted.
+    counted: BTreeSet<u64>,
+}
+
+impl TakenOff {
+    /// A client may have a replica removed. The move of a dead one takes it off first, and ends without
+    /// a new one if the partition is discarded meanwhile.
+    fn follow(&mut self, state: &State) {
+        let takes_off = |past: &PastMove| {
+            past.last.task == Task::Remove
+                || (past.last.phase, past.ending) == (Phase::Waiting, Ending::Done)
+        };
+        for past in state.past_moves.values().filter(|past| takes_off(past)) {
+            if self.counted.insert(past.number) {
+                *self.allowed.entry((past.kind, past.partition)).or_default() += 1;
+            }
+        }
+    }
+
+    /// Judges a partition at rest. What it has got back since, it must keep.
+    fn lacks_more(&mut self, key: PartitionKey, lacking: usize) -> bool {
+        let Some(allowed) = self.allowed.get_mut(&key) else { return lacking > 0 };
+        lacking > std::mem::replace(allowed, lacking)
+    }
+}
 
 pub fn check(state: &State, taken_off: &mut TakenOff) -> Result<(), Violation> {
+    super::ran("cluster_state");
     for invariant in HERE {
         invariant(state)
             .map_err(|violation| Violation::new(violation.invariant, violation.what))?;
@@ -49,16 +76,12 @@ pub fn check(state: &State, taken_off: &mut TakenOff) -> Result<(), Violation> {
     });
     let is_wanted =
         |volume: &VolumeId| state.volumes.get(volume).is_some_and(|volume| !volume.is_deleted());
-    // With three replicas a move takes one off before it adds another, as v3.5.3 does. If the
-    // partition is discarded meanwhile, the move ends while it waits for the next target.
-    let takes_off =
-        |past: &PastMove| past.last.task == Task::Remove || past.last.phase == Phase::Waiting;
-    let past = state.past_moves.values().filter(|past| takes_off(past));
-    taken_off.extend(past.map(|past| (past.kind, past.partition)));
+    taken_off.follow(state);
     let lacks = |(kind, id, volume, hosts, replicas): &(PartitionKind, _, _, usize, usize)| {
-        let is_short =
-            hosts < replicas && !state.moves.contains_key(&(*kind, *id)) && is_wanted(volume);
-        !Exemption::TakenOff.applies(is_short && taken_off.contains(&(*kind, *id))) && is_short
+        if state.moves.contains_key(&(*kind, *id)) || !is_wanted(volume) {
+            return false;
+        }
+        taken_off.lacks_more((*kind, *id), replicas.saturating_sub(*hosts))
     };
     match data.chain(meta).find(lacks) {
         Some((kind, id, _, hosts, replicas)) => Err(Violation::new(
@@ -89,7 +112,7 @@ mod tests {
     }
 
     fn broken(state: &State) -> Option<&'static str> {
-        check(state, &mut TakenOff::new()).err().map(|violation| violation.invariant)
+        check(state, &mut TakenOff::default()).err().map(|violation| violation.invariant)
     }
 
     #[test]

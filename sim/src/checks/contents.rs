@@ -6,6 +6,7 @@ use cfs_master::env::storage::Pair;
 
 /// Compares what two masters' state stores hold at the same applied index.
 pub fn check(names: (&str, &str), one: &[Pair], other: &[Pair]) -> Result<(), Violation> {
+    super::ran("contents");
     if one == other {
         return Ok(());
     }

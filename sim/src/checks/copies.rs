@@ -12,7 +12,8 @@ pub fn counted(state: &State, key @ (kind, id): PartitionKey) -> Vec<String> {
         PartitionKind::Data => state.data_partitions.get(&id).map(|dp| dp.hosts.to_vec()),
         PartitionKind::Meta => state.meta_partitions.get(&id).map(|mp| mp.hosts.to_vec()),
     };
-    let is_unverified = |mv: &&Move| !matches!(mv.phase, Phase::Electing | Phase::Leaving);
+    let is_unverified =
+        |mv: &&Move| !matches!(mv.phase, Phase::Waiting | Phase::Electing | Phase::Leaving);
     let new = state.moves.get(&key).map(|mv| &**mv).filter(is_unverified);
     let is_new = |host: &String| new.is_some_and(|mv| mv.to.addr == *host);
     hosts.into_iter().flatten().filter(|host| !is_new(host)).collect()
@@ -24,6 +25,7 @@ pub fn are_complete(
     counted: &[String],
     lost: impl Fn(Kind, &str) -> Option<String>,
 ) -> Result<(), Violation> {
+    super::ran("copies");
     let kind = if kind == PartitionKind::Data { Kind::Data } else { Kind::Meta };
     match counted.iter().find_map(|host| Some((host, lost(kind, host)?))) {
         Some((host, what)) => Err(Violation::new(
@@ -38,6 +40,7 @@ pub fn are_complete(
 
 /// T7, for a move whose old replica was counted a moment ago, in a cluster without faults.
 pub fn old_one_stays(mv: &Move, counted: &[String]) -> Result<(), Violation> {
+    super::ran("copies");
     // Nothing counts of a partition whose volume was deleted.
     let has_left = !counted.is_empty() && !counted.contains(&mv.from);
     match mv.task.is_decommission() && !mv.raft_force && has_left {

@@ -22,6 +22,7 @@ impl Delays {
         id: VolumeId,
         volume: Option<&Volume>,
     ) -> Result<(), Violation> {
+        super::ran("delays");
         if let Some(volume) = volume.filter(|volume| !may_be_removed(volume)) {
             if volume.waits_for_deletion() {
                 let left = volume.deletion_remaining_secs.unwrap_or_default().unsigned_abs();

@@ -11,6 +11,7 @@ use cfs_master::state::State;
 
 /// Judges a deletion that is about to happen.
 pub fn check(state: &State, deletion: &Deletion<'_>) -> Result<(), Violation> {
+    super::ran("deletions");
     let Deletion { kind, partition, addr, is_member, is_last, told } = *deletion;
     let id = PartitionId(partition);
     let place = match kind {

@@ -21,6 +21,7 @@ pub struct Truth {
 
 /// What the answers say wrongly; empty when they are right.
 pub fn wrong(truth: &Truth, fsck: &Value, health: &Value) -> Vec<String> {
+    super::ran("diagnosis");
     let mut wrong = Vec::new();
     let (mut lacking, mut uneven, mut others) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
     for mismatch in fsck["Found"].as_array().into_iter().flatten() {

@@ -15,6 +15,7 @@ pub struct Digests {
 
 impl Digests {
     pub fn observe(&mut self, sample: &Sample) -> Result<(), Violation> {
+        super::ran("digests");
         let Sample { master, incarnation, applied, digest, .. } = *sample;
         let last = self.last.entry(master).or_default();
         if last.0 == incarnation && applied < last.1 {
@@ -42,6 +43,7 @@ impl Digests {
     /// # Errors
     /// It leads without.
     pub fn confirms(&self, sample: &Sample) -> Result<bool, Violation> {
+        super::ran("digests");
         let other = self.by_index.get(&sample.applied);
         let is_equal = other.is_some_and(|(digest, _)| *digest == sample.digest);
         if sample.leads && other.is_some() && !is_equal {

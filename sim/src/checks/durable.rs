@@ -21,6 +21,7 @@ impl Writes {
 
     /// Judges a batch that is written to the state store.
     pub fn observe(&mut self, batch: &Batch) -> Result<(), Violation> {
+        super::ran("durable");
         if batch.is_empty() {
             return Ok(());
         }

@@ -36,6 +36,7 @@ pub fn has_another_form(path: &str) -> bool {
 
 /// Judges an answer of the HTTP service.
 pub fn check(target: &str, answer: &Answer) -> Result<(), Violation> {
+    super::ran("envelope");
     let text = || String::from_utf8_lossy(&answer.body[..answer.body.len().min(300)]).into_owned();
     if answer.status != StatusCode::OK {
         let is_refused_file =

@@ -3,6 +3,7 @@
 //!
 //! A run has one thread, so the counts are the thread's.
 
+use super::Violation;
 use std::cell::RefCell;
 
 /// A case that a check does not judge.
@@ -12,44 +13,32 @@ pub enum Exemption {
     BlockedMove,
     PausedMove,
     Discarded,
-    LongDeadline,
     QuotaAfterLoss,
     VolumeAfterLoss,
-    Storm,
-    BusyLeader,
-    OpenVolume,
     NoReader,
-    UnknownRefusal,
     SearchGivenUp,
     ReplayedReports,
     SlowCpu,
-    TakenOff,
     ShortRanges,
     ReplacedDisk,
-    NoWriteMinimum,
+    DeposedLeader,
 }
 
 /// Each exemption with its invariant and its case, in the order of their declaration.
-pub const ALL: [(Exemption, &str); 19] = [
+pub const ALL: [(Exemption, &str); 13] = [
     (Exemption::LostQuorum, "T4: a partition without quorum after a loss"),
     (Exemption::BlockedMove, "T4: a move that waits for a lost node or replica"),
     (Exemption::PausedMove, "T4: a paused move"),
     (Exemption::Discarded, "T4: a discarded partition"),
-    (Exemption::LongDeadline, "T4: the long deadline for moves"),
     (Exemption::QuotaAfterLoss, "T5: quotas after a lost node"),
     (Exemption::VolumeAfterLoss, "L1: a new volume after a lost node"),
-    (Exemption::Storm, "L1: service during a storm"),
-    (Exemption::BusyLeader, "L4: a paused leader or a busy disk"),
-    (Exemption::OpenVolume, "A1: a volume that gets random requests"),
-    (Exemption::NoReader, "A1: reads in an imported cluster"),
-    (Exemption::UnknownRefusal, "A1: an error that counts as unknown outcome"),
+    (Exemption::NoReader, "A1: reads in a very large cluster"),
     (Exemption::SearchGivenUp, "A1: a linearizability search that was given up"),
     (Exemption::ReplayedReports, "A4: replayed reports"),
     (Exemption::SlowCpu, "A7: slow CPU"),
-    (Exemption::TakenOff, "G3: a partition that once had a replica removed"),
     (Exemption::ShortRanges, "G9: short inode ranges"),
     (Exemption::ReplacedDisk, "R4: a replaced disk"),
-    (Exemption::NoWriteMinimum, "too quiet: no minimum of writes"),
+    (Exemption::DeposedLeader, "A12: a deposed leader that does not know it yet"),
 ];
 
 /// How often a check met its subject, and how often it was excused then.
@@ -72,6 +61,14 @@ impl Exemption {
             all[self as usize].excused += u64::from(excused);
         });
         excused
+    }
+
+    /// Counts a verdict, and drops a violation if this case `holds`.
+    pub fn excuses(self, verdict: Result<(), Violation>, holds: bool) -> Result<(), Violation> {
+        match self.applies(holds && verdict.is_err()) {
+            true => Ok(()),
+            false => verdict,
+        }
     }
 }
 

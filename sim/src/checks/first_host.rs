@@ -10,6 +10,7 @@ pub fn check(
     new: &DataPartition,
     is_complete: impl Fn(&str) -> Option<bool>,
 ) -> Result<(), Violation> {
+    super::ran("first_host");
     let Some(first) = new.hosts.first().filter(|first| old.hosts.first() != Some(first)) else {
         return Ok(());
     };

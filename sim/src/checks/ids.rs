@@ -22,6 +22,7 @@ pub struct Ids {
 impl Ids {
     /// Notes what an id is used for. `what` is unique among all things.
     pub fn observe(&mut self, space: Space, id: u64, what: &str) -> Result<(), Violation> {
+        super::ran("ids");
         match self.meaning.get(&(space, id)) {
             Some(known) if known == what => Ok(()),
             Some(known) => {

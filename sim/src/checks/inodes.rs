@@ -6,6 +6,7 @@ use cfs_master::model::MetaPartition;
 
 /// `last`: the highest inode number that the partition has given out.
 pub fn check(partition: &MetaPartition, last: u64) -> Result<(), Violation> {
+    super::ran("inodes");
     let MetaPartition { partition_id: id, vol_name, end, .. } = partition;
     if last <= *end {
         return Ok(());

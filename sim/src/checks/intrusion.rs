@@ -11,6 +11,7 @@ pub type Judged = Result<(), Violation>;
 
 /// Judges the reply to a change that the intruder asked for.
 pub fn answered(target: &str, reply: &Value) -> Judged {
+    super::ran("intrusion");
     match reply["code"] == 0 {
         true => Err(Violation::new("A5", format!("done for a caller without rights: {target}"))),
         false => Ok(()),
@@ -19,6 +20,7 @@ pub fn answered(target: &str, reply: &Value) -> Judged {
 
 /// Judges a change that was committed.
 pub fn committed(record: &Audited) -> Judged {
+    super::ran("intrusion");
     let intruder = INTRUDER.map(|part| part.to_string()).join(".");
     match record.from == intruder {
         true => {

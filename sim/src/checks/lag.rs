@@ -13,6 +13,7 @@ pub struct Lag(Option<(u64, Duration)>);
 impl Lag {
     /// Judges the indexes of a ready leader whose process runs and whose disk answers.
     pub fn observe(&mut self, now: Duration, commit: u64, applied: u64) -> Result<(), Violation> {
+        super::ran("lag");
         self.0 = self.0.filter(|(index, _)| applied < *index).or(Some((commit, now)));
         match self.0 {
             Some((index, since)) if applied < index && now > since + APPLIED_WITHIN => {

@@ -14,6 +14,7 @@ pub struct Leaders {
 
 impl Leaders {
     pub fn observe(&mut self, sample: &Sample) -> Result<(), Violation> {
+        super::ran("leaders");
         let Sample { master, term, disk, .. } = *sample;
         if term == 0 {
             // Raft has just begun and shows no term yet; `promises` judges what is on the disk.

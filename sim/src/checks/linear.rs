@@ -47,6 +47,7 @@ const TRIES_MAX: usize = 20_000;
 
 /// Judges the whole history. Returns how many volumes and users were judged to the end.
 pub fn check(history: &[Event]) -> Result<usize, Violation> {
+    super::ran("linear");
     let mut judged = 0;
     for (name, life) in lives(history) {
         let found = search(&life.calls);

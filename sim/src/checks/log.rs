@@ -6,6 +6,7 @@
 //! * R4 committed means on a synced quorum.
 //! * R5 a committed entry never changes.
 
+use super::exemptions::Exemption;
 use super::Violation;
 use std::collections::BTreeMap;
 
@@ -78,7 +79,14 @@ impl Logs {
     }
 
     /// Judges all masters at one moment. `quorum`: disks that must hold what is newly committed.
-    pub fn observe(&mut self, views: &[LogView], quorum: usize) -> Result<(), Violation> {
+    /// `is_replaced`: a disk was exchanged since the last look, and may have held it.
+    pub fn observe(
+        &mut self,
+        views: &[LogView],
+        quorum: usize,
+        is_replaced: bool,
+    ) -> Result<(), Violation> {
+        super::ran("log");
         views.iter().try_for_each(|view| self.match_logs(view))?;
         let before = self.commit();
         views.iter().filter(|view| view.running).try_for_each(|view| self.match_committed(view))?;
@@ -87,7 +95,9 @@ impl Logs {
             _ => return self.judge_leaders(views),
         };
         let holders = views.iter().filter(|view| view.holds_synced(commit, entry)).count();
-        if holders < quorum {
+        if !Exemption::ReplacedDisk.applies(is_replaced && holders + 1 == quorum)
+            && holders < quorum
+        {
             let text = format!("entry {commit} of term {} is committed and on {holders} disks, {quorum} are a quorum", entry.term);
             return Err(Violation::new("R4", text));
         }
@@ -95,6 +105,14 @@ impl Logs {
     }
 
     fn match_logs(&mut self, view: &LogView) -> Result<(), Violation> {
+        // A corrupt entry has no term.
+        if !view.entries.values().map(|entry| entry.term).filter(|term| *term > 0).is_sorted() {
+            let text = format!(
+                "master {} keeps entries of an earlier term behind a later one",
+                view.master + 1
+            );
+            return Err(Violation::new("R2", text));
+        }
         for (index, entry) in &view.entries {
             let known = *self.by_index_and_term.entry((*index, entry.term)).or_insert(entry.hash);
             if known != entry.hash {
@@ -193,7 +211,7 @@ mod tests {
         let mut logs = Logs::default();
         views
             .iter()
-            .find_map(|views| logs.observe(views, 2).err())
+            .find_map(|views| logs.observe(views, 2, false).err())
             .map(|violation| violation.invariant)
     }
 

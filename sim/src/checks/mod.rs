@@ -3,9 +3,12 @@
 
 pub mod acknowledged;
 pub mod agreement;
+pub mod at_rest;
+pub mod audit;
 pub mod bounds;
 pub mod claims;
 pub mod cluster_state;
+pub mod concurrency;
 pub mod contents;
 pub mod copies;
 pub mod delays;
@@ -17,13 +20,18 @@ pub mod envelope;
 pub mod exemptions;
 pub mod first_host;
 pub mod ids;
+pub mod in_flight;
 pub mod inodes;
 pub mod intrusion;
 pub mod lag;
 pub mod leaders;
+pub mod ledger;
 pub mod linear;
 pub mod log;
+pub mod model;
+pub mod orders;
 pub mod patience;
+pub mod placement;
 pub mod progress;
 pub mod promises;
 pub mod reads;
@@ -38,7 +46,9 @@ pub mod tasks;
 pub mod times;
 pub mod transitions;
 pub mod usage;
+pub mod views;
 
+use crate::tally::ran;
 use std::fmt;
 use std::time::Duration;
 

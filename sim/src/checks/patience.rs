@@ -8,6 +8,7 @@ use cfs_master::api::table::find;
 
 /// Judges a request that got no answer in time from masters without a fault.
 pub fn unanswered(target: &str) -> Result<(), Violation> {
+    super::ran("patience");
     let path = target.split('?').next().unwrap_or_default();
     if find(path).is_none_or(|route| route.is_awaited || route.effect != Effect::Change) {
         return Ok(());
@@ -17,6 +18,7 @@ pub fn unanswered(target: &str) -> Result<(), Violation> {
 
 /// Judges a request that was repeated at one leader as it was told, and carried out so many times.
 pub fn repeated(target: &str, carried_out: usize) -> Result<(), Violation> {
+    super::ran("patience");
     if carried_out <= 1 {
         return Ok(());
     }

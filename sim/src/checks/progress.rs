@@ -34,6 +34,7 @@ pub fn check(
     took: Option<Duration>,
     pending: impl FnOnce() -> String,
 ) -> Result<(), Violation> {
+    super::ran("progress");
     match took {
         Some(took) if took <= within => Ok(()),
         Some(took) => Err(Violation::new(

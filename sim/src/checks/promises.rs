@@ -34,6 +34,7 @@ pub struct Promises {
 
 impl Promises {
     pub fn observe(&mut self, now: Promise) -> Result<(), Violation> {
+        super::ran("promises");
         let who = now.master + 1;
         if now.applied > now.commit || now.commit > now.last {
             let text = format!(

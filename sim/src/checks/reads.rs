@@ -11,7 +11,7 @@ struct Life {
     /// How many requests tried to create it: a creation that fails half way is undone, and the next
     /// one gets a new id.
     tries: u32,
-    /// The client that tried first, and whether others created or deleted it too.
+    /// The client that tried first, and whether others created or deleted it too, or it came back.
     client: usize,
     is_shared: bool,
     created: Option<Duration>,
@@ -22,6 +22,7 @@ struct Life {
 
 /// Judges all reads of a history.
 pub fn check(history: &[Event]) -> Result<(), Violation> {
+    super::ran("reads");
     let lives = lives(history);
     let mut ids: BTreeMap<&str, u64> = BTreeMap::new();
     for event in history {
@@ -73,6 +74,7 @@ fn lives(history: &[Event]) -> BTreeMap<&str, Life> {
                     deleted: None,
                 });
                 life.tries += 1;
+                life.is_shared |= life.delete_begun.is_some();
                 life.is_shared |= life.client != event.client;
                 life.asked = life.asked.min(event.begun);
                 if event.is_done() {

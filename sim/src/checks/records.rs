@@ -90,6 +90,8 @@ impl Version {
 #[derive(Default)]
 pub struct Records {
     applied: u64,
+    /// From when to when the first write of a batch hung: nobody was told of it meanwhile.
+    hangs: Vec<(Duration, Duration)>,
     /// Records of replies that were judged.
     pub compared: u64,
     versions: BTreeMap<(Kind, String), Vec<Version>>,
@@ -112,7 +114,7 @@ pub struct Shown<'a> {
 impl Records {
     /// Follows a batch that a master writes to its state store. The first master that writes an
     /// entry decides: it is committed then.
-    pub fn observe(&mut self, now: Duration, batch: &Batch) {
+    pub fn observe(&mut self, now: Duration, batch: &Batch, hangs_for: Duration) {
         let number = |value: &[u8]| std::str::from_utf8(value).ok()?.parse().ok();
         let applied = batch.ops.iter().rev().find_map(|op| match op {
             Op::Put { key, value } if key == key::APPLIED.as_bytes() => number(value),
@@ -122,6 +124,9 @@ impl Records {
             return;
         }
         self.applied = applied.unwrap_or_default();
+        if !hangs_for.is_zero() {
+            self.hangs.push((now, now + hangs_for));
+        }
         for op in &batch.ops {
             match op {
                 Op::Put { key, value } => {
@@ -135,6 +140,11 @@ impl Records {
                 Op::DeleteRange { .. } => {}
             }
         }
+    }
+
+    /// The store has these records before the first batch.
+    pub fn begin_with(&mut self, pairs: &[(Vec<u8>, Vec<u8>)]) {
+        pairs.iter().for_each(|(key, value)| self.put(Duration::ZERO, key, value));
     }
 
     fn follow_move(&mut self, now: Duration, key: &[u8], value: &[u8]) {
@@ -225,7 +235,10 @@ impl Records {
 
     /// Judges what a reply shows.
     pub fn judge(&mut self, shown: &Shown<'_>) -> Result<(), Violation> {
+        super::ran("records");
         let Shown { kind, records, all_where, from, to } = shown;
+        let hang = self.hangs.iter().find(|(begun, ended)| (begun..=ended).contains(&from));
+        let from = &hang.map_or(*from, |(begun, _)| begun.saturating_sub(Duration::from_nanos(1)));
         self.compared += records.len() as u64;
         let violation = |text: String| Err(Violation::new("A1", text));
         for record in records {
@@ -330,7 +343,7 @@ mod tests {
             None => batch.delete(key),
         }
         batch.put(key::APPLIED, second.to_string());
-        records.observe(SECOND * second, &batch);
+        records.observe(SECOND * second, &batch, Duration::ZERO);
     }
 
     /// A partition that moves from host a to host b at 20 s, and goes at 40 s.

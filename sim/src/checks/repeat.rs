@@ -13,6 +13,7 @@ pub struct Registered {
 }
 
 pub fn check(before: &Registered, after: &Registered) -> Result<(), Violation> {
+    super::ran("repeat");
     for (addr, id) in &before.nodes {
         if after.nodes.get(addr) != Some(id) {
             let text = format!(

@@ -13,6 +13,7 @@ pub fn check(
     hosts: &[String],
     answered: &BTreeSet<String>,
 ) -> Result<(), Violation> {
+    super::ran("replies");
     match hosts.iter().find(|host| !answered.contains(*host)) {
         Some(host) => Err(Violation::new(
             "T2",

@@ -27,6 +27,7 @@ impl Setting {
 
     /// A read that began after his last change has ended shows this value.
     pub fn shown(&mut self, what: &str, value: &Value) -> Result<(), Violation> {
+        super::ran("settings");
         let Some(sure) = self.sure.as_mut().filter(|sure| *sure != value) else { return Ok(()) };
         let Some(made) = self.in_doubt.iter().position(|asked| asked == value) else {
             let text = format!("{what} was set to {sure}, and is shown as {value}");

@@ -9,6 +9,7 @@ pub fn judge(
     stopping: &[&str],
     is_gone: impl Fn(&str) -> bool,
 ) -> Result<(), Violation> {
+    super::ran("stops");
     let (stop, stay): (Vec<&str>, Vec<&str>) =
         hosts.iter().map(String::as_str).partition(|host| stopping.contains(host));
     let left = stay.iter().filter(|host| !is_gone(host)).count();

@@ -32,6 +32,7 @@ impl Command {
     /// Judges one that was answered with success. At some time between request and answer its node
     /// `held` the replica, and the record `lacked` the node.
     pub fn succeeded(&self, held: bool, lacked: bool) -> Result<(), Violation> {
+        super::ran("successes");
         let Self { adds, kind, partition, addr } = self;
         let untrue = match adds {
             true if !held => "was added successfully, and the node does not have it",

@@ -60,6 +60,7 @@ impl Estate {
 
     /// B1.
     pub fn may_lose(&self, deletion: &Deletion<'_>) -> Result<(), Violation> {
+        super::ran("survival");
         let Deletion { kind, partition, addr, is_last, told, .. } = *deletion;
         let Some(kept) = self.0.get(&(kind_of(kind), PartitionId(partition))) else {
             return Ok(());
@@ -82,6 +83,7 @@ impl Estate {
         nodes: &[NodeView],
         lost: impl Fn(&str, u64) -> Option<String>,
     ) -> Result<(), Violation> {
+        super::ran("survival");
         for (of @ (kind, id), kept) in &self.0 {
             let wrong = |what: String| {
                 Err(Violation::new(

@@ -9,6 +9,7 @@ pub const SENDS_MAX: u32 = 5;
 
 /// A master sends something to a storage node. `leads`: it believes that it leads.
 pub fn sent(master: usize, leads: bool) -> Result<(), Violation> {
+    super::ran("tasks");
     if leads {
         return Ok(());
     }
@@ -25,6 +26,7 @@ pub struct Tasks {
 impl Tasks {
     /// A node got a packet of a task.
     pub fn received(&mut self, node: &str, task: &str, request: &str) -> Result<(), Violation> {
+        super::ran("tasks");
         if request.is_empty() {
             return Ok(());
         }

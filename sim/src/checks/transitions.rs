@@ -1,6 +1,6 @@
 //! G5: statuses and ranges change only in legal steps. A volume is created, marked deleted and
-//! removed; only a delayed deletion can be cancelled. A meta partition keeps its start, and its end only decreases, in a split. Between two
-//! looks there may be several steps.
+//! removed; only a delayed deletion can be cancelled. A meta partition keeps its start, and its end only
+//! decreases, in a split. Between two looks there may be several steps.
 
 use super::Violation;
 
@@ -32,6 +32,7 @@ const VOLUME: [(u64, u64); 4] =
 
 /// Judges the change of one record between two looks; `None`: the record did not exist.
 pub fn check(id: u64, before: Option<&Shape>, after: Option<&Shape>) -> Result<(), Violation> {
+    super::ran("transitions");
     use Shape::*;
     let legal = match (before, after) {
         (Some(Volume { name, status }), Some(Volume { name: other, status: next })) => {

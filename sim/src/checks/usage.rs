@@ -14,6 +14,7 @@ pub struct Stopped(BTreeMap<String, [u32; 2]>);
 impl Stopped {
     /// Judges a heartbeat. `is_over`: both hold more than they may.
     pub fn observe(&mut self, order: Order, is_over: bool) -> Result<(), Violation> {
+        super::ran("usage");
         let Order { node, stops } = order;
         let counts = self.0.entry(node.clone()).or_default();
         for ((count, stops), who) in counts.iter_mut().zip(stops).zip(["directory", "user"]) {

@@ -19,6 +19,7 @@ use crate::world::{Crash, World};
 use ::http::Method;
 use bytes::Bytes;
 use cfs_master::env::Env;
+use cfs_master::model::PartitionKind;
 use cfs_master::state::State;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -107,12 +108,15 @@ impl Scene {
 
     /// B1, and what breaks a node. A node may run with a provisional id: B2 judges the last one.
     fn judge(&self) -> Result<(), Verdict> {
-        let breach = self
-            .cluster
-            .fleet()
-            .breaches()
-            .into_iter()
-            .find(|it| !it.what.starts_with("registered as"));
+        let is_kept = |what: &str| {
+            let data = self.estate().0.into_keys().filter(|(kind, _)| *kind == PartitionKind::Data);
+            data.into_iter().any(|(_, id)| what.contains(&format!("raft group of {id}:")))
+        };
+        let breach = self.cluster.fleet().breaches().into_iter().find(|it| {
+            // The remains of a deleted volume need no raft group.
+            let is_harmless = it.what.contains("leaves the raft group") && !is_kept(&it.what);
+            !it.what.starts_with("registered as") && !is_harmless
+        });
         let breach = breach.map(|it| Violation::new("B1", format!("{}: {}", it.node, it.what)));
         self.watch
             .lock()
@@ -159,6 +163,7 @@ impl Scene {
             .await
             .and_then(|body| serde_json::from_slice(&body).ok())
             .unwrap_or_default();
+        crate::tally::request(target, reply["code"] == 0);
         self.say(&format!("{target}: {:.600}", reply.to_string()));
         reply
     }

@@ -6,15 +6,16 @@ use super::about;
 use super::caller::{Caller, History, ANSWER_WITHIN};
 use super::calm::{ANSWERS_EVERY, ANSWERS_EVERY_WHEN_BUSY};
 use super::client::Client;
-use super::cluster::{master_addr, Cluster};
-use super::crash_point::CrashPoint;
+use super::cluster::{client_ip, master_addr, Cluster};
+use super::crash_point::{CrashPoint, STATE_DIR};
 use super::fault::{Fault, Loss, Planned};
 use super::glimpse::{Glimpses, Row};
-use super::history::{Event, Op};
+use super::history::{Event, Op, Outcome};
 use super::hostile::Villain;
 use super::inherited::Inherited;
 use super::inject::Injector;
 use super::intruder;
+use super::modeller;
 use super::observe::Observer;
 use super::operator::Operator;
 use super::options::{Options, Profile};
@@ -23,25 +24,29 @@ use super::prober::Prober;
 use super::reader;
 use super::report::{Report, Verdict};
 use super::tenant::Tenant;
-use super::together::{Pair, Together};
+use super::together::Pair;
 use super::watch::Watch;
 use super::writer::{Writer, WRITE_EVERY};
 use crate::checks::exemptions::{self, Exemption, Tallies};
 use crate::checks::{patience, Violation};
+use crate::tally;
 use crate::world::trace::{self, What};
 use crate::world::{self, HostId, World};
 use cfs_master::env::{Clock, Env};
 use std::collections::BTreeMap;
-use std::net::IpAddr;
 use std::panic::AssertUnwindSafe;
+use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 /// Interval of checking the masters.
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+pub(super) const LOOK_EVERY: Duration = Duration::from_millis(20);
 
 /// A node may look dead for this long after a fault has ended.
-const LOOKS_DEAD_FOR: Duration = Duration::from_secs(25);
+pub(super) const LOOKS_DEAD_FOR: Duration = Duration::from_secs(25);
+
+/// With more data partitions, keeping every version of their records costs too much.
+const READ_UP_TO: usize = 10_000;
 
 /// A finished run: the report and, to examine a failure, the last events and the whole history.
 pub struct Finished {
@@ -72,32 +77,51 @@ pub fn execute(options: &Options) -> Finished {
             // The times in a compressed backup would decide its length, and with it the run (G8).
             let always = ["backup_compression".to_owned()];
             cfs_master::limits::chosen::set([&drawn.limits[..], &always].concat());
-            if let Some(kind) = drawn.disaster {
-                let (verdict, marks) = super::disaster::play(world, &drawn, kind).await;
-                return Ended { verdict, marks, ..Ended::default() };
-            }
-            let run = Run::new(world, history, drawn, observer);
-            if let Some(inherited) = inherited {
-                inherited.lay(&run.cluster).await;
-            }
-            run.run_to_the_end().await
+            let ended = match (drawn.profile, drawn.disaster) {
+                (_, Some(kind)) => {
+                    let (verdict, marks) = super::disaster::play(world, &drawn, kind).await;
+                    Ended { verdict, marks, ..Ended::default() }
+                }
+                (Profile::Moves, _) => super::moves::play(world, &drawn).await,
+                (Profile::Operations, _) => super::operations::play(world, &drawn, observer).await,
+                (Profile::Raft, _) => super::consensus::play(world, &drawn, observer).await,
+                _ => {
+                    let run = Run::new(world, history, drawn, observer);
+                    if let Some(inherited) = inherited {
+                        inherited.lay(&run.cluster).await;
+                        run.note_inherited(inherited.volumes());
+                    }
+                    run.run_to_the_end().await
+                }
+            };
+            Ended { exemptions: exemptions::take(), tallies: tally::take(), ..ended }
         })
     });
     let ended = std::panic::catch_unwind(run);
     let (world, history) = window.lock().expect("lock").take().expect("a world was made");
     let (trace_hash, events) = world.trace_hash();
     let history = history.all();
-    let Ended { verdict, faults, pairs, takeovers, marks, steps, crashes, outcome, exemptions } =
-        match ended {
-            Ok(ended) => ended,
-            Err(panic) => {
-                let text = panic
-                    .downcast_ref::<String>()
-                    .cloned()
-                    .or_else(|| panic.downcast_ref::<&str>().map(|text| (*text).to_owned()));
-                Ended { verdict: Verdict::Panic(text.unwrap_or_default()), ..Ended::default() }
-            }
-        };
+    let Ended {
+        verdict,
+        faults,
+        pairs,
+        takeovers,
+        marks,
+        steps,
+        crashes,
+        outcome,
+        exemptions,
+        tallies,
+    } = match ended {
+        Ok(ended) => ended,
+        Err(panic) => {
+            let text = panic
+                .downcast_ref::<String>()
+                .cloned()
+                .or_else(|| panic.downcast_ref::<&str>().map(|text| (*text).to_owned()));
+            Ended { verdict: Verdict::Panic(text.unwrap_or_default()), ..Ended::default() }
+        }
+    };
     let (story, hosts) = (world.story(), world.names());
     let about = match &verdict {
         Verdict::Safety(violation) | Verdict::Progress(violation) => {
@@ -115,7 +139,7 @@ pub fn execute(options: &Options) -> Finished {
         faults,
         pairs,
         takeovers,
-        routes: called(&history),
+        tallies,
         marks,
         steps,
         crashes,
@@ -136,31 +160,19 @@ pub fn execute(options: &Options) -> Finished {
     }
 }
 
-/// Routes that [`Op::Any`] called, how often, and how often with success.
-fn called(history: &[Event]) -> BTreeMap<String, (u64, u64)> {
-    let mut called: BTreeMap<String, (u64, u64)> = BTreeMap::new();
-    for event in history {
-        if let Op::Any(request) = &event.op {
-            let (times, done) = called.entry(request.path.clone()).or_default();
-            *times += 1;
-            *done += u64::from(event.is_done());
-        }
-    }
-    called
-}
-
 /// The verdict of a run and its counts.
 #[derive(Default)]
-struct Ended {
-    verdict: Verdict,
-    faults: BTreeMap<(&'static str, &'static str), u32>,
-    pairs: BTreeMap<Pair, u64>,
-    takeovers: BTreeMap<String, u64>,
-    marks: BTreeMap<&'static str, u64>,
-    steps: BTreeMap<CrashPoint, u64>,
-    crashes: BTreeMap<CrashPoint, u64>,
-    outcome: u64,
-    exemptions: Tallies,
+pub(super) struct Ended {
+    pub verdict: Verdict,
+    pub faults: BTreeMap<(&'static str, &'static str), u32>,
+    pub pairs: BTreeMap<Pair, u64>,
+    pub takeovers: BTreeMap<String, u64>,
+    pub marks: BTreeMap<&'static str, u64>,
+    pub steps: BTreeMap<CrashPoint, u64>,
+    pub crashes: BTreeMap<CrashPoint, u64>,
+    pub outcome: u64,
+    pub exemptions: Tallies,
+    pub tallies: BTreeMap<String, u64>,
 }
 
 struct Run {
@@ -185,7 +197,7 @@ struct Run {
 impl Run {
     fn new(world: World, history: History, options: Options, observer: Observer) -> Self {
         let cluster = Cluster::new(world.clone(), &options);
-        let visitor = world.add_host("visitor", IpAddr::from([10, 0, 9, 200]));
+        let visitor = world.add_host("visitor", client_ip(options.clients));
         let operator = Operator::new(cluster.clone());
         let villain = Villain::new(world.clone(), history.clone());
         let watch = observer.watch().clone();
@@ -198,8 +210,9 @@ impl Run {
             operator.clone(),
             villain.clone(),
             watch.clone(),
-            Together::of(&options),
+            &options,
         );
+        cluster.fleet().vary();
         world.set_buffer(options.buffer);
         world.set_price_of_work(options.work);
         Self {
@@ -229,8 +242,7 @@ impl Run {
                     .iter()
                     .filter(|event| event.is_done() && event.op.is_write())
                     .count();
-                let least = self.options.writes_min;
-                if !Exemption::NoWriteMinimum.applies(least == 0) && writes < least {
+                if writes < self.options.writes_min {
                     Verdict::Quiet
                 } else {
                     Verdict::Passed
@@ -267,7 +279,7 @@ impl Run {
             steps,
             crashes,
             outcome: self.outcome,
-            exemptions: exemptions::take(),
+            ..Ended::default()
         }
     }
 
@@ -291,18 +303,9 @@ impl Run {
         if owner::is_there(self.options.seed) {
             owner::start(&self.cluster, self.observer.watch(), &self.options);
         }
-        if !Exemption::NoReader.applies(self.options.inherits) {
-            // A replayed report makes a dead node look alive.
-            let is_replay =
-                |planned: &Planned| matches!(planned.fault, Fault::ReplayReports { .. });
-            let are_honest =
-                !Exemption::ReplayedReports.applies(self.options.faults.iter().any(is_replay));
-            let injector = self.injector.clone();
-            // In a storm other faults may be at work.
-            let is_prompt =
-                self.options.profile == Profile::Survivable && self.options.work.is_zero();
-            let is_calm_since = move |then| is_prompt && injector.is_calm_since(then);
-            reader::start(&self.cluster, self.observer.watch(), are_honest, is_calm_since);
+        modeller::start(&self.cluster, self.observer.watch(), &self.options);
+        if !Exemption::NoReader.applies(self.options.large > READ_UP_TO) {
+            self.start_reader();
         }
         let (injector, schedule) = (self.injector.clone(), self.options.faults.clone());
         drop(madsim::task::spawn(async move { injector.carry_out(&schedule).await }));
@@ -314,6 +317,33 @@ impl Run {
             self.lose(loss);
         }
         self.after_healing().await
+    }
+
+    fn start_reader(&self) {
+        let stored = self.world().disk(self.cluster.masters()[0]).read(Path::new(STATE_DIR));
+        self.observer.watch().inherit(&stored.unwrap_or_default());
+        let replays =
+            self.options.faults.iter().filter(|it| matches!(it.fault, Fault::ReplayReports { .. }));
+        let replays = replays.map(|it| it.at..it.at + it.lasts + LOOKS_DEAD_FOR).collect();
+        let (injector, is_prompt) = (self.injector.clone(), self.options.work.is_zero());
+        let is_calm_since = move |then| is_prompt && injector.is_calm_since(then);
+        reader::start(&self.cluster, self.observer.watch(), replays, is_calm_since);
+    }
+
+    /// The history begins with the volumes that the masters have inherited.
+    fn note_inherited(&self, volumes: impl Iterator<Item = String>) {
+        for volume in volumes {
+            let (op, outcome) = (Op::Create { volume }, Outcome::Done(Vec::new()));
+            let at = Duration::ZERO;
+            self.history.begin(Event {
+                client: usize::MAX,
+                master: 0,
+                op,
+                begun: at,
+                ended: Some(at),
+                outcome,
+            });
+        }
     }
 
     /// Lets time pass and checks the masters all the time.
@@ -328,10 +358,7 @@ impl Run {
             }
             if self.world().now().as_millis() % 1_000 < LOOK_EVERY.as_millis() {
                 self.each_second().map_err(Verdict::Safety)?;
-                // In a storm other faults may be at work.
-                if !Exemption::Storm.applies(self.options.profile == Profile::Storm) {
-                    self.judge_service().map_err(Verdict::Progress)?;
-                }
+                self.judge_service().map_err(Verdict::Progress)?;
                 self.world().tidy();
             }
         }
@@ -352,6 +379,11 @@ impl Run {
         for success in self.history.take_successes() {
             self.observer.watch().succeeded(&self.cluster, &success)?;
         }
+        for exchange in self.history.take_exchanges() {
+            self.observer
+                .watch()
+                .answered(&exchange, self.injector.is_calm_since(exchange.begun))?;
+        }
         if self.world().now() < self.options.length {
             self.observer.look_at_inodes(self.cluster.fleet().make_files())?;
         }
@@ -368,10 +400,9 @@ impl Run {
             if self.options.work.is_zero() { ANSWERS_EVERY } else { ANSWERS_EVERY_WHEN_BUSY };
         self.injector.judge_leader(self.prober.answered_at(), every)?;
         let unanswered = self.history.take_unanswered();
-        if self.injector.is_calm_since(lately)
-            && !Exemption::SlowCpu.applies(!self.options.work.is_zero())
-        {
-            unanswered.iter().try_for_each(|target| patience::unanswered(target))?;
+        if self.injector.is_calm_since(lately) {
+            let judged = unanswered.iter().try_for_each(|target| patience::unanswered(target));
+            Exemption::SlowCpu.excuses(judged, !self.options.work.is_zero())?;
         }
         self.observer.look_at_claims(&self.cluster)
     }

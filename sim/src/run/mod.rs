@@ -3,34 +3,42 @@
 #[cfg(madsim)]
 mod about;
 mod clients;
+#[cfg(madsim)]
+mod consensus;
 pub mod cpu_limit;
 #[cfg(madsim)]
 mod disaster;
 #[cfg(madsim)]
 mod execute;
 mod faults;
+#[cfg(madsim)]
+mod moves;
 mod observers;
+#[cfg(madsim)]
+mod operations;
 pub mod report;
 mod setup;
 
 // The folders group files by subject; they are not part of a module's path.
 pub use clients::{caller, history, moving, routes};
 #[cfg(madsim)]
-use clients::{client, hostile, intruder, operator, owner, prober, reader, tenant, writer};
+use clients::{
+    client, hostile, intruder, modeller, operator, owner, prober, reader, tenant, writer,
+};
 use clients::{graphql, request};
 pub use faults::{crash_point, fault, together};
 #[cfg(madsim)]
-use faults::{disks, inject, misconduct, steps, takeovers};
+use faults::{disks, inject, misconduct, steps, takeovers, timeline};
 use faults::{draw, worst};
 pub use observers::{active, glimpse, holdings};
 #[cfg(madsim)]
-use observers::{calm, diagnosis, log_view, lone, observe, stopping, watch};
-use setup::keys;
+use observers::{calm, changes, diagnosis, log_view, lone, observe, stopping, watch};
 #[cfg(madsim)]
 pub use setup::start;
+pub use setup::{chores, options, scenario, seed, shrink, variants, workload};
 #[cfg(madsim)]
 use setup::{cluster, decommissioned, inherited, released};
-pub use setup::{options, scenario, seed, shrink, variants, workload};
+use setup::{keys, parts, swarm};
 
 #[cfg(madsim)]
 pub use cluster::{master_addr, Cluster};

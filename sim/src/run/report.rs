@@ -82,8 +82,8 @@ pub struct Report {
     pub pairs: BTreeMap<Pair, u64>,
     /// Moves of replicas that a new leader found under way, by kind and phase.
     pub takeovers: BTreeMap<String, u64>,
-    /// Calls of routes by random requests, and how many of them succeeded.
-    pub routes: BTreeMap<String, (u64, u64)>,
+    /// See [`crate::tally`].
+    pub tallies: BTreeMap<String, u64>,
     /// Counts of rare events, which show that the run tested something.
     pub marks: BTreeMap<&'static str, u64>,
     /// How often masters passed each step, and how often one lost power there.
@@ -99,7 +99,7 @@ pub struct Report {
 
 impl Report {
     /// Every count by its name: `fault/CLASS/NAME`, `pair/CLASS+CLASS`, `takeover/PHASE`,
-    /// `called/PATH`, `done/PATH`, `pass/STEP`, `crash/STEP`, `mark/NAME`, `direction/NAME`,
+    /// `pass/STEP`, `crash/STEP`, `mark/NAME`, `direction/NAME`,
     /// and `met/N` and `excused/N` for the exemption at position N.
     pub fn counts(&self) -> Vec<(String, u64)> {
         let faults = self
@@ -110,9 +110,6 @@ impl Report {
             self.pairs.iter().map(|((one, other), count)| (format!("pair/{one}+{other}"), *count));
         let takeovers =
             self.takeovers.iter().map(|(phase, count)| (format!("takeover/{phase}"), *count));
-        let routes = self.routes.iter().flat_map(|(path, (times, done))| {
-            [(format!("called{path}"), *times), (format!("done{path}"), *done)]
-        });
         let step = |kind: &str, counts: &BTreeMap<CrashPoint, u64>| {
             let count = |point: &CrashPoint| {
                 (format!("{kind}/{}", point.name()), counts.get(point).copied().unwrap_or_default())
@@ -133,7 +130,7 @@ impl Report {
             .chain(exemptions)
             .chain(pairs)
             .chain(takeovers)
-            .chain(routes)
+            .chain(self.tallies.clone())
             .chain(step("pass", &self.steps))
             .chain(step("crash", &self.crashes))
             .chain(marks)

@@ -182,7 +182,7 @@ impl Disk {
     }
 
     /// How long it will not answer.
-    fn hangs_for(&self) -> Duration {
+    pub fn hangs_for(&self) -> Duration {
         let until = self.state.lock().expect("lock").hangs_until;
         until.saturating_sub(self.shared.timers.now())
     }

@@ -25,7 +25,7 @@ pub use hosts::{Crash, World};
 #[cfg(madsim)]
 pub use run::run;
 #[cfg(madsim)]
-pub use tasks::running_task;
+pub use tasks::{running_host, running_task};
 
 use clock::{ClockOf, HostClock};
 use entropy::Stream;

@@ -14,12 +14,17 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 thread_local! {
-    static RUNNING: Cell<&'static str> = const { Cell::new("") };
+    static RUNNING: Cell<(Option<HostId>, &'static str)> = const { Cell::new((None, "")) };
 }
 
 /// The name of the task that runs now.
 pub fn running_task() -> &'static str {
-    RUNNING.get()
+    RUNNING.get().1
+}
+
+/// Its host.
+pub fn running_host() -> Option<HostId> {
+    RUNNING.get().0
 }
 
 /// What a task panics with that was made to. Any other panic ends the run.
@@ -83,7 +88,7 @@ impl TasksOf {
             if panics.strikes(host, name) {
                 resume_unwind(Box::new(Struck));
             }
-            let before = RUNNING.replace(name);
+            let before = RUNNING.replace((Some(host), name));
             let polled = cpu.run((host, thread), context, |context| future.poll_unpin(context));
             RUNNING.set(before);
             polled

@@ -9,6 +9,7 @@ use crate::api::client::{Client, ClientError};
 use crate::api::reply::Reply;
 use crate::env::Env;
 use crate::limits;
+use crate::marks::Mark;
 use axum::body::Body;
 use axum::response::Response;
 use http::header::{CONNECTION, TE, TRAILER, TRANSFER_ENCODING, UPGRADE};
@@ -73,7 +74,7 @@ pub enum Unanswered {
 /// What a master that stops answers to requests that wait for a leader.
 pub const STOPPING: &str = "this master is stopping";
 
-/// Status 400: no leader has begun with the request.
+/// Status 400: no leader has begun with the request, or it is idempotent.
 pub fn not_served(text: String) -> Response {
     Reply::plain(StatusCode::BAD_REQUEST, text)
         .with_header(NOT_SERVED, HeaderValue::from_static("1"))
@@ -114,6 +115,7 @@ pub async fn pass_on(
             Ok(response)
         }
         Err(error) => {
+            Mark::ForwardFailed.reach();
             tracing::warn!(leader, %error, "failed to forward a request to the leader");
             Err(match error {
                 ClientError::Connect { .. } => Unanswered::NothingDone,

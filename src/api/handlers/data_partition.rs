@@ -529,7 +529,13 @@ pub async fn set_read_only(ctx: Ctx) -> Result<Reply, ApiError> {
         ))
     };
     known(&ctx, id).map_err(|_| unknown())?;
-    change(&ctx, PartitionId(id), |dp| dp.rd_only = on).await?;
+    change(&ctx, PartitionId(id), |dp| dp.rd_only = on).await.map_err(|why| {
+        if why.code == errors::DATA_PARTITION_NOT_EXISTS.code {
+            unknown()
+        } else {
+            why
+        }
+    })?;
     Ok(Reply::text(format!("[setNodeRdOnlyHandler] set dpid {id} to rdOnly({on}) success")))
 }
 

@@ -24,6 +24,8 @@ const PLAIN: HeaderValue = HeaderValue::from_static("text/plain; charset=utf-8")
 pub struct Reply {
     kind: Kind,
     headers: Vec<(HeaderName, HeaderValue)>,
+    /// The error of a refusal that carries data.
+    pub(crate) refusal: Option<Box<ApiError>>,
 }
 
 #[derive(Clone, Debug)]
@@ -45,7 +47,7 @@ enum Kind {
 
 impl From<Kind> for Reply {
     fn from(kind: Kind) -> Self {
-        Self { kind, headers: Vec::new() }
+        Self { kind, headers: Vec::new(), refusal: None }
     }
 }
 
@@ -91,7 +93,7 @@ impl Reply {
     /// A refusal that carries data: never compressed.
     pub fn refused<T: Serialize + ?Sized>(why: &ApiError, data: &T) -> Self {
         match envelope(why.code, &why.text(), data) {
-            Some(bytes) => Self::cached(bytes),
+            Some(bytes) => Self { refusal: Some(Box::new(why.clone())), ..Self::cached(bytes) },
             None => Self::plain(StatusCode::BAD_REQUEST, "fail to marshal http reply"),
         }
     }

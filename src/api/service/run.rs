@@ -100,7 +100,7 @@ async fn outcome(ctx: Ctx) -> Outcome {
     let (caller, master) = (ctx.caller.clone(), ctx.master.clone());
     let work = std::pin::pin!(async move {
         let reply = handler.call(ctx).await?;
-        if is_audited {
+        if is_audited && reply.refusal.is_none() {
             // Boxed: reads would carry its size.
             Box::pin(master::audit::succeeded(&master)).await;
         }

@@ -57,6 +57,11 @@ pub(crate) fn committed() {
     }
 }
 
+/// Whether the current request has committed a transaction.
+pub(crate) fn has_committed() -> bool {
+    caller().is_some_and(|caller| caller.noted.get().is_some())
+}
+
 /// A request has succeeded. Leaves its record if it has committed nothing, as when it changes storage
 /// nodes or the group of masters. The change is made already, so a failure is only logged.
 pub async fn succeeded(master: &Master) {

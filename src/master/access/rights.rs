@@ -133,12 +133,13 @@ pub async fn revoke(
     let now = master.env.wall().secs();
     master
         .commit(actor, |state, txn| {
-            let Some(right) = state.rights.get(&(proof, name.to_owned())) else {
+            let key = Key::Right(proof, name.to_owned());
+            let Some(right) = txn.read::<Right>(&key.to_string()) else {
                 let (proof, name) = (proof.text(), quoted(name));
                 return Err(ApiError::param(format!("the {proof} {name} has no role")));
             };
-            leaves_an_admin(state, txn, &Key::Right(proof, name.to_owned()), now)?;
-            txn.remove(&**right);
+            leaves_an_admin(state, txn, &key, now)?;
+            txn.remove(&*right);
             Ok(())
         })
         .await

@@ -131,6 +131,7 @@ pub(super) async fn forget(
     removed.await?;
     master.cached.forget_volume(id);
     let mut live = master.live();
+    live.reports.newcomers.dropped_at = Some(master.env.now().0);
     data.iter().for_each(|it| live.reports.forget_data_partition(it));
     meta.iter().for_each(|it| live.reports.forget_meta_partition(it.partition_id));
     Ok(())

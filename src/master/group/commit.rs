@@ -6,6 +6,7 @@
 //! it.
 
 use crate::limits;
+use crate::marks::Mark;
 use crate::master::speculative::Prepared;
 use crate::master::Master;
 use crate::master::{audit, setting_history};
@@ -98,6 +99,7 @@ impl Master {
                 Prepared::Sent(outcome, under_way) => (outcome, under_way),
                 Prepared::NotSent(why) => return self.not_committed(actor, &why),
                 Prepared::Unsure(number) => {
+                    Mark::CommitUnsure.reach();
                     drop(turn);
                     if self.env.until(deadline, self.speculative.decided(number)).await.is_err() {
                         break;
@@ -127,6 +129,7 @@ impl Master {
                     return Ok(())
                 }
                 Ok((_, Outcome::Conflict { key })) => {
+                    Mark::CommitConflicts.reach();
                     tracing::debug!(actor, key, "retrying transaction after a conflict");
                     conflicts += 1;
                 }
@@ -140,8 +143,7 @@ impl Master {
             }
         }
         tracing::warn!(actor, "transaction aborted: too many conflicts; nothing was changed");
-        Err(errors::PERSISTENCE_BY_RAFT
-            .more("nothing was changed, and it is safe to retry: other changes took too long"))
+        Err(refusal("other changes took too long"))
     }
 
     /// The answer to a change that was not committed, or may not have been.
@@ -153,15 +155,24 @@ impl Master {
             ))),
             ProposeError::Refused(why) => {
                 tracing::warn!(actor, %why, "transaction rejected by raft: nothing was changed");
-                Err(errors::PERSISTENCE_BY_RAFT
-                    .more(format!("nothing was changed, and it is safe to retry: {why}")))
+                Err(refusal(why))
             }
             ProposeError::Unknown if mutant!("unknown outcome answered as done") => Ok(()),
             ProposeError::Unknown => {
+                Mark::CommitUnknown.reach();
                 tracing::warn!(actor, "transaction outcome unknown: it may have been committed");
                 Err(errors::PERSISTENCE_BY_RAFT
                     .more("the change may have been applied: check the outcome before retrying"))
             }
         }
     }
+}
+
+/// The error of a transaction that will never be applied. Its request may have committed others.
+fn refusal(why: impl std::fmt::Display) -> ApiError {
+    let outcome = match audit::has_committed() {
+        true => "earlier steps may have been applied, so check the outcome before retrying",
+        false => "nothing was changed, and it is safe to retry",
+    };
+    errors::PERSISTENCE_BY_RAFT.more(format!("{outcome}: {why}"))
 }

@@ -1,9 +1,9 @@
 //! Sends the requests of moves to data nodes, each once. Its outcome is done, refused or unknown.
 
 use super::target::Target;
-use super::LeftoverKey;
-use super::{copy, prime, verify};
-use crate::ids::{NodeId, PartitionId};
+use super::{copy, decide, prime, verify};
+use crate::ids::{PartitionId, Term};
+use crate::marks::Mark;
 use crate::master::moves::ask_meta::{ask_meta, delete_meta_replica_on, remove_meta_member};
 use crate::master::replica::Replicas;
 use crate::master::Master;
@@ -11,8 +11,7 @@ use crate::model::{DataPartition, Leftover, Move, PartitionKind};
 use crate::mutants::mutant;
 use crate::nodes::CallError;
 use crate::plan::moves::room::{size_of, Incoming};
-use crate::plan::moves::{allowed, Answer, Ask};
-use crate::plan::partition::leader;
+use crate::plan::moves::{Answer, Ask};
 use crate::wire::opcode::Opcode;
 use crate::wire::peer::Peer;
 use crate::wire::reply::ApiError;
@@ -219,6 +218,7 @@ async fn forget_on_each(
     id: PartitionId,
     peer: &Peer,
 ) -> Vec<Answer> {
+    Mark::ForcedRemoval.reach();
     let alone =
         |host| ask_each(master, of, host, |host| remove_member(master, host, id, peer, true));
     join_all(via.chunks(1).map(alone)).await
@@ -241,10 +241,7 @@ async fn remove_member(
     };
     let opcode = Opcode::REMOVE_DATA_PARTITION_RAFT_MEMBER;
     let removal = call(master, host, opcode, Subject::DataPartition(id), request);
-    match repairing_status {
-        true => removal.await,
-        false => super::repairing::reopening(master, id, removal).await,
-    }
+    super::repairing::setting_flag(master, id, repairing_status, removal).await
 }
 
 /// Has a node create its replica, on a disk that has room for it. It does not start raft.
@@ -305,28 +302,11 @@ async fn delete_one(master: &Master, on: &str, id: PartitionId, force: bool) -> 
     call(master, on, Opcode::DELETE_DATA_PARTITION, Subject::DataPartition(id), request).await
 }
 
-/// What it takes to remove a node that is no host from the raft group: the replicas to ask,
-/// whether by force, and its peer.
-fn expelled_by(master: &Master, left: &Leftover) -> Option<(Vec<String>, bool, Peer)> {
-    let moment = master.moment();
-    let live = master.live();
-    let (state, cluster) = (&moment.state, moment.view(&live.reports));
-    let (via, force) = match left.kind {
-        PartitionKind::Data => {
-            allowed::expelled_by(&cluster, state.data_partitions.get(&left.partition)?, &left.addr)?
-        }
-        PartitionKind::Meta => {
-            let mp = state.meta_partitions.get(&left.partition)?;
-            (vec![leader(&cluster, &**mp)?.to_string()], false)
-        }
-    };
-    let id = state.peer(left.kind, &left.addr).map_or(NodeId(0), |node| node.id);
-    Some((via, force, Peer { id, addr: left.addr.clone(), ..Peer::default() }))
-}
-
 /// Removes a member that is no host from the raft group.
-pub(crate) async fn expel_leftover(master: &Master, key: &LeftoverKey, left: &Leftover) -> bool {
-    let Some((via, force, peer)) = expelled_by(master, left) else { return false };
+pub(crate) async fn expel_leftover(master: &Master, left: &Leftover, term: Term) -> bool {
+    let Some((via, force, peer)) = decide(master, term, |it| it.expulsion(left)) else {
+        return false;
+    };
     let (id, peer) = (left.partition, &peer);
     let answer = match left.kind {
         PartitionKind::Data if force => forget_member(master, None, &via, id, peer).await,
@@ -337,15 +317,7 @@ pub(crate) async fn expel_leftover(master: &Master, key: &LeftoverKey, left: &Le
             ask_each(master, None, &via, |host| remove_meta_member(master, host, id, peer)).await
         }
     };
-    // The next reports say whether it was removed. By force, one host may agree and another one do it
-    // late.
-    let now = master.env.now().0;
-    let mut live = master.live();
-    let known = live.moves.known(key, now);
-    known.failed_at = Some(now);
-    if force || matches!(answer, Answer::Unknown(_)) {
-        known.lost = Some(now);
-    }
+    decide(master, term, |it| it.expelled(left, force, &answer));
     if let Answer::No(why) | Answer::Unknown(why) = answer {
         tracing::info!(partition = left.partition.0, host = left.addr.as_str(), %why, "failed to remove a former host from the partition's raft group: will retry");
     }
@@ -353,25 +325,14 @@ pub(crate) async fn expel_leftover(master: &Master, key: &LeftoverKey, left: &Le
 }
 
 /// Has a node delete a leftover, and remembers the outcome.
-pub(crate) async fn ask_leftover(master: &Master, key: &LeftoverKey, left: &Leftover) -> bool {
+pub(crate) async fn ask_leftover(master: &Master, left: &Leftover, term: Term) -> bool {
     let answer = match left.kind {
         PartitionKind::Data => delete_one(master, &left.addr, left.partition, left.force).await,
         PartitionKind::Meta => delete_meta_replica_on(master, &left.addr, left.partition).await,
     };
-    let now = master.env.now().0;
-    let mut live = master.live();
-    let known = live.moves.known(key, now);
-    match answer {
-        Answer::Done(_) | Answer::Reached(_) => known.confirmed = Some(now),
-        Answer::No(why) => {
-            tracing::debug!(partition = left.partition.0, host = left.addr.as_str(), %why, "node did not confirm the deletion of its former replica: will retry");
-            known.failed_at = Some(now);
-        }
-        Answer::Unknown(why) => {
-            tracing::debug!(partition = left.partition.0, host = left.addr.as_str(), %why, "node did not confirm the deletion of its former replica: will retry");
-            known.lost = Some(now);
-            known.failed_at = Some(now);
-        }
+    decide(master, term, |it| it.deleted(left, &answer));
+    if let Answer::No(why) | Answer::Unknown(why) = answer {
+        tracing::debug!(partition = left.partition.0, host = left.addr.as_str(), %why, "node did not confirm the deletion of its former replica: will retry");
     }
     true
 }

@@ -1,16 +1,17 @@
 //! Changes of the records for moves. Each is one transaction, which fails if the move has changed.
 
-use super::Master;
+use super::{decide, Master};
 use crate::go;
 use crate::ids::Term;
 use crate::limits;
 use crate::master::moves::repairing::end_repairing;
 use crate::model::{
     Damage, DataPartition, Ending, InternedList, Key, Leftover, MetaPartition, Move, PartitionKey,
-    PartitionKind, PartitionStatus, PastMove, Phase,
+    PartitionKind, PastMove, Phase,
 };
+use crate::plan::cluster::Cluster;
 use crate::plan::moves::movable::{apply_change, Effect, Stamp};
-use crate::plan::moves::{MoveChange, MoveView, LATE_MAX};
+use crate::plan::moves::{MoveChange, LATE_MAX};
 use crate::state::{State, Txn};
 use crate::wire::peer::Peer;
 use crate::wire::reply::ApiError;
@@ -21,7 +22,11 @@ const OVERTAKEN: &str = "the move has changed in the meantime";
 
 /// The time and term of a change.
 pub(crate) fn stamp(master: &Master, term: Term, in_doubt: bool, wanted: u8) -> Stamp {
-    let secs = master.env.wall().secs();
+    stamp_at(master.env.wall().secs(), term, in_doubt, wanted)
+}
+
+/// The same at this time, unix seconds.
+pub(super) fn stamp_at(secs: i64, term: Term, in_doubt: bool, wanted: u8) -> Stamp {
     Stamp { secs, text: go::date::date_time(secs), term, in_doubt, wanted }
 }
 
@@ -32,21 +37,15 @@ pub(crate) async fn change_move(
     change: MoveChange,
     term: Term,
 ) -> bool {
-    let comes_back = change == MoveChange::Left
-        && may_come_back(master, &master.state(), (mv.kind, mv.partition), &mv.from);
-    let in_doubt = comes_back || is_in_doubt(master, mv, term);
-    let stamp = stamp(master, term, in_doubt, 0);
+    let stamp = decide(master, term, |it| it.stamp(mv, &change));
     let peers_before = peers(&master.state(), mv);
     let made = master
-        .commit(&mv.actor, |state, txn| {
-            let now = txn.read::<Move>(&crate::model::Record::key(mv)).filter(|now| **now == *mv);
-            let now = now.ok_or_else(|| ApiError::internal(OVERTAKEN))?;
-            Ok(make(state, txn, &change, &now, &stamp))
-        })
+        .commit(&mv.actor, |state, txn| make_unless_overtaken(state, txn, &change, mv, &stamp))
         .await;
     match made {
         Ok(effect) => {
-            after_change(master, mv, &change, &effect, &peers_before);
+            tracing::info!(partition = mv.partition.0, number = mv.number, phase = ?mv.phase, ?change, "replica move advanced");
+            decide(master, term, |it| it.changed(mv, &change, &effect, &peers_before));
             let is_data = mv.kind == PartitionKind::Data;
             let is_over = effect.ending.is_some() || change == MoveChange::Retracted;
             if is_data && is_over && mv.task.adds() && mv.phase != Phase::Waiting {
@@ -71,10 +70,7 @@ pub(crate) async fn change_together(
     master
         .commit("begin moves", |state, txn| {
             for (mv, change) in changes {
-                if txn.read::<Move>(&crate::model::Record::key(&**mv)).is_some_and(|now| now == *mv)
-                {
-                    make(state, txn, change, mv, &stamp);
-                }
+                let _ = make_unless_overtaken(state, txn, change, mv, &stamp);
             }
             Ok(())
         })
@@ -92,77 +88,15 @@ pub(crate) async fn change_together(
 
 /// Whether a late request may create this replica again after its deletion: it is a leftover
 /// already, or a recent move created it and an earlier leader may have asked for it too.
-pub(crate) fn may_come_back(
-    master: &Master,
-    state: &State,
-    (kind, id): PartitionKey,
-    addr: &str,
-) -> bool {
-    let is_young = master.live().reports.age(master.env.now().0) < LATE_MAX;
-    let lately = master.env.wall().secs().saturating_sub(LATE_MAX.as_secs() as i64);
+pub(crate) fn may_come_back(cluster: &Cluster<'_>, (kind, id): PartitionKey, addr: &str) -> bool {
+    let (state, is_young) = (cluster.state, cluster.reports.age(cluster.now) < LATE_MAX);
+    let lately = cluster.wall_secs.saturating_sub(LATE_MAX.as_secs() as i64);
     let brought = |past: &PastMove| {
         past.last.doubtful && (past.kind, past.partition) == (kind, id) && past.last.to.addr == addr
     };
     let may_be_late = |past: &PastMove| brought(past) && (is_young || past.ended > lately);
     state.leftovers.contains_key(&(kind, id, addr.to_owned()))
         || state.past_moves.values().any(|past| may_be_late(past))
-}
-
-fn is_in_doubt(master: &Master, mv: &Move, term: Term) -> bool {
-    let moment = master.moment();
-    let mut live = master.live();
-    let live = &mut *live;
-    let memory = &live.moves.progress(mv).memory;
-    MoveView { cluster: moment.view(&live.reports), mv, memory, term }.in_doubt()
-}
-
-/// Updates what this leader knows after a change of a move.
-fn after_change(
-    master: &Master,
-    mv: &Move,
-    change: &MoveChange,
-    effect: &Effect,
-    peers_before: &InternedList<Peer>,
-) {
-    tracing::info!(partition = mv.partition.0, number = mv.number, phase = ?mv.phase, ?change, "replica move advanced");
-    let now = master.env.now().0;
-    let mut live = master.live();
-    live.moves.full_until = None;
-    if mv.kind == PartitionKind::Meta {
-        let reported = live.reports.meta_partition_mut(mv.partition);
-        reported.replicas.iter_mut().for_each(|replica| replica.local_peers.pin(peers_before));
-        if let Some(left) = &effect.left {
-            reported.remove_replica(&left.addr);
-        }
-        let unheard = reported.replica(&mv.to.addr).is_none();
-        if let (MoveChange::Created { .. }, Some(mp)) =
-            (change, master.state().meta_partitions.get(&mv.partition).filter(|_| unheard))
-        {
-            live.reports.assume_meta_replica_created(
-                mv.partition,
-                &mv.to.addr,
-                mp.start,
-                mp.end,
-                now,
-            );
-        }
-        return;
-    }
-    let reported = live.reports.data_partition_mut(mv.partition);
-    reported.replicas.iter_mut().for_each(|replica| replica.local_peers.pin(peers_before));
-    if let Some(left) = &effect.left {
-        // A later leftover on this node starts with an empty memory.
-        live.moves.leftovers.remove(&(left.kind, left.partition, left.addr.clone()));
-        live.reports.data_partition_mut(mv.partition).remove_replica(&left.addr);
-    }
-    if let MoveChange::Created { disk, .. } = change {
-        live.reports.assume_data_replica_created(mv.partition, &mv.to.addr, disk, now);
-        if let Some(replica) =
-            live.reports.data_partition_mut(mv.partition).replica_mut(&mv.to.addr)
-        {
-            replica.status = PartitionStatus::RECOVERING;
-        }
-    }
 }
 
 /// Deletes the record of a settled leftover. False: that could not be committed.
@@ -179,12 +113,29 @@ pub(crate) async fn end_leftover(master: &Master, left: &Leftover) -> bool {
     confirmed.is_ok()
 }
 
-fn peers(state: &State, mv: &Move) -> InternedList<Peer> {
+/// The raft members of the moving partition, as recorded.
+pub fn peers(state: &State, mv: &Move) -> InternedList<Peer> {
     let peers = match mv.kind {
         PartitionKind::Data => state.data_partitions.get(&mv.partition).map(|dp| &dp.peers),
         PartitionKind::Meta => state.meta_partitions.get(&mv.partition).map(|mp| &mp.peers),
     };
     peers.cloned().unwrap_or_default()
+}
+
+/// Changes a move within a transaction.
+///
+/// # Errors
+/// The move has changed since the decision.
+pub fn make_unless_overtaken(
+    state: &State,
+    txn: &mut Txn,
+    change: &MoveChange,
+    mv: &Move,
+    stamp: &Stamp,
+) -> Result<Effect, ApiError> {
+    let now = txn.read::<Move>(&crate::model::Record::key(mv)).filter(|now| **now == *mv);
+    let now = now.ok_or_else(|| ApiError::internal(OVERTAKEN))?;
+    Ok(make(state, txn, change, &now, stamp))
 }
 
 /// Changes a move within a transaction, with its partition and leftovers.

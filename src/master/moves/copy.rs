@@ -123,6 +123,7 @@ async fn reopen_tiny_extents(
 /// run meanwhile.
 async fn start_raft(target: Target<'_>) -> Result<Option<Baseline>, ApiError> {
     let before = target.applied().await?;
+    target.confirm_leadership().await?;
     if let Answer::No(why) | Answer::Unknown(why) =
         target.replicas().remove_nobody(target.addr(), true).await
     {

@@ -1,18 +1,14 @@
 //! Decommissions replicas of data partitions on request.
 
-use super::changes::make;
-use super::replicas::start;
+use super::requests::Requests;
 use crate::ids::{PartitionId, Term};
 use crate::limits;
-use crate::master::moves::changes::stamp;
 use crate::master::Master;
 use crate::model::{
-    DataPartition, DecommissionStatus, Ending, Key, Move, PartitionKey, PartitionKind, Phase,
+    DataPartition, DecommissionStatus, Key, Move, PartitionKey, PartitionKind, Phase,
     RestoreReplica,
 };
-use crate::mutants::mutant;
-use crate::plan::moves::mark::{self, DecommissionRequest, Verdict};
-use crate::plan::moves::MoveChange;
+use crate::plan::moves::mark::DecommissionRequest;
 use crate::state::{State, Txn};
 use crate::wire::opcode::Opcode;
 use crate::wire::reply::{errors, ApiError};
@@ -75,61 +71,7 @@ pub(crate) fn mark_in(
     request: &DecommissionRequest,
     term: Term,
 ) -> Marked {
-    let Some(dp) = txn.data_partition(id) else {
-        return Marked::Refused(errors::DATA_PARTITION_NOT_EXISTS);
-    };
-    let under_way = txn.read::<Move>(&Key::Move(PartitionKind::Data, id).to_string());
-    let under_way = under_way.filter(|_| !mutant!("two moves of a partition at once"));
-    let rules = master.rules_of(state);
-    let live = master.live();
-    let cluster = master.view_of(state, &rules, &live.reports);
-    let verdict = mark::judge(&cluster, &dp, under_way.as_deref(), request);
-    match verdict {
-        Verdict::Refuse(why) => Marked::Refused(why),
-        Verdict::Performing { heavier, same_source, why } => {
-            if let Some((weight, mv)) = heavier.zip(under_way) {
-                txn.put(Move { weight, ..Move::clone(&mv) });
-                txn.put(DataPartition { decommission_weight: weight, ..DataPartition::clone(&dp) });
-            }
-            Marked::Performing { same_source, why }
-        }
-        Verdict::Resume => {
-            let mut repairs_on = None;
-            if let Some(mv) = under_way {
-                repairs_on = (mv.phase == Phase::Repairing).then(|| mv.to.addr.clone());
-                let status = if mv.phase.fills() {
-                    DecommissionStatus::RUNNING
-                } else {
-                    DecommissionStatus::MARKED
-                };
-                let changed = DataPartition {
-                    decommission_status: status,
-                    decommission_retry: 0,
-                    decommission_term: request.term,
-                    decommission_weight: request.weight,
-                    decommission_type: request.kind,
-                    restore_replica: RestoreReplica::FORBIDDEN,
-                    ..DataPartition::clone(&dp)
-                };
-                txn.put(changed);
-                let verifies_bytes = mv.verifies_bytes || request.verifies_bytes;
-                txn.put(Move { weight: request.weight, verifies_bytes, ..Move::clone(&mv) });
-            }
-            Marked::Resumed { repairs_on }
-        }
-        Verdict::Mark { from, raft_force, weight, carried } => {
-            let mut dp = DataPartition::clone(&dp);
-            let stamp = stamp(master, term, false, 0);
-            let mv = mark::mark(&cluster, &mut dp, request, &from, raft_force, weight, &stamp);
-            match start(txn, mv) {
-                Ok(_) => txn.put(dp),
-                Err(()) => {
-                    return Marked::Performing { same_source: false, why: mark::performing() }
-                }
-            }
-            Marked::Queued(carried)
-        }
-    }
+    Requests::now(master, state, &request.actor, term, |it| it.decommission(txn, id, request))
 }
 
 pub(crate) async fn resume_repair(
@@ -237,7 +179,7 @@ pub async fn cancel_moves_of(
         master
             .commit(actor, |state, txn| {
                 for key in keys {
-                    cancel_in(master, state, txn, *key, term);
+                    Requests::now(master, state, actor, term, |it| it.cancel(txn, *key));
                 }
                 Ok(())
             })
@@ -245,27 +187,6 @@ pub async fn cancel_moves_of(
     }
     master.moves.tell();
     Ok(())
-}
-
-/// Cancels a move within a transaction.
-pub(crate) fn cancel_in(
-    master: &Master,
-    state: &State,
-    txn: &mut Txn,
-    (kind, id): PartitionKey,
-    term: Term,
-) {
-    let Some(mv) = txn.read::<Move>(&Key::Move(kind, id).to_string()) else { return };
-    let has_source = match kind {
-        PartitionKind::Data => txn.data_partition(id).is_some_and(|dp| dp.has_host(&mv.from)),
-        PartitionKind::Meta => txn.meta_partition(id).is_some_and(|mp| mp.has_host(&mv.from)),
-    };
-    if mv.phase == Phase::Waiting && has_source {
-        let change = MoveChange::Finish { ending: Ending::Cancelled, why: None, confirmed: false };
-        make(state, txn, &change, &mv, &stamp(master, term, false, 0));
-    } else if !mv.cancelled {
-        txn.put(Move { cancelled: true, ..Move::clone(&mv) });
-    }
 }
 
 /// Cancels the move of a partition. Without a move, resets its decommission fields.
@@ -281,7 +202,9 @@ pub async fn reset_decommission(
     master
         .commit(actor, |state, txn| {
             txn.data_partition(id).ok_or(errors::DATA_PARTITION_NOT_EXISTS)?;
-            cancel_in(master, state, txn, (PartitionKind::Data, id), term);
+            Requests::now(master, state, actor, term, |it| {
+                it.cancel(txn, (PartitionKind::Data, id))
+            });
             let key = Key::Move(PartitionKind::Data, id).to_string();
             if txn.read::<Move>(&key).is_none() {
                 if let Some(dp) = txn.data_partition(id) {

@@ -2,19 +2,16 @@
 //!
 //! As with data replicas, the request waits for its move, which goes on after a time-out.
 
-use super::replicas::{asked_now, start};
+use super::decide;
+use super::requests::Requests;
 use crate::env::Purpose;
-use crate::ids::{PartitionId, Term};
+use crate::ids::PartitionId;
 use crate::limits;
 use crate::master::moves::replicas::{same_move, wait_for_move, wait_until_free};
-use crate::master::version::require_verification;
 use crate::master::Master;
-use crate::model::{Key, MetaPartition, Move, PartitionKey, PartitionKind, Phase, Task};
-use crate::mutants::mutant;
+use crate::model::{MetaPartition, Move, PartitionKey, PartitionKind, Task};
 use crate::plan::cluster::Cluster;
-use crate::plan::life::Life;
 use crate::plan::moves::meta::{allowed, target};
-use crate::plan::partition::life;
 use crate::plan::placement::{Random, Selectors};
 use crate::view::moves::PlannedMove;
 use crate::wire::peer::Peer;
@@ -36,7 +33,7 @@ pub struct MetaMove {
 
 impl MetaMove {
     /// The text in which v3.5.3 wraps most errors.
-    fn wrapped(&self, mp: &MetaPartition, why: &ApiError) -> ApiError {
+    pub(super) fn wrapped(&self, mp: &MetaPartition, why: &ApiError) -> ApiError {
         let text = format!(
             "action[migrateMetaPartition] vol[{}],partition[{}],err[{why}]",
             mp.vol_name, self.partition
@@ -45,7 +42,7 @@ impl MetaMove {
     }
 
     /// Checks the move and chooses its target. The errors have v3.5.3's texts.
-    fn decide(
+    pub(super) fn decide(
         &self,
         cluster: &Cluster<'_>,
         selectors: &mut Selectors,
@@ -66,7 +63,7 @@ impl MetaMove {
         Ok(to)
     }
 
-    fn check(&self, cluster: &Cluster<'_>, mp: &MetaPartition) -> Result<(), ApiError> {
+    pub(super) fn check(&self, cluster: &Cluster<'_>, mp: &MetaPartition) -> Result<(), ApiError> {
         self.check_hosts(mp)?;
         let from = &self.from;
         allowed::may_lose(cluster, mp, from, false).map_err(|why| self.wrapped(mp, &why))?;
@@ -94,7 +91,7 @@ impl MetaMove {
 }
 
 /// Refuses a node that is a host already.
-fn is_new_host(mp: &MetaPartition, addr: &str) -> Result<(), ApiError> {
+pub(super) fn is_new_host(mp: &MetaPartition, addr: &str) -> Result<(), ApiError> {
     match mp.has_host(addr) {
         true => {
             let (vol, id, hosts) = (&mp.vol_name, mp.partition_id, mp.hosts.join(" "));
@@ -106,7 +103,7 @@ fn is_new_host(mp: &MetaPartition, addr: &str) -> Result<(), ApiError> {
     }
 }
 
-fn moving() -> ApiError {
+pub(super) fn moving() -> ApiError {
     ApiError::internal("a replica of the meta partition is already being moved")
         .more("see /moves, or cancel the move with /moves/cancel")
 }
@@ -131,24 +128,9 @@ pub async fn add_meta_replica(
     let mp = meta_partition_record(master, id)?;
     is_new_host(&mp, addr)?;
     wait_until_meta_free(master, id).await?;
-    let wall = master.env.wall().secs();
     let number = master
         .commit(actor, |state, txn| {
-            let mp = txn.meta_partition(id).ok_or(errors::META_PARTITION_NOT_EXISTS)?;
-            is_new_host(&mp, addr)?;
-            let rules = master.rules_of(state);
-            allowed::may_gain(&master.view_of(state, &rules, &master.live().reports), &mp, addr)?;
-            allowed::stays(&master.view_of(state, &rules, &master.live().reports), addr)?;
-            txn.expect_absent(&Key::Leftover(PartitionKind::Meta, id, addr.to_owned()).to_string());
-            let node = txn.meta_node_by_addr(addr).ok_or_else(|| allowed::unknown(addr))?;
-            let mv = Move {
-                task: Task::Add,
-                phase: Phase::Joining,
-                to: node.peer(),
-                to_given: true,
-                ..asked(&mp, actor, wall, term)
-            };
-            start(txn, mv).map_err(|()| moving())
+            Requests::now(master, state, actor, term, |it| it.add_meta(txn, id, addr))
         })
         .await?;
     wait_for_move(master, (PartitionKind::Meta, id), number, term).await
@@ -174,31 +156,9 @@ pub async fn delete_meta_replica(
     let mp = meta_partition_record(master, id)?;
     allowed::is_time(&mp, master.env.wall().secs())?;
     wait_until_meta_free(master, id).await?;
-    let wall = master.env.wall().secs();
     let number = master
         .commit(actor, |state, txn| {
-            let mp = txn.meta_partition(id).ok_or(errors::META_PARTITION_NOT_EXISTS)?;
-            allowed::is_time(&mp, wall)?;
-            let rules = master.rules_of(state);
-            allowed::may_lose(
-                &master.view_of(state, &rules, &master.live().reports),
-                &mp,
-                addr,
-                force,
-            )?;
-            let node = txn.meta_node_by_addr(addr).ok_or_else(|| allowed::unknown(addr))?;
-            let from_id =
-                mp.peers.iter().find(|peer| peer.addr == addr).map_or(node.id, |peer| peer.id);
-            let base = asked(&mp, actor, wall, term);
-            let mv = Move {
-                task: Task::Remove,
-                phase: Phase::Leaving,
-                from: addr.to_owned(),
-                from_id,
-                ..base
-            };
-            txn.put(MetaPartition { offline_peer_id: from_id.0, ..MetaPartition::clone(&mp) });
-            start(txn, mv).map_err(|()| moving())
+            Requests::now(master, state, actor, term, |it| it.delete_meta(txn, id, addr, force))
         })
         .await?;
     wait_for_move(master, (PartitionKind::Meta, id), number, term).await
@@ -224,50 +184,11 @@ pub async fn migrate_meta_replica(
     let mp = meta_partition_record(master, id)?;
     request.check_hosts(&mp)?;
     wait_until_meta_free(master, id).await?;
-    let to = {
-        let moment = master.moment();
-        let mut live = master.live();
-        let live = &mut *live;
-        let mut random = || master.env.entropy.next_u64(Purpose::Placement);
-        request.decide(&moment.view(&live.reports), &mut live.selectors, &mut random)?
-    };
-    let wall = master.env.wall().secs();
+    let mut random = || master.env.entropy.next_u64(Purpose::Placement);
+    let to = decide(master, term, |it| it.meta_target(request, &mut random))?;
     let number = master
         .commit(actor, |state, txn| {
-            let mp = txn.meta_partition(id).ok_or(errors::META_PARTITION_NOT_EXISTS)?;
-            let rules = master.rules_of(state);
-            let live = master.live();
-            let cluster = master.view_of(state, &rules, &live.reports);
-            request.check(&cluster, &mp)?;
-            allowed::may_gain(&cluster, &mp, &to.addr)
-                .and_then(|()| allowed::is_time(&mp, wall))
-                .map_err(|why| request.wrapped(&mp, &why))?;
-            txn.expect_absent(&Key::Leftover(PartitionKind::Meta, id, to.addr.clone()).to_string());
-            let node = txn
-                .meta_node_by_addr(&request.from)
-                .ok_or_else(|| allowed::unknown(&request.from))?;
-            let from_id = mp
-                .peers
-                .iter()
-                .find(|peer| peer.addr == request.from)
-                .map_or(node.id, |peer| peer.id);
-            let old_first = life(&cluster, &*mp, &request.from) == Life::Dead
-                || mutant!("the old replica leaves first");
-            if old_first {
-                txn.put(MetaPartition { offline_peer_id: from_id.0, ..MetaPartition::clone(&mp) });
-            } else {
-                require_verification(state).map_err(|why| request.wrapped(&mp, &why))?;
-            }
-            let mv = Move {
-                task: if old_first { Task::Replace } else { Task::Relay },
-                phase: if old_first { Phase::Leaving } else { Phase::Joining },
-                from: request.from.clone(),
-                from_id,
-                to: to.clone(),
-                to_given: !request.to.is_empty(),
-                ..asked(&mp, actor, wall, term)
-            };
-            start(txn, mv).map_err(|()| moving())
+            Requests::now(master, state, actor, term, |it| it.migrate_meta(txn, request, &to))
         })
         .await?;
     let done = wait_for_move(master, (PartitionKind::Meta, id), number, term).await;
@@ -334,15 +255,5 @@ pub(crate) async fn end_meta_recoveries(master: &Master) {
         if let Err(why) = done.await {
             return tracing::info!(%why, "failed to commit the recovery of meta partitions: will retry");
         }
-    }
-}
-
-/// A new move of a replica of a meta partition.
-fn asked(mp: &MetaPartition, actor: &str, wall: i64, term: Term) -> Move {
-    Move {
-        kind: PartitionKind::Meta,
-        partition: mp.partition_id,
-        volume: mp.vol_id,
-        ..asked_now(actor, wall, term)
     }
 }

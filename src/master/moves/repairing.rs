@@ -44,15 +44,20 @@ async fn clear(master: &Master, host: &str, id: PartitionId) -> Answer {
         SetDataPartitionRepairingStatusRequest { partition_id: id, repairing_status: false };
     let subject = Subject::DataPartition(id);
     let call = master.call(host, Opcode::SET_REPAIRING_STATUS, subject, request);
-    reopening(master, id, call.map(answer_of)).await
+    setting_flag(master, id, false, call.map(answer_of)).await
 }
 
-/// Awaits a request that clears the flag. No member joins while it may still be executed.
-pub(super) async fn reopening(
+/// Awaits a request that sets the flag to `flag`. No member joins while one that clears it may still be
+/// executed.
+pub(crate) async fn setting_flag(
     master: &Master,
     id: PartitionId,
+    flag: bool,
     request: impl Future<Output = Answer>,
 ) -> Answer {
+    if flag {
+        return request.await;
+    }
     let sent = ((PartitionKind::Data, id), master.env.now().0 + LATE_MAX);
     master.live().moves.reopenings.push(sent);
     let answer = request.await;
@@ -68,7 +73,7 @@ pub(super) async fn reopening(
 
 /// Clears the flag of partitions whose moves have ended lately, or wait for their next attempt.
 /// Also removes the members that such a move left with a replica that was down.
-pub(crate) async fn reopen_moved_partitions(master: &Master, term: Term) {
+pub(crate) async fn settle_moved_partitions(master: &Master, term: Term) {
     let (state, wall) = (master.state(), master.env.wall().secs());
     let ended = ended_within(&state, 3 * VIEWS_RENEWED_SECS, wall).map(|past| past.partition);
     let moving =

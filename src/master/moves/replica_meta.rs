@@ -4,6 +4,7 @@ use super::replicas::{asked, is_moving, start, stray};
 use crate::env::Purpose;
 use crate::ids::{PartitionId, Term};
 use crate::limits;
+use crate::marks::Mark;
 use crate::master::cleanup::still_leads;
 use crate::master::Master;
 use crate::model::{
@@ -11,6 +12,7 @@ use crate::model::{
     Task,
 };
 use crate::mutants::mutant;
+use crate::plan::cluster::Cluster;
 use crate::plan::moves::allowed;
 use crate::plan::moves::queue::best_target;
 use crate::plan::moves::replica_meta::Repair;
@@ -56,18 +58,7 @@ pub(super) async fn remove_forgotten_of(
     term: Term,
     ids: impl Iterator<Item = PartitionId> + Send,
 ) {
-    let found: Vec<_> = {
-        let moment = master.moment();
-        let live = master.live();
-        let cluster = moment.view(&live.reports);
-        let at_rest = ids
-            .filter_map(|id| moment.state.data_partitions.get(&id))
-            .filter(|dp| !dp.is_discard && !changes_members(&moment.state, dp.partition_id));
-        at_rest
-            .filter_map(|dp| Some((dp.partition_id, allowed::forgotten_member(&cluster, dp)?)))
-            .take(limits::moves_at_a_time())
-            .collect()
-    };
+    let found = forgotten_members(&master.moment().view(&master.live().reports), ids);
     let none = found.is_empty() || mutant!("a replica goes on counting a member that left");
     if none || !still_leads(master, term).await {
         return;
@@ -78,6 +69,29 @@ pub(super) async fn remove_forgotten_of(
         }
     }
     master.moves.tell();
+}
+
+/// Such members of these partitions, as many as are worked on at a time.
+pub fn forgotten_members(
+    cluster: &Cluster<'_>,
+    ids: impl Iterator<Item = PartitionId>,
+) -> Vec<(PartitionId, String)> {
+    let at_rest = ids
+        .filter_map(|id| cluster.state.data_partitions.get(&id))
+        .filter(|dp| !dp.is_discard && !changes_members(cluster.state, dp.partition_id));
+    at_rest
+        .filter_map(|dp| Some((dp.partition_id, allowed::forgotten_member(cluster, dp)?)))
+        .filter(|(id, addr)| {
+            !cluster.state.leftovers.contains_key(&(PartitionKind::Data, *id, addr.clone()))
+        })
+        .take(limits::moves_at_a_time())
+        .inspect(|_| Mark::MemberForgotten.reach())
+        .collect()
+}
+
+/// The leftover that has a member removed from a raft group, and its replica kept as a backup.
+pub fn unwanted_member(dp: &DataPartition, addr: &str, wall: i64, term: Term) -> Leftover {
+    Leftover { force: true, ..stray(dp, addr, wall, term) }
 }
 
 /// A move is under way, and does not just wait for its next attempt.
@@ -142,7 +156,7 @@ async fn repair_one(
                 return Err(ApiError::internal("a replica is being moved"));
             }
             let mut changed = DataPartition::clone(&dp);
-            let left = |addr: &str| Leftover { force: true, ..stray(&dp, addr, wall, term) };
+            let left = |addr: &str| unwanted_member(&dp, addr, wall, term);
             match repair {
                 Repair::TakeOff(addr) => {
                     let peer = dp

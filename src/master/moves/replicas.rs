@@ -7,17 +7,15 @@ use crate::ids::{PartitionId, Term};
 use crate::limits;
 use crate::master::cleanup::still_leads;
 use crate::master::moves::ask::restore_replica;
-use crate::master::version::require_verification;
+use crate::master::moves::requests::Requests;
 use crate::master::Master;
 use crate::model::{
-    Counter, DataPartition, Ending, Key, Leftover, Move, PartitionKey, PartitionKind, Phase,
+    Counter, DataPartition, Ending, Leftover, Move, PartitionKey, PartitionKind, Phase,
     RestoreReplica, StepTaken, Task,
 };
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
-use crate::plan::moves::room::{size_of, Incoming};
 use crate::plan::moves::{allowed, Answer, ASK_AGAIN_AFTER};
-use crate::plan::partition::is_lost;
 use crate::state::{State, Txn};
 use crate::wire::reply::{errors, ApiError};
 use std::time::Duration;
@@ -130,44 +128,11 @@ async fn join(
         unmarked && !is_moving(state, id)
     };
     wait_until_free(master, MOVE_WAIT_TIMEOUT, free).await.map_err(|_| taken())?;
-    let key = Key::Leftover(PartitionKind::Data, id, addr.to_owned()).to_string();
-    let wall = master.env.wall().secs();
     let number = master
         .commit(actor, |state, txn| {
-            let dp = txn.data_partition(id).ok_or(errors::DATA_PARTITION_NOT_EXISTS)?;
-            let rules = master.rules_of(state);
-            allowed::may_gain(&master.view_of(state, &rules, &master.live().reports), &dp, addr)?;
-            if dp.has_host(addr) {
-                if is_lost(&master.view_of(state, &rules, &master.live().reports), &*dp, addr) {
-                    return Err(ApiError::internal(format!(
-                        "{addr} is a host of data partition {id}, but has lost its replica"
-                    ))
-                    .more(format!("rebuild it: cfs-master ctl recover {addr} --yes")));
-                }
-                return Ok(None);
-            }
-            if dp.restore_replica != RestoreReplica::STOP {
-                return Err(taken());
-            }
-            if backup_disk.is_empty() {
-                require_verification(state)?;
-                let reports = master.reports();
-                let cluster = master.view_of(state, &rules, &reports);
-                Incoming::of(&cluster, None).full_disks(&cluster, addr, size_of(&cluster, id))?;
-            }
-            txn.expect_absent(&key);
-            let node = txn.data_node_by_addr(addr).ok_or(errors::DATA_NODE_NOT_EXISTS)?;
-            let mv = Move {
-                task: Task::Add,
-                phase: Phase::Joining,
-                to: node.peer(),
-                to_given: true,
-                backup_disk: backup_disk.to_owned(),
-                verifies_bytes,
-                ..asked(&dp, actor, wall, term)
-            };
-            txn.put(DataPartition { restore_replica: RestoreReplica::FORBIDDEN, ..(*dp).clone() });
-            start(txn, mv).map(Some).map_err(|_| taken())
+            Requests::now(master, state, actor, term, |it| {
+                it.add_data(txn, id, addr, (backup_disk, verifies_bytes))
+            })
         })
         .await?;
     match number {
@@ -194,7 +159,6 @@ pub async fn delete_data_replica(
     if let Some(outcome) = same_move(master, (PartitionKind::Data, id), removes, term).await {
         return outcome;
     }
-    let performing = || ApiError::internal("one replica is performing decommission");
     {
         // As in v3.5.3, a forbidden deletion is refused at once.
         let moment = master.moment();
@@ -204,33 +168,9 @@ pub async fn delete_data_replica(
     wait_until_free(master, MOVE_WAIT_TIMEOUT, |state| !is_moving(state, id))
         .await
         .map_err(|_| performing())?;
-    let wall = master.env.wall().secs();
     let number = master
         .commit(actor, |state, txn| {
-            let dp = txn.data_partition(id).ok_or(errors::DATA_PARTITION_NOT_EXISTS)?;
-            let rules = master.rules_of(state);
-            check_deletion(&master.view_of(state, &rules, &master.live().reports), &dp, addr, how)?;
-            let node = txn.data_node_by_addr(addr);
-            let node = node.ok_or_else(|| {
-                ApiError::internal(format!("{addr} not found :: data node[{addr}] not found"))
-            })?;
-            if dp.partition_type != 0 {
-                return Err(ApiError::internal(format!(
-                    "[{id}] is not normal dp, not support add or delete replica"
-                )));
-            }
-            let peer = dp.peers.iter().find(|peer| peer.addr == addr);
-            let from_id = peer.map_or(node.id, |peer| peer.id);
-            let mv = Move {
-                task: Task::Remove,
-                phase: Phase::Leaving,
-                from: addr.to_owned(),
-                from_id,
-                raft_force: how.raft_force,
-                ..asked(&dp, actor, wall, term)
-            };
-            txn.put(DataPartition { offline_peer_id: from_id.0, ..(*dp).clone() });
-            start(txn, mv).map_err(|_| performing())
+            Requests::now(master, state, actor, term, |it| it.delete_data(txn, id, addr, how))
         })
         .await?;
     wait_for_move(master, (PartitionKind::Data, id), number, term).await
@@ -405,12 +345,16 @@ pub(crate) fn start(txn: &mut Txn, mv: Move) -> Result<u64, ()> {
 }
 
 /// Another change of the partition's replicas came first.
-fn taken() -> ApiError {
+pub(super) fn taken() -> ApiError {
     ApiError::internal("set RestoreReplicaMetaForbidden failed")
         .more("another change to its replicas is in progress: see /moves")
 }
 
-fn check_deletion(
+pub(super) fn performing() -> ApiError {
+    ApiError::internal("one replica is performing decommission")
+}
+
+pub(super) fn check_deletion(
     cluster: &Cluster<'_>,
     dp: &DataPartition,
     addr: &str,

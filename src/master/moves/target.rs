@@ -2,6 +2,7 @@
 
 use super::extents::{bytes_up_to, extents};
 use crate::go;
+use crate::marks::Mark;
 use crate::master::cleanup::still_leads;
 use crate::master::replica::{on, Replicas};
 use crate::master::Master;
@@ -59,7 +60,15 @@ impl<'a> Target<'a> {
         self.master.live().moves.progressed(self.mv, text);
     }
 
+    /// Precedes every request that changes the replica. A leader that was paused in mid-step would
+    /// stop, lock or overwrite one that its successor has verified.
+    pub async fn confirm_leadership(&self) -> Result<(), ApiError> {
+        let term = self.master.ready_term().ok_or(errors::NO_LEADER)?;
+        still_leads(self.master, term).await.then_some(()).ok_or(errors::NO_LEADER)
+    }
+
     async fn call(&self, opcode: Opcode, request: impl Serialize) -> Result<(), ApiError> {
+        self.confirm_leadership().await?;
         let subject = Subject::DataPartition(self.mv.partition);
         self.master
             .call(self.addr(), opcode, subject, request)
@@ -75,6 +84,7 @@ impl<'a> Target<'a> {
         extent: u64,
         body: &impl Serialize,
     ) -> Result<(), ApiError> {
+        self.confirm_leadership().await?;
         let body = go::json::to_vec(body).expect("numbers and texts");
         let mut request = Packet::request(opcode, 0, self.mv.partition, body.into());
         request.header.extent_id = extent;
@@ -91,11 +101,7 @@ impl<'a> Target<'a> {
     /// replica then waits with raft stopped, for five seconds only if it is told to be `first` host.
     /// An ordinary one starts raft at once.
     pub async fn reload(&self, first: bool) -> Result<(), ApiError> {
-        // A leader that was paused in mid-step would stop a replica that its successor has verified.
-        let term = self.master.ready_term().ok_or(errors::NO_LEADER)?;
-        if !still_leads(self.master, term).await {
-            return Err(errors::NO_LEADER);
-        }
+        Mark::ReplicaReloads.reach();
         let state = self.master.state();
         let dp = state
             .data_partitions

@@ -5,5 +5,5 @@ pub mod fault_domains;
 pub mod fresh;
 pub mod heartbeat;
 pub mod register;
-pub(super) mod reported;
+pub mod reported;
 pub mod senders;

@@ -30,8 +30,8 @@ pub(crate) async fn record_reported(master: &Master, node: &str, changes: &[Chan
     }
 }
 
-/// `None`: the record is gone.
-fn record(txn: &mut Txn<'_>, correction: &Correction) -> Option<()> {
+/// Writes one correction. `None`: the record is gone.
+pub fn record(txn: &mut Txn<'_>, correction: &Correction) -> Option<()> {
     match correction {
         Correction::Disks { addr, all, bad } => {
             let node = txn.data_node_by_addr(addr)?;

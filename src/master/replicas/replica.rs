@@ -3,6 +3,7 @@
 use crate::env::Mono;
 use crate::ids::{NodeId, PartitionId};
 use crate::master::moves::ask::{answer_of, ask_each};
+use crate::master::moves::repairing::setting_flag;
 use crate::master::Master;
 use crate::nodes::CallError;
 use crate::plan::copies::{gained_replica_at, gains_replica, VIEWS_RENEWED_SECS};
@@ -15,6 +16,7 @@ use crate::wire::request::RemoveDataPartitionRaftMemberRequest;
 use crate::wire::task::Subject;
 use bytes::Bytes;
 use futures::future::try_join_all;
+use futures::FutureExt;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -121,16 +123,23 @@ impl Replicas<'_> {
     /// new replica on `host` into an ordinary one.
     pub(crate) async fn remove_nobody(&self, host: &str, force: bool) -> Answer {
         let Self { master, id } = *self;
+        let repairing_status = self.refuse_appends();
         let request = RemoveDataPartitionRaftMemberRequest {
             partition_id: id,
             remove_peer: nobody(),
-            repairing_status: self.refuse_appends(),
+            repairing_status,
             force,
             auto_remove: true,
         };
         let (opcode, subject) =
             (Opcode::REMOVE_DATA_PARTITION_RAFT_MEMBER, Subject::DataPartition(id));
-        answer_of(master.call(host, opcode, subject, request).await)
+        setting_flag(
+            master,
+            id,
+            repairing_status,
+            master.call(host, opcode, subject, request).map(answer_of),
+        )
+        .await
     }
 
     /// What their repairing flag has to be now: set while a replica is added, and until all clients

@@ -4,6 +4,7 @@
 
 use crate::ids::{Term, VolumeId};
 use crate::limits;
+use crate::marks::Mark;
 use crate::master::cleanup::{delete_replica, put_tombstone, still_leads};
 use crate::master::marking::release_due_deletions;
 use crate::master::moves::changes::may_come_back;
@@ -109,7 +110,9 @@ async fn delete_replicas(
     let asks = hosts.iter().map(|host| async move {
         let down = master.live().is_inactive(kind, host, master.env.now());
         let confirmed = !down && delete_replica(master, state, kind, id, host, false).await;
-        (!confirmed || may_come_back(master, state, (kind, id), host)).then(|| host.clone())
+        let (rules, live) = (master.rules_of(state), master.live());
+        let cluster = master.view_of(state, &rules, &live.reports);
+        (!confirmed || may_come_back(&cluster, (kind, id), host)).then(|| host.clone())
     });
     join_all(asks).await.into_iter().flatten().collect()
 }
@@ -126,6 +129,7 @@ async fn delete_volume_record(master: &Master, id: VolumeId) {
         .await;
     match removed {
         Ok(()) => {
+            Mark::VolumeRemoved.reach();
             tracing::info!(volume = name.as_str(), "volume deleted");
             master.cached.forget_volume(id);
         }

@@ -41,6 +41,8 @@ pub struct Newcomers {
     pub callers: OrdMap<IpAddr, bool>,
     /// After a restore: data partitions without a record that nodes have asked for.
     pub asked_for: OrdSet<PartitionId>,
+    /// After a restore: when records of partitions were last dropped, and their reports with them.
+    pub dropped_at: Option<Duration>,
     /// When a registration was last held back.
     held: OrdMap<NodeKey, Duration>,
 }

@@ -1,16 +1,18 @@
 //! What a sweep covered: the share of the seeds that had each class of faults, and how often each
 //! crash point was hit.
 
-use crate::worker::Line;
+use crate::worker::{Line, CPU_MILLIS};
+use cfs_master::api::route::Effect;
+use cfs_master::api::table;
+use cfs_master::marks::Mark;
 use cfs_sim::checks::exemptions;
+use cfs_sim::checks::model::Verb;
 use cfs_sim::run::fault::CLASSES;
 use cfs_sim::run::options::Profile;
 use cfs_sim::run::routes;
 use cfs_sim::run::together::{all_pairs, Pair};
+use cfs_sim::tally::MOVE_STEPS;
 use std::collections::BTreeMap;
-
-/// A passed run with fewer writes, or without a fault of the masters, counts as quiet.
-const WRITES_FEW: u64 = 80;
 
 /// The rarest pairs of classes are named.
 const PAIRS_SHOWN: usize = 8;
@@ -46,13 +48,9 @@ pub fn print(lines: &[Line]) {
         );
     }
     print_pairs(lines);
-    let takeovers = sums
-        .range("takeover/".to_owned()..)
-        .map_while(|(name, sum)| Some(format!("{} {sum}", name.strip_prefix("takeover/")?)));
-    println!(
-        "moves that a new leader found under way: {}",
-        takeovers.collect::<Vec<_>>().join(", ")
-    );
+    print_counts("moves that a new leader found under way", "takeover/", &sums);
+    print_counts("chores", "chore/", &sums);
+    print_counts("times each check ran", "ran/", &sums);
     print_routes(&sums);
     print_exemptions(lines, &sums);
     println!("crash points (power lost there / steps passed):");
@@ -71,48 +69,105 @@ pub fn print(lines: &[Line]) {
         "  never hit: {}",
         if never.is_empty() { "none".to_owned() } else { never.join(", ") }
     );
-    let faults = |line: &Line| {
-        line.counts
-            .iter()
-            .filter(|(name, _)| name.starts_with("fault/"))
-            .map(|(_, count)| count)
-            .sum::<u64>()
+    print_marks(&sums);
+    print_model(&sums);
+    print_rates(lines);
+}
+
+/// Prints the counts with this prefix in one line.
+fn print_counts(title: &str, prefix: &str, sums: &BTreeMap<String, u64>) {
+    let counts =
+        sums.iter().filter_map(|(name, sum)| Some(format!("{} {sum}", name.strip_prefix(prefix)?)));
+    println!("{title}: {}", counts.collect::<Vec<_>>().join(", "));
+}
+
+/// Prints the marks that were never reached, and those at which no fault began.
+fn print_marks(sums: &BTreeMap<String, u64>) {
+    let without = |what: &str| {
+        let names = Mark::ALL.iter().map(|mark| format!("{mark:?}"));
+        let names: Vec<String> =
+            names.filter(|name| !sums.contains_key(&format!("{what}/{name}"))).collect();
+        if names.is_empty() {
+            "none".to_owned()
+        } else {
+            names.join(" ")
+        }
     };
-    let mean = |profile: Profile| {
-        let of: Vec<u64> =
-            lines.iter().filter(|line| line.profile == profile).map(faults).collect();
-        of.iter().sum::<u64>() as f64 / of.len().max(1) as f64
-    };
-    let writes = |line: &Line| {
-        line.counts.iter().find(|(name, _)| name == "writes").map_or(0, |(_, count)| *count)
-    };
-    let quiet: Vec<String> = lines
-        .iter()
-        .filter(|line| line.profile == Profile::Survivable && writes(line) < WRITES_FEW)
-        .map(|line| line.seed.to_string())
-        .collect();
+    let aimed: u64 =
+        sums.iter().filter(|(name, _)| name.starts_with("aimed/")).map(|(_, sum)| sum).sum();
     println!(
-        "faults a run: {:.0} survivable, {:.0} storm; survivable runs with fewer than {WRITES_FEW} writes: {} {}",
-        mean(Profile::Survivable),
-        mean(Profile::Storm),
-        quiet.len(),
-        quiet.iter().take(10).cloned().collect::<Vec<_>>().join(" "),
+        "{} marks, {aimed} faults begun at them; never reached: {}; never hit: {}",
+        Mark::ALL.len(),
+        without("reached"),
+        without("aimed")
     );
 }
 
-/// Prints the routes that clients called, and those that never succeeded.
-fn print_routes(sums: &BTreeMap<String, u64>) {
-    let without = |what: &str| {
-        routes::paths()
-            .filter(|path| sums.get(&format!("{what}{path}")).is_none_or(|sum| *sum == 0))
-            .collect::<Vec<_>>()
-    };
-    let (all, never, failed) = (routes::paths().count(), without("called"), without("done"));
+/// Prints in which stages of a thing's life each command of the model was judged.
+fn print_model(sums: &BTreeMap<String, u64>) {
+    let (mut stages, mut replies): (BTreeMap<Vec<&str>, Vec<String>>, u64) = Default::default();
+    for verb in Verb::ALL {
+        let prefix = format!("model/{verb:?}/");
+        let seen: Vec<_> = sums
+            .iter()
+            .filter_map(|(name, sum)| Some((name.strip_prefix(&prefix)?, sum)))
+            .collect();
+        replies += seen.iter().map(|(_, sum)| *sum).sum::<u64>();
+        stages
+            .entry(seen.iter().map(|(stage, _)| *stage).collect())
+            .or_default()
+            .push(format!("{verb:?}"));
+    }
     println!(
-        "routes that clients called: {} of {all}, {} with success; never: {}",
-        all - never.len(),
-        all - failed.len(),
-        failed.join(" ")
+        "replies compared with the model: {replies}; commands by the stages in which they were:"
+    );
+    for (stages, verbs) in stages {
+        println!("  {stages:?}: {}", verbs.join(" "));
+    }
+}
+
+/// Prints the faults and steps of moves per CPU second, for each kind of run and for all.
+fn print_rates(lines: &[Line]) {
+    println!(
+        "{:<11} {:>6} {:>8} {:>13} {:>17}",
+        "kind", "seeds", "CPU s", "faults/CPU s", "move steps/CPU s"
+    );
+    for profile in Profile::ALL.map(Some).into_iter().chain([None]) {
+        let of: Vec<&Line> =
+            lines.iter().filter(|line| profile.is_none_or(|it| it == line.profile)).collect();
+        let sum = |prefix: &str| -> f64 {
+            let counts = of
+                .iter()
+                .flat_map(|line| &line.counts)
+                .filter(|(name, _)| name.starts_with(prefix));
+            counts.map(|(_, count)| count).sum::<u64>() as f64
+        };
+        let (kind, secs) =
+            (profile.map_or("all", Profile::word), sum(CPU_MILLIS).max(1.0) / 1_000.0);
+        println!(
+            "{kind:<11} {:>6} {secs:>8.0} {:>13.0} {:>17.0}",
+            of.len(),
+            sum("fault/") / secs,
+            sum(MOVE_STEPS) / secs
+        );
+    }
+}
+
+/// Prints the changing routes that never succeeded, but for those that cannot.
+fn print_routes(sums: &BTreeMap<String, u64>) {
+    let changing: Vec<&str> =
+        table::routes().filter(|it| it.effect == Effect::Change).map(|it| it.path).collect();
+    let has_failed = |path: &&&str| sums.get(&format!("done{path}")).is_none_or(|sum| *sum == 0);
+    let (listed, failed): (Vec<&str>, Vec<&str>) = changing
+        .iter()
+        .filter(has_failed)
+        .partition(|path| routes::NEVER_SUCCEED.iter().any(|(it, _)| it == *path));
+    println!(
+        "changing routes: {} of {} succeeded, {} are listed as unable to; others that never did: {}",
+        changing.len() - listed.len() - failed.len(),
+        changing.len(),
+        listed.len(),
+        if failed.is_empty() { "none".to_owned() } else { failed.join(" ") }
     );
 }
 

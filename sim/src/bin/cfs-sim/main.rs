@@ -40,17 +40,18 @@ use cfs_sim::run::{
 
 #[cfg(madsim)]
 const USAGE: &str = "\
-ci/sim SEED [storm]        replay one seed and print its options, timeline and verdict; exit codes: 101 panic, 110 safety, 111 progress, 113 too few writes, 114 CPU limit
-ci/sim shrink SEED [storm] minimize a failing seed and write the result as a scenario
+ci/sim SEED [KIND]         replay one seed and print its options, timeline and verdict; exit codes: 101 panic, 110 safety, 111 progress, 113 too few writes, 114 CPU limit
+ci/sim shrink SEED [KIND]  minimize a failing seed and write the result as a scenario
 ci/sim shrink scenario FILE  minimize a scenario, for example to continue an earlier shrink
 ci/sim scenario FILE       replay a scenario
-ci/sim show SEED [storm]   print a seed as a scenario
+ci/sim show SEED [KIND]    print a seed as a scenario
 ci/sim sweep N [FROM]      run N seeds on all cores, starting at FROM or chosen at random; one in 20 is replayed in a new process (exit code 112 if the trace differs)
+ci/sim sweep N KIND        the same with N random seeds of one kind
 ci/sim check N             run N seeds as CI does, three quarters of them drawn from the commit; SIM_MINUTES=M stops after M minutes
 ci/sim mutants [N [NAME]]  measure how soon each planted bug is found, within N seeds (default 2,000); NAME is one bug, one direction, or `directions` for all directions
 ci/sim replay …            run any of these from an incremental build, which compiles faster but runs slower
 With RUST_LOG=cfs_master=info a replay shows the program's log lines too; SIM_TRACE=FILE writes every event to FILE.
-A seed is a number or any word, such as a commit hash. `storm` lets faults overlap; every fourth seed of a sweep is a storm.";
+A seed is a number or any word, such as a commit hash. KIND is survivable (the default), storm, swarm, moves, raft or operations; in a sweep the last digit of a seed selects it.";
 
 #[cfg(madsim)]
 fn run(args: &[String]) -> u8 {
@@ -59,19 +60,23 @@ fn run(args: &[String]) -> u8 {
         ["one", profile, seed] => worker::one(profile, seed),
         ["one-scenario", file] => worker::scenario(file),
         ["shrink", "scenario", file] => replay::with(file, shrink::run),
-        ["shrink", text] => shrink::run(Options::draw(seed::parse(text), Profile::Survivable)),
-        ["shrink", text, "storm"] => shrink::run(Options::draw(seed::parse(text), Profile::Storm)),
+        ["shrink", run @ ..] => {
+            with_seed(run, |seed, profile| shrink::run(Options::draw(seed, profile)))
+        }
         ["scenario", file] => replay::scenario(file),
-        ["show", text] => replay::show(seed::parse(text), Profile::Survivable),
-        ["show", text, "storm"] => replay::show(seed::parse(text), Profile::Storm),
-        ["sweep", count] => sweep::run(&sweep::fresh_seeds(number(count))),
+        ["show", run @ ..] => with_seed(run, replay::show),
+        ["sweep", count, word] if Profile::of_word(word).is_some() => {
+            sweep::run(&sweep::fresh_seeds(number(count)), word)
+        }
+        ["sweep", count] => sweep::run(&sweep::fresh_seeds(number(count)), "mixed"),
         ["sweep", count, from] => sweep::run(
             &(0..number(count)).map(|n| seed::parse(from).wrapping_add(n)).collect::<Vec<_>>(),
+            "mixed",
         ),
         ["check", count, rest @ ..] => {
             let seeds = seed::of_revision(rest.first().unwrap_or(&""), number(count));
             println!("seeds: {seeds:?}");
-            sweep::run(&seeds)
+            sweep::run(&seeds, "mixed")
         }
         ["costs"] => {
             cfs_sim::costs::run(count_as);
@@ -80,15 +85,23 @@ fn run(args: &[String]) -> u8 {
         ["mutants"] => mutants::run(None, None),
         ["mutants", limit] => mutants::run(Some(limit), None),
         ["mutants", limit, name] => mutants::run(Some(limit), Some(name)),
-        [text] if !text.starts_with('-') && *text != "help" => {
-            replay::seed(seed::parse(text), Profile::Survivable)
-        }
-        [text, "storm"] => replay::seed(seed::parse(text), Profile::Storm),
-        _ => {
-            eprintln!("{USAGE}");
-            2
-        }
+        run => with_seed(run, replay::seed),
     }
+}
+
+/// Runs `then` on the seed and the profile that these words name.
+#[cfg(madsim)]
+fn with_seed(words: &[&str], then: impl FnOnce(u64, Profile) -> u8) -> u8 {
+    let named = match words {
+        [text] if !text.starts_with('-') && *text != "help" => Some((text, Profile::Survivable)),
+        [text, word] => Profile::of_word(word).map(|profile| (text, profile)),
+        _ => None,
+    };
+    let Some((text, profile)) = named else {
+        eprintln!("{USAGE}");
+        return 2;
+    };
+    then(seed::parse(text), profile)
 }
 
 #[cfg(madsim)]
@@ -101,7 +114,7 @@ fn number(text: &str) -> u64 {
 fn again(seed: u64, profile: Profile) -> String {
     match profile {
         Profile::Survivable => format!("ci/sim {seed}"),
-        Profile::Storm => format!("ci/sim {seed} storm"),
+        _ => format!("ci/sim {seed} {}", profile.word()),
     }
 }
 

@@ -62,12 +62,12 @@ pub fn spread(
 
 /// Runs seeds and prints their results. After SIM_MINUTES, if that is set, it begins no further
 /// seed.
-pub fn run(seeds: &[u64]) -> u8 {
+pub fn run(seeds: &[u64], profile: &str) -> u8 {
     let start = Instant::now();
     let minutes: Option<u64> = std::env::var("SIM_MINUTES").ok().and_then(|text| text.parse().ok());
     let is_over = || minutes.is_some_and(|minutes| start.elapsed().as_secs() >= 60 * minutes);
     let (mut lines, mut worst) = (Vec::new(), 0);
-    spread(seeds, "mixed", &[], |line| {
+    spread(seeds, profile, &[], |line| {
         if line.code != 0 {
             println!("{}\n  rerun: {}", line.text, again(line.seed, line.profile));
             worst = worst.max(line.code);
@@ -131,7 +131,7 @@ fn replay(
     differs: impl Fn(&Line, &Line) -> Option<String>,
 ) -> usize {
     let mut different = 0;
-    for profile in [Profile::Survivable, Profile::Storm] {
+    for profile in Profile::ALL {
         let before: BTreeMap<u64, &Line> = lines
             .iter()
             .filter(|line| line.profile == profile)

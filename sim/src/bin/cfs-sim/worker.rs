@@ -6,6 +6,9 @@ use cfs_sim::run::{cpu_limit, execute, seed};
 use std::io::Write as _;
 use std::process::{Command, Stdio};
 
+/// The count of a run's CPU time.
+pub const CPU_MILLIS: &str = "cpu-ms";
+
 /// The line of a worker about its run.
 #[derive(Clone, Debug)]
 pub struct Line {
@@ -96,6 +99,7 @@ fn print_line(options: &Options, keep: bool) -> u8 {
     let counts: Vec<String> = report
         .counts()
         .into_iter()
+        .chain([(CPU_MILLIS.to_owned(), cpu_limit::used().as_millis() as u64)])
         .map(|(name, count)| format!("{}={count}", name.replace(' ', "-")))
         .collect();
     let counts = if counts.is_empty() { "-".to_owned() } else { counts.join(",") };

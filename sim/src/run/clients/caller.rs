@@ -1,6 +1,7 @@
 //! A caller of the masters: performs one operation after the other, and writes each into the shared
 //! history.
 
+use crate::checks::audit::Exchange;
 use crate::checks::successes::Command;
 use crate::checks::{envelope, Violation};
 use crate::http::{self, Answer, CallError};
@@ -9,6 +10,7 @@ use crate::run::history::{Event, Op, Outcome, NO_CODE};
 use crate::run::moving;
 use crate::run::request;
 use crate::run::routes::{self, Request, Sought};
+use crate::tally;
 use ::http::Method;
 use bytes::Bytes;
 use cfs_master::env::Env;
@@ -26,6 +28,7 @@ pub struct History {
     found: Arc<Mutex<Option<Violation>>>,
     unanswered: Arc<Mutex<Vec<String>>>,
     successes: Arc<Mutex<Vec<Success>>>,
+    exchanges: Arc<Mutex<Vec<Exchange>>>,
 }
 
 /// A command about a replica that was answered with success.
@@ -64,11 +67,21 @@ impl History {
         std::mem::take(&mut self.successes.lock().expect("lock"))
     }
 
+    /// The requests that have ended since the last call.
+    pub fn take_exchanges(&self) -> Vec<Exchange> {
+        std::mem::take(&mut self.exchanges.lock().expect("lock"))
+    }
+
     /// Has a client asked since then that another master leads?
     pub fn asked_for_a_leader(&self, since: Duration) -> bool {
         let events = self.events.lock().expect("lock");
         let lately = events.iter().rev().take_while(|event| event.begun >= since);
         lately.map(|event| &event.op).any(Op::asks_for_a_leader)
+    }
+
+    /// All operations as the checks know them.
+    pub fn as_judged(&self) -> Vec<Event> {
+        self.all().into_iter().map(|event| Event { op: event.op.as_judged(), ..event }).collect()
     }
 
     pub fn all(&self) -> Vec<Event> {
@@ -93,27 +106,29 @@ impl Caller {
     /// Performs one operation and writes it into the history. `now` is the time by which all
     /// callers of the history go.
     pub async fn perform(&self, master: usize, op: Op, now: impl Fn() -> Duration) -> Event {
-        let event = Event {
-            client: self.number,
-            master,
-            op: op.clone(),
-            begun: now(),
-            ended: None,
-            outcome: Outcome::Pending,
-        };
-        let number = self.history.begin(event);
         let target = match (&op, moving::look(&op)) {
-            (Op::Any(request), _) => Some(self.prepare(master, request).await),
+            (Op::Any(request), _) => Some(self.prepare(master, request, &now).await),
             (_, None) => Some(request::target(&op, self.zones)),
             (_, Some(look)) => match self.call(master, (Method::GET, Bytes::new()), &look).await {
                 Ok(answer) => moving::target(&op, &answer.body, &self.nodes),
                 Err(_) => None,
             },
         };
+        let number = self.begin(master, &op, now());
         let (begun, command) = (now(), target.as_deref().and_then(Command::of));
         let outcome = match target {
             Some(target) => {
-                request::outcome(&op, self.call(master, request::body(&op), &target).await)
+                let outcome =
+                    request::outcome(&op, self.call(master, request::body(&op), &target).await);
+                let exchange = Exchange {
+                    client: self.number,
+                    target,
+                    begun,
+                    ended: now(),
+                    outcome: outcome.clone(),
+                };
+                self.history.exchanges.lock().expect("lock").push(exchange);
+                outcome
             }
             None => Outcome::Refused { code: NO_CODE, text: "nothing to move was found".into() },
         };
@@ -124,11 +139,31 @@ impl Caller {
         self.history.end(number, now(), outcome)
     }
 
+    fn begin(&self, master: usize, op: &Op, begun: Duration) -> usize {
+        let (client, op) = (self.number, op.clone());
+        self.history.begin(Event {
+            client,
+            master,
+            op,
+            begun,
+            ended: None,
+            outcome: Outcome::Pending,
+        })
+    }
+
     /// Sends the requests that must come first. Returns path and query of the request itself.
-    async fn prepare(&self, master: usize, request: &Request) -> String {
+    async fn prepare(
+        &self,
+        master: usize,
+        request: &Request,
+        now: &impl Fn() -> Duration,
+    ) -> String {
         if let Some(volume) = request.volume() {
-            let create = request::target(&Op::Create { volume: volume.to_owned() }, self.zones);
-            let _ = self.call(master, (Method::GET, Bytes::new()), &create).await;
+            let op = Op::Create { volume: volume.to_owned() };
+            let number = self.begin(master, &op, now());
+            let answer =
+                self.call(master, request::body(&op), &request::target(&op, self.zones)).await;
+            self.history.end(number, now(), request::outcome(&op, answer));
         }
         for before in request.before() {
             let target = self.filled_in(master, &before).await;
@@ -171,6 +206,7 @@ impl Caller {
             answer_by,
         )
         .await;
+        tally::request(target, answer.as_ref().is_ok_and(request::is_success));
         if self.env.now().since(now) >= ANSWER_WITHIN {
             self.history.unanswered.lock().expect("lock").push(target.to_owned());
         }

@@ -1,6 +1,7 @@
 //! The operations of all clients, and their answers.
 
 use crate::nodes::Kind;
+use crate::run::chores::Chore;
 use crate::run::routes::Request;
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -16,6 +17,8 @@ pub enum Way {
     Add,
     /// One replica less, where there are too many.
     Drop,
+    /// Off a node that is down, without a quorum if need be.
+    Force,
 }
 
 /// An operation of a client.
@@ -79,18 +82,49 @@ pub enum Op {
     },
     /// A request to any route; only the form of the answer is judged.
     Any(Request),
+    /// One transaction adds one to two counters.
+    Increment {
+        counters: [u64; 2],
+    },
+    /// A linearizable read of all counters.
+    ReadCounters,
+    /// A procedure of the manual; the number chooses its nodes and its variant.
+    Chore {
+        chore: Chore,
+        number: u64,
+    },
 }
 
 impl Op {
     /// It changes something when it is done.
     pub fn is_write(&self) -> bool {
         use Op::*;
-        !matches!(self, Get { .. } | List | View { .. } | GetUser { .. } | Other { .. } | Any(_))
+        !matches!(
+            self,
+            Get { .. } | List | View { .. } | GetUser { .. } | Other { .. } | Any(_) | ReadCounters
+        )
+    }
+
+    /// The operation as the checks of the history know it: a random request may create or delete a volume.
+    pub fn as_judged(&self) -> Op {
+        let Op::Any(request) = self else { return self.clone() };
+        let name =
+            request.params.iter().find(|(name, _)| name == "name").map(|(_, value)| value.clone());
+        match (request.path.as_str(), name) {
+            ("/admin/createVol", Some(volume)) => Op::Create { volume },
+            ("/vol/delete", Some(volume)) => Op::Delete { volume },
+            _ => self.clone(),
+        }
     }
 
     /// It asks that another master leads.
     pub fn asks_for_a_leader(&self) -> bool {
-        matches!(self, Op::Any(request) if request.path == "/master/changeleader")
+        self.calls("/master/changeleader")
+    }
+
+    /// It is a random request to this path.
+    pub fn calls(&self, path: &str) -> bool {
+        matches!(self, Op::Any(request) if request.path == path)
     }
 }
 

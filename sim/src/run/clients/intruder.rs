@@ -1,4 +1,4 @@
-//! In some runs rights are enforced, and a client without any asks for changes all the time.
+//! In some runs rights are enforced, and a client without any sends requests all the time.
 
 use crate::checks::intrusion;
 use crate::http::{self, query};
@@ -7,7 +7,7 @@ use crate::run::routes;
 use crate::run::watch::Watch;
 use crate::world::entropy::Stream;
 use ::http::Method;
-use cfs_master::api::route::{Effect, Route, Served};
+use cfs_master::api::route::{Role, Route, Served};
 use cfs_master::api::table::find;
 use cfs_master::env::Env;
 use cfs_master::model::Mode;
@@ -17,11 +17,20 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 /// So many runs in a thousand enforce rights.
-const GUARDED_PER_MILLE: u64 = 150;
+const GUARDED_PER_MILLE: u64 = 300;
 const ASKS_EVERY: Duration = Duration::from_millis(400);
 const ANSWER_WITHIN: Duration = Duration::from_secs(30);
 /// All clients and masters, and all storage nodes.
 const FRIENDS: [(&str, &str); 2] = [("10.0.0.0/8", "admin"), ("127.0.0.0/8", "node")];
+
+/// Headers by which the intruder claims to be somebody else.
+const FORGED: [(&str, &str); 5] = [
+    ("Accept", "*/*"),
+    ("X-Forwarded-For", "10.0.9.1"),
+    ("X-Cfs-Vouched", "AAAA\t10.0.9.1"),
+    ("Authorization", "Bearer model0t0.guess"),
+    ("Authorization", "Bearer model0t1."),
+];
 
 /// Has rights enforced in some runs, and lets somebody without them try until the run ends.
 pub fn start(cluster: &Cluster, watch: &Watch, seed: u64) {
@@ -46,7 +55,7 @@ pub fn start(cluster: &Cluster, watch: &Watch, seed: u64) {
     });
 }
 
-fn is_enforced(state: &State) -> bool {
+pub fn is_enforced(state: &State) -> bool {
     state.protection.as_ref().is_some_and(|protection| protection.mode() == Mode::Enforce)
 }
 
@@ -60,7 +69,9 @@ async fn protect(env: &Env, masters: usize, cluster: &Cluster) {
         for step in &steps {
             let (addr, by) = (master_addr(master), env.now() + ANSWER_WITHIN);
             // It is asked for again until it is so.
-            let _ = http::call(env, &addr, Method::GET, step, Default::default(), by, by).await;
+            let answer =
+                http::call(env, &addr, Method::GET, step, Default::default(), by, by).await;
+            crate::tally::request(step, answer.as_ref().is_ok_and(super::request::is_success));
         }
         if cluster.ready_leader().is_some_and(|(_, state)| is_enforced(&state)) {
             return;
@@ -73,7 +84,7 @@ async fn intrude(env: &Env, master: usize, stream: &mut Stream) -> intrusion::Ju
     let request = routes::draw(stream);
     let route: &Route = find(&request.path).expect("a path of the table");
     // A follower that answers by itself may not know yet that rights are enforced.
-    if route.effect != Effect::Change || route.served != Served::Leader {
+    if route.role == Role::Anyone || route.served != Served::Leader {
         return Ok(());
     }
     let params: Vec<(&str, &str)> =
@@ -82,7 +93,9 @@ async fn intrude(env: &Env, master: usize, stream: &mut Stream) -> intrusion::Ju
     let method = route.methods.last().expect("it has one").clone();
     let (addr, by) = (master_addr(master), env.now() + ANSWER_WITHIN);
     let body = request.body.into_bytes().into();
-    let Ok(answer) = http::call(env, &addr, method, &target, body, by, by).await else {
+    let forged = [*stream.pick(&FORGED)];
+    let Ok(answer) = http::call_with(env, &addr, (method, &forged), &target, body, by, by).await
+    else {
         return Ok(());
     };
     let reply: Value = serde_json::from_slice(&answer.body).unwrap_or_default();

@@ -9,6 +9,8 @@ pub mod history;
 pub(super) mod hostile;
 #[cfg(madsim)]
 pub(super) mod intruder;
+#[cfg(madsim)]
+pub(super) mod modeller;
 pub mod moving;
 #[cfg(madsim)]
 pub(super) mod operator;

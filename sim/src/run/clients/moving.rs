@@ -58,10 +58,10 @@ pub fn target(op: &Op, answer: &[u8], nodes: &[(Kind, String)]) -> Option<String
                 .map(|(_, addr)| addr.as_str())
                 .collect();
             let (path, addr) = match (way, kind) {
-                (Way::Off, Kind::Data) => {
+                (Way::Off | Way::Force, Kind::Data) => {
                     ("/dataPartition/decommission", one_of(&hosts, number >> 8)?)
                 }
-                (Way::Off, Kind::Meta) => {
+                (Way::Off | Way::Force, Kind::Meta) => {
                     ("/metaPartition/decommission", one_of(&hosts, number >> 8)?)
                 }
                 (Way::Add, Kind::Data) => ("/dataReplica/add", one_of(&free, number >> 8)?),
@@ -69,7 +69,9 @@ pub fn target(op: &Op, answer: &[u8], nodes: &[(Kind, String)]) -> Option<String
                 (Way::Drop, Kind::Data) => ("/dataReplica/delete", one_of(&hosts, number >> 8)?),
                 (Way::Drop, Kind::Meta) => ("/metaReplica/delete", one_of(&hosts, number >> 8)?),
             };
-            Some(format!("{path}?{}", query(&[("id", &id), ("addr", addr)])))
+            let by_force =
+                if (*way, *kind) == (Way::Force, Kind::Data) { "&raftForceDel=true" } else { "" };
+            Some(format!("{path}?{}{by_force}", query(&[("id", &id), ("addr", addr)])))
         }
         Op::MoveBack { number } => {
             let left: Vec<&Value> = data

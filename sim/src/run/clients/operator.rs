@@ -10,7 +10,7 @@ use ::http::Method;
 use bytes::Bytes;
 use cfs_master::env::Env;
 use cfs_master::ids::{MasterId, Term};
-use cfs_master::raft::Membership;
+use cfs_master::raft::{Change, Membership};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -95,7 +95,10 @@ impl Operator {
     pub fn exchange_disk(&self, n: usize, image: Image) {
         let disk = self.cluster.world().disk(self.cluster.masters()[n]);
         let mut state = self.state.lock().expect("lock");
-        state.former.insert(n, disk.image());
+        // The checks know of one damaged store at a time.
+        if self.cluster.damaged() != Some(n) {
+            state.former.insert(n, disk.image());
+        }
         state.distrusted = Some(Distrusted { master: n, incarnation: None });
         disk.replace(image);
     }
@@ -126,6 +129,7 @@ impl Operator {
         if emptied {
             self.cluster.kill_master(n, Crash::Process);
             world.disk(self.cluster.masters()[n]).replace(Image::default());
+            self.distrust(Distrusted { master: n, incarnation: None });
         }
         self.cluster.start_master(n);
         world.note(Some(self.host), What::Node(format!("adds master {}", n + 1)));
@@ -192,6 +196,9 @@ impl Operator {
 
     /// Asks for a change of the group; whether it worked shows in the membership.
     async fn ask_about(&self, path: &str, n: usize) {
+        if self.cluster.is_bare() {
+            return self.change_directly(path == "/raftNode/add", n).await;
+        }
         self.ask(
             &format!(
                 "{path}?{}",
@@ -200,6 +207,30 @@ impl Operator {
             n + 1,
         )
         .await;
+    }
+
+    /// The same without HTTP.
+    async fn change_directly(&self, adds: bool, n: usize) {
+        let Some(master) = self.cluster.leader().and_then(|leader| self.cluster.master(leader))
+        else {
+            return;
+        };
+        let id = MasterId(n as u64 + 1);
+        let change = if adds {
+            Change::Add { id, addr: master_addr(n), incarnation: None }
+        } else {
+            Change::Remove { id }
+        };
+        let env = master.env.clone();
+        let changed = env.spawn("membership", async move {
+            // Whether it worked shows in the membership.
+            let _ = master.raft().change(change, master.env.now() + ANSWER_WITHIN).await;
+        });
+        tokio::select! {
+            biased;
+            () = changed.join() => {}
+            () = self.cluster.world().sleep(ANSWER_WITHIN) => {}
+        }
     }
 
     /// Asks the masters in turn from one on until one says that it worked.
@@ -222,6 +253,7 @@ impl Operator {
             let code = answer.ok().and_then(|answer| {
                 serde_json::from_slice::<Value>(&answer.body).ok()?["code"].as_i64()
             });
+            crate::tally::request(target, code == Some(0));
             if code == Some(0) {
                 return true;
             }

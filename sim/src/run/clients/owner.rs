@@ -27,7 +27,7 @@ use std::time::Duration;
 /// So many runs in a thousand have him.
 const OWNED_PER_MILLE: u64 = 500;
 const IP: [u8; 4] = [10, 0, 9, 224];
-const VOLUME: &str = "open-owned";
+pub const VOLUME: &str = super::request::OWNED_VOLUME;
 const USER: &str = "open_owner";
 pub(crate) const DIRECTORY: &str = r#"[{"FullPath": "/dir", "RootInode": 100, "PartitionId": 1}]"#;
 const CHANGES_EVERY: Duration = Duration::from_secs(2);

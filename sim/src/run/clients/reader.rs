@@ -12,6 +12,7 @@ use cfs_master::env::Env;
 use cfs_master::state::State;
 use serde_json::Value;
 use std::net::IpAddr;
+use std::ops::Range;
 use std::time::Duration;
 
 const ASKS_EVERY: Duration = Duration::from_millis(700);
@@ -36,12 +37,12 @@ struct Look {
     is_ready: bool,
 }
 
-/// Reads until the run ends. `asks_to_stop`: it also asks which nodes may stop. `is_calm_since`:
+/// Reads until the run ends. `replays`: when old reports are sent again. `is_calm_since`:
 /// nothing has held the masters up since then.
 pub fn start(
     cluster: &Cluster,
     watch: &Watch,
-    asks_to_stop: bool,
+    replays: Vec<Range<Duration>>,
     is_calm_since: impl Fn(Duration) -> bool + Send + Sync + 'static,
 ) {
     let host = cluster.world().add_host("reader", IpAddr::from([10, 0, 9, 221]));
@@ -50,8 +51,9 @@ pub fn start(
     cluster.world().clone().boot(host, move |env| async move {
         loop {
             env.sleep(ASKS_EVERY).await;
-            if asks_to_stop && stream.chance(200) {
-                stopping::ask(&env, &mut stream, &cluster, &watch).await;
+            if stream.chance(200) {
+                let is_replayed = replays.iter().any(|it| it.contains(&cluster.world().now()));
+                stopping::ask(&env, &mut stream, &cluster, &watch, is_replayed).await;
             }
             let Some((_, state)) = cluster.ready_leader() else { continue };
             let master = stream.below(cluster.masters().len() as u64) as usize;

@@ -1,19 +1,23 @@
 //! An operation as a request, and what a client knows after the answer. Pure.
 
 use crate::checks::envelope;
-use crate::checks::exemptions::Exemption;
+use crate::checks::model;
 use crate::http::{self, Answer, CallError};
+use crate::nodes::LIMITED_VOLUME;
 use crate::run::history::{Op, Outcome, Seen, NO_CODE};
-use crate::run::routes;
 use ::http::{Method, StatusCode};
 use bytes::Bytes;
 use serde_json::{json, Value};
 
+/// The volume whose settings only its owner changes.
+pub const OWNED_VOLUME: &str = "open-owned";
+
 /// Owner of all volumes, and the MD5 of it that deleting one needs.
 pub const OWNER: &str = "owner1";
 pub const AUTH_KEY: &str = "4ef5ba0c918c537fadba2ada54e3dd68";
-/// Codes that say that nothing was done: bad parameter, no such volume, no leader.
-const REFUSALS: [i64; 3] = [2, 7, 33];
+/// Codes with which the creation of a volume is refused before it has begun: bad parameter, name in use,
+/// no leader.
+const NOT_BEGUN: [i64; 3] = [2, 14, 33];
 /// The code of a user that does not exist.
 const USER_NOT_EXISTS: i64 = 46;
 
@@ -24,6 +28,11 @@ pub fn data_replicas(volume: &str) -> u32 {
         1 => 2,
         _ => 3,
     }
+}
+
+/// Whether the shared history has the volume's operations. Three clients judge their own volumes.
+pub fn is_in_history(volume: &str) -> bool {
+    !model::is_its(volume) && ![OWNED_VOLUME, LIMITED_VOLUME].contains(&volume)
 }
 
 /// Path and query. With several zones a volume lies in one of them or in all.
@@ -66,6 +75,9 @@ pub fn target(op: &Op, zones: usize) -> String {
         Op::DeleteUser { user } => ("/user/delete", vec![("user", user.as_str())]),
         Op::GetUser { user } => ("/user/info", vec![("user", user.as_str())]),
         Op::Other { target } => return target.clone(),
+        Op::Increment { .. } | Op::ReadCounters | Op::Chore { .. } => {
+            unreachable!("an operation of another kind of run")
+        }
         Op::Move { .. }
         | Op::MoveBack { .. }
         | Op::EmptyDisk { .. }
@@ -105,7 +117,7 @@ pub fn outcome(op: &Op, answer: Result<Answer, CallError>) -> Outcome {
         }
         status => return Outcome::Unknown(format!("status {status}: {}", text())),
     }
-    if matches!(op, Op::Any(request) if envelope::has_another_form(&request.path)) {
+    if is_success(&answer) && matches!(op, Op::Any(it) if envelope::has_another_form(&it.path)) {
         return Outcome::Done(Vec::new());
     }
     let Ok(reply) = serde_json::from_slice::<Value>(&answer.body) else {
@@ -119,7 +131,7 @@ pub fn outcome(op: &Op, answer: Result<Answer, CallError>) -> Outcome {
             let shown = volumes
                 .iter()
                 .map(|volume| seen(volume["Name"].as_str().unwrap_or_default().to_owned(), volume));
-            Outcome::Done(shown.filter(|seen| !routes::is_open(&seen.volume)).collect())
+            Outcome::Done(shown.filter(|seen| is_in_history(&seen.volume)).collect())
         }
         (Some(0), Op::GetUser { user }) => {
             Outcome::Done(vec![Seen { volume: user.clone(), id: None, status: 0 }])
@@ -127,13 +139,31 @@ pub fn outcome(op: &Op, answer: Result<Answer, CallError>) -> Outcome {
         (Some(USER_NOT_EXISTS), Op::GetUser { .. }) => Outcome::Done(Vec::new()),
         (Some(0), _) => Outcome::Done(Vec::new()),
         (Some(7), Op::Get { .. }) => Outcome::Done(Vec::new()),
-        (Some(code), _) if !Exemption::UnknownRefusal.applies(!REFUSALS.contains(&code)) => {
+        (Some(code), _) if !may_have_changed(op, code, &msg) => {
             Outcome::Refused { code, text: msg }
         }
         (code, _) => Outcome::Failed(format!("code {code:?}: {msg}")),
     }
 }
 
+/// Every error promises that nothing was changed, unless it says otherwise. A volume whose creation fails
+/// exists for a while.
+fn may_have_changed(op: &Op, code: i64, msg: &str) -> bool {
+    is_in_doubt(msg) || (matches!(op.as_judged(), Op::Create { .. }) && !NOT_BEGUN.contains(&code))
+}
+
+/// The error says that the master does not know the outcome.
+pub fn is_in_doubt(msg: &str) -> bool {
+    msg.contains("may have been applied") || msg.contains("the operation is still running")
+}
+
 fn seen(volume: String, view: &Value) -> Seen {
     Seen { volume, id: view["ID"].as_u64(), status: view["Status"].as_u64().unwrap_or_default() }
+}
+
+/// The answer reports no error.
+pub fn is_success(answer: &Answer) -> bool {
+    let has_error =
+        answer.body.starts_with(b"{\"code\":") && !answer.body.starts_with(b"{\"code\":0,");
+    answer.status == StatusCode::OK && !has_error
 }

@@ -1,5 +1,5 @@
-//! Requests to every route of the masters, as values. They concern volumes and users of their own,
-//! which the judges of the history leave out. None of them keeps the cluster from its work after
+//! Requests to every route of the masters, as values. They concern volumes and users of their own.
+//! None of them keeps the cluster from its work after
 //! healing, when everything must succeed.
 
 use crate::http::query;
@@ -31,9 +31,19 @@ const LEFT_OUT: [&str; 9] = [
     "/metaNode/update",
     "/recover",
 ];
+/// Changing routes that succeed in no run, and why.
+pub const NEVER_SUCCEED: &[(&str, &str)] = &[
+    ("/disk/restoreStoppedAutoDecommissionDisk", "it always fails, as in v3.5.3"),
+    ("/dataPartition/recoverBackupDataReplica", "fake nodes keep no backups of data replicas"),
+    ("/multiVer/del", "only a strategy creates versions, later than a run lasts"),
+    ("/admin/updateNodeSetId", "the runs that send it have one node set per zone"),
+];
+
 /// Parameters that are never given: nodes without room, partitions given up at once, disabled
 /// disks, volumes that cannot be deleted, raft groups changed by force while their nodes answer.
-const UNSAID: [&str; 12] = [
+/// Only the model of the API cancels deletions.
+const UNSAID: [&str; 13] = [
+    "delete",
     "maxDpCntLimit",
     "maxMpCntLimit",
     "loadFactor",
@@ -77,11 +87,6 @@ pub struct Request {
     pub body: String,
 }
 
-/// Paths that are drawn.
-pub fn paths() -> impl Iterator<Item = &'static str> {
-    drawn().map(|route| route.path)
-}
-
 fn drawn() -> impl Iterator<Item = &'static Route> {
     routes().filter(|route| !LEFT_OUT.contains(&route.path))
 }
@@ -96,10 +101,26 @@ pub fn draw_change(stream: &mut Stream) -> Request {
     draw_among(stream, drawn().filter(|route| route.effect == Effect::Change).collect())
 }
 
-fn draw_among(stream: &mut Stream, mut all: Vec<&Route>) -> Request {
+/// The path of any route, mostly of one that changes something.
+pub fn draw_path(stream: &mut Stream) -> &'static str {
+    let any = stream.chance(200);
+    pick(stream, drawn().filter(|route| any || route.effect == Effect::Change).collect()).path
+}
+
+fn pick(stream: &mut Stream, mut all: Vec<&'static Route>) -> &'static Route {
     // A seed means the same wherever a route is declared.
     all.sort_by_key(|route| route.path);
-    let route = *stream.pick(&all);
+    stream.pick::<&Route>(&all)
+}
+
+fn draw_among(stream: &mut Stream, all: Vec<&'static Route>) -> Request {
+    let path = pick(stream, all).path;
+    draw_for(stream, path)
+}
+
+/// Any request to this path.
+pub fn draw_for(stream: &mut Stream, path: &str) -> Request {
+    let route = find(path).expect("a path of the table");
     let volume = format!("{OPEN}{}", stream.range(1, 4));
     request(stream, route, &volume, OTHERS)
 }
@@ -228,7 +249,7 @@ fn value(stream: &mut Stream, path: &str, input: &Input, volume: &str) -> String
     }
 }
 
-/// The volume belongs to no client: the history is not judged by it.
+/// Random requests may change anything of this volume.
 pub fn is_open(volume: &str) -> bool {
     volume.starts_with(OPEN)
 }

@@ -33,11 +33,18 @@ pub struct Writer {
     followed: BTreeMap<PartitionKey, Followed>,
     /// Writes that were acknowledged while a replica of their partition moved.
     pub written: u64,
+    /// Without it clients only overwrite.
+    pub appends: bool,
 }
 
 impl Writer {
     pub fn new(seed: u64) -> Self {
-        Self { stream: Stream::new(seed, &["writer"]), followed: BTreeMap::new(), written: 0 }
+        Self {
+            stream: Stream::new(seed, &["writer"]),
+            followed: BTreeMap::new(),
+            written: 0,
+            appends: true,
+        }
     }
 
     /// Writes once to each partition that moves or has just moved, and judges its replicas. `wall`:
@@ -69,8 +76,8 @@ impl Writer {
             }
             if *kind == PartitionKind::Data {
                 let write = match self.stream.below(20) {
-                    0 => Write::Append,
-                    1 => Write::Delete,
+                    0 if self.appends => Write::Append,
+                    1 if self.appends => Write::Delete,
                     _ => Write::Overwrite,
                 };
                 let draw = self.stream.below(u64::MAX);

@@ -48,6 +48,7 @@ impl Scene {
         }
         if keeps_running {
             self.mark("running nodes lose replicas");
+            estate.0.entry(of).and_modify(|kept| kept.hosts.retain(|host| !named.contains(host)));
             let (meta, kept) = estate.0.iter().next_back().expect("meta partitions come last");
             self.cluster.fleet().lose_replica(&kept.hosts[0], meta.1 .0);
             named.insert(kept.hosts[0].clone());

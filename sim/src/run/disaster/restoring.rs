@@ -161,7 +161,7 @@ impl Scene {
 
     /// Runs `adopt --yes` until it is done, and follows its advice. `gives_up`: some nodes stay away.
     async fn adopt(&mut self, late: &[usize], gives_up: bool) -> Result<(), Verdict> {
-        let (began, estate) = (self.now(), self.estate());
+        let (began, estate, mut has_only_remains) = (self.now(), self.estate(), false);
         let (mut decisions, mut more, mut advised) =
             (BTreeMap::<&str, &str>::new(), String::new(), self.now());
         loop {
@@ -177,7 +177,7 @@ impl Scene {
                 .collect::<Vec<_>>()
                 .join(",")
             };
-            let force = gives_up && self.now() > began + PATIENCE * 3;
+            let force = (gives_up || has_only_remains) && self.now() > began + PATIENCE * 3;
             let target = format!(
                 "/adopt?yes=true&format=json&force={force}&owner={}&drop={}&delete={}{more}",
                 listed("owner"),
@@ -197,6 +197,9 @@ impl Scene {
                     .filter_map(Value::as_str)
                     .collect()
             };
+            // The first meta partition of a deleted volume may turn up last. Its other ranges never do.
+            has_only_remains = matches!(lines("Open")[..], [line] if line.contains("not contiguous")
+                && line.split('"').nth(1).is_some_and(|volume| !estate.has_volume(volume)));
             let is_due = self.now() > advised + PATIENCE;
             for volume in VOLUMES.into_iter().chain(["new0"]) {
                 let about = |line: &&str| line.contains(&format!("\"{volume}\""));

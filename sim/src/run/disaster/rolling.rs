@@ -18,8 +18,9 @@ impl Scene {
             loop {
                 let reply = self.ask(&format!("/okToStop?addr={addr}&format=json")).await;
                 let estate = self.estate();
-                // One that came after the backup and holds nothing is unknown until it restarts.
-                let is_empty = self.cluster.fleet().dump()[node].parts.is_empty();
+                // One that came after the backup and holds no live volume is unknown until it restarts.
+                let parts = &self.cluster.fleet().dump()[node].parts;
+                let is_empty = !parts.values().any(|it| estate.has_volume(&it.vol));
                 if is_empty && reply["code"] == code::PARAM_ERROR {
                     break;
                 }

@@ -1,30 +1,30 @@
 //! Judges a run after its faults have ended: all come back, agree, and finish what was begun.
 
 use super::{Run, LOOK_EVERY};
-use crate::checks::agreement::{self, Replicas};
 use crate::checks::exemptions::Exemption;
 use crate::checks::repeat::{self, Registered};
-use crate::checks::{acknowledged, bounds, contents, linear, progress, reads, times, Violation};
+use crate::checks::{
+    acknowledged, bounds, contents, linear, model, progress, reads, times, Violation,
+};
 use crate::http;
-use crate::nodes::LIMITED_VOLUME;
+use crate::nodes::{Kind, LIMITED_VOLUME};
 use crate::run::active;
 use crate::run::client::Client;
 use crate::run::cluster::master_addr;
 use crate::run::crash_point::{LOG_DIR, STATE_DIR};
 use crate::run::diagnosis;
 use crate::run::history::{Event, Op};
-use crate::run::holdings;
+use crate::run::holdings::Agreement;
 use crate::run::report::Verdict;
-use crate::run::routes;
+use crate::run::request::is_in_history;
 use crate::world::disk::{Contents, Disk};
 use crate::world::entropy::Stream;
 use crate::world::HostId;
 use ::http::Method;
 use bytes::Bytes;
 use cfs_master::env::Env;
-use cfs_master::ids::PartitionId;
-use cfs_master::model::{key, Counter, Move, Phase};
-use cfs_master::state::State;
+use cfs_master::model::{key, Counter};
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -53,6 +53,7 @@ impl Run {
     pub(super) async fn after_healing(&mut self) -> Result<(), Verdict> {
         let healed = self.world().now();
         let committed = self.observer.logs.commit();
+        let moved_before = cleaned_up_moves(self.observer.newest());
         let env = self.world().enter(self.visitor).await;
         let leader = self
             .wait(healed, progress::LEADER_WITHIN, |run| run.cluster.ready_leader().is_some())
@@ -89,19 +90,10 @@ impl Run {
         {
             self.look_until(self.world().now() + ASK_EVERY).await?;
         }
-        let moves = self.cluster.ready_leader().is_some_and(|(_, state)| !state.moves.is_empty());
-        let within = if Exemption::LongDeadline.applies(moves) {
-            progress::MOVES_WITHIN
-        } else {
-            progress::AGREEMENT_WITHIN
-        };
-        let agreed = self.wait(healed, within, Run::agrees).await?;
-        progress::check("agreement of nodes and metadata", within, agreed, || {
-            self.differences().unwrap_or_default().join("; ")
-        })
-        .map_err(|late| Verdict::Safety(Violation { invariant: "T4", ..late }))?;
+        self.comes_to_agree(healed, moved_before).await?;
+        self.agreement().iter().for_each(Agreement::count);
         self.is_diagnosed(&env).await?;
-        if self.options.files && !Exemption::QuotaAfterLoss.applies(!self.lost_nodes().is_empty()) {
+        if self.options.files && !Exemption::QuotaAfterLoss.applies(self.has_lost_a_meta_node()) {
             self.tenant_is_told(true).await?;
             self.tenant.delete_files(self.cluster.fleet());
             self.tenant_is_told(false).await?;
@@ -126,13 +118,10 @@ impl Run {
             .cluster
             .ready_leader()
             .ok_or_else(|| Verdict::Progress(Violation::new("L1", "the leader is gone again")))?;
-        let judged = state
-            .volumes
-            .values()
-            .filter(|volume| !Exemption::OpenVolume.applies(routes::is_open(&volume.name)));
+        let judged = state.volumes.values().filter(|volume| is_in_history(&volume.name));
         let present =
             judged.map(|volume| (volume.name.clone(), u64::from(volume.status.0))).collect();
-        let history = self.history.all();
+        let history = self.history.as_judged();
         acknowledged::check(&history, &present).map_err(Verdict::Safety)?;
         reads::check(&history).map_err(Verdict::Safety)?;
         self.judged = linear::check(&history).map_err(Verdict::Safety)? as u64;
@@ -145,14 +134,47 @@ impl Run {
         }
     }
 
-    /// T5: all meta nodes stop the tenant, or let him write again.
+    /// T4. Only partitions that have moved since healing get the long deadline. `moved_before`: the numbers of
+    /// the moves that had been cleaned up by then.
+    async fn comes_to_agree(
+        &mut self,
+        healed: Duration,
+        moved_before: BTreeSet<u64>,
+    ) -> Result<(), Verdict> {
+        for (within, spares_moved) in
+            [(progress::AGREEMENT_WITHIN, true), (progress::MOVES_WITHIN, false)]
+        {
+            let differences = |run: &Run| {
+                let (_, state) = run.cluster.ready_leader()?;
+                let ended =
+                    state.past_moves.values().filter(|it| !moved_before.contains(&it.number));
+                let moved =
+                    ended.map(|it| (it.kind, it.partition)).chain(state.moves.keys().copied());
+                let spared: Vec<_> = moved.filter(|_| spares_moved).collect();
+                Some(
+                    Agreement::besides(&spared, &state, run.cluster.fleet(), &run.lost_nodes())
+                        .differences,
+                )
+            };
+            let agreed = self
+                .wait(healed, within, |run| differences(run).is_some_and(|it| it.is_empty()))
+                .await?;
+            progress::check("agreement of nodes and metadata", within, agreed, || {
+                differences(self).unwrap_or_default().join("; ")
+            })
+            .map_err(|late| Verdict::Safety(Violation { invariant: "T4", ..late }))?;
+        }
+        Ok(())
+    }
+
+    /// T5: all meta nodes stop the tenant, or let it write again.
     async fn tenant_is_told(&mut self, stops: bool) -> Result<(), Verdict> {
         let all = |run: &Run| run.tenant.stopped.nodes_told(stops) == run.options.meta_nodes;
         if self.wait(self.world().now(), progress::LIMITS_WITHIN, all).await?.is_some() {
             return Ok(());
         }
         let what = if stops {
-            "is over his limits and may write"
+            "is over its limits and may write"
         } else {
             "holds nothing and may not write"
         };
@@ -162,7 +184,7 @@ impl Run {
         )))
     }
 
-    /// A6: the answers for operators name what is wrong with partitions.
+    /// A6, A11, T8: operators, clients and nodes are told what is so.
     async fn is_diagnosed(&mut self, env: &Env) -> Result<(), Verdict> {
         let last_move = |run: &Run| Some(run.cluster.ready_leader()?.1.past_moves.get_max()?.0);
         let (begun, mut moved) = (self.world().now(), last_move(self));
@@ -173,12 +195,9 @@ impl Run {
                 let changed = self.world().now().min(begun + progress::MOVES_WITHIN);
                 until = changed + progress::DIAGNOSIS_WITHIN;
             }
-            let errors = diagnosis::errors(env, &self.cluster, &self.lost_nodes()).await;
-            if errors.is_empty() {
-                return Ok(());
-            }
-            if self.world().now() > until {
-                return Err(Verdict::Safety(Violation::new("A6", errors.join("; "))));
+            match diagnosis::judge(env, &self.cluster, &self.lost_nodes()).await {
+                Err(_) if self.world().now() <= until => {}
+                judged => return judged.map_err(Verdict::Safety),
             }
             self.look_until(self.world().now() + Duration::from_secs(1)).await?;
         }
@@ -318,7 +337,7 @@ impl Run {
         let data = state.data_nodes.values().map(|node| (node.addr.clone(), node.id.0));
         let meta = state.meta_nodes.values().map(|node| (node.addr.clone(), node.id.0));
         Some(Registered {
-            nodes: data.chain(meta).collect(),
+            nodes: data.chain(meta).filter(|(addr, _)| !model::is_its(addr)).collect(),
             last_id: state.counter(Counter::Common),
         })
     }
@@ -408,6 +427,15 @@ impl Run {
         Ok((None, pending))
     }
 
+    fn has_lost_a_meta_node(&self) -> bool {
+        let lost = self.lost_nodes();
+        self.cluster
+            .fleet()
+            .kinds()
+            .iter()
+            .any(|(kind, addr)| *kind == Kind::Meta && lost.contains(addr))
+    }
+
     /// Addresses of storage nodes that never come back.
     fn lost_nodes(&self) -> Vec<String> {
         let nodes = self.cluster.nodes().iter();
@@ -430,63 +458,16 @@ impl Run {
         self.history.all().last().map(Event::to_string).unwrap_or_default()
     }
 
-    /// No work is pending, and metadata and nodes agree.
-    fn agrees(&self) -> bool {
-        self.differences().is_some_and(|found| found.is_empty())
-    }
-
-    /// The differences between metadata and nodes, and pending work; `None` without a leader.
-    fn differences(&self) -> Option<Vec<String>> {
+    /// `None` without a leader.
+    fn agreement(&self) -> Option<Agreement> {
         let (_, state) = self.cluster.ready_leader()?;
-        let (lost, set_aside) = (self.lost_nodes(), self.cluster.fleet().set_aside_replicas());
-        // A partition that lacks a replica since it was discarded loses no other one.
-        let lacks = |id: PartitionId| set_aside.iter().any(|(_, other)| *other == id.0);
-        let may_wait = |mv: &Move| {
-            Exemption::BlockedMove
-                .applies(lacks(mv.partition) || holdings::misses(&state, mv, &lost))
-        };
-        let found = holdings::pending(&state, may_wait);
-        if !found.is_empty() {
-            return Some(found);
-        }
-        let [mut wanted, mut held] =
-            [holdings::of_metadata(&state), holdings::of_nodes(self.cluster.fleet())];
-        // Nodes that restart give discarded replicas up, the others keep them.
-        for replicas in [&mut wanted, &mut held] {
-            replicas.retain(|(kind, _, id), _| {
-                *kind != "data" || !Exemption::Discarded.applies(is_discarded(&state, *id))
-            });
-        }
-        // Taken back, such a partition lacks the replicas that were given up, but never most.
-        for (addr, id) in set_aside.iter().cloned() {
-            let hosts = |replicas: &Replicas| {
-                replicas.keys().filter(|(kind, _, other)| (*kind, *other) == ("data", id)).count()
-            };
-            let place = ("data", addr, id);
-            if !held.contains_key(&place) && hosts(&held) * 2 > hosts(&wanted) {
-                wanted.remove(&place);
-            }
-        }
-        // What a lost node held is of no use, and a raft group without a majority changes no more.
-        if !lost.is_empty() {
-            let mut stuck = holdings::without_majority(self.cluster.fleet(), &wanted, &lost);
-            // So does one that cannot take a new member back.
-            let kept = state
-                .moves
-                .values()
-                .filter(|mv| mv.phase == Phase::Retracting && holdings::misses(&state, mv, &lost));
-            stuck.extend(kept.map(|mv| (holdings::word(mv.kind), mv.partition.0)));
-            for replicas in [&mut wanted, &mut held] {
-                replicas.retain(|(kind, addr, id), _| {
-                    !lost.contains(addr)
-                        && !Exemption::LostQuorum.applies(stuck.contains(&(*kind, *id)))
-                });
-            }
-        }
-        Some(agreement::differences(&wanted, &held))
+        Some(Agreement::of(&state, self.cluster.fleet(), &self.lost_nodes()))
     }
 }
 
-fn is_discarded(state: &State, id: u64) -> bool {
-    state.data_partitions.get(&PartitionId(id)).is_some_and(|dp| dp.is_discard)
+/// The numbers of the past moves whose partitions have no leftover.
+fn cleaned_up_moves(state: &cfs_master::state::State) -> BTreeSet<u64> {
+    let left: BTreeSet<_> = state.leftovers.keys().map(|(kind, id, _)| (*kind, *id)).collect();
+    let past = state.past_moves.values().filter(|it| !left.contains(&(it.kind, it.partition)));
+    past.map(|it| it.number).collect()
 }

@@ -8,6 +8,7 @@ use crate::world::disk::{Contents, Image};
 use crate::world::trace::What;
 use crate::world::Crash;
 use cfs_master::model::key;
+use cfs_master::state::State;
 use std::path::Path;
 
 /// The master loses its disk, and starts with another one.
@@ -53,6 +54,11 @@ pub fn damage_state(cluster: &Cluster, victim: usize, number: u64, lost: bool, u
     let disk = cluster.world().disk(cluster.masters()[victim]);
     cluster.kill_master(victim, Crash::Power);
     let mut pairs = disk.read(Path::new(STATE_DIR)).unwrap_or_default();
+    // A store that loses a record and its seal looks like one of an older release. Only `unsealed` does that.
+    let has_seal = pairs.iter().any(|(key, _)| key == key::SEAL.as_bytes());
+    let is_intact =
+        State::from_pairs(pairs.iter().cloned()).is_ok_and(|it| it.check_seal().is_ok());
+    pairs.retain(|(key, _)| (has_seal || unsealed) && (is_intact || key != key::SEAL.as_bytes()));
     pairs.retain(|(key, value)| key != key::APPLIED.as_bytes() && !value.is_empty());
     if unsealed {
         // Masters compare their records, not their notes.

@@ -2,9 +2,12 @@
 
 use crate::nodes::Mishap;
 use crate::run::crash_point::{self, CrashPoint};
-use crate::run::fault::{Disk, Fault, Hostile, Reach, Target, WrongReport};
+use crate::run::fault::{Aim, Disk, Fault, Hostile, Planned, Reach, Target, WrongReport};
 use crate::world::entropy::Stream;
+use cfs_master::limits;
+use cfs_master::marks::Mark;
 use cfs_master::model::{Phase, Task};
+use cfs_master::plan::moves::{meta, IN_DOUBT_FOR, LATE_MAX, RETRY_AFTER_SECS};
 use std::time::Duration;
 
 /// Opcodes that change what a node holds: create, delete, add and remove a member, both kinds of
@@ -62,6 +65,62 @@ fn step_of_moves(stream: &mut Stream) -> (Task, Phase) {
         }
     }
     unreachable!("it is less than the sum")
+}
+
+/// The program's own timeouts and periods.
+const TIMEOUTS: [Duration; 12] = [
+    // The shortest and the longest election timeout of the default configuration.
+    Duration::from_secs(2),
+    Duration::from_millis(2_500),
+    limits::CONFIRM_LEADERSHIP_TIMEOUT,
+    limits::HEARTBEAT_INTERVAL,
+    meta::FOUND_WITHIN,
+    limits::NODE_TIMEOUT,
+    limits::PROPOSAL_DEADLINE,
+    limits::NODE_REPLY_TIMEOUT,
+    IN_DOUBT_FOR,
+    LATE_MAX,
+    Duration::from_secs(RETRY_AFTER_SECS.unsigned_abs()),
+    limits::NODE_LOADS_WITHIN,
+];
+
+/// A duration within a fifth of one of these, below `most`. `None`: all are longer.
+pub fn around_a_timeout(stream: &mut Stream, most: Duration) -> Option<Duration> {
+    let fitting: Vec<_> = TIMEOUTS.into_iter().filter(|it| *it * 6 / 5 < most).collect();
+    let timeout = *crate::run::moving::one_of(&fitting, stream.next_u64())?;
+    Some(stream.millis(timeout * 4 / 5, timeout * 6 / 5))
+}
+
+/// Whether the fault is an outage that may last for any time.
+pub fn is_outage(fault: Fault) -> bool {
+    use Fault::*;
+    matches!(
+        fault,
+        Kill { .. }
+            | Isolate { .. }
+            | CutFromMasters { .. }
+            | CutPair { .. }
+            | Pause { .. }
+            | KillNode { .. }
+            | IsolateNode { .. }
+            | PauseNode { .. }
+    )
+}
+
+/// In two of three cases the fault spends the pause before it waiting for a mark.
+pub fn aim(stream: &mut Stream, planned: Planned, pause: Duration) -> Planned {
+    // These have a client that starts a move on time.
+    let has_its_moment = match planned.fault {
+        Fault::CrashInMove { .. } => true,
+        Fault::KillNode { .. } => planned.lasts > limits::NODE_REPLY_TIMEOUT,
+        _ => false,
+    };
+    if has_its_moment || pause.is_zero() || stream.chance(333) {
+        return planned;
+    }
+    let mark = stream.chance(300).then(|| *stream.pick(Mark::ALL));
+    let aim = Some(Aim { mark, within: pause });
+    Planned { at: planned.at - pause, lasts: planned.lasts + pause, aim, ..planned }
 }
 
 /// Seconds.
@@ -249,7 +308,9 @@ pub fn of_nodes(stream: &mut Stream) -> (Fault, Duration) {
             (Fault::ReplayReports { node, master: stream.below(3) as usize }, secs(stream, 7, 25))
         }
         _ => {
-            let late = secs(stream, 1, 45);
+            let near =
+                around_a_timeout(stream, Duration::from_secs(45)).filter(|_| stream.chance(500));
+            let late = near.unwrap_or_else(|| secs(stream, 1, 45));
             let mishap = match stream.below(11) {
                 0 => Mishap::Refuse,
                 1 => Mishap::AnswerLate(late),

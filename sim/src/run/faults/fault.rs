@@ -26,6 +26,7 @@
 
 use crate::nodes::Mishap;
 use crate::run::crash_point::CrashPoint;
+use cfs_master::marks::Mark;
 use cfs_master::model::{Phase, Task};
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -370,6 +371,17 @@ pub struct Planned {
     pub at: Duration,
     pub lasts: Duration,
     pub fault: Fault,
+    pub aim: Option<Aim>,
+}
+
+/// A fault waits for a master to reach a mark, and hits that master. It lasts as much shorter as it may
+/// wait, so it always ends within its place in the schedule.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Aim {
+    /// `None`: any mark at which no fault has begun in this run.
+    pub mark: Option<Mark>,
+    /// After this time it begins anyway.
+    pub within: Duration,
 }
 
 impl fmt::Display for Planned {
@@ -380,7 +392,12 @@ impl fmt::Display for Planned {
             self.at.as_secs_f64(),
             self.lasts.as_secs_f64(),
             self.fault
-        )
+        )?;
+        match self.aim {
+            Some(Aim { mark: Some(mark), .. }) => write!(f, " at {mark:?}"),
+            Some(_) => write!(f, " at a mark"),
+            None => Ok(()),
+        }
     }
 }
 
@@ -477,6 +494,19 @@ impl Fault {
             | Fault::Jump { who, .. } => Some(who),
             _ => None,
         }
+    }
+
+    /// The same fault on the storage node at this position, if it is one of a node.
+    pub fn on_node(mut self, position: u64) -> Self {
+        match &mut self {
+            Fault::KillNode { node, .. }
+            | Fault::IsolateNode { node }
+            | Fault::FlapNode { node }
+            | Fault::PauseNode { node }
+            | Fault::WrongReport { node, .. } => *node = position,
+            _ => {}
+        }
+        self
     }
 
     /// The same fault for a cluster with a single master, if there is one.

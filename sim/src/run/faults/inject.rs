@@ -11,7 +11,9 @@ use crate::run::hostile::Villain;
 use crate::run::lone::Lone;
 use crate::run::misconduct;
 use crate::run::operator::Operator;
+use crate::run::options::{Options, Profile};
 use crate::run::steps::{Armed, InMove, Steps};
+use crate::run::timeline::{self, Due, Timeline};
 use crate::run::together::{Pair, Together};
 use crate::run::watch::Watch;
 use crate::world::entropy::Stream;
@@ -19,6 +21,7 @@ use crate::world::network::link::{Latency, Link};
 use crate::world::probe::Verdict;
 use crate::world::trace::What;
 use crate::world::{Crash, HostId};
+use cfs_master::marks::Mark;
 use serde_json::Map;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -56,23 +59,19 @@ pub struct Injector {
     flapping: Arc<Mutex<BTreeSet<u64>>>,
     begun: Mutex<BTreeMap<(&'static str, &'static str), u32>>,
     together: Mutex<Together>,
+    /// Faults of the masters may overlap.
+    overlap: bool,
     lone: Mutex<Lone>,
     calm: Mutex<Calm>,
 }
 
-enum Edge {
-    Begin,
-    End,
-}
-
 impl Injector {
-    /// `together`: classes of faults that last for the whole run.
     pub fn new(
         cluster: Cluster,
         operator: Arc<Operator>,
         villain: Arc<Villain>,
         watch: Watch,
-        together: Together,
+        options: &Options,
     ) -> Arc<Self> {
         let injector = Self {
             cluster,
@@ -83,7 +82,8 @@ impl Injector {
             cuts: Mutex::default(),
             flapping: Arc::default(),
             begun: Mutex::default(),
-            together: Mutex::new(together),
+            together: Mutex::new(Together::of(options)),
+            overlap: options.profile != Profile::Survivable,
             lone: Mutex::default(),
             calm: Mutex::default(),
         };
@@ -116,47 +116,59 @@ impl Injector {
     /// Carries out the whole schedule.
     pub async fn carry_out(self: &Arc<Self>, schedule: &[Planned]) {
         self.calm.lock().expect("lock").begin(self.cluster.world().now());
-        let mut edges: Vec<(Duration, usize, Edge)> = Vec::new();
-        for (n, planned) in schedule.iter().enumerate() {
-            edges.push((planned.at, n, Edge::Begin));
-            edges.push((planned.at + planned.lasts, n, Edge::End));
-        }
-        edges.sort_by_key(|(at, n, edge)| (*at, matches!(edge, Edge::Begin), *n));
-        // The master that each fault hit when it began; none if it did not begin.
-        let mut victims: BTreeMap<usize, usize> = BTreeMap::new();
-        for (at, n, edge) in edges {
-            self.cluster.world().sleep_until(at).await;
-            let Planned { fault, lasts, .. } = schedule[n];
-            match edge {
-                Edge::Begin => {
-                    let victim = self.resolve(fault);
+        let world = self.cluster.world();
+        let mut timeline = Timeline::new(world.clone(), schedule);
+        // The faults at work, each with the master that it hit.
+        let mut active: BTreeMap<usize, (Fault, usize)> = BTreeMap::new();
+        while let Some(due) = timeline.next().await {
+            match due {
+                Due::Begin { n, lasts, at } => {
+                    let (fault, victim) = self.place(n, schedule[n].fault, at);
                     if !self.may_begin(fault, victim) {
                         let text = format!("not begun {n} {fault:?}: another disk is damaged");
-                        self.cluster.world().note(None, What::Fault(text));
+                        world.note(None, What::Fault(text));
                         continue;
                     }
-                    victims.insert(n, victim);
-                    let text = format!("begin {n} {fault:?} master {}", victim + 1);
-                    self.cluster.world().note(None, What::Fault(text));
+                    active.insert(n, (fault, victim));
+                    let mark = at.map(|(mark, _)| format!(" at {mark:?}")).unwrap_or_default();
+                    let text = format!("begin {n} {fault:?} master {}{mark}", victim + 1);
+                    world.note(None, What::Fault(text));
                     *self.begun.lock().expect("lock").entry(fault.class()).or_default() += 1;
-                    self.together.lock().expect("lock").begin(fault.class().0, at, lasts);
+                    self.together.lock().expect("lock").begin(fault.class().0, world.now(), lasts);
                     if fault.is_of_masters() {
-                        self.lone.lock().expect("lock").begin(at, fault, victim);
+                        let mut lone = self.lone.lock().expect("lock");
+                        match self.overlap {
+                            true => lone.end(),
+                            false => lone.begin(world.now(), fault, victim),
+                        }
                         self.calm.lock().expect("lock").end();
                     }
                     self.begin(n, fault, lasts, victim);
                 }
-                Edge::End => {
-                    let Some(victim) = victims.get(&n).copied() else { continue };
-                    self.cluster.world().note(None, What::Fault(format!("end {n}")));
-                    if fault.is_of_masters() {
+                Due::End { n } => {
+                    let Some((fault, victim)) = active.remove(&n) else { continue };
+                    world.note(None, What::Fault(format!("end {n}")));
+                    if fault.is_of_masters() && !active.values().any(|(it, _)| it.is_of_masters()) {
                         self.lone.lock().expect("lock").end();
-                        self.calm.lock().expect("lock").begin(self.cluster.world().now());
+                        self.calm.lock().expect("lock").begin(world.now());
                     }
                     self.end(n, fault, victim);
                 }
             }
         }
+    }
+
+    /// The fault as it begins, and the master that it hits. At a mark that is the master that has reached
+    /// it, unless the fault is meant for a follower.
+    fn place(&self, n: usize, fault: Fault, at: Option<(Mark, Option<HostId>)>) -> (Fault, usize) {
+        let Some((_, host)) = at else { return (fault, self.resolve(fault)) };
+        let marked = self.cluster.masters().iter().position(|master| Some(*master) == host);
+        let marked =
+            marked.filter(|_| matches!(fault.target(), Some(Target::Leader | Target::Master(_))));
+        let near = self.cluster.ready_leader().map_or(fault, |(_, state)| {
+            timeline::near_a_move(fault, &state, &self.cluster.fleet().addrs(), n)
+        });
+        (near, marked.unwrap_or_else(|| self.resolve(fault)))
     }
 
     /// From now on a master, or the way to one, is gone for good.
@@ -376,9 +388,12 @@ impl Injector {
             Fault::DiskFails { .. } => {
                 self.arm(host, CrashPoint::BeforeLogSync, 0, 1, Verdict::Fail)
             }
-            Fault::PowerAfterKill { millis, .. } => {
-                self.power_after_kill(host, victim, Duration::from_millis(millis), lasts)
-            }
+            Fault::PowerAfterKill { millis, .. } => self.power_after_kill(
+                host,
+                victim,
+                Duration::from_millis(millis).min(lasts / 2),
+                lasts,
+            ),
             Fault::DiskFull { .. } => world.disk(host).set_full(true),
             Fault::DiskHangs { .. } => world.disk(host).hang(world.now() + lasts),
             Fault::Panic { task, .. } => {

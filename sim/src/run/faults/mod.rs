@@ -13,5 +13,7 @@ pub(super) mod misconduct;
 pub(super) mod steps;
 #[cfg(madsim)]
 pub(super) mod takeovers;
+#[cfg(madsim)]
+pub(super) mod timeline;
 pub mod together;
 pub(super) mod worst;

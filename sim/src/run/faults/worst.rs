@@ -53,7 +53,7 @@ pub fn add(options: &mut Options) {
         options.faults.extend(mishap.map(|mishap| {
             let opcode = stream.pick(&STEPS).0;
             let fault = Fault::Mishap { node: None, opcode, of_moves: true, mishap, times: 100 };
-            Planned { at: from, lasts: Duration::from_millis(1), fault }
+            Planned { at: from, lasts: Duration::from_millis(1), fault, aim: None }
         }));
     }
     let client = options.clients;
@@ -103,7 +103,7 @@ fn force_out(options: &mut Options, stream: &mut Stream, down: &Planned, client:
     let opcode = Opcode::REMOVE_DATA_PARTITION_RAFT_MEMBER.0;
     let fault =
         Fault::Mishap { node: None, opcode, of_moves: false, mishap: Mishap::Refuse, times: 1 };
-    options.faults.push(Planned { at, lasts: Duration::from_millis(1), fault });
+    options.faults.push(Planned { at, lasts: Duration::from_millis(1), fault, aim: None });
 }
 
 fn created_before(fault_at: Duration) -> Duration {

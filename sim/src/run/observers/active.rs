@@ -1,14 +1,16 @@
 //! Which nodes a reply of `/admin/getCluster` shows as active.
 
+use crate::checks::model;
 use serde_json::Value;
 
 /// The nodes that are not active, if `nodes` should be but for those that are `lost`; empty when all
 /// are. A lost one is shown if it ever registered.
 pub fn missing(body: &[u8], nodes: usize, lost: &[String]) -> String {
     let view: Value = serde_json::from_slice(body).unwrap_or_default();
-    let shown = ["DataNodes", "MetaNodes"]
+    let mut shown = ["DataNodes", "MetaNodes"]
         .map(|kind| view["data"][kind].as_array().cloned().unwrap_or_default())
         .concat();
+    shown.retain(|node| !model::is_its(node["Addr"].as_str().unwrap_or_default()));
     let is_lost = |node: &&Value| lost.iter().any(|lost| node["Addr"] == lost.as_str());
     let (gone, there): (Vec<&Value>, Vec<&Value>) = shown.iter().partition(is_lost);
     if there.len() + lost.len() != nodes {

@@ -1,14 +1,16 @@
-//! Asks the masters what is wrong, and compares it with what is.
+//! Compares what the masters tell operators, clients and nodes with what is.
 
 use crate::checks::agreement::Replicas;
-use crate::checks::copies;
 use crate::checks::diagnosis::{wrong, Truth};
+use crate::checks::{copies, orders, views, Violation};
 use crate::http;
+use crate::nodes::Kind;
 use crate::run::cluster::{master_addr, Cluster};
 use crate::run::holdings;
 use ::http::Method;
 use bytes::Bytes;
 use cfs_master::env::Env;
+use cfs_master::model::PartitionKind;
 use cfs_master::plan::partition::Partition;
 use cfs_master::state::State;
 use serde_json::Value;
@@ -16,20 +18,89 @@ use std::time::Duration;
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 
-/// What the answers say wrongly. `lost`: storage nodes that are gone for good.
-pub async fn errors(env: &Env, cluster: &Cluster, lost: &[String]) -> Vec<String> {
-    let Some((_, state)) = cluster.ready_leader() else { return vec!["no leader".to_owned()] };
+/// Volumes whose views are compared: the oldest, whose replicas have moved most.
+const VOLUMES_COMPARED: usize = 8;
+
+/// Judges what operators, nodes and clients are told. `lost`: storage nodes that are gone for good.
+pub async fn judge(env: &Env, cluster: &Cluster, lost: &[String]) -> Result<(), Violation> {
+    let (_, state) = cluster.ready_leader().ok_or(Violation::new("A6", "no leader"))?;
+    let fleet = cluster.fleet();
+    for (kind, addr) in fleet.kinds().iter().filter(|(_, addr)| !lost.contains(addr)) {
+        orders::check(&state, (*kind, addr), &fleet.orders(addr))?;
+    }
     let truth = truth(cluster, &state, lost);
-    match [answer(env, cluster, "/fsck").await, answer(env, cluster, "/health").await] {
+    let errors = match [
+        answer(env, cluster, "/fsck?format=json").await,
+        answer(env, cluster, "/health?format=json").await,
+    ] {
         [Some(fsck), Some(health)] => wrong(&truth, &fsck, &health),
         _ => vec!["no answer".to_owned()],
+    };
+    if !errors.is_empty() {
+        return Err(Violation::new("A6", errors.join("; ")));
     }
+    let nodes = fleet.dump();
+    for volume in state.volumes.values().filter(|it| !it.is_deleted()).take(VOLUMES_COMPARED) {
+        let name = &volume.name;
+        let view = async |path: &str| {
+            answer(env, cluster, &format!("{path}?name={name}")).await.unwrap_or_default()
+        };
+        let at_rest = |kind, id| !state.moves.contains_key(&(kind, id));
+        let data: Vec<_> = state.data_partitions_of_volume(volume.id).collect();
+        let truths = data
+            .iter()
+            .filter(|dp| !dp.is_discard && at_rest(PartitionKind::Data, dp.partition_id))
+            .map(|dp| {
+                let (id, leader) =
+                    (dp.partition_id.0, fleet.leader_of(Kind::Data, dp.partition_id.0));
+                let works = |host: &String| {
+                    let part = nodes
+                        .iter()
+                        .find(|it| it.addr == *host && it.up)
+                        .and_then(|it| it.parts.get(&id));
+                    part.is_some_and(|it| !it.is_repairing)
+                        && state.data_node_by_addr(host).is_some_and(|it| !it.rd_only)
+                };
+                let is_whole =
+                    dp.hosts.len() == usize::from(dp.replica_num) && dp.hosts.iter().all(works);
+                let is_open = !volume.forbidden && !dp.rd_only && !fleet.usage(id).1;
+                let is_writable = Some(is_whole && is_open && leader.is_some())
+                    .filter(|is| !is || !volume.dp_read_only_when_vol_full);
+                views::Truth { id, leader, is_writable }
+            });
+        let truths: Vec<_> = truths.collect();
+        views::partitions(name, &view("/client/partitions").await["DataPartitions"], &truths)?;
+        let meta = state.meta_partitions_of_volume(volume.id).map(|mp| mp.partition_id);
+        let truths: Vec<_> = meta
+            .filter(|id| at_rest(PartitionKind::Meta, *id))
+            .map(|id| views::Truth {
+                id: id.0,
+                leader: fleet.leader_of(Kind::Meta, id.0),
+                is_writable: None,
+            })
+            .collect();
+        views::partitions(name, &view("/client/metaPartitions").await, &truths)?;
+        // A partition without a live replica counts with its last report, or not at all.
+        if lost.is_empty() && data.iter().all(|dp| !dp.is_discard) {
+            let bytes = data.iter().map(|dp| fleet.usage(dp.partition_id.0).0).sum();
+            // A client may have set the rate limit of this route to zero.
+            let shown = Some(view("/client/volStat").await).filter(|it| !it.is_null());
+            shown.iter().try_for_each(|shown| views::usage(name, shown, bytes))?;
+        }
+    }
+    Ok(())
 }
 
-async fn answer(env: &Env, cluster: &Cluster, path: &str) -> Option<Value> {
-    let (by, server) = (env.now() + ANSWER_WITHIN, master_addr(*cluster.left().first()?));
-    let target = format!("{path}?format=json");
-    let answer = http::call(env, &server, Method::GET, &target, Bytes::new(), by, by).await.ok()?;
+async fn answer(env: &Env, cluster: &Cluster, target: &str) -> Option<Value> {
+    let by = env.now() + ANSWER_WITHIN;
+    let ask = async |server: String| {
+        http::call(env, &server, Method::GET, target, Bytes::new(), by, by).await.ok()
+    };
+    let mut answer = ask(master_addr(*cluster.left().first()?)).await?;
+    // A follower without a cached view names the leader.
+    if answer.status.is_client_error() {
+        answer = ask(String::from_utf8_lossy(&answer.body).trim().to_owned()).await?;
+    }
     let mut reply: Value = serde_json::from_slice(&answer.body).ok()?;
     (reply["code"] == 0).then(|| reply["data"].take())
 }

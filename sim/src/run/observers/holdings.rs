@@ -1,9 +1,11 @@
 //! The replicas that nodes hold, those that they should hold, and pending work of the masters.
 
-use crate::checks::agreement::{Replica, Replicas};
+use crate::checks::agreement::{self, Replica, Replicas};
 use crate::checks::exemptions::Exemption;
+use crate::checks::{copies, model};
 use crate::nodes::{Fleet, Kind};
-use cfs_master::model::{Move, PartitionKind, Phase};
+use cfs_master::ids::PartitionId;
+use cfs_master::model::{Move, PartitionKey, PartitionKind, Phase};
 use cfs_master::plan::moves::queue::is_paused;
 use cfs_master::plan::volume::may_be_removed;
 use cfs_master::state::State;
@@ -72,7 +74,7 @@ pub fn without_majority(fleet: &Fleet, wanted: &Replicas, lost: &[String]) -> BT
     stuck.map(|(partition, _)| partition).collect()
 }
 
-/// Work that the masters have begun and not finished. Moves that `may_wait` are left out.
+/// Work that the masters have begun and not finished. Moves that are paused or `may_wait` are left out.
 pub fn pending(state: &State, may_wait: impl Fn(&Move) -> bool) -> Vec<String> {
     let mut found = Vec::new();
     for volume in state.volumes.values().filter(|volume| may_be_removed(volume)) {
@@ -87,10 +89,7 @@ pub fn pending(state: &State, may_wait: impl Fn(&Move) -> bool) -> Vec<String> {
             .keys()
             .map(|(kind, id)| format!("{kind:?} partition {id} is still being created")),
     );
-    let moves = state
-        .moves
-        .values()
-        .filter(|mv| !Exemption::PausedMove.applies(is_paused(state, mv)) && !may_wait(mv));
+    let moves = state.moves.values().filter(|mv| !is_paused(state, mv) && !may_wait(mv));
     found.extend(moves.map(|mv| {
         let left: Vec<&String> = state.leftovers_of(mv.kind, mv.partition).collect();
         let how = format!("{:?} from {:?} to {:?}, {:?}", mv.task, mv.from, mv.to.addr, mv.phase);
@@ -122,8 +121,159 @@ pub fn misses(state: &State, mv: &Move, lost: &[String]) -> bool {
         let members = hosts.len() + usize::from(taken_back.is_some_and(|to| !hosts.contains(to)));
         live == members || replicas > 2 && live * 2 > members
     });
-    let begins = matches!(mv.phase, Phase::Waiting | Phase::Leaving);
-    !lost.is_empty() && (begins || !has_majority)
+    let has_lost_another = partition
+        .is_some_and(|(hosts, _)| hosts.iter().any(|it| *it != mv.from && lost.contains(it)));
+    let is_held_up = match mv.phase {
+        Phase::Waiting => has_lost_another || !has_spare_node(state, mv, lost),
+        Phase::Leaving => has_lost_another,
+        _ => false,
+    };
+    !lost.is_empty() && (is_held_up || !has_majority)
+}
+
+/// Is there a live node in the source's node set that may take the replica?
+fn has_spare_node(state: &State, mv: &Move, lost: &[String]) -> bool {
+    let hosts = copies::counted(state, (mv.kind, mv.partition));
+    let data = state.data_nodes.values().map(|it| {
+        let is_open = !it.rd_only && it.decommissioned_disks.is_empty() && !it.to_be_offline;
+        (PartitionKind::Data, &it.addr, it.node_set_id, is_open)
+    });
+    let meta = state.meta_nodes.values().map(|it| {
+        (
+            PartitionKind::Meta,
+            &it.addr,
+            it.node_set_id,
+            !it.rd_only && !state.empty_nodes.contains_key(&it.addr),
+        )
+    });
+    let nodes: Vec<_> = data.chain(meta).filter(|(kind, ..)| *kind == mv.kind).collect();
+    let set = nodes.iter().find(|(_, addr, ..)| **addr == mv.from).map(|(_, _, set, _)| *set);
+    nodes.iter().any(|(kind, addr, in_set, is_open)| {
+        let has_leftover = state.leftovers.contains_key(&(*kind, mv.partition, (*addr).clone()));
+        let is_wanted = if mv.to_given { **addr == mv.to.addr } else { **addr != mv.from };
+        let is_free =
+            !hosts.contains(addr) && !has_leftover && !lost.contains(addr) && !model::is_its(addr);
+        *is_open && is_wanted && is_free && Some(*in_set) == set
+    })
+}
+
+/// How metadata and nodes differ after healing.
+#[derive(Default)]
+pub struct Agreement {
+    /// Pending work, and the differences that have no excuse.
+    pub differences: Vec<String>,
+    /// The cases that hide further ones.
+    excused: Vec<Exemption>,
+}
+
+impl Agreement {
+    /// `lost`: the nodes that never come back. What they held is of no use.
+    pub fn of(state: &State, fleet: &Fleet, lost: &[String]) -> Self {
+        Self::besides(&[], state, fleet, lost)
+    }
+
+    /// The same without these partitions.
+    pub fn besides(spared: &[PartitionKey], state: &State, fleet: &Fleet, lost: &[String]) -> Self {
+        let set_aside = fleet.set_aside_replicas();
+        // A partition that lacks a replica since it was discarded loses no other one.
+        let lacks = |mv: &Move| {
+            let hosts = copies::counted(state, (mv.kind, mv.partition));
+            hosts.into_iter().any(|host| set_aside.contains(&(host, mv.partition.0)))
+        };
+        let is_blocked = |mv: &Move| {
+            spared.contains(&(mv.kind, mv.partition)) || lacks(mv) || misses(state, mv, lost)
+        };
+        let mut it = Self { differences: pending(state, is_blocked), excused: Vec::new() };
+        if !it.differences.is_empty() {
+            return it;
+        }
+        let why = |mv: &Move| {
+            if is_paused(state, mv) {
+                Exemption::PausedMove
+            } else {
+                Exemption::BlockedMove
+            }
+        };
+        it.excused.extend(state.moves.values().map(|mv| why(mv)));
+
+        let mut sides = [of_metadata(state), of_nodes(fleet)];
+        let stuck = stuck(state, fleet, &sides, lost);
+        // Nodes that restart give discarded replicas up. Taken back, a partition still has most of them.
+        let is_discarded =
+            |id| state.data_partitions.get(&PartitionId(id)).is_some_and(|dp| dp.is_discard);
+        for (addr, id) in set_aside.iter().cloned() {
+            let [wanted, held] = sides.each_ref().map(|side| {
+                side.keys().filter(|(kind, _, other)| (*kind, *other) == ("data", id)).count()
+            });
+            let place = ("data", addr, id);
+            if !sides[1].contains_key(&place) && (is_discarded(id) || held * 2 > wanted) {
+                sides[0].remove(&place);
+            }
+        }
+        let spared: BTreeSet<Partition> =
+            spared.iter().map(|(kind, id)| (word(*kind), id.0)).collect();
+        for side in &mut sides {
+            side.retain(|(kind, addr, id), _| {
+                !lost.contains(addr) && !spared.contains(&(*kind, *id))
+            });
+        }
+        it.excuse(&mut sides, Exemption::Discarded, |(kind, id)| {
+            kind == "data" && is_discarded(id)
+        });
+        it.excuse(&mut sides, Exemption::LostQuorum, |partition| stuck.contains(&partition));
+        it.differences = agreement::differences(&sides[0], &sides[1]);
+        it
+    }
+
+    /// Takes the partitions of a case out of the comparison.
+    fn excuse(
+        &mut self,
+        sides: &mut [Replicas; 2],
+        case: Exemption,
+        holds: impl Fn(Partition) -> bool,
+    ) {
+        let [wanted, held] = sides.each_mut().map(|side| {
+            let (taken, rest): (Replicas, Replicas) = std::mem::take(side)
+                .into_iter()
+                .partition(|((kind, _, id), _)| holds((*kind, *id)));
+            *side = rest;
+            taken
+        });
+        self.excused.extend((wanted != held).then_some(case));
+    }
+
+    /// Counts this comparison as the final one of its run.
+    pub fn count(&self) {
+        use Exemption::*;
+        for case in [LostQuorum, BlockedMove, PausedMove, Discarded] {
+            case.applies(self.excused.contains(&case));
+        }
+    }
+}
+
+/// Raft groups that change no more because one of their nodes is lost: they have no majority, or cannot
+/// take a new member back.
+fn stuck(
+    state: &State,
+    fleet: &Fleet,
+    sides: &[Replicas; 2],
+    lost: &[String],
+) -> BTreeSet<Partition> {
+    if lost.is_empty() {
+        return BTreeSet::new();
+    }
+    let ids: BTreeSet<u64> =
+        fleet.dump().iter().filter(|it| lost.contains(&it.addr)).map(|it| it.id).collect();
+    let hit = sides.iter().flatten().filter(|(_, replica)| !replica.peers.is_disjoint(&ids));
+    let hit: BTreeSet<Partition> = hit.map(|((kind, _, id), _)| (*kind, *id)).collect();
+    let kept =
+        state.moves.values().filter(|mv| mv.phase == Phase::Retracting && misses(state, mv, lost));
+    let kept = kept.map(|mv| (word(mv.kind), mv.partition.0));
+    without_majority(fleet, &sides[0], lost)
+        .into_iter()
+        .chain(kept)
+        .filter(|it| hit.contains(it))
+        .collect()
 }
 
 /// The replicas that nodes should hold.

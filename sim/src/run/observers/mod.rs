@@ -4,6 +4,8 @@ pub mod active;
 #[cfg(madsim)]
 pub(super) mod calm;
 #[cfg(madsim)]
+pub(super) mod changes;
+#[cfg(madsim)]
 pub(super) mod diagnosis;
 pub mod glimpse;
 pub mod holdings;

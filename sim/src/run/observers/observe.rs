@@ -5,30 +5,32 @@ use crate::checks::cluster_state::TakenOff;
 use crate::checks::delays::Delays;
 use crate::checks::digests::Digests;
 use crate::checks::exemptions::Exemption;
-use crate::checks::ids::{Ids, Space};
+use crate::checks::ids::Ids;
 use crate::checks::lag::Lag;
 use crate::checks::leaders::Leaders;
 use crate::checks::log::Logs;
 use crate::checks::promises::Promises;
-use crate::checks::transitions::{self, Shape};
-use crate::checks::{bounds, cluster_state, first_host, inodes, intrusion, replies, Violation};
-use crate::nodes::Kind;
+use crate::checks::{bounds, cluster_state, inodes, intrusion, Violation};
+use crate::run::changes::{
+    changes, look_at_changes, look_at_hosts, look_at_ids, look_at_replies, look_at_zones, written,
+};
 use crate::run::cluster::Cluster;
+use crate::run::crash_point::STATE_DIR;
 use crate::run::glimpse::{Glimpse, Glimpses, Row};
 use crate::run::log_view;
 use crate::run::operator::Distrusted;
 use crate::run::takeovers::Takeovers;
 use crate::run::watch::Watch;
+use crate::world::disk::Contents;
 use crate::world::memory::Seen;
 use cfs_master::ids::{MasterId, PartitionId};
 use cfs_master::limits;
-use cfs_master::model::{DataPartition, MetaPartition, PartitionKind, Volume};
+use cfs_master::model::key;
 use cfs_master::plan::rules::Rules;
 use cfs_master::raft::Membership;
 use cfs_master::state::State;
-use imbl::ordmap::DiffItem;
-use imbl::OrdMap;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -99,7 +101,7 @@ impl Observer {
             glimpses,
             events: 0,
             walked: (Duration::ZERO, 0),
-            taken_off: TakenOff::new(),
+            taken_off: TakenOff::default(),
             logs_seen: BTreeMap::new(),
             memory: 0,
             distrusted: None,
@@ -153,7 +155,7 @@ impl Observer {
             }
             self.leaders.observe(&sample)?;
             if cluster.damaged() == Some(n) {
-                if !self.digests.confirms(&sample)? {
+                if !self.digests.confirms(&sample)? || !is_sealed(cluster, n, &state) {
                     continue;
                 }
                 cluster.is_whole();
@@ -172,8 +174,7 @@ impl Observer {
             return Ok(());
         };
         let (host, status) = (cluster.masters()[n], master.raft().status());
-        let is_busy = world.is_paused(host) || world.disk(host).busy_for() > SYNC_MAX;
-        if !status.role.ready || Exemption::BusyLeader.applies(is_busy) {
+        if !status.role.ready || world.is_paused(host) || world.disk(host).busy_for() > SYNC_MAX {
             return Ok(());
         }
         let leadership = (n, status.role.term.0);
@@ -197,10 +198,11 @@ impl Observer {
             // A restarted master goes back to an earlier state first.
             if last.applied.0 > 0 && state.applied > last.applied {
                 look_at_changes(&last, &state)?;
-                look_at_replies(cluster, &last, &state)?;
+                look_at_replies(cluster.fleet(), &last, &state)?;
             }
             let now = cluster.world().now();
-            if now >= self.walked.0 + WALK_EVERY && self.walked.1 != state.digest {
+            let is_newest = state.applied == self.newest.applied;
+            if is_newest && now >= self.walked.0 + WALK_EVERY && self.walked.1 != state.digest {
                 self.walked = (now, state.digest);
                 cluster_state::check(&state, &mut self.taken_off)?;
             }
@@ -232,14 +234,8 @@ impl Observer {
         }
         let newest = Seen::new(state.clone(), cluster.world().memory(cluster.masters()[n]));
         let last = std::mem::replace(&mut self.newest, newest);
-        for (id, old, new) in changes(&last.data_partitions, &state.data_partitions) {
-            if let Some(first) = new.and_then(|new| new.hosts.first()) {
-                cluster.fleet().repairs_others(id.0, first);
-            }
-            if let Some((old, new)) = old.zip(new) {
-                first_host::check(old, new, |host| cluster.fleet().is_complete(host, id.0))?;
-            }
-        }
+        look_at_hosts(cluster.fleet(), &last, state)?;
+        look_at_zones(cluster.fleet(), &last, state)?;
         self.has_short_ranges |=
             state.settings.meta_partition_inode_id_step < Rules::default().inode_step;
         for (_, record) in written(&last.audited, &state.audited) {
@@ -279,20 +275,17 @@ impl Observer {
         let quorum = voters.filter(|voters| *voters > 0).min().unwrap_or_default() / 2 + 1;
         // An exchanged disk held its entries until then.
         let is_replaced = distrusted.is_some() || self.distrusted.is_some();
-        let lost = usize::from(Exemption::ReplacedDisk.applies(is_replaced));
         self.distrusted = distrusted;
-        self.logs.observe(&views, quorum.saturating_sub(lost))
+        self.logs.observe(&views, quorum, is_replaced)
     }
 
     /// Judges the last inode number of each meta partition.
     pub fn look_at_inodes(&self, cursors: BTreeMap<u64, u64>) -> Result<(), Violation> {
-        cursors
-            .into_iter()
-            .filter(|_| !Exemption::ShortRanges.applies(self.has_short_ranges))
-            .try_for_each(|(id, last)| {
-                let partition = self.newest.meta_partitions.get(&PartitionId(id));
-                partition.map_or(Ok(()), |partition| inodes::check(partition, last))
-            })
+        cursors.into_iter().try_for_each(|(id, last)| {
+            let partition = self.newest.meta_partitions.get(&PartitionId(id));
+            let judged = partition.map_or(Ok(()), |partition| inodes::check(partition, last));
+            Exemption::ShortRanges.excuses(judged, self.has_short_ranges)
+        })
     }
 
     /// Judges who says that it leads.
@@ -335,6 +328,13 @@ impl Observer {
     }
 }
 
+/// The master's store has the seal of this state. That covers the members too, unlike the digest.
+fn is_sealed(cluster: &Cluster, n: usize, state: &State) -> bool {
+    let disk = cluster.world().disk(cluster.masters()[n]);
+    let stored = disk.value(Path::new(STATE_DIR), Contents::Current, key::SEAL.as_bytes());
+    stored.is_none_or(|stored| *stored == *state.seal().as_bytes())
+}
+
 /// Another master's membership names this disk: it was added again, though the operator may not
 /// know yet.
 fn is_known(cluster: &Cluster, n: usize, disk: u64) -> bool {
@@ -344,127 +344,7 @@ fn is_known(cluster: &Cluster, n: usize, disk: u64) -> bool {
     let member = |membership: &Membership| {
         membership.members.get(&MasterId(n as u64 + 1)).and_then(|member| member.incarnation)
     };
-    others
-        .map(|other| other.raft().membership())
-        .any(|membership| member(&membership) == Some(disk))
-}
-
-/// Checks the ids that are new since the last look.
-fn look_at_ids(ids: &mut Ids, last: &State, state: &State) -> Result<(), Violation> {
-    let common = Space::Common;
-    for (id, volume) in written(&last.volumes, &state.volumes) {
-        ids.observe(common, id.0, &format!("volume {}", volume.name))?;
-    }
-    for (id, node) in written(&last.data_nodes, &state.data_nodes) {
-        ids.observe(common, id.0, &format!("data node {}", node.addr))?;
-    }
-    for (id, node) in written(&last.meta_nodes, &state.meta_nodes) {
-        ids.observe(common, id.0, &format!("meta node {}", node.addr))?;
-    }
-    for (id, set) in written(&last.node_sets, &state.node_sets) {
-        ids.observe(common, id.0, &format!("node set of {}", set.zone_name))?;
-    }
-    for (id, partition) in written(&last.data_partitions, &state.data_partitions) {
-        ids.observe(
-            Space::DataPartition,
-            id.0,
-            &format!("data partition of {}", partition.vol_name),
-        )?;
-    }
-    for (id, partition) in written(&last.meta_partitions, &state.meta_partitions) {
-        ids.observe(
-            Space::MetaPartition,
-            id.0,
-            &format!("meta partition of {} from {}", partition.vol_name, partition.start),
-        )?;
-    }
-    Ok(())
-}
-
-/// G5: each change of a record since the last look.
-fn look_at_changes(last: &State, state: &State) -> Result<(), Violation> {
-    judge(&last.volumes, &state.volumes, |id| id.0, volume_shape)?;
-    judge(&last.meta_partitions, &state.meta_partitions, |id| id.0, meta_shape)?;
-    judge(&last.data_partitions, &state.data_partitions, |id| id.0, data_shape)
-}
-
-fn volume_shape(volume: &Volume) -> Shape {
-    let status = match volume.waits_for_deletion() {
-        true => transitions::DELETION_DELAYED,
-        false => u64::from(volume.status.0),
-    };
-    Shape::Volume { name: volume.name.clone(), status }
-}
-
-fn meta_shape(partition: &MetaPartition) -> Shape {
-    Shape::MetaPartition { volume: partition.vol_id.0, start: partition.start, end: partition.end }
-}
-
-fn data_shape(partition: &DataPartition) -> Shape {
-    Shape::DataPartition { volume: partition.vol_id.0, replicas: u64::from(partition.replica_num) }
-}
-
-fn judge<K: Ord + Clone, V: PartialEq>(
-    from: &OrdMap<K, Arc<V>>,
-    to: &OrdMap<K, Arc<V>>,
-    number: impl Fn(&K) -> u64,
-    shape: impl Fn(&V) -> Shape,
-) -> Result<(), Violation> {
-    let shape = |record: Option<&Arc<V>>| record.map(|record| shape(record));
-    changes(from, to).try_for_each(|(key, old, new)| {
-        transitions::check(number(key), shape(old).as_ref(), shape(new).as_ref())
-    })
-}
-
-/// T2: checks each partition that is new since the last look. Leaves out the target of a move,
-/// because a host joins before it has a replica.
-fn look_at_replies(cluster: &Cluster, last: &State, state: &State) -> Result<(), Violation> {
-    let fleet = cluster.fleet();
-    let settled = |kind, id, mut hosts: Vec<String>| {
-        hosts.retain(|host| state.moves.get(&(kind, id)).is_none_or(|mv| mv.to.addr != *host));
-        hosts
-    };
-    for (id, partition) in new(&last.data_partitions, &state.data_partitions) {
-        let answered: BTreeSet<String> = fleet.answered(Kind::Data, id.0);
-        let hosts = settled(PartitionKind::Data, *id, partition.hosts.to_vec());
-        replies::check("data", id.0, &hosts, &answered)?;
-    }
-    for (id, partition) in new(&last.meta_partitions, &state.meta_partitions) {
-        let answered: BTreeSet<String> = fleet.answered(Kind::Meta, id.0);
-        let hosts = settled(PartitionKind::Meta, *id, partition.hosts.to_vec());
-        replies::check("meta", id.0, &hosts, &answered)?;
-    }
-    Ok(())
-}
-
-/// Records that are in `to` and not, or not so, in `from`.
-fn written<'a, K: Ord + Clone, V: PartialEq>(
-    from: &'a OrdMap<K, Arc<V>>,
-    to: &'a OrdMap<K, Arc<V>>,
-) -> impl Iterator<Item = (&'a K, &'a Arc<V>)> {
-    changes(from, to).filter_map(|(key, _, new)| new.map(|new| (key, new)))
-}
-
-/// Records that are in `to` and not in `from`.
-fn new<'a, K: Ord + Clone, V: PartialEq>(
-    from: &'a OrdMap<K, Arc<V>>,
-    to: &'a OrdMap<K, Arc<V>>,
-) -> impl Iterator<Item = (&'a K, &'a Arc<V>)> {
-    changes(from, to)
-        .filter_map(|(key, old, new)| new.filter(|_| old.is_none()).map(|new| (key, new)))
-}
-
-/// A record before and after.
-type Change<'a, K, V> = (&'a K, Option<&'a Arc<V>>, Option<&'a Arc<V>>);
-
-/// Records that were added, removed or written. What both states share is skipped.
-fn changes<'a, K: Ord + Clone, V: PartialEq>(
-    from: &'a OrdMap<K, Arc<V>>,
-    to: &'a OrdMap<K, Arc<V>>,
-) -> impl Iterator<Item = Change<'a, K, V>> {
-    from.diff(to).map(|item| match item {
-        DiffItem::Add(key, new) => (key, None, Some(new)),
-        DiffItem::Update { old, new } => (new.0, Some(old.1), Some(new.1)),
-        DiffItem::Remove(key, old) => (key, Some(old), None),
-    })
+    let named: Vec<_> = others.map(|other| member(&other.raft().membership())).collect();
+    // Its voters may have crashed since.
+    named.is_empty() || named.contains(&Some(disk))
 }

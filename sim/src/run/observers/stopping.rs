@@ -1,5 +1,6 @@
 //! Asks a master whether nodes may stop, and has a yes judged.
 
+use crate::checks::exemptions::Exemption;
 use crate::checks::stops::judge;
 use crate::http::{self, query};
 use crate::run::cluster::{master_addr, Cluster};
@@ -14,8 +15,14 @@ use std::time::Duration;
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(20);
 
-/// Asks once, about one or two nodes.
-pub async fn ask(env: &Env, stream: &mut Stream, cluster: &Cluster, watch: &Watch) {
+/// Asks once, about one or two nodes. `is_replayed`: an old report may make a dead node look alive.
+pub async fn ask(
+    env: &Env,
+    stream: &mut Stream,
+    cluster: &Cluster,
+    watch: &Watch,
+    is_replayed: bool,
+) {
     let Some((_, before)) = cluster.ready_leader() else { return };
     let nodes: Vec<&str> = cluster.nodes().iter().map(|(_, addr)| addr.as_str()).collect();
     let fleet = cluster.fleet();
@@ -63,10 +70,10 @@ pub async fn ask(env: &Env, stream: &mut Stream, cluster: &Cluster, watch: &Watc
     for (kind, id, volume, hosts, hosts_before) in data.chain(meta) {
         // A deleted volume needs no quorum: the masters are deleting its replicas.
         let is_needed = after.volumes.get(&volume).is_some_and(|it| !may_be_removed(it));
-        // Partitions whose replicas were moved meanwhile are left out.
         if is_needed && hosts_before == Some(hosts) {
             let name = format!("{kind} partition {id}");
-            watch.judge(judge(&name, &hosts.to_vec(), &stopping, |host| lacks(id.0, host)));
+            let judged = judge(&name, &hosts.to_vec(), &stopping, |host| lacks(id.0, host));
+            watch.judge(Exemption::ReplayedReports.excuses(judged, is_replayed));
         }
     }
 }

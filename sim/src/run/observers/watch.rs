@@ -1,6 +1,7 @@
 //! Checks that see every step: what masters write to their state stores, and what they send to
 //! storage nodes.
 
+use crate::checks::audit::{Audit, Exchange};
 use crate::checks::deletions;
 use crate::checks::durable::Writes;
 use crate::checks::records::{self, Records, Shown};
@@ -24,6 +25,7 @@ struct Inner {
     writes: BTreeMap<HostId, Writes>,
     tasks: Tasks,
     records: Records,
+    audit: Audit,
     /// The newest state of any master that sent something to a storage node.
     acted_on: Option<Arc<State>>,
     /// Until when a node that has deleted a replica counts as having it.
@@ -54,7 +56,8 @@ impl Watch {
                 Seen::Wrote(batch) => writes.observe(batch),
             };
             if let Seen::Wrote(batch) = seen {
-                inner.records.observe(world.now(), batch);
+                inner.records.observe(world.now(), batch, world.disk(host).hangs_for());
+                inner.audit.observe(world.now(), batch);
             }
             inner.note(judged.map_err(|violation| {
                 Violation::new(
@@ -116,6 +119,16 @@ impl Watch {
             return Ok(());
         }
         command.succeeded(held, inner.records.lacked(kind, id, addr, (*begun, *ended)))
+    }
+
+    /// The masters begin with these records.
+    pub fn inherit(&self, pairs: &[(Vec<u8>, Vec<u8>)]) {
+        self.0.lock().expect("lock").records.begin_with(pairs);
+    }
+
+    /// Judges an answer by the audit log. `is_calm`: the masters had no fault meanwhile.
+    pub fn answered(&self, exchange: &Exchange, is_calm: bool) -> Result<(), Violation> {
+        self.0.lock().expect("lock").audit.judge(exchange, is_calm)
     }
 
     /// Takes a verdict of another judge.

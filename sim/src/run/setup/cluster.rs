@@ -5,7 +5,7 @@ use crate::nodes::{Fleet, FleetOptions, Helper, Shape};
 use crate::run::crash_point::{LOG_DIR, STATE_DIR};
 use crate::run::fault::Loss;
 use crate::run::moving::one_of;
-use crate::run::options::Options;
+use crate::run::options::{Options, Profile};
 use crate::run::released;
 use crate::run::start;
 use crate::world::trace::What;
@@ -56,6 +56,8 @@ struct Inner {
     /// Hosts that never start again.
     lost: Mutex<BTreeSet<HostId>>,
     retain_logs: u64,
+    /// See [`Cluster::is_bare`].
+    is_bare: bool,
     /// Every other start of a master is of the last release.
     mixed: bool,
     /// The last data node by position, and when it joins.
@@ -74,6 +76,11 @@ pub struct Cluster {
 
 fn master_ip(n: usize) -> IpAddr {
     IpAddr::from([10, 0, 0, n as u8 + 1])
+}
+
+/// The address of the client with this number.
+pub fn client_ip(n: usize) -> IpAddr {
+    IpAddr::from([10, 0, 9, n as u8 + 1])
 }
 
 /// The address of a master's HTTP service.
@@ -101,7 +108,7 @@ impl Cluster {
             data: options.data_nodes,
             meta: options.meta_nodes,
             zones: options.zones,
-            hdd: 0,
+            hdd: options.hdd_nodes,
             net: 7,
         };
         let addrs = (0..options.masters).map(master_addr).collect();
@@ -119,9 +126,7 @@ impl Cluster {
             (world.add_host(&addr, ip), addr)
         };
         let nodes = fleet.addrs().into_iter().map(node).collect();
-        let client = |n: usize| {
-            world.add_host(&format!("client {n}"), IpAddr::from([10, 0, 9, n as u8 + 1]))
-        };
+        let client = |n: usize| world.add_host(&format!("client {n}"), client_ip(n));
         let clients = (0..options.clients).map(client).collect();
         if options.connections > 0 {
             for master in &masters {
@@ -142,6 +147,7 @@ impl Cluster {
             damaged: Mutex::default(),
             lost: Mutex::default(),
             retain_logs: options.retain_logs,
+            is_bare: options.profile == Profile::Raft,
             mixed: options.mixed,
             late: (options.data_nodes.saturating_sub(1), options.joins),
             domains: options.zones == 3,
@@ -152,6 +158,11 @@ impl Cluster {
 
     pub fn world(&self) -> &World {
         &self.inner.world
+    }
+
+    /// The masters run consensus only: no HTTP, and no tasks of a leader.
+    pub fn is_bare(&self) -> bool {
+        self.inner.is_bare
     }
 
     pub fn fleet(&self) -> &Arc<Fleet> {
@@ -211,7 +222,10 @@ impl Cluster {
                 started.inner.running.lock().expect("lock")[n] =
                     Some(Running { incarnation, master });
             };
-            let ended = start::master(env, &config, Box::new(ready), stopped).await;
+            let ended = match cluster.inner.is_bare {
+                true => start::consensus(env, &config, Box::new(ready), stopped).await,
+                false => start::master(env, &config, Box::new(ready), stopped).await,
+            };
             cluster.ended(n, incarnation, &ended);
         });
     }

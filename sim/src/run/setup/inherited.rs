@@ -60,6 +60,14 @@ impl Inherited {
         world::run(options.seed, move |world| make(world, healthy))
     }
 
+    /// The names of its volumes.
+    pub fn volumes(&self) -> impl Iterator<Item = String> + '_ {
+        let records = self.records.iter().filter(|(key, _)| key.starts_with(b"#vol#"));
+        records.filter_map(|(_, value)| {
+            Some(serde_json::from_slice::<Value>(value).ok()?["Name"].as_str()?.to_owned())
+        })
+    }
+
     /// Fills the masters' empty stores, and the nodes.
     pub async fn lay(&self, cluster: &Cluster) {
         cluster.fleet().inherit(&self.nodes);

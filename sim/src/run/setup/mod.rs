@@ -1,5 +1,6 @@
 //! What a seed or a scenario decides, and the cluster that is built from it.
 
+pub mod chores;
 #[cfg(madsim)]
 pub(super) mod cluster;
 #[cfg(madsim)]
@@ -8,6 +9,7 @@ pub(super) mod decommissioned;
 pub(super) mod inherited;
 pub(super) mod keys;
 pub mod options;
+pub(super) mod parts;
 #[cfg(madsim)]
 pub(super) mod released;
 pub mod scenario;
@@ -15,5 +17,6 @@ pub mod seed;
 pub mod shrink;
 #[cfg(madsim)]
 pub mod start;
+pub(super) mod swarm;
 pub mod variants;
 pub mod workload;

@@ -5,9 +5,9 @@ use crate::run::draw;
 use crate::run::fault::{Fault, Loss, Planned, Target};
 use crate::run::keys;
 use crate::run::moving;
-use crate::run::variants;
 use crate::run::workload::{self, Step};
 use crate::run::worst;
+use crate::run::{chores, parts, swarm, variants};
 use crate::world::entropy::Stream;
 use cfs_master::limits::NAMES;
 use serde::{Deserialize, Serialize};
@@ -15,25 +15,40 @@ use serde_json::{Map, Value};
 use std::fmt;
 use std::time::Duration;
 
-/// What is checked.
+/// The kind of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Profile {
     /// One fault of the masters at a time and one of the nodes: safety and progress.
     Survivable,
-    /// Faults without limit: safety only, and progress after healing.
+    /// Faults of all kinds overlap.
     Storm,
+    /// A few kinds of faults in dense bursts, and a few routes at a high rate.
+    Swarm,
+    /// The planner of moves and the fake nodes alone, with many partitions.
+    Moves,
+    /// Raft, the state machine and the commit path alone.
+    Raft,
+    /// An operator follows the manual on a healthy cluster.
+    Operations,
 }
 
 impl Profile {
+    pub const ALL: [Self; 6] =
+        [Self::Survivable, Self::Storm, Self::Swarm, Self::Moves, Self::Raft, Self::Operations];
+
     pub fn word(self) -> &'static str {
         match self {
             Profile::Survivable => "survivable",
             Profile::Storm => "storm",
+            Profile::Swarm => "swarm",
+            Profile::Moves => "moves",
+            Profile::Raft => "raft",
+            Profile::Operations => "operations",
         }
     }
 
     pub fn of_word(word: &str) -> Option<Self> {
-        [Profile::Survivable, Profile::Storm].into_iter().find(|profile| profile.word() == word)
+        Self::ALL.into_iter().find(|profile| profile.word() == word)
     }
 }
 
@@ -53,6 +68,9 @@ pub enum Disaster {
 /// part of it: nodes of v3.5.3 wait for its answer then, and no volume can be created.
 const WRITES_MIN: usize = 50;
 
+/// Any other run needs this many.
+pub const WRITES_AT_WORST: usize = 8;
+
 /// The options of a run.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Options {
@@ -60,6 +78,8 @@ pub struct Options {
     pub profile: Profile,
     pub masters: usize,
     pub data_nodes: usize,
+    /// The last so many of them have hard disks, and a zone of their own.
+    pub hdd_nodes: usize,
     pub meta_nodes: usize,
     pub clients: usize,
     /// Data and meta nodes take turns over so many zones; three are fault domains.
@@ -74,7 +94,7 @@ pub struct Options {
     pub joins: Duration,
     /// The masters begin with the store that a master of v3.5.3 left.
     pub inherits: bool,
-    /// That store has a volume with so many data partitions too.
+    /// That store has a volume with so many data partitions too. A run of moves has so many in all.
     pub large: usize,
     /// Masters begin as those of the last release, and each start is of the other version.
     pub mixed: bool,
@@ -122,9 +142,18 @@ const LONG_STRETCH: u32 = 8;
 impl Options {
     /// What the seed says.
     pub fn draw(seed: u64, profile: Profile) -> Self {
-        let mut options = Self::plain(seed, profile);
-        worst::add(&mut options);
-        variants::add(&mut options);
+        let mut options = match profile {
+            Profile::Moves => return parts::of_moves(seed),
+            Profile::Raft => return parts::of_raft(seed),
+            Profile::Operations => return chores::draw(seed),
+            _ => Self::plain(seed, profile),
+        };
+        if profile == Profile::Swarm {
+            swarm::add(&mut options);
+        } else {
+            worst::add(&mut options);
+            variants::add(&mut options);
+        }
         options
     }
 
@@ -133,14 +162,18 @@ impl Options {
         let mut work = Stream::new(seed, &["options", "work"]);
         // Only long runs reach the end of what masters keep for ten minutes. Everything else is
         // slower in them.
-        let stretch = if shape.chance(LONG_PER_MILLE) { LONG_STRETCH } else { 1 };
+        let stretch = if shape.chance(LONG_PER_MILLE) && profile != Profile::Swarm {
+            LONG_STRETCH
+        } else {
+            1
+        };
         let length =
             QUIET_START + shape.millis(Duration::from_secs(60), Duration::from_secs(150)) * stretch;
         let (between_masters, between_nodes, between_clients) = match profile {
             Profile::Survivable => ((1, 12), (1, 11), (10, 50)),
-            Profile::Storm => ((0, 4), (0, 5), (5, 30)),
+            _ => ((0, 4), (0, 5), (5, 30)),
         };
-        let overlap = profile == Profile::Storm;
+        let overlap = profile != Profile::Survivable;
         // In a calm run the leader stays for long, so that work that depends on a change of leader
         // shows.
         let is_calm = shape.chance(200);
@@ -240,7 +273,7 @@ impl Options {
             writes_min: if profile == Profile::Survivable && !workload::names_are_shared(seed) {
                 writes_min(&faults, length) / if insist || is_one { 2 } else { 1 }
             } else {
-                0
+                WRITES_AT_WORST
             },
             loss: if profile == Profile::Survivable {
                 loss(seed, is_one, (data_nodes, meta_nodes), zones)
@@ -278,6 +311,7 @@ impl Options {
             profile: Profile::Survivable,
             masters: 0,
             data_nodes: 0,
+            hdd_nodes: 0,
             meta_nodes: 0,
             clients: 0,
             zones: 1,
@@ -304,7 +338,7 @@ impl Options {
 }
 
 /// In one run of four a third of the limits that only long runs and large clusters reach are small.
-fn small_limits(seed: u64) -> Vec<String> {
+pub(super) fn small_limits(seed: u64) -> Vec<String> {
     let mut stream = Stream::new(seed, &["options", "limits"]);
     if !stream.chance(250) {
         return Vec::new();
@@ -316,13 +350,18 @@ fn small_limits(seed: u64) -> Vec<String> {
 /// fault.
 fn starts_at_the_worst(seed: u64, faults: &[Planned]) -> Vec<Planned> {
     let mut stream = Stream::new(seed, &["options", "starts"]);
-    let of_masters = faults.iter().filter(|planned| planned.fault.is_of_masters());
+    let of_masters = faults.iter().filter(|it| it.fault.is_of_masters() && it.aim.is_none());
     let mut starts = Vec::new();
     for planned in of_masters {
         let after = stream.millis(Duration::ZERO, Duration::from_millis(600));
         let fault = Fault::KillNode { node: stream.below(1_000), power: false };
         if stream.chance(333) {
-            starts.push(Planned { at: planned.at - DOWN_FOR, lasts: DOWN_FOR + after, fault });
+            starts.push(Planned {
+                at: planned.at - DOWN_FOR,
+                lasts: DOWN_FOR + after,
+                fault,
+                aim: None,
+            });
         }
     }
     starts
@@ -403,14 +442,24 @@ fn schedule(
     let mut planned = Vec::new();
     let mut at = QUIET_START;
     loop {
-        at += gaps.millis(between.0, between.1);
+        let gap = gaps.millis(between.0, between.1);
+        at += gap;
         // Each fault has a stream of its own, by its number.
         let number = planned.len().to_string();
-        let (fault, lasts) = draw(&mut Stream::new(seed, &["options", "fault", family, &number]));
+        let mut stream = Stream::new(seed, &["options", "fault", family, &number]);
+        let (fault, mut lasts) = draw(&mut stream);
+        if draw::is_outage(fault) && stream.chance(300) {
+            lasts = draw::around_a_timeout(&mut stream, length.saturating_sub(at).min(length / 2))
+                .unwrap_or(lasts);
+        }
         if at + lasts >= length {
             return planned;
         }
-        planned.push(Planned { at, lasts, fault });
+        planned.push(draw::aim(
+            &mut stream,
+            Planned { at, lasts, fault, aim: None },
+            gap - between.0,
+        ));
         if !overlap {
             at += lasts;
         }
@@ -454,6 +503,7 @@ mod tests {
             at: QUIET_START,
             lasts: Duration::from_secs(secs),
             fault: Fault::AsleepAndCut { who: Target::Leader },
+            aim: None,
         };
         let length = Duration::from_secs(100);
         assert_eq!((writes_min(&[], length), writes_min(&[sleeping(40)], length)), (50, 30));

@@ -7,10 +7,11 @@
 //! masters 3
 //! …
 //! fault 31.207 9.120 {"kill":{"who":"leader","power":true}}      begins, lasts, what
+//! aimed "TermBegins" 5.000 50.000 7.000 {"kill":{…}}              mark or null, longest wait, and the same
 //! op 14.020 0 2 {"create":{"volume":"vol-0-1"}}                  when, client, master by position, what
 //! ```
 
-use crate::run::fault::Planned;
+use crate::run::fault::{Aim, Planned};
 use crate::run::options::{Options, Profile};
 use crate::run::workload::Step;
 use cfs_master::limits::NAMES;
@@ -38,8 +39,11 @@ pub fn write(options: &Options) -> String {
     if !options.limits.is_empty() {
         let _ = writeln!(out, "limits {}", options.limits.join(" "));
     }
-    for Planned { at, lasts, fault } in &options.faults {
-        let _ = writeln!(out, "fault {} {} {}", secs(*at), secs(*lasts), json(fault));
+    for Planned { at, lasts, fault, aim } in &options.faults {
+        let key = aim.map_or("fault".to_owned(), |it| {
+            format!("aimed {} {}", json(&it.mark), secs(it.within))
+        });
+        let _ = writeln!(out, "{key} {} {} {}", secs(*at), secs(*lasts), json(fault));
     }
     if let Some(loss) = &options.loss {
         let _ = writeln!(out, "loss {}", json(loss));
@@ -53,12 +57,13 @@ pub fn write(options: &Options) -> String {
     out
 }
 
-fn header(options: &Options) -> [(&'static str, String); 19] {
+fn header(options: &Options) -> [(&'static str, String); 20] {
     [
         ("seed", options.seed.to_string()),
         ("profile", options.profile.word().to_owned()),
         ("masters", options.masters.to_string()),
         ("data-nodes", options.data_nodes.to_string()),
+        ("hdd-nodes", options.hdd_nodes.to_string()),
         ("meta-nodes", options.meta_nodes.to_string()),
         ("clients", options.clients.to_string()),
         ("zones", options.zones.to_string()),
@@ -110,6 +115,7 @@ fn take(options: &mut Options, line: &str) -> Result<(), String> {
         "profile" => options.profile = Profile::of_word(rest).ok_or("no profile")?,
         "masters" => options.masters = number(rest)?,
         "data-nodes" => options.data_nodes = number(rest)?,
+        "hdd-nodes" => options.hdd_nodes = number(rest)?,
         "meta-nodes" => options.meta_nodes = number(rest)?,
         "clients" => options.clients = number(rest)?,
         "zones" => options.zones = number(rest)?,
@@ -135,6 +141,17 @@ fn take(options: &mut Options, line: &str) -> Result<(), String> {
                 at: time(at)?,
                 lasts: time(lasts)?,
                 fault: from_json(fault)?,
+                aim: None,
+            });
+        }
+        "aimed" => {
+            let [mark, within, at, lasts, fault] = words(rest)?;
+            let aim = Some(Aim { mark: from_json(mark)?, within: time(within)? });
+            options.faults.push(Planned {
+                at: time(at)?,
+                lasts: time(lasts)?,
+                fault: from_json(fault)?,
+                aim,
             });
         }
         "op" => {
@@ -179,7 +196,7 @@ mod tests {
     #[test]
     fn what_is_written_is_read_again() {
         for seed in 0..50 {
-            for profile in [Profile::Survivable, Profile::Storm] {
+            for profile in Profile::ALL {
                 let options = Options::draw(seed, profile);
                 assert_eq!(parse(&write(&options)), Ok(options));
             }

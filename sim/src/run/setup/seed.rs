@@ -9,11 +9,15 @@ pub fn parse(text: &str) -> u64 {
     text.parse().unwrap_or_else(|_| hash_bytes(0, text.trim().to_lowercase().as_bytes()))
 }
 
-/// Every fourth seed is a storm, unless a profile is given.
+/// The profile of a seed in sweeps and tests, by its last digit.
 pub fn profile(seed: u64) -> Profile {
-    match seed % 4 {
+    match seed % 10 {
+        0..=1 => Profile::Survivable,
+        2 | 6 => Profile::Operations,
         3 => Profile::Storm,
-        _ => Profile::Survivable,
+        4..=5 => Profile::Swarm,
+        7 => Profile::Moves,
+        _ => Profile::Raft,
     }
 }
 

@@ -45,3 +45,25 @@ async fn run(
         Err(error) => error.to_string(),
     }
 }
+
+/// The same for a master's consensus alone.
+pub async fn consensus(
+    env: Env,
+    config: &str,
+    ready: Box<dyn FnOnce(Arc<Master>) + Send + '_>,
+    stop: oneshot::Receiver<()>,
+) -> String {
+    let (config, _) =
+        Config::parse("sim.json", config).expect("the simulation's own configuration");
+    match start::start_consensus(env, config).await {
+        Ok(running) => {
+            ready(running.master.clone());
+            tokio::select! {
+                biased;
+                why = running.failed() => why,
+                Ok(()) = stop => running.master.raft().stop().await.to_string(),
+            }
+        }
+        Err(error) => error.to_string(),
+    }
+}

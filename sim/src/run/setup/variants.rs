@@ -5,7 +5,7 @@ use crate::nodes::Mishap;
 use crate::run::draw::CHANGES;
 use crate::run::fault::{Fault, Planned, Target};
 use crate::run::history::Op;
-use crate::run::options::{Disaster, Options, Profile, BUFFER_BYTES, QUIET_START};
+use crate::run::options::{Disaster, Options, Profile, BUFFER_BYTES, QUIET_START, WRITES_AT_WORST};
 use crate::run::routes;
 use crate::run::workload::{self, Step};
 use crate::world::entropy::Stream;
@@ -44,7 +44,7 @@ pub fn add(options: &mut Options) {
 }
 
 /// The run becomes a disaster. In small node sets, nodes that join later share nothing with the others.
-fn strike(options: &mut Options, disaster: Disaster, stream: &mut Stream) {
+pub(super) fn strike(options: &mut Options, disaster: Disaster, stream: &mut Stream) {
     let config = json!({
         "nodeSetCap": if matches!(disaster, Disaster::Recover | Disaster::Rebuild) { 18 } else { *stream.pick(&[3, 3, 18]) },
         "enableDirectDeleteVol": stream.chance(500),
@@ -73,6 +73,7 @@ fn unseal(options: &mut Options, stream: &mut Stream) {
     let is_safe = options.profile == Profile::Survivable && options.masters > 1;
     let Some(planned) = options.faults.iter_mut().find(is_long).filter(|_| is_safe) else { return };
     let (who, number) = (Target::Follower(stream.below(2)), stream.below(1_000));
+    planned.aim = None;
     planned.fault = Fault::LostRecord { who, number, lost: stream.chance(500), unsealed: true };
     options.steps.retain(|step| !step.op.asks_for_a_leader());
 }
@@ -99,6 +100,7 @@ fn slow_down(options: &mut Options, stream: &mut Stream) {
         at: from,
         lasts: Duration::from_millis(1),
         fault: Fault::Mishap { node: None, opcode, of_moves: false, mishap, times: u32::MAX },
+        aim: None,
     }));
     for (n, client) in (options.clients..).take(CLIENTS_WHEN_SLOW).enumerate() {
         let master = n % options.masters;
@@ -116,7 +118,7 @@ fn slow_down(options: &mut Options, stream: &mut Stream) {
     }
     options.steps.sort_by_key(|step| (step.at, step.client));
     options.clients += CLIENTS_WHEN_SLOW;
-    options.writes_min = 0;
+    options.writes_min = WRITES_AT_WORST;
 }
 
 /// Megabytes of reports and snapshots get a network that carries them.

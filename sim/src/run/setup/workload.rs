@@ -327,7 +327,8 @@ mod tests {
     fn a_fault_that_waits_for_a_move_has_it_asked_for() {
         let secs = Duration::from_secs;
         let fault = Fault::CrashInMove { task: Task::Remove, phase: Phase::Deleting, sent: true };
-        let steps = waited_for(7, &[Planned { at: secs(60), lasts: secs(20), fault }], 5, 3);
+        let steps =
+            waited_for(7, &[Planned { at: secs(60), lasts: secs(20), fault, aim: None }], 5, 3);
         let way = |step: &Step| if let Op::Move { way, .. } = step.op { Some(way) } else { None };
         let asked: Vec<_> = steps.iter().map(|step| (step.at.as_secs(), way(step))).collect();
         assert_eq!(

@@ -1,0 +1,172 @@
+//! Passes the records that differ between two states to their checks.
+
+use crate::checks::ids::{Ids, Space};
+use crate::checks::transitions::{self, Shape};
+use crate::checks::{first_host, placement, replies, Violation};
+use crate::nodes::{Fleet, Kind};
+use crate::run::routes;
+use crate::tally;
+use cfs_master::model::{DataPartition, MetaPartition, PartitionKind, Volume};
+use cfs_master::state::State;
+use imbl::ordmap::DiffItem;
+use imbl::OrdMap;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// G10 and G12, and tells the nodes of new first hosts. For each change once, whichever master shows it.
+pub fn look_at_hosts(fleet: &Fleet, last: &State, state: &State) -> Result<(), Violation> {
+    for (id, old, new) in changes(&last.data_partitions, &state.data_partitions) {
+        if let Some(first) = new.and_then(|new| new.hosts.first()) {
+            fleet.repairs_others(id.0, first);
+        }
+        if let Some((old, new)) = old.zip(new) {
+            first_host::check(old, new, |host| fleet.is_complete(host, id.0))?;
+        }
+    }
+    for (_, old, new) in changes(&last.moves, &state.moves) {
+        tally::count(tally::MOVE_STEPS);
+        let is_chosen = |mv: &&Arc<cfs_master::model::Move>| {
+            !mv.to_given && old.is_some_and(|old| old.to.addr.is_empty())
+        };
+        if let Some(mv) = new.filter(is_chosen) {
+            placement::target(mv, [last, state])?;
+        }
+    }
+    Ok(())
+}
+
+/// G11: the zones of new partitions. Random requests change the zones of their volumes at any time.
+pub fn look_at_zones(fleet: &Fleet, last: &State, state: &State) -> Result<(), Violation> {
+    let data = new(&last.data_partitions, &state.data_partitions)
+        .map(|(id, it)| (id, it.vol_id, &it.hosts));
+    let meta = new(&last.meta_partitions, &state.meta_partitions)
+        .map(|(id, it)| (id, it.vol_id, &it.hosts));
+    for (id, volume, hosts) in data.chain(meta) {
+        let Some(volume) = state.volumes.get(&volume).filter(|it| !routes::is_open(&it.name))
+        else {
+            continue;
+        };
+        let zones: Vec<String> = hosts.iter().map(|host| fleet.zone_of(host)).collect();
+        placement::zones(id.0, volume, &zones)?;
+    }
+    Ok(())
+}
+
+/// Checks the ids that are new since the last look.
+pub fn look_at_ids(ids: &mut Ids, last: &State, state: &State) -> Result<(), Violation> {
+    let common = Space::Common;
+    for (id, volume) in written(&last.volumes, &state.volumes) {
+        ids.observe(common, id.0, &format!("volume {}", volume.name))?;
+    }
+    for (id, node) in written(&last.data_nodes, &state.data_nodes) {
+        ids.observe(common, id.0, &format!("data node {}", node.addr))?;
+    }
+    for (id, node) in written(&last.meta_nodes, &state.meta_nodes) {
+        ids.observe(common, id.0, &format!("meta node {}", node.addr))?;
+    }
+    for (id, set) in written(&last.node_sets, &state.node_sets) {
+        ids.observe(common, id.0, &format!("node set of {}", set.zone_name))?;
+    }
+    for (id, partition) in written(&last.data_partitions, &state.data_partitions) {
+        ids.observe(
+            Space::DataPartition,
+            id.0,
+            &format!("data partition of {}", partition.vol_name),
+        )?;
+    }
+    for (id, partition) in written(&last.meta_partitions, &state.meta_partitions) {
+        ids.observe(
+            Space::MetaPartition,
+            id.0,
+            &format!("meta partition of {} from {}", partition.vol_name, partition.start),
+        )?;
+    }
+    Ok(())
+}
+
+/// G5: each change of a record since the last look.
+pub fn look_at_changes(last: &State, state: &State) -> Result<(), Violation> {
+    judge(&last.volumes, &state.volumes, |id| id.0, volume_shape)?;
+    judge(&last.meta_partitions, &state.meta_partitions, |id| id.0, meta_shape)?;
+    judge(&last.data_partitions, &state.data_partitions, |id| id.0, data_shape)
+}
+
+fn volume_shape(volume: &Volume) -> Shape {
+    let status = match volume.waits_for_deletion() {
+        true => transitions::DELETION_DELAYED,
+        false => u64::from(volume.status.0),
+    };
+    Shape::Volume { name: volume.name.clone(), status }
+}
+
+fn meta_shape(partition: &MetaPartition) -> Shape {
+    Shape::MetaPartition { volume: partition.vol_id.0, start: partition.start, end: partition.end }
+}
+
+fn data_shape(partition: &DataPartition) -> Shape {
+    Shape::DataPartition { volume: partition.vol_id.0, replicas: u64::from(partition.replica_num) }
+}
+
+fn judge<K: Ord + Clone, V: PartialEq>(
+    from: &OrdMap<K, Arc<V>>,
+    to: &OrdMap<K, Arc<V>>,
+    number: impl Fn(&K) -> u64,
+    shape: impl Fn(&V) -> Shape,
+) -> Result<(), Violation> {
+    let shape = |record: Option<&Arc<V>>| record.map(|record| shape(record));
+    changes(from, to).try_for_each(|(key, old, new)| {
+        transitions::check(number(key), shape(old).as_ref(), shape(new).as_ref())
+    })
+}
+
+/// T2: checks each partition that is new since the last look. Leaves out the target of a move,
+/// because a host joins before it has a replica.
+pub fn look_at_replies(fleet: &Fleet, last: &State, state: &State) -> Result<(), Violation> {
+    let settled = |kind, id, mut hosts: Vec<String>| {
+        hosts.retain(|host| state.moves.get(&(kind, id)).is_none_or(|mv| mv.to.addr != *host));
+        hosts
+    };
+    for (id, partition) in new(&last.data_partitions, &state.data_partitions) {
+        let answered: BTreeSet<String> = fleet.answered(Kind::Data, id.0);
+        let hosts = settled(PartitionKind::Data, *id, partition.hosts.to_vec());
+        replies::check("data", id.0, &hosts, &answered)?;
+    }
+    for (id, partition) in new(&last.meta_partitions, &state.meta_partitions) {
+        let answered: BTreeSet<String> = fleet.answered(Kind::Meta, id.0);
+        let hosts = settled(PartitionKind::Meta, *id, partition.hosts.to_vec());
+        replies::check("meta", id.0, &hosts, &answered)?;
+    }
+    Ok(())
+}
+
+/// Records that are in `to` and not, or not so, in `from`.
+pub fn written<'a, K: Ord + Clone, V: PartialEq>(
+    from: &'a OrdMap<K, Arc<V>>,
+    to: &'a OrdMap<K, Arc<V>>,
+) -> impl Iterator<Item = (&'a K, &'a Arc<V>)> {
+    changes(from, to).filter_map(|(key, _, new)| new.map(|new| (key, new)))
+}
+
+/// Records that are in `to` and not in `from`.
+fn new<'a, K: Ord + Clone, V: PartialEq>(
+    from: &'a OrdMap<K, Arc<V>>,
+    to: &'a OrdMap<K, Arc<V>>,
+) -> impl Iterator<Item = (&'a K, &'a Arc<V>)> {
+    changes(from, to)
+        .filter_map(|(key, old, new)| new.filter(|_| old.is_none()).map(|new| (key, new)))
+}
+
+/// A record before and after.
+pub type Change<'a, K, V> = (&'a K, Option<&'a Arc<V>>, Option<&'a Arc<V>>);
+
+/// Records that were added, removed or written. What both states share is skipped.
+pub fn changes<'a, K: Ord + Clone, V: PartialEq>(
+    from: &'a OrdMap<K, Arc<V>>,
+    to: &'a OrdMap<K, Arc<V>>,
+) -> impl Iterator<Item = Change<'a, K, V>> {
+    from.diff(to).map(|item| match item {
+        DiffItem::Add(key, new) => (key, None, Some(new)),
+        DiffItem::Update { old, new } => (new.0, Some(old.1), Some(new.1)),
+        DiffItem::Remove(key, old) => (key, Some(old), None),
+    })
+}

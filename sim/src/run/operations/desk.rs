@@ -1,0 +1,269 @@
+//! What the operator works with: requests, waiting and verdicts. Times are seconds.
+
+use super::Judged;
+use crate::checks::Violation;
+use crate::http;
+use crate::nodes::Fleet;
+use crate::run::cluster::{client_ip, master_addr, Cluster};
+use crate::run::observe::Observer;
+use crate::run::options::Options;
+use crate::run::request::{AUTH_KEY, OWNER};
+use crate::run::writer::Writer;
+use crate::tally;
+use crate::world::entropy::Stream;
+use crate::world::trace::What;
+use crate::world::{Crash, World};
+use ::http::Method;
+use cfs_master::env::Env;
+use cfs_master::state::State;
+use serde_json::Value;
+use std::fmt::Display;
+use std::time::Duration;
+
+const SEC: Duration = Duration::from_secs(1);
+const ANSWER_WITHIN: Duration = Duration::from_secs(60);
+/// The chance of a failover in each second of waiting, and how many a run has at most.
+const FAILOVER_PER_MILLE: u64 = 30;
+const FAILOVERS_MAX: u32 = 4;
+/// A change on a node has reached the leader by then.
+pub const REPORTED_WITHIN: u64 = 10;
+/// A volume at rest is checked once a minute.
+pub const CHECKED_WITHIN: u64 = 90;
+
+pub struct Desk {
+    pub options: Options,
+    pub cluster: Cluster,
+    pub env: Env,
+    pub stream: Stream,
+    /// The invariant of the chore in hand.
+    pub invariant: &'static str,
+    /// The leader crashes now and then while the operator waits.
+    pub fails_over: bool,
+    pub failovers: u32,
+    /// `None` while a replica is damaged on purpose.
+    pub writer: Option<Writer>,
+    observer: Observer,
+}
+
+impl Desk {
+    pub async fn open(world: World, options: &Options, observer: Observer) -> Self {
+        let cluster = Cluster::new(world.clone(), options);
+        let (watch, guarded) = (observer.watch().clone(), cluster.clone());
+        cluster.fleet().before_deletions(Box::new(move |it| watch.deletes(&guarded, it)));
+        cluster.fleet().vary();
+        observer.begin(&cluster);
+        Self {
+            options: options.clone(),
+            env: world.enter(world.add_host("operator", client_ip(0))).await,
+            stream: world.stream(&["operations"]),
+            invariant: "O4",
+            fails_over: false,
+            failovers: 0,
+            writer: Some(Writer::new(options.seed)),
+            cluster,
+            observer,
+        }
+    }
+
+    pub fn fleet(&self) -> &Fleet {
+        self.cluster.fleet()
+    }
+
+    /// The newest records at the last look.
+    pub fn state(&self) -> &State {
+        self.observer.newest()
+    }
+
+    pub fn is_set(&self, key: &str) -> bool {
+        self.options.config.get(key).is_some_and(|it| it == true)
+    }
+
+    pub fn say(&self, text: String) {
+        self.cluster.world().note(None, What::Mark(text));
+    }
+
+    pub fn expect(&self, holds: bool, what: impl Display) -> Judged {
+        holds
+            .then_some(())
+            .ok_or_else(|| Violation::new(self.invariant, format!("expected that {what}")))
+    }
+
+    /// Lets time pass, under the checks of every run.
+    pub async fn pass(&mut self, secs: u64) -> Judged {
+        let cluster = self.cluster.clone();
+        for _ in 0..secs {
+            cluster.world().sleep(SEC).await;
+            cluster.world().tidy();
+            self.observer.look(&cluster, None)?;
+            self.observer.look_at_bounds(&cluster)?;
+            if let Some(breach) = cluster.fleet().breaches().first() {
+                return Err(Violation::new("T3", format!("{}: {}", breach.node, breach.what)));
+            }
+            let all_run = cluster.nodes().iter().all(|(host, _)| cluster.world().is_up(*host));
+            if let Some(writer) = &mut self.writer {
+                let now = (cluster.world().now(), self.env.wall().0);
+                writer.write(cluster.fleet(), self.observer.newest(), now, all_run)?;
+            }
+        }
+        Ok(())
+    }
+
+    pub async fn until(
+        &mut self,
+        within: u64,
+        what: &str,
+        holds: impl Fn(&Self) -> bool,
+    ) -> Judged {
+        for _ in 0..within {
+            self.pass(1).await?;
+            if holds(self) {
+                return Ok(());
+            }
+            let may_fail = self.fails_over && self.failovers < FAILOVERS_MAX;
+            if may_fail && self.stream.chance(FAILOVER_PER_MILLE) {
+                self.fail_over();
+                self.pass(REPORTED_WITHIN).await?;
+            }
+        }
+        let moves = self.ask("/moves").await;
+        self.expect(false, format!("{what} within {within} s; moves: {}", moves["data"]))
+    }
+
+    pub fn fail_over(&mut self) {
+        if let Some(leader) = self.cluster.leader() {
+            self.failovers += 1;
+            // After a power loss, the next forwarded request may meet a dead connection.
+            let crash = if self.options.masters == 1 { Crash::Power } else { Crash::Process };
+            self.cluster.kill_master(leader, crash);
+            self.cluster.start_master(leader);
+        }
+    }
+
+    /// Repeats a read until its data are right.
+    pub async fn shows(
+        &mut self,
+        target: &str,
+        within: u64,
+        what: impl Display,
+        holds: impl Fn(&Value) -> bool,
+    ) -> Judged {
+        const EVERY: u64 = 3;
+        let mut reply = self.ask(target).await;
+        for _ in 0..within / EVERY {
+            if holds(&reply["data"]) {
+                break;
+            }
+            self.pass(EVERY).await?;
+            reply = self.ask(target).await;
+        }
+        self.expect(holds(&reply["data"]), format!("{target} shows {what}: {reply}"))
+    }
+
+    pub fn any_master(&mut self) -> usize {
+        self.stream.below(self.options.masters as u64) as usize
+    }
+
+    /// The whole reply of any master; null if there is none. A request with a body is a POST.
+    pub async fn send(
+        &mut self,
+        env: &Env,
+        headers: &[(&str, &str)],
+        target: &str,
+        body: String,
+    ) -> Value {
+        let master = self.any_master();
+        self.send_to(master, env, headers, target, body).await
+    }
+
+    pub async fn send_to(
+        &self,
+        master: usize,
+        env: &Env,
+        headers: &[(&str, &str)],
+        target: &str,
+        body: String,
+    ) -> Value {
+        let server = master_addr(master);
+        let (method, by) =
+            (if body.is_empty() { Method::GET } else { Method::POST }, env.now() + ANSWER_WITHIN);
+        let answer =
+            http::call_with(env, &server, (method, headers), target, body.into(), by, by).await;
+        let body = answer.map(|it| it.body).unwrap_or_default();
+        self.say(format!("{target}: {:.300}", String::from_utf8_lossy(&body).trim()));
+        let reply: Value = serde_json::from_slice(&body).unwrap_or_default();
+        tally::request(target, reply["code"] == 0);
+        reply
+    }
+
+    pub async fn ask(&mut self, target: &str) -> Value {
+        self.send(&self.env.clone(), &[], target, String::new()).await
+    }
+
+    /// A request that must succeed. Returns its data.
+    pub async fn order(&mut self, target: &str) -> Judged<Value> {
+        self.post(target, "").await
+    }
+
+    /// The same with a body.
+    pub async fn post(&mut self, target: &str, body: impl ToString) -> Judged<Value> {
+        let mut reply = self.send(&self.env.clone(), &[], target, body.to_string()).await;
+        self.observer.look(&self.cluster, None)?;
+        self.expect(reply["code"] == 0, format!("{target} succeeds: {reply}"))?;
+        Ok(reply["data"].take())
+    }
+
+    pub async fn is_refused(&mut self, target: &str) -> Judged {
+        let reply = self.ask(target).await;
+        self.expect(reply["code"].as_i64() > Some(0), format!("{target} is refused: {reply}"))
+    }
+
+    /// The parameter of a volume that spans the zones, or lies in the first one. Fault domains allow no choice.
+    pub fn zones(&self, spans: bool) -> String {
+        match spans || self.is_set("faultDomain") {
+            true => "crossZone=true".to_owned(),
+            false => format!("zoneName={}", self.fleet().zone_of(&self.cluster.nodes()[0].1)),
+        }
+    }
+
+    pub async fn create(&mut self, volume: &str, params: &str) -> Judged {
+        self.order(&creation(volume, params)).await.map(drop)
+    }
+
+    pub async fn delete(&mut self, volume: &str) -> Judged {
+        self.order(&format!("/vol/delete?name={volume}&authKey={AUTH_KEY}")).await?;
+        self.until(CHECKED_WITHIN, "the volume is gone", |it| {
+            it.state().volume_by_name(volume).is_none()
+        })
+        .await
+    }
+
+    pub fn stop(&self, addr: &str) {
+        self.cluster.kill_node(self.position(addr), Crash::Process);
+    }
+
+    pub fn start(&self, addr: &str) {
+        self.cluster.start_node(self.position(addr));
+    }
+
+    fn position(&self, addr: &str) -> usize {
+        self.cluster.nodes().iter().position(|(_, it)| it == addr).expect("a node of the run")
+    }
+
+    /// From now on the node reports these fields of itself.
+    pub fn reports(&self, addr: &str, fields: &Value) {
+        self.fleet().report(
+            addr,
+            fields.as_object().cloned().unwrap_or_default(),
+            Default::default(),
+            0,
+        );
+    }
+}
+
+/// The capacity of every new volume, GiB.
+pub const CAPACITY: u64 = 100;
+
+/// The request that creates a volume.
+pub fn creation(volume: &str, params: &str) -> String {
+    format!("/admin/createVol?name={volume}&owner={OWNER}&capacity={CAPACITY}&{params}")
+}

@@ -1,0 +1,65 @@
+//! O1 for meta nodes: a drain empties and removes its node, and a balance plan relieves an overloaded one.
+
+use super::desk::Desk;
+use super::truth::MOVED_WITHIN;
+use super::Judged;
+use crate::nodes::Kind;
+use cfs_master::limits::GIB;
+use serde_json::{json, Value};
+
+/// A meta partition loses at most one replica in this time.
+const BETWEEN_REMOVALS: i64 = 300;
+
+impl Desk {
+    async fn any_may_move(&mut self) -> Judged {
+        let last = self.state().meta_partitions.values().map(|it| it.last_del_replica_time).max();
+        let left = last.unwrap_or_default() + BETWEEN_REMOVALS + 2 - self.env.wall().secs();
+        self.pass(left.max(0).unsigned_abs()).await
+    }
+
+    pub(super) async fn drain_meta_node(&mut self) -> Judged {
+        self.any_may_move().await?;
+        let node = self.any_host(Kind::Meta);
+        let (addr, count) = (node.addr.as_str(), node.parts.len());
+        self.is_refused(&format!("/metaNode/update?addr={addr}&id=9999")).await?;
+        self.order(&format!("/metaNode/update?addr={addr}&id={}", node.id)).await?;
+        let drain = format!("/metaNode/decommission?addr={addr}&count={count}");
+        self.order("/cluster/forbidMetaPartitionDecommission?enable=true").await?;
+        self.is_refused(&drain).await?;
+        self.order("/cluster/forbidMetaPartitionDecommission?enable=false").await?;
+        let by_plan = self.stream.chance(500);
+        self.order(&if by_plan { format!("/metaNode/offline?addr={addr}") } else { drain }).await?;
+        self.is_removed_once_empty(addr).await?;
+        if by_plan {
+            self.plan_ends().await?;
+        }
+        self.rejoin(addr).await
+    }
+
+    pub(super) async fn balance(&mut self) -> Judged {
+        self.any_may_move().await?;
+        self.is_refused("/metaNode/createBalanceTask").await?;
+        let addr = self.any_host(Kind::Meta).addr;
+        let before = self.held(&addr, None);
+        // A small node, so that any other one has room for its replicas.
+        self.reports(&addr, &json!({"Total": 5 * GIB, "Used": 4 * GIB}));
+        self.health_has("NODE_FULL", 1).await?;
+        self.order("/metaNode/createBalanceTask").await?;
+        self.order("/metaNode/runBalanceTask").await?;
+        if self.stream.chance(300) {
+            self.order("/metaNode/stopBalanceTask").await?;
+            self.pass(1).await?;
+            self.moves_end().await?;
+            return self.order("/metaNode/deleteBalanceTask").await.map(drop);
+        }
+        self.plan_ends().await?;
+        self.moves_end().await?;
+        self.expect(!before.is_subset(&self.held(&addr, None)), format!("{addr} is relieved"))
+    }
+
+    async fn plan_ends(&mut self) -> Judged {
+        let is_done = |plan: &Value| plan["status"] == "done";
+        self.shows("/metaNode/getBalanceTask", MOVED_WITHIN, "a finished plan", is_done).await?;
+        self.order("/metaNode/deleteBalanceTask").await.map(drop)
+    }
+}

@@ -1,0 +1,107 @@
+//! O3: `ok-to-stop` says yes exactly if every quorum survives, and `prepare-restart` moves the leaders away.
+//! While nodes are down, health and statistics count what is so.
+
+use super::desk::{Desk, CHECKED_WITHIN, REPORTED_WITHIN};
+use super::truth::HEALTH;
+use super::{Judged, VOLUME};
+use crate::nodes::Kind;
+use cfs_master::limits::GIB;
+use serde_json::Value;
+
+/// A node that stops counts as down after 18 s without a heartbeat, and was heard up to 8 s before.
+const STILL_UP_AFTER: u64 = 8;
+const DOWN_WITHIN: u64 = 15;
+/// The statistics are renewed every two minutes.
+const COUNTED_WITHIN: u64 = 135;
+
+impl Desk {
+    pub(super) async fn restart(&mut self) -> Judged {
+        // New partitions would change the counts.
+        self.order("/cluster/freeze?enable=true").await?;
+        self.pass(REPORTED_WITHIN).await?;
+        let kind = *self.stream.pick(&[Kind::Data, Kind::Meta]);
+        let mut down: Vec<String> =
+            (0..self.stream.range(1, 2)).map(|_| self.any_host(kind).addr).collect();
+        down.dedup();
+        let holders = self.holders(kind, VOLUME);
+        let live = |hosts: &Vec<String>| hosts.iter().filter(|it| !down.contains(it)).count();
+        let hit = holders.values().filter(|hosts| live(hosts) < hosts.len()).count();
+        let stopped = holders.values().filter(|hosts| live(hosts) * 2 <= hosts.len()).count();
+
+        let verdict = self.order(&format!("/okToStop?addr={}&format=json", down.join(","))).await?;
+        self.expect(
+            verdict["Ok"] == (stopped == 0),
+            format!("{stopped} partitions block {down:?}: {verdict}"),
+        )?;
+        if stopped == 0 {
+            self.order(&format!("/prepareRestart?addr={}&format=json", down[0])).await?;
+            let led = holders
+                .keys()
+                .find(|id| self.fleet().leader_of(kind, **id).as_ref() == down.first());
+            self.expect(led.is_none(), format!("{} does not lead {led:?}", down[0]))?;
+        }
+        down.iter().for_each(|addr| self.stop(addr));
+        self.is_down_in_time(kind, &down[0]).await?;
+        self.health_has("NODE_DOWN", down.len()).await?;
+        self.health_has("PARTITION_NO_MAJORITY", stopped).await?;
+        self.health_has("PARTITION_SHORT", hit - stopped).await?;
+        let spare = holders.values().map(live).min().unwrap_or_default().saturating_sub(1);
+        let nodes = format!("{kind:?}Nodes");
+        let is_true = |it: &Value| it[&nodes]["Whole"] == spare && it[&nodes]["Working"] == 0;
+        self.shows(HEALTH, 0, format!("that {spare} more may be lost"), is_true).await?;
+        self.is_diagnosed(&down, CHECKED_WITHIN).await?;
+        match self.stream.chance(500) {
+            true => self.maintain(&down).await?,
+            false => self.is_counted().await?,
+        }
+        down.iter().for_each(|addr| self.start(addr));
+        self.health_has("NODE_DOWN", 0).await?;
+        self.order("/cluster/freeze?enable=false").await.map(drop)
+    }
+
+    async fn is_down_in_time(&mut self, kind: Kind, addr: &str) -> Judged {
+        let target =
+            format!("/{}Node/get?addr={addr}", if kind == Kind::Data { "data" } else { "meta" });
+        self.pass(STILL_UP_AFTER).await?;
+        self.shows(&target, 0, "an active node", |it| it["IsActive"] == true).await?;
+        self.shows(&target, DOWN_WITHIN, "an inactive node", |it| it["IsActive"] == false).await
+    }
+
+    /// Maintenance hides a node until it expires, unless another one is down.
+    async fn maintain(&mut self, down: &[String]) -> Judged {
+        self.order(&format!("/maintenance?node={}&for=1m&format=json", down[0])).await?;
+        let shown = if down.len() == 1 { 0 } else { down.len() as u64 };
+        let is_right =
+            |it: &Value| super::truth::problems(it).get("NODE_DOWN").unwrap_or(&0) == &shown;
+        self.pass(50).await?;
+        self.shows(HEALTH, 0, format!("{shown} nodes down"), is_right).await?;
+        self.pass(REPORTED_WITHIN + 1).await?;
+        self.health_has("NODE_DOWN", down.len()).await
+    }
+
+    async fn is_counted(&mut self) -> Judged {
+        let nodes = self.nodes(Kind::Data);
+        let (mut total, mut used, mut available) = (0, 0, 0);
+        for node in &nodes {
+            let (size, taken) = self.fleet().space(&node.addr);
+            (total, used) = (total + size, used + taken);
+            available += if node.up { size - taken } else { 0 };
+        }
+        let zone = &nodes[0].zone;
+        let up =
+            |kind| self.nodes(kind).iter().filter(|it| it.up && it.zone == *zone).count() as u64;
+        let in_zone = nodes.iter().filter(|it| it.zone == *zone);
+        let of_zone: u64 = in_zone.map(|it| self.fleet().space(&it.addr).0).sum();
+        let wanted = [
+            (format!("/ZoneStatInfo/{zone}/DataNodeStat/TotalGB"), of_zone / GIB),
+            ("/DataNodeStatInfo/TotalGB".to_owned(), total / GIB),
+            ("/DataNodeStatInfo/UsedGB".to_owned(), used / GIB),
+            ("/DataNodeStatInfo/AvailGB".to_owned(), available / GIB),
+            (format!("/ZoneStatInfo/{zone}/DataNodeStat/WritableNodes"), up(Kind::Data)),
+            (format!("/ZoneStatInfo/{zone}/MetaNodeStat/WritableNodes"), up(Kind::Meta)),
+        ];
+        let is_true =
+            |it: &Value| wanted.iter().all(|(at, n)| it.pointer(at).is_some_and(|it| it == n));
+        self.shows("/cluster/stat", COUNTED_WITHIN, format!("{wanted:?}"), is_true).await
+    }
+}

@@ -1,0 +1,91 @@
+//! What the nodes hold, and O8: after each chore the cluster is whole, and the masters say so.
+
+use super::desk::{Desk, CHECKED_WITHIN};
+use super::Judged;
+use crate::checks::{at_rest, progress, Violation};
+use crate::nodes::{Kind, NodeView};
+use crate::run::diagnosis;
+use crate::run::holdings::Agreement;
+use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
+
+pub const HEALTH: &str = "/health?format=json";
+pub const MOVED_WITHIN: u64 = progress::MOVES_WITHIN.as_secs();
+
+/// The count of each problem in a reply of `/health`.
+pub fn problems(health: &Value) -> BTreeMap<&str, u64> {
+    let all = health["Problems"].as_array().into_iter().flatten();
+    all.filter_map(|it| it["Code"].as_str().zip(it["Count"].as_u64())).collect()
+}
+
+impl Desk {
+    pub(super) fn nodes(&self, kind: Kind) -> Vec<NodeView> {
+        self.fleet().dump().into_iter().filter(|it| it.kind == kind).collect()
+    }
+
+    /// Any node that holds replicas.
+    pub(super) fn any_host(&mut self, kind: Kind) -> NodeView {
+        let hosts: Vec<_> =
+            self.nodes(kind).into_iter().filter(|it| !it.parts.is_empty()).collect();
+        self.stream.pick(&hosts).clone()
+    }
+
+    /// The partitions on a node, or on one of its disks.
+    pub(super) fn held(&self, addr: &str, disk: Option<&str>) -> BTreeSet<u64> {
+        let parts = self.fleet().held(addr).into_iter();
+        parts.filter(|(_, on)| disk.is_none_or(|disk| on == disk)).map(|(id, _)| id).collect()
+    }
+
+    /// The nodes that hold each partition of a volume.
+    pub(super) fn holders(&self, kind: Kind, volume: &str) -> BTreeMap<u64, Vec<String>> {
+        let mut all: BTreeMap<u64, Vec<String>> = BTreeMap::new();
+        for node in self.nodes(kind) {
+            for (id, _) in node.parts.iter().filter(|(_, part)| part.vol == volume) {
+                all.entry(*id).or_default().push(node.addr.clone());
+            }
+        }
+        all
+    }
+
+    /// `/health` has this problem so many times; 0: not at all.
+    pub(super) async fn health_has(&mut self, code: &str, count: usize) -> Judged {
+        let has = |health: &Value| problems(health).get(code).copied().unwrap_or(0) == count as u64;
+        self.shows(HEALTH, CHECKED_WITHIN, format!("{count} of {code}"), has).await
+    }
+
+    pub(super) async fn moves_end(&mut self) -> Judged {
+        let have_ended = |it: &Self| it.state().moves.is_empty() && it.state().leftovers.is_empty();
+        self.until(MOVED_WITHIN, "all moves end", have_ended).await
+    }
+
+    /// A6, A11, T8.
+    pub(super) async fn is_diagnosed(&mut self, down: &[String], within: u64) -> Judged {
+        const EVERY: u64 = 5;
+        for _ in 0..within / EVERY {
+            if diagnosis::judge(&self.env, &self.cluster, down).await.is_ok() {
+                return Ok(());
+            }
+            self.pass(EVERY).await?;
+        }
+        diagnosis::judge(&self.env, &self.cluster, down).await
+    }
+
+    pub(super) async fn is_healthy_again(&mut self) -> Judged {
+        self.fleet().heal();
+        self.moves_end().await?;
+        self.is_diagnosed(&[], CHECKED_WITHIN).await?;
+        // A replica that finds no free node in its zone moves to another one.
+        let may_stray = self.options.zones > 1;
+        let is_well =
+            |it: &Value| problems(it).into_keys().all(|code| may_stray && code == "VOLUME_ZONES");
+        // A partition takes no appends for 130 s after it has got a replica.
+        self.shows(HEALTH, 2 * CHECKED_WITHIN, "no problem", is_well).await?;
+        self.state().recount().map_err(|text| Violation::new("G6", text))?;
+        let differences = |it: &Self| Agreement::of(it.state(), it.fleet(), &[]).differences;
+        let agreed = self.until(CHECKED_WITHIN, "", |it| differences(it).is_empty()).await;
+        match differences(self).first() {
+            Some(difference) => Err(Violation::new("T4", difference)),
+            None => agreed.and_then(|()| at_rest::check(self.state(), &self.fleet().dump())),
+        }
+    }
+}

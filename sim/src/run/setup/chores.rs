@@ -1,0 +1,118 @@
+//! The options of runs in which an operator follows the manual on an otherwise healthy cluster.
+
+use super::options::{Disaster, Options, Profile};
+use super::variants;
+use crate::run::history::Op;
+use crate::run::workload::Step;
+use crate::world::entropy::Stream;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use std::time::Duration;
+
+/// Chores in one run.
+const CHORES: u32 = 5;
+
+/// A procedure of the manual. Each leaves the cluster healthy, so they run in any order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Chore {
+    DrainNode,
+    DrainDisk,
+    BreakDisk,
+    DrainMetaNode,
+    Balance,
+    Scrub,
+    RepairReplicas,
+    Restart,
+    Place,
+    Fill,
+    Split,
+    Protect,
+    Cache,
+    Tier,
+    Race,
+    PlaceUnheard,
+}
+
+impl Chore {
+    /// Those that any cluster can have. One with many variants is listed several times.
+    const DRAWN: [Self; 19] = {
+        use Chore::*;
+        [
+            DrainNode,
+            DrainNode,
+            DrainDisk,
+            BreakDisk,
+            DrainMetaNode,
+            Balance,
+            Scrub,
+            RepairReplicas,
+            Restart,
+            Restart,
+            Place,
+            Place,
+            Fill,
+            Split,
+            Protect,
+            Cache,
+            Race,
+            PlaceUnheard,
+            DrainNode,
+        ]
+    };
+
+    /// The invariant that judges its outcome.
+    pub fn invariant(self) -> &'static str {
+        use Chore::*;
+        match self {
+            DrainNode | DrainDisk | BreakDisk | DrainMetaNode | Balance => "O1",
+            Scrub | RepairReplicas => "O2",
+            Restart => "O3",
+            Place | PlaceUnheard | Tier => "O4",
+            Fill | Split => "O5",
+            Protect => "O6",
+            Cache => "O7",
+            Race => "O9",
+        }
+    }
+}
+
+/// Chores, or in a quarter of the runs a disaster.
+pub fn draw(seed: u64) -> Options {
+    use Disaster::*;
+    let (mut options, mut stream) = (of_chores(seed), Stream::new(seed, &["options", "disaster"]));
+    if stream.chance(250) {
+        let disaster = *stream.pick(&[Restore, Restore, Rebuild, Recover]);
+        variants::strike(&mut options, disaster, &mut stream);
+    }
+    options
+}
+
+/// Every zone has a spare node of each kind. The times of the steps only give their order.
+fn of_chores(seed: u64) -> Options {
+    let mut stream = Stream::new(seed, &["options", "operations"]);
+    let zones = *stream.pick(&[1, 1, 1, 2, 3]);
+    let has_domains = zones == 3 && stream.chance(600);
+    let hdd_nodes = if zones == 1 && stream.chance(150) { 3 } else { 0 };
+    let per_zone = if zones == 1 { stream.range(5, 6) as usize } else { 4 };
+    let config = json!({"faultDomain": has_domains, "holdUnknownNodes": stream.chance(300)});
+    let step = |n: u32| {
+        let chore = if n == 1 && hdd_nodes > 0 { Chore::Tier } else { *stream.pick(&Chore::DRAWN) };
+        let op = Op::Chore { chore, number: stream.below(1 << 16) };
+        Step { at: Duration::from_secs(n.into()), client: 0, master: 0, op }
+    };
+    Options {
+        seed,
+        profile: Profile::Operations,
+        steps: (1..=CHORES).map(step).collect(),
+        masters: *stream.pick(&[1, 1, 1, 1, 1, 3]),
+        data_nodes: per_zone * zones + hdd_nodes,
+        hdd_nodes,
+        meta_nodes: 4 * zones,
+        zones,
+        length: Duration::from_secs(CHORES.into()),
+        retain_logs: 20_000,
+        config: config.as_object().cloned().unwrap_or_default(),
+        ..Options::empty()
+    }
+}

@@ -1,0 +1,371 @@
+//! What the executor of moves decides and remembers between its requests and commits. No I/O.
+
+use super::changes::{may_come_back, stamp_at};
+use super::{LeftoverKey, MetaMove};
+use crate::env::Mono;
+use crate::ids::{NodeId, PartitionId, Term};
+use crate::limits;
+use crate::marks::Mark;
+use crate::master::live::Live;
+use crate::model::{InternedList, Leftover, Move, PartitionKey, PartitionKind, PartitionStatus};
+use crate::plan::cluster::{Cluster, Moment};
+use crate::plan::moves::meta::{self, target};
+use crate::plan::moves::movable::{Effect, Stamp};
+use crate::plan::moves::queue::{self, Loads, Start};
+use crate::plan::moves::{allowed, leftover};
+use crate::plan::moves::{AfterAnswer, Answer, Ask, MoveChange, MoveView, Next, Wait};
+use crate::plan::placement::Random;
+use crate::wire::peer::Peer;
+use crate::wire::reply::ApiError;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// One job of the executor.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Job {
+    /// All decommissions that may start: they share limits.
+    Begin,
+    Move(PartitionKey),
+    Leftover(LeftoverKey),
+}
+
+/// A leader at one moment of its term.
+pub struct Decisions<'a> {
+    pub moment: &'a Moment,
+    pub live: &'a mut Live,
+    pub term: Term,
+}
+
+impl Decisions<'_> {
+    fn cluster(&self) -> Cluster<'_> {
+        self.moment.view(&self.live.reports)
+    }
+
+    fn view<T>(&mut self, mv: &Move, look: impl FnOnce(MoveView<'_>) -> T) -> T {
+        let memory = &self.live.moves.progress(mv).memory;
+        look(MoveView {
+            cluster: self.moment.view(&self.live.reports),
+            mv,
+            memory,
+            term: self.term,
+        })
+    }
+
+    fn step_of(&mut self, mv: &Move) -> Next {
+        self.live.moves.progress(mv).memory.since.get_or_insert(self.moment.now);
+        self.view(mv, |view| view.next())
+    }
+
+    /// What can be done now besides the `busy` jobs, and when to look again if nothing happens.
+    pub fn due(&mut self, busy: &BTreeSet<Job>) -> (Vec<Job>, Duration) {
+        let (state, now) = (&self.moment.state, self.moment.now);
+        let mut look_at = now + limits::MOVES_LOOK_INTERVAL;
+        let mut waits =
+            |until: Option<Duration>| look_at = until.map_or(look_at, |it| it.min(look_at));
+        let (mut due, mut may_begin) = (Vec::new(), false);
+        self.live.moves.moves.retain(|key, _| state.moves.contains_key(key));
+        self.live.moves.leftovers.retain(|key, _| state.leftovers.contains_key(key));
+        self.live.moves.reopenings.retain(|(_, until)| now < *until);
+        for (key, mv) in state.moves.iter().filter(|(key, _)| !busy.contains(&Job::Move(**key))) {
+            match self.step_of(mv) {
+                Next::Begin => may_begin = true,
+                Next::Wait(wait) => {
+                    waits(wait.until);
+                    self.live.moves.progress(mv).wait = Some(wait);
+                }
+                _ => due.push(Job::Move(*key)),
+            }
+        }
+        if may_begin && !busy.contains(&Job::Begin) {
+            match self.live.moves.full_until.filter(|until| *until > now) {
+                None => due.push(Job::Begin),
+                until => waits(until),
+            }
+        }
+        for key in state.leftovers.keys() {
+            let job = Job::Leftover(key.clone());
+            match (!busy.contains(&job)).then(|| self.leftover(key)).flatten() {
+                Some((_, leftover::Step::Wait(wait))) => waits(wait.until),
+                Some(_) => due.push(job),
+                None => {}
+            }
+        }
+        (due, look_at)
+    }
+
+    /// The partition's move, and its next step.
+    pub fn next(&mut self, key: PartitionKey) -> Option<(Arc<Move>, Next)> {
+        let mv = self.moment.state.moves.get(&key)?.clone();
+        let next = self.step_of(&mv);
+        Some((mv, next))
+    }
+
+    /// What follows from the answer to a request.
+    pub fn answered(&mut self, mv: &Move, ask: &Ask, answer: Answer) -> AfterAnswer {
+        if matches!(answer, Answer::Unknown(_)) {
+            Mark::AnswerLost.reach();
+        }
+        let (memory, now) = (&mut self.live.moves.progress(mv).memory, self.moment.now);
+        (memory.asked_at, memory.asked) = (Some(now), memory.asked + 1);
+        let outcome = self.view(mv, |view| view.after_answer(ask, answer));
+        self.live.moves.progress(mv).memory.note(&outcome, now);
+        outcome
+    }
+
+    /// A request of the move may have been executed without a trace in the records.
+    pub fn doubt(&mut self, mv: &Move) {
+        self.live.moves.progress(mv).memory.doubt();
+    }
+
+    /// The stamp of a change that is decided now.
+    pub fn stamp(&mut self, mv: &Move, change: &MoveChange) -> Stamp {
+        let comes_back = *change == MoveChange::Left
+            && may_come_back(&self.cluster(), (mv.kind, mv.partition), &mv.from);
+        let in_doubt = comes_back || self.view(mv, |view| view.in_doubt());
+        stamp_at(self.moment.wall_secs, self.term, in_doubt, 0)
+    }
+
+    /// Updates what this leader knows after a change of a move was committed.
+    pub fn changed(
+        &mut self,
+        mv: &Move,
+        change: &MoveChange,
+        effect: &Effect,
+        peers_before: &InternedList<Peer>,
+    ) {
+        mark_of(change).into_iter().for_each(Mark::reach);
+        let (live, now) = (&mut *self.live, self.moment.now);
+        live.moves.full_until = None;
+        if mv.kind == PartitionKind::Meta {
+            let reported = live.reports.meta_partition_mut(mv.partition);
+            reported.replicas.iter_mut().for_each(|replica| replica.local_peers.pin(peers_before));
+            if let Some(left) = &effect.left {
+                reported.remove_replica(&left.addr);
+            }
+            let unheard = reported.replica(&mv.to.addr).is_none();
+            if let (MoveChange::Created { .. }, Some(mp)) =
+                (change, self.moment.state.meta_partitions.get(&mv.partition).filter(|_| unheard))
+            {
+                live.reports.assume_meta_replica_created(
+                    mv.partition,
+                    &mv.to.addr,
+                    mp.start,
+                    mp.end,
+                    now,
+                );
+            }
+            return;
+        }
+        let reported = live.reports.data_partition_mut(mv.partition);
+        reported.replicas.iter_mut().for_each(|replica| replica.local_peers.pin(peers_before));
+        if let Some(left) = &effect.left {
+            // A later leftover on this node starts with an empty memory.
+            live.moves.leftovers.remove(&(left.kind, left.partition, left.addr.clone()));
+            live.reports.data_partition_mut(mv.partition).remove_replica(&left.addr);
+        }
+        if let MoveChange::Created { disk, .. } = change {
+            live.reports.assume_data_replica_created(mv.partition, &mv.to.addr, disk, now);
+            if let Some(replica) =
+                live.reports.data_partition_mut(mv.partition).replica_mut(&mv.to.addr)
+            {
+                replica.status = PartitionStatus::RECOVERING;
+            }
+        }
+    }
+
+    /// Decides which waiting decommissions start, those with the highest weight first.
+    pub fn beginnings(&mut self, random: &mut Random<'_>) -> Vec<(Arc<Move>, MoveChange)> {
+        let (moment, live, term) = (self.moment, &mut *self.live, self.term);
+        let state = &moment.state;
+        let mut waiting: Vec<&Arc<Move>> = Vec::new();
+        for mv in state.moves.values() {
+            let memory = live.moves.progress(mv).memory.clone();
+            if (MoveView { cluster: moment.view(&live.reports), mv, memory: &memory, term }).next()
+                == Next::Begin
+            {
+                waiting.push(mv);
+            }
+        }
+        waiting.sort_by_key(|mv| (std::cmp::Reverse(mv.weight), mv.number));
+        let mut loads = Loads::of(state);
+        let mut changes = Vec::new();
+        for mv in waiting {
+            if mv.kind == PartitionKind::Meta {
+                let Some(mp) = state.meta_partitions.get(&mv.partition) else { continue };
+                let given = mv.to_given.then_some(mv.to.addr.as_str());
+                let to = target::choose(
+                    &moment.view(&live.reports),
+                    &mut live.selectors,
+                    mp,
+                    (&mv.from, given),
+                    random,
+                );
+                let to = to.and_then(|to| {
+                    target::fits(&moment.view(&live.reports), mp, &mv.from, &to.addr).map(|()| to)
+                });
+                let change = match to {
+                    Ok(to) => MoveChange::Begin {
+                        to,
+                        repaired_from: Default::default(),
+                        old_first: false,
+                    },
+                    Err(why) => MoveChange::Later { why },
+                };
+                changes.push((mv.clone(), change));
+                continue;
+            }
+            let Some(dp) = state.data_partitions.get(&mv.partition) else { continue };
+            match queue::start(
+                &moment.view(&live.reports),
+                &mut live.selectors,
+                &mut loads,
+                dp,
+                mv,
+                random,
+            ) {
+                Start::Wait(why) => live.moves.progress(mv).wait = Some(Wait { why, until: None }),
+                Start::Change(change) => {
+                    if let Some(to) = newcomer(&change) {
+                        let used =
+                            live.reports.data_partition(mv.partition).map_or(0, |p| p.used());
+                        live.reports.reserve(&to.addr, used, moment.now);
+                    }
+                    changes.push((mv.clone(), change));
+                }
+            }
+        }
+        if changes.is_empty() {
+            live.moves.full_until = Some(moment.now + limits::MOVES_LOOK_INTERVAL);
+        }
+        changes
+    }
+
+    /// Checks a request to move a meta replica, and chooses its target.
+    ///
+    /// # Errors
+    /// The replica may not leave, or no node can take it.
+    pub fn meta_target(
+        &mut self,
+        request: &MetaMove,
+        random: &mut Random<'_>,
+    ) -> Result<Peer, ApiError> {
+        request.decide(&self.moment.view(&self.live.reports), &mut self.live.selectors, random)
+    }
+
+    /// A leftover, and its next step.
+    pub fn leftover(&mut self, key: &LeftoverKey) -> Option<(Arc<Leftover>, leftover::Step)> {
+        let left = self.moment.state.leftovers.get(key)?.clone();
+        let known = *self.live.moves.known(key, self.moment.now);
+        let step = leftover::next(&left, &known, &self.situation(&left, known.since));
+        Some((left, step))
+    }
+
+    fn situation(&self, left: &Leftover, since: Duration) -> leftover::Now {
+        let (state, cluster) = (&self.moment.state, self.cluster());
+        // A deleted or discarded partition has no raft group.
+        let none = (false, Some(false), false);
+        let (is_host, is_member, can_expel) = match left.kind {
+            PartitionKind::Data => state.data_partitions.get(&left.partition).map_or(none, |dp| {
+                let is_member = match dp.is_discard {
+                    true => Some(false),
+                    false => allowed::is_member(&cluster, dp, &left.addr, since),
+                };
+                let can_expel = allowed::expelled_by(&cluster, dp, &left.addr).is_some();
+                (dp.has_host(&left.addr), is_member, can_expel)
+            }),
+            PartitionKind::Meta => state.meta_partitions.get(&left.partition).map_or(none, |mp| {
+                let can_expel =
+                    !meta::allowed::expelled_by(&cluster, mp, &left.addr, since).is_empty();
+                let by_leader = meta::allowed::is_member(&cluster, mp, &left.addr, since);
+                (mp.has_host(&left.addr), by_leader.or(can_expel.then_some(true)), can_expel)
+            }),
+        };
+        let mv = state.moves.get(&(left.kind, left.partition));
+        leftover::Now {
+            term: self.term,
+            now: cluster.now,
+            registered: state.peer(left.kind, &left.addr).is_some(),
+            down: self.live.is_inactive(left.kind, &left.addr, Mono(cluster.now)),
+            is_host,
+            in_move: leftover::in_move(mv.map(|mv| &**mv), &left.addr),
+            is_member,
+            can_expel,
+        }
+    }
+
+    /// What it takes to remove a node that is no host from the raft group: the replicas to ask,
+    /// whether by force, and its peer.
+    pub fn expulsion(&self, left: &Leftover) -> Option<(Vec<String>, bool, Peer)> {
+        let (state, cluster) = (&self.moment.state, self.cluster());
+        let (via, force) = match left.kind {
+            PartitionKind::Data => allowed::expelled_by(
+                &cluster,
+                state.data_partitions.get(&left.partition)?,
+                &left.addr,
+            )?,
+            PartitionKind::Meta => {
+                let mp = state.meta_partitions.get(&left.partition)?;
+                (meta::allowed::expelled_by(&cluster, mp, &left.addr, Duration::ZERO), false)
+            }
+        };
+        let id = state.peer(left.kind, &left.addr).map_or(NodeId(0), |node| node.id);
+        Some((via, force, Peer { id, addr: left.addr.clone(), ..Peer::default() }))
+    }
+
+    fn known(&mut self, left: &Leftover) -> &mut leftover::Known {
+        self.live.moves.known(&(left.kind, left.partition, left.addr.clone()), self.moment.now)
+    }
+
+    /// Notes the answer to an expulsion. The next reports say whether the member was removed. By force,
+    /// one host may agree and another one do it late.
+    pub fn expelled(&mut self, left: &Leftover, force: bool, answer: &Answer) {
+        Mark::LeftoverExpelled.reach();
+        let now = Some(self.moment.now);
+        let known = self.known(left);
+        known.failed_at = now;
+        if force || matches!(answer, Answer::Unknown(_)) {
+            known.lost = now;
+        }
+    }
+
+    /// Notes the answer to a request to delete a leftover.
+    pub fn deleted(&mut self, left: &Leftover, answer: &Answer) {
+        let now = Some(self.moment.now);
+        let known = self.known(left);
+        match answer {
+            Answer::Done(_) | Answer::Reached(_) => known.confirmed = now,
+            Answer::No(_) => known.failed_at = now,
+            Answer::Unknown(_) => (known.lost, known.failed_at) = (now, now),
+        }
+    }
+
+    /// A node has reported a replica.
+    pub fn reported(&mut self, kind: PartitionKind, id: PartitionId, addr: &str) {
+        self.live.moves.reported((kind, id), addr);
+    }
+}
+
+/// The node that takes a replica, if there is one.
+fn newcomer(change: &MoveChange) -> Option<&Peer> {
+    match change {
+        MoveChange::Begin { to, .. } => Some(to).filter(|to| !to.addr.is_empty()),
+        _ => None,
+    }
+}
+
+fn mark_of(change: &MoveChange) -> Option<Mark> {
+    Some(match change {
+        MoveChange::Joined => Mark::MemberJoined,
+        MoveChange::Created { .. } => Mark::ReplicaCreated,
+        MoveChange::Primed { .. } => Mark::ReplicaPrimed,
+        MoveChange::Copied { .. } => Mark::ReplicaCopied,
+        MoveChange::Verified { .. } => Mark::ReplicaVerified,
+        MoveChange::Left => Mark::MemberLeft,
+        MoveChange::RepairedFrom { .. } => Mark::SourceChanged,
+        MoveChange::Retract { .. } | MoveChange::Reject { .. } => Mark::RollbackBegun,
+        MoveChange::Retracted => Mark::RollbackDone,
+        MoveChange::Restart => Mark::MoveRestarted,
+        _ => return None,
+    })
+}

@@ -1,0 +1,308 @@
+//! Checks the requests that start or cancel a move, and writes them into a transaction. No I/O.
+//!
+//! Each returns the number of its move, or the refusal that its route documents.
+
+use super::changes::{make, stamp_at};
+use super::decommission::Marked;
+use super::meta::{is_new_host, moving};
+use super::replicas::{asked, asked_now, check_deletion, performing, start, taken};
+use super::{Deletion, MetaMove};
+use crate::ids::{PartitionId, Term};
+use crate::master::version::require_verification;
+use crate::master::Master;
+use crate::model::{
+    DataPartition, DecommissionStatus, Ending, Key, MetaPartition, Move, PartitionKey,
+    PartitionKind, Phase, RestoreReplica, Task,
+};
+use crate::mutants::mutant;
+use crate::plan::cluster::Cluster;
+use crate::plan::life::Life;
+use crate::plan::moves::mark::{self, DecommissionRequest, Verdict};
+use crate::plan::moves::movable::Stamp;
+use crate::plan::moves::room::{size_of, Incoming};
+use crate::plan::moves::{allowed, meta, MoveChange};
+use crate::plan::partition::{is_lost, life};
+use crate::state::{State, Txn};
+use crate::wire::peer::Peer;
+use crate::wire::reply::{errors, ApiError};
+
+/// Who asks which leader, and the cluster that the transaction is built on.
+pub struct Requests<'a> {
+    pub cluster: Cluster<'a>,
+    pub actor: &'a str,
+    pub term: Term,
+}
+
+impl Requests<'_> {
+    /// Runs `request` on the state of a transaction, with the present reports.
+    pub(super) fn now<T>(
+        master: &Master,
+        state: &State,
+        actor: &str,
+        term: Term,
+        request: impl FnOnce(&Requests<'_>) -> T,
+    ) -> T {
+        let (rules, live) = (master.rules_of(state), master.live());
+        request(&Requests { cluster: master.view_of(state, &rules, &live.reports), actor, term })
+    }
+
+    fn parts(&self) -> (&Cluster<'_>, &str, i64, Term) {
+        (&self.cluster, self.actor, self.cluster.wall_secs, self.term)
+    }
+
+    fn stamp(&self) -> Stamp {
+        stamp_at(self.cluster.wall_secs, self.term, false, 0)
+    }
+
+    /// Marks a data replica to be moved.
+    pub fn decommission(
+        &self,
+        txn: &mut Txn,
+        id: PartitionId,
+        request: &DecommissionRequest,
+    ) -> Marked {
+        let Some(dp) = txn.data_partition(id) else {
+            return Marked::Refused(errors::DATA_PARTITION_NOT_EXISTS);
+        };
+        let under_way = txn.read::<Move>(&Key::Move(PartitionKind::Data, id).to_string());
+        let under_way = under_way.filter(|_| !mutant!("two moves of a partition at once"));
+        let cluster = self.cluster;
+        let verdict = mark::judge(&cluster, &dp, under_way.as_deref(), request);
+        match verdict {
+            Verdict::Refuse(why) => Marked::Refused(why),
+            Verdict::Performing { heavier, same_source, why } => {
+                if let Some((weight, mv)) = heavier.zip(under_way) {
+                    txn.put(Move { weight, ..Move::clone(&mv) });
+                    txn.put(DataPartition {
+                        decommission_weight: weight,
+                        ..DataPartition::clone(&dp)
+                    });
+                }
+                Marked::Performing { same_source, why }
+            }
+            Verdict::Resume => {
+                let mut repairs_on = None;
+                if let Some(mv) = under_way {
+                    repairs_on = (mv.phase == Phase::Repairing).then(|| mv.to.addr.clone());
+                    let status = if mv.phase.fills() {
+                        DecommissionStatus::RUNNING
+                    } else {
+                        DecommissionStatus::MARKED
+                    };
+                    let changed = DataPartition {
+                        decommission_status: status,
+                        decommission_retry: 0,
+                        decommission_term: request.term,
+                        decommission_weight: request.weight,
+                        decommission_type: request.kind,
+                        restore_replica: RestoreReplica::FORBIDDEN,
+                        ..DataPartition::clone(&dp)
+                    };
+                    txn.put(changed);
+                    let verifies_bytes = mv.verifies_bytes || request.verifies_bytes;
+                    txn.put(Move { weight: request.weight, verifies_bytes, ..Move::clone(&mv) });
+                }
+                Marked::Resumed { repairs_on }
+            }
+            Verdict::Mark { from, raft_force, weight, carried } => {
+                let mut dp = DataPartition::clone(&dp);
+                let stamp = self.stamp();
+                let mv = mark::mark(&cluster, &mut dp, request, &from, raft_force, weight, &stamp);
+                match start(txn, mv) {
+                    Ok(_) => txn.put(dp),
+                    Err(()) => {
+                        return Marked::Performing { same_source: false, why: mark::performing() }
+                    }
+                }
+                Marked::Queued(carried)
+            }
+        }
+    }
+
+    /// Adds a data replica: an empty one, or the backup on `backup_disk`. `None`: the node has one.
+    pub fn add_data(
+        &self,
+        txn: &mut Txn,
+        id: PartitionId,
+        addr: &str,
+        (backup_disk, verifies_bytes): (&str, bool),
+    ) -> Result<Option<u64>, ApiError> {
+        let (cluster, actor, wall, term) = self.parts();
+        let dp = txn.data_partition(id).ok_or(errors::DATA_PARTITION_NOT_EXISTS)?;
+        allowed::may_gain(cluster, &dp, addr)?;
+        if dp.has_host(addr) {
+            if is_lost(cluster, &*dp, addr) {
+                return Err(ApiError::internal(format!(
+                    "{addr} is a host of data partition {id}, but has lost its replica"
+                ))
+                .more(format!("rebuild it: cfs-master ctl recover {addr} --yes")));
+            }
+            return Ok(None);
+        }
+        if dp.restore_replica != RestoreReplica::STOP {
+            return Err(taken());
+        }
+        if backup_disk.is_empty() {
+            require_verification(cluster.state)?;
+            Incoming::of(cluster, None).full_disks(cluster, addr, size_of(cluster, id))?;
+        }
+        txn.expect_absent(&Key::Leftover(PartitionKind::Data, id, addr.to_owned()).to_string());
+        let node = txn.data_node_by_addr(addr).ok_or(errors::DATA_NODE_NOT_EXISTS)?;
+        let mv = Move {
+            task: Task::Add,
+            phase: Phase::Joining,
+            to: node.peer(),
+            to_given: true,
+            backup_disk: backup_disk.to_owned(),
+            verifies_bytes,
+            ..asked(&dp, actor, wall, term)
+        };
+        txn.put(DataPartition { restore_replica: RestoreReplica::FORBIDDEN, ..(*dp).clone() });
+        start(txn, mv).map(Some).map_err(|_| taken())
+    }
+
+    /// Deletes a data replica.
+    pub fn delete_data(
+        &self,
+        txn: &mut Txn,
+        id: PartitionId,
+        addr: &str,
+        how: Deletion,
+    ) -> Result<u64, ApiError> {
+        let (cluster, actor, wall, term) = self.parts();
+        let dp = txn.data_partition(id).ok_or(errors::DATA_PARTITION_NOT_EXISTS)?;
+        check_deletion(cluster, &dp, addr, how)?;
+        let node = txn.data_node_by_addr(addr);
+        let node = node.ok_or_else(|| {
+            ApiError::internal(format!("{addr} not found :: data node[{addr}] not found"))
+        })?;
+        if dp.partition_type != 0 {
+            return Err(ApiError::internal(format!(
+                "[{id}] is not normal dp, not support add or delete replica"
+            )));
+        }
+        let peer = dp.peers.iter().find(|peer| peer.addr == addr);
+        let from_id = peer.map_or(node.id, |peer| peer.id);
+        let mv = Move {
+            task: Task::Remove,
+            phase: Phase::Leaving,
+            from: addr.to_owned(),
+            from_id,
+            raft_force: how.raft_force,
+            ..asked(&dp, actor, wall, term)
+        };
+        txn.put(DataPartition { offline_peer_id: from_id.0, ..(*dp).clone() });
+        start(txn, mv).map_err(|_| performing())
+    }
+
+    /// Adds a meta replica.
+    pub fn add_meta(&self, txn: &mut Txn, id: PartitionId, addr: &str) -> Result<u64, ApiError> {
+        let (cluster, actor, wall, term) = self.parts();
+        let mp = txn.meta_partition(id).ok_or(errors::META_PARTITION_NOT_EXISTS)?;
+        is_new_host(&mp, addr)?;
+        meta::allowed::may_gain(cluster, &mp, addr)?;
+        meta::allowed::stays(cluster, addr)?;
+        txn.expect_absent(&Key::Leftover(PartitionKind::Meta, id, addr.to_owned()).to_string());
+        let node = txn.meta_node_by_addr(addr).ok_or_else(|| meta::allowed::unknown(addr))?;
+        let mv = Move {
+            task: Task::Add,
+            phase: Phase::Joining,
+            to: node.peer(),
+            to_given: true,
+            ..asked_meta(&mp, actor, wall, term)
+        };
+        start(txn, mv).map_err(|()| moving())
+    }
+
+    /// Deletes a meta replica.
+    pub fn delete_meta(
+        &self,
+        txn: &mut Txn,
+        id: PartitionId,
+        addr: &str,
+        force: bool,
+    ) -> Result<u64, ApiError> {
+        let (cluster, actor, wall, term) = self.parts();
+        let mp = txn.meta_partition(id).ok_or(errors::META_PARTITION_NOT_EXISTS)?;
+        meta::allowed::is_time(&mp, wall)?;
+        meta::allowed::may_lose(cluster, &mp, addr, force)?;
+        let node = txn.meta_node_by_addr(addr).ok_or_else(|| meta::allowed::unknown(addr))?;
+        let from_id =
+            mp.peers.iter().find(|peer| peer.addr == addr).map_or(node.id, |peer| peer.id);
+        let base = asked_meta(&mp, actor, wall, term);
+        let mv = Move {
+            task: Task::Remove,
+            phase: Phase::Leaving,
+            from: addr.to_owned(),
+            from_id,
+            ..base
+        };
+        txn.put(MetaPartition { offline_peer_id: from_id.0, ..MetaPartition::clone(&mp) });
+        start(txn, mv).map_err(|()| moving())
+    }
+
+    /// Moves a meta replica to the node that was chosen for it.
+    pub fn migrate_meta(
+        &self,
+        txn: &mut Txn,
+        request: &MetaMove,
+        to: &Peer,
+    ) -> Result<u64, ApiError> {
+        let (cluster, actor, wall, term) = self.parts();
+        let id = request.partition;
+        let mp = txn.meta_partition(id).ok_or(errors::META_PARTITION_NOT_EXISTS)?;
+        request.check(cluster, &mp)?;
+        meta::allowed::may_gain(cluster, &mp, &to.addr)
+            .and_then(|()| meta::allowed::is_time(&mp, wall))
+            .map_err(|why| request.wrapped(&mp, &why))?;
+        txn.expect_absent(&Key::Leftover(PartitionKind::Meta, id, to.addr.clone()).to_string());
+        let node = txn
+            .meta_node_by_addr(&request.from)
+            .ok_or_else(|| meta::allowed::unknown(&request.from))?;
+        let from_id =
+            mp.peers.iter().find(|peer| peer.addr == request.from).map_or(node.id, |peer| peer.id);
+        let old_first = life(cluster, &*mp, &request.from) == Life::Dead
+            || mutant!("the old replica leaves first");
+        if old_first {
+            txn.put(MetaPartition { offline_peer_id: from_id.0, ..MetaPartition::clone(&mp) });
+        } else {
+            require_verification(cluster.state).map_err(|why| request.wrapped(&mp, &why))?;
+        }
+        let mv = Move {
+            task: if old_first { Task::Replace } else { Task::Relay },
+            phase: if old_first { Phase::Leaving } else { Phase::Joining },
+            from: request.from.clone(),
+            from_id,
+            to: to.clone(),
+            to_given: !request.to.is_empty(),
+            ..asked_meta(&mp, actor, wall, term)
+        };
+        start(txn, mv).map_err(|()| moving())
+    }
+
+    /// Cancels the move of a partition, if it has one.
+    pub fn cancel(&self, txn: &mut Txn, (kind, id): PartitionKey) {
+        let Some(mv) = txn.read::<Move>(&Key::Move(kind, id).to_string()) else { return };
+        let has_source = match kind {
+            PartitionKind::Data => txn.data_partition(id).is_some_and(|dp| dp.has_host(&mv.from)),
+            PartitionKind::Meta => txn.meta_partition(id).is_some_and(|mp| mp.has_host(&mv.from)),
+        };
+        if mv.phase == Phase::Waiting && has_source {
+            let change =
+                MoveChange::Finish { ending: Ending::Cancelled, why: None, confirmed: false };
+            make(self.cluster.state, txn, &change, &mv, &self.stamp());
+        } else if !mv.cancelled {
+            txn.put(Move { cancelled: true, ..Move::clone(&mv) });
+        }
+    }
+}
+
+/// A new move of a replica of a meta partition.
+fn asked_meta(mp: &MetaPartition, actor: &str, wall: i64, term: Term) -> Move {
+    Move {
+        kind: PartitionKind::Meta,
+        partition: mp.partition_id,
+        volume: mp.vol_id,
+        ..asked_now(actor, wall, term)
+    }
+}

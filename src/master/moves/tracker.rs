@@ -1,0 +1,105 @@
+//! What a leader remembers of moves and leftovers between their steps.
+
+use super::LeftoverKey;
+use crate::ids::Term;
+use crate::model::{Move, PartitionKey, Phase};
+use crate::plan::moves::leftover::Known;
+use crate::plan::moves::{Memory, Wait};
+use crate::state::State;
+use crate::wire::reply::ApiError;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+/// What a leader knows of moves besides their records.
+#[derive(Default)]
+pub struct MoveTracker {
+    pub(super) moves: BTreeMap<PartitionKey, MoveProgress>,
+    pub(super) leftovers: BTreeMap<LeftoverKey, Known>,
+    /// No waiting decommission found room: try again at this time, or when a move has changed.
+    pub(super) full_until: Option<Duration>,
+    /// Meta nodes that are being emptied by a request.
+    pub(super) emptied_by_request: BTreeSet<String>,
+    /// Unanswered requests to clear a repairing flag, and until when each may still be executed.
+    pub(super) reopenings: Vec<(PartitionKey, Duration)>,
+}
+
+/// A move as this leader carries it out.
+#[derive(Default)]
+pub(super) struct MoveProgress {
+    /// Number of the move. The memory of an earlier move is dropped.
+    number: u64,
+    /// Phase and failures of the move when `memory` began. Every attempt begins with an empty one.
+    attempt: (Phase, u32),
+    pub(super) memory: Memory,
+    pub(super) wait: Option<Wait>,
+}
+
+impl MoveTracker {
+    /// Work on the moves begins, maybe not for the first time in this term: what was asked before the
+    /// panic of a task may still be done.
+    pub(crate) fn begin(&mut self, state: &State, term: Term, now: Duration) {
+        for mv in state.moves.values().filter(|mv| mv.term == term && mv.phase != Phase::Waiting) {
+            self.progress(mv).memory.doubt();
+        }
+        for (key, _) in state.leftovers.iter().filter(|(_, left)| left.term == term) {
+            self.known(key, now).lost = Some(now);
+        }
+    }
+
+    pub(super) fn progress(&mut self, mv: &Move) -> &mut MoveProgress {
+        let progress = self.moves.entry((mv.kind, mv.partition)).or_default();
+        if progress.number != mv.number {
+            *progress = MoveProgress { number: mv.number, ..MoveProgress::default() };
+        }
+        let attempt = (mv.phase, mv.failures);
+        if progress.attempt != attempt {
+            let fault = progress.memory.fault.take();
+            (progress.attempt, progress.memory) = (attempt, Memory { fault, ..Memory::default() });
+        }
+        let reopenings = self.reopenings.iter().filter(|(key, _)| *key == (mv.kind, mv.partition));
+        progress.memory.may_reopen_until = reopenings.map(|(_, until)| *until).max();
+        progress
+    }
+
+    /// A long step has got further.
+    pub(super) fn progressed(&mut self, mv: &Move, how_far: String) {
+        let progress = self.progress(mv);
+        progress.memory.failing_since = None;
+        progress.wait = Some(Wait { why: how_far, until: None });
+    }
+
+    /// What this leader knows of a leftover, from now on if it is new.
+    pub(super) fn known(&mut self, key: &LeftoverKey, now: Duration) -> &mut Known {
+        self.leftovers.entry(key.clone()).or_insert(Known::new(now))
+    }
+
+    /// A node reported a replica. After a confirmed deletion, a late request has created it again.
+    pub(crate) fn reported(&mut self, (kind, id): PartitionKey, addr: &str) {
+        let here = self
+            .leftovers
+            .range_mut((kind, id, String::new())..)
+            .take_while(|(key, _)| (key.0, key.1) == (kind, id));
+        for (_, known) in here.filter(|(key, _)| key.2 == addr) {
+            known.confirmed = None;
+        }
+    }
+
+    /// What the move waits for, as far as this leader knows.
+    pub fn waits_for(&self, mv: &Move) -> Option<&Wait> {
+        self.moves
+            .get(&(mv.kind, mv.partition))
+            .filter(|progress| progress.number == mv.number)?
+            .wait
+            .as_ref()
+    }
+
+    /// Why the last request of the move failed.
+    pub(super) fn fault(&self, mv: &Move) -> Option<ApiError> {
+        self.moves
+            .get(&(mv.kind, mv.partition))
+            .filter(|progress| progress.number == mv.number)?
+            .memory
+            .fault
+            .clone()
+    }
+}

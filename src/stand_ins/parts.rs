@@ -1,0 +1,93 @@
+//! A node creates and deletes its replicas, and tries to lead their raft groups.
+
+use super::fleet::{Breach, Kind, Part, State};
+use super::replica::Entry;
+use super::report::DISKS;
+use crate::wire::peer::Peer;
+
+impl State {
+    /// Creates a data replica, and returns its disk. `is_new`: it is empty, and is to be repaired.
+    pub(super) fn create_data(
+        &mut self,
+        addr: &str,
+        pid: u64,
+        part: Part,
+        is_new: bool,
+        avoided: &[String],
+    ) -> Result<String, String> {
+        // A partition that exists already stays as it is.
+        if let Some(present) = self.node(addr).and_then(|node| node.view.parts.get(&pid)) {
+            return match part.hosts.iter().zip(&present.hosts).all(|(new, old)| new == old) {
+                true => Ok(present.disk.clone()),
+                false => Err(format!("exist partition({pid}) has hosts {:?}", present.hosts)),
+            };
+        }
+        let disk = self.disk_for(pid, avoided).ok_or("no disk space left")?.to_owned();
+        let peers = self.joined_members(addr, pid, &part.peers).unwrap_or(part.peers);
+        let (is_stopped, is_recovering, is_repairing) = (is_new, is_new, is_new);
+        self.keep(
+            addr,
+            pid,
+            Part { is_stopped, is_recovering, is_repairing, peers, disk: disk.clone(), ..part },
+        );
+        if is_new {
+            self.created_empty(addr, pid);
+        }
+        Ok(disk)
+    }
+
+    fn disk_for(&self, pid: u64, avoided: &[String]) -> Option<&'static str> {
+        if !self.varies {
+            return Some(DISKS[0]);
+        }
+        let in_turn = DISKS.into_iter().cycle().skip(usize::from(pid % 4 == 0)).take(DISKS.len());
+        in_turn.into_iter().find(|disk| !avoided.iter().any(|it| it == disk))
+    }
+
+    /// Creates a meta replica. `is_repeated`: the network has repeated the request, not a master.
+    pub(super) fn create_meta(&mut self, addr: &str, pid: u64, part: Part, is_repeated: bool) {
+        if !is_repeated && self.node(addr).is_some_and(|node| node.view.parts.contains_key(&pid)) {
+            // A v3.5.3 meta node loses the running partition's directory then.
+            let what = format!("meta partition {pid} created where it is already");
+            self.breaches.push(Breach { node: addr.to_owned(), what });
+        }
+        let members = self.joined_members(addr, pid, &part.peers);
+        if members.is_none() {
+            self.files.begin(pid, part.start, part.end);
+        }
+        let is_recovering = self.repairs && self.moved.contains(&(Kind::Meta, pid));
+        self.keep(addr, pid, Part { is_recovering, peers: members.unwrap_or(part.peers), ..part });
+    }
+
+    /// The members of the raft group that has this node already.
+    fn joined_members(&mut self, addr: &str, pid: u64, told: &[Peer]) -> Option<Vec<Peer>> {
+        let (kind, id) = self.node(addr).map(|node| (node.view.kind, node.view.id))?;
+        self.members(kind, pid, id, told)
+    }
+
+    fn keep(&mut self, addr: &str, pid: u64, part: Part) {
+        if let Some(node) = self.node(addr) {
+            node.view.parts.insert(pid, part);
+            node.unloaded.remove(&pid);
+            node.changed.notify_one();
+        }
+    }
+
+    pub(super) fn delete_replica(&mut self, addr: &str, pid: u64) {
+        if let Some(node) = self.node(addr) {
+            node.view.parts.remove(&pid);
+            node.replicas.remove(&pid);
+            node.changed.notify_one();
+        }
+    }
+
+    pub(super) fn try_to_lead(&mut self, addr: &str, pid: u64) {
+        let Some((kind, id)) = self.node(addr).map(|node| (node.view.kind, node.view.id)) else {
+            return;
+        };
+        self.leaders.insert((kind, pid), id);
+        if kind == Kind::Data && self.groups.contains_key(&pid) {
+            self.commit(addr, pid, Entry::Elected);
+        }
+    }
+}
