@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::pin::pin;
 use std::sync::Arc;
-use tokio::io::{AsyncRead, BufReader};
+use tokio::io::{AsyncRead, AsyncWrite, BufReader};
 use tokio::sync::{mpsc, Notify};
 
 /// Frames written at a time, bytes, unless a single one is larger.
@@ -137,6 +137,9 @@ impl Queue {
     }
 }
 
+/// Writing this much counts as progress.
+const PIECE_BYTES: usize = 64 << 10;
+
 /// The task that empties one queue.
 struct Sender {
     env: Env,
@@ -198,12 +201,12 @@ impl Sender {
             if now >= next_ping {
                 let mut ping = Vec::new();
                 Frame::Ping(now.0.as_nanos() as u64).encode(&mut ping);
-                write_bytes(&self.env, &mut writer, &ping).await?;
+                self.write(&mut writer, &ping).await?;
                 next_ping = now + limits::RAFT_PING_INTERVAL;
             }
             let frames = self.queue.pop();
             if !frames.is_empty() {
-                write_bytes(&self.env, &mut writer, &frames).await?;
+                self.write(&mut writer, &frames).await?;
             }
             tokio::select! {
                 biased;
@@ -212,6 +215,17 @@ impl Sender {
                 () = self.env.clock.sleep_until(next_ping) => {}
             }
         }
+    }
+
+    /// No ping gets past a full send buffer, so a write that makes no progress has their timeout.
+    async fn write(&self, writer: &mut (impl AsyncWrite + Unpin), bytes: &[u8]) -> io::Result<()> {
+        for piece in bytes.chunks(PIECE_BYTES) {
+            let deadline = self.env.now() + limits::RAFT_PONG_TIMEOUT;
+            let written = self.env.until(deadline, write_bytes(&self.env, writer, piece)).await;
+            written
+                .map_err(|_| io::Error::new(io::ErrorKind::TimedOut, "writes are blocked"))??;
+        }
+        Ok(())
     }
 
     /// Ends only with an error.
