@@ -4,6 +4,9 @@
 use crate::model::{ClusterValue, MediaType};
 use std::time::Duration;
 
+/// With a step of 0 or 1, a new meta partition would be full at once, and split for ever.
+const INODE_STEP_MIN: u64 = 16;
+
 /// Settings in force. [`Rules::default`] has the defaults of v3.5.3; the master fills in its
 /// configuration once and takes [`Rules::with_cluster`] for each decision.
 #[derive(Clone, Debug, PartialEq)]
@@ -102,7 +105,7 @@ impl Rules {
             },
             data_partitions_per_node: cluster.max_dp_cnt_limit,
             meta_partitions_per_node: cluster.max_mp_cnt_limit,
-            inode_step: cluster.meta_partition_inode_id_step,
+            inode_step: cluster.meta_partition_inode_id_step.max(INODE_STEP_MIN),
             data_replica_timeout: secs(cluster.effective_data_partition_timeout_sec()),
             meta_replica_timeout: secs(cluster.effective_meta_partition_timeout_sec()),
             ..self
