@@ -103,8 +103,7 @@ pub fn start(
         })
     };
     let id = dp.partition_id;
-    let old_first =
-        allowed::leaves_first(cluster, dp, mv) && (mv.raft_force || !dp.has_special_replica_num());
+    let old_first = removes_first(cluster, dp, mv);
     let stays = || dp.hosts.iter().filter(|host| !old_first || **host != mv.from);
     let first = stays().find(|host| allowed::is_healthy(cluster, dp, host)).or(stays().next());
     let first = first.cloned().unwrap_or_default();
@@ -197,6 +196,10 @@ pub fn start(
     Start::Change(MoveChange::Begin { to: node.peer(), repaired_from: (first, disk), old_first })
 }
 
+fn removes_first(cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move) -> bool {
+    allowed::leaves_first(cluster, dp, mv) && (mv.raft_force || !dp.has_special_replica_num())
+}
+
 /// A node that has just lost a replica of the partition can take one again once that is settled.
 fn frees_a_node_soon(cluster: &Cluster<'_>, dp: &DataPartition) -> bool {
     let (state, id) = (cluster.state, dp.partition_id);
@@ -287,7 +290,11 @@ fn given(cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move) -> Result<String,
             dp.partition_id
         )));
     }
-    super::allowed::may_gain(cluster, dp, to)?;
+    let mut then = dp.clone();
+    if removes_first(cluster, dp, mv) {
+        then.hosts.retain(|host| *host != mv.from);
+    }
+    allowed::may_gain(cluster, &then, to)?;
     let node = cluster.state.data_node_by_addr(to);
     let room = node.zip(cluster.reports.data_node(to)).is_some_and(|(node, report)| {
         data_node_has_room(
