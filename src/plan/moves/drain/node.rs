@@ -36,7 +36,10 @@ pub fn next(state: &State, tally: &Tally, node: &DataNode, given_up: bool) -> Op
     match node.decommission_status {
         DecommissionStatus::MARKED => Some(Step::Start),
         DecommissionStatus::RUNNING => outcome(state, tally, node).map(Step::Finish),
-        DecommissionStatus::SUCCESS => is_empty(state, node, given_up).then_some(Step::Remove),
+        // A node that went back into service stays, even if it is emptied later.
+        DecommissionStatus::SUCCESS if node.to_be_offline => {
+            is_empty(state, node, given_up).then_some(Step::Remove)
+        }
         _ => None,
     }
 }

@@ -231,3 +231,20 @@ fn a_broken_disk_is_drained_whole_from_the_threshold_on() {
     cluster.stop_disk("/a", Status::CANCEL);
     assert!(remedy_at(&mut cluster, 0.5).is_none());
 }
+
+#[test]
+fn a_node_that_was_drained_in_part_is_not_removed_when_it_becomes_empty() {
+    for (count, step) in [(1, None), (0, Some(node::Step::Remove))] {
+        let mut cluster = Cluster::new();
+        cluster.drain_node(NodeDecommission { count, ..Default::default() }).unwrap();
+        let node = cluster.node();
+        let empty =
+            |txn: &mut Txn| txn.base().data_partitions.values().for_each(|it| txn.remove(&**it));
+        if count == 0 {
+            cluster.commit(empty);
+        }
+        cluster.commit(|txn| node::finish(txn, &node, Status::SUCCESS, WALL));
+        cluster.commit(empty);
+        assert_eq!(cluster.next(), step);
+    }
+}
