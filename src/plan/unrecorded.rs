@@ -8,7 +8,7 @@ use super::cluster::Cluster;
 use super::partition::{leader, Partition};
 use super::strays::{live_strays, strays, strays_on, Stray};
 use crate::ids::{NodeId, PartitionId};
-use crate::limits::{ids_since_backup_max, IDS_LEFT_OUT};
+use crate::limits::{ids_since_backup_max, IDS_LEFT_OUT, NODE_LOADS_WITHIN};
 use crate::model::{Counter, PartitionKey, PartitionKind};
 use crate::state::State;
 use crate::wire::peer::Peer;
@@ -188,6 +188,26 @@ pub(crate) fn recorded_ids<'a>(
     let meta = state.meta_partitions_on(addr).map(|it| (PartitionKind::Meta, it.peers()));
     let all = data.chain(meta).filter(move |(of, _)| *of == kind);
     all.filter_map(move |(_, peers)| id_in(peers.iter(), addr))
+}
+
+/// The node has got its id since a restore that left nodes out, and may still be loading replicas that know
+/// it by another one. It could not take that id back once a new partition names the present one.
+pub(crate) fn may_have_other_id(
+    cluster: &Cluster<'_>,
+    kind: PartitionKind,
+    id: NodeId,
+    addr: &str,
+) -> bool {
+    let Cluster { state, reports, now, .. } = *cluster;
+    let has_gaps = state.restored.is_some() || state.survey.as_ref().is_some_and(|it| it.has_gaps);
+    let started = || {
+        reports.newcomers.starts.get(&(kind, addr.to_owned())).map_or(reports.since(), |it| it.at)
+    };
+    has_gaps
+        && id.0 >= IDS_LEFT_OUT
+        && !is_surveyed(state, addr)
+        && now < started() + NODE_LOADS_WITHIN
+        && recorded_ids(state, kind, addr).next().is_none()
 }
 
 /// Whether other data nodes may be told the id of this one. They remove every raft member by force

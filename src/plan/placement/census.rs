@@ -7,6 +7,7 @@ use crate::ids::{NodeId, NodeSetId};
 use crate::liveness::Liveness;
 use crate::model::{MediaType, PartitionKind, Zone};
 use crate::reports::sum;
+use crate::unrecorded::may_have_other_id;
 use crate::usable::{data_node_fit, data_node_offline, meta_node_fit};
 use crate::wire::peer::Peer;
 
@@ -76,7 +77,9 @@ impl<'a> Census<'a> {
         fit: Fit,
         offline: bool,
     ) -> Node<'a> {
-        let fit = if fit == Fit::Presumed && !self.presume { Fit::No } else { fit };
+        let is_uncertain = (fit == Fit::Presumed && !self.presume)
+            || may_have_other_id(self.cluster, self.kind, id, addr);
+        let fit = if is_uncertain { Fit::No } else { fit };
         // A node that did not answer a creation is taken only if the others do not suffice.
         let fit = if self.cluster.reports.leaves_creations_unanswered(addr, self.cluster.now) {
             fit.min(Fit::Presumed)
