@@ -19,6 +19,9 @@ pub const DISK_ERROR_FIRST: &str = "decommission disk error data partition first
 pub const ALL_UNAVAILABLE: &str = "all replica unavailable";
 const FIRST_HOST_UNAVAILABLE: &str = "first host unavailable";
 
+/// v3.5.3 reports an error for a repeated request, even if that has raised the move's weight.
+pub const WEIGHT_RAISED: &str = "its weight was raised to";
+
 /// Weights of decommissions: the highest starts first.
 const HIGH: i64 = 6;
 const HIGHEST: i64 = 8;
@@ -118,7 +121,10 @@ pub fn judge(
         return Verdict::Performing {
             heavier: heavier.then_some(request.weight),
             same_source: mv.from == request.from && mv.task.is_decommission(),
-            why: performing(),
+            why: match heavier {
+                true => text(PERFORMING).more(format!("{WEIGHT_RAISED} {}", request.weight)),
+                false => performing(),
+            },
         };
     }
     if dp.is_discard {

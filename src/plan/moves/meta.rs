@@ -238,7 +238,7 @@ fn leaving(view: &View<'_>, mp: &MetaPartition) -> Next {
     }
     let Some(leader) = view.leader() else { return give_up(errors::NO_LEADER) };
     // A leader that removes itself announces that only once. Beside a dead member, those that miss it
-    // have no quorum for good.
+    // lose quorum permanently.
     let is_short = mp.hosts.iter().any(|host| !lives(host));
     if is_relieved(mv) && is_short && leader == mv.from && lives(&mv.to.addr) {
         // Each attempt is an election, which clients notice.

@@ -836,3 +836,27 @@ fn a_target_that_may_have_joined_is_not_forced_out_of_one_follower() {
     let next = stage.next();
     assert!(matches!(next, Next::Change(MoveChange::Retract { doubtful: true, .. })), "{next:?}");
 }
+
+#[test]
+fn the_only_holder_is_not_forced_out() {
+    let mut stage = Stage::new(3).ask_for(Task::Remove, Phase::Leaving, &node(1), "");
+    stage.mv.as_mut().unwrap().raft_force = true;
+    stage.held = nodes(&[1]);
+    stage.outwait_late_requests(&nodes(&[1]));
+    let next = stage.next();
+    assert!(
+        matches!(next, Next::Change(MoveChange::Finish { ending: Ending::Failed, .. })),
+        "{next:?}"
+    );
+}
+
+#[test]
+fn an_inherited_target_without_a_replica_is_given_up_at_its_first_report() {
+    let mut stage = Stage::new(3).ask_for(Task::Add, Phase::Repairing, "", &node(4));
+    stage.record.add_host(&stage.peer(&node(4)));
+    stage.members.insert(node(4));
+    stage.save();
+    stage.hear();
+    let next = stage.next();
+    assert!(matches!(next, Next::Change(MoveChange::Reject { .. })), "{next:?}");
+}

@@ -11,7 +11,7 @@ use crate::model::{
 };
 use crate::moves::{allowed, finish, wait, Ask, MoveChange, Next, UPGRADE_FIRST};
 use crate::mutants::mutant;
-use crate::partition::life;
+use crate::partition::{is_lost, life};
 use crate::wire::reply::ApiError;
 
 pub(super) fn creating(view: &View<'_>, dp: &DataPartition) -> Next {
@@ -53,6 +53,10 @@ pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Next {
         return give_up(format!(
             "{lost} is down, and the raft group has no quorum with {to} as a member"
         ));
+    }
+    // A v3.5.3 master may have stopped between adding the member and creating its replica.
+    if dp.disk_on(to).is_none() && view.replica(to).is_none() && is_lost(cluster, dp, to) {
+        return give_up(format!("New replica {to} was never created"));
     }
     if life(cluster, dp, to) != Life::Live {
         // Priming and copy reopen the replica. Meanwhile its node reports it as unavailable, or not at all.

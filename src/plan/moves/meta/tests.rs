@@ -445,3 +445,31 @@ proptest! {
         prop_assert_eq!(stage.record.hosts.len(), wanted, "{:?}", stage.ending);
     }
 }
+
+#[test]
+fn a_leader_that_is_no_host_is_expelled_only_if_the_hosts_are_a_quorum() {
+    for (members, asked) in [(&[1, 2, 3, 4][..], 3), (&[1, 2, 3, 4, 5, 6], 0)] {
+        let mut stage = Stage::<MetaPartition>::new();
+        stage.members = nodes(members);
+        stage.pass(6);
+        (1..=3).for_each(|i| <MetaPartition as Staged>::hear(&mut stage, &node(i), false));
+        let via =
+            allowed::expelled_by(&stage.world.view(), &stage.record, &node(4), Duration::ZERO);
+        assert_eq!(via.len(), asked, "{members:?}");
+    }
+}
+
+#[test]
+fn leadership_transfers_beside_a_dead_member_back_off() {
+    let mut stage = Stage::relay(1, 4);
+    while stage.mv.as_ref().is_some_and(|mv| mv.phase != Phase::Leaving) {
+        stage.hear();
+        stage.well();
+    }
+    (stage.memory.asked, stage.memory.asked_at) = (3, Some(stage.world.now));
+    for (secs, is_due) in [(70, false), (10, true)] {
+        stage.pass(secs);
+        stage.hear_but(&nodes(&[3]));
+        assert_eq!(stage.next() == Next::Ask(Ask::Lead { on: node(4) }), is_due);
+    }
+}
