@@ -164,7 +164,7 @@ async fn put_together(env: Env, config: Config) -> Result<Running, StartError> {
 ///
 /// # Errors
 /// A certificate or a key cannot be used.
-#[cfg(feature = "production")]
+#[cfg(any(feature = "production", feature = "simulation"))]
 pub fn secure(env: Env, config: &Config) -> Result<Env, StartError> {
     use crate::config::TlsOfMasters;
     use crate::env::tls::{secure_for, Accepts, Files, Places};
@@ -195,8 +195,7 @@ pub fn secure(env: Env, config: &Config) -> Result<Env, StartError> {
     secure_for(&env, files, places, is_shown).map_err(|why| StartError::Tls(why.to_string()))
 }
 
-/// The simulated network has no TLS.
-#[cfg(not(feature = "production"))]
+#[cfg(not(any(feature = "production", feature = "simulation")))]
 fn secure(env: Env, config: &Config) -> Result<Env, StartError> {
     match config.tls {
         None => Ok(env),

@@ -11,7 +11,7 @@ pub mod disks;
 pub mod rocks;
 pub mod saved;
 pub mod storage;
-#[cfg(feature = "production")]
+#[cfg(feature = "tls")]
 pub mod tls;
 #[cfg(feature = "production")]
 pub mod tokio;

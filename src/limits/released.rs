@@ -47,9 +47,9 @@ pub use crate::master::leadership::{
 };
 pub use crate::master::live::FIRST_REPORTS_A_ROUND;
 pub use crate::master::masters::HEARD_LOOK_INTERVAL;
-pub use crate::master::moves::ask::{MEMBER_ASK_PAUSE, MEMBER_ASK_WITHIN};
 pub use crate::master::moves::decommission::STOP_REPAIR_TRIES;
 pub use crate::master::moves::extents::EXTENT_QUESTIONS_MAX;
+pub use crate::master::moves::members::{MEMBER_ASK_PAUSE, MEMBER_ASK_WITHIN};
 pub use crate::master::moves::meta::META_MOVE_WAIT_TIMEOUT;
 pub use crate::master::moves::replicas::MOVE_WAIT_TIMEOUT;
 pub use crate::master::rights::RIGHTS_MAX;

@@ -5,7 +5,7 @@
 //! phase of each: a new leader goes on from there, and may repeat a request to a node.
 //!
 //! * `decisions.rs`, `requests.rs`, `tracker.rs`: everything that needs no I/O. The simulation of moves runs these.
-//! * `ask.rs`: requests to nodes. `changes.rs`: changes of the records.
+//! * `ask.rs`, `members.rs`: requests to nodes. `changes.rs`: changes of the records.
 //! * `adopt.rs`: decommissions that a v3.5.3 master began.
 //! * `begin.rs`: starting decommissions. `preview.rs`: what they would do.
 //! * `decommission.rs`, `disks.rs`, `nodes.rs`: decommissioning replicas, disks and nodes.
@@ -25,6 +25,7 @@ pub mod decisions;
 pub mod decommission;
 pub mod disks;
 pub mod extents;
+pub mod members;
 pub mod meta;
 pub mod meta_nodes;
 pub mod nodes;

@@ -81,6 +81,10 @@ impl State {
             }
             part.hosts.push(add.addr.to_string());
         });
+        // A meta replica that was removed and is still there learns from the log that it is back.
+        let members = self.known_to(addr, pid).filter(|_| kind == Kind::Meta);
+        let returned = self.node(&add.addr).and_then(|node| node.view.parts.get_mut(&pid));
+        returned.into_iter().zip(members).for_each(|(part, members)| part.peers = members);
         Ok(())
     }
 

@@ -1,12 +1,14 @@
 //! A10, for every route that changes something: a refusal or a dry run has committed nothing, and a
 //! success has left an audit record. The record is committed with the first change of its request.
 
+use super::exemptions::Exemption;
 use super::Violation;
 use crate::run::history::{Outcome, NO_CODE};
 use cfs_master::api::route::{Effect, Role};
 use cfs_master::api::table::find;
 use cfs_master::env::{Batch, Op};
 use cfs_master::model::Audited;
+use cfs_master::plan::moves::mark::WEIGHT_RAISED;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -69,6 +71,7 @@ impl Audit {
             }
             Outcome::Refused { code, text }
                 if *code != NO_CODE
+                    && !Exemption::RaisedWeight.applies(text.contains(WEIGHT_RAISED))
                     && has_record
                     && is_one_step
                     && !self.in_doubt.contains(&asker) =>
@@ -78,7 +81,9 @@ impl Audit {
             Outcome::Done(_) if is_calm && is_audited && !has_record => {
                 "has left no audit record".to_owned()
             }
-            Outcome::Done(_) | Outcome::Refused { .. } => return Ok(()),
+            // A success that changes nothing does not wait long for its record, which may come later.
+            Outcome::Done(_) if has_record || is_calm => return Ok(()),
+            Outcome::Refused { .. } => return Ok(()),
             _ => {
                 self.in_doubt.insert(asker);
                 return Ok(());

@@ -22,10 +22,12 @@ pub enum Exemption {
     ShortRanges,
     ReplacedDisk,
     DeposedLeader,
+    RaisedWeight,
+    LaterMove,
 }
 
 /// Each exemption with its invariant and its case, in the order of their declaration.
-pub const ALL: [(Exemption, &str); 13] = [
+pub const ALL: [(Exemption, &str); 15] = [
     (Exemption::LostQuorum, "T4: a partition without quorum after a loss"),
     (Exemption::BlockedMove, "T4: a move that waits for a lost node or replica"),
     (Exemption::PausedMove, "T4: a paused move"),
@@ -39,6 +41,11 @@ pub const ALL: [(Exemption, &str); 13] = [
     (Exemption::ShortRanges, "G9: short inode ranges"),
     (Exemption::ReplacedDisk, "R4: a replaced disk"),
     (Exemption::DeposedLeader, "A12: a deposed leader that does not know it yet"),
+    (Exemption::RaisedWeight, "A10: an error that says that it has raised a weight"),
+    (
+        Exemption::LaterMove,
+        "T4: a second deadline for a move queued after healing, or in its last attempts",
+    ),
 ];
 
 /// How often a check met its subject, and how often it was excused then.

@@ -9,9 +9,9 @@ pub const LEADER_WITHIN: Duration = Duration::from_secs(10);
 pub const WRITE_WITHIN: Duration = Duration::from_secs(15);
 /// Healing to a new volume, which needs the nodes too.
 pub const VOLUME_WITHIN: Duration = Duration::from_secs(60);
-/// Healing to every storage node active: two heartbeats of 6 s, a round of the queue, and a resent
-/// task.
-pub const NODES_WITHIN: Duration = Duration::from_secs(30);
+/// Healing to every storage node active: a starting node waits 33 s for a master that lost power just
+/// before, and then needs two heartbeats of 6 s.
+pub const NODES_WITHIN: Duration = Duration::from_secs(45);
 /// So much more for a node that is still starting: it waits 33 s for a master that has lost power.
 pub const NODE_STARTS_LATER: Duration = Duration::from_secs(20);
 /// Delayed operations of nodes are done after this time.

@@ -32,6 +32,8 @@ const SEC: Duration = Duration::from_secs(1);
 const DONE_WITHIN: Duration = Duration::from_secs(900);
 /// A node opens its replicas within this time.
 const LOADS_WITHIN: Duration = Duration::from_secs(40);
+/// A leader has compared the raft members of all replicas by then.
+const MEMBERS_CHECKED_WITHIN: Duration = Duration::from_secs(660);
 
 /// Plays a run to its verdict. Also returns how often each rare thing happened.
 pub async fn play(
@@ -201,6 +203,10 @@ impl Scene {
             let state = self.state().await;
             match self.estate().is_reachable(&state, &fleet.dump(), lost) {
                 Ok(()) => return Ok(()),
+                // A replica that was down during a forced removal is told in a later round of checks.
+                Err(why)
+                    if why.text.contains("has the members")
+                        && self.now() < since + MEMBERS_CHECKED_WITHIN => {}
                 Err(why) if state.moves.is_empty() && state.leftovers.is_empty() => {
                     return Err(Verdict::Safety(why))
                 }

@@ -436,7 +436,7 @@ impl Run {
         }
     }
 
-    /// Something is gone for good: what follows is judged without it.
+    /// Something is gone permanently: what follows is judged without it.
     fn lose(&self, loss: Loss) {
         if !loss.is_of_nodes() {
             // With another master under repair the group would lose its quorum.
@@ -450,7 +450,7 @@ impl Run {
             let operator = self.operator.clone();
             drop(madsim::task::spawn(async move { operator.remove_lost(who, errs).await }));
         }
-        self.world().note(None, What::Fault(format!("for good: {loss:?}")));
+        self.world().note(None, What::Fault(format!("permanently lost: {loss:?}")));
         self.cluster.lose(loss);
     }
 }

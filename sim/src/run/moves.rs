@@ -218,7 +218,7 @@ impl Run<'_> {
         let mut lost = Vec::new();
         if let Some(Loss::Node { node }) = self.options.loss {
             lost.extend(scene.fleet.addrs().into_iter().nth(node));
-            scene.note(format!("for good: {lost:?}"));
+            scene.note(format!("permanently lost: {lost:?}"));
             lost.iter().for_each(|addr| scene.fleet.down(addr));
         }
         self.comes_to_rest(&lost).await.map_err(Verdict::Safety)?;

@@ -6,6 +6,7 @@
 
 mod access;
 mod cache;
+mod certificates;
 mod desk;
 mod drains;
 mod growth;
@@ -14,6 +15,8 @@ mod placement;
 mod races;
 mod repairs;
 mod restarts;
+mod tickets;
+mod tls;
 mod truth;
 
 use super::chores::Chore;
@@ -96,6 +99,9 @@ impl Desk {
             Chore::Fill => self.fill().await,
             Chore::Split => self.split().await,
             Chore::Protect => self.protect().await,
+            Chore::Encrypt => self.encrypt().await,
+            Chore::Authenticate => self.authenticate().await,
+            Chore::PlaceByKeys => self.place_by_keys().await,
             Chore::Cache => self.cache().await,
         }
     }

@@ -1,4 +1,4 @@
-//! Goes on with partitions that lost most of their replicas for good.
+//! Goes on with partitions that lost most of their replicas permanently.
 
 pub mod routes;
 pub mod rules;

@@ -1,13 +1,15 @@
 //! Sends the requests of moves to data nodes, each once. Its outcome is done, refused or unknown.
 
+use super::members::{self, Group};
 use super::target::Target;
 use super::{copy, decide, prime, verify};
 use crate::ids::{PartitionId, Term};
-use crate::marks::Mark;
-use crate::master::moves::ask_meta::{ask_meta, delete_meta_replica_on, remove_meta_member};
+use crate::master::moves::ask_meta::{
+    add_meta_member, ask_meta, delete_meta_replica_on, remove_meta_member,
+};
 use crate::master::replica::Replicas;
 use crate::master::Master;
-use crate::model::{DataPartition, Leftover, Move, PartitionKind};
+use crate::model::{DataPartition, Leftover, Move, PartitionKey, PartitionKind};
 use crate::mutants::mutant;
 use crate::nodes::CallError;
 use crate::plan::moves::room::{size_of, Incoming};
@@ -21,14 +23,51 @@ use crate::wire::request::{
 };
 use crate::wire::task::Subject;
 use bytes::Bytes;
-use futures::future::join_all;
 use serde::Serialize;
 use std::time::Duration;
 
-/// Pause between the hosts of a raft group without a leader that are asked to change its members.
-pub const MEMBER_ASK_PAUSE: Duration = Duration::from_secs(3);
-/// After this the next host is not asked: what allowed the change may no longer hold.
-pub const MEMBER_ASK_WITHIN: Duration = Duration::from_secs(8);
+/// The hosts of a partition. `of`: the move on whose behalf they are asked.
+pub(crate) struct Hosts<'a> {
+    master: &'a Master,
+    key: PartitionKey,
+    of: Option<&'a Move>,
+}
+
+impl<'a> Hosts<'a> {
+    pub(crate) fn of_data(master: &'a Master, id: PartitionId) -> Self {
+        Self { master, key: (PartitionKind::Data, id), of: None }
+    }
+}
+
+impl Group for Hosts<'_> {
+    fn now(&self) -> Duration {
+        self.master.env.now().0
+    }
+
+    async fn sleep(&self, time: Duration) {
+        self.master.env.sleep(time).await;
+    }
+
+    fn doubt(&self) {
+        self.of.into_iter().for_each(|mv| self.master.live().moves.progress(mv).memory.doubt());
+    }
+
+    async fn add(&self, host: &str, peer: &Peer) -> Answer {
+        // A restored backup needs no repair.
+        let repairing = !self.of.is_some_and(Move::restores);
+        match self.key {
+            (PartitionKind::Data, id) => add_member(self.master, host, id, peer, repairing).await,
+            (PartitionKind::Meta, id) => add_meta_member(self.master, host, id, peer).await,
+        }
+    }
+
+    async fn remove(&self, host: &str, peer: &Peer, force: bool) -> Answer {
+        match self.key {
+            (PartitionKind::Data, id) => remove_member(self.master, host, id, peer, force).await,
+            (PartitionKind::Meta, id) => remove_meta_member(self.master, host, id, peer).await,
+        }
+    }
+}
 
 /// Sends one request. A refusal names the node, as the other errors do by themselves.
 pub(super) async fn call(
@@ -81,37 +120,12 @@ pub(crate) fn answer_of(result: Result<Bytes, CallError>) -> Answer {
 /// Sends the request of a step and waits for its outcome.
 pub(crate) async fn ask_nodes(master: &Master, mv: &Move, ask: &Ask) -> Answer {
     let id = mv.partition;
-    if mv.kind == PartitionKind::Meta {
-        return ask_meta(master, mv, ask).await;
-    }
+    let hosts = Hosts { master, key: (mv.kind, id), of: Some(mv) };
     match ask {
-        // A restored backup needs no repair.
-        Ask::AddMember { via, peer } => {
-            ask_each(master, Some(mv), via, |host| {
-                add_member(master, host, id, peer, !mv.restores())
-            })
-            .await
-        }
-        Ask::RemoveMember { via, peer, force } => {
-            let remove = |by_force| move |host| remove_member(master, host, id, peer, by_force);
-            let first = via.get(..1).unwrap_or_default();
-            let answer = ask_each(master, Some(mv), first, remove(false)).await;
-            match answer {
-                Answer::No(_) | Answer::Unknown(_) if *force => {
-                    forget_member(master, Some(mv), via, id, peer).await
-                }
-                answer => answer,
-            }
-        }
-        Ask::Forget { via, peer } => {
-            let answers = forget_on_each(master, Some(mv), via, id, peer).await;
-            let failed = answers.into_iter().find_map(|answer| match answer {
-                Answer::No(why) | Answer::Unknown(why) => Some(why),
-                _ => None,
-            });
-            // The others may have done it.
-            failed.map_or(Answer::Done(String::new()), Answer::Unknown)
-        }
+        Ask::AddMember { via, peer } => members::add(&hosts, via, peer).await,
+        Ask::RemoveMember { via, peer, force } => members::remove(&hosts, via, peer, *force).await,
+        _ if mv.kind == PartitionKind::Meta => ask_meta(master, mv, ask).await,
+        Ask::Forget { via, peer } => members::forget(&hosts, via, peer).await,
         Ask::Create { on } => match master.state().data_partitions.get(&id) {
             Some(dp) => create_replica(master, on, dp).await,
             None => Answer::No(ApiError::internal("the partition no longer exists")),
@@ -143,40 +157,6 @@ pub(crate) async fn ask_nodes(master: &Master, mv: &Move, ask: &Ask) -> Answer {
     }
 }
 
-/// Asks one host after the other until one agrees. If the outcome at one is unknown, it stays
-/// unknown when the others refuse. One that is slow to answer is the last. `of`: the move on whose
-/// behalf it asks.
-pub(crate) async fn ask_each<'a, F>(
-    master: &Master,
-    of: Option<&Move>,
-    via: &'a [String],
-    mut one: impl FnMut(&'a str) -> F,
-) -> Answer
-where
-    F: std::future::Future<Output = Answer>,
-{
-    let decided_at = master.env.now().0;
-    let mut last = Answer::No(ApiError::internal("no host is available for the request"));
-    for (i, host) in via.iter().enumerate() {
-        if i > 0 {
-            master.env.sleep(MEMBER_ASK_PAUSE).await;
-            if master.env.now().0.saturating_sub(decided_at) > MEMBER_ASK_WITHIN {
-                break;
-            }
-        }
-        let answer = one(host).await;
-        if let (Some(mv), Answer::Unknown(_)) = (of, &answer) {
-            master.live().moves.progress(mv).memory.doubt();
-        }
-        last = match (last, answer) {
-            (_, Answer::Done(text)) => return Answer::Done(text),
-            (Answer::Unknown(why), _) => Answer::Unknown(why),
-            (_, answer) => answer,
-        };
-    }
-    last
-}
-
 async fn add_member(
     master: &Master,
     host: &str,
@@ -191,37 +171,6 @@ async fn add_member(
     };
     call(master, host, Opcode::ADD_DATA_PARTITION_RAFT_MEMBER, Subject::DataPartition(id), request)
         .await
-}
-
-/// Removes a member by force. Each host forgets it alone, so all are asked; done when one has. `of`:
-/// the move on whose behalf it asks.
-async fn forget_member(
-    master: &Master,
-    of: Option<&Move>,
-    via: &[String],
-    id: PartitionId,
-    peer: &Peer,
-) -> Answer {
-    let rank = |answer: &Answer| match answer {
-        Answer::No(_) => 0,
-        Answer::Unknown(_) => 1,
-        Answer::Done(_) | Answer::Reached(_) => 2,
-    };
-    let best = forget_on_each(master, of, via, id, peer).await.into_iter().max_by_key(rank);
-    best.unwrap_or_else(|| Answer::No(ApiError::internal("no host is available for the request")))
-}
-
-async fn forget_on_each(
-    master: &Master,
-    of: Option<&Move>,
-    via: &[String],
-    id: PartitionId,
-    peer: &Peer,
-) -> Vec<Answer> {
-    Mark::ForcedRemoval.reach();
-    let alone =
-        |host| ask_each(master, of, host, |host| remove_member(master, host, id, peer, true));
-    join_all(via.chunks(1).map(alone)).await
 }
 
 async fn remove_member(
@@ -307,16 +256,8 @@ pub(crate) async fn expel_leftover(master: &Master, left: &Leftover, term: Term)
     let Some((via, force, peer)) = decide(master, term, |it| it.expulsion(left)) else {
         return false;
     };
-    let (id, peer) = (left.partition, &peer);
-    let answer = match left.kind {
-        PartitionKind::Data if force => forget_member(master, None, &via, id, peer).await,
-        PartitionKind::Data => {
-            ask_each(master, None, &via, |host| remove_member(master, host, id, peer, false)).await
-        }
-        PartitionKind::Meta => {
-            ask_each(master, None, &via, |host| remove_meta_member(master, host, id, peer)).await
-        }
-    };
+    let hosts = Hosts { master, key: (left.kind, left.partition), of: None };
+    let answer = members::expel(&hosts, &via, &peer, force).await;
     decide(master, term, |it| it.expelled(left, force, &answer));
     if let Answer::No(why) | Answer::Unknown(why) = answer {
         tracing::info!(partition = left.partition.0, host = left.addr.as_str(), %why, "failed to remove a former host from the partition's raft group: will retry");

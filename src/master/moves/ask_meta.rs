@@ -1,7 +1,7 @@
 //! Sends the requests of moves to meta nodes.
 
 use crate::ids::PartitionId;
-use crate::master::moves::ask::{ask_each, call};
+use crate::master::moves::ask::call;
 use crate::master::Master;
 use crate::model::Move;
 use crate::plan::moves::{Answer, Ask};
@@ -14,28 +14,13 @@ use crate::wire::request::{
 };
 use crate::wire::task::Subject;
 
-/// Sends the request of a step and waits for its outcome.
+/// Sends the request of a step that changes no members, and waits for its outcome.
 pub(crate) async fn ask_meta(master: &Master, mv: &Move, ask: &Ask) -> Answer {
     let id = mv.partition;
     match ask {
-        Ask::AddMember { via, peer } => {
-            ask_each(master, Some(mv), via, |host| add_meta_member(master, host, id, peer)).await
-        }
-        Ask::RemoveMember { via, peer, .. } => {
-            ask_each(master, Some(mv), via, |host| remove_meta_member(master, host, id, peer)).await
-        }
         Ask::Create { on, .. } => create_meta_replica(master, on, id).await,
         Ask::Find { on } => find_meta_replica(master, on, id).await,
         Ask::Verify { from } => super::verify_meta::verify(master, mv, from).await.into(),
-        // Moves of meta replicas have no such step.
-        Ask::Restore { .. }
-        | Ask::Forget { .. }
-        | Ask::Prime { .. }
-        | Ask::Copy { .. }
-        | Ask::Repair { .. }
-        | Ask::EndRepair { .. } => {
-            Answer::No(ApiError::internal("meta nodes perform this step themselves"))
-        }
         Ask::Lead { on } => lead_meta(master, on, id).await,
         Ask::Delete { on, lead, .. } => {
             if let Some(first) = lead {
@@ -45,10 +30,16 @@ pub(crate) async fn ask_meta(master: &Master, mv: &Move, ask: &Ask) -> Answer {
             }
             delete_meta_replica_on(master, on, id).await
         }
+        _ => Answer::No(ApiError::internal("meta nodes perform this step themselves")),
     }
 }
 
-async fn add_meta_member(master: &Master, host: &str, id: PartitionId, peer: &Peer) -> Answer {
+pub(super) async fn add_meta_member(
+    master: &Master,
+    host: &str,
+    id: PartitionId,
+    peer: &Peer,
+) -> Answer {
     let request = AddMetaPartitionRaftMemberRequest { partition_id: id, add_peer: peer.clone() };
     call(master, host, Opcode::ADD_META_PARTITION_RAFT_MEMBER, Subject::MetaPartition(id), request)
         .await

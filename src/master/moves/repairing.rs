@@ -3,7 +3,8 @@
 use crate::ids::{PartitionId, Term};
 use crate::limits;
 use crate::master::cleanup::still_leads;
-use crate::master::moves::ask::{answer_of, ask_each};
+use crate::master::moves::ask::{answer_of, Hosts};
+use crate::master::moves::members::ask_each;
 use crate::master::replica::Replicas;
 use crate::master::Master;
 use crate::model::PartitionKind;
@@ -30,7 +31,7 @@ pub(crate) async fn end_repairing(master: &Master, id: PartitionId) {
         hosts
     };
     if let Answer::No(why) | Answer::Unknown(why) =
-        ask_each(master, None, &via, |host| clear(master, host, id)).await
+        ask_each(&Hosts::of_data(master, id), &via, |host| clear(master, host, id)).await
     {
         tracing::debug!(partition = id.0, %why, "failed to clear the repairing flag of a data partition: will retry");
     }

@@ -2,7 +2,8 @@
 
 use crate::env::Mono;
 use crate::ids::{NodeId, PartitionId};
-use crate::master::moves::ask::{answer_of, ask_each};
+use crate::master::moves::ask::{answer_of, Hosts};
+use crate::master::moves::members::ask_each;
 use crate::master::moves::repairing::setting_flag;
 use crate::master::Master;
 use crate::nodes::CallError;
@@ -101,7 +102,11 @@ impl Replicas<'_> {
             hosts.join(", ")
         ));
         for _ in 0..MARKERS_MAX {
-            match ask_each(self.master, None, hosts, |host| self.remove_nobody(host, false)).await {
+            match ask_each(&Hosts::of_data(self.master, self.id), hosts, |host| {
+                self.remove_nobody(host, false)
+            })
+            .await
+            {
                 Answer::No(failure) | Answer::Unknown(failure) => {
                     why = failure;
                     self.master.env.sleep(STALLED_AFTER).await;

@@ -18,7 +18,7 @@ use serde_json::Value;
 /// Prefix of the volumes that any request may concern.
 const OPEN: &str = "open-";
 /// Routes that only the operator and registering nodes call. Another id for a node would look like
-/// a violation of A3. Nodes are given up for good, and here they come back. Rights that are taken
+/// a violation of A3. Nodes are given up permanently, and here they come back. Rights that are taken
 /// from all clients keep the run from going on.
 const LEFT_OUT: [&str; 9] = [
     "/protection/set",

@@ -23,7 +23,7 @@ use crate::world::HostId;
 use ::http::Method;
 use bytes::Bytes;
 use cfs_master::env::Env;
-use cfs_master::model::{key, Counter};
+use cfs_master::model::{key, Counter, Move, Phase};
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
@@ -37,9 +37,6 @@ const ASK_EVERY: Duration = Duration::from_millis(250);
 const COMMITS_A_SECOND_MAX: u64 = 15;
 /// What is left to do after healing counts as done over this time at least.
 const COMMITS_JUDGED_OVER: Duration = Duration::from_secs(60);
-/// One more commit is allowed for this many volumes: a client may have set inode ranges so short
-/// that every volume is split every five seconds.
-const VOLUMES_A_COMMIT: u64 = 2;
 
 /// So many runs in a thousand end with a rest. Masters forget what they keep for ten minutes first.
 const RESTS_PER_MILLE: u64 = 20;
@@ -100,11 +97,12 @@ impl Run {
         }
         let judged = (self.world().now() - healed).max(COMMITS_JUDGED_OVER);
         let rate = (self.observer.logs.commit() - committed) / judged.as_secs();
-        let volumes =
-            self.cluster.ready_leader().map_or(0, |(_, state)| state.volumes.len() as u64);
-        let limit = COMMITS_A_SECOND_MAX + volumes / VOLUMES_A_COMMIT;
-        bounds::check("commits a second while no client asks for anything", rate, limit)
-            .map_err(Verdict::Safety)?;
+        bounds::check(
+            "commits a second while no client asks for anything",
+            rate,
+            COMMITS_A_SECOND_MAX,
+        )
+        .map_err(Verdict::Safety)?;
 
         if Stream::new(self.options.seed, &["rest"]).chance(RESTS_PER_MILLE) {
             self.rest().await?;
@@ -141,7 +139,12 @@ impl Run {
         healed: Duration,
         moved_before: BTreeSet<u64>,
     ) -> Result<(), Verdict> {
-        for (within, spares_moved) in
+        // A drain queues a partition only when its previous move has ended. Without a target, a move fails only
+        // after five attempts, five minutes apart.
+        let last = self.observer.newest().counter(Counter::Move);
+        let takes_longer =
+            |mv: &Arc<Move>| mv.number > last || (mv.phase == Phase::Waiting && mv.failures >= 3);
+        for (mut within, spares_moved) in
             [(progress::AGREEMENT_WITHIN, true), (progress::MOVES_WITHIN, false)]
         {
             let differences = |run: &Run| {
@@ -156,9 +159,13 @@ impl Run {
                         .differences,
                 )
             };
-            let agreed = self
-                .wait(healed, within, |run| differences(run).is_some_and(|it| it.is_empty()))
-                .await?;
+            let agree = |run: &Run| differences(run).is_some_and(|it| it.is_empty());
+            let mut agreed = self.wait(healed, within, agree).await?;
+            let has_later = self.observer.newest().moves.values().any(takes_longer);
+            if !spares_moved && Exemption::LaterMove.applies(agreed.is_none() && has_later) {
+                within *= 2;
+                agreed = self.wait(healed, within, agree).await?;
+            }
             progress::check("agreement of nodes and metadata", within, agreed, || {
                 differences(self).unwrap_or_default().join("; ")
             })

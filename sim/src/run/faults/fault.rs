@@ -107,7 +107,7 @@ pub enum Hostile {
     Throng,
 }
 
-/// What is gone for good when everything else heals: the cluster is judged without it.
+/// What is gone permanently when everything else heals: the cluster is judged without it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Loss {
@@ -265,7 +265,7 @@ pub enum Fault {
         millis: u64,
         per_mille: u64,
     },
-    /// Connections stall for good after this many bytes in one direction.
+    /// Connections stall permanently after this many bytes in one direction.
     Stall {
         reach: Reach,
         bytes: u64,

@@ -171,7 +171,7 @@ impl Injector {
         (near, marked.unwrap_or_else(|| self.resolve(fault)))
     }
 
-    /// From now on a master, or the way to one, is gone for good.
+    /// From now on a master, or the way to one, is gone permanently.
     pub fn lose_a_master(&self) {
         self.calm.lock().expect("lock").end();
     }

@@ -1,5 +1,5 @@
 //! Moves at the worst moments: while a storage node has been down for long, and just before one is
-//! lost for good. By chance they hardly ever meet.
+//! lost permanently. By chance they hardly ever meet.
 
 use crate::nodes::{Kind, Mishap};
 use crate::run::fault::{Fault, Loss, Planned};

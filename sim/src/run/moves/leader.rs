@@ -1,5 +1,6 @@
 //! One term of a leader: heartbeats, and the loop that carries out moves and leftovers.
 
+use super::wire::Hosts;
 use super::Scene;
 use crate::checks::concurrency;
 use crate::nodes::{Call, Heartbeat};
@@ -8,7 +9,7 @@ use cfs_master::marks::Mark;
 use cfs_master::master::moves::changes::{make_unless_overtaken, peers};
 use cfs_master::master::moves::decisions::Job;
 use cfs_master::master::moves::replica_meta::{forgotten_members, unwanted_member};
-use cfs_master::master::moves::LeftoverKey;
+use cfs_master::master::moves::{members, LeftoverKey};
 use cfs_master::master::reported;
 use cfs_master::model::{Move, PartitionKey, PartitionKind};
 use cfs_master::plan::moves::leftover::Step;
@@ -176,14 +177,8 @@ async fn work_on_leftover(scene: &Scene, key: &LeftoverKey) {
                 let Some((via, force, peer)) = scene.decide(|it| it.expulsion(&left)) else {
                     return;
                 };
-                let answer = match force {
-                    true => scene.forget(None, &via, partition, &peer).await,
-                    false => {
-                        scene
-                            .ask_each(None, &via, partition, Call::RemoveMember { peer, force })
-                            .await
-                    }
-                };
+                let hosts = Hosts { scene, key: partition, of: None };
+                let answer = members::expel(&hosts, &via, &peer, force).await;
                 scene.decide(|it| it.expelled(&left, force, &answer));
             }
         }

@@ -4,8 +4,7 @@
 use super::Scene;
 use crate::nodes::{Call, Damage, Kind, Mishap, Part};
 use cfs_master::limits::NODE_REPLY_TIMEOUT;
-use cfs_master::marks::Mark;
-use cfs_master::master::moves::ask::{MEMBER_ASK_PAUSE, MEMBER_ASK_WITHIN};
+use cfs_master::master::moves::members::{self, Group};
 use cfs_master::model::{Evidence, Move, PartitionKey, PartitionKind};
 use cfs_master::plan::moves::{Answer, Ask, Reached};
 use cfs_master::wire::opcode::Opcode;
@@ -31,32 +30,46 @@ fn unknown() -> Answer {
     Answer::Unknown(ApiError::internal("no answer"))
 }
 
+/// The hosts of a partition. `of`: the move on whose behalf they are asked.
+pub(super) struct Hosts<'a> {
+    pub scene: &'a Scene,
+    pub key: PartitionKey,
+    pub of: Option<&'a Move>,
+}
+
+impl Group for Hosts<'_> {
+    fn now(&self) -> Duration {
+        self.scene.world.now()
+    }
+
+    async fn sleep(&self, time: Duration) {
+        self.scene.world.sleep(time).await;
+    }
+
+    fn doubt(&self) {
+        self.of.into_iter().for_each(|mv| self.scene.decide(|it| it.doubt(mv)));
+    }
+
+    async fn add(&self, host: &str, peer: &Peer) -> Answer {
+        self.scene.send(host, self.key, Call::AddMember(peer.clone())).await
+    }
+
+    async fn remove(&self, host: &str, peer: &Peer, force: bool) -> Answer {
+        self.scene.send(host, self.key, Call::RemoveMember { peer: peer.clone(), force }).await
+    }
+}
+
 impl Scene {
     /// Sends the request of a step, and waits for its outcome.
     pub(super) async fn ask(&self, mv: &Move, ask: &Ask) -> Answer {
         let (key, to) = ((mv.kind, mv.partition), mv.to.addr.as_str());
+        let hosts = Hosts { scene: self, key, of: Some(mv) };
         match ask {
-            Ask::AddMember { via, peer } => {
-                self.ask_each(Some(mv), via, key, Call::AddMember(peer.clone())).await
-            }
+            Ask::AddMember { via, peer } => members::add(&hosts, via, peer).await,
             Ask::RemoveMember { via, peer, force } => {
-                let call = Call::RemoveMember { peer: peer.clone(), force: false };
-                match self.ask_each(Some(mv), &via[..via.len().min(1)], key, call).await {
-                    Answer::No(_) | Answer::Unknown(_) if *force => {
-                        self.forget(Some(mv), via, key, peer).await
-                    }
-                    answer => answer,
-                }
+                members::remove(&hosts, via, peer, *force).await
             }
-            Ask::Forget { via, peer } => {
-                let answers = self.forget_on_each(Some(mv), via, key, peer).await;
-                let all_did = answers.iter().all(|it| matches!(it, Answer::Done(_)));
-                if all_did {
-                    Answer::Done(String::new())
-                } else {
-                    unknown()
-                }
-            }
+            Ask::Forget { via, peer } => members::forget(&hosts, via, peer).await,
             Ask::Create { on } => {
                 self.send(on, key, Call::Create { part: self.new_replica(key), is_new: true }).await
             }
@@ -149,63 +162,6 @@ impl Scene {
             }
         }
         Ok(())
-    }
-
-    /// Asks one host after the other until one agrees. An unknown outcome stays unknown.
-    pub(super) async fn ask_each(
-        &self,
-        of: Option<&Move>,
-        via: &[String],
-        key: PartitionKey,
-        call: Call,
-    ) -> Answer {
-        let (until, mut last) = (self.world.now() + MEMBER_ASK_WITHIN, no("no host"));
-        for (n, host) in via.iter().enumerate() {
-            if n > 0 {
-                self.world.sleep(MEMBER_ASK_PAUSE).await;
-            }
-            if self.world.now() > until {
-                break;
-            }
-            match self.send(host, key, call.clone()).await {
-                done @ Answer::Done(_) => return done,
-                lost @ Answer::Unknown(_) => {
-                    of.into_iter().for_each(|mv| self.decide(|it| it.doubt(mv)));
-                    last = lost;
-                }
-                refused if !matches!(last, Answer::Unknown(_)) => last = refused,
-                _ => {}
-            }
-        }
-        last
-    }
-
-    /// Has each host drop a member by force. Done when one has.
-    pub(super) async fn forget(
-        &self,
-        of: Option<&Move>,
-        via: &[String],
-        key: PartitionKey,
-        peer: &Peer,
-    ) -> Answer {
-        let rank = |it: &Answer| (matches!(it, Answer::Done(_)), matches!(it, Answer::Unknown(_)));
-        self.forget_on_each(of, via, key, peer)
-            .await
-            .into_iter()
-            .max_by_key(rank)
-            .unwrap_or_else(|| no("no host"))
-    }
-
-    async fn forget_on_each(
-        &self,
-        of: Option<&Move>,
-        via: &[String],
-        key: PartitionKey,
-        peer: &Peer,
-    ) -> Vec<Answer> {
-        Mark::ForcedRemoval.reach();
-        let call = Call::RemoveMember { peer: peer.clone(), force: true };
-        join_all(via.chunks(1).map(|host| self.ask_each(of, host, key, call.clone()))).await
     }
 
     /// Sends one request, and waits for its answer.

@@ -21,7 +21,7 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 /// Volumes whose views are compared: the oldest, whose replicas have moved most.
 const VOLUMES_COMPARED: usize = 8;
 
-/// Judges what operators, nodes and clients are told. `lost`: storage nodes that are gone for good.
+/// Judges what operators, nodes and clients are told. `lost`: storage nodes that are gone permanently.
 pub async fn judge(env: &Env, cluster: &Cluster, lost: &[String]) -> Result<(), Violation> {
     let (_, state) = cluster.ready_leader().ok_or(Violation::new("A6", "no leader"))?;
     let fleet = cluster.fleet();

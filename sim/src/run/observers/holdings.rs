@@ -103,8 +103,8 @@ pub fn pending(state: &State, may_wait: impl Fn(&Move) -> bool) -> Vec<String> {
 
 /// Does a move wait for nodes that never come back? There may be no place for its replica, or its
 /// raft group has no majority: with fewer than three replicas it never has one after a loss, and a new
-/// member that is taken back may have no replica, which only a data node can be asked for again.
-pub fn misses(state: &State, mv: &Move, lost: &[String]) -> bool {
+/// member that is taken back may have no replica.
+fn misses(state: &State, fleet: &Fleet, mv: &Move, lost: &[String]) -> bool {
     let partition = match mv.kind {
         PartitionKind::Data => {
             state.data_partitions.get(&mv.partition).map(|dp| (&dp.hosts, dp.replica_num))
@@ -113,7 +113,9 @@ pub fn misses(state: &State, mv: &Move, lost: &[String]) -> bool {
             state.meta_partitions.get(&mv.partition).map(|mp| (&mp.hosts, mp.replica_num))
         }
     };
-    let is_without = mv.kind == PartitionKind::Meta && mv.phase == Phase::Retracting;
+    let is_without = mv.phase == Phase::Retracting
+        && (mv.kind == PartitionKind::Meta
+            || !fleet.held(&mv.to.addr).contains_key(&mv.partition.0));
     let taken_back = is_without.then_some(&mv.to.addr);
     let has_majority = partition.is_some_and(|(hosts, replicas)| {
         let counts = |host: &&String| !lost.contains(host) && Some(*host) != taken_back;
@@ -181,7 +183,7 @@ impl Agreement {
             hosts.into_iter().any(|host| set_aside.contains(&(host, mv.partition.0)))
         };
         let is_blocked = |mv: &Move| {
-            spared.contains(&(mv.kind, mv.partition)) || lacks(mv) || misses(state, mv, lost)
+            spared.contains(&(mv.kind, mv.partition)) || lacks(mv) || misses(state, fleet, mv, lost)
         };
         let mut it = Self { differences: pending(state, is_blocked), excused: Vec::new() };
         if !it.differences.is_empty() {
@@ -266,8 +268,10 @@ fn stuck(
         fleet.dump().iter().filter(|it| lost.contains(&it.addr)).map(|it| it.id).collect();
     let hit = sides.iter().flatten().filter(|(_, replica)| !replica.peers.is_disjoint(&ids));
     let hit: BTreeSet<Partition> = hit.map(|((kind, _, id), _)| (*kind, *id)).collect();
-    let kept =
-        state.moves.values().filter(|mv| mv.phase == Phase::Retracting && misses(state, mv, lost));
+    let kept = state
+        .moves
+        .values()
+        .filter(|mv| mv.phase == Phase::Retracting && misses(state, fleet, mv, lost));
     let kept = kept.map(|mv| (word(mv.kind), mv.partition.0));
     without_majority(fleet, &sides[0], lost)
         .into_iter()

@@ -29,8 +29,7 @@ impl Desk {
     pub(super) async fn protect(&mut self) -> Judged {
         let world = self.cluster.world().clone();
         let net = world.names().len() as u8;
-        let stranger =
-            world.enter(world.add_host("stranger", IpAddr::from([192, 168, net, 130]))).await;
+        let stranger = self.stranger().await;
         let browser = *self.stream.pick(&BROWSERS);
         self.change("/right/grant?address=10.0.9.0/24&role=admin").await?;
         self.change("/protection/set?mode=warn").await?;
@@ -78,12 +77,23 @@ impl Desk {
             !it.to_string().contains("NODE_DOWN")
         })
         .await?;
+        for (is_off, role) in [(true, Admin), (false, Anyone)] {
+            self.reconfigure(&serde_json::json!({"protectionOff": is_off})).await?;
+            self.acts_as(&stranger, &[], role).await?;
+        }
         self.change("/protection/set?mode=off").await?;
         self.acts_as(&stranger, &[], Admin).await
     }
 
+    /// A new host without a role.
+    pub(super) async fn stranger(&self) -> Env {
+        let world = self.cluster.world();
+        let ip = IpAddr::from([192, 168, world.names().len() as u8, 130]);
+        world.enter(world.add_host("stranger", ip)).await
+    }
+
     /// Makes a change, and gives the followers time to apply it. Returns the text of the reply.
-    async fn change(&mut self, target: &str) -> Judged<String> {
+    pub(super) async fn change(&mut self, target: &str) -> Judged<String> {
         let data = self.order(&format!("{target}&format=json")).await?;
         self.pass(1).await?;
         Ok(data.as_str().unwrap_or_default().to_owned())
@@ -95,7 +105,12 @@ impl Desk {
         }
     }
 
-    async fn acts_as(&mut self, env: &Env, headers: &[(&str, &str)], role: Role) -> Judged {
+    pub(super) async fn acts_as(
+        &mut self,
+        env: &Env,
+        headers: &[(&str, &str)],
+        role: Role,
+    ) -> Judged {
         for (needed, target) in PROBES {
             let reply = self.send(env, headers, target, String::new()).await;
             let is_right = (reply["code"] != NO_PERMISSION) == role.includes(needed);

@@ -139,6 +139,20 @@ impl Desk {
         }
     }
 
+    /// Restarts the masters in turn with these further keys. Each must rejoin before the next one stops.
+    pub async fn reconfigure(&mut self, keys: &Value) -> Judged {
+        self.cluster.configure(keys);
+        for n in 0..self.options.masters {
+            self.cluster.kill_master(n, Crash::Process);
+            self.cluster.start_master(n);
+            self.until(REPORTED_WITHIN, "all masters have one leader", |it| {
+                it.cluster.has_all_in_office()
+            })
+            .await?;
+        }
+        self.pass(REPORTED_WITHIN).await
+    }
+
     /// Repeats a read until its data are right.
     pub async fn shows(
         &mut self,

@@ -97,6 +97,35 @@ impl Desk {
         self.delete(PLACED).await
     }
 
+    /// With `singleNodeMode`, meta partitions have one replica. A volume in the blob store has no data partitions,
+    /// and its clients are told where that is.
+    pub(super) async fn place_by_keys(&mut self) -> Judged {
+        const STORE: &str = "10.0.5.1:8500";
+        let is_single = self.stream.chance(500) && !self.is_set("faultDomain");
+        let prefix = *self.stream.pick(&["bStore", "ebs"]);
+        let keys = json!({"singleNodeMode": is_single, format!("{prefix}Addr"): STORE, format!("{prefix}ServicePath"): "access"});
+        self.reconfigure(&keys).await?;
+        self.shows("/admin/getIp", 0, STORE, |it| {
+            it["EbsAddr"] == STORE && it["ServicePath"] == "access"
+        })
+        .await?;
+        self.create(PLACED, &format!("volStorageClass=3&deleteLockTime=2&{}", self.zones(false)))
+            .await?;
+        self.shows(&format!("/admin/getVol?name={PLACED}"), 0, "the lock", |it| {
+            it["DeleteLockTime"] == 2
+        })
+        .await?;
+        let counts = [Kind::Meta, Kind::Data]
+            .map(|kind| self.holders(kind, PLACED).values().map(Vec::len).max());
+        let wanted = [Some(if is_single { 1 } else { 3 }), None];
+        self.expect(
+            counts == wanted,
+            format!("meta and data replicas are {wanted:?}, not {counts:?}"),
+        )?;
+        self.delete(PLACED).await?;
+        self.reconfigure(&json!({})).await
+    }
+
     async fn select(&mut self, nodes: &str, sets: &str) -> Judged {
         let of = |kind| format!("{kind}NodeSelector={nodes}&{kind}NodesetSelector={sets}");
         self.order(&format!("/admin/setNodeInfo?{}&{}", of("data"), of("meta"))).await.map(drop)

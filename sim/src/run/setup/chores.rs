@@ -32,11 +32,14 @@ pub enum Chore {
     Tier,
     Race,
     PlaceUnheard,
+    PlaceByKeys,
+    Encrypt,
+    Authenticate,
 }
 
 impl Chore {
     /// Those that any cluster can have. One with many variants is listed several times.
-    const DRAWN: [Self; 19] = {
+    const DRAWN: [Self; 22] = {
         use Chore::*;
         [
             DrainNode,
@@ -58,6 +61,9 @@ impl Chore {
             Race,
             PlaceUnheard,
             DrainNode,
+            PlaceByKeys,
+            Encrypt,
+            Authenticate,
         ]
     };
 
@@ -68,9 +74,9 @@ impl Chore {
             DrainNode | DrainDisk | BreakDisk | DrainMetaNode | Balance => "O1",
             Scrub | RepairReplicas => "O2",
             Restart => "O3",
-            Place | PlaceUnheard | Tier => "O4",
+            Place | PlaceUnheard | PlaceByKeys | Tier => "O4",
             Fill | Split => "O5",
-            Protect => "O6",
+            Protect | Encrypt | Authenticate => "O6",
             Cache => "O7",
             Race => "O9",
         }

@@ -66,6 +66,8 @@ struct Inner {
     domains: bool,
     /// Further keys of the masters' configuration.
     config: Map<String, Value>,
+    /// Keys that an operator has set on top of those.
+    overrides: Mutex<Map<String, Value>>,
 }
 
 /// The cluster of a run. Cheap to clone.
@@ -74,7 +76,7 @@ pub struct Cluster {
     inner: Arc<Inner>,
 }
 
-fn master_ip(n: usize) -> IpAddr {
+pub fn master_ip(n: usize) -> IpAddr {
     IpAddr::from([10, 0, 0, n as u8 + 1])
 }
 
@@ -152,6 +154,7 @@ impl Cluster {
             late: (options.data_nodes.saturating_sub(1), options.joins),
             domains: options.zones == 3,
             config: options.config.clone(),
+            overrides: Mutex::default(),
         };
         Self { inner: Arc::new(inner) }
     }
@@ -196,8 +199,15 @@ impl Cluster {
             "retainLogs": self.inner.retain_logs.to_string(), "walDir": LOG_DIR, "storeDir": STATE_DIR, "clusterName": "sim",
             "metaNodeReservedMem": "67108864", "enableSnapshot": true, "faultDomain": self.inner.domains,
         });
-        config.as_object_mut().expect("an object").extend(self.inner.config.clone());
+        let keys = config.as_object_mut().expect("an object");
+        keys.extend(self.inner.config.clone());
+        keys.extend(self.inner.overrides.lock().expect("lock").clone());
         config.to_string()
+    }
+
+    /// Masters that start from now on have these keys too, instead of those of the last call.
+    pub fn configure(&self, keys: &Value) {
+        *self.inner.overrides.lock().expect("lock") = keys.as_object().cloned().unwrap_or_default();
     }
 
     /// Starts a master's program, unless it runs.
@@ -264,7 +274,7 @@ impl Cluster {
         self.world().kill(self.masters()[n], crash);
     }
 
-    /// Something is gone for good.
+    /// Something is gone permanently.
     pub fn lose(&self, loss: Loss) {
         let lost = match loss {
             Loss::Master { who, .. } => {

@@ -24,11 +24,20 @@ const OF_THREE: [Step; 5] = [Step::Leave, Step::Delete, Step::Join, Step::Create
 /// One or two replicas: the new one comes first.
 const OF_FEWER: [Step; 5] = [Step::Join, Step::Create, Step::Repair, Step::Leave, Step::Delete];
 
-/// Begins the decommission of a replica, and stops it after a drawn step.
-pub fn begin(stream: &mut Stream, partition: &mut DataPartition, nodes: &mut [NodeView]) {
+/// Begins the decommission of a replica, and stops it after a drawn step. `may_move` says whether
+/// a replica may go from one node to another.
+pub fn begin(
+    stream: &mut Stream,
+    partition: &mut DataPartition,
+    nodes: &mut [NodeView],
+    may_move: impl Fn(&str, &str) -> bool,
+) {
     let from = stream.pick(&partition.hosts.to_vec()).clone();
     let may_take = |node: &&NodeView| {
-        node.kind == Kind::Data && node.id > 0 && !partition.has_host(&node.addr)
+        node.kind == Kind::Data
+            && node.id > 0
+            && !partition.has_host(&node.addr)
+            && may_move(&from, &node.addr)
     };
     let free: Vec<&NodeView> = nodes.iter().filter(may_take).collect();
     if free.is_empty() {
@@ -151,7 +160,7 @@ mod tests {
         let mut seen = BTreeSet::new();
         for (seed, replicas) in (0..300).zip([1, 2, 3].into_iter().cycle()) {
             let (mut record, mut nodes) = partition(replicas);
-            begin(&mut Stream::new(seed, &["test"]), &mut record, &mut nodes);
+            begin(&mut Stream::new(seed, &["test"]), &mut record, &mut nodes, |_, _| true);
             let held = |node: &&NodeView| node.parts.contains_key(&7);
             let complete = nodes
                 .iter()

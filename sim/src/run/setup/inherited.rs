@@ -126,11 +126,14 @@ async fn make(world: World, options: Options) -> Inherited {
         records.extend(enlarge(&state, &mut nodes, options.large));
     }
     let mut stream = Stream::new(options.seed, &["inherited"]);
+    // In a fault domain a replica stays in its node set.
+    let set = |addr: &str| state.data_node_by_addr(addr).map(|it| it.node_set_id);
+    let may_move = |from: &str, to: &str| options.zones != 3 || set(from) == set(to);
     for partition in state.data_partitions.values() {
         // Moves make a run long, and a large one costs too much then.
         if large.is_none() && stream.chance(DECOMMISSIONED_PER_MILLE) {
             let mut partition = (**partition).clone();
-            decommissioned::begin(&mut stream, &mut partition, &mut nodes);
+            decommissioned::begin(&mut stream, &mut partition, &mut nodes, may_move);
             records.insert(partition.key().into_bytes(), partition.encode());
         }
     }

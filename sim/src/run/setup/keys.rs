@@ -4,7 +4,7 @@ use crate::world::entropy::Stream;
 use serde_json::{Map, Value};
 
 /// One seed of ten sets each of these.
-const DRAWN: [(&str, &[&str]); 19] = [
+const DRAWN: [(&str, &[&str]); 28] = [
     ("allowMultipleReplicasOnSameMachine", &["false"]),
     ("autoMetaPartitionMigrate", &["true"]),
     ("disableAutoCreate", &["true"]),
@@ -24,6 +24,15 @@ const DRAWN: [(&str, &[&str]); 19] = [
     ("volDeletionDentryThreshold", &["1"]),
     ("volForceDeletion", &["false"]),
     ("dataNodeReportInterval", &["12"]),
+    ("dataPartitionTimeOutSec", &["120"]),
+    ("metaPartitionTimeOutSec", &["30", "120"]),
+    ("faultDomainBuildAsPossible", &["true"]),
+    ("faultDomainGrpBatchCnt", &["2"]),
+    ("startLcScanTime", &["14"]),
+    ("httpReversePoolSize", &["2048"]),
+    ("exporterPort", &["17030"]),
+    ("metaNodeMemoryHighPer", &["0.6"]),
+    ("metaNodeMemoryLowPer", &["0.2"]),
 ];
 
 /// Deletions wait for hours in one seed of four.
@@ -51,8 +60,7 @@ mod tests {
     use cfs_master::config::Config;
     use serde_json::json;
 
-    /// Keys that the run gives, keys of parts that it does not have (log files, auth nodes, other
-    /// object stores), and keys that change nothing here.
+    /// Keys that the run or a chore sets, keys of log files and scheduled backups, and keys without effect.
     const FIXED: &[&str] = &[
         "authNodeEnableHTTPS",
         "authNodeHost",
@@ -64,16 +72,11 @@ mod tests {
         "backupsKept",
         "bindIp",
         "clusterName",
-        "dataPartitionTimeOutSec",
         "ebsAddr",
         "ebsServicePath",
-        "exporterPort",
         "faultDomain",
-        "faultDomainBuildAsPossible",
-        "faultDomainGrpBatchCnt",
         "heartbeatPort",
         "httpPoolSize",
-        "httpReversePoolSize",
         "id",
         "ip",
         "listen",
@@ -83,10 +86,7 @@ mod tests {
         "logRotateHeadRoom",
         "logRotateSize",
         "masterServiceKey",
-        "metaNodeMemoryHighPer",
-        "metaNodeMemoryLowPer",
         "metaNodeReservedMem",
-        "metaPartitionTimeOutSec",
         "monitorPushAddr",
         "nodeSetCap",
         "peers",
@@ -96,7 +96,6 @@ mod tests {
         "role",
         "secondsToFreeDataPartitionAfterLoad",
         "singleNodeMode",
-        "startLcScanTime",
         "storeDir",
         "tlsCa",
         "holdUnknownNodes",

@@ -41,7 +41,7 @@ pub struct Link {
     pub chop: Option<usize>,
     /// A connection made over this link is reset after this many bytes in this direction.
     pub reset_at: Option<u64>,
-    /// A connection made over this link stalls for good after this many bytes in this direction.
+    /// A connection made over this link stalls permanently after this many bytes in this direction.
     pub stall_at: Option<u64>,
     /// One of this many segments has a bit flipped.
     pub flip_one_in: Option<u64>,

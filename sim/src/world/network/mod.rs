@@ -54,6 +54,8 @@ struct End {
 struct Conn {
     ends: [End; 2],
     pipes: [Pipe; 2],
+    /// Known from the first bytes on.
+    is_tls: Option<bool>,
 }
 
 struct Bound {
@@ -591,7 +593,7 @@ impl Net {
         let id = state.last_conn;
         let end = |host, addr| End { host, addr, state: EndState::Open, reset: false, gone: false };
         let ends = [end(from, SocketAddr::new(ip, port)), end(to_host, to)];
-        state.conns.insert(id, Box::new(Conn { ends, pipes: Default::default() }));
+        state.conns.insert(id, Box::new(Conn { ends, pipes: Default::default(), is_tls: None }));
         let queue = state.bound.get_mut(&to).ok_or_else(refused)?;
         // Streams that wait in a backlog belong to the kernel: always alive.
         queue.backlog.push_back(SimStream::new(

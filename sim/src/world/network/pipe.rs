@@ -82,7 +82,7 @@ pub struct Pipe {
     pub eof: bool,
     /// Bytes sent in all.
     pub sent: u64,
-    /// Stopped for good by a fault.
+    /// Stopped permanently by a fault.
     pub stalled: bool,
     pub reader: Option<Waker>,
     pub writer: Option<Waker>,

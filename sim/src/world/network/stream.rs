@@ -12,6 +12,8 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
+const TLS_HANDSHAKE: [u8; 2] = [0x16, 3];
+
 pub struct SimStream {
     net: Arc<Net>,
     id: u64,
@@ -127,14 +129,14 @@ impl SimStream {
         let Some(conn) = state.conns.get(&self.id) else { return Poll::Ready(Err(reset_error())) };
         let to = conn.ends[1 - self.side].host;
         let chop = state.links.get(&(host, to)).and_then(|link| link.chop).unwrap_or(usize::MAX);
-        let (buffer, pipe) = (
-            state.buffer,
-            &mut state.conns.get_mut(&self.id).expect("seen above").pipes[self.side],
-        );
+        let conn = state.conns.get_mut(&self.id).expect("seen above");
+        let is_tls = *conn.is_tls.get_or_insert(bytes.starts_with(&TLS_HANDSHAKE));
+        let (buffer, pipe) = (state.buffer, &mut conn.pipes[self.side]);
         let n = bytes.len().min(pipe.room(buffer)).min(chop);
         pipe.out.extend_from_slice(&bytes[..n]);
         pipe.unacked += n;
-        let hash = hash_bytes(0, &bytes[..n]);
+        // Session keys come from the operating system. Only the lengths of TLS records repeat.
+        let hash = if is_tls { 0 } else { hash_bytes(0, &bytes[..n]) };
         self.net.shared.event(Some(host), What::Send { connection: self.id, bytes: n, hash });
         self.net.pump(state, self.id, self.side);
         drop(guard);

@@ -3,7 +3,7 @@
 //! A request carries its client's id and key. With these the master fetches a ticket from the auth
 //! nodes; its capabilities decide. Unlike in v3.5.3, error texts leave out the key.
 
-mod message;
+pub mod message;
 mod ticket;
 
 use crate::api::body;

@@ -1,0 +1,65 @@
+//! O6 with TLS: the manual's rolling restarts keep the masters together, only a certificate of the right CA and
+//! name has its role, and a port for TLS serves no plaintext.
+
+use super::certificates::Authority;
+use super::desk::Desk;
+use super::Judged;
+use crate::checks::model::Role;
+use crate::http;
+use crate::run::cluster::master_ip;
+use ::http::Method;
+use cfs_master::env::{tls, Env};
+use serde_json::json;
+use std::time::Duration;
+
+const API_PORT: u16 = 17010;
+const TLS_PORT: u16 = 17443;
+
+impl Desk {
+    pub(super) async fn encrypt(&mut self) -> Judged {
+        let (ours, foreign) = (Authority::new(), Authority::new());
+        let files = ours
+            .issue("master", (0..self.options.masters).map(|n| master_ip(n).to_string()).collect());
+        let keys = |between: &str, only: bool| {
+            json!({"tlsCert": files.certificate, "tlsKey": files.key, "tlsCa": files.ca,
+                "tlsListen": TLS_PORT, "tlsMasters": between, "tlsOnly": only})
+        };
+        for between in ["off", "on", "only"] {
+            self.reconfigure(&keys(between, false)).await?;
+            self.change("/right/grant?address=10.0.9.0/24&role=admin").await?;
+        }
+        let plain = self.stranger().await;
+        let [anna, bert, forged] =
+            [(&ours, "anna"), (&ours, "bert"), (&foreign, "anna")].map(|(by, name)| {
+                let own = by.issue(name, Vec::new());
+                tls::client(&plain, &ours.ca(), Some((&own.certificate, &own.key)))
+                    .expect("valid files")
+            });
+        let role = *self.stream.pick(&[Role::Reader, Role::Object, Role::Operator, Role::Admin]);
+        self.change(&format!("/right/grant?certificate=anna&role={}", role.word())).await?;
+        self.change("/protection/set?mode=enforce").await?;
+        self.acts_as(&anna, &[], role).await?;
+        self.acts_as(&bert, &[], Role::Anyone).await?;
+        self.change("/right/revoke?certificate=anna").await?;
+        self.acts_as(&anna, &[], Role::Anyone).await?;
+        self.change("/protection/set?mode=off").await?;
+        for only in [true, false] {
+            self.reconfigure(&keys("on", only)).await?;
+            for port in [API_PORT, TLS_PORT] {
+                self.serves(port, ("TLS", &bert), true).await?;
+                self.serves(port, ("a foreign certificate", &forged), false).await?;
+                self.serves(port, ("plaintext", &plain), port == API_PORT && !only).await?;
+            }
+        }
+        self.reconfigure(&keys("off", false)).await?;
+        self.reconfigure(&json!({})).await
+    }
+
+    async fn serves(&mut self, port: u16, (how, env): (&str, &Env), serves: bool) -> Judged {
+        let server = format!("{}:{port}", master_ip(self.any_master()));
+        let by = env.now() + Duration::from_secs(10);
+        let answer = http::call(env, &server, Method::GET, "/vol/list", "".into(), by, by).await;
+        let has_served = answer.is_ok_and(|it| it.status.is_success());
+        self.expect(has_served == serves, format!("{server} serves {how}: {serves}"))
+    }
+}
