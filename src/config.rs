@@ -9,6 +9,7 @@ mod tls;
 
 use crate::ids::MasterId;
 use crate::limits;
+use crate::model::Duty;
 use base64::Engine;
 pub use check::Complaint;
 use reader::Reader;
@@ -144,6 +145,8 @@ pub struct Config {
     pub single_node_mode: bool,
     /// `holdUnknownNodes`: a storage node with an unknown address waits until it is admitted.
     pub hold_unknown_nodes: bool,
+    /// `autopilot`: the duties that are on in a new cluster.
+    pub autopilot: Vec<Duty>,
     /// `maxWritableDataPartitionCnt`.
     pub writable_data_partitions_max: u64,
 
@@ -485,6 +488,12 @@ impl Config {
             auto_meta_partition_migrate: r.flag("autoMetaPartitionMigrate", false),
             legacy_data_media_type,
             single_node_mode: r.flag("singleNodeMode", false),
+            autopilot: match r.text("autopilot") {
+                None => Vec::new(),
+                Some(text) => {
+                    Duty::list(&text).ok_or_else(|| r.error("autopilot", Duty::EXPECTED))?
+                }
+            },
             hold_unknown_nodes: r.safeguard("holdUnknownNodes")?,
             writable_data_partitions_max: r.ranged(
                 "maxWritableDataPartitionCnt",

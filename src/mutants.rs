@@ -13,7 +13,7 @@ pub struct Mutant {
 }
 
 /// All of them, by the direction of the simulated world that shows them (docs/internals/simulation.md).
-pub const DIRECTIONS: [(&str, &[Mutant]); 11] = [
+pub const DIRECTIONS: [(&str, &[Mutant]); 12] = [
     ("core", CORE),
     ("moves", MOVES),
     ("nodes", NODES),
@@ -25,6 +25,7 @@ pub const DIRECTIONS: [(&str, &[Mutant]); 11] = [
     ("work", WORK),
     ("upgrades", UPGRADES),
     ("disasters", DISASTERS),
+    ("autopilot", AUTOPILOT),
 ];
 
 const CORE: &[Mutant] = &[
@@ -180,4 +181,11 @@ const DISASTERS: &[Mutant] = &[
     Mutant { name: "an uncertain id is shown", caught_by: "B1" },
     Mutant { name: "a move holds up the recovery", caught_by: "B2" },
     Mutant { name: "the inodes of a missing partition are given again", caught_by: "B2" },
+];
+
+const AUTOPILOT: &[Mutant] = &[
+    Mutant { name: "advice is carried out", caught_by: "P1" },
+    Mutant { name: "a node is given up at once", caught_by: "P3" },
+    Mutant { name: "moves in flight take no budget", caught_by: "P5" },
+    Mutant { name: "nodes that fail together are given up", caught_by: "O10" },
 ];

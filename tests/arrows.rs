@@ -15,7 +15,7 @@ const CRATES: &[&str] =
 /// Each layer of the root crate, and the others that it may name.
 const ARROWS: &[(&str, &[&str])] = &[
     ("view", &["ids", "limits", "go", "wire", "model", "state", "plan", "config", "mutants"]),
-    ("config", &["ids", "limits"]),
+    ("config", &["ids", "limits", "model"]),
     ("mutants", &[]),
     ("nodes", &["ids", "limits", "wire", "env", "mutants"]),
     ("observe", &["ids", "limits", "config"]),

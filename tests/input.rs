@@ -165,3 +165,37 @@ async fn a_refused_backup_has_an_error_status() {
     assert_eq!((given.status, &*given.content_type), (StatusCode::OK, "application/gzip"));
     bench.running.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_autopilot_of_an_import_advises_and_refuses_bad_orders() {
+    let bench = Bench::start(95, json!({"autopilot": "all"})).await;
+    let long = "x".repeat(257);
+    let orders: [(&str, &[(&str, &str)]); 14] = [
+        ("run", &[("format", "xml"), ("duty", "heal")]),
+        ("set", &[("duty", "heel"), ("mode", "on")]),
+        ("set", &[("mode", "yes"), ("duty", "heal")]),
+        ("set", &[("wait", "59s"), ("duty", "heal"), ("mode", "on")]),
+        ("set", &[("wait", "8d")]),
+        ("set", &[("nodeCopies", "0")]),
+        ("set", &[("diskCopies", "65")]),
+        ("set", &[("balanceGiB", "1073741825")]),
+        ("set", &[("window", "22:00-24:01")]),
+        ("hold", &[("for", "31d")]),
+        ("hold", &[("reason", &long)]),
+        ("approve", &[("node", "127.0.0.1:1")]),
+        ("plan", &[("add", "1001")]),
+        ("plan", &[("zone", "nowhere"), ("add", "1")]),
+    ];
+    for (order, params) in orders {
+        let said = refusal(&bench, &sent(&format!("/autopilot/{order}"), params)).await;
+        assert!(said.contains(params[0].0), "{said}");
+    }
+    let status = bench.ask(&sent("/autopilot", &[("format", "json")])).await.json();
+    assert_eq!(status["data"]["Settings"]["Modes"]["heal"], "advise", "{status}");
+
+    bench.ask(&sent("/autopilot/hold", &[("reason", "a\x1b[2Jb")])).await;
+    let shown = bench.ask(&sent("/autopilot", &[])).await.body;
+    assert!(String::from_utf8_lossy(&shown).contains("2Jb") && !shown.contains(&0x1b), "{shown:?}");
+    assert!(changes(&bench).await.to_string().contains("/autopilot/hold"));
+    bench.running.stop().await;
+}

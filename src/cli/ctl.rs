@@ -2,6 +2,7 @@
 
 mod adopt;
 mod answer;
+mod autopilot;
 mod scrub;
 mod waiting;
 
@@ -106,6 +107,11 @@ enum Question {
     },
     /// Compare the replicas of data partitions. With --wait, exits 1 if there are findings or skipped partitions.
     Scrub(scrub::Scrub),
+    /// Show what the autopilot does and advises, or control it.
+    Autopilot {
+        #[command(subcommand)]
+        order: Option<autopilot::Order>,
+    },
     /// Explain the state of a partition, volume, node or replica move.
     Why {
         what: What,
@@ -374,6 +380,7 @@ pub async fn run(ctl: &Ctl) -> Result<ExitCode, String> {
             Question::Why { what, which } => {
                 format!("/why?{}={}&", what.parameter(), encoded(which))
             }
+            Question::Autopilot { order } => autopilot::target(order.as_ref()),
             Question::Whoami => "/whoami?".to_owned(),
             Question::Protect { mode: None, .. } => "/protection?".to_owned(),
             Question::Protect { mode: Some(mode), force } => {

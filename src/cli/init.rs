@@ -76,6 +76,7 @@ impl Init {
             ("exporterPort", "17020".to_owned()),
             // A deleted volume can be restored for two days.
             ("enableDirectDeleteVol", "false".to_owned()),
+            ("autopilot", "heal".to_owned()),
         ];
         let line = |(key, value): (&str, String)| {
             format!("  {}: {}", serde_json::json!(key), serde_json::json!(value))

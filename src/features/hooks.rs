@@ -1,10 +1,11 @@
 //! What the core asks of the features: their work on the leader, and what nodes tell them.
 
-use super::{answers, balance, flash, flow_limits, lifecycle, scrub, versions};
+use super::{answers, autopilot, balance, flash, flow_limits, lifecycle, scrub, versions};
 use crate::ids::PartitionId;
 use crate::master::leadership::Round;
 use crate::master::Master;
 use crate::model::Volume;
+use crate::plan::autopilot::ROUND_INTERVAL;
 use crate::state::State;
 use crate::view::volume::FlowUse;
 use crate::wire::prometheus::Page;
@@ -57,6 +58,9 @@ pub const ROUNDS: &[Round] = &[
     }),
     Round::changing("lifecycle scans", LC_CHECK_INTERVAL, |master, _| {
         Box::pin(lifecycle::run::check(master))
+    }),
+    Round::new("autopilot", ROUND_INTERVAL, |master, term| {
+        Box::pin(autopilot::run::round(master, term))
     }),
     Round::changing("scrub", SCRUB_INTERVAL, |master, _| Box::pin(scrub::run::work(master))),
     Round::changing("damaged replicas", SCRUB_INTERVAL, |master, term| {

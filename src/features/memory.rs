@@ -8,20 +8,36 @@ use super::flash::rules::Fleet;
 use super::flow_limits::rules::ByVolume;
 use super::lifecycle::rules::Jobs;
 use super::versions::rules::VersionWork;
-use super::{flash, lifecycle, scrub};
+use super::{autopilot, flash, lifecycle, scrub};
 use crate::ids::VolumeId;
 use crate::model::PartitionKey;
+use crate::plan::autopilot::{record_of, Pilot, Status};
 use crate::plan::changed::Checked;
 use crate::plan::cluster::Cluster;
 use crate::view::node::NodeView;
 use crate::wire::prometheus::Page;
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::sync::Arc;
 use std::time::Duration;
+
+/// The autopilot has locks of its own, so that it plans without holding up reports.
+#[derive(Clone, Default)]
+pub(crate) struct SharedPilot {
+    pub pilot: Arc<parking_lot::Mutex<Pilot>>,
+    pub previewing: Arc<futures::lock::Mutex<()>>,
+}
+
+impl SharedPilot {
+    pub fn status(&self) -> Arc<Status> {
+        self.pilot.lock().status()
+    }
+}
 
 /// One part for each feature.
 #[derive(Default)]
 pub struct Memory {
+    pub(crate) autopilot: SharedPilot,
     /// The plan for balancing meta nodes as this leader carries it out.
     pub balance: execution::Memory,
     /// Flash nodes, their groups and manual tasks.
@@ -51,6 +67,11 @@ impl Memory {
         Self { flash: Fleet::new(now), lifecycle: Jobs::new(now), ..Self::default() }
     }
 
+    /// A node has been prepared for a restart, which may not be over.
+    pub(crate) fn is_restart_planned(&self, now: Duration) -> bool {
+        self.relieved.has_prepared(now)
+    }
+
     /// The flash nodes in the view of the cluster.
     pub fn flash_nodes(&self, cluster: &Cluster<'_>) -> Vec<NodeView> {
         flash::views::in_cluster(cluster, &self.flash)
@@ -66,6 +87,7 @@ impl Memory {
     pub fn gauges(&self, page: &mut Page, cluster: &Cluster<'_>) {
         flash::views::disk_errors(page, cluster, &self.flash);
         lifecycle::gauges::scans(page, cluster);
+        autopilot::gauges::all(page, &record_of(cluster.state), &self.autopilot.status());
         scrub::views::gauges(page, cluster.state);
     }
 }

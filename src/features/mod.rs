@@ -11,6 +11,7 @@
 //! feature names another. `tests/arrows.rs` checks both.
 
 pub mod answers;
+pub mod autopilot;
 pub mod balance;
 pub mod flash;
 pub mod flow_limits;

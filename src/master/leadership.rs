@@ -29,7 +29,7 @@ use crate::master::moves::repairing::{clear_repairing_flags, settle_moved_partit
 use crate::master::moves::replica_meta::{remove_forgotten_members, repair_replica_meta};
 use crate::master::usage_limits::record_all_limits;
 use crate::master::version::raise_version;
-use crate::model::ClusterValue;
+use crate::model::{Autopilot, ClusterValue, DutyMode};
 use crate::mutants::mutant;
 use crate::raft::Role;
 use crate::wire::reply::ApiError;
@@ -313,6 +313,14 @@ impl Master {
                     decommission_disk_limit: 0,
                     ..ClusterValue::new(&name, created)
                 });
+            }
+            if state.cluster.is_none()
+                && state.imported.is_none()
+                && !self.config.autopilot.is_empty()
+            {
+                let mut autopilot = Autopilot::default();
+                autopilot.settings.set_mode(&self.config.autopilot, DutyMode::On);
+                txn.put(autopilot);
             }
             if !state.users.contains_key("root") {
                 let (user, key) = root.clone();

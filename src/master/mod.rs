@@ -28,6 +28,7 @@ pub use access::{audit, caller, rights, users};
 use group::speculative;
 pub(crate) use group::standstill;
 pub use group::{commit, machine, masters, safeguards, version};
+pub(crate) use nodes::probe;
 pub use nodes::{admission, fault_domains, fresh, heartbeat, register, reported, senders};
 use replicas::ongoing;
 pub(crate) use replicas::replica;
@@ -111,6 +112,9 @@ impl Master {
         master.raft.run_errands(Box::new(move |errand| match errand == safeguards::ERRAND {
             true => {
                 Box::pin(std::future::ready(weak.upgrade().and_then(|it| safeguards::answer(&it))))
+            }
+            false if errand.starts_with(probe::ERRAND.as_bytes()) => {
+                Box::pin(probe::answer(weak.upgrade(), errand))
             }
             false => scan(errand),
         }));

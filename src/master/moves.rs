@@ -4,7 +4,8 @@
 //! commit, a heartbeat, a response) and takes the step that the plan says. The records have the
 //! phase of each: a new leader goes on from there, and may repeat a request to a node.
 //!
-//! * `decisions.rs`, `requests.rs`, `tracker.rs`: everything that needs no I/O. The simulation of moves runs these.
+//! * `decisions.rs`, `requests.rs`, `autopilot.rs`, `tracker.rs`: everything that needs no I/O. The
+//!   simulation of moves runs these.
 //! * `ask.rs`, `members.rs`: requests to nodes. `changes.rs`: changes of the records.
 //! * `adopt.rs`: decommissions that a v3.5.3 master began.
 //! * `begin.rs`: starting decommissions. `preview.rs`: what they would do.
@@ -35,6 +36,7 @@ pub mod replica_meta;
 pub mod replicas;
 pub mod requests;
 
+mod autopilot;
 mod copy;
 mod prime;
 mod target;

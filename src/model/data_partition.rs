@@ -125,6 +125,12 @@ fn never_moved(mut partition: DataPartition) -> DataPartition {
 }
 
 impl DataPartition {
+    /// Counts its hosts as regular replicas, as far as its volume wants them.
+    pub fn raise_replica_num(&mut self, wanted: u8) {
+        let hosts = u8::try_from(self.hosts.len()).unwrap_or(u8::MAX);
+        self.replica_num = self.replica_num.max(hosts.min(wanted));
+    }
+
     /// A partition that its nodes have just created, without replicas yet.
     pub fn new(
         partition_id: PartitionId,

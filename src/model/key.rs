@@ -100,6 +100,8 @@ pub enum Key {
     Restored,
     /// Our own: which nodes are known to hold nothing that restored records lack.
     Survey,
+    /// `~autopilot`
+    Autopilot,
     /// Our own: an address that may register.
     Admission(String),
     /// Our own: the cluster was taken over from Go masters.
@@ -157,6 +159,7 @@ impl Key {
             "#balanceTask" => return Some(Key::BalancePlan),
             "#s3qos#s3nodes" => return Some(Key::S3Nodes),
             "~restored" => return Some(Key::Restored),
+            "~autopilot" => return Some(Key::Autopilot),
             "~restored#survey" => return Some(Key::Survey),
             "~imported" => return Some(Key::Imported),
             "~group#version" => return Some(Key::GroupVersion),
@@ -324,6 +327,7 @@ impl fmt::Display for Key {
             Key::Scrub => f.write_str("~integrity"),
             Key::Damage(id) => write!(f, "~damage#{id}"),
             Key::Restored => f.write_str("~restored"),
+            Key::Autopilot => f.write_str("~autopilot"),
             Key::Survey => f.write_str("~restored#survey"),
             Key::Admission(addr) => write!(f, "~admit#{addr}"),
             Key::Imported => f.write_str("~imported"),
@@ -387,6 +391,7 @@ mod tests {
             (Key::EmptyNode(addr()), "~empty#10.0.0.1:17310"),
             (Key::FlashEviction(addr()), "~evict#10.0.0.1:17310"),
             (Key::Restored, "~restored"),
+            (Key::Autopilot, "~autopilot"),
             (Key::Survey, "~restored#survey"),
             (Key::Admission(addr()), "~admit#10.0.0.1:17310"),
             (Key::Imported, "~imported"),

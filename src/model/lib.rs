@@ -7,6 +7,7 @@
 //! Invariant: no I/O, no clock, no rules beyond a record's own defaults.
 
 pub mod attribute;
+pub mod autopilot;
 pub mod balance;
 pub mod cluster;
 pub mod codes;
@@ -36,6 +37,9 @@ pub mod volume_parts;
 pub use {own::Quiet, InternedList as Few};
 
 pub use attribute::{Attribute, Place};
+pub use autopilot::{
+    Autopilot, AutopilotSettings, Brake, Duty, DutyMode, Hold, Outage, PendingMove,
+};
 pub use balance::{BalancePlan, PartitionBalance, ReplicaBalance};
 pub use cluster::ClusterValue;
 pub use codes::{

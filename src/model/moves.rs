@@ -4,6 +4,7 @@
 //! v3.5.3 persists only the progress of a data partition's decommission: no requester, no past
 //! steps, nothing of what a failure left on nodes. The key allows one [`Move`] per partition.
 
+use super::autopilot::Duty;
 use super::key::{Key, PartitionKind};
 use super::record::{is_unset, record, JsonRecord};
 use crate::ids::{NodeId, NodeSetId, PartitionId, Term, VolumeId};
@@ -184,6 +185,10 @@ record! {
         is_retried: bool = "retried", unless is_unset;
         /// The last ones that failed.
         attempts: Vec<FailedAttempt> = "attempts", unless Vec::is_empty;
+        /// The autopilot has started it.
+        duty: Option<Duty> = "duty", unless is_unset;
+        /// The disk of `to` that should take the replica; empty: any.
+        to_disk: String = "to-disk", unless is_unset;
     }
 }
 
@@ -221,7 +226,7 @@ impl Move {
     /// A failed request for a replica on a given node leaves the partition's restore flag set, as
     /// in v3.5.3. The next such request is refused until a reset.
     pub fn leaves_flag(&self) -> bool {
-        self.to_given && !self.restores()
+        self.to_given && !self.restores() && self.duty.is_none()
     }
 }
 

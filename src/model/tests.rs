@@ -56,6 +56,7 @@ fn rewritten(key: &Key, value: &[u8]) -> Result<Vec<u8>, Unreadable> {
         Key::Scrub => through::<Scrub>(key, value),
         Key::Damage(_) => through::<Damage>(key, value),
         Key::Restored => through::<Restored>(key, value),
+        Key::Autopilot => through::<Autopilot>(key, value),
         Key::Survey => through::<Survey>(key, value),
         Key::Admission(_) => through::<Admission>(key, value),
         Key::Imported => through::<Imported>(key, value),

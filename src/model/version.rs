@@ -21,6 +21,8 @@ impl GroupVersion {
     pub const VERIFIED_MOVES: u32 = 3;
     /// Masters prove to each other who they are, so that `enforce` can cover their port.
     pub const PROVEN_MASTERS: u32 = 4;
+    /// Every leader keeps the autopilot's record up to date.
+    pub const AUTOPILOT: u32 = 4;
 }
 
 impl JsonRecord for GroupVersion {

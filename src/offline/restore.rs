@@ -9,7 +9,7 @@ use crate::env::storage::each_piece;
 use crate::env::View;
 use crate::model::key;
 use crate::model::{
-    Counter, DataNode, DataPartition, DecommissionDisk, DecommissionStatus, Key, Record,
+    Autopilot, Counter, DataNode, DataPartition, DecommissionDisk, DecommissionStatus, Key, Record,
     RestoreReplica, Restored,
 };
 use crate::offline::import::ImportError;
@@ -129,6 +129,9 @@ fn rested(place: &Key, value: Vec<u8>) -> Option<Vec<u8>> {
                 partition.reset_decommission();
             }
             partition.restore_replica = RestoreReplica::STOP;
+        })),
+        Key::Autopilot => Some(changed(place, value, |it: &mut Autopilot| {
+            (it.outages, it.passes, it.pending) = Default::default();
         })),
         Key::DataNode(..) => Some(changed(place, value, |node: &mut DataNode| {
             if is_under_way(node.decommission_status) {

@@ -21,6 +21,11 @@ pub fn is_condemned(state: &State, (kind, id): PartitionKey, addr: &str) -> bool
     kind == PartitionKind::Data && state.damage.get(&id).is_some_and(|it| it.condemns(addr))
 }
 
+/// The data partition is older than verified moves, so its replicas may differ where no CRC shows it.
+pub fn is_inherited(state: &State, id: PartitionId) -> bool {
+    state.version.as_ref().is_none_or(|it| id.0 <= it.last_data_partition)
+}
+
 /// The replica is neither unverified nor damaged. Only such a one may lead, be the first host, be
 /// copied from, or count as a copy.
 pub fn is_complete(state: &State, key: PartitionKey, addr: &str) -> bool {

@@ -9,6 +9,7 @@
 //! * `meta_contents`: whether the replicas of a meta partition have the same contents.
 //! * `empty_partitions`: which meta partitions may be frozen and cleaned.
 //! * `moves`: moving replicas between nodes, one step at a time.
+//! * `autopilot`: which moves start without an operator.
 //! * `adoption`: what records from a backup lack of what the nodes hold.
 //! * `strays`: replicas that no record names. `unrecorded`: which of them must be kept.
 //! * `maintenance`: nodes that are down on purpose.
@@ -22,6 +23,7 @@
 //! of the caller.
 
 pub mod adoption;
+pub mod autopilot;
 pub mod changed;
 pub mod cluster;
 pub mod compare;

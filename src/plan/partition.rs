@@ -217,6 +217,12 @@ pub fn is_lost<P: Partition>(cluster: &Cluster<'_>, partition: &P, addr: &str) -
         && !is_reported(cluster, partition, addr)
 }
 
+/// The node has started so recently that it may not have loaded all its replicas.
+pub(crate) fn may_be_loading(cluster: &Cluster<'_>, kind: PartitionKind, addr: &str) -> bool {
+    let start = cluster.reports.newcomers.starts.get(&(kind, addr.to_owned()));
+    start.is_some_and(|it| cluster.now < it.at + crate::limits::NODE_LOADS_WITHIN)
+}
+
 /// The hosts in the order of the record, and whether their replicas live.
 pub fn lives<'a, 'c, P: Partition>(
     cluster: &Cluster<'c>,

@@ -8,8 +8,7 @@ use crate::ids::PartitionId;
 use crate::limits::GIB;
 use crate::wire::peer::Peer;
 use crate::wire::report::{
-    DataNodeHeartbeatResponse, DataPartitionReport, DiskStat, MetaNodeHeartbeatResponse,
-    MetaPartitionReport,
+    DataNodeHeartbeatResponse, DataPartitionReport, MetaNodeHeartbeatResponse, MetaPartitionReport,
 };
 
 /// A request about one partition.
@@ -89,7 +88,10 @@ impl Fleet {
         let holds = state.node(addr).is_some_and(|node| node.view.parts.contains_key(&pid));
         match call {
             Call::Create { part, is_new } if kind == Kind::Data => {
-                return state.create_data(addr, pid, part.clone(), *is_new, &[])
+                let others =
+                    DISKS.into_iter().filter(|it| !part.disk.is_empty() && *it != part.disk);
+                let avoided: Vec<String> = others.map(str::to_owned).collect();
+                return state.create_data(addr, pid, part.clone(), *is_new, &avoided);
             }
             Call::Create { part, .. } => state.create_meta(addr, pid, part.clone(), false),
             Call::Delete => state.delete_replica(addr, pid),
@@ -137,13 +139,6 @@ fn of_data_node(state: &State, node: &Node) -> DataNodeHeartbeatResponse {
         local_peers: part.peers.clone().into(),
         ..Default::default()
     };
-    let disk = |path: &str| DiskStat {
-        status: 2,
-        disk_path: path.to_owned(),
-        total: total / 2,
-        available: total / 2,
-        ..Default::default()
-    };
     DataNodeHeartbeatResponse {
         total,
         used,
@@ -154,7 +149,7 @@ fn of_data_node(state: &State, node: &Node) -> DataNodeHeartbeatResponse {
         partition_reports: node.view.parts.iter().map(replica).collect(),
         status: 1,
         all_disks: DISKS.into_iter().map(str::to_owned).collect(),
-        disk_stats: DISKS.into_iter().map(disk).collect(),
+        disk_stats: state.disks(node).into_iter().collect(),
         ..Default::default()
     }
 }

@@ -191,6 +191,10 @@ pub(super) struct Node {
     pub server: Option<Server>,
     /// When its last heartbeat came, as [`State::now`].
     pub heard: i64,
+    /// The longest time between two heartbeats so far.
+    silence: i64,
+    /// See [`Fleet::resize`].
+    pub capacity: Option<u64>,
     /// What it said.
     pub orders: Arc<Value>,
     /// How many a meta node has had.
@@ -300,6 +304,9 @@ impl State {
     pub(crate) fn pass_time(&mut self, addr: &str) {
         let now = self.now;
         let Some(node) = self.node(addr) else { return };
+        if node.heard > 0 {
+            node.silence = node.silence.max(now - node.heard);
+        }
         node.heard = now;
         if node.view.kind == Kind::Meta {
             node.heartbeats += 1;
@@ -424,6 +431,20 @@ impl Fleet {
     pub fn space(&self, addr: &str) -> (u64, u64) {
         let state = self.lock();
         state.nodes.iter().find(|it| it.view.addr == addr).map_or((0, 0), |it| state.space(it))
+    }
+
+    /// Gives a data node this capacity. It then reports the use of each disk too.
+    pub fn resize(&self, addr: &str, bytes: Option<u64>) {
+        self.lock().node(addr).into_iter().for_each(|node| node.capacity = bytes);
+    }
+
+    /// The longest time for which no heartbeat has reached a node, seconds.
+    pub fn longest_silence(&self, addr: &str) -> u64 {
+        let mut state = self.lock();
+        let now = state.now;
+        state
+            .node(addr)
+            .map_or(0, |node| node.silence.max(now - node.heard).unsigned_abs() / 1_000_000_000)
     }
 
     /// The zone of a node; empty if there is none at this address.
@@ -677,6 +698,8 @@ impl Node {
             backups: BTreeSet::new(),
             server: None,
             heard: 0,
+            silence: 0,
+            capacity: None,
             orders: Arc::default(),
             down_since: 0,
             is_cut_off: false,

@@ -22,7 +22,7 @@ impl State {
                 false => Err(format!("exist partition({pid}) has hosts {:?}", present.hosts)),
             };
         }
-        let disk = self.disk_for(pid, avoided).ok_or("no disk space left")?.to_owned();
+        let disk = self.disk_for(addr, pid, avoided).ok_or("no disk space left")?.to_owned();
         let peers = self.joined_members(addr, pid, &part.peers).unwrap_or(part.peers);
         let (is_stopped, is_recovering, is_repairing) = (is_new, is_new, is_new);
         self.keep(
@@ -36,11 +36,13 @@ impl State {
         Ok(disk)
     }
 
-    fn disk_for(&self, pid: u64, avoided: &[String]) -> Option<&'static str> {
-        if !self.varies {
+    fn disk_for(&mut self, addr: &str, pid: u64, avoided: &[String]) -> Option<&'static str> {
+        if !self.varies && self.node(addr)?.capacity.is_none() {
             return Some(DISKS[0]);
         }
-        let in_turn = DISKS.into_iter().cycle().skip(usize::from(pid % 4 == 0)).take(DISKS.len());
+        let one_in = if self.varies { 4 } else { 2 };
+        let in_turn =
+            DISKS.into_iter().cycle().skip(usize::from(pid % one_in == 0)).take(DISKS.len());
         in_turn.into_iter().find(|disk| !avoided.iter().any(|it| it == disk))
     }
 

@@ -4,7 +4,7 @@ use super::files::LIMITED_VOLUME;
 use super::fleet::{Kind, Node, Part, State};
 use crate::go::List;
 use crate::wire::peer::Peer;
-use crate::wire::report::{QuotaReportInfo, UidReportSpaceInfo};
+use crate::wire::report::{DiskStat, QuotaReportInfo, UidReportSpaceInfo};
 use serde::ser::SerializeMap;
 use serde::{Serialize, Serializer};
 use serde_json::value::{to_raw_value, RawValue};
@@ -179,7 +179,25 @@ impl State {
     pub(super) fn space(&self, node: &Node) -> (u64, u64) {
         let size = if self.varies { 1 + node.view.id % 3 } else { 1 };
         let total = DATA_NODE_BYTES * (size + node.view.parts.len() as u64 / REPLICAS_OF_A_NODE);
-        (total, node.view.parts.keys().map(|pid| self.usage(*pid).0).sum())
+        let used = node.view.parts.keys().map(|pid| self.usage(*pid).0).sum();
+        (node.capacity.unwrap_or(total).max(used), used)
+    }
+
+    pub(super) fn disks(&self, node: &Node) -> [DiskStat; 2] {
+        let total = self.space(node).0 / 2;
+        DISKS.map(|path| {
+            let here =
+                node.view.parts.iter().filter(|(_, it)| node.capacity.is_some() && it.disk == path);
+            let used: u64 = here.map(|(pid, _)| self.usage(*pid).0).sum();
+            DiskStat {
+                status: 2,
+                disk_path: path.to_owned(),
+                total,
+                used,
+                available: total.saturating_sub(used),
+                ..DiskStat::default()
+            }
+        })
     }
 
     /// What a data replica reports: 0 recovering, 1 read-only, 2 writable.
@@ -194,17 +212,11 @@ impl State {
 fn data(state: &State, node: &Node) -> Value {
     let count = node.view.parts.len() as u64;
     let (total, used) = state.space(node);
-    let disk = |path: &str| {
-        json!({
-            "Status": 2, "DiskPath": path, "Total": total / 2, "Used": 0, "Available": total / 2, "IOUtil": 0.0,
-            "TotalPartitionCnt": 0, "DiskErrPartitionList": null,
-        })
-    };
     json!({
         "Total": total, "Used": used, "Available": total - used, "TotalPartitionSize": count * 120 * GIB,
         "RemainingCapacity": total - used, "CreatedPartitionCnt": count, "MaxCapacity": total, "StartTime": node.started,
         "ZoneName": node.view.zone, "Status": 1, "Result": "",
-        "AllDisks": DISKS, "DiskStats": DISKS.map(disk), "BadDisks": node.bad_disks.iter().map(|bad| &bad["DiskPath"]).collect::<Vec<_>>(),
+        "AllDisks": DISKS, "DiskStats": state.disks(node), "BadDisks": node.bad_disks.iter().map(|bad| &bad["DiskPath"]).collect::<Vec<_>>(),
         "BadDiskStats": node.bad_disks, "LostDisks": null, "cpuUtil": 1.0, "ioUtil": {"/disk1": 0.0, "/disk2": 0.0},
         "BackupDataPartitions": [], "DiskOpLog": null, "DpOpLog": null, "ReceivedForbidWriteOpOfProtoVer0": false,
     })

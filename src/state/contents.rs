@@ -3,7 +3,7 @@
 
 use crate::ids::{Index, NodeId, NodeSetId, PartitionId, Term, VolumeId};
 use crate::model::{
-    AccessKey, Acl, Admission, ApiLimits, Audited, BalancePlan, ClusterValue, Counter,
+    AccessKey, Acl, Admission, ApiLimits, Audited, Autopilot, BalancePlan, ClusterValue, Counter,
     CounterValue, CreateIntent, Damage, DataNode, DataPartition, DecommissionDisk, EmptyNode,
     FlashEviction, FlashGroup, FlashNode, FlashTask, GroupVersion, Imported, LcConfiguration,
     LcNode, LcResult, LcTask, Leftover, MetaNode, MetaPartition, Move, NodeSet, NodeSetGroup,
@@ -99,6 +99,7 @@ pub struct Contents {
     /// By kind and name.
     pub quiets: OrdMap<(QuietKind, String), Arc<Silence>>,
     pub version: Option<Arc<GroupVersion>>,
+    pub autopilot: Option<Arc<Autopilot>>,
     pub scrub: Option<Arc<Scrub>>,
     /// By data partition.
     pub damage: OrdMap<PartitionId, Arc<Damage>>,

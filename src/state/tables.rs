@@ -132,6 +132,7 @@ tables! {
     FlashEviction = Key::FlashEviction(addr) => flash_evictions[addr.clone()];
     GroupVersion = Key::GroupVersion => version;
     Scrub = Key::Scrub => scrub;
+    Autopilot = Key::Autopilot => autopilot;
     Damage = Key::Damage(id) => damage[*id];
     Restored = Key::Restored => restored;
     Survey = Key::Survey => survey;

@@ -1,5 +1,6 @@
 //! What a deletion will hit.
 
+pub use super::units::size;
 use serde::Serialize;
 
 /// `/deletion`.
@@ -23,21 +24,6 @@ impl DeletionView {
         let hits: String = self.hits.iter().map(|hit| format!("  {hit}\n")).collect();
         format!("{}\n{hit}", self.what, hit = hits)
     }
-}
-
-/// A size for people.
-pub fn size(bytes: u64) -> String {
-    const UNITS: [&str; 5] = ["KiB", "MiB", "GiB", "TiB", "PiB"];
-    let mut size = bytes as f64;
-    let mut unit = "bytes";
-    for larger in UNITS {
-        if size < 1024.0 {
-            break;
-        }
-        (size, unit) = (size / 1024.0, larger);
-    }
-    let digits = usize::from(unit != "bytes" && size < 10.0);
-    format!("{size:.digits$} {unit}")
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@
 //! file.
 
 pub mod adoption;
+pub mod autopilot;
 pub mod client;
 pub mod cluster;
 pub mod data_partition;
@@ -27,4 +28,5 @@ pub mod settings;
 mod tests;
 pub mod topology;
 pub mod tx_mask;
+pub mod units;
 pub mod volume;

@@ -74,20 +74,20 @@ impl Ctx {
         unread(Source::of(&self.head, &self.body))
     }
 
+    /// Reads `format`. A handler calls it first if a bad value must not follow its change.
+    pub(crate) fn wants_json(&self) -> Result<bool, ApiError> {
+        match self.form()?.get("format") {
+            "json" => Ok(true),
+            "text" => Ok(false),
+            "" => Ok(self.header("accept").contains("application/json")),
+            other => Err(ApiError::param(format!("format must be json or text, found {other:?}"))),
+        }
+    }
+
     /// JSON for programs, text for people: the parameter `format` says which, or the header
     /// `Accept`.
     pub fn answer(&self, view: &impl Serialize, text: String) -> Result<Reply, ApiError> {
-        let is_json = match self.form()?.get("format") {
-            "json" => true,
-            "text" => false,
-            "" => self.header("accept").contains("application/json"),
-            other => {
-                return Err(ApiError::param(format!(
-                    "format must be json or text, found {other:?}"
-                )))
-            }
-        };
-        Ok(if is_json {
+        Ok(if self.wants_json()? {
             Reply::ok(view)
         } else {
             Reply::raw("text/plain; charset=utf-8", inert(&text).into_owned())

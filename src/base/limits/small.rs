@@ -95,6 +95,8 @@ limits! {
     clean_task_kept: Duration = Duration::from_secs(24 * 3600), small: Duration::from_secs(60);
     /// The record of a disk that was emptied is kept this long, seconds.
     emptied_disk_kept_secs: i64 = 120 * 3_600, small: 60;
+    /// The default of how long the autopilot waits for an unreachable node.
+    autopilot_wait_secs: u64 = 600, small: 60;
     /// How hard a backup is compressed, as gzip counts.
     backup_compression: u32 = 1, small: 0;
     /// Partitions of each kind that a cluster may get between a backup and its return.

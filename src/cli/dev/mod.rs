@@ -26,9 +26,14 @@ const USAGE: &str = "\
 cfs-master dev [--dir DIR] [--net N]
   --dir DIR   Keep the data in DIR (default: a temporary directory that is removed on exit)
   --net N     Use the addresses 127.0.N.x (default: 7)
-Commands on standard input: `down ADDRESS` and `up ADDRESS` for storage nodes, `stop N` and `start N` for masters, and `quit`.";
+Commands on standard input: `down ADDRESS` and `up ADDRESS` for storage nodes, `add` for another data node,
+`stop N` and `start N` for masters, and `quit`.";
 
 const DATA_NODES: usize = 4;
+/// Data nodes that `add` can start.
+const SPARE_NODES: usize = 8;
+/// So small that the volume's partitions of 1 GiB are worth balancing.
+const DATA_NODE_BYTES: u64 = 64 << 30;
 const META_NODES: usize = 3;
 /// The volume made at the start, its owner, and the MD5 of the owner's name, which a request to
 /// delete it needs.
@@ -122,6 +127,8 @@ struct Cluster {
     dir: PathBuf,
     masters: Masters,
     fleet: Arc<Fleet>,
+    /// The data nodes that have not joined, the next one last.
+    spare: Vec<String>,
     lines: mpsc::UnboundedReceiver<String>,
 }
 
@@ -129,12 +136,19 @@ impl Cluster {
     fn new(arguments: &Arguments, dir: &Path) -> Self {
         let env = production();
         let masters = Masters::new(env.clone(), arguments.net, dir);
-        let shape =
-            Shape { data: DATA_NODES, meta: META_NODES, zones: 1, hdd: 0, net: arguments.net };
+        let shape = Shape {
+            data: DATA_NODES + SPARE_NODES,
+            meta: META_NODES,
+            zones: 1,
+            hdd: 0,
+            net: arguments.net,
+        };
         let options =
             FleetOptions { meta_calls_back: true, dir: Some(dir.join("nodes")), repairs: false };
         let fleet = Fleet::new(masters.addrs(), &shape, options);
-        Self { env, dir: dir.to_owned(), masters, fleet, lines: read_lines() }
+        fleet.addrs().iter().for_each(|addr| fleet.resize(addr, Some(DATA_NODE_BYTES)));
+        let spare = fleet.addrs().into_iter().skip(DATA_NODES).take(SPARE_NODES).rev().collect();
+        Self { env, dir: dir.to_owned(), masters, fleet, spare, lines: read_lines() }
     }
 
     async fn live(&mut self) -> Result<(), String> {
@@ -146,13 +160,19 @@ impl Cluster {
         self.masters.start_all().await?;
         println!("masters  {}", self.masters.addrs().join(" "));
         self.wait("a leader", |view| view["code"] == 0).await?;
-        self.fleet.start_all(&self.env).await.map_err(|e| format!("storage nodes: {e}"))?;
+        let registered = states(&self.get("/admin/getCluster", &[]).await.unwrap_or_default());
+        self.spare.retain(|addr| !registered.contains_key(addr));
+        let nodes: Vec<String> =
+            self.fleet.addrs().into_iter().filter(|it| !self.spare.contains(it)).collect();
+        for addr in &nodes {
+            self.join(addr).await?;
+        }
         self.wait("all storage nodes", |view| {
             let ready = states(view).values().filter(|active| **active).count();
-            ready == DATA_NODES + META_NODES
+            ready == nodes.len()
         })
         .await?;
-        for node in self.fleet.dump() {
+        for node in self.fleet.dump().into_iter().filter(|it| it.up) {
             println!(
                 "{:<8} {} id {}",
                 format!("{:?}", node.kind).to_lowercase(),
@@ -163,6 +183,13 @@ impl Cluster {
         self.make_volume().await?;
         self.say_what_to_try();
         self.watch().await
+    }
+
+    async fn join(&self, addr: &str) -> Result<(), String> {
+        self.fleet.up(&self.env, addr).await.map_err(|e| format!("storage nodes: {e}"))?;
+        let registered =
+            self.env.until(self.env.now() + READY_WITHIN, self.fleet.register(&self.env, addr));
+        registered.await.map_err(|_| format!("{addr} could not register: are the masters running?"))
     }
 
     async fn get(&self, path: &str, pairs: &[(&str, &str)]) -> Option<Value> {
@@ -201,7 +228,7 @@ impl Cluster {
             return Ok(());
         }
         match self
-            .get("/admin/createVol", &[("name", VOLUME), ("owner", OWNER), ("capacity", "10")])
+            .get("/admin/createVol", &[("name", VOLUME), ("owner", OWNER), ("capacity", "100")])
             .await
         {
             Some(reply) if reply["code"] == 0 => {
@@ -227,7 +254,12 @@ impl Cluster {
         ] {
             println!("  curl -s 'http://{master}{path}'");
         }
-        println!("or type here: down {data_node} | up {data_node} | stop 1 | start 1 | quit\n");
+        println!("to watch the autopilot heal and balance, enable it, and then type `down` or `add` as below:");
+        println!("  cfs-master ctl --addr {master} autopilot set all on --wait 1m");
+        println!("  cfs-master ctl --addr {master} autopilot");
+        println!(
+            "or type here: down {data_node} | up {data_node} | add | stop 1 | start 1 | quit\n"
+        );
     }
 
     /// Prints changes of nodes, and carries out the lines of standard input until `quit`.
@@ -274,6 +306,10 @@ impl Cluster {
                 Ok(())
             }
             (["up", addr], _) => self.fleet.up(&self.env, addr).await.map_err(|e| e.to_string()),
+            (["add"], _) => match self.spare.pop() {
+                Some(addr) => self.join(&addr).await.map(|()| println!("{addr} has joined")),
+                None => Err(format!("at most {SPARE_NODES} data nodes can be added")),
+            },
             (["stop", _], Some(id)) => {
                 self.masters.stop(id).await;
                 Ok(())

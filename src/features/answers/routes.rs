@@ -14,8 +14,10 @@ use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::ids::PartitionId;
-use crate::model::{Move, QuietKind, Silence};
+use crate::model::{InternedList, Move, PartitionKind, QuietKind, Silence};
+use crate::plan::autopilot::record_of;
 use crate::state::State;
+use crate::view::autopilot::{need_text, outage_text};
 use crate::wire::reply::{errors, ApiError};
 
 const FORMAT: Input = may("format", Text);
@@ -230,7 +232,29 @@ pub async fn why(ctx: Ctx) -> Result<Reply, ApiError> {
             _ => why::move_numbered(&cluster, number).map(|mv| why::a_move(&cluster, mv, &waits)),
         }
     };
-    let answer =
+    let mut answer =
         answer.ok_or_else(|| ApiError::param(format!("there is no {key} {:?}", p.get(key))))?;
+    let (shared, record) = (ctx.master.live().features.autopilot.clone(), record_of(&moment.state));
+    let (status, id) = (shared.status(), PartitionId(number));
+    let of_partition = |kind, hosts: &InternedList<String>| {
+        let need = shared
+            .pilot
+            .lock()
+            .need_of((kind, id))
+            .filter(|_| !moment.state.moves.contains_key(&(kind, id)));
+        let awaited =
+            hosts.iter().find(|host| record.outages.get(*host).is_some_and(|it| !it.is_lost));
+        need.map(|it| need_text(&record, &status, it))
+            .or(awaited.map(|it| format!("{it}: {}", outage_text(&record, &status, it))))
+    };
+    answer.because.extend(match key {
+        "dataPartition" => {
+            of_partition(PartitionKind::Data, &moment.state.data_partitions[&id].hosts)
+        }
+        "metaPartition" => {
+            of_partition(PartitionKind::Meta, &moment.state.meta_partitions[&id].hosts)
+        }
+        _ => record.outages.contains_key(&addr).then(|| outage_text(&record, &status, &addr)),
+    });
     ctx.answer(&answer, answer.text())
 }

@@ -37,6 +37,8 @@ pub fn health(master: &Master) -> Health {
     let old = master.live().old_masters.reasons().to_vec();
     let others = Masters { silent: master.silent_masters(), clocks: clocks.collect(), old };
     let (cluster, own) = (moment.view(&reports), (master.own_addr(), master.safeguards()));
+    let shared = master.live().features.autopilot.clone();
+    let autopilot = shared.status();
     let known = {
         let live = master.live();
         Known {
@@ -44,6 +46,7 @@ pub fn health(master: &Master) -> Health {
             outages: live.features.outages(&cluster),
             misplaced: live.features.misplaced.clone(),
             had_unrecorded: live.survey.had_unrecorded(),
+            autopilot,
         }
     };
     let mut health = health::with(&cluster, &found, &others, &known);

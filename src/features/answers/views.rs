@@ -53,6 +53,7 @@ pub struct HealthView {
     limits: Vec<String>,
     problems: Vec<Problem>,
     quiet: Vec<QuietView>,
+    autopilot: Vec<String>,
 }
 
 /// Something that the answer leaves out.
@@ -71,7 +72,7 @@ impl HealthView {
             working: margin.working.min(all),
             whole: margin.whole.min(all),
         };
-        let Health { problems, quiet, data, meta, limits } = health;
+        let Health { problems, quiet, data, meta, limits, autopilot } = health;
         let Margins { zones, .. } = data.min(meta);
         let lives = |(kind, addr, _): &(PartitionKind, &str, &str)| {
             cluster.reports.liveness(*kind, addr, cluster.now) != Liveness::Inactive
@@ -96,6 +97,7 @@ impl HealthView {
             meta_nodes: within(meta.nodes, count(PartitionKind::Meta)),
             zones: within(zones, alive_zones.len()),
             limits,
+            autopilot,
             problems,
             quiet: quiet
                 .into_iter()
@@ -123,6 +125,7 @@ impl HealthView {
         );
         self.limits.iter().for_each(|limit| _ = writeln!(text, "  {limit}"));
         let _ = writeln!(text, "master group version: {}", self.group_version);
+        self.autopilot.iter().for_each(|note| _ = writeln!(text, "autopilot: {note}"));
         for QuietView { what, left_secs, reason } in &self.quiet {
             let reason = if reason.is_empty() { String::new() } else { format!(": {reason}") };
             let _ = writeln!(text, "{what} for another {}{reason}", age(*left_secs));

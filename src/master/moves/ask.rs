@@ -127,7 +127,7 @@ pub(crate) async fn ask_nodes(master: &Master, mv: &Move, ask: &Ask) -> Answer {
         _ if mv.kind == PartitionKind::Meta => ask_meta(master, mv, ask).await,
         Ask::Forget { via, peer } => members::forget(&hosts, via, peer).await,
         Ask::Create { on } => match master.state().data_partitions.get(&id) {
-            Some(dp) => create_replica(master, on, dp).await,
+            Some(dp) => create_replica(master, on, &mv.to_disk, dp).await,
             None => Answer::No(ApiError::internal("the partition no longer exists")),
         },
         Ask::Find { .. } => {
@@ -194,7 +194,7 @@ async fn remove_member(
 }
 
 /// Has a node create its replica, on a disk that has room for it. It does not start raft.
-async fn create_replica(master: &Master, on: &str, dp: &DataPartition) -> Answer {
+async fn create_replica(master: &Master, on: &str, disk: &str, dp: &DataPartition) -> Answer {
     let moment = master.moment();
     let (state, id) = (&moment.state, dp.partition_id);
     let size = state.volumes.get(&dp.vol_id).map_or(0, |volume| volume.data_partition_size);
@@ -210,6 +210,11 @@ async fn create_replica(master: &Master, on: &str, dp: &DataPartition) -> Answer
         .map(|node| node.decommissioned_disks.clone())
         .unwrap_or_default();
     avoided.extend(decommissioned.iter().cloned());
+    // A node takes any disk but those that it is told to avoid.
+    if !disk.is_empty() && !avoided.iter().any(|it| it == disk) {
+        let all = cluster.data_node(on).disk_stats.iter().map(|it| it.disk_path.clone());
+        avoided = all.filter(|it| it != disk).collect();
+    }
     let request = CreateDataPartitionRequest {
         partition_id: id,
         partition_size: size as i64,

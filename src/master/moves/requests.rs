@@ -35,7 +35,7 @@ pub struct Requests<'a> {
 
 impl Requests<'_> {
     /// Runs `request` on the state of a transaction, with the present reports.
-    pub(super) fn now<T>(
+    pub(crate) fn now<T>(
         master: &Master,
         state: &State,
         actor: &str,

@@ -4,6 +4,7 @@ pub mod admission;
 pub mod fault_domains;
 pub mod fresh;
 pub mod heartbeat;
+pub(crate) mod probe;
 pub mod register;
 pub mod reported;
 pub mod senders;

@@ -16,8 +16,10 @@ use super::{
 };
 use crate::copies::{is_complete, VIEWS_RENEWED_SECS};
 use crate::life::Life;
-use crate::model::{DataPartition, DecommissionStatus, Ending, Move, PartitionKind, Phase, Task};
-use crate::partition::{is_lost, life};
+use crate::model::{
+    DataPartition, DecommissionStatus, Duty, Ending, Move, PartitionKind, Phase, Task,
+};
+use crate::partition::{is_lost, life, may_be_loading};
 use crate::volume::may_be_removed;
 use crate::wire::reply::{errors, ApiError};
 use std::time::Duration;
@@ -107,7 +109,10 @@ fn waiting(view: &View<'_>, dp: &DataPartition) -> Next {
         return wait(UPGRADE_FIRST);
     }
     let begin = secs_left(mv.asked, BEGIN_AFTER_SECS, cluster.wall_secs);
-    if begin > 0 {
+    if let Some(end) = withdrawn(view, dp) {
+        return end;
+    }
+    if begin > 0 && mv.duty.is_none() {
         return wait_until(
             "the move starts within 5 s: moves requested together are sorted by weight",
             in_secs(begin),
@@ -151,6 +156,41 @@ fn waiting(view: &View<'_>, dp: &DataPartition) -> Next {
         }
     }
     Next::Begin
+}
+
+/// The autopilot plans again instead of waiting for a retry, and its move must not replace a replica that has
+/// only just gone down. Once the old replica has left, the move goes on like any other.
+fn withdrawn(view: &View<'_>, dp: &DataPartition) -> Option<Next> {
+    let (mv, cluster) = (view.mv, &view.cluster);
+    let duty = mv.duty.filter(|_| view.has_source())?;
+    let is_down = |host: &&String| {
+        let is_lost = || {
+            cluster
+                .state
+                .autopilot
+                .as_ref()
+                .is_some_and(|it| it.outages.get(*host).is_some_and(|it| it.is_lost))
+        };
+        let is_replaced = || {
+            duty == Duty::Heal
+                && **host == mv.from
+                && (is_lost()
+                    || (cluster.heard_data_node(host).1.is_active()
+                        && !may_be_loading(cluster, PartitionKind::Data, host)))
+        };
+        life(cluster, dp, host) == Life::Dead && !is_replaced()
+    };
+    if mv.failures > 0 {
+        Some(finish(Ending::Failed, None))
+    } else if cluster.state.autopilot.as_ref().is_some_and(|it| !it.allows(duty)) {
+        Some(finish(Ending::Cancelled, None))
+    } else {
+        let host = dp.hosts.iter().find(is_down)?;
+        Some(finish(
+            Ending::Failed,
+            Some(ApiError::internal(format!("the replica on {host} is down"))),
+        ))
+    }
 }
 
 /// Seconds left of a pause. 0 if it begins so far ahead that the wall clock must have jumped.

@@ -18,6 +18,9 @@ use crate::wire::peer::Peer;
 use crate::wire::reply::ApiError;
 use std::collections::BTreeMap;
 
+/// Concurrent moves into a node set. The autopilot has its own budgets, and obeys only another value.
+pub const SET_LIMIT_DEFAULT: usize = 10;
+
 /// How much of each limit is in use.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Loads {
@@ -173,7 +176,11 @@ pub fn start(
         Err(why) if !mv.to_given && frees_a_node_soon(cluster, dp) => {
             return Start::Wait(format!("an earlier replica is still being deleted: {why}"))
         }
-        Err(why) if dp.decommission_retry + 1 >= super::FAILURES_MAX && may_end => {
+        Err(why)
+            if (dp.decommission_retry + 1 >= super::FAILURES_MAX
+                || why.msg == placement::NO_SPARE_NODE)
+                && may_end =>
+        {
             return fail("acquireNsDecommissionToken", why.to_string());
         }
         Err(why) => return Start::Change(MoveChange::Later { why }),
@@ -185,7 +192,7 @@ pub fn start(
     };
     let limit = usize::try_from(cluster.state.settings.decommission_limit).unwrap_or(usize::MAX);
     let used = loads.sets.get(&node.node_set_id).copied().unwrap_or(0);
-    if limit != 0 && used >= limit {
+    if limit != 0 && used >= limit && (mv.duty.is_none() || limit != SET_LIMIT_DEFAULT) {
         return Start::Wait(format!(
             "node set {} is at its limit with {used} concurrent moves: see /admin/updateDecommissionLimit",
             node.node_set_id

@@ -1,16 +1,25 @@
 //! Chooses the node that a replica moves to. It must have reported to this leader: the old replica
 //! leaves first, so with a dead node the partition would be one replica short.
+//!
+//! Only the replacement of a dead replica may break its volume's zone rule, as a last resort.
 
 use super::census::Census;
 use super::domain;
 use super::node_selector::Random;
 use super::selectors::Selectors;
 use super::zones::{self, Avoid, Wanted};
+use super::{machine, ZoneMap};
 use crate::cluster::Cluster;
 use crate::ids::NodeSetId;
-use crate::model::{DataPartition, MediaType, MetaPartition, PartitionKind, Volume};
+use crate::life::Life;
+use crate::model::{DataPartition, MediaType, MetaPartition, Volume};
+use crate::partition::{life, Partition};
+use crate::wire::peer::Peer;
 use crate::wire::reply::{errors, ApiError};
 use crate::{data_partition, meta_partition};
+
+/// The error of a move that no retry helps.
+pub const NO_SPARE_NODE: &str = "the zones in which the replica belongs have no spare node";
 
 /// A replica that moves.
 #[derive(Clone, Copy, Debug)]
@@ -56,7 +65,7 @@ pub fn data_target(
         in_domain: volume.is_some_and(|v| domain::is_used_by(cluster, v)),
         to_set: step.to_set,
     };
-    search.run(&Census { cluster, kind: PartitionKind::Data, presume: false }, selectors, random)
+    search.run(cluster, (partition, volume, step.from), selectors, random)
 }
 
 /// The meta node that takes a replica of `partition`, in the same order. Another zone is one
@@ -87,7 +96,7 @@ pub fn meta_target(
         in_domain: volume.is_none_or(|v| domain::is_used_by(cluster, v)),
         to_set: step.to_set,
     };
-    search.run(&Census { cluster, kind: PartitionKind::Meta, presume: false }, selectors, random)
+    search.run(cluster, (partition, volume, step.from), selectors, random)
 }
 
 struct Search<'a> {
@@ -101,25 +110,83 @@ struct Search<'a> {
 }
 
 impl Search<'_> {
-    fn run(
-        &self,
-        census: &Census<'_>,
+    fn run<P: Partition>(
+        mut self,
+        cluster: &Cluster<'_>,
+        (partition, volume, from): (&P, Option<&Volume>, &str),
         selectors: &mut Selectors,
         random: &mut Random<'_>,
     ) -> Result<String, ApiError> {
-        let avoid =
-            Avoid { hosts: self.hosts.clone(), sets: vec![self.set], zones: self.zones.clone() };
-        let set = self.to_set.unwrap_or(self.set);
-        let mut found = zones::in_set(census, selectors, set, 1, &avoid.hosts, random);
-        if found.is_err() && self.to_set.is_none() && !self.in_domain {
-            found = zones::in_zone(census, selectors, self.zone, 1, &avoid, random);
-            if found.is_err() {
-                let wanted =
-                    Wanted { replicas: 1, zones: 1, zone_name: "", media: self.media, avoid };
-                found = zones::choose(census, selectors, &wanted, random);
-            }
+        let census = &Census { cluster, kind: P::KIND, presume: false };
+        let nodes = || {
+            cluster
+                .nodes()
+                .filter(|(kind, ..)| *kind == P::KIND)
+                .map(|(_, addr, zone)| (addr, zone))
+        };
+        let stays = |addr: &str| addr != from && partition.has_host(addr);
+        if !cluster.rules.several_replicas_per_machine {
+            let is_taken = |addr: &&str| {
+                partition.hosts().iter().any(|it| stays(it) && machine(it) == machine(addr))
+            };
+            self.hosts.extend(nodes().map(|it| it.0).filter(is_taken).map(str::to_owned));
         }
-        let peer = found?.pop().ok_or(errors::NO_DATA_NODE_TO_CREATE_DATA_PARTITION)?;
-        Ok(peer.addr)
+        let first = |mut peers: Vec<Peer>| {
+            Ok(peers.pop().ok_or(errors::NO_DATA_NODE_TO_CREATE_DATA_PARTITION)?.addr)
+        };
+        let avoid = Avoid { hosts: self.hosts, sets: vec![self.set], zones: self.zones };
+        let found = zones::in_set(
+            census,
+            selectors,
+            self.to_set.unwrap_or(self.set),
+            1,
+            &avoid.hosts,
+            random,
+        );
+        if found.is_ok() || self.to_set.is_some() || self.in_domain {
+            return found.and_then(first);
+        }
+        let in_zone = match zones::in_zone(census, selectors, self.zone, 1, &avoid, random) {
+            Ok(found) => return first(found),
+            Err(why) => why,
+        };
+        let rule = volume
+            .map(|it| ZoneMap::of(cluster).rule(cluster, it, (P::KIND, self.media)))
+            .unwrap_or_default();
+        let staying: Vec<&str> = nodes().filter(|it| stays(it.0)).map(|it| it.1).collect();
+        let violations = |zone| rule.violations(staying.iter().copied().chain([zone]));
+        let complies = |zone| {
+            violations(zone) <= violations(self.zone) && census.zone_has_media(zone, self.media)
+        };
+        let wanted = Wanted { replicas: 1, zones: 1, zone_name: "", media: self.media, avoid };
+        let anywhere = zones::choose(census, selectors, &wanted, random).and_then(first);
+        if anywhere
+            .as_ref()
+            .is_ok_and(|to| nodes().any(|(addr, zone)| addr == to && complies(zone)))
+        {
+            return anywhere;
+        }
+        let open = |zone: &&str| {
+            !cluster.rules.fault_domain
+                && *zone != self.zone
+                && !cluster.reports.zone_unavailable(zone)
+        };
+        let mut others = cluster.state.zone_names().filter(open).filter(|zone| complies(zone));
+        match others
+            .find_map(|zone| zones::in_zone(census, selectors, zone, 1, &wanted.avoid, random).ok())
+        {
+            Some(found) => first(found),
+            None if anywhere.is_err()
+                || !partition.has_host(from)
+                || life(cluster, partition, from) == Life::Dead =>
+            {
+                anywhere
+            }
+            None if nodes().any(|(addr, zone)| complies(zone) && !partition.has_host(addr)) => {
+                Err(in_zone)
+            }
+            None => Err(ApiError::internal(NO_SPARE_NODE)
+                .more("add a node, or change the volume's zoneName")),
+        }
     }
 }

@@ -12,16 +12,19 @@ mod migration;
 mod node_selector;
 mod node_set_selector;
 mod selectors;
+mod zone_rule;
 mod zones;
 
 #[cfg(test)]
 mod tests;
 
 pub use census::zone_media;
-pub use migration::{data_target, meta_target, Move};
+pub use migration::{data_target, meta_target, Move, NO_SPARE_NODE};
 pub use node_selector::{Fit, NodeSelector, Random};
 pub use node_set_selector::NodeSetSelector;
 pub use selectors::Selectors;
+pub(crate) use zone_rule::distinct;
+pub use zone_rule::{ZoneMap, ZoneRule};
 pub use zones::Avoid;
 pub(crate) use zones::{excluded_zones, names, zone_exists};
 

@@ -601,6 +601,9 @@ fn a_replica_moves_within_its_set_then_its_zone_then_to_a_zone_without_replicas(
     world.hear_data(&data_addr(1, 4), data_heartbeat(1000, 995, &[]));
     assert_eq!(target(&world, None), Ok(data_addr(2, 1)));
     world.hear_data(&data_addr(2, 1), data_heartbeat(1000, 995, &[]));
+    assert!(target(&world, None).is_err(), "a live replica stays in its volume's zone");
+    world.pass(1);
+    world.hear_data(&from, data_heartbeat(1000, 0, &[]));
     assert_eq!(target(&world, None), Ok(data_addr(3, 1)));
     assert!(target(&world, Some(2)).is_err(), "another set was asked for");
     world.hear_data(&data_addr(3, 1), data_heartbeat(1000, 995, &[]));

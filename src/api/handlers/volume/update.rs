@@ -144,7 +144,7 @@ fn changed_class(present: &Volume, class: StorageClass) -> Result<StorageClass, 
     Ok(class)
 }
 
-/// `replicaNum`: lowered by one at a time, and only after every data partition has the present
+/// `replicaNum`: changed by one at a time, and only after every data partition has the present or the new
 /// number.
 fn replicas(p: &Params, state: &State, present: &Volume, v: &mut Volume) -> Result<(), ApiError> {
     let now = i64::from(present.dp_replica_num);
@@ -154,10 +154,13 @@ fn replicas(p: &Params, state: &State, present: &Volume, v: &mut Volume) -> Resu
             .map_err(|_| ApiError::bad_key("replicaNum").more("it must be a small integer"))?,
     };
     if count != 0 && count != now {
-        if count + 1 != now {
+        let is_raised =
+            count == now + 1 && (2..=3).contains(&count) && v.vol_type == VolumeType::HOT;
+        if count + 1 != now && !is_raised {
             let text = "replicaNum only need be reduced one replica one time";
-            return Err(ApiError::param(text)
-                .more(format!("replicaNum is currently {now} and can only be reduced by one")));
+            return Err(ApiError::param(text).more(format!(
+                "replicaNum is currently {now} and can only change by one, up to 3"
+            )));
         }
         if v.vol_type != VolumeType::HOT {
             return Err(ApiError::param(format!(
@@ -167,7 +170,9 @@ fn replicas(p: &Params, state: &State, present: &Volume, v: &mut Volume) -> Resu
         }
         let others: Vec<String> = state
             .data_partitions_of_volume(v.id)
-            .filter(|dp| dp.replica_num != present.dp_replica_num)
+            .filter(|dp| {
+                ![now, count].contains(&dp.replica_num.into()) && !(is_raised && dp.is_discard)
+            })
             .map(|dp| dp.partition_id.to_string())
             .take(NAMED_PARTITIONS_MAX)
             .collect();

@@ -1,5 +1,6 @@
 //! Health problems by severity, and how many failures the cluster tolerates.
 
+mod autopilot;
 mod masters;
 mod nodes;
 mod services;
@@ -10,6 +11,7 @@ pub use services::Outages;
 use crate::ids::{PartitionId, VolumeId};
 use crate::model::PartitionKey;
 use crate::model::{PartitionKind, Phase, QuietKind, Silence};
+use crate::plan::autopilot::{record_of, Status};
 use crate::plan::cluster::Cluster;
 use crate::plan::copies::describe;
 use crate::plan::liveness::Liveness;
@@ -21,6 +23,7 @@ use crate::wire::reply::printable;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// A move that has waited for longer is named.
@@ -57,7 +60,7 @@ pub struct Problem {
 }
 
 /// Every code, for requests that mute one.
-pub const CODES: [&str; 31] = [
+pub const CODES: [&str; 34] = [
     "PARTITION_NO_MAJORITY",
     "PARTITION_NO_LEADER",
     "PARTITION_SHORT",
@@ -89,6 +92,9 @@ pub const CODES: [&str; 31] = [
     "CERTIFICATE_EXPIRES",
     "CERTIFICATE_EXPIRED",
     "CLUSTER_NAME",
+    "AUTOPILOT_HELD",
+    "AUTOPILOT_BLOCKED",
+    "AUTOPILOT_ADVICE",
 ];
 
 /// The cluster's health.
@@ -101,6 +107,8 @@ pub struct Health {
     pub meta: Margins,
     /// The volumes that keep these margins low.
     pub limits: Vec<String>,
+    /// What the autopilot does or advises.
+    pub autopilot: Vec<String>,
 }
 
 /// What the leader knows besides records, reports and its checks of partitions.
@@ -113,6 +121,7 @@ pub struct Known {
     pub misplaced: BTreeMap<VolumeId, Vec<PartitionKey>>,
     /// Nodes held replicas without a record at the last survey.
     pub had_unrecorded: bool,
+    pub autopilot: Arc<Status>,
 }
 
 /// The occurrences of one problem.
@@ -195,13 +204,14 @@ pub fn with(cluster: &Cluster<'_>, found: &Found, others: &Masters, known: &Know
         let of_kind = found.iter().filter(|((of, _), _)| *of == kind);
         of_kind.fold(Margins::default(), |least, (_, found)| least.min(found.margins))
     };
-    let maintained = maintained(cluster);
+    let (maintained, record) = (maintained(cluster), record_of(cluster.state));
     let mut problems: Vec<Problem> = partitions(cluster, found, &maintained)
         .into_iter()
         .chain(volumes::problems(cluster, found, known))
         .chain(nodes::problems(cluster, &maintained))
         .chain(nodes::replicas(cluster, found, known))
         .chain(damage(cluster))
+        .chain(autopilot::problems(&record, &known.autopilot))
         .chain(masters::problems(others))
         .chain(masters::safeguards(cluster, known))
         .chain(services::problems(&known.outages))
@@ -217,6 +227,7 @@ pub fn with(cluster: &Cluster<'_>, found: &Found, others: &Masters, known: &Know
     Health {
         problems,
         limits,
+        autopilot: autopilot::notes(&record, &known.autopilot),
         quiet: quiet(cluster).map(|it| left_out(cluster, it, maintained.is_empty())).collect(),
         data,
         meta,
@@ -263,7 +274,7 @@ fn partitions(
         }
     }
     let being_moved = match under_way {
-        0 => "they are not repaired automatically: see NODE_DOWN, DISK_BROKEN or REPLICA_LOST; otherwise add replicas with /dataReplica/add or /metaReplica/add".to_owned(),
+        0 => "none is being repaired now: see NODE_DOWN, DISK_BROKEN or REPLICA_LOST; otherwise add replicas with /dataReplica/add or /metaReplica/add".to_owned(),
         moves => format!("{moves} of them are being moved: see /moves"),
     };
     [

@@ -106,6 +106,7 @@ fn answer<P: Partition>(
     }
     if let Some(mv) = cluster.state.moves.get(&(P::KIND, partition.id())) {
         because.push(format!("move {} is in progress: {}", mv.number, of_move(mv, waits)));
+        because.extend(mv.duty.map(|duty| format!("autopilot ({}): {}", duty.text(), mv.why)));
     }
     let state = match seen.status {
         PartitionStatus::READ_WRITE => "is writable",
@@ -362,7 +363,7 @@ fn about_node(
         liveness == Liveness::Inactive
             && held > 0
             && !cluster.state.moves.values().any(|mv| mv.from == addr),
-        format!("its replicas are not rebuilt until you run: cfs-master ctl delete node {addr}"),
+        format!("to rebuild its replicas now and remove it: cfs-master ctl delete node {addr}"),
     );
     let holding = reasons.iter().chain([&unrepaired]).filter(|(holds, _)| *holds);
     Answer {

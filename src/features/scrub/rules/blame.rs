@@ -5,6 +5,7 @@
 
 use crate::limits;
 use crate::model::{DataPartition, Ending, PartitionKind};
+use crate::plan::copies::is_inherited;
 use crate::state::State;
 
 /// The hosts that deviate, and whether they are surely the damaged ones.
@@ -63,7 +64,7 @@ fn are_independent(state: &State, dp: &DataPartition, most: &[String], others: &
         return false;
     }
     let knows_all_moves = state.past_moves.len() < limits::moves_remembered()
-        && state.version.as_ref().is_some_and(|it| dp.partition_id.0 > it.last_data_partition);
+        && !is_inherited(state, dp.partition_id);
     // Peers are in the order of their age. Had the older ones been damaged, the youngest would be too.
     knows_all_moves || dp.peers.iter().next_back().is_some_and(|peer| others.contains(&peer.addr))
 }

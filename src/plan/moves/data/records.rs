@@ -28,6 +28,8 @@ pub(super) fn change(
             let mut left = leftover(mv, &mv.from, stamp.in_doubt, stamp);
             // Removed by a master of version 2, without verification: its node keeps a backup.
             left.force |= is_relieved(mv) && mv.unverified().is_some();
+            // Nobody watches the autopilot's repair, and the other replicas may fail during it.
+            left.force |= mv.duty.is_some() && !is_relieved(mv);
             effect.left = Some(left);
             match mv.task {
                 Task::Replace if !mv.to.addr.is_empty() => {
@@ -82,6 +84,10 @@ pub(super) fn change(
         }
         MoveChange::Verified { evidence, bytes_read } => {
             (mv.transfer.evidence, mv.transfer.bytes_read) = (Some(*evidence), *bytes_read);
+            if mv.task == Task::Add {
+                // If the volume's count was lowered again, a surplus host would make it read-only.
+                dp.raise_replica_num(if mv.duty.is_some() { u8::MAX } else { stamp.wanted });
+            }
             if mv.task == Task::Relay && dp.has_host(&mv.from) {
                 special_step(dp, 3);
                 advance(mv, Phase::Electing);
@@ -111,7 +117,7 @@ pub(super) fn change(
         MoveChange::Later { why } => {
             later(mv, dp, why, stamp);
         }
-        MoveChange::Fail { why, .. } if mv.task == Task::Add => {
+        MoveChange::Fail { why, .. } if mv.task == Task::Add || mv.duty.is_some() => {
             effect.ending = Some(Ending::Failed);
             end(mv, dp, Ending::Failed, Some(why), stamp);
         }
@@ -266,6 +272,11 @@ fn retracted(mv: &mut Move, dp: &mut DataPartition, effect: &mut Effect, stamp: 
 
 /// The attempt has failed: the next one follows after a pause.
 fn later(mv: &mut Move, dp: &mut DataPartition, why: &ApiError, stamp: &Stamp) {
+    if mv.duty.is_some() {
+        // Any target will do now.
+        (mv.to_given, dp.decommission_dst_addr_specify) = (false, false);
+        mv.to_disk.clear();
+    }
     mv.failures += 1;
     mv.error = why.to_string();
     dp.decommission_retry += 1;
@@ -332,7 +343,7 @@ fn end(
                 dp.restore_replica = RestoreReplica::STOP;
             }
         }
-        (_, Ending::Failed) => {
+        (_, Ending::Failed) if mv.duty.is_none() => {
             let why = why.cloned().unwrap_or_else(|| ApiError::internal("failed"));
             // A verified replica stays.
             dp.is_recover &= mv.transfer.evidence.is_none();

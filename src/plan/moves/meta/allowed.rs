@@ -188,7 +188,8 @@ pub fn has_recovered(cluster: &Cluster<'_>, mp: &MetaPartition) -> bool {
 pub fn is_time(mp: &MetaPartition, wall_secs: i64) -> Result<(), ApiError> {
     let last = mp.last_del_replica_time;
     let due = last.saturating_add(BETWEEN_DELETIONS_SECS);
-    match due >= wall_secs {
+    // A time far ahead was written by a wall clock that had jumped.
+    match last.abs_diff(wall_secs) <= BETWEEN_DELETIONS_SECS.unsigned_abs() {
         true => Err(ApiError::internal(format!(
             "deleteMetaReplica: the interval between deleting or decommission mp replica should over 5 minute. last {last}"
         ))

@@ -2,8 +2,9 @@
 
 use super::{Cases, Known, Maintained, Problem, Severity, NEARLY_FULL_PERCENT};
 use crate::limits::IDS_LEFT_OUT;
-use crate::model::{DataNode, DecommissionStatus, PartitionKind};
+use crate::model::{DataNode, DecommissionStatus, Duty, PartitionKind};
 use crate::plan::adoption::with_wrong_id;
+use crate::plan::autopilot::record_of;
 use crate::plan::cluster::Cluster;
 use crate::plan::liveness::Liveness;
 use crate::plan::partition::{is_lost, Found, Partition};
@@ -69,7 +70,8 @@ pub(super) fn problems(cluster: &Cluster<'_>, maintained: &Maintained<'_>) -> [O
         }
     }
     let to_do = match (leaving, empty) {
-        (0, 0) => "start them. Their replicas are not rebuilt until you decommission them: cfs-master ctl delete node ADDR".to_owned(),
+        (0, 0) if record_of(cluster.state).allows(Duty::Heal) => "start them, or let the autopilot rebuild their replicas; for its progress: cfs-master ctl autopilot".to_owned(),
+        (0, 0) => "start them. Their replicas are not rebuilt until you decommission them (cfs-master ctl delete node ADDR) or enable healing: cfs-master ctl autopilot set heal on".to_owned(),
         (0, empty) => format!("{empty} of them are decommissioned and empty, and will be removed from the cluster"),
         (leaving, _) => format!("{leaving} of them are being decommissioned: see /moves"),
     };
@@ -151,7 +153,7 @@ pub(super) fn replicas(
             "REPLICA_LOST",
             Severity::Warning,
             "running nodes with missing replicas",
-            "unless the node is still loading them or has set them aside (docs/operating/failures.md), rebuild them: cfs-master ctl recover ADDR --yes",
+            "unless the node is still loading them or has set them aside (docs/operating/failures.md), let the autopilot heal them, or rebuild them now: cfs-master ctl recover ADDR --yes",
         ),
         Cases::of(strays.iter().map(|(volume, count)| format!("{volume} ({count})"))).problem(
             "REPLICA_UNRECORDED",

@@ -83,7 +83,7 @@ pub(super) fn problems(
             "VOLUME_ZONES",
             Severity::Warning,
             "volumes with partitions in the wrong zones or in too few zones",
-            "add a replica in the right zone (/dataReplica/add, /metaReplica/add), then delete the surplus one; cfs-master ctl why volume NAME lists them",
+            "move them: cfs-master ctl autopilot run placement; to list them: cfs-master ctl why volume NAME",
         ),
     ]
 }

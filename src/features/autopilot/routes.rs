@@ -1,0 +1,320 @@
+//! The routes of the autopilot.
+
+use super::run;
+use super::views::{PlanView, SettingsView, StatusView};
+use crate::api::params::Params;
+use crate::api::reply::Reply;
+use crate::api::request::Ctx;
+use crate::api::route::*;
+use crate::model::{Autopilot, Duty, DutyMode, Hold, Outage, PartitionKind};
+use crate::plan::autopilot::{record_of, WhatIf};
+use crate::plan::copies::is_inherited;
+use crate::view::units::age;
+use crate::wire::reply::{quoted, ApiError};
+use std::ops::RangeInclusive;
+
+const FORMAT: Input = may("format", Text);
+const TICKET: &str = "master:autopilot";
+
+pub const ROUTES: &[Route] = &[
+    open("/autopilot", GET, Leader, Read, Reader, "modes, brakes and progress of the autopilot")
+        .reads(&[FORMAT])
+        .to(&status),
+    open(
+        "/autopilot/plan",
+        GET,
+        Leader,
+        Read,
+        Reader,
+        "preview all moves, optionally with nodes added or lost",
+    )
+    .reads(&[may("duty", Text), may("without", Text), may("add", U64), may("zone", Text), FORMAT])
+    .strict()
+    .to(&plan),
+    route(
+        "/autopilot/set",
+        GET_POST,
+        Leader,
+        Change,
+        Operator,
+        "set the modes and budgets of the autopilot",
+    )
+    .reads(&[
+        may("duty", Text),
+        may("mode", Text),
+        may("wait", Text),
+        may("nodeCopies", U64),
+        may("diskCopies", U64),
+        may("balanceGiB", U64),
+        may("window", Text),
+        FORMAT,
+    ])
+    .own_ticket(TICKET)
+    .strict()
+    .to(&set),
+    route(
+        "/autopilot/run",
+        GET_POST,
+        Leader,
+        Change,
+        Operator,
+        "run duties once, whatever their mode",
+    )
+    .reads(&[must("duty", Text), FORMAT])
+    .own_ticket(TICKET)
+    .strict()
+    .to(&run_once),
+    route(
+        "/autopilot/hold",
+        GET_POST,
+        Leader,
+        Change,
+        Operator,
+        "keep the autopilot from starting anything for a period",
+    )
+    .reads(&[may("for", Text), may("reason", Text), may("end", Bool), FORMAT])
+    .own_ticket(TICKET)
+    .strict()
+    .to(&hold),
+    route(
+        "/autopilot/approve",
+        GET_POST,
+        Leader,
+        Change,
+        Operator,
+        "confirm that unreachable nodes are lost, however many have failed",
+    )
+    .reads(&[must("node", Text), FORMAT])
+    .own_ticket(TICKET)
+    .strict()
+    .to(&approve),
+];
+
+const WAIT_SECS: RangeInclusive<u64> = 60..=7 * 86_400;
+const HOLD_SECS: RangeInclusive<u64> = 1..=30 * 86_400;
+const HOLD_SECS_DEFAULT: u64 = 3_600;
+const COPIES: RangeInclusive<u64> = 1..=64;
+const BALANCE_GIB: RangeInclusive<u64> = 0..=1 << 30;
+const ADDED_NODES: RangeInclusive<u64> = 0..=1_000;
+const REASON_BYTES_MAX: usize = 256;
+
+async fn status(ctx: Ctx) -> Result<Reply, ApiError> {
+    let status = ctx.master.live().features.autopilot.status();
+    let view =
+        StatusView::of(&record_of(&ctx.master.state()), &status, ctx.master.env.wall().secs());
+    ctx.answer(&view, view.text())
+}
+
+async fn plan(ctx: Ctx) -> Result<Reply, ApiError> {
+    ctx.wants_json()?;
+    let (p, state) = (ctx.form()?, ctx.master.state());
+    let enabled = Duty::WITH_MODE
+        .into_iter()
+        .filter(|it| record_of(&state).mode(*it) != DutyMode::Off)
+        .collect();
+    let what_if = WhatIf {
+        duties: p.optional("duty").map_or(Ok(enabled), duties)?,
+        without: nodes(&ctx, p.get("without")).await?,
+        add: number(&p, "add", ADDED_NODES)?.unwrap_or_default() as usize,
+        zone: p.get("zone").to_owned(),
+    };
+    let has_model =
+        state.data_nodes.values().any(|it| ["", it.effective_zone_name()].contains(&p.get("zone")));
+    if !has_model && (what_if.add > 0 || p.has("zone")) {
+        return Err(ApiError::param(format!(
+            "zone {} has no data node to model new ones on",
+            quoted(&what_if.zone)
+        )));
+    }
+    let view = PlanView::of(&run::preview(&ctx.master, what_if).await?);
+    ctx.answer(&view, view.text())
+}
+
+async fn set(ctx: Ctx) -> Result<Reply, ApiError> {
+    ctx.wants_json()?;
+    let p = ctx.form()?;
+    let modes = match (p.optional("duty"), p.optional("mode")) {
+        (Some(named), Some(word)) => Some((duties(named)?, mode(word)?)),
+        (None, None) => None,
+        _ => return Err(ApiError::param("specify both duty and mode")),
+    };
+    let (wait, gib) = (secs(&p, "wait", WAIT_SECS)?, number(&p, "balanceGiB", BALANCE_GIB)?);
+    let (per_node, per_disk) =
+        (number(&p, "nodeCopies", COPIES)?, number(&p, "diskCopies", COPIES)?);
+    let window = p.optional("window").map(window).transpose()?;
+    let record = run::change(&ctx.master, ctx.route.path, |record| {
+        let it = &mut record.settings;
+        if let Some((duties, mode)) = &modes {
+            it.set_mode(duties, *mode);
+            record.passes.retain(|duty| !duties.contains(duty));
+        }
+        it.wait_secs = wait.unwrap_or(it.wait_secs);
+        it.node_copies = per_node.map_or(it.node_copies, |copies| copies as u32);
+        it.disk_copies = per_disk.map_or(it.disk_copies, |copies| copies as u32);
+        it.balance_gib = gib.unwrap_or(it.balance_gib);
+        it.window = window.unwrap_or(it.window);
+        Ok(())
+    });
+    let record = record.await?;
+    let view = SettingsView::of(&record.settings);
+    ctx.answer(&view, view.modes_text() + &view.text() + scrub_first(&ctx, &record))
+}
+
+/// A warning if healthy replicas may move that another master has copied without verification.
+fn scrub_first(ctx: &Ctx, record: &Autopilot) -> &'static str {
+    let state = ctx.master.state();
+    let moves = [Duty::Space, Duty::Placement, Duty::Balance]
+        .map(|it| record.mode(it))
+        .contains(&DutyMode::On);
+    match state.data_partitions.get_min() {
+        Some((id, _)) if moves && is_inherited(&state, *id) => {
+            "warning: an earlier master may have left replicas that differ, and a move can remove the correct one. \
+             If this cluster has never had a deep scrub, put the autopilot on hold and run one first.\n"
+        }
+        _ => "",
+    }
+}
+
+async fn run_once(ctx: Ctx) -> Result<Reply, ApiError> {
+    ctx.wants_json()?;
+    let duties = duties(ctx.form()?.required("duty")?)?;
+    let record = run::change(&ctx.master, ctx.route.path, |record| {
+        record.passes.extend(&duties);
+        Ok(())
+    })
+    .await?;
+    let names: Vec<&str> = duties.iter().map(|it| it.text()).collect();
+    say(
+        &ctx,
+        format!(
+            "{}running until nothing is left to do: {}; for progress: cfs-master ctl autopilot",
+            scrub_first(&ctx, &record),
+            names.join(", ")
+        ),
+    )
+}
+
+async fn hold(ctx: Ctx) -> Result<Reply, ApiError> {
+    ctx.wants_json()?;
+    let p = ctx.form()?;
+    let (secs, reason) =
+        (secs(&p, "for", HOLD_SECS)?.unwrap_or(HOLD_SECS_DEFAULT), p.get("reason").to_owned());
+    if reason.len() > REASON_BYTES_MAX {
+        return Err(ApiError::param(format!("reason must be at most {REASON_BYTES_MAX} bytes")));
+    }
+    let until = ctx.master.env.wall().secs().saturating_add_unsigned(secs);
+    let hold = (!p.bool_val_or("end", false)?).then_some(Hold { until, reason });
+    run::change(&ctx.master, ctx.route.path, |record| {
+        record.hold.clone_from(&hold);
+        Ok(())
+    })
+    .await?;
+    match hold {
+        Some(_) => say(
+            &ctx,
+            format!("the autopilot starts nothing for {}; moves in flight continue", age(secs)),
+        ),
+        None => say(&ctx, "the autopilot is not on hold".to_owned()),
+    }
+}
+
+async fn approve(ctx: Ctx) -> Result<Reply, ApiError> {
+    ctx.wants_json()?;
+    let nodes = nodes(&ctx, ctx.form()?.required("node")?).await?;
+    if nodes.is_empty() {
+        return Err(ApiError::param("node must list at least one address"));
+    }
+    let record = run::change(&ctx.master, ctx.route.path, |record| {
+        nodes.iter().try_for_each(|addr| {
+            let unknown = || {
+                ApiError::param(format!(
+                    "{addr} is not known to be unreachable, or has no replicas"
+                ))
+            };
+            let outage = record.outages.get_mut(addr).ok_or_else(unknown)?;
+            *outage = Outage { is_lost: true, is_approved: true, brake: None, ..*outage };
+            Ok(())
+        })
+    });
+    let next = match record.await? {
+        it if it.allows(Duty::Heal) => "their replicas will be replaced",
+        it if it.mode(Duty::Heal) == DutyMode::On => {
+            "their replicas will be replaced when the hold ends"
+        }
+        _ => "to replace their replicas: cfs-master ctl autopilot run heal",
+    };
+    say(&ctx, format!("approved as lost: {}; {next}", nodes.join(", ")))
+}
+
+fn say(ctx: &Ctx, text: String) -> Result<Reply, ApiError> {
+    ctx.answer(&text, format!("{text}\n"))
+}
+
+/// Registered storage nodes, separated by commas.
+async fn nodes(ctx: &Ctx, list: &str) -> Result<Vec<String>, ApiError> {
+    let (state, mut nodes) = (ctx.master.state(), Vec::new());
+    for named in list.split(',').map(str::trim).filter(|it| !it.is_empty()) {
+        let addr = ctx.resolved(named).await;
+        let known =
+            state.peer(PartitionKind::Data, &addr).or(state.peer(PartitionKind::Meta, &addr));
+        nodes.push(
+            known
+                .ok_or_else(|| {
+                    ApiError::param(format!("no storage node has the address {}", quoted(named)))
+                })?
+                .addr,
+        );
+    }
+    Ok(nodes)
+}
+
+fn must_be(key: &str, what: &str, found: &str) -> ApiError {
+    ApiError::param(format!("{key} must be {what}, found {}", quoted(found)))
+}
+
+fn duties(text: &str) -> Result<Vec<Duty>, ApiError> {
+    Duty::list(text).ok_or_else(|| must_be("duty", Duty::EXPECTED, text))
+}
+
+fn mode(text: &str) -> Result<DutyMode, ApiError> {
+    DutyMode::ALL
+        .into_iter()
+        .find(|it| it.text() == text)
+        .ok_or_else(|| must_be("mode", "off, advise or on", text))
+}
+
+fn number(p: &Params, key: &str, range: RangeInclusive<u64>) -> Result<Option<u64>, ApiError> {
+    match p.has(key).then(|| p.value::<u64>(key)).transpose()? {
+        Some(value) if !range.contains(&value) => {
+            Err(must_be(key, &format!("from {} to {}", range.start(), range.end()), p.get(key)))
+        }
+        value => Ok(value),
+    }
+}
+
+fn secs(p: &Params, key: &str, range: RangeInclusive<u64>) -> Result<Option<u64>, ApiError> {
+    match p.secs(key)?.map(i64::unsigned_abs) {
+        Some(secs) if !range.contains(&secs) => Err(must_be(
+            key,
+            &format!("from {} to {}", age(*range.start()), age(*range.end())),
+            p.get(key),
+        )),
+        secs => Ok(secs),
+    }
+}
+
+/// Parses `22:00-06:00` to minutes after midnight, and `always` to `None`.
+fn window(text: &str) -> Result<Option<(u32, u32)>, ApiError> {
+    let minute = |time: &str| {
+        let (hours, minutes) = time.trim().split_once(':')?;
+        let (hours, minutes): (u32, u32) = (hours.parse().ok()?, minutes.parse().ok()?);
+        ((hours, minutes) <= (24, 0) && minutes < 60).then(|| hours % 24 * 60 + minutes)
+    };
+    match text.split_once('-').and_then(|(from, to)| minute(from).zip(minute(to))) {
+        Some((from, to)) if from != to => Ok(Some((from, to))),
+        _ if text == "always" => Ok(None),
+        _ => {
+            Err(must_be("window", "two different UTC times, such as 22:00-06:00, or always", text))
+        }
+    }
+}

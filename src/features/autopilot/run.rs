@@ -1,0 +1,94 @@
+//! The autopilot's round on the leader, and changes of its record.
+
+use crate::ids::Term;
+use crate::master::cleanup::still_leads;
+use crate::master::leaders::ask_to_lead;
+use crate::master::moves::requests::Requests;
+use crate::master::{probe, Master};
+use crate::model::{Autopilot, Key};
+use crate::plan::autopilot::{Preview, Senses, WhatIf};
+use crate::wire::reply::ApiError;
+use futures::future::join_all;
+use std::sync::Arc;
+
+const ACTOR: &str = "autopilot";
+
+pub(crate) async fn round(master: &Master, term: Term) {
+    let pilot = master.live().features.autopilot.pilot.clone();
+    let silent = {
+        let (moment, reports) = (master.moment(), master.reports());
+        pilot.lock().to_probe(&moment.view(&reports))
+    };
+    let probed = probe::by_all_masters(master, silent).await;
+    let moment = master.moment();
+    let decision = {
+        let reports = master.reports();
+        let is_restart_planned = master.live().features.is_restart_planned(moment.now);
+        pilot.lock().round(&moment.view(&reports), &Senses { probed, is_restart_planned })
+    };
+    if decision.record.is_some() {
+        let committed = master.commit(ACTOR, |state, txn| {
+            Requests::now(master, state, ACTOR, term, |it| {
+                it.autopilot(txn, &moment.state, &decision)
+            })
+        });
+        match committed.await {
+            Ok(refusals) => {
+                refusals.iter().for_each(|why| tracing::info!(%why, "autopilot move refused"))
+            }
+            Err(why) => {
+                return tracing::info!(%why, "failed to commit the autopilot's round: will retry")
+            }
+        }
+        for it in &decision.moves {
+            tracing::info!(
+                partition = it.key.1 .0,
+                kind = it.key.0.text(),
+                it.from,
+                it.to,
+                "autopilot requests a move: {}",
+                it.cause.text()
+            );
+        }
+        master.moves.wake();
+    }
+    if !decision.transfers.is_empty() && still_leads(master, term).await {
+        join_all(decision.transfers.iter().map(|it| ask_to_lead(master, it.key, &it.to))).await;
+    }
+}
+
+/// Commits a change of the record.
+pub(super) async fn change(
+    master: &Master,
+    actor: &str,
+    edit: impl Fn(&mut Autopilot) -> Result<(), ApiError> + Send + Sync,
+) -> Result<Autopilot, ApiError> {
+    let changed = master.commit(actor, |_, txn| {
+        let mut record = Arc::unwrap_or_clone(
+            txn.read::<Autopilot>(&Key::Autopilot.to_string()).unwrap_or_default(),
+        );
+        edit(&mut record)?;
+        txn.put(record.clone());
+        Ok(record)
+    });
+    changed.await
+}
+
+/// Plans on a thread of its own, one request at a time: it examines every partition.
+pub(super) async fn preview(master: &Master, what_if: WhatIf) -> Result<Preview, ApiError> {
+    let shared = master.live().features.autopilot.clone();
+    let turn = shared.previewing.lock_owned().await;
+    let (moment, reports) = (master.moment(), master.reports());
+    if reports.presumes(moment.now) {
+        return Err(ApiError::internal(
+            "the master leader is new, and waits for the reports of the nodes",
+        )
+        .more("retry in 20 s"));
+    }
+    let snapshot = shared.pilot.lock().snapshot();
+    let planned = master.env.apart("autopilot plan", async move {
+        let _turn = turn;
+        snapshot.preview(&moment.view(&reports), &what_if)
+    });
+    Ok(planned.await)
+}

@@ -1,0 +1,347 @@
+//! The autopilot's replies, as JSON and as text.
+
+use crate::model::{Autopilot, AutopilotSettings, Brake, Duty, DutyMode};
+use crate::plan::autopilot::{
+    explain, Cause, Obstacle, Preview, Progress, Proposal, Spread, Status,
+};
+use crate::plan::reports::sum;
+use crate::view::autopilot::outage_text;
+use crate::view::units::{age, count, size};
+use crate::wire::reply::printable;
+use serde::Serialize;
+use std::collections::BTreeMap;
+use std::fmt::Write;
+
+/// Moves of one duty that JSON lists, and that text lists.
+const LISTED_MAX: usize = 10_000;
+const SHOWN_MAX: usize = 10;
+
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub struct SettingsView {
+    modes: BTreeMap<&'static str, DutyMode>,
+    wait_secs: u64,
+    node_copies: u32,
+    disk_copies: u32,
+    #[serde(rename = "BalanceGiB")]
+    balance_gib: u64,
+    window: String,
+}
+
+impl SettingsView {
+    pub fn of(it: &AutopilotSettings) -> Self {
+        let time = |minute: u32| format!("{:02}:{:02}", minute / 60, minute % 60);
+        Self {
+            modes: Duty::WITH_MODE.map(|duty| (duty.text(), it.mode(duty))).into(),
+            wait_secs: it.wait_secs,
+            node_copies: it.node_copies,
+            disk_copies: it.disk_copies,
+            balance_gib: it.balance_gib,
+            window: it
+                .window
+                .map_or("always".to_owned(), |(from, to)| format!("{}-{}", time(from), time(to))),
+        }
+    }
+
+    pub fn modes_text(&self) -> String {
+        let modes = Duty::WITH_MODE
+            .map(|duty| format!("{} {}", duty.text(), self.modes[duty.text()].text()));
+        format!("modes: {}\n", modes.join(", "))
+    }
+
+    pub fn text(&self) -> String {
+        let Self { node_copies, disk_copies, window, .. } = self;
+        let budget = match self.balance_gib {
+            0 => "5 % of the stored bytes (at least 1 TiB)".to_owned(),
+            gib => format!("{gib} GiB"),
+        };
+        format!(
+            "heal: waits {}; at most {node_copies} copies per node and {disk_copies} per disk\nbalance: {budget} in 24 hours; window (UTC): {window}\n",
+            age(self.wait_secs)
+        )
+    }
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct MoveView {
+    kind: &'static str,
+    #[serde(rename = "PartitionID")]
+    partition_id: u64,
+    from: String,
+    to: String,
+    to_disk: String,
+    bytes: u64,
+    cause: Cause,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct BlockedView {
+    obstacle: Obstacle,
+    partitions: usize,
+}
+
+/// Moves that have not started, and the partitions that get none.
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct WorkView {
+    duty: Duty,
+    move_count: usize,
+    moves: Vec<MoveView>,
+    blocked: Vec<BlockedView>,
+    bytes_left: u64,
+    secs_left: Option<u64>,
+}
+
+impl WorkView {
+    fn of((duty, it): (&Duty, &Progress)) -> Self {
+        let view = |it: &Proposal| {
+            let Proposal { cause, key: (kind, id), from, to, to_disk, bytes, .. } = it.clone();
+            MoveView { kind: kind.text(), partition_id: id.0, from, to, to_disk, bytes, cause }
+        };
+        Self {
+            duty: *duty,
+            move_count: it.next.len(),
+            moves: it.next.iter().take(LISTED_MAX).map(view).collect(),
+            blocked: it
+                .blocked
+                .iter()
+                .map(|&(obstacle, partitions)| BlockedView { obstacle, partitions })
+                .collect(),
+            bytes_left: it.bytes_left,
+            secs_left: it.secs_left,
+        }
+    }
+
+    fn lines(&self) -> String {
+        let mut text = String::new();
+        for MoveView { kind, partition_id, from, to, bytes, cause, .. } in
+            self.moves.iter().take(SHOWN_MAX)
+        {
+            let way = match (from.as_str(), to.as_str()) {
+                _ if self.duty == Duty::Leaders => format!("leader from {from} to {to}"),
+                ("", "") => "keep its spare replica".to_owned(),
+                (_, "") => format!("remove the replica on {from}"),
+                ("", _) => format!("{} to {to}", size(*bytes)),
+                _ => format!("{} from {from} to {to}", size(*bytes)),
+            };
+            let _ =
+                writeln!(text, "  {kind} {partition_id}: {} ({})", printable(&way), cause.text());
+        }
+        if self.move_count > SHOWN_MAX {
+            let _ =
+                writeln!(text, "  and {} more (--json lists them)", self.move_count - SHOWN_MAX);
+        }
+        for BlockedView { obstacle, partitions } in &self.blocked {
+            let _ = writeln!(text, "  {partitions} blocked: {}", obstacle.text());
+        }
+        text
+    }
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct SpreadView {
+    zone: String,
+    media: String,
+    nodes: usize,
+    lowest_percent: f64,
+    mean_percent: f64,
+    highest_percent: f64,
+}
+
+impl SpreadView {
+    fn of(it: &Spread) -> Self {
+        let [lowest_percent, mean_percent, highest_percent] =
+            [it.lowest, it.mean, it.highest].map(|it| (it * 1e4).round() / 1e2);
+        Self {
+            zone: it.zone.clone(),
+            media: it.media.text().to_string(),
+            nodes: it.nodes,
+            lowest_percent,
+            mean_percent,
+            highest_percent,
+        }
+    }
+
+    fn lines(all: &[Self], prefix: &str) -> String {
+        let line =
+            |Self { zone, media, nodes, lowest_percent, mean_percent, highest_percent }: &Self| {
+                format!("{prefix}zone {} ({media}): {nodes} data nodes, {lowest_percent:.1} to {highest_percent:.1} % full, mean {mean_percent:.1} %\n", printable(zone))
+            };
+        all.iter().map(line).collect()
+    }
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct DutyView {
+    #[serde(flatten)]
+    work: WorkView,
+    mode: DutyMode,
+    runs_once: bool,
+    brake: Option<Brake>,
+    running: usize,
+    waiting: usize,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct OutageView {
+    addr: String,
+    secs: u64,
+    is_lost: bool,
+    brake: Option<Brake>,
+    text: String,
+}
+
+/// The reply of `/autopilot`.
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub struct StatusView {
+    settings: SettingsView,
+    hold_secs: u64,
+    hold_reason: String,
+    duties: Vec<DutyView>,
+    unreachable: Vec<OutageView>,
+    spread: Vec<SpreadView>,
+    /// Of the last 24 hours.
+    balanced_bytes: u64,
+}
+
+impl StatusView {
+    pub fn of(record: &Autopilot, status: &Status, wall_secs: i64) -> Self {
+        let duty = |(duty, it): (&Duty, &Progress)| DutyView {
+            work: WorkView::of((duty, it)),
+            mode: record.settings.mode(*duty),
+            runs_once: record.passes.contains(duty),
+            brake: record
+                .hold
+                .as_ref()
+                .map(|_| Brake::Hold)
+                .or(it.brake.filter(|it| *it != Brake::Hold)),
+            running: it.running,
+            waiting: it.waiting,
+        };
+        let unreachable = record.outages.iter().map(|(addr, it)| OutageView {
+            addr: addr.clone(),
+            secs: status.clock.saturating_sub(it.since),
+            is_lost: it.is_lost,
+            brake: it.brake,
+            text: outage_text(record, status, addr),
+        });
+        let hold = record.hold.clone().unwrap_or_default();
+        Self {
+            settings: SettingsView::of(&record.settings),
+            hold_secs: hold.until.saturating_sub(wall_secs).max(0).unsigned_abs(),
+            hold_reason: hold.reason,
+            duties: status.duties.iter().map(duty).collect(),
+            unreachable: unreachable.collect(),
+            spread: status.spread.iter().map(SpreadView::of).collect(),
+            balanced_bytes: sum(record.spent.iter().map(|it| it.1)),
+        }
+    }
+
+    pub fn text(&self) -> String {
+        let mut text = "duty       mode    running  waiting  bytes left  ends in\n".to_owned();
+        let (mut details, mut brakes) = (String::new(), BTreeMap::<&str, Vec<&str>>::new());
+        let is_shown =
+            |it: &&DutyView| it.work.duty != Duty::Replicas || it.running + it.waiting > 0;
+        for DutyView { work, mode, runs_once, brake, running, waiting } in
+            self.duties.iter().filter(is_shown)
+        {
+            let (duty, mode) = (work.duty.text(), if *runs_once { "once" } else { mode.text() });
+            let end = work.secs_left.filter(|_| *running > 0).map_or("-".to_owned(), age);
+            let _ = writeln!(
+                text,
+                "{duty:<10} {mode:<7} {running:>7}  {waiting:>7}  {:>10}  {end:>7}",
+                size(work.bytes_left)
+            );
+            brake.iter().for_each(|it| brakes.entry(explain(*it)).or_default().push(duty));
+            let _ = match (work.move_count, work.blocked.len()) {
+                (0, 0)
+                    if work.bytes_left > 0
+                        && running + waiting == 0
+                        && brake.is_none()
+                        && mode != "off" =>
+                {
+                    writeln!(
+                        details,
+                        "\n{duty} pauses after recent moves, or has no useful move; see docs/operating/autopilot.md#limits"
+                    )
+                }
+                (0, 0) => Ok(()),
+                (0, _) => write!(details, "\n{duty}:\n{}", work.lines()),
+                _ => write!(details, "\n{duty} would start:\n{}", work.lines()),
+            };
+        }
+        text.push('\n');
+        brakes
+            .iter()
+            .for_each(|(why, duties)| _ = writeln!(text, "{} held: {why}", duties.join(", ")));
+        if self.hold_secs > 0 {
+            let line = format!(
+                "on hold for another {}: {}",
+                age(self.hold_secs),
+                printable(&self.hold_reason)
+            );
+            let _ = writeln!(text, "{}", line.trim_end_matches(": "));
+        }
+        for OutageView { addr, secs, text: what, .. } in &self.unreachable {
+            let _ = writeln!(
+                text,
+                "{}",
+                printable(&format!("{addr} has been unreachable for {}: {what}", age(*secs)))
+            );
+        }
+        text + &SpreadView::lines(&self.spread, "") + &self.settings.text() + &details
+    }
+}
+
+/// The reply of `/autopilot/plan`.
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub struct PlanView {
+    duties: Vec<WorkView>,
+    before: Vec<SpreadView>,
+    after: Vec<SpreadView>,
+    is_truncated: bool,
+}
+
+impl PlanView {
+    pub fn of(it: &Preview) -> Self {
+        let [before, after] =
+            [&it.before, &it.after].map(|all| all.iter().map(SpreadView::of).collect());
+        Self {
+            duties: it.duties.iter().map(WorkView::of).collect(),
+            before,
+            after,
+            is_truncated: it.is_truncated,
+        }
+    }
+
+    pub fn text(&self) -> String {
+        let mut text = String::new();
+        for it in self.duties.iter().filter(|it| it.move_count + it.blocked.len() > 0) {
+            let cost =
+                it.secs_left.map(|secs| format!(", {}, about {}", size(it.bytes_left), age(secs)));
+            let _ = write!(
+                text,
+                "{}: {}{}\n{}",
+                it.duty.text(),
+                count(it.move_count, "move"),
+                cost.unwrap_or_default(),
+                it.lines()
+            );
+        }
+        if text.is_empty() {
+            text += "nothing would move\n";
+        }
+        if self.is_truncated {
+            text += "the plan is truncated: more moves would follow\n";
+        }
+        text + &SpreadView::lines(&self.before, "before: ")
+            + &SpreadView::lines(&self.after, "after:  ")
+    }
+}

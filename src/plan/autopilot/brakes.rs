@@ -1,0 +1,95 @@
+//! When a whole duty starts nothing. `outages.rs` has the brakes of single nodes.
+
+use super::planner::Planner;
+use super::{Senses, DAY_SECS};
+use crate::cluster::Cluster;
+use crate::maintenance::quiet;
+use crate::model::{Autopilot, Brake, Duty, GroupVersion, QuietKind};
+use crate::state::State;
+use std::time::Duration;
+
+/// A new leader watches the nodes for this long after it has asked all of them.
+const NEW_LEADER_WAITS: Duration = Duration::from_secs(60);
+
+/// A brake's cause, and how it lifts.
+pub fn explain(brake: Brake) -> &'static str {
+    match brake {
+        Brake::Hold => "an operator has put the autopilot on hold; to end that: cfs-master ctl autopilot hold --end",
+        Brake::Upgrade => "not all masters support the autopilot: upgrade them",
+        Brake::Restore => "the restored metadata may be incomplete; see: cfs-master ctl adopt",
+        Brake::NewLeader => "a new master leader watches the nodes for a minute first",
+        Brake::Maintenance => "maintenance or a planned restart is in progress",
+        Brake::CommonCause => "several nodes have failed together, or the master leader is cut off from them",
+        Brake::SecondOpinion => "a node sends no heartbeats, but accepts connections from a master or still leads raft groups",
+        Brake::Fuse => "the limit of nodes that are given up in 24 hours has been reached",
+        Brake::HealFirst => "a node is unreachable or being healed, or was recently",
+        Brake::Window => "it is outside its time window",
+        Brake::Budget => "its budget for 24 hours is spent; to raise it: cfs-master ctl autopilot set --balance-gib N",
+    }
+}
+
+/// No master would lead without keeping the record up to date.
+pub(super) fn is_supported(state: &State) -> bool {
+    state.group_version() >= GroupVersion::AUTOPILOT
+}
+
+pub(super) fn is_new_leader(cluster: &Cluster<'_>) -> bool {
+    cluster.reports.age(cluster.now) < cluster.reports.last_asked() + NEW_LEADER_WAITS
+}
+
+/// Nodes may hold replicas that the records lack since a restore.
+pub(super) fn has_gaps(state: &State) -> bool {
+    state.restored.is_some() || state.survey.as_ref().is_some_and(|it| it.has_gaps)
+}
+
+pub(super) fn is_in_maintenance(cluster: &Cluster<'_>, addr: &str, zone: &str) -> bool {
+    quiet(cluster)
+        .any(|it| [(QuietKind::Node, addr), (QuietKind::Zone, zone)].contains(&(it.kind, &it.name)))
+}
+
+pub(super) struct Conditions {
+    /// Holds every duty.
+    all: Option<Brake>,
+    /// Holds every duty but `heal`.
+    others: Option<Brake>,
+    pub is_healing: bool,
+}
+
+fn first<const N: usize>(brakes: [(bool, Brake); N]) -> Option<Brake> {
+    brakes.into_iter().find_map(|(holds, brake)| holds.then_some(brake))
+}
+
+impl Conditions {
+    pub fn of(cluster: &Cluster<'_>, record: &Autopilot, senses: &Senses) -> Self {
+        let all = first([
+            (record.hold.is_some(), Brake::Hold),
+            (cluster.state.restored.is_some(), Brake::Restore),
+            (is_new_leader(cluster), Brake::NewLeader),
+            (!is_supported(cluster.state), Brake::Upgrade),
+        ]);
+        let others = first([
+            (has_gaps(cluster.state), Brake::Restore),
+            (
+                senses.is_restart_planned || quiet(cluster).any(|it| it.kind != QuietKind::Code),
+                Brake::Maintenance,
+            ),
+            (
+                record.outages.values().any(|it| it.brake == Some(Brake::CommonCause)),
+                Brake::CommonCause,
+            ),
+        ]);
+        Self { all, others, is_healing: false }
+    }
+
+    pub fn brake(&self, duty: Duty, planner: &Planner<'_>) -> Option<Brake> {
+        let minute = (planner.layout.cluster.wall_secs.rem_euclid(DAY_SECS as i64) / 60) as u32;
+        let is_closed = planner.record.settings.window.is_some_and(|(from, to)| match from < to {
+            true => !(from..to).contains(&minute),
+            false => (to..from).contains(&minute),
+        });
+        self.all.or(self.others.filter(|_| duty != Duty::Heal)).or(first([
+            (self.is_healing && duty > Duty::Space, Brake::HealFirst),
+            (is_closed && duty == Duty::Balance, Brake::Window),
+        ]))
+    }
+}

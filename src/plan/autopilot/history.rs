@@ -1,0 +1,104 @@
+//! What recent moves rule out. A new leader reads it from the records of past moves.
+
+use super::{DAY_SECS, HOUR_SECS};
+use crate::changed::changes;
+use crate::cluster::Cluster;
+use crate::limits::GIB;
+use crate::model::{Duty, Ending, PartitionKey, PastMove};
+use crate::state::State;
+use std::collections::BTreeMap;
+
+/// A node's reports show a deleted replica's space as free by then, at the longest report interval.
+const SETTLES_SECS: u64 = 75;
+/// The pause after a request that has not become a move, and after a repair that has failed.
+const RETRY_SECS: u64 = 60;
+/// The pause after a cancelled repair, and of a target with [`FAILURES_MAX`] failed attempts in an hour.
+const PAUSE_SECS: u64 = 300;
+const FAILURES_MAX: usize = 3;
+/// The speed of a copy until one has been measured, bytes a second.
+const COPY_RATE: u64 = 100 << 20;
+
+/// Times are monotonic seconds, and negative before this process started.
+#[derive(Clone, Default)]
+pub(super) struct History {
+    now: i64,
+    pruned_at: i64,
+    /// When and how each partition's last move ended; `None`: it has only been requested.
+    partitions: BTreeMap<PartitionKey, (i64, Option<Ending>)>,
+    /// When each node last lost a replica.
+    relieved: BTreeMap<String, i64>,
+    failures: Vec<(i64, String)>,
+    rate: Option<u64>,
+}
+
+impl History {
+    pub fn follow(&mut self, cluster: &Cluster<'_>, before: Option<&State>) {
+        let (now, all) = (cluster.now.as_secs() as i64, &cluster.state.past_moves);
+        self.now = now;
+        let known = before.map(|it| it.past_moves.clone()).unwrap_or_default();
+        for past in changes(known.diff(all)).filter(|it| all.contains_key(&it.number)) {
+            let age = if before.is_some() {
+                0
+            } else {
+                cluster.wall_secs.saturating_sub(past.ended).max(0)
+            };
+            self.note(past, now - age);
+        }
+        self.failures.retain(|(at, _)| now.abs_diff(*at) < HOUR_SECS);
+        self.relieved.retain(|_, at| now.abs_diff(*at) < SETTLES_SECS);
+        if now.abs_diff(self.pruned_at) >= HOUR_SECS {
+            self.pruned_at = now;
+            self.partitions.retain(|_, (at, _)| now.abs_diff(*at) < DAY_SECS);
+        }
+    }
+
+    fn note(&mut self, past: &PastMove, at: i64) {
+        let mv = &past.last;
+        self.partitions.insert((past.kind, past.partition), (at, Some(past.ending)));
+        self.relieved.insert(mv.from.clone(), at);
+        self.failures.extend(mv.attempts.first().map(|it| (at, it.to.clone())));
+        if mv.duty.is_some() && mv.attempts.is_empty() && mv.transfer.bytes_copied >= GIB {
+            let rate = mv.transfer.bytes_copied / past.ended.abs_diff(mv.asked).max(1);
+            self.rate = Some(self.rate.map_or(rate, |old| old - old / 8 + rate / 8));
+        }
+    }
+
+    pub fn requested(&mut self, key: PartitionKey) {
+        self.partitions.insert(key, (self.now, None));
+    }
+
+    /// The partition's last move has failed or was cancelled too recently.
+    pub fn backs_off(&self, key: PartitionKey, duty: Duty) -> bool {
+        self.partitions.get(&key).is_some_and(|(at, ending)| {
+            let pause = match ending {
+                Some(Ending::Done) => 0,
+                None => RETRY_SECS,
+                Some(Ending::Failed) if duty == Duty::Heal => RETRY_SECS,
+                Some(_) if duty <= Duty::Replicas => PAUSE_SECS,
+                Some(_) => HOUR_SECS,
+            };
+            self.now.abs_diff(*at) < pause
+        })
+    }
+
+    pub fn has_moved_today(&self, key: PartitionKey) -> bool {
+        self.partitions
+            .get(&key)
+            .is_some_and(|(at, ending)| ending.is_some() && self.now.abs_diff(*at) < DAY_SECS)
+    }
+
+    pub fn is_barred(&self, addr: &str) -> bool {
+        let mut failures = self.failures.iter().filter(|(_, to)| to == addr);
+        failures.clone().count() >= FAILURES_MAX
+            && failures.any(|(at, _)| self.now.abs_diff(*at) < PAUSE_SECS)
+    }
+
+    pub fn is_settled(&self, addr: &str) -> bool {
+        !self.relieved.contains_key(addr)
+    }
+
+    /// Bytes a second of one copy, including its verification.
+    pub fn rate(&self) -> u64 {
+        self.rate.unwrap_or(COPY_RATE).max(1)
+    }
+}

@@ -1,0 +1,223 @@
+//! Nodes and disks as they will be when the moves in flight have ended.
+
+use super::brakes::{has_gaps, is_in_maintenance};
+use super::history::History;
+use super::part::Replica;
+use crate::cluster::Cluster;
+use crate::ids::{NodeId, NodeSetId};
+use crate::model::{
+    Autopilot, DataNode, MediaType, MetaNode, PartitionKey, PartitionKind, PartitionStatus,
+};
+use crate::placement::{Fit, ZoneMap};
+use crate::unrecorded::may_have_other_id;
+use crate::usable::{
+    data_node_fit, data_node_offline, data_partition_limit, meta_node_fit, meta_partition_limit,
+};
+use crate::wire::report::DiskStat;
+use std::collections::BTreeMap;
+
+/// The bytes of a node or disk, and the copies that write to it and read from it.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Load {
+    pub total: u64,
+    pub used: u64,
+    /// Bytes that are not counted as used, but are still there.
+    pub leaving: u64,
+    pub writes: u32,
+    pub reads: u32,
+}
+
+impl Load {
+    pub fn new(total: u64, used: u64) -> Self {
+        Self { total, used, ..Self::default() }
+    }
+
+    /// 0 to 1.
+    pub fn fill(&self) -> f64 {
+        self.share(self.used)
+    }
+
+    pub fn share(&self, bytes: u64) -> f64 {
+        bytes as f64 / self.total.max(1) as f64
+    }
+
+    /// The highest fill on the way, if it takes so many bytes more.
+    pub fn peak(&self, bytes: u64) -> f64 {
+        self.fill() + self.share(self.leaving) + self.share(bytes)
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Disk<'a> {
+    /// Empty for a meta node's memory, and for a node that reports no disks.
+    pub path: &'a str,
+    pub load: Load,
+    pub is_open: bool,
+    /// `space` is relieving it.
+    pub is_full: bool,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Node<'a> {
+    pub kind: PartitionKind,
+    pub id: NodeId,
+    pub addr: &'a str,
+    pub zone: &'a str,
+    pub set: NodeSetId,
+    pub media: MediaType,
+    pub load: Load,
+    pub disks: Vec<Disk<'a>>,
+    pub broken_disks: Vec<&'a str>,
+    /// Partitions with I/O errors.
+    pub failing: Vec<u64>,
+    /// How many more replicas it may take; 0 if it is no target.
+    pub vacancies: u64,
+    /// Moves that are recorded to come to it later.
+    pub pending: u32,
+    pub is_up: bool,
+    pub is_lost: bool,
+    /// An operator drains it, or has set it read-only.
+    pub is_withdrawn: bool,
+    /// Its broken and missing replicas are not replaced now.
+    pub is_spared: bool,
+    /// Its reported use includes no replica that is leaving or has just left.
+    pub is_settled: bool,
+}
+
+impl Node<'_> {
+    pub fn disk(&self, path: &str) -> Option<usize> {
+        self.disks.iter().position(|it| it.path == path || it.path.is_empty())
+    }
+
+    /// Changes the load of the node and of one of its disks.
+    pub fn change(&mut self, disk: Option<usize>, change: impl Fn(&mut Load)) {
+        change(&mut self.load);
+        disk.into_iter().for_each(|disk| change(&mut self.disks[disk].load));
+    }
+}
+
+/// Nodes are named by their position in `nodes`.
+#[derive(Clone)]
+pub(super) struct Layout<'a> {
+    pub cluster: Cluster<'a>,
+    pub nodes: Vec<Node<'a>>,
+    pub sets: BTreeMap<(PartitionKind, NodeSetId), Vec<usize>>,
+    pub zones: ZoneMap<'a>,
+    /// The replicas of the partitions that a preview has moved.
+    pub imagined: BTreeMap<PartitionKey, Vec<Replica>>,
+    positions: BTreeMap<(PartitionKind, &'a str), usize>,
+}
+
+impl<'a> Layout<'a> {
+    /// As reported. [`super::planner::Planner::new`] adds the moves.
+    pub fn of(cluster: Cluster<'a>, record: &Autopilot, history: &History) -> Self {
+        let (state, zones) = (cluster.state, ZoneMap::of(&cluster));
+        let (nodes, sets, imagined, positions) = Default::default();
+        let mut layout = Self { cluster, nodes, sets, zones, imagined, positions };
+        let data = state.data_nodes.values().map(|it| data_node(&cluster, it));
+        for mut node in data.chain(state.meta_nodes.values().map(|it| meta_node(&cluster, it))) {
+            let is_maintained = is_in_maintenance(&cluster, node.addr, node.zone);
+            let is_closed = node.is_withdrawn
+                || is_maintained
+                || history.is_barred(node.addr)
+                || state.zones.get(node.zone).is_some_and(|it| it.closed)
+                || may_have_other_id(&cluster, node.kind, node.id, node.addr);
+            node.vacancies *= u64::from(!is_closed);
+            node.is_lost = record.outages.get(node.addr).is_some_and(|it| it.is_lost);
+            node.is_spared = is_maintained || has_gaps(state);
+            node.is_settled = history.is_settled(node.addr);
+            if node.disks.is_empty() {
+                node.disks.push(Disk { load: node.load, is_open: true, ..Disk::default() });
+            }
+            layout.add(node);
+        }
+        layout
+    }
+
+    pub fn add(&mut self, node: Node<'a>) {
+        self.positions.insert((node.kind, node.addr), self.nodes.len());
+        self.sets.entry((node.kind, node.set)).or_default().push(self.nodes.len());
+        self.nodes.push(node);
+    }
+
+    pub fn position(&self, kind: PartitionKind, addr: &str) -> Option<usize> {
+        self.positions.get(&(kind, addr)).copied()
+    }
+}
+
+fn data_node<'a>(cluster: &Cluster<'a>, record: &'a DataNode) -> Node<'a> {
+    let (report, liveness) = cluster.heard_data_node(&record.addr);
+    let is_fit = data_node_fit(record, Some(report), liveness, cluster.rules) == Fit::Yes;
+    let limit = if is_fit { data_partition_limit(record, cluster.rules) } else { 0 };
+    let has = |disk: &DiskStat, status: PartitionStatus| disk.status == i64::from(status.0);
+    // A node lists a disk as bad from its first I/O error on.
+    let threshold = cluster.state.settings.mark_disk_broken_threshold;
+    let bad = report.bad_disk_stats.iter().filter(|it| {
+        it.disk_err_partition_list.len() as f64 >= threshold * it.total_partition_cnt as f64
+    });
+    let dead = report.disk_stats.iter().filter(|it| has(it, PartitionStatus::UNAVAILABLE));
+    let broken = bad
+        .map(|it| &it.disk_path)
+        .chain(dead.map(|it| &it.disk_path))
+        .chain(report.lost_disks.iter());
+    let closed = [&record.decommissioned_disks, &record.bad_disks, &report.lost_disks];
+    let disk = |it: &'a DiskStat| Disk {
+        path: &it.disk_path,
+        load: Load::new(it.total, it.used),
+        is_open: has(it, PartitionStatus::READ_WRITE)
+            && !closed.iter().any(|list| list.contains(&it.disk_path)),
+        is_full: false,
+    };
+    let mut node = Node {
+        kind: PartitionKind::Data,
+        id: record.id,
+        addr: &record.addr,
+        zone: record.effective_zone_name(),
+        set: record.node_set_id,
+        media: record.effective_media_type(cluster.rules.legacy_media_type),
+        load: Load::new(report.total, report.used),
+        disks: report.disk_stats.iter().map(disk).collect(),
+        broken_disks: broken.map(String::as_str).collect(),
+        failing: report
+            .bad_disk_stats
+            .iter()
+            .flat_map(|it| it.disk_err_partition_list.iter().copied())
+            .collect(),
+        vacancies: limit.saturating_sub(cluster.state.data_partition_count_on(&record.addr) as u64),
+        is_up: liveness.is_active(),
+        is_withdrawn: data_node_offline(record) || record.rd_only,
+        ..Node::default()
+    };
+    // The node counts a drained disk as capacity.
+    let is_drained = |it: &&DiskStat| {
+        !has(it, PartitionStatus::UNAVAILABLE)
+            && record.decommissioned_disks.contains(&it.disk_path)
+    };
+    for disk in report.disk_stats.iter().filter(is_drained) {
+        node.load = Load::new(
+            node.load.total.saturating_sub(disk.total),
+            node.load.used.saturating_sub(disk.used),
+        );
+    }
+    node
+}
+
+fn meta_node<'a>(cluster: &Cluster<'a>, record: &'a MetaNode) -> Node<'a> {
+    let (report, liveness) = cluster.heard_meta_node(&record.addr);
+    let is_fit = meta_node_fit(record, Some(report), liveness, cluster.rules) == Fit::Yes;
+    let limit = if is_fit { meta_partition_limit(Some(report), cluster.rules) } else { 0 };
+    Node {
+        kind: PartitionKind::Meta,
+        id: record.id,
+        addr: &record.addr,
+        zone: record.effective_zone_name(),
+        set: record.node_set_id,
+        load: Load::new(report.total, report.used),
+        vacancies: limit.saturating_sub(cluster.state.meta_partition_count_on(&record.addr) as u64),
+        is_up: liveness.is_active(),
+        is_withdrawn: record.rd_only
+            || report.to_be_offline
+            || cluster.state.empty_nodes.contains_key(&record.addr),
+        ..Node::default()
+    }
+}

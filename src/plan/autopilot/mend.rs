@@ -1,0 +1,193 @@
+//! Works off the backlog: repairs, further replicas, and replicas in the wrong place.
+
+use super::backlog::{Backlog, Entry};
+use super::outages::{OF_ALL, TOGETHER_MIN};
+use super::part::{Flaws, Part, Replica};
+use super::planner::{Place, Planner};
+use super::status::{Cause, Obstacle};
+use crate::model::{Duty, PartitionKind};
+use crate::moves::meta::allowed::is_time;
+use crate::partition::may_be_loading;
+use crate::placement::domain;
+use std::time::Duration;
+
+/// Comparing so many node sets costs as much as examining a partition.
+const SETS_A_LOOK: usize = 16;
+
+/// A way to mend a partition: a replica that leaves, if any, and a node set for the new one.
+struct Choice<'s> {
+    /// What is left to mend, and whether the replica changes its zone.
+    cost: (Flaws, bool),
+    from: Option<Replica>,
+    nodes: &'s [usize],
+}
+
+impl Planner<'_> {
+    pub(super) fn mend(&mut self, duty: Duty, backlog: &mut Backlog) {
+        for key in backlog.queue(duty).take(self.looks).collect::<Vec<_>>() {
+            if !self.may_go_on(duty) {
+                return;
+            }
+            self.looks -= 1;
+            if self.is_moving(key) || (duty != Duty::Heal && self.following.contains(&key)) {
+                continue;
+            }
+            match self.layout.part(key).zip(backlog.get(key).copied()) {
+                Some((part, entry)) if entry.describes(&self.layout, &part) => {
+                    let mended = self
+                        .check_waits(&part, &entry, backlog)
+                        .and_then(|()| self.mend_one(&part, &entry));
+                    let obstacle = mended.err();
+                    backlog.set_obstacle(key, obstacle, self.layout.cluster.now);
+                }
+                _ => backlog.examine(&self.layout, key),
+            }
+        }
+    }
+
+    /// Starts a move, unless the partition has to wait for its turn.
+    fn mend_one(&mut self, part: &Part<'_>, entry: &Entry) -> Result<(), Obstacle> {
+        let duty = entry.cause.duty();
+        let leaving = self.leaving(part, entry)?;
+        self.check_pauses(part, duty)?;
+        let Some(source) = self.source(duty, part) else { return Ok(()) };
+        if part.replicas.len() > part.count {
+            self.start(entry.cause, part, source, leaving[0], None);
+            return Ok(());
+        }
+        self.looks =
+            self.looks.saturating_sub(self.layout.sets.len() * leaving.len() / SETS_A_LOOK);
+        if let Some((from, to)) =
+            self.target(duty, part, &leaving)?.filter(|_| self.spend(duty, part.size))
+        {
+            self.start(entry.cause, part, source, from, Some(to));
+        }
+        Ok(())
+    }
+
+    /// The replicas of which one may leave.
+    fn leaving(&self, part: &Part<'_>, entry: &Entry) -> Result<Vec<Option<Replica>>, Obstacle> {
+        let Some(faulty) = self.layout.faulty(part) else {
+            return match entry.cause {
+                Cause::MoreReplicas if part.is_whole() => Ok(vec![None]),
+                Cause::TooFewReplicas if part.is_sound() => Ok(vec![None]),
+                _ if part.may_move() => Ok(part.replicas.iter().copied().map(Some).collect()),
+                _ if part.is_whole() && part.count == 1 => Err(Obstacle::SingleReplica),
+                _ => Err(Obstacle::NotWhole),
+            };
+        };
+        let (live, hosts) =
+            (part.replicas.iter().filter(|it| it.is_live).count(), part.replicas.len());
+        if live * 2 <= hosts || (part.leader().is_none() && !self.is_preview) {
+            Err(Obstacle::NoQuorum)
+        } else if !part.replicas.iter().any(Replica::is_readable) {
+            Err(Obstacle::NoHealthyCopy)
+        } else if (faulty.is_live && live < hosts)
+            || (hosts > part.count && part.healthy() < part.count)
+        {
+            // A new member is silent at first, and the others must be a quorum without it.
+            Err(Obstacle::NotWhole)
+        } else {
+            Ok(vec![Some(faulty)])
+        }
+    }
+
+    /// A replica that is dead on a running node may return, like the node itself: its disk may only be
+    /// unmounted. And an operator who has deleted a replica may be about to add one.
+    fn check_waits(
+        &self,
+        part: &Part<'_>,
+        entry: &Entry,
+        backlog: &Backlog,
+    ) -> Result<(), Obstacle> {
+        let (cluster, dead_on) = (&self.layout.cluster, self.layout.dead_on(part));
+        if self.is_preview || (dead_on.is_none() && entry.cause != Cause::TooFewReplicas) {
+            return Ok(());
+        }
+        let failing = dead_on.map_or(0, |it| backlog.nodes_with_dead_replicas(it.kind));
+        let all = match part.key.0 {
+            PartitionKind::Data => cluster.state.data_nodes.len(),
+            PartitionKind::Meta => cluster.state.meta_nodes.len(),
+        };
+        if cluster.now < entry.since + Duration::from_secs(self.record.settings.wait_secs)
+            || dead_on.is_some_and(|it| may_be_loading(cluster, it.kind, it.addr))
+        {
+            Err(Obstacle::MayReturn)
+        } else if failing >= TOGETHER_MIN
+            && failing * OF_ALL > all
+            && !self.record.passes.contains(&Duty::Heal)
+        {
+            Err(Obstacle::CommonCause)
+        } else {
+            Ok(())
+        }
+    }
+
+    fn check_pauses(&self, part: &Part<'_>, duty: Duty) -> Result<(), Obstacle> {
+        let (cluster, (kind, id)) = (&self.layout.cluster, part.key);
+        let meta = cluster.state.meta_partitions.get(&id).filter(|_| kind == PartitionKind::Meta);
+        let is_early = self.history.backs_off(part.key, duty)
+            || meta.is_some_and(|it| is_time(it, cluster.wall_secs).is_err());
+        match meta {
+            Some(_) if cluster.state.settings.forbid_mp_decommission => Err(Obstacle::Forbidden),
+            _ if is_early && !self.is_preview => Err(Obstacle::BackingOff),
+            _ => Ok(()),
+        }
+    }
+
+    /// The emptiest node of the best choices that have room. `None`: all of those are busy.
+    fn target(
+        &self,
+        duty: Duty,
+        part: &Part<'_>,
+        leaving: &[Option<Replica>],
+    ) -> Result<Option<(Option<Replica>, Place)>, Obstacle> {
+        let fill = |node: usize| self.layout.nodes[node].load.fill();
+        let choices = self.choices(duty, part, leaving);
+        for equals in choices.chunk_by(|a, b| a.cost == b.cost) {
+            let all = equals.iter().flat_map(|it| it.nodes.iter().map(|to| (it.from, *to)));
+            let places = |now| {
+                all.clone().filter_map(move |(from, to)| {
+                    Some((from, self.place(duty, part, (from.map(|it| it.node), to), now)?))
+                })
+            };
+            if places(false).next().is_some() {
+                let gap = |(from, to): &(Option<Replica>, Place)| {
+                    from.map_or(0.0, |it| fill(it.node)) - fill(to.0)
+                };
+                return Ok(places(true).max_by(|a, b| gap(a).total_cmp(&gap(b))));
+            }
+        }
+        Err(Obstacle::NoTarget)
+    }
+
+    /// Cheapest first. Only a repair may break a zone rule.
+    fn choices(&self, duty: Duty, part: &Part<'_>, leaving: &[Option<Replica>]) -> Vec<Choice<'_>> {
+        let (layout, rule) = (&self.layout, self.layout.rule(part));
+        let before = layout.flaws(&rule, layout.staying(part, None));
+        let in_domain = domain::is_used_by(&layout.cluster, part.volume);
+        let mut choices = Vec::new();
+        for from in leaving.iter().copied() {
+            let staying = layout.staying(part, from.map(|it| it.node));
+            let old = &layout.nodes[from.unwrap_or(part.replicas[0]).node];
+            // `place` keeps the new replica off these machines.
+            let machines = layout.flaws(&rule, staying.clone()).machines;
+            for ((_, set), nodes) in layout.sets.iter().filter(|(of, _)| of.0 == part.key.0) {
+                let new = &layout.nodes[nodes[0]];
+                let flaws = Flaws { machines, ..layout.flaws(&rule, staying.clone().chain([new])) };
+                let is_allowed = match duty {
+                    _ if in_domain && *set != old.set => false,
+                    _ if layout.cluster.rules.fault_domain && new.zone != old.zone => false,
+                    Duty::Heal => true,
+                    Duty::Replicas => flaws.zones <= before.zones,
+                    Duty::Placement => (flaws.zones, machines) < (before.zones, before.machines),
+                    _ => flaws < before && new.zone == old.zone,
+                };
+                let cost = (flaws, new.zone != old.zone);
+                choices.extend(is_allowed.then_some(Choice { cost, from, nodes }));
+            }
+        }
+        choices.sort_by_key(|it| it.cost);
+        choices
+    }
+}

@@ -1,0 +1,261 @@
+//! A data or meta partition as the autopilot sees it, and what it needs.
+
+use super::brakes::has_gaps;
+use super::layout::{Layout, Node};
+use super::status::Cause;
+use crate::copies::is_condemned;
+use crate::ids::PartitionId;
+use crate::life::Life;
+use crate::model::{
+    DecommissionStatus, Freeze, MediaType, PartitionKey, PartitionKind, RestoreReplica, Volume,
+};
+use crate::moves::room::size_of;
+use crate::partition::{is_lost, life_of, Partition};
+use crate::placement::{distinct, machine, ZoneRule};
+use crate::state::State;
+use crate::volume::may_be_removed;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Replica {
+    pub node: usize,
+    pub disk: Option<usize>,
+    pub is_live: bool,
+    pub leads: bool,
+    /// Why it has to be replaced.
+    pub fault: Option<Cause>,
+}
+
+impl Replica {
+    pub fn is_healthy(&self) -> bool {
+        self.is_live && self.fault.is_none()
+    }
+
+    /// It can be copied, although its disk may have errors elsewhere.
+    pub fn is_readable(&self) -> bool {
+        self.is_live && self.fault != Some(Cause::Damaged)
+    }
+}
+
+pub(super) struct Part<'a> {
+    pub key: PartitionKey,
+    pub volume: &'a Volume,
+    pub media: MediaType,
+    /// Bytes on disk, or an estimate of a meta replica's memory.
+    pub size: u64,
+    /// In the order of the hosts.
+    pub replicas: Vec<Replica>,
+    /// How many its record asks for.
+    pub count: usize,
+    /// Nothing of an operation or a scrub is left on it.
+    pub is_plain: bool,
+}
+
+impl Part<'_> {
+    pub fn healthy(&self) -> usize {
+        self.replicas.iter().filter(|it| it.is_healthy()).count()
+    }
+
+    pub fn on(&self, node: usize) -> Option<Replica> {
+        self.replicas.iter().find(|it| it.node == node).copied()
+    }
+
+    pub fn leader(&self) -> Option<usize> {
+        self.replicas.iter().find(|it| it.leads).map(|it| it.node)
+    }
+
+    /// The replicas that it has all work.
+    pub fn is_sound(&self) -> bool {
+        self.is_plain && self.healthy() == self.replicas.len() && self.leader().is_some()
+    }
+
+    /// It can afford a move that is no repair.
+    pub fn is_whole(&self) -> bool {
+        self.is_sound() && self.replicas.len() >= self.count
+    }
+
+    /// A single replica takes no writes while it is copied, so it moves only on request.
+    pub fn may_move(&self) -> bool {
+        self.is_whole() && self.count > 1 && self.replicas.len() == self.count
+    }
+}
+
+/// The first key of a scan.
+pub(super) const FIRST: PartitionKey = (PartitionKind::Data, PartitionId(0));
+
+/// The partitions from this one on, data partitions first.
+pub(super) fn keys_from(
+    state: &State,
+    (kind, id): PartitionKey,
+) -> impl Iterator<Item = PartitionKey> + '_ {
+    let is_data = kind == PartitionKind::Data;
+    let data = state.data_partitions.range(id..).take_while(move |_| is_data);
+    let meta = state.meta_partitions.range(if is_data { FIRST.1 } else { id }..);
+    data.map(|(id, _)| (PartitionKind::Data, *id))
+        .chain(meta.map(|(id, _)| (PartitionKind::Meta, *id)))
+}
+
+impl<'a> Layout<'a> {
+    /// `None` for a partition that is discarded, being created or deleted, or on an unknown node.
+    pub fn part(&self, key @ (kind, id): PartitionKey) -> Option<Part<'a>> {
+        let (cluster, state) = (&self.cluster, self.cluster.state);
+        let mut part = match kind {
+            PartitionKind::Data => {
+                let dp = state
+                    .data_partitions
+                    .get(&id)
+                    .filter(|it| !it.is_discard && it.partition_type == 0)?;
+                Part {
+                    key,
+                    volume: state.volumes.get(&dp.vol_id)?,
+                    media: dp.effective_media_type(cluster.rules.legacy_media_type),
+                    size: size_of(cluster, id),
+                    replicas: self.replicas(&**dp, |host| dp.disk_on(host).unwrap_or_default())?,
+                    count: dp.replica_num.into(),
+                    is_plain: dp.decommission_status == DecommissionStatus::INITIAL
+                        && dp.restore_replica == RestoreReplica::STOP
+                        && !dp.is_recover
+                        && !state.damage.contains_key(&id),
+                }
+            }
+            PartitionKind::Meta => {
+                let mp = state.meta_partitions.get(&id)?;
+                let average = |host: &String| {
+                    let report = cluster.meta_node(host);
+                    report.used / u64::from(report.partition_count.max(1))
+                };
+                Part {
+                    key,
+                    volume: state.volumes.get(&mp.vol_id)?,
+                    media: MediaType::UNSPECIFIED,
+                    size: mp
+                        .hosts
+                        .iter()
+                        .map(average)
+                        .filter(|it| *it > 0)
+                        .min()
+                        .unwrap_or_default(),
+                    replicas: self.replicas(&**mp, |_| "")?,
+                    count: mp.replica_num.into(),
+                    is_plain: mp.freeze == Freeze::NONE && !mp.is_recover,
+                }
+            }
+        };
+        if let Some(replicas) = self.imagined.get(&key) {
+            (part.count, part.replicas) = (part.count.max(replicas.len()), replicas.clone());
+        }
+        (!may_be_removed(part.volume) && !state.volume_intents.contains_key(&part.volume.id))
+            .then_some(part)
+    }
+
+    fn replicas<'p, P: Partition>(
+        &self,
+        partition: &P,
+        disk_on: impl Fn(&str) -> &'p str,
+    ) -> Option<Vec<Replica>> {
+        let (cluster, id) = (&self.cluster, partition.id());
+        let reported = partition.reported(cluster.reports);
+        let replica = |host: &String| {
+            let (at, path) = (self.position(P::KIND, host)?, disk_on(host));
+            let (node, report) = (&self.nodes[at], reported.and_then(|it| it.replica(host)));
+            let is_live = node.is_up && life_of::<P>(cluster, report, host) == Life::Live;
+            let fault = if !node.is_up {
+                node.is_lost.then_some(Cause::NodeLost)
+            } else if is_live && is_condemned(cluster.state, (P::KIND, id), host) {
+                Some(Cause::Damaged)
+            } else if node.broken_disks.contains(&path) || node.failing.contains(&id.0) {
+                Some(Cause::DiskBroken)
+            } else {
+                // A meta replica also reports itself as unavailable while it knows no leader.
+                (!is_live && (P::KIND == PartitionKind::Data || is_lost(cluster, partition, host)))
+                    .then_some(Cause::ReplicaLost)
+            };
+            let leads = is_live && report.is_some_and(|it| it.is_leader);
+            Some(Replica { node: at, disk: node.disk(path), is_live, leads, fault })
+        };
+        partition.hosts().iter().map(replica).collect()
+    }
+
+    /// The replica that is replaced first: a dead one.
+    pub fn faulty(&self, part: &Part<'_>) -> Option<Replica> {
+        let is_due = |it: &&Replica| {
+            it.fault.is_some_and(|why| why == Cause::NodeLost || !self.nodes[it.node].is_spared)
+        };
+        part.replicas.iter().filter(is_due).min_by_key(|it| it.is_live).copied()
+    }
+
+    /// The node of that replica, if the replica is dead although the node runs.
+    pub fn dead_on(&self, part: &Part<'_>) -> Option<&Node<'a>> {
+        self.faulty(part)
+            .filter(|it| !it.is_live)
+            .map(|it| &self.nodes[it.node])
+            .filter(|it| it.is_up)
+    }
+
+    /// The most urgent reason for a move.
+    pub fn need(&self, part: &Part<'_>) -> Option<Cause> {
+        if let Some(replica) = self.faulty(part) {
+            return replica.fault;
+        }
+        let flaws = self.flaws(&self.rule(part), self.staying(part, None));
+        let wanted = match part.key.0 {
+            PartitionKind::Data => part.volume.dp_replica_num.into(),
+            PartitionKind::Meta => part.count,
+        };
+        if part.volume.is_deleted() {
+            None
+        } else if part.replicas.len() < part.count.min(wanted) {
+            (!has_gaps(self.cluster.state)).then_some(Cause::TooFewReplicas)
+        } else if part.count < wanted {
+            Some(Cause::MoreReplicas)
+        } else if flaws.zones > 0 {
+            Some(Cause::WrongZones)
+        } else if flaws.machines > 0 {
+            Some(Cause::SameMachine)
+        } else {
+            (flaws.sets > 0).then_some(Cause::SeveralSets)
+        }
+    }
+
+    pub fn rule(&self, part: &Part<'_>) -> ZoneRule<'a> {
+        self.zones.rule(&self.cluster, part.volume, (part.key.0, part.media))
+    }
+
+    /// The hosts besides `leaving`.
+    pub fn staying<'s>(
+        &'s self,
+        part: &'s Part<'_>,
+        leaving: Option<usize>,
+    ) -> impl Iterator<Item = &'s Node<'s>> + Clone {
+        let nodes: &'s [Node<'s>] = &self.nodes;
+        part.replicas
+            .iter()
+            .filter(move |it| Some(it.node) != leaving)
+            .map(move |it| &nodes[it.node])
+    }
+
+    pub fn flaws<'s>(
+        &self,
+        rule: &ZoneRule<'_>,
+        hosts: impl Iterator<Item = &'s Node<'s>> + Clone,
+    ) -> Flaws {
+        let (zones, rules) = (hosts.clone().map(|it| it.zone), self.cluster.rules);
+        let machines =
+            || hosts.clone().count() - distinct(hosts.clone().map(|it| machine(it.addr)));
+        let sets =
+            || distinct(hosts.clone().map(|it| it.set)).saturating_sub(distinct(zones.clone()));
+        Flaws {
+            zones: rule.violations(zones.clone()),
+            machines: if rules.several_replicas_per_machine { 0 } else { machines() },
+            // A fault domain spreads replicas over node sets on purpose.
+            sets: if rules.fault_domain { 0 } else { sets() },
+        }
+    }
+}
+
+/// How many replicas break each rule of placement, the most important rule first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Flaws {
+    pub zones: usize,
+    pub machines: usize,
+    pub sets: usize,
+}

@@ -1,0 +1,391 @@
+//! The budgets that all duties share: copies in flight, room on targets, and bytes a day.
+
+use super::backlog::Backlog;
+use super::history::History;
+use super::layout::{Layout, Load};
+use super::level::Group;
+use super::part::{Part, Replica};
+use super::status::{Cause, Progress, Proposal};
+use super::{DAY_SECS, HOUR_SECS, LOOKS_MAX};
+use crate::copies::{ended_within, is_inherited, VIEWS_RENEWED_SECS};
+use crate::ids::{PartitionId, VolumeId};
+use crate::limits::{DATA_NODE_RESERVED, GIB};
+use crate::model::{
+    Autopilot, Brake, Duty, DutyMode, Move, PartitionKey, PartitionKind, PendingMove, Phase,
+};
+use crate::moves::queue::is_paused;
+use crate::mutants::mutant;
+use crate::placement::machine;
+use crate::reports::sum;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// No repair fills a node or disk beyond this, and no other move beyond the second.
+const REPAIR_FILL_MAX: f64 = 0.9;
+const FILL_MAX: f64 = 0.8;
+/// Moves that one duty starts in a round: they are one transaction.
+const STARTS_MAX: usize = 64;
+/// Moves of one duty in flight. Every round counts them again.
+const RUNNING_MAX: usize = 1_024;
+/// By default `balance` copies this share of the stored bytes in 24 hours, and at least 1 TiB.
+const DAILY_ONE_IN: u64 = 20;
+const DAILY_BYTES_MIN: u64 = 1 << 40;
+
+/// A node, and one of its disks.
+pub(super) type Place = (usize, usize);
+
+#[derive(Clone)]
+pub(super) struct Planner<'a> {
+    pub layout: Layout<'a>,
+    pub record: Autopilot,
+    pub history: &'a History,
+    pub groups: Vec<Group>,
+    /// Partitions that the present duty may still examine.
+    pub looks: usize,
+    /// Varies where a search begins, so that rounds that run out of looks do not repeat each other.
+    pub turn: usize,
+    /// What the present duty has run into.
+    pub brake: Option<Brake>,
+    /// Waits count as over.
+    pub is_preview: bool,
+    /// The partitions with new moves, and their replicas afterwards.
+    pub taken: BTreeMap<PartitionKey, Vec<Replica>>,
+    /// Those with pending moves.
+    pub following: BTreeSet<PartitionKey>,
+    /// Data partitions in flight, which take no appends.
+    pub volumes: BTreeMap<VolumeId, usize>,
+    /// These, and those whose new hosts not all clients know yet.
+    pub disturbed: BTreeMap<VolumeId, BTreeSet<PartitionId>>,
+    /// Moves in flight before this round, and the bytes that they have still to copy.
+    running: BTreeMap<Duty, (usize, u64)>,
+    started: Vec<Proposal>,
+}
+
+impl<'a> Planner<'a> {
+    pub fn new(layout: Layout<'a>, record: Autopilot, history: &'a History, turn: usize) -> Self {
+        let state = layout.cluster.state;
+        let (groups, taken, following, volumes, disturbed, running, started) = Default::default();
+        let mut it = Self {
+            layout,
+            record,
+            history,
+            groups,
+            looks: 0,
+            turn,
+            brake: None,
+            is_preview: false,
+            taken,
+            following,
+            volumes,
+            disturbed,
+            running,
+            started,
+        };
+        let in_flight =
+            state.moves.values().filter(|mv| mv.duty.is_some() || mv.phase != Phase::Waiting);
+        in_flight
+            .filter(|_| !mutant!("moves in flight take no budget"))
+            .for_each(|mv| it.count_move(mv));
+        for past in ended_within(state, VIEWS_RENEWED_SECS, it.layout.cluster.wall_secs) {
+            it.disturbed.entry(past.last.volume).or_default().insert(past.partition);
+        }
+        for (kind, _, addr) in state.leftovers.keys() {
+            it.layout
+                .position(*kind, addr)
+                .into_iter()
+                .for_each(|at| it.layout.nodes[at].is_settled = false);
+        }
+        for pending in std::mem::take(&mut it.record.pending) {
+            if it.record.mode(pending.duty) == DutyMode::On {
+                it.reserve(pending);
+            }
+        }
+        it.find_uneven();
+        it
+    }
+
+    fn count_move(&mut self, mv: &Move) {
+        let Some(part) = self.layout.part((mv.kind, mv.partition)) else { return };
+        let cluster = self.layout.cluster;
+        let [from, to] = [&mv.from, &mv.to.addr].map(|addr| self.layout.position(mv.kind, addr));
+        let reported =
+            cluster.reports.data_partition(mv.partition).filter(|_| mv.kind == PartitionKind::Data);
+        let left = part.size.saturating_sub(
+            reported.and_then(|it| it.replica(&mv.to.addr)).map_or(0, |it| it.contents.used),
+        );
+        if let Some(running) = mv.duty.map(|duty| self.running.entry(duty).or_default()) {
+            *running = (running.0 + 1, running.1.saturating_add(left));
+        }
+        from.and_then(|at| part.on(at)).into_iter().for_each(|from| self.release(from, part.size));
+        let Some(to) = to.filter(|_| !is_paused(cluster.state, mv)) else { return };
+        let disk = part.on(to).and_then(|it| it.disk).or(self.layout.nodes[to].disk(&mv.to_disk));
+        self.count_copy(&part, self.sources(&part, false).next(), (to, disk), left);
+    }
+
+    fn release(&mut self, from: Replica, bytes: u64) {
+        let node = &mut self.layout.nodes[from.node];
+        node.is_settled = false;
+        node.change(from.disk, |it| {
+            (it.used, it.leaving) =
+                (it.used.saturating_sub(bytes), it.leaving.saturating_add(bytes.min(it.used)))
+        });
+    }
+
+    fn count_copy(
+        &mut self,
+        part: &Part<'_>,
+        source: Option<Replica>,
+        (to, disk): (usize, Option<usize>),
+        bytes: u64,
+    ) {
+        let nodes = &mut self.layout.nodes;
+        nodes[to].vacancies = nodes[to].vacancies.saturating_sub(part.on(to).is_none().into());
+        nodes[to].change(disk, |it| {
+            (it.used, it.writes) = (it.used.saturating_add(bytes), it.writes + 1)
+        });
+        source
+            .into_iter()
+            .for_each(|source| nodes[source.node].change(source.disk, |it| it.reads += 1));
+        if part.key.0 == PartitionKind::Data {
+            *self.volumes.entry(part.volume.id).or_default() += 1;
+            self.disturbed.entry(part.volume.id).or_default().insert(part.key.1);
+        }
+    }
+
+    /// The partition, the leaving replica and the target of a pending move, unless it is outdated.
+    pub fn resolve(&self, pending: &PendingMove) -> Option<(Part<'a>, Replica, usize)> {
+        let [from, to] = [&pending.from, &pending.to]
+            .map(|addr| self.layout.position(PartitionKind::Data, addr));
+        let part = self.layout.part((PartitionKind::Data, pending.partition))?;
+        let from = part.on(from?)?;
+        Some((part, from, to?))
+    }
+
+    /// Records a pending move, and counts its bytes as moved.
+    pub fn reserve(&mut self, pending: PendingMove) {
+        let Some((part, from, to)) = self.resolve(&pending) else { return };
+        let nodes = &mut self.layout.nodes;
+        nodes[from.node].change(from.disk, |it| {
+            (it.used, it.leaving) =
+                (it.used.saturating_sub(part.size), it.leaving.saturating_add(part.size))
+        });
+        nodes[to].load.used = nodes[to].load.used.saturating_add(part.size);
+        nodes[to].pending += 1;
+        self.following.insert(part.key);
+        self.record.pending.push(pending);
+    }
+
+    /// Takes back what [`Self::reserve`] has counted.
+    pub fn unreserve(&mut self, part: &Part<'_>, from: Replica, to: usize) {
+        let nodes = &mut self.layout.nodes;
+        nodes[from.node].change(from.disk, |it| {
+            (it.used, it.leaving) =
+                (it.used.saturating_add(part.size), it.leaving.saturating_sub(part.size))
+        });
+        nodes[to].load.used = nodes[to].load.used.saturating_sub(part.size);
+        nodes[to].pending -= 1;
+    }
+
+    /// The moves that a duty can start now.
+    pub fn work(&mut self, duty: Duty, backlog: &mut Backlog) -> Vec<Proposal> {
+        self.looks = LOOKS_MAX;
+        self.follow(duty);
+        self.mend(duty, backlog);
+        self.level(duty);
+        std::mem::take(&mut self.started)
+    }
+
+    /// The duty may examine another partition in this round.
+    pub fn may_go_on(&self, duty: Duty) -> bool {
+        let running = self.running.get(&duty).filter(|_| !self.is_preview).map_or(0, |it| it.0);
+        self.looks > 0
+            && self.brake.is_none()
+            && self.started.len() < STARTS_MAX.min(RUNNING_MAX.saturating_sub(running))
+    }
+
+    pub fn is_moving(&self, key: PartitionKey) -> bool {
+        self.taken.contains_key(&key) || self.layout.cluster.state.moves.contains_key(&key)
+    }
+
+    /// Whether a node and its disk may take part in one more copy. `count` is its reads or its writes.
+    pub fn has_slot(
+        &self,
+        duty: Duty,
+        (node, disk): (usize, Option<usize>),
+        count: fn(&Load) -> u32,
+    ) -> bool {
+        let (node, settings) = (&self.layout.nodes[node], &self.record.settings);
+        let disk = disk.map(|at| &node.disks[at]).filter(|it| !it.path.is_empty());
+        count(&node.load) < if duty == Duty::Heal { settings.node_copies } else { 1 }
+            && disk.is_none_or(|it| count(&it.load) < settings.disk_copies)
+    }
+
+    /// The replicas that a copy may read: a meta partition's leader, or the first healthy host. With `any` the
+    /// hosts may be reordered.
+    fn sources<'p>(&self, part: &'p Part<'_>, any: bool) -> impl Iterator<Item = Replica> + 'p {
+        let by_leader = part.key.0 == PartitionKind::Meta && part.leader().is_some();
+        let is_able = if part.healthy() > 0 { Replica::is_healthy } else { Replica::is_readable };
+        let able =
+            part.replicas.iter().copied().filter(move |it| is_able(it) && (it.leads || !by_leader));
+        able.take(if any { usize::MAX } else { 1 })
+    }
+
+    /// The replica to copy from; `None` if the partition has to wait for its turn.
+    pub fn source(&self, duty: Duty, part: &Part<'_>) -> Option<Replica> {
+        let (id, state) = (part.volume.id, self.layout.cluster.state);
+        // Half of a volume's partitions keep taking appends.
+        let others =
+            |all: &BTreeSet<PartitionId>| all.len() - usize::from(all.contains(&part.key.1));
+        let moving = match (part.key.0, duty) {
+            (PartitionKind::Meta, _) => 0,
+            (_, Duty::Heal) => self.volumes.get(&id).copied().unwrap_or_default(),
+            _ => self.disturbed.get(&id).map_or(0, others),
+        };
+        if moving > 0 && (moving + 1) * 2 > state.data_partition_count_of(id) {
+            return None;
+        }
+        // Appends need all hosts, so beside a lost node nothing depends on which one is first. But the
+        // first host wins ties, and another master may have left stale blocks in the later ones.
+        let any = !is_inherited(state, part.key.1)
+            && part.replicas.iter().any(|it| it.fault == Some(Cause::NodeLost));
+        let free = self
+            .sources(part, any)
+            .filter(|it| self.has_slot(duty, (it.node, it.disk), |it| it.reads));
+        free.min_by_key(|it| self.layout.nodes[it.node].load.reads)
+    }
+
+    /// The emptiest disk of a node that may take the replica that leaves `from`. `now`: it must have a free slot.
+    pub fn place(
+        &self,
+        duty: Duty,
+        part: &Part<'_>,
+        (from, to): (Option<usize>, usize),
+        now: bool,
+    ) -> Option<Place> {
+        let (node, cluster) = (&self.layout.nodes[to], &self.layout.cluster);
+        let (limit, reserve) = match part.key.0 {
+            PartitionKind::Meta => (cluster.rules.meta_threshold.into(), 0),
+            PartitionKind::Data if duty == Duty::Heal => (REPAIR_FILL_MAX, DATA_NODE_RESERVED),
+            PartitionKind::Data => (FILL_MAX, DATA_NODE_RESERVED),
+        };
+        let has_room = |it: &Load| {
+            it.peak(part.size) <= limit && it.peak(part.size.saturating_add(reserve)) < 1.0
+        };
+        let is_free = |disk| !now || self.has_slot(duty, (to, disk), |it| it.writes);
+        let is_eligible = node.vacancies > 0
+            && is_free(None)
+            && node.media == part.media
+            && has_room(&node.load)
+            && part.on(to).is_none()
+            && (cluster.rules.several_replicas_per_machine
+                || self
+                    .layout
+                    .staying(part, from)
+                    .all(|it| machine(it.addr) != machine(node.addr)))
+            && !cluster.state.leftovers_of(part.key.0, part.key.1).any(|it| it == node.addr);
+        let disks = is_eligible.then_some(&node.disks)?.iter().enumerate();
+        let open = disks.filter(|(at, it)| it.is_open && has_room(&it.load) && is_free(Some(*at)));
+        open.min_by(|a, b| a.1.load.fill().total_cmp(&b.1.load.fill())).map(|(disk, _)| (to, disk))
+    }
+
+    /// What `balance` may copy in 24 hours.
+    pub fn daily_bytes(&self) -> u64 {
+        match self.record.settings.balance_gib {
+            0 => {
+                (sum(self.groups.iter().map(|it| it.load.used)) / DAILY_ONE_IN).max(DAILY_BYTES_MIN)
+            }
+            gib => gib.saturating_mul(GIB),
+        }
+    }
+
+    /// Takes bytes from the daily budget, if the duty has one. False: it does not suffice.
+    pub fn spend(&mut self, duty: Duty, bytes: u64) -> bool {
+        if duty != Duty::Balance || self.is_preview {
+            return true;
+        }
+        if sum(self.record.spent.iter().map(|it| it.1).chain([bytes])) > self.daily_bytes() {
+            self.brake = Some(Brake::Budget);
+            return false;
+        }
+        let hour = self.record.clock.next_multiple_of(HOUR_SECS);
+        match self.record.spent.last_mut().filter(|it| it.0 == hour) {
+            Some((_, spent)) => *spent += bytes,
+            None => self.record.spent.push((hour, bytes)),
+        }
+        true
+    }
+
+    /// Proposes a move, and counts it.
+    pub fn start(
+        &mut self,
+        cause: Cause,
+        part: &Part<'_>,
+        source: Replica,
+        from: Option<Replica>,
+        to: Option<Place>,
+    ) {
+        from.into_iter().for_each(|from| self.release(from, part.size));
+        to.into_iter().for_each(|(node, disk)| {
+            self.count_copy(part, Some(source), (node, Some(disk)), part.size)
+        });
+        let leads = from.is_some_and(|it| it.leads) || part.leader().is_none();
+        let new = to.map(|(node, disk)| Replica {
+            node,
+            disk: Some(disk),
+            is_live: true,
+            leads,
+            fault: None,
+        });
+        self.taken.insert(
+            part.key,
+            part.replicas.iter().copied().filter(|it| Some(*it) != from).chain(new).collect(),
+        );
+        let nodes = &self.layout.nodes;
+        let addr = |it: Option<Replica>| it.map_or("", |it| nodes[it.node].addr).to_owned();
+        if self.record.outages.get(&addr(from)).is_some_and(|it| !it.is_approved) {
+            self.record.given_up.entry(addr(from)).or_insert(self.record.clock);
+        }
+        self.started.push(Proposal {
+            cause,
+            key: part.key,
+            from: addr(from),
+            to: addr(new),
+            to_disk: to.map_or("", |(node, disk)| nodes[node].disks[disk].path).to_owned(),
+            source: addr(Some(source)),
+            bytes: to.map_or(0, |_| part.size),
+        });
+    }
+
+    /// A duty that starts nothing now will not do so in a moment either.
+    pub fn is_settled(&self, duty: Duty) -> bool {
+        self.layout.nodes.iter().all(|it| it.is_settled || !it.is_up)
+            && (duty == Duty::Heal || self.disturbed.is_empty())
+            && self.record.pending.iter().all(|it| it.duty != duty)
+            && (duty != Duty::Heal
+                || self.record.outages.values().all(|it| it.is_lost || it.brake.is_some()))
+    }
+
+    /// Adds the moves in flight and `more` bytes to a duty's progress, and estimates its end.
+    pub fn estimate(&self, duty: Duty, more: u64, progress: &mut Progress) {
+        let (running, bytes) = self.running.get(&duty).copied().unwrap_or_default();
+        (progress.running, progress.bytes_left) =
+            (running, sum([progress.bytes_left, bytes, more]));
+        let copies = (running + progress.next.len()) as u64;
+        let secs = progress.bytes_left.checked_div(copies.saturating_mul(self.history.rate()));
+        progress.secs_left = secs.map(|secs| self.paced(duty, progress.bytes_left, secs));
+    }
+
+    /// How long copies of `secs` take within the duty's window and daily budget.
+    pub fn paced(&self, duty: Duty, bytes: u64, secs: u64) -> u64 {
+        const DAY_MINUTES: u32 = 24 * 60;
+        if duty != Duty::Balance {
+            return secs;
+        }
+        let open = self
+            .record
+            .settings
+            .window
+            .map_or(DAY_MINUTES, |(from, to)| (to + DAY_MINUTES - from) % DAY_MINUTES);
+        let days = (bytes / self.daily_bytes()).max(secs / (60 * u64::from(open.max(1))));
+        secs.max(days.saturating_mul(DAY_SECS))
+    }
+}

@@ -1,0 +1,286 @@
+use super::*;
+use crate::ids::{NodeId, NodeSetId, PartitionId};
+use crate::limits::GIB;
+use crate::model::{
+    Brake, DataNode, DataPartition, GroupVersion, MediaType, Move, PartitionKind, PastMove,
+    ReplicaDisk, Restored, Task, Volume,
+};
+use crate::reports::Reports;
+use crate::wire::report::DiskStat;
+use crate::world::{data_addr, data_heartbeat, data_report, World};
+use std::collections::BTreeSet;
+
+/// Data nodes with two disks of 500 GiB, and partitions of 1 GiB on their first disks. No move is carried out.
+struct Lab {
+    world: World,
+    volume: Volume,
+    pilot: Pilot,
+    /// GiB on each disk.
+    used: BTreeMap<String, [u64; 2]>,
+    down: BTreeSet<String>,
+    /// Nodes that run, and report no replica.
+    emptied: BTreeSet<String>,
+}
+
+fn node(n: u64) -> String {
+    data_addr(1, n)
+}
+
+impl Lab {
+    /// 40 partitions on the first three nodes.
+    fn new(nodes: u64, duty: Duty) -> Self {
+        let mut world = World::new();
+        world.zone("default", MediaType::SSD, 1, nodes, 0);
+        let (volume, (pilot, used, down, emptied)) = (world.volume(8), Default::default());
+        let mut lab = Self { world, volume, pilot, used, down, emptied };
+        (1..=40).for_each(|id| lab.place(id, &[1, 2, 3].map(node)));
+        lab.set(|it| it.settings.set_mode(&[duty], DutyMode::On));
+        lab
+    }
+
+    fn place(&mut self, id: u64, hosts: &[String]) {
+        let peers = hosts
+            .iter()
+            .map(|it| self.world.state.peer(PartitionKind::Data, it).unwrap())
+            .collect();
+        let dp = DataPartition::new(
+            PartitionId(id),
+            &self.volume,
+            hosts.to_vec(),
+            peers,
+            MediaType::SSD,
+        );
+        self.world.put(DataPartition {
+            replicas: hosts.iter().map(|it| ReplicaDisk::new(it, "/disk1")).collect(),
+            ..dp
+        });
+    }
+
+    fn set(&mut self, edit: impl FnOnce(&mut Autopilot)) {
+        let mut record = Autopilot::clone(&record_of(&self.world.state));
+        edit(&mut record);
+        self.world.put(record);
+    }
+
+    fn fill(&mut self, used: &[[u64; 2]]) {
+        self.used = (1..).map(node).zip(used.iter().copied()).collect();
+    }
+
+    fn hear(&mut self) {
+        let state = self.world.state.clone();
+        let works = |host: &&String| !self.down.contains(*host) && !self.emptied.contains(*host);
+        for addr in
+            state.data_nodes.values().map(|it| &it.addr).filter(|it| !self.down.contains(*it))
+        {
+            let held = state.data_partitions_on(addr).filter(|_| works(&addr));
+            let reports: Vec<_> =
+                held.map(|it| data_report(it, it.hosts.iter().find(works) == Some(addr))).collect();
+            let used = self.used.get(addr).copied().unwrap_or_default();
+            let disk = |(path, used): (&str, u64)| DiskStat {
+                status: 2,
+                disk_path: path.into(),
+                total: 500 * GIB,
+                used: used * GIB,
+                ..Default::default()
+            };
+            let mut heartbeat = data_heartbeat(1000, used[0] + used[1], &reports);
+            heartbeat.disk_stats = ["/disk1", "/disk2"].into_iter().zip(used).map(disk).collect();
+            self.world.hear_data(addr, heartbeat);
+        }
+    }
+
+    /// The first moves within so many minutes.
+    fn run(&mut self, minutes: u64) -> Vec<Proposal> {
+        for _ in 0..2 * minutes {
+            self.world.pass(30);
+            self.hear();
+            let probed =
+                self.pilot.to_probe(&self.world.view()).into_iter().map(|it| (it, false)).collect();
+            let decision =
+                self.pilot.round(&self.world.view(), &Senses { probed, ..Senses::default() });
+            decision.record.into_iter().for_each(|it| self.world.put(it));
+            if !decision.moves.is_empty() {
+                return decision.moves;
+            }
+        }
+        Vec::new()
+    }
+
+    fn progress(&self, duty: Duty) -> Progress {
+        self.pilot.status().duties[&duty].clone()
+    }
+}
+
+fn uneven() -> Lab {
+    let mut lab = Lab::new(6, Duty::Balance);
+    lab.fill(&[[300, 300]; 3]);
+    lab
+}
+
+#[test]
+fn the_wait_survives_a_change_of_leader_and_ignores_the_wall_clock() {
+    let mut lab = Lab::new(6, Duty::Heal);
+    lab.down.insert(node(1));
+    assert_eq!(lab.run(7), []);
+    lab.world.new_leader();
+    (lab.pilot, lab.world.wall_ahead) = (Pilot::default(), 86_400);
+    assert_eq!(lab.run(3), []);
+    let sources: Vec<String> = lab.run(2).into_iter().map(|it| it.source).collect();
+    assert_eq!(sources, [2, 3, 2, 3].map(node), "two copies from each disk");
+}
+
+#[test]
+fn an_inherited_partition_is_copied_from_its_first_live_host() {
+    let mut lab = Lab::new(6, Duty::Heal);
+    lab.world.put(GroupVersion {
+        version: GroupVersion::AUTOPILOT,
+        last_data_partition: 40,
+        ..Default::default()
+    });
+    lab.down.insert(node(1));
+    let sources: Vec<String> = lab.run(12).into_iter().map(|it| it.source).collect();
+    assert_eq!(sources, [2, 2].map(node));
+}
+
+#[test]
+fn a_partition_without_a_quorum_is_left_alone() {
+    let mut lab = Lab::new(6, Duty::Heal);
+    lab.down.extend([1, 2].map(node));
+    assert_eq!(lab.run(15), []);
+    lab.set(|it| {
+        it.outages.values_mut().for_each(|it| (it.is_lost, it.is_approved) = (true, true))
+    });
+    assert_eq!(lab.run(2), []);
+    assert_eq!(lab.progress(Duty::Heal).blocked, [(Obstacle::NoQuorum, 40)]);
+}
+
+#[test]
+fn replicas_that_many_running_nodes_lose_wait_for_an_operator() {
+    let mut lab = Lab::new(7, Duty::Heal);
+    [4, 5].into_iter().for_each(|n| lab.place(n, &[n, 2, 3].map(node)));
+    lab.emptied.extend([1, 4, 5].map(node));
+    assert_eq!(lab.run(30), []);
+    assert_eq!(lab.progress(Duty::Heal).blocked, [(Obstacle::CommonCause, 40)]);
+    lab.set(|it| it.passes.extend([Duty::Heal]));
+    assert_eq!(lab.run(2)[0].cause, Cause::ReplicaLost);
+}
+
+#[test]
+fn a_missing_host_is_added_after_the_wait() {
+    let mut lab = Lab::new(3, Duty::Heal);
+    lab.place(7, &[1, 2].map(node));
+    assert_eq!(lab.run(9), []);
+    let moves: Vec<_> = lab.run(3).into_iter().map(|it| (it.cause, it.from, it.to)).collect();
+    assert_eq!(moves, [(Cause::TooFewReplicas, String::new(), node(3))]);
+}
+
+#[test]
+fn advice_is_what_on_starts() {
+    let mut lab = uneven();
+    lab.set(|it| it.settings.set_mode(&[Duty::Balance], DutyMode::Advise));
+    assert_eq!(lab.run(2), []);
+    let advice = lab.progress(Duty::Balance).next;
+    lab.set(|it| it.settings.set_mode(&[Duty::Balance], DutyMode::On));
+    assert!(!advice.is_empty());
+    assert_eq!(lab.run(1), advice);
+}
+
+#[test]
+fn each_brake_holds_balancing() {
+    let holds = |brake, pull: fn(&mut Lab)| {
+        let mut lab = uneven();
+        pull(&mut lab);
+        assert_eq!((lab.run(1), lab.progress(Duty::Balance).brake), (Vec::new(), Some(brake)));
+    };
+    holds(Brake::NewLeader, |lab| lab.world.reports = Reports::new(lab.world.now + ROUND_INTERVAL));
+    holds(Brake::Restore, |lab| lab.world.put(Restored::default()));
+    holds(Brake::Upgrade, |lab| lab.world.put(GroupVersion { version: 3, ..Default::default() }));
+    holds(Brake::HealFirst, |lab| lab.down.extend([node(3)]));
+    holds(Brake::CommonCause, |lab| lab.down.extend([2, 3].map(node)));
+    holds(Brake::Budget, |lab| lab.set(|it| it.spent.push((0, 1 << 40))));
+}
+
+#[test]
+fn balancing_waits_for_its_window() {
+    // It is 09:00.
+    for window in [(9 * 60 + 10, 10 * 60), (9 * 60 + 10, 60)] {
+        let mut lab = uneven();
+        lab.set(|it| it.settings.window = Some(window));
+        assert_eq!(
+            (lab.run(9), lab.progress(Duty::Balance).brake),
+            (Vec::new(), Some(Brake::Window))
+        );
+        assert_ne!(lab.run(2), []);
+    }
+}
+
+#[test]
+fn a_full_disk_is_relieved_only_into_room_below_80_percent() {
+    let mut lab = Lab::new(4, Duty::Space);
+    lab.fill(&[[460, 0], [0, 0], [0, 0], [400, 400]]);
+    assert_eq!(lab.run(2), []);
+    lab.used.insert(node(4), [400, 380]);
+    let it = lab.run(2).remove(0);
+    assert_eq!(
+        (it.cause, it.from, it.to, &*it.to_disk),
+        (Cause::DiskFull, node(1), node(4), "/disk2")
+    );
+}
+
+#[test]
+fn the_disks_of_even_nodes_are_evened_out() {
+    let mut lab = Lab::new(4, Duty::Balance);
+    lab.fill(&[[300, 100], [200, 200], [200, 200], [210, 190]]);
+    let it = lab.run(2).remove(0);
+    assert_eq!((it.cause, it.from, &*it.to_disk), (Cause::UnevenDisks, node(1), "/disk2"));
+}
+
+#[test]
+fn replicas_on_one_machine_are_separated_where_that_is_forbidden() {
+    for is_allowed in [true, false] {
+        let (mut lab, twin) = (Lab::new(3, Duty::Placement), node(1).replace("17310", "17311"));
+        lab.world.rules.several_replicas_per_machine = is_allowed;
+        lab.world.put(DataNode::new(
+            NodeId(77),
+            twin.clone(),
+            "default",
+            NodeSetId(1),
+            MediaType::SSD,
+        ));
+        lab.place(7, &[node(1), node(2), twin]);
+        let moves: Vec<_> =
+            lab.run(2).into_iter().map(|it| (it.from.starts_with("10.1.1.1:"), it.to)).collect();
+        assert_eq!(moves, Vec::from_iter((!is_allowed).then(|| (true, node(3)))));
+    }
+}
+
+#[test]
+fn half_of_a_growing_volume_keeps_taking_appends() {
+    let mut lab = Lab::new(3, Duty::Heal);
+    lab.volume.dp_replica_num = 2;
+    lab.place(40, &[1, 2].map(node));
+    for number in 1..=20 {
+        let last = Move { task: Task::Add, volume: lab.volume.id, ..Move::default() };
+        lab.world.put(PastMove {
+            number,
+            partition: PartitionId(number),
+            ended: lab.world.wall(),
+            last,
+            ..Default::default()
+        });
+    }
+    assert_eq!(lab.run(2), []);
+    assert_eq!(lab.run(1)[0].cause, Cause::MoreReplicas);
+}
+
+#[test]
+fn a_preview_shows_the_loss_of_a_node_with_and_without_a_new_one() {
+    let mut lab = Lab::new(3, Duty::Heal);
+    lab.run(1);
+    for (add, moves, blocked) in [(0, 0, vec![(Obstacle::NoTarget, 40)]), (1, 40, vec![])] {
+        let what_if =
+            WhatIf { duties: vec![Duty::Heal], without: vec![node(1)], add, ..WhatIf::default() };
+        let it = &lab.pilot.snapshot().preview(&lab.world.view(), &what_if).duties[&Duty::Heal];
+        assert_eq!((it.next.len(), &it.blocked), (moves, &blocked));
+    }
+}
