@@ -6,6 +6,7 @@
 //! * [`http`]: a small client over the Network seam.
 //! * [`nodes`]: stand-in data nodes and meta nodes.
 //! * [`run`]: a cluster, clients and faults in the world, and the verdict.
+//! * [`scale`]: the autopilot's benchmarks, on clusters of real size.
 //! * [`tally`]: counts of what happened in a run.
 //! * [`world`]: hosts, clocks, disks and a network on virtual time, with faults; the seams'
 //!   simulated side.
@@ -16,6 +17,7 @@ pub mod checks;
 pub mod contract;
 pub mod costs;
 pub mod run;
+pub mod scale;
 pub mod tally;
 pub mod world;
 

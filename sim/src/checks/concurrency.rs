@@ -2,6 +2,7 @@
 
 use super::Violation;
 use cfs_master::model::{Move, PartitionKind, Phase};
+use cfs_master::plan::moves::queue::SET_LIMIT_DEFAULT;
 use cfs_master::state::State;
 
 /// Judges the state in which `mv` has just got its target. No move may be paused.
@@ -22,8 +23,11 @@ pub fn check(state: &State, mv: &Move) -> Result<(), Violation> {
     let set = |it: &Move| state.data_node_by_addr(&it.to.addr).map(|node| node.node_set_id);
     let has_source = |it: &Move| it.repaired_from == mv.repaired_from;
     let source = state.data_node_by_addr(&mv.repaired_from);
+    let is_replaced =
+        mv.duty.is_some() && state.settings.decommission_limit == SET_LIMIT_DEFAULT as u64;
+    let set_limit = if is_replaced { 0 } else { state.settings.decommission_limit };
     let limits = [
-        ("node set", count(&|it| set(it) == set(mv)), state.settings.decommission_limit),
+        ("node set", count(&|it| set(it) == set(mv)), set_limit),
         (
             "source",
             count(&has_source),

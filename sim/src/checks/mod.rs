@@ -5,6 +5,7 @@ pub mod acknowledged;
 pub mod agreement;
 pub mod at_rest;
 pub mod audit;
+pub mod autopilot;
 pub mod bounds;
 pub mod claims;
 pub mod cluster_state;

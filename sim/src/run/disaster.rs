@@ -33,7 +33,7 @@ const DONE_WITHIN: Duration = Duration::from_secs(900);
 /// A node opens its replicas within this time.
 const LOADS_WITHIN: Duration = Duration::from_secs(40);
 /// A leader has compared the raft members of all replicas by then.
-const MEMBERS_CHECKED_WITHIN: Duration = Duration::from_secs(660);
+const MEMBERS_CHECKED_WITHIN: Duration = Duration::from_secs(360);
 
 /// Plays a run to its verdict. Also returns how often each rare thing happened.
 pub async fn play(

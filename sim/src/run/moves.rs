@@ -247,6 +247,11 @@ impl Run<'_> {
                 agreement.count();
                 return at_rest::check(&state, &self.scene.fleet.dump());
             } else if now > since + progress::MOVES_WITHIN {
+                for (_, next) in
+                    state.moves.keys().filter_map(|key| self.scene.decide(|it| it.next(*key)))
+                {
+                    agreement.differences.push(format!("next step: {next:?}"));
+                }
                 return Err(Violation::new("T4", agreement.differences.join("; ")));
             }
         }

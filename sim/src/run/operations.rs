@@ -5,6 +5,7 @@
 //! * The other files have the chores.
 
 mod access;
+mod autopilot;
 mod cache;
 mod certificates;
 mod desk;
@@ -102,6 +103,10 @@ impl Desk {
             Chore::Encrypt => self.encrypt().await,
             Chore::Authenticate => self.authenticate().await,
             Chore::PlaceByKeys => self.place_by_keys().await,
+            Chore::HealNode => self.heal_node().await,
+            Chore::HealReplica => self.heal_replica().await,
+            Chore::Reshape => self.reshape().await,
+            Chore::EvenOut => self.even_out().await,
             Chore::Cache => self.cache().await,
         }
     }

@@ -8,6 +8,8 @@ mod mutants;
 #[cfg(madsim)]
 mod replay;
 #[cfg(madsim)]
+mod scale;
+#[cfg(madsim)]
 mod shrink;
 #[cfg(madsim)]
 mod sweep;
@@ -49,6 +51,7 @@ ci/sim sweep N [FROM]      run N seeds on all cores, starting at FROM or chosen 
 ci/sim sweep N KIND        the same with N random seeds of one kind
 ci/sim check N             run N seeds as CI does, three quarters of them drawn from the commit; SIM_MINUTES=M stops after M minutes
 ci/sim mutants [N [NAME]]  measure how soon each planted bug is found, within N seeds (default 2,000); NAME is one bug, one direction, or `directions` for all directions
+ci/sim autopilot N [NAME]  run the autopilot's benchmarks with N seeds; exit code 1 if a goal is missed
 ci/sim replay …            run any of these from an incremental build, which compiles faster but runs slower
 With RUST_LOG=cfs_master=info a replay shows the program's log lines too; SIM_TRACE=FILE writes every event to FILE.
 A seed is a number or any word, such as a commit hash. KIND is survivable (the default), storm, swarm, moves, raft or operations; in a sweep the last digit of a seed selects it.";
@@ -63,6 +66,8 @@ fn run(args: &[String]) -> u8 {
         ["shrink", run @ ..] => {
             with_seed(run, |seed, profile| shrink::run(Options::draw(seed, profile)))
         }
+        ["autopilot", count] => scale::run(number(count), None),
+        ["autopilot", count, name] => scale::run(number(count), Some(name)),
         ["scenario", file] => replay::scenario(file),
         ["show", run @ ..] => with_seed(run, replay::show),
         ["sweep", count, word] if Profile::of_word(word).is_some() => {

@@ -16,7 +16,7 @@ const UNKIND: &str = "directions";
 const SCENARIOS: &str = "sim/scenarios";
 
 /// A seed, and which directions are open in its run.
-type Seed = (u64, [(&'static str, bool); 9]);
+type Seed = (u64, [(&'static str, bool); 10]);
 
 /// What a failed run says after the hash of its trace; the rest of a long verdict is in the replay.
 fn verdict(line: &Line) -> String {

@@ -155,6 +155,7 @@ fn request(stream: &mut Stream, route: &Route, volume: &str, others: u64) -> Req
 fn is_needed(path: &str, input: &Input) -> bool {
     let of_nodes = path.starts_with("/dataNode/") || path.starts_with("/metaNode/");
     let also = match input.name {
+        "duty" | "mode" => path == "/autopilot/set",
         "plan" => of_nodes,
         "zone" => path == "/maintenance",
         "count" => path == "/disk/decommission",
@@ -220,6 +221,11 @@ fn value(stream: &mut Stream, path: &str, input: &Input, volume: &str) -> String
         (_, "nodesetId") => format!("set:{number}"),
         ("/maintenance", "zone") => word(&["default", "z1", "z2"]),
         ("/maintenance", "node") => format!("data:{number}"),
+        (_, "duty") => word(&["all", "heal", "leaders", "placement,balance"]),
+        ("/autopilot/set", "mode") => word(&["on", "on", "advise", "off"]),
+        ("/autopilot/set", "window") => word(&["always", "22:00-06:00"]),
+        ("/autopilot/set", "wait") => "1m".into(),
+        ("/autopilot/approve", "node") | (_, "without") => format!("data:{number}"),
         ("/mute", "code") => "NODE_DOWN".into(),
         (_, "for") => word(&["1m", "2h"]),
         (_, "format") => word(&["json", "text"]),

@@ -14,7 +14,7 @@ use crate::run::cluster::master_addr;
 use crate::run::crash_point::{LOG_DIR, STATE_DIR};
 use crate::run::diagnosis;
 use crate::run::history::{Event, Op};
-use crate::run::holdings::Agreement;
+use crate::run::holdings::{unhealed, Agreement};
 use crate::run::report::Verdict;
 use crate::run::request::is_in_history;
 use crate::world::disk::{Contents, Disk};
@@ -153,7 +153,10 @@ impl Run {
                     state.past_moves.values().filter(|it| !moved_before.contains(&it.number));
                 let moved =
                     ended.map(|it| (it.kind, it.partition)).chain(state.moves.keys().copied());
-                let spared: Vec<_> = moved.filter(|_| spares_moved).collect();
+                let spared: Vec<_> = moved
+                    .chain(unhealed(&state, run.cluster.fleet(), &run.lost_nodes()))
+                    .filter(|_| spares_moved)
+                    .collect();
                 Some(
                     Agreement::besides(&spared, &state, run.cluster.fleet(), &run.lost_nodes())
                         .differences,

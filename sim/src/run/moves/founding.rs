@@ -8,14 +8,16 @@ use crate::run::request::{data_replicas, OWNER};
 use cfs_master::ids::{NodeId, NodeSetId, PartitionId, VolumeId};
 use cfs_master::limits::{DATA_PARTITION_SIZE_DEFAULT, GROUP_VERSION, INODE_MAX};
 use cfs_master::model::{
-    ClusterValue, Counter, DataNode, DataPartition, GroupVersion, MediaType, MetaNode,
-    MetaPartition, NodeSet, ReplicaDisk, StorageClass, Volume, Zone,
+    Autopilot, ClusterValue, Counter, DataNode, DataPartition, Duty, DutyMode, GroupVersion,
+    MediaType, MetaNode, MetaPartition, NodeSet, ReplicaDisk, StorageClass, Volume, Zone,
 };
 use cfs_master::state::Txn;
 use cfs_master::wire::peer::Peer;
 use std::collections::BTreeMap;
 
 const META_PARTITIONS: u64 = 6;
+/// With the autopilot, nodes are so small that their fill differs.
+const NODE_BYTES_MIN: u64 = 100 << 30;
 const INODES: u64 = 1 << 22;
 
 /// The nodes of each kind in each zone.
@@ -31,6 +33,14 @@ pub fn found(scene: &Scene, options: &Options) {
             ..ClusterValue::new("sim", created)
         });
         txn.put(GroupVersion { version: GROUP_VERSION, since: created, ..GroupVersion::default() });
+        if options.config.contains_key("autopilot") {
+            let mut autopilot = Autopilot::default();
+            autopilot.settings.set_mode(&Duty::WITH_MODE, DutyMode::On);
+            txn.put(autopilot);
+            for addr in scene.fleet.addrs() {
+                scene.fleet.resize(&addr, Some((1 + scene.draw(3)) * NODE_BYTES_MIN));
+            }
+        }
         let nodes = register(scene, txn);
         let zones: Vec<&String> = nodes.keys().map(|(zone, _)| zone).collect();
         for (n, name) in VOLUMES.into_iter().enumerate() {

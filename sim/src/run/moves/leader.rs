@@ -12,6 +12,7 @@ use cfs_master::master::moves::replica_meta::{forgotten_members, unwanted_member
 use cfs_master::master::moves::{members, LeftoverKey};
 use cfs_master::master::reported;
 use cfs_master::model::{Move, PartitionKey, PartitionKind};
+use cfs_master::plan::autopilot::{Pilot, Senses, ROUND_INTERVAL};
 use cfs_master::plan::moves::leftover::Step;
 use cfs_master::plan::moves::{AfterAnswer, MoveChange, Next};
 use cfs_master::plan::reports::{apply_data_heartbeat, apply_meta_heartbeat, Change, Repeats};
@@ -27,7 +28,13 @@ pub async fn lead(scene: Scene) {
     Mark::TermBegins.reach();
     let heartbeats =
         futures::future::join_all(scene.fleet.addrs().into_iter().map(|addr| hear(&scene, addr)));
-    futures::future::join3(heartbeats, remove_forgotten(&scene), execute(&scene)).await;
+    futures::future::join4(
+        heartbeats,
+        autopilot(&scene),
+        remove_forgotten(&scene),
+        execute(&scene),
+    )
+    .await;
 }
 
 async fn hear(scene: &Scene, addr: String) {
@@ -74,6 +81,31 @@ async fn remove_forgotten(scene: &Scene) {
             }
             Ok(())
         });
+    }
+}
+
+async fn autopilot(scene: &Scene) {
+    let mut pilot = Pilot::default();
+    loop {
+        scene.world.sleep(ROUND_INTERVAL).await;
+        let decided = scene.commit(|it, txn| {
+            let probed = pilot
+                .to_probe(&it.cluster)
+                .into_iter()
+                .map(|addr| (addr.clone(), scene.fleet.is_reachable(&addr)));
+            let decision =
+                pilot.round(&it.cluster, &Senses { probed: probed.collect(), ..Senses::default() });
+            it.autopilot(txn, it.cluster.state, &decision).map(|_| decision)
+        });
+        let decision = decided.unwrap_or_default();
+        decision
+            .moves
+            .iter()
+            .for_each(|it| scene.note(format!("{:?} partition {}: {it:?}", it.key.0, it.key.1)));
+        futures::future::join_all(
+            decision.transfers.iter().map(|it| scene.send(&it.to, it.key, Call::Lead)),
+        )
+        .await;
     }
 }
 

@@ -71,7 +71,15 @@ impl Scene {
             }
             Ask::Forget { via, peer } => members::forget(&hosts, via, peer).await,
             Ask::Create { on } => {
-                self.send(on, key, Call::Create { part: self.new_replica(key), is_new: true }).await
+                self.send(
+                    on,
+                    key,
+                    Call::Create {
+                        part: Part { disk: mv.to_disk.clone(), ..self.new_replica(key) },
+                        is_new: true,
+                    },
+                )
+                .await
             }
             Ask::Find { on } => self.send(on, key, Call::Find).await,
             Ask::Lead { on } => self.send(on, key, Call::Lead).await,

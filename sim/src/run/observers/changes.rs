@@ -2,7 +2,7 @@
 
 use crate::checks::ids::{Ids, Space};
 use crate::checks::transitions::{self, Shape};
-use crate::checks::{first_host, placement, replies, Violation};
+use crate::checks::{autopilot, first_host, placement, replies, Violation};
 use crate::nodes::{Fleet, Kind};
 use crate::run::routes;
 use crate::tally;
@@ -13,7 +13,7 @@ use imbl::OrdMap;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// G10 and G12, and tells the nodes of new first hosts. For each change once, whichever master shows it.
+/// G10, G12 and P1 to P6, and tells the nodes of new first hosts. For each change once, whichever master shows it.
 pub fn look_at_hosts(fleet: &Fleet, last: &State, state: &State) -> Result<(), Violation> {
     for (id, old, new) in changes(&last.data_partitions, &state.data_partitions) {
         if let Some(first) = new.and_then(|new| new.hosts.first()) {
@@ -25,6 +25,14 @@ pub fn look_at_hosts(fleet: &Fleet, last: &State, state: &State) -> Result<(), V
     }
     for (_, old, new) in changes(&last.moves, &state.moves) {
         tally::count(tally::MOVE_STEPS);
+        if let Some(mv) = new {
+            autopilot::check(
+                fleet,
+                [last, state],
+                mv,
+                old.is_none_or(|it| it.number != mv.number),
+            )?;
+        }
         let is_chosen = |mv: &&Arc<cfs_master::model::Move>| {
             !mv.to_given && old.is_some_and(|old| old.to.addr.is_empty())
         };

@@ -5,7 +5,8 @@ use crate::checks::exemptions::Exemption;
 use crate::checks::{copies, model};
 use crate::nodes::{Fleet, Kind};
 use cfs_master::ids::PartitionId;
-use cfs_master::model::{Move, PartitionKey, PartitionKind, Phase};
+use cfs_master::model::{Duty, Move, PartitionKey, PartitionKind, Phase};
+use cfs_master::plan::autopilot::record_of;
 use cfs_master::plan::moves::queue::is_paused;
 use cfs_master::plan::volume::may_be_removed;
 use cfs_master::state::State;
@@ -159,6 +160,32 @@ fn has_spare_node(state: &State, mv: &Move, lost: &[String]) -> bool {
     })
 }
 
+/// P9: the partitions that the autopilot has still to heal. They have a quorum and a spare node, and no brake is shown.
+pub fn unhealed(state: &State, fleet: &Fleet, lost: &[String]) -> Vec<PartitionKey> {
+    let (record, mut found) = (record_of(state), Vec::new());
+    let is_due = |addr: &&String| {
+        record.allows(Duty::Heal) && record.outages.get(*addr).is_none_or(|it| it.brake.is_none())
+    };
+    for addr in lost.iter().filter(is_due) {
+        let data = state
+            .data_partitions_on(addr)
+            .filter(|it| !it.is_discard)
+            .map(|it| (Kind::Data, PartitionKind::Data, it.partition_id));
+        let meta = state
+            .meta_partitions_on(addr)
+            .map(|it| (Kind::Meta, PartitionKind::Meta, it.partition_id));
+        for (of, kind, partition) in data.chain(meta) {
+            let repair = Move { kind, partition, from: addr.clone(), ..Move::default() };
+            let can =
+                fleet.leader_of(of, partition.0).is_some() && !misses(state, fleet, &repair, lost);
+            found.extend(
+                (can && !state.moves.contains_key(&(kind, partition))).then_some((kind, partition)),
+            );
+        }
+    }
+    found
+}
+
 /// How metadata and nodes differ after healing.
 #[derive(Default)]
 pub struct Agreement {
@@ -186,6 +213,10 @@ impl Agreement {
             spared.contains(&(mv.kind, mv.partition)) || lacks(mv) || misses(state, fleet, mv, lost)
         };
         let mut it = Self { differences: pending(state, is_blocked), excused: Vec::new() };
+        let unhealed = unhealed(state, fleet, lost).into_iter().filter(|key| !spared.contains(key));
+        it.differences.extend(
+            unhealed.map(|(kind, id)| format!("P9: {kind:?} partition {id} is not healed")),
+        );
         if !it.differences.is_empty() {
             return it;
         }

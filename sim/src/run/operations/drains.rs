@@ -144,7 +144,7 @@ impl Desk {
         self.rejoin(addr).await
     }
 
-    fn is_registered(&self, addr: &str) -> bool {
+    pub(super) fn is_registered(&self, addr: &str) -> bool {
         self.state().data_node_by_addr(addr).is_some()
             || self.state().meta_node_by_addr(addr).is_some()
     }

@@ -74,10 +74,7 @@ impl Desk {
         self.fleet().heal();
         self.moves_end().await?;
         self.is_diagnosed(&[], CHECKED_WITHIN).await?;
-        // A replica that finds no free node in its zone moves to another one.
-        let may_stray = self.options.zones > 1;
-        let is_well =
-            |it: &Value| problems(it).into_keys().all(|code| may_stray && code == "VOLUME_ZONES");
+        let is_well = |it: &Value| problems(it).is_empty();
         // A partition takes no appends for 130 s after it has got a replica.
         self.shows(HEALTH, 2 * CHECKED_WITHIN, "no problem", is_well).await?;
         self.state().recount().map_err(|text| Violation::new("G6", text))?;

@@ -35,11 +35,15 @@ pub enum Chore {
     PlaceByKeys,
     Encrypt,
     Authenticate,
+    HealNode,
+    HealReplica,
+    Reshape,
+    EvenOut,
 }
 
 impl Chore {
     /// Those that any cluster can have. One with many variants is listed several times.
-    const DRAWN: [Self; 22] = {
+    const DRAWN: [Self; 27] = {
         use Chore::*;
         [
             DrainNode,
@@ -64,6 +68,11 @@ impl Chore {
             PlaceByKeys,
             Encrypt,
             Authenticate,
+            HealNode,
+            HealNode,
+            HealReplica,
+            Reshape,
+            EvenOut,
         ]
     };
 
@@ -79,6 +88,7 @@ impl Chore {
             Protect | Encrypt | Authenticate => "O6",
             Cache => "O7",
             Race => "O9",
+            HealNode | HealReplica | Reshape | EvenOut => "O10",
         }
     }
 }

@@ -65,6 +65,7 @@ mod tests {
         "authNodeEnableHTTPS",
         "authNodeHost",
         "authenticate",
+        "autopilot",
         "bStoreAddr",
         "bStoreServicePath",
         "backupDir",

@@ -143,7 +143,7 @@ impl Options {
     /// What the seed says.
     pub fn draw(seed: u64, profile: Profile) -> Self {
         let mut options = match profile {
-            Profile::Moves => return parts::of_moves(seed),
+            Profile::Moves => return variants::with_autopilot(parts::of_moves(seed)),
             Profile::Raft => return parts::of_raft(seed),
             Profile::Operations => return chores::draw(seed),
             _ => Self::plain(seed, profile),
@@ -154,7 +154,7 @@ impl Options {
             worst::add(&mut options);
             variants::add(&mut options);
         }
-        options
+        variants::with_autopilot(options)
     }
 
     fn plain(seed: u64, profile: Profile) -> Self {

@@ -43,6 +43,17 @@ pub fn add(options: &mut Options) {
     }
 }
 
+/// Two runs of three begin with all duties on, and give an unreachable node only a minute.
+pub(super) fn with_autopilot(mut options: Options) -> Options {
+    if options.disaster.is_none()
+        && Stream::new(options.seed, &["options", "autopilot"]).chance(667)
+    {
+        options.config.insert("autopilot".into(), "all".into());
+        options.limits.push("autopilot_wait_secs".into());
+    }
+    options
+}
+
 /// The run becomes a disaster. In small node sets, nodes that join later share nothing with the others.
 pub(super) fn strike(options: &mut Options, disaster: Disaster, stream: &mut Stream) {
     let config = json!({
@@ -130,7 +141,7 @@ fn enlarge(options: &mut Options) {
 }
 
 /// Each direction of docs/internals/simulation.md, and whether it is open in this run.
-pub fn directions(options: &Options) -> [(&'static str, bool); 9] {
+pub fn directions(options: &Options) -> [(&'static str, bool); 10] {
     let has = |names: &[&str]| options.faults.iter().any(|it| names.contains(&it.fault.class().1));
     [
         ("nodes", options.files || has(&["kill node", "kill zone"])),
@@ -141,6 +152,10 @@ pub fn directions(options: &Options) -> [(&'static str, bool); 9] {
         ("damage", has(&["bad value", "lost record"])),
         ("work", !options.work.is_zero()),
         ("upgrades", options.mixed || options.inherits),
+        (
+            "autopilot",
+            options.config.contains_key("autopilot") || options.profile == Profile::Operations,
+        ),
         ("disasters", options.disaster.is_some()),
     ]
 }

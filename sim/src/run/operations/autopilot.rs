@@ -1,0 +1,245 @@
+//! O10: the autopilot does nothing until it may, then does what it has advised, and stops when it is done.
+
+use super::desk::{Desk, CHECKED_WITHIN};
+use super::truth::MOVED_WITHIN;
+use super::{Judged, VOLUME};
+use crate::nodes::{Damage, Kind, Mishap};
+use crate::run::request::AUTH_KEY;
+use cfs_master::limits::GIB;
+use cfs_master::model::{Counter, Duty};
+use cfs_master::wire::opcode::Opcode;
+use serde_json::{json, Value};
+use std::collections::BTreeSet;
+
+const STATUS: &str = "/autopilot?format=json";
+/// Longer than the wait of one minute, and than a new leader's.
+const WATCHED_FOR: u64 = 130;
+const OWN: &str = "piloted";
+
+fn of_duty(status: &Value, duty: Duty) -> &Value {
+    &status["Duties"][duty as usize]
+}
+
+impl Desk {
+    async fn pilot(&mut self, order: &str) -> Judged {
+        self.order(&format!("/autopilot/{order}&format=json")).await.map(drop)
+    }
+
+    async fn nothing_starts(&mut self, why: &str) -> Judged {
+        let last = self.state().counter(Counter::Move);
+        self.pass(WATCHED_FOR).await?;
+        self.expect(self.state().counter(Counter::Move) == last, format!("nothing starts {why}"))
+    }
+
+    /// Waits for the duty's advice, and lets it work until `is_done`.
+    async fn let_work(&mut self, duty: Duty, is_done: impl Fn(&Self) -> bool) -> Judged {
+        let (name, first) = (duty.text(), self.state().counter(Counter::Move) + 1);
+        self.shows(STATUS, MOVED_WITHIN, "advice", |it| {
+            of_duty(it, duty)["MoveCount"].as_u64() > Some(0)
+        })
+        .await?;
+        let plan = self.order(&format!("/autopilot/plan?duty={name}&format=json")).await?;
+        self.expect(plan.to_string().contains("\"Cause\""), format!("the plan has moves: {plan}"))?;
+        let is_held = self.stream.chance(300);
+        self.pilot(if is_held { "hold?for=3m" } else { "hold?end=true" }).await?;
+        let order = [format!("run?duty={name}"), format!("set?duty={name}&mode=on")];
+        let order = self.stream.pick(&order);
+        self.pilot(order).await?;
+        if is_held {
+            self.nothing_starts("on hold").await?;
+        }
+        self.fails_over = self.stream.chance(300);
+        self.until(2 * MOVED_WITHIN, name, |it| is_done(it) && it.state().moves.is_empty()).await?;
+        self.fails_over = false;
+        // P8.
+        self.shows(STATUS, 4 * MOVED_WITHIN, "the end of the pass", |it| {
+            of_duty(it, duty)["RunsOnce"] == false
+        })
+        .await?;
+        let mut left = BTreeSet::new();
+        for (_, it) in
+            self.state().past_moves.range(first..).filter(|(_, it)| it.last.attempts.is_empty())
+        {
+            self.expect(
+                !left.contains(&(it.partition, &it.last.to.addr)),
+                format!("no replica returns: {it:?}"),
+            )?;
+            left.insert((it.partition, &it.last.from));
+        }
+        self.pilot("set?duty=all&mode=advise").await
+    }
+
+    /// The partitions that can lose the replica on a node without losing their quorum, and still name it.
+    fn healable_on(&self, addr: &str) -> usize {
+        self.state().data_partitions_on(addr).filter(|it| it.replica_num > 2).count()
+            + self.state().meta_partition_count_on(addr)
+    }
+
+    /// A node dies, alone or with a reason to doubt that.
+    pub(super) async fn heal_node(&mut self) -> Judged {
+        self.pilot("set?wait=1m").await?;
+        let kind = *self.stream.pick(&[Kind::Data, Kind::Data, Kind::Meta]);
+        let (addr, other) = (self.any_host(kind).addr, self.any_host(kind).addr);
+        let addr = if self.healable_on(&addr) > 0 { addr } else { return Ok(()) };
+        let is_of_kind =
+            |it: &String| *it != addr && self.nodes(kind).iter().any(|node| node.addr == *it);
+        let is_blown = self.state().autopilot.iter().any(|it| it.given_up.keys().any(is_of_kind));
+        let brake = match self.stream.below(6) {
+            _ if is_blown => "fuse",
+            0 | 1 if other != addr => "common-cause",
+            2 => "maintenance",
+            3 => "second-opinion",
+            _ => "",
+        };
+        match brake {
+            "common-cause" => self.stop(&other),
+            "maintenance" => {
+                drop(self.order(&format!("/maintenance?node={addr}&for=4m&format=json")).await?)
+            }
+            _ => {}
+        }
+        let heartbeat = if kind == Kind::Data {
+            Opcode::DATA_NODE_HEARTBEAT
+        } else {
+            Opcode::META_NODE_HEARTBEAT
+        };
+        match brake {
+            "second-opinion" => {
+                self.fleet().mishap(Some(&addr), heartbeat.0, Mishap::LoseReport, u32::MAX)
+            }
+            _ => self.stop(&addr),
+        }
+        if !brake.is_empty() {
+            self.pilot("set?duty=heal&mode=on").await?;
+            self.nothing_starts(brake).await?;
+            self.shows(STATUS, 0, brake, |it| it["Unreachable"][0]["Brake"] == brake).await?;
+            self.health_has(
+                "AUTOPILOT_HELD",
+                usize::from(brake != "maintenance") + usize::from(brake == "common-cause"),
+            )
+            .await?;
+            self.pilot("set?duty=heal&mode=advise").await?;
+            self.start(&other);
+            self.stop(&addr);
+            if is_blown || self.stream.chance(400) {
+                self.pilot(&format!("approve?node={addr}")).await?;
+            }
+        }
+        self.let_work(Duty::Heal, |it| it.healable_on(&addr) == 0).await?;
+        self.expect(self.is_registered(&addr), format!("{addr} stays registered"))?;
+        self.ask(&format!("/maintenance?node={addr}&end=true")).await;
+        self.fleet().heal();
+        self.start(&addr);
+        Ok(())
+    }
+
+    /// A running node loses a replica, or has it on a broken disk, or damages it.
+    pub(super) async fn heal_replica(&mut self) -> Judged {
+        self.pilot("set?wait=1m").await?;
+        let node = self.any_host(Kind::Data);
+        let (addr, Some((&id, part))) =
+            (&node.addr, node.parts.iter().find(|it| it.1.peers.len() > 2))
+        else {
+            return Ok(());
+        };
+        let (mut doomed, writer) = (BTreeSet::from([id]), self.writer.take());
+        match self.stream.below(3) {
+            0 => self.fleet().lose_replica(addr, id),
+            1 => {
+                doomed = self.held(addr, Some(&part.disk));
+                self.reports(addr, &json!({"LostDisks": [part.disk]}));
+            }
+            _ => {
+                self.fleet().damage(addr, id, 1_025, Damage::Rot(0));
+                self.order(&format!("/scrub/start?id={id}&deep=true&format=json")).await?;
+            }
+        }
+        self.let_work(Duty::Heal, |it| {
+            it.state().data_partitions_on(addr).all(|it| !doomed.contains(&it.partition_id.0))
+        })
+        .await?;
+        self.writer = writer;
+        self.is_complete(VOLUME)
+    }
+
+    fn is_complete(&self, volume: &str) -> Judged {
+        let holders = self.holders(Kind::Data, volume);
+        let mut all = self
+            .state()
+            .data_partitions
+            .values()
+            .filter(|it| holders.contains_key(&it.partition_id.0));
+        let lost = all.find_map(|it| {
+            it.hosts
+                .iter()
+                .find_map(|host| self.fleet().lost_write(Kind::Data, host, it.partition_id.0))
+        });
+        self.expect(lost.is_none(), format!("every replica is complete: {lost:?}"))
+    }
+
+    /// A volume is moved to another zone, or gains replicas.
+    pub(super) async fn reshape(&mut self) -> Judged {
+        self.pilot("set?wait=1m").await?;
+        let update = format!("/vol/update?name={OWN}&authKey={AUTH_KEY}");
+        if self.options.zones == 1 {
+            self.create(OWN, &format!("dpCount=3&replicaNum=1&{}", self.zones(false))).await?;
+            self.is_refused(&format!("{update}&replicaNum=3")).await?;
+            self.fails_over = self.stream.chance(300);
+            for count in [2, 3] {
+                self.order(&format!("{update}&replicaNum={count}")).await?;
+                let has_all = |it: &Self| {
+                    it.holders(Kind::Data, OWN).values().all(|it| it.len() == count)
+                        && it.state().moves.is_empty()
+                };
+                self.until(MOVED_WITHIN, "each partition gains a replica", has_all).await?;
+            }
+        } else if self.is_set("faultDomain") {
+            return Ok(());
+        } else {
+            self.create(OWN, "dpCount=3&zoneName=z1").await?;
+            self.order(&format!("{update}&zoneName=z2")).await?;
+            self.let_work(Duty::Placement, |it| {
+                let mut hosts = [Kind::Data, Kind::Meta]
+                    .into_iter()
+                    .flat_map(|kind| it.holders(kind, OWN).into_values().flatten());
+                hosts.all(|host| it.fleet().zone_of(&host) == "z2")
+            })
+            .await?;
+        }
+        self.is_complete(OWN)?;
+        self.delete(OWN).await
+    }
+
+    /// The nodes become so small that their fill matters. Or one of them leads all that it can.
+    pub(super) async fn even_out(&mut self) -> Judged {
+        self.pilot("set?wait=1m").await?;
+        self.order(&format!("/dataPartition/create?name={VOLUME}&count=20&force=true")).await?;
+        let node =
+            self.nodes(Kind::Data).into_iter().max_by_key(|it| it.parts.len()).expect("a node");
+        if self.stream.chance(300) {
+            for id in node.parts.keys() {
+                self.order(&format!("/dataPartition/changeleader?id={id}&addr={}", node.addr))
+                    .await?;
+            }
+            let led = |it: &Self| {
+                node.parts
+                    .keys()
+                    .filter(|id| {
+                        it.fleet().leader_of(Kind::Data, **id).as_ref() == Some(&node.addr)
+                    })
+                    .count()
+            };
+            self.fail_over();
+            self.pass(CHECKED_WITHIN).await?;
+            return self.let_work(Duty::Leaders, |it| led(it) <= node.parts.len() / 2 + 2).await;
+        }
+        let used = self.fleet().space(&node.addr).1;
+        let (duty, total) =
+            *self.stream.pick(&[(Duty::Space, used * 21 / 20), (Duty::Balance, 40 * GIB)]);
+        self.fleet().resize(&node.addr, Some(total));
+        let goal = if duty == Duty::Space { total * 17 / 20 } else { used * 3 / 4 };
+        self.let_work(duty, |it| it.fleet().space(&node.addr).1 <= goal).await?;
+        self.fleet().resize(&node.addr, None);
+        Ok(())
+    }
+}

@@ -1,0 +1,136 @@
+//! The cluster that a scenario begins with: node sets of 18 data nodes, evenly filled, and all duties on.
+
+use super::model::{Link, Model, Node, Partition, DISKS, NODE_BYTES, WALL_SECS};
+use crate::world::entropy::Stream;
+use cfs_master::ids::{NodeId, NodeSetId, PartitionId, VolumeId};
+use cfs_master::limits::{GIB, GROUP_VERSION};
+use cfs_master::model::{
+    Autopilot, Counter, DataNode, DataPartition, Duty, DutyMode, GroupVersion, MediaType, NodeSet,
+    Record, ReplicaDisk, StorageClass, Volume,
+};
+use cfs_master::state::State;
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+pub const SET_SIZE: usize = 18;
+const VOLUMES: u64 = 10;
+/// A new replica goes to one of so many emptiest nodes of its set.
+const CHOICES: usize = 5;
+
+#[derive(Clone, Copy)]
+pub struct Shape {
+    pub sets: usize,
+    /// Each set is a zone, and partitions span them. Otherwise there is one zone.
+    pub is_zoned: bool,
+    pub fill: f64,
+    /// Partitions have from 1 GiB to this.
+    pub gib_max: u64,
+    /// Partitions that lie in two zones instead of three.
+    pub misplaced: u64,
+}
+
+pub fn addr(n: usize) -> String {
+    format!("10.0.{}.{}:17310", n / SET_SIZE, n % SET_SIZE)
+}
+
+fn pair(record: &impl Record) -> (Vec<u8>, Vec<u8>) {
+    (record.key().into_bytes(), record.encode())
+}
+
+impl Shape {
+    pub const USUAL: Self =
+        Self { sets: 3, is_zoned: false, fill: 0.6, gib_max: 120, misplaced: 0 };
+    pub const ZONED: Self = Self { is_zoned: true, ..Self::USUAL };
+
+    fn records(self, n: usize) -> (NodeSet, DataNode) {
+        let (set, zone) = (
+            NodeSetId(1 + (n / SET_SIZE) as u64),
+            format!("z{}", n / SET_SIZE * usize::from(self.is_zoned)),
+        );
+        (
+            NodeSet::new(set, 18, &zone),
+            DataNode::new(NodeId(1_000 + n as u64), addr(n), &zone, set, MediaType::SSD),
+        )
+    }
+
+    pub fn found(self, seed: u64) -> Model {
+        let (mut stream, count) = (Stream::new(seed, &["scale"]), self.sets * SET_SIZE);
+        let records: Vec<_> = (0..count).map(|n| self.records(n)).collect();
+        let volume = |n| Volume {
+            cross_zone: self.is_zoned,
+            zone_name: String::new(),
+            ..Volume::new(
+                VolumeId(100 + n),
+                format!("vol{n}"),
+                "owner",
+                WALL_SECS,
+                StorageClass::REPLICA_SSD,
+            )
+        };
+        let volumes: Vec<Volume> = (0..VOLUMES).map(volume).collect();
+        let mut autopilot = Autopilot::default();
+        autopilot.settings.set_mode(&Duty::WITH_MODE, DutyMode::On);
+        let mut pairs = BTreeMap::from([
+            pair(&autopilot),
+            pair(&GroupVersion { version: GROUP_VERSION, ..Default::default() }),
+        ]);
+        pairs.extend(
+            records
+                .iter()
+                .flat_map(|(set, node)| [pair(set), pair(node)])
+                .chain(volumes.iter().map(pair)),
+        );
+        let mut nodes: Vec<Node> = records.iter().map(|_| Node::default()).collect();
+        let (mut partitions, mut in_sets, mut owed) =
+            (BTreeMap::new(), vec![0; self.sets], vec![0; count]);
+        while (in_sets.iter().sum::<u64>() as f64) < self.fill * (count as u64 * NODE_BYTES) as f64
+        {
+            let (id, size) =
+                (PartitionId(partitions.len() as u64 + 1), stream.range(GIB, self.gib_max * GIB));
+            let emptiest = (0..self.sets).min_by_key(|set| in_sets[*set]).expect("a set");
+            let sets = match self.is_zoned {
+                true => [0, 1, if id.0 > self.misplaced { 2 } else { 0 }]
+                    .map(|n| (id.0 as usize + n) % self.sets),
+                false => [emptiest; 3],
+            };
+            let hosts = sets.map(|set| {
+                let mut free: Vec<usize> = (set * SET_SIZE..).take(SET_SIZE).collect();
+                free.retain(|n| nodes[*n].replicas.last_key_value().is_none_or(|it| *it.0 != id));
+                free.sort_by_cached_key(|n| nodes[*n].used());
+                let n = *stream.pick(&free[..CHOICES]);
+                let disk =
+                    (0..DISKS.len()).min_by_key(|disk| nodes[n].disks[*disk]).expect("a disk");
+                nodes[n].replicas.insert(id, disk);
+                nodes[n].disks[disk] += size;
+                (in_sets[set], owed[n]) = (in_sets[set] + size, owed[n] + 1);
+                (n, disk)
+            });
+            let leader = hosts.into_iter().map(|it| it.0).max_by_key(|n| owed[*n]).expect("a host");
+            owed[leader] -= 3;
+            partitions.insert(id, Partition { size, leader: addr(leader) });
+            let (addrs, peers) =
+                hosts.iter().map(|(n, _)| (addr(*n), records[*n].1.peer())).unzip();
+            let replicas =
+                hosts.iter().map(|(n, disk)| ReplicaDisk::new(addr(*n), DISKS[*disk])).collect();
+            pairs.extend([pair(&DataPartition {
+                replicas,
+                ..DataPartition::new(id, stream.pick(&volumes), addrs, peers, MediaType::SSD)
+            })]);
+        }
+        let (state, last) =
+            (State::from_pairs(pairs).expect("our own records"), partitions.len() as u64);
+        let mut model = Model::new(state, (0..).map(addr).zip(nodes).collect(), partitions, stream);
+        model.commit(|_, txn| txn.raise(Counter::DataPartition, last));
+        model
+    }
+
+    /// These nodes join, empty.
+    pub fn join(self, model: &mut Model, nodes: Range<usize>) {
+        for n in nodes {
+            let (set, node) = self.records(n);
+            model.commit(|_, txn| (txn.put(set), txn.put(node)));
+            model.nodes.insert(addr(n), Node::default());
+            model.link(&addr(n), Link::Up);
+        }
+    }
+}
