@@ -1,5 +1,6 @@
 """Starts and kills the programs of one cluster. Each has its own loopback address."""
 
+import hashlib
 import json
 import subprocess
 import time
@@ -13,7 +14,9 @@ MASTERS = [f"127.0.0.{i}:17010" for i in range(1, 4)]
 META_NODES = [f"127.0.0.{i}:17210" for i in range(11, 15)]
 DATA_NODES = [f"127.0.0.{i}:17310" for i in range(21, 26)]
 LATE_DATA_NODE = "127.0.0.26:17310"  # It joins after a backup.
+EMPTY_DATA_NODES = ["127.0.0.27:17310", "127.0.0.28:17310"]  # They join to be filled.
 OWNER = "owner1"
+AUTH_KEY = hashlib.md5(OWNER.encode(), usedforsecurity=False).hexdigest()
 GIB = 1 << 30
 # A restarted master that cannot load its store or a snapshot exits within this time.
 MASTER_REJOINS_WITHIN_S = 5

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from . import api, disks
 from .api import Json
-from .processes import MASTERS, OWNER, Cluster, status_address
+from .processes import AUTH_KEY, MASTERS, OWNER, Cluster, status_address
 from .verdict import Unavailable, comes_true, require, say, wait_for
 from .workload import Workload
 
@@ -30,6 +30,7 @@ class Layout:
     file_count: int
     file_size: int
     aged: bool = False  # Its raft log is cut before a case uses it.
+    replicas: int = 3
 
     @property
     def size(self) -> int:
@@ -50,9 +51,10 @@ class Volume:
         self.masters = cluster.masters
         self.layout = layout
         self.name = layout.name
-        self.masters.get(
-            "/admin/createVol", 60, name=self.name, owner=OWNER, capacity=100, dpCount=3, mpCount=1
-        )
+        shape = {"capacity": 100, "dpCount": 3, "mpCount": 1}
+        if layout.replicas < 3:
+            shape |= {"replicaNum": layout.replicas, "followerRead": True}
+        self.masters.get("/admin/createVol", 60, name=self.name, owner=OWNER, **shape)
         self.created = time.monotonic()
         wait_for("three writable partitions", lambda: len(self._writable(MASTERS[0])) >= 3, 180)
         self.partition, *self.others = self._writable(MASTERS[0])
@@ -83,6 +85,9 @@ class Volume:
             with self.workload.running():
                 wait_for("log entries", lambda: len(self.workload.overwrites) > 50, 60)
         say(f"{self.name}: {held // MIB} MiB in partition {self.partition}")
+
+    def update(self, **changes: object) -> None:
+        self.masters.get("/vol/update", 60, name=self.name, authKey=AUTH_KEY, **changes)
 
     def record(self) -> Json:
         return self.masters.get("/dataPartition/get", id=self.partition)

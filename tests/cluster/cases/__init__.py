@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from ..run import Run
 from ..volume import MIB, Layout, Volume
-from . import failures, leader, meta, moves, restarts, scrub
+from . import autopilot, failures, leader, meta, moves, restarts, scrub
 
 YOUNG = Layout("young", 1, 100 * MIB)
 IDLE = Layout("idle", 1, 1100 * MIB)
@@ -18,6 +18,8 @@ META = Layout("meta", 1, 2 * MIB)
 LEADER = Layout("leader", 1, 16 * MIB)
 ROLLING = Layout("rolling", 1, 16 * MIB)
 SCRUB = Layout("scrub", 8, 8 * MIB)
+SINGLE = Layout("single", 1, 50 * MIB, replicas=1)
+PILOTED = Layout("piloted", 1, 100 * MIB, aged=True)
 LARGE = Layout("large", 1, 1100 * MIB, aged=True)
 MEDIUM = Layout("medium", 1, 800 * MIB, aged=True)
 FILES = Layout("files", 600, 64 << 10, aged=True)
@@ -41,13 +43,16 @@ CASES = [
     Case("leader-kill", "kill the leading master under writes", LEADER, leader.kill),
     Case("scrub-writes", "no false alarm under writes", SCRUB, scrub.no_false_alarm, False),
     Case("scrub-flipped", "find and repair flipped bytes", SCRUB, scrub.flipped_bytes, False),
+    Case("grow", "raise a volume from 1 replica to 3", SINGLE, autopilot.grow, False),
     Case("fake", "compare real data nodes with the stand-ins", None, None),
     Case("large", "move 1,100 MiB under overwrites", LARGE, moves.under_overwrites),
     Case("medium", "move 800 MiB under overwrites", MEDIUM, moves.under_overwrites),
     Case("files", "move small files under overwrites", FILES, moves.under_overwrites),
+    Case("join", "two empty nodes receive data", PILOTED, autopilot.join, False),
     Case("kill-master", "kill the leading master in each phase", FAULTS, failures.master, False),
     Case("kill-target", "kill the target during the copy", FAULTS, failures.target, False),
     Case("kill-host", "kill an old host during the copy", FAULTS, failures.old_host, False),
+    Case("heal", "a data and a meta node stay dead", PILOTED, autopilot.heal, False),
     Case("scrub-removed", "find and repair a removed extent", SCRUB, scrub.removed_file, False),
     Case("rolling", "restart all nodes as the manual says", ROLLING, restarts.rolling, False),
     Case("backup", "lose the masters, restore an old backup", ROLLING, restarts.old_backup, False),

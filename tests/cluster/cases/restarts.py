@@ -1,12 +1,12 @@
 """The manual's rolling restart, and its way back from an old backup, under a writing mount."""
 
-import hashlib
 import os
 import shutil
 import time
 
 from .. import api
 from ..processes import (
+    AUTH_KEY,
     DATA_NODES,
     LATE_DATA_NODE,
     MASTERS,
@@ -18,8 +18,6 @@ from ..processes import (
 from ..run import Run
 from ..verdict import Problems, Unavailable, require, say, wait_for
 from ..volume import MIB, Volume
-
-AUTH_KEY = hashlib.md5(OWNER.encode(), usedforsecurity=False).hexdigest()
 
 
 def rolling(run: Run, volume: Volume) -> None:
