@@ -59,6 +59,28 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Data nodes are {{ $value | humanizePercentage }} full: add capacity"
+      - alert: CubeFSHealingStalled
+        expr: max(cfs_master_autopilot_waiting_partitions{duty="heal"} and cfs_master_autopilot_on == 1 and cfs_master_autopilot_moves == 0) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} partitions need healing, but no repair is running"
+          description: "Run cfs-master ctl autopilot for the reason."
+      - alert: CubeFSAutopilotHeld
+        # Its window and daily budget hold balance in normal operation.
+        expr: max by (duty) (cfs_master_autopilot_held{duty!="balance"} and cfs_master_autopilot_on == 1 and cfs_master_autopilot_left_bytes > 0) == 1
+        for: 12h
+        labels: {severity: warning}
+        annotations:
+          summary: "The autopilot's {{ $labels.duty }} duty has work, but has been held for 12 hours"
+          description: "Run cfs-master ctl autopilot for the brake."
+      - alert: CubeFSDataNodesUneven
+        expr: max by (zone, media) (cfs_master_autopilot_spread_ratio) > 0.2 unless on () max_over_time(cfs_master_autopilot_moves{duty="balance"}[1d]) > 0
+        for: 1d
+        labels: {severity: warning}
+        annotations:
+          summary: "Data node usage in zone {{ $labels.zone }} differs by {{ $value | humanizePercentage }}, and nothing is being balanced"
+          description: "Run cfs-master ctl autopilot plan balance."
       - alert: CubeFSMasterFiles
         expr: process_open_fds{job="cfs-master"} / process_max_fds{job="cfs-master"} > 0.8
         for: 5m
