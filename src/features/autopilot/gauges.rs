@@ -26,7 +26,7 @@ pub fn all(page: &mut Page, record: &Autopilot, status: &Status) {
     for it in &status.spread {
         page.gauge(
             "autopilot_spread_ratio",
-            &[("zone", &it.zone), ("media", &it.media.text())],
+            &[("zone", &it.zone), ("media", it.media.text())],
             it.highest - it.lowest,
         );
     }

@@ -171,7 +171,7 @@ fn replicas(p: &Params, state: &State, present: &Volume, v: &mut Volume) -> Resu
         let others: Vec<String> = state
             .data_partitions_of_volume(v.id)
             .filter(|dp| {
-                ![now, count].contains(&dp.replica_num.into()) && !(is_raised && dp.is_discard)
+                !([now, count].contains(&dp.replica_num.into()) || (is_raised && dp.is_discard))
             })
             .map(|dp| dp.partition_id.to_string())
             .take(NAMED_PARTITIONS_MAX)
