@@ -10,11 +10,14 @@ use crate::model::{
     PartitionKind, PastMove, Phase,
 };
 use crate::plan::cluster::Cluster;
+use crate::plan::copies::VIEWS_RENEWED_SECS;
 use crate::plan::moves::movable::{apply_change, Effect, Stamp};
 use crate::plan::moves::{MoveChange, LATE_MAX};
 use crate::state::{State, Txn};
 use crate::wire::peer::Peer;
 use crate::wire::reply::ApiError;
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
 use std::sync::Arc;
 
 /// The move has changed since the decision.
@@ -201,9 +204,13 @@ fn forget_damage(txn: &mut Txn, left: &Leftover) -> bool {
 /// minutes stay: a late request may still bring their replicas back.
 fn remember(state: &State, txn: &mut Txn, last: Move, ending: Ending, wall_secs: i64) {
     let over = (state.past_moves.len() + 1).saturating_sub(limits::moves_remembered());
-    let lately = wall_secs.saturating_sub(LATE_MAX.as_secs() as i64);
-    let oldest = state.past_moves.iter().take(over.min(2));
-    for (number, _) in oldest.filter(|(_, past)| past.ended <= lately) {
+    let lately = wall_secs.saturating_sub(VIEWS_RENEWED_SECS.max(LATE_MAX.as_secs() as i64));
+    // A long move has a low number, but its partition refuses appends after it like any other.
+    let all = state.past_moves.iter().take_while(|_| over > 0);
+    let mut oldest: BinaryHeap<_> =
+        all.map(|(number, past)| Reverse((past.ended, number))).collect();
+    let dropped = std::iter::from_fn(|| oldest.pop()).take(over.min(2));
+    for Reverse((_, number)) in dropped.filter(|Reverse((ended, _))| *ended <= lately) {
         txn.delete::<PastMove>(&Key::PastMove(*number).to_string());
     }
     let (number, kind, partition) = (last.number, last.kind, last.partition);

@@ -163,9 +163,10 @@ impl Replicas<'_> {
         let Some(gained_at) = gained_replica_at(&state, id) else { return false };
         let live = master.live();
         let reported = live.reports.data_partition(id);
-        let is_flagged = reported.is_some_and(|it| it.is_repairing());
+        let may_be_flagged =
+            live.reports.presumes(now.0) || reported.is_some_and(|it| it.is_repairing());
         gained_at.abs_diff(master.env.wall().secs()) <= renewal.as_secs()
             || live.gains.0.get(&id).is_some_and(|seen| now.since(*seen) <= renewal)
-            || (is_flagged && live.reports.age(now.0) <= renewal)
+            || (may_be_flagged && live.reports.age(now.0) <= renewal)
     }
 }

@@ -154,6 +154,10 @@ impl Options {
             worst::add(&mut options);
             variants::add(&mut options);
         }
+        // After a jump only the length of the history keeps the record of a move that has just ended.
+        if options.faults.iter().any(|it| matches!(it.fault, Fault::Jump { .. })) {
+            options.limits.retain(|it| it != "moves_remembered");
+        }
         variants::with_autopilot(options)
     }
 
