@@ -148,7 +148,15 @@ pub fn plan(cluster: &Cluster<'_>) -> Plan {
 pub fn plan_with(cluster: &Cluster<'_>, orders: &Orders) -> Plan {
     let state = cluster.state;
     let is_restored = state.restored.is_some();
-    let late: BTreeSet<&str> = unrecorded(cluster).map(|it| it.vol_name).collect();
+    // Meta nodes that started while a volume had no record do not report its replicas.
+    let lacks_root = |it: &&Volume| {
+        !it.is_deleted()
+            && !state.volume_intents.contains_key(&it.id)
+            && state.meta_partitions_of_volume(it.id).next().is_none()
+    };
+    let bare = state.volumes.values().map(|it| &**it).filter(|it| !orders.force && lacks_root(it));
+    let late: BTreeSet<&str> =
+        unrecorded(cluster).map(|it| it.vol_name).chain(bare.map(|it| it.name.as_str())).collect();
     if !was_restored(state) || (!is_restored && late.is_empty()) {
         return Plan { open: to_restart(cluster).into_iter().collect(), ..Plan::default() };
     }
