@@ -76,7 +76,7 @@ impl Network for Released<dyn Network> {
         Box::pin(async move {
             let stream = self.0.connect(addr, deadline).await?;
             Ok(match addr.port() {
-                RAFT_PORT => Box::new(ToMaster { stream, unsent: Vec::new() }),
+                RAFT_PORT => Box::new(ToMaster { stream, written: Vec::new(), unsent: Vec::new() }),
                 _ => stream,
             })
         })
@@ -95,17 +95,19 @@ impl Network for Released<dyn Network> {
     }
 }
 
-/// A connection to another master. Masters write whole frames, and flush.
+/// A connection to another master. Masters flush what they write.
 struct ToMaster {
     stream: Stream,
+    /// The start of a frame.
+    written: Vec<u8>,
     unsent: Vec<u8>,
 }
 
-/// Appends the first frame as that release sent it. Returns its length in `frames`.
-fn rewrite(frames: &[u8], out: &mut Vec<u8>) -> usize {
-    let (start, rest) = frames.split_first_chunk().expect("a whole frame");
+/// Appends the first frame as that release sent it. Returns its length in `frames`, if it is complete.
+fn rewrite(frames: &[u8], out: &mut Vec<u8>) -> Option<usize> {
+    let (start, rest) = frames.split_first_chunk()?;
     let header = FrameHeader::decode(start).expect("a frame");
-    let mut frame = header.finish(&rest[..header.body_len()]).expect("a frame");
+    let mut frame = header.finish(rest.get(..header.body_len())?).expect("a frame");
     if let Frame::Message(envelope)
     | Frame::SnapshotBegin(SnapshotBegin { envelope: Some(envelope), .. }) = &mut frame
     {
@@ -125,7 +127,7 @@ fn rewrite(frames: &[u8], out: &mut Vec<u8>) -> usize {
         };
     }
     frame.encode(out);
-    start.len() + header.body_len()
+    Some(start.len() + header.body_len())
 }
 
 impl AsyncWrite for ToMaster {
@@ -134,11 +136,16 @@ impl AsyncWrite for ToMaster {
         _: &mut Context<'_>,
         frames: &[u8],
     ) -> Poll<io::Result<usize>> {
-        Poll::Ready(Ok(rewrite(frames, &mut self.unsent)))
+        let Self { written, unsent, .. } = &mut *self;
+        written.extend_from_slice(frames);
+        while let Some(length) = rewrite(written, unsent) {
+            written.drain(..length);
+        }
+        Poll::Ready(Ok(frames.len()))
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        let Self { stream, unsent } = &mut *self;
+        let Self { stream, unsent, .. } = &mut *self;
         while !unsent.is_empty() {
             let sent = ready!(Pin::new(&mut *stream).poll_write(cx, unsent))?;
             unsent.drain(..sent);
