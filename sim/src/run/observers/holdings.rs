@@ -212,7 +212,20 @@ impl Agreement {
         let is_blocked = |mv: &Move| {
             spared.contains(&(mv.kind, mv.partition)) || lacks(mv) || misses(state, fleet, mv, lost)
         };
-        let mut it = Self { differences: pending(state, is_blocked), excused: Vec::new() };
+        // Blocked moves count towards the concurrency limits.
+        let runs = |it: &&Move| it.kind == PartitionKind::Data && it.phase != Phase::Waiting;
+        let is_behind = |mv: &Move| {
+            let ahead =
+                || state.moves.values().map(|it| &**it).filter(runs).filter(|it| is_blocked(it));
+            let of_volume = ahead().filter(|it| it.volume == mv.volume).count();
+            (1..=ahead().count() as u64).contains(&state.settings.decommission_limit)
+                || (of_volume > 0 && (of_volume + 1) * 2 > state.data_partition_count_of(mv.volume))
+        };
+        let may_wait = |mv: &Move| {
+            is_blocked(mv)
+                || ((mv.kind, mv.phase) == (PartitionKind::Data, Phase::Waiting) && is_behind(mv))
+        };
+        let mut it = Self { differences: pending(state, may_wait), excused: Vec::new() };
         let unhealed = unhealed(state, fleet, lost).into_iter().filter(|key| !spared.contains(key));
         it.differences.extend(
             unhealed.map(|(kind, id)| format!("P9: {kind:?} partition {id} is not healed")),
