@@ -109,6 +109,13 @@ pub fn expelled_by(
         return None;
     }
     let live = live_hosts(cluster, dp);
+    let saying = |is: bool| {
+        live.iter().copied().filter(move |host| counts(cluster, dp, host, addr) == Some(is))
+    };
+    // Most hosts have dropped it by force, and the others have missed that.
+    if saying(false).count() * 2 > dp.hosts.len() && saying(true).next().is_some() {
+        return Some((owned(saying(true).collect()), true));
+    }
     let members = live
         .iter()
         .filter_map(|host| members(cluster.reports, dp, host))
