@@ -21,6 +21,9 @@ use std::collections::BTreeMap;
 /// Concurrent moves into a node set. The autopilot has its own budgets, and obeys only another value.
 pub const SET_LIMIT_DEFAULT: usize = 10;
 
+/// After so many failed attempts a move no longer waits for a target in its zone.
+const ZONE_TRIES: u32 = 4;
+
 /// How much of each limit is in use.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Loads {
@@ -153,8 +156,19 @@ pub fn start(
         return Start::Wait(why);
     }
     let incoming = loads.incoming.get_or_insert_with(|| Incoming::of(cluster, None));
+    let zone =
+        |addr: &str| cluster.state.data_node_by_addr(addr).map(|it| it.effective_zone_name());
+    let is_in_zone = |addr: &str| addr != mv.from && zone(addr) == zone(&mv.from);
     let may_end = dp.has_host(&mv.from) || mv.task == Task::Add;
     let to = match target(cluster, selectors, incoming, dp, mv, random) {
+        Ok(to)
+            if mv.failures < ZONE_TRIES
+                && !mv.to_given
+                && !is_in_zone(&to)
+                && frees_a_node_soon(cluster, dp, is_in_zone) =>
+        {
+            return Start::Wait("an earlier replica in the same zone is still being deleted".into())
+        }
         Ok(to) => to,
         // Those on their way may go to other disks, or be given up.
         Err(why)
@@ -173,7 +187,7 @@ pub fn start(
         }
         // Nodes report to a new leader within seconds, but the next attempt is minutes away.
         Err(why) if cluster.reports.presumes(cluster.now) => return Start::Wait(why.to_string()),
-        Err(why) if !mv.to_given && frees_a_node_soon(cluster, dp) => {
+        Err(why) if !mv.to_given && frees_a_node_soon(cluster, dp, |_| true) => {
             return Start::Wait(format!("an earlier replica is still being deleted: {why}"))
         }
         Err(why)
@@ -208,9 +222,13 @@ fn removes_first(cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move) -> bool {
 }
 
 /// A node that has just lost a replica of the partition can take one again once that is settled.
-fn frees_a_node_soon(cluster: &Cluster<'_>, dp: &DataPartition) -> bool {
+fn frees_a_node_soon(
+    cluster: &Cluster<'_>,
+    dp: &DataPartition,
+    is_wanted: impl Fn(&str) -> bool,
+) -> bool {
     let (state, id) = (cluster.state, dp.partition_id);
-    state.leftovers_of(PartitionKind::Data, id).any(|addr| {
+    state.leftovers_of(PartitionKind::Data, id).filter(|addr| is_wanted(addr)).any(|addr| {
         let since = state.leftovers[&(PartitionKind::Data, id, addr.clone())].since;
         cluster.reports.data_liveness(addr, cluster.now).is_active()
             && since.abs_diff(cluster.wall_secs) < (LATE_MAX + BACK_WITHIN).as_secs()
@@ -260,8 +278,7 @@ fn target(
     Ok(to)
 }
 
-/// The best node with room for the replica that leaves `from`. Without one the new replica is placed
-/// as if it replaced the first host.
+/// The best node with room for the replica that leaves `from`. If that is empty, one is added.
 pub fn best_target(
     cluster: &Cluster<'_>,
     selectors: &mut Selectors,
@@ -270,7 +287,6 @@ pub fn best_target(
     (from, to_set): (&str, Option<NodeSetId>),
     random: &mut Random<'_>,
 ) -> Result<String, ApiError> {
-    let from = dp.hosts.first().filter(|_| from.is_empty()).map_or(from, String::as_str);
     let left = cluster.state.leftovers_of(PartitionKind::Data, dp.partition_id);
     let left = left.filter(|_| !mutant!("a node hosts again before its old replica is settled"));
     let (mut avoid, mut no_room): (Vec<String>, _) = (left.cloned().collect(), None);

@@ -62,6 +62,14 @@ pub fn exists(cluster: &Cluster<'_>, domain: u64) -> bool {
     domain == 0 || zones || groups(cluster, domain).next().is_some()
 }
 
+pub(super) fn share_a_group(cluster: &Cluster<'_>, sets: [NodeSetId; 2]) -> bool {
+    cluster
+        .state
+        .node_set_groups
+        .values()
+        .any(|group| sets.iter().all(|it| group.node_sets_ids.contains(it)))
+}
+
 /// The groups of a domain, by id.
 pub fn groups<'a>(
     cluster: &Cluster<'a>,

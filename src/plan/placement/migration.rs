@@ -12,7 +12,7 @@ use super::{machine, ZoneMap};
 use crate::cluster::Cluster;
 use crate::ids::NodeSetId;
 use crate::life::Life;
-use crate::model::{DataPartition, MediaType, MetaPartition, Volume};
+use crate::model::{DataNode, DataPartition, MediaType, MetaPartition, Volume};
 use crate::partition::{life, Partition};
 use crate::wire::peer::Peer;
 use crate::wire::reply::{errors, ApiError};
@@ -24,7 +24,7 @@ pub const NO_SPARE_NODE: &str = "the zones in which the replica belongs have no 
 /// A replica that moves.
 #[derive(Clone, Copy, Debug)]
 pub struct Move<'a> {
-    /// The host that it leaves.
+    /// The host that it leaves. Empty for a data replica that is added.
     pub from: &'a str,
     /// Only this node set may take it.
     pub to_set: Option<NodeSetId>,
@@ -45,7 +45,11 @@ pub fn data_target(
     step: Move<'_>,
     random: &mut Random<'_>,
 ) -> Result<String, ApiError> {
-    let source = cluster.state.data_node_by_addr(step.from).ok_or(errors::DATA_NODE_NOT_EXISTS)?;
+    let source = match step.from {
+        "" => neighbour(cluster, partition, volume),
+        from => cluster.state.data_node_by_addr(from).map(|it| &**it),
+    };
+    let source = source.ok_or(errors::DATA_NODE_NOT_EXISTS)?;
     let mut hosts = partition.hosts.to_vec();
     if !partition.has_host(step.from) {
         hosts.push(step.from.to_owned());
@@ -66,6 +70,31 @@ pub fn data_target(
         to_set: step.to_set,
     };
     search.run(cluster, (partition, volume, step.from), selectors, random)
+}
+
+/// The node beside which a further replica belongs: the first host, unless the partition lacks a zone.
+fn neighbour<'a>(
+    cluster: &Cluster<'a>,
+    partition: &DataPartition,
+    volume: Option<&Volume>,
+) -> Option<&'a DataNode> {
+    let (state, legacy) = (cluster.state, cluster.rules.legacy_media_type);
+    let media = partition.effective_media_type(legacy);
+    let rule = volume
+        .map(|it| ZoneMap::of(cluster).rule(cluster, it, (DataPartition::KIND, media)))
+        .unwrap_or_default();
+    let hosts = partition.hosts.iter().filter_map(|it| state.data_node_by_addr(it));
+    let first = hosts.clone().next()?;
+    let others = state.data_nodes.values().filter(|it| {
+        it.effective_media_type(legacy) == media
+            && cluster.heard_data_node(&it.addr).1.is_active()
+            && (!cluster.rules.fault_domain
+                || domain::share_a_group(cluster, [first.node_set_id, it.node_set_id]))
+    });
+    let best = [first].into_iter().chain(others).min_by_key(|it| {
+        rule.violations(hosts.clone().chain([*it]).map(|it| it.effective_zone_name()))
+    });
+    best.map(|it| &**it)
 }
 
 /// The meta node that takes a replica of `partition`, in the same order. Another zone is one
