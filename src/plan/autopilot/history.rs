@@ -3,6 +3,7 @@
 use super::{DAY_SECS, HOUR_SECS};
 use crate::changed::changes;
 use crate::cluster::Cluster;
+use crate::ids::NodeId;
 use crate::limits::GIB;
 use crate::model::{Duty, Ending, PartitionKey, PastMove};
 use crate::state::State;
@@ -15,6 +16,8 @@ const RETRY_SECS: u64 = 60;
 /// The pause after a cancelled repair, and of a target with [`FAILURES_MAX`] failed attempts in an hour.
 const PAUSE_SECS: u64 = 300;
 const FAILURES_MAX: usize = 3;
+/// For so long `balance` does not move a partition back to a node that it has taken it from.
+const NO_RETURN_SECS: u64 = 14 * DAY_SECS;
 /// The speed of a copy until one has been measured, bytes a second.
 const COPY_RATE: u64 = 100 << 20;
 
@@ -25,6 +28,8 @@ pub(super) struct History {
     pruned_at: i64,
     /// When and how each partition's last move ended; `None`: it has only been requested.
     partitions: BTreeMap<PartitionKey, (i64, Option<Ending>)>,
+    /// When `balance` took a partition from a node.
+    left: BTreeMap<(PartitionKey, NodeId), i64>,
     /// When each node last lost a replica.
     relieved: BTreeMap<String, i64>,
     failures: Vec<(i64, String)>,
@@ -48,6 +53,7 @@ impl History {
         self.relieved.retain(|_, at| now.abs_diff(*at) < SETTLES_SECS);
         if now.abs_diff(self.pruned_at) >= HOUR_SECS {
             self.pruned_at = now;
+            self.left.retain(|_, at| now.abs_diff(*at) < NO_RETURN_SECS);
             self.partitions.retain(|_, (at, _)| now.abs_diff(*at) < DAY_SECS);
         }
     }
@@ -55,6 +61,9 @@ impl History {
     fn note(&mut self, past: &PastMove, at: i64) {
         let mv = &past.last;
         self.partitions.insert((past.kind, past.partition), (at, Some(past.ending)));
+        if (mv.duty, past.ending) == (Some(Duty::Balance), Ending::Done) {
+            self.left.insert(((past.kind, past.partition), mv.from_id), at);
+        }
         self.relieved.insert(mv.from.clone(), at);
         self.failures.extend(mv.attempts.first().map(|it| (at, it.to.clone())));
         if mv.duty.is_some() && mv.attempts.is_empty() && mv.transfer.bytes_copied >= GIB {
@@ -85,6 +94,10 @@ impl History {
         self.partitions
             .get(&key)
             .is_some_and(|(at, ending)| ending.is_some() && self.now.abs_diff(*at) < DAY_SECS)
+    }
+
+    pub fn has_left(&self, key: PartitionKey, node: NodeId) -> bool {
+        self.left.contains_key(&(key, node))
     }
 
     pub fn is_barred(&self, addr: &str) -> bool {

@@ -250,7 +250,10 @@ impl<'a> Planner<'a> {
         let free = self
             .sources(part, any)
             .filter(|it| self.has_slot(duty, (it.node, it.disk), |it| it.reads));
-        free.min_by_key(|it| self.layout.nodes[it.node].load.reads)
+        free.min_by_key(|it| {
+            let node = &self.layout.nodes[it.node];
+            (node.load.reads, it.disk.map(|at| node.disks[at].load.reads))
+        })
     }
 
     /// The emptiest disk of a node that may take the replica that leaves `from`. `now`: it must have a free slot.
@@ -276,6 +279,7 @@ impl<'a> Planner<'a> {
             && node.media == part.media
             && has_room(&node.load)
             && part.on(to).is_none()
+            && !(duty == Duty::Balance && self.history.has_left(part.key, node.id))
             && (cluster.rules.several_replicas_per_machine
                 || self
                     .layout

@@ -14,6 +14,8 @@ use std::collections::BTreeSet;
 const STATUS: &str = "/autopilot?format=json";
 /// Longer than the wait of one minute, and than a new leader's.
 const WATCHED_FOR: u64 = 130;
+/// Older advice has been replaced by then.
+const ADVISED_WITHIN: u64 = 50;
 const OWN: &str = "piloted";
 
 fn of_duty(status: &Value, duty: Duty) -> &Value {
@@ -34,6 +36,7 @@ impl Desk {
     /// Waits for the duty's advice, and lets it work until `is_done`.
     async fn let_work(&mut self, duty: Duty, is_done: impl Fn(&Self) -> bool) -> Judged {
         let (name, first) = (duty.text(), self.state().counter(Counter::Move) + 1);
+        self.pass(ADVISED_WITHIN).await?;
         self.shows(STATUS, MOVED_WITHIN, "advice", |it| {
             of_duty(it, duty)["MoveCount"].as_u64() > Some(0)
         })
