@@ -269,6 +269,13 @@ impl Decisions<'_> {
             PartitionKind::Data => state.data_partitions.get(&left.partition).map_or(none, |dp| {
                 let is_member = match dp.is_discard {
                     true => Some(false),
+                    // A report may have been in flight while its removal was confirmed.
+                    false if !left.doubtful => allowed::is_member(
+                        &cluster,
+                        dp,
+                        &left.addr,
+                        since + limits::RAFT_GROUP_HEARS_WITHIN,
+                    ),
                     false => allowed::is_member(&cluster, dp, &left.addr, since),
                 };
                 let can_expel = allowed::expelled_by(&cluster, dp, &left.addr).is_some();

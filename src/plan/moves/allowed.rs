@@ -150,9 +150,12 @@ pub fn forgotten_member(cluster: &Cluster<'_>, dp: &DataPartition) -> Option<Str
     let past = cluster.state.past_moves.values().filter(|it| (it.kind, it.partition) == key);
     let past: Vec<_> = past.collect();
     // Reports from the end of a move do not count: the replicas report its last change one by one.
+    // The same holds for a move that has removed its target in order to restart.
+    let restarted = cluster.state.moves.get(&key).filter(|it| it.transfer.skips_priming);
+    let changed = restarted.map(|it| it.since).or(past.last().map(|it| it.ended));
     let is_settled = |host: &&str| {
         let heard = dp.replica(cluster.reports, host).map(|it| cluster.wall_of(it.heard_at()));
-        past.last().zip(heard).is_none_or(|(it, at)| it.ended.abs_diff(at) > REPORTED_WITHIN_SECS)
+        changed.zip(heard).is_none_or(|(changed, at)| changed.abs_diff(at) > REPORTED_WITHIN_SECS)
     };
     let settled: Vec<&str> = live_hosts(cluster, dp).into_iter().filter(is_settled).collect();
     let disputed = forgotten_by(cluster, dp).map(|(peer, _)| peer.addr);
