@@ -6,7 +6,7 @@
 //! * `outages.rs`: when an unreachable node is lost. `brakes.rs`: when a duty starts nothing.
 //! * `layout.rs`, `part.rs`: nodes, disks and partitions as they will be after the moves in flight.
 //! * `backlog.rs`: the partitions that need a move. `history.rs`: what recent moves rule out.
-//! * `planner.rs`: budgets. `mend.rs` works off the backlog, `level.rs` evens out bytes, `leaders.rs` leaders.
+//! * `planner.rs`: budgets. `correct.rs` works off the backlog, `level.rs` evens out bytes, `leaders.rs` leaders.
 //! * `status.rs`, `preview.rs`: what operators are shown.
 //!
 //! Invariant: no move forces a raft group, and no node is removed. A round examines a bounded number of
@@ -18,7 +18,7 @@ mod history;
 mod layout;
 mod leaders;
 mod level;
-mod mend;
+mod correct;
 mod outages;
 mod part;
 mod planner;

@@ -189,7 +189,7 @@ impl<'a> Planner<'a> {
     pub fn work(&mut self, duty: Duty, backlog: &mut Backlog) -> Vec<Proposal> {
         self.looks = LOOKS_MAX;
         self.follow(duty);
-        self.mend(duty, backlog);
+        self.correct(duty, backlog);
         self.level(duty);
         std::mem::take(&mut self.started)
     }

@@ -71,7 +71,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_move_can_mend_both_a_wrong_zone_and_a_missing_one() {
+    fn one_move_can_correct_both_a_wrong_zone_and_a_missing_one() {
         let rule = ZoneRule { allowed: vec!["a", "b", "c"], span: 3 };
         for (zones, moves) in
             [("a b c", 0), ("a b", 0), ("a a b", 1), ("a b x", 1), ("a a x", 2), ("x y z", 3)]

@@ -14,16 +14,16 @@ use std::time::Duration;
 /// Comparing so many node sets costs as much as examining a partition.
 const SETS_A_LOOK: usize = 16;
 
-/// A way to mend a partition: a replica that leaves, if any, and a node set for the new one.
+/// A way to correct a partition: a replica that leaves, if any, and a node set for the new one.
 struct Choice<'s> {
-    /// What is left to mend, and whether the replica changes its zone.
+    /// What is left to correct, and whether the replica changes its zone.
     cost: (Flaws, bool),
     from: Option<Replica>,
     nodes: &'s [usize],
 }
 
 impl Planner<'_> {
-    pub(super) fn mend(&mut self, duty: Duty, backlog: &mut Backlog) {
+    pub(super) fn correct(&mut self, duty: Duty, backlog: &mut Backlog) {
         for key in backlog.queue(duty).take(self.looks).collect::<Vec<_>>() {
             if !self.may_go_on(duty) {
                 return;
@@ -34,10 +34,10 @@ impl Planner<'_> {
             }
             match self.layout.part(key).zip(backlog.get(key).copied()) {
                 Some((part, entry)) if entry.describes(&self.layout, &part) => {
-                    let mended = self
+                    let corrected = self
                         .check_waits(&part, &entry, backlog)
-                        .and_then(|()| self.mend_one(&part, &entry));
-                    let obstacle = mended.err();
+                        .and_then(|()| self.correct_one(&part, &entry));
+                    let obstacle = corrected.err();
                     backlog.set_obstacle(key, obstacle, self.layout.cluster.now);
                 }
                 _ => backlog.examine(&self.layout, key),
@@ -46,7 +46,7 @@ impl Planner<'_> {
     }
 
     /// Starts a move, unless the partition has to wait for its turn.
-    fn mend_one(&mut self, part: &Part<'_>, entry: &Entry) -> Result<(), Obstacle> {
+    fn correct_one(&mut self, part: &Part<'_>, entry: &Entry) -> Result<(), Obstacle> {
         let duty = entry.cause.duty();
         let leaving = self.leaving(part, entry)?;
         self.check_pauses(part, duty)?;
