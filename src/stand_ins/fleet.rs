@@ -482,6 +482,11 @@ impl Fleet {
         Some((now - node.down_since) / 1_000_000_000)
     }
 
+    /// Whether the node is up and has loaded its replicas, so that it can report.
+    pub fn has_started(&self, addr: &str) -> bool {
+        self.lock().node(addr).is_some_and(|node| node.view.up && !node.is_loading)
+    }
+
     /// From its next start on, the node takes so long to open its replicas. A meta node also asks for the
     /// volume of each, and opens none whose volume the masters do not know.
     pub fn load_slowly(&self, addr: &str, time: Duration) {

@@ -9,11 +9,10 @@ pub const LEADER_WITHIN: Duration = Duration::from_secs(10);
 pub const WRITE_WITHIN: Duration = Duration::from_secs(15);
 /// Healing to a new volume, which needs the nodes too.
 pub const VOLUME_WITHIN: Duration = Duration::from_secs(60);
-/// Healing to every storage node active: a starting node waits 33 s for a master that lost power just
-/// before, and then needs two heartbeats of 6 s.
-pub const NODES_WITHIN: Duration = Duration::from_secs(45);
-/// So much more for a node that is still starting: it waits 33 s for a master that has lost power.
-pub const NODE_STARTS_LATER: Duration = Duration::from_secs(20);
+/// Healing to every storage node active.
+pub const NODES_WITHIN: Duration = Duration::from_secs(30);
+/// At most so much more for a node that is still starting: it waits 33 s for a master that has lost power.
+pub const NODE_STARTS_LATER: Duration = Duration::from_secs(35);
 /// Delayed operations of nodes are done after this time.
 pub const STRAGGLERS_WITHIN: Duration = Duration::from_secs(60);
 /// Healing to the nodes holding what the metadata says: tasks run out after 100 s.

@@ -412,7 +412,7 @@ impl Run {
         let mut started = healed;
         for n in left.into_iter().cycle() {
             let starts = |addr: &String| {
-                !lost.contains(addr) && self.cluster.fleet().down_for(addr).is_some()
+                !lost.contains(addr) && !self.cluster.fleet().has_started(addr)
             };
             if self.cluster.nodes().iter().any(|(_, addr)| starts(addr)) {
                 started = self.world().now().min(healed + progress::NODE_STARTS_LATER);
