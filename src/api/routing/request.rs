@@ -74,7 +74,7 @@ impl Ctx {
         unread(Source::of(&self.head, &self.body))
     }
 
-    /// Reads `format`. A handler calls it first if a bad value must not follow its change.
+    /// Reads `format`, or else the header `Accept`.
     pub(crate) fn wants_json(&self) -> Result<bool, ApiError> {
         match self.form()?.get("format") {
             "json" => Ok(true),

@@ -73,6 +73,10 @@ pub fn examine(ctx: &Ctx) -> Result<Option<String>, ApiError> {
     if route.effect != Effect::Change {
         return Ok(None);
     }
+    // Handlers read it after their change.
+    if declares(route, "format") {
+        ctx.wants_json()?;
+    }
     let unchanged = |why: String| Err(ApiError::param(why).more("nothing was changed"));
     let acts = !only_reads(ctx);
     let is_cubefs = ctx.header("user-agent").starts_with(CUBEFS);

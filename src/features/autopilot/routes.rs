@@ -106,7 +106,6 @@ async fn status(ctx: Ctx) -> Result<Reply, ApiError> {
 }
 
 async fn plan(ctx: Ctx) -> Result<Reply, ApiError> {
-    ctx.wants_json()?;
     let (p, state) = (ctx.form()?, ctx.master.state());
     let enabled = Duty::WITH_MODE
         .into_iter()
@@ -131,7 +130,6 @@ async fn plan(ctx: Ctx) -> Result<Reply, ApiError> {
 }
 
 async fn set(ctx: Ctx) -> Result<Reply, ApiError> {
-    ctx.wants_json()?;
     let p = ctx.form()?;
     let modes = match (p.optional("duty"), p.optional("mode")) {
         (Some(named), Some(word)) => Some((duties(named)?, mode(word)?)),
@@ -176,7 +174,6 @@ fn scrub_first(ctx: &Ctx, record: &Autopilot) -> &'static str {
 }
 
 async fn run_once(ctx: Ctx) -> Result<Reply, ApiError> {
-    ctx.wants_json()?;
     let duties = duties(ctx.form()?.required("duty")?)?;
     let record = run::change(&ctx.master, ctx.route.path, |record| {
         record.passes.extend(&duties);
@@ -195,7 +192,6 @@ async fn run_once(ctx: Ctx) -> Result<Reply, ApiError> {
 }
 
 async fn hold(ctx: Ctx) -> Result<Reply, ApiError> {
-    ctx.wants_json()?;
     let p = ctx.form()?;
     let (secs, reason) =
         (secs(&p, "for", HOLD_SECS)?.unwrap_or(HOLD_SECS_DEFAULT), p.get("reason").to_owned());
@@ -219,7 +215,6 @@ async fn hold(ctx: Ctx) -> Result<Reply, ApiError> {
 }
 
 async fn approve(ctx: Ctx) -> Result<Reply, ApiError> {
-    ctx.wants_json()?;
     let nodes = nodes(&ctx, ctx.form()?.required("node")?).await?;
     if nodes.is_empty() {
         return Err(ApiError::param("node must list at least one address"));
