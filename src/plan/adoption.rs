@@ -147,6 +147,10 @@ pub fn plan(cluster: &Cluster<'_>) -> Plan {
 /// nodes hold more than the records say.
 pub fn plan_with(cluster: &Cluster<'_>, orders: &Orders) -> Plan {
     let state = cluster.state;
+    let nothing = || Plan { open: to_restart(cluster).into_iter().collect(), ..Plan::default() };
+    if !was_restored(state) {
+        return nothing();
+    }
     let is_restored = state.restored.is_some();
     // Meta nodes that started while a volume had no record do not report its replicas.
     let lacks_root = |it: &&Volume| {
@@ -157,8 +161,8 @@ pub fn plan_with(cluster: &Cluster<'_>, orders: &Orders) -> Plan {
     let bare = state.volumes.values().map(|it| &**it).filter(|it| !orders.force && lacks_root(it));
     let late: BTreeSet<&str> =
         unrecorded(cluster).map(|it| it.vol_name).chain(bare.map(|it| it.name.as_str())).collect();
-    if !was_restored(state) || (!is_restored && late.is_empty()) {
-        return Plan { open: to_restart(cluster).into_iter().collect(), ..Plan::default() };
+    if !is_restored && late.is_empty() {
+        return nothing();
     }
     let seen = Sightings::of(cluster);
     let mut held: BTreeMap<&str, Vec<(PartitionKey, &Sighting)>> = BTreeMap::new();

@@ -109,12 +109,10 @@ pub fn expelled_by(
         return None;
     }
     let live = live_hosts(cluster, dp);
-    let saying = |is: bool| {
-        live.iter().copied().filter(move |host| counts(cluster, dp, host, addr) == Some(is))
-    };
     // Most hosts have dropped it by force, and the others have missed that.
-    if saying(false).count() * 2 > dp.hosts.len() && saying(true).next().is_some() {
-        return Some((owned(saying(true).collect()), true));
+    let behind = counting(cluster, dp, addr, true);
+    if counting(cluster, dp, addr, false).len() * 2 > dp.hosts.len() && !behind.is_empty() {
+        return Some((owned(behind), true));
     }
     let members = live
         .iter()
@@ -135,8 +133,13 @@ fn counted_alone<'a>(
     if counts(cluster, dp, leader, addr) != Some(false) {
         return Vec::new();
     }
-    let others = live_hosts(cluster, dp).into_iter();
-    others.filter(|host| counts(cluster, dp, host, addr) == Some(true)).collect()
+    counting(cluster, dp, addr, true)
+}
+
+/// The live hosts that report `addr` as a raft member, or that report the opposite.
+fn counting<'a>(cluster: &Cluster<'_>, dp: &'a DataPartition, addr: &str, is_member: bool) -> Vec<&'a str> {
+    let live = live_hosts(cluster, dp).into_iter();
+    live.filter(|host| counts(cluster, dp, host, addr) == Some(is_member)).collect()
 }
 
 /// A raft member that is no host, and that only some live replicas count, or that a move has removed
@@ -177,10 +180,8 @@ pub(crate) fn forgotten_by(
     if !reported.replicas.iter().any(|replica| replica.local_peers.differ_from(&dp.peers)) {
         return None;
     }
-    let live = live_hosts(cluster, dp);
     let saying = |peer: &Peer, is: bool| -> Vec<String> {
-        let hosts = live.iter().filter(|host| counts(cluster, dp, host, &peer.addr) == Some(is));
-        hosts.map(|host| (*host).to_owned()).collect()
+        counting(cluster, dp, &peer.addr, is).into_iter().map(str::to_owned).collect()
     };
     let others = reported.replicas.iter().filter_map(|replica| replica.local_peers.list(&dp.peers));
     let strays = others.flatten().filter(|peer| !dp.has_host(&peer.addr));

@@ -1,9 +1,8 @@
 """The leading master is killed under a writing mount."""
 
-import hashlib
 import time
 
-from ..processes import OWNER
+from ..processes import AUTH_KEY
 from ..run import Run
 from ..verdict import Problems, say, wait_for
 from ..volume import Volume
@@ -11,11 +10,10 @@ from ..volume import Volume
 
 def kill(run: Run, volume: Volume) -> None:
     workload, problems = volume.workload, Problems()
-    key = hashlib.md5(OWNER.encode(), usedforsecurity=False).hexdigest()
 
     def change() -> bool:
         text = f"changed-{time.monotonic_ns()}"
-        volume.masters.get("/vol/update", 2, name=volume.name, authKey=key, description=text)
+        volume.masters.get("/vol/update", 2, name=volume.name, authKey=AUTH_KEY, description=text)
         return True
 
     with workload.running():
