@@ -205,8 +205,13 @@ async fn give_to_owner(master: &Master, volume: &Volume) -> Result<(), ApiError>
     let fresh = users::NewKeys::draw(master);
     master
         .commit("create volume", |_, txn| {
+            // If this master has begun a new term meanwhile, it may have marked the volume deleted.
+            let intent = txn.read::<VolumeIntent>(&Key::VolumeIntent(volume.id).to_string());
+            let aborted = || {
+                errors::PERSISTENCE_BY_RAFT.more("a change of leader aborted the creation; retry")
+            };
+            txn.remove(&*intent.ok_or_else(aborted)?);
             users::add_own_volume(txn, &volume.owner, &volume.name, &fresh)?;
-            txn.delete::<VolumeIntent>(&Key::VolumeIntent(volume.id).to_string());
             Ok(())
         })
         .await
