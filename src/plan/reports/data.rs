@@ -132,7 +132,8 @@ fn disks(
 
 fn take_node(moment: &Moment, node: &mut DataNodeReport, response: DataNodeHeartbeatResponse) {
     let now = moment.now;
-    node.heard_at = Some(now);
+    // Two heartbeats may get the lock out of order.
+    node.heard_at = node.heard_at.max(Some(now));
     node.heard_wall_secs = moment.wall_secs;
     // A node that starts reports no room until it has measured its disks.
     let was_starting = std::mem::replace(&mut node.total, response.total) == 0;

@@ -42,7 +42,8 @@ pub fn apply_meta_heartbeat(
     }
     let report = reports.meta_node_mut(addr);
     let was_full = meta_node_over_threshold(report, rules);
-    report.heard_at = Some(now);
+    // Two heartbeats may get the lock out of order.
+    report.heard_at = report.heard_at.max(Some(now));
     report.heard_wall_secs = wall_secs;
     report.total = response.total;
     report.used = response.used;

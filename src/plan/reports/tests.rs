@@ -59,6 +59,22 @@ fn a_meta_node_that_could_not_read_its_memory_is_alive() {
 }
 
 #[test]
+fn a_heartbeat_that_is_applied_late_does_not_make_its_node_older() {
+    let mut world = World::one_zone(1);
+    let (addr, earlier) = (data_addr(1, 1), world.moment());
+    world.pass(1);
+    world.hear_data(&addr, data_heartbeat(1000, 0, &[]));
+    apply_data_heartbeat(
+        &earlier,
+        &mut world.reports,
+        &addr,
+        data_heartbeat(1000, 0, &[]),
+        Repeats::default(),
+    );
+    assert_eq!(world.reports.data_node(&addr).unwrap().heard_at, Some(world.now));
+}
+
+#[test]
 fn a_reservation_outlives_heartbeats_for_eighteen_seconds() {
     let mut world = World::one_zone(1);
     let addr = data_addr(1, 1);
