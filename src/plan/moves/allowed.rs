@@ -137,7 +137,12 @@ fn counted_alone<'a>(
 }
 
 /// The live hosts that report `addr` as a raft member, or that report the opposite.
-fn counting<'a>(cluster: &Cluster<'_>, dp: &'a DataPartition, addr: &str, is_member: bool) -> Vec<&'a str> {
+fn counting<'a>(
+    cluster: &Cluster<'_>,
+    dp: &'a DataPartition,
+    addr: &str,
+    is_member: bool,
+) -> Vec<&'a str> {
     let live = live_hosts(cluster, dp).into_iter();
     live.filter(|host| counts(cluster, dp, host, addr) == Some(is_member)).collect()
 }

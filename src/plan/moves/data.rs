@@ -128,7 +128,10 @@ fn waiting(view: &View<'_>, dp: &DataPartition) -> Next {
         return wait("the master leader has just changed: waiting for all hosts to report");
     }
     let mut left = cluster.state.leftovers_of(PartitionKind::Data, dp.partition_id);
-    let is_wanted = |addr: &&String| **addr == mv.to.addr || mv.transfer.skips_priming;
+    // A restart does not wait for a node that is down: the log might be cut meanwhile.
+    let is_up = |addr: &str| cluster.heard_data_node(addr).1.is_active();
+    let is_wanted =
+        |addr: &&String| **addr == mv.to.addr || (mv.transfer.skips_priming && is_up(addr));
     if let Some(addr) = left.find(is_wanted) {
         if (mv.failures > 0 || mv.transfer.skips_priming) && view.lasted() < LATE_MAX + BACK_WITHIN
         {
