@@ -14,11 +14,11 @@
 
 mod backlog;
 mod brakes;
+mod correct;
 mod history;
 mod layout;
 mod leaders;
 mod level;
-mod correct;
 mod outages;
 mod part;
 mod planner;

@@ -104,9 +104,15 @@ impl<'a> Planner<'a> {
     }
 
     fn count_move(&mut self, mv: &Move) {
-        let Some(part) = self.layout.part((mv.kind, mv.partition)) else { return };
         let cluster = self.layout.cluster;
         let [from, to] = [&mv.from, &mv.to.addr].map(|addr| self.layout.position(mv.kind, addr));
+        let Some(part) = self.layout.part((mv.kind, mv.partition)) else {
+            // The partition is being deleted or was discarded, but its copy may still run.
+            if let Some(node) = to.map(|at| &mut self.layout.nodes[at]) {
+                node.change(node.disk(&mv.to_disk), |it| it.writes += 1);
+            }
+            return;
+        };
         let reported =
             cluster.reports.data_partition(mv.partition).filter(|_| mv.kind == PartitionKind::Data);
         let left = part.size.saturating_sub(
