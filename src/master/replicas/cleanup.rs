@@ -22,6 +22,9 @@ use futures::stream::{self, StreamExt};
 use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 
+/// A backlog of deletions is worked off without waiting for the next round, while the nodes keep up.
+const BATCHES_PER_ROUND_MAX: usize = 4;
+
 /// The leader's progress in deleting the replicas that tombstones name.
 #[derive(Default)]
 pub(crate) struct Tombstones {
@@ -54,7 +57,11 @@ pub(crate) async fn cleanup_round(master: &Master, term: Term) {
             remove_unborn_volume(master, intent.volume).await;
         }
     }
-    bury(master, term).await;
+    for _ in 0..BATCHES_PER_ROUND_MAX {
+        if !bury(master, term).await {
+            break;
+        }
+    }
 }
 
 /// Turns the intent of a creation that failed into a tombstone.
@@ -110,7 +117,8 @@ pub(crate) fn reported(
     live.moves.reported((kind, id), addr);
 }
 
-async fn bury(master: &Master, term: Term) {
+/// One batch of deletions. True if it was full, and all were confirmed.
+async fn bury(master: &Master, term: Term) -> bool {
     let state = master.state();
     let mut due = Vec::new();
     {
@@ -133,6 +141,7 @@ async fn bury(master: &Master, term: Term) {
         due.truncate(limits::deletions_per_round_max());
         live.tombstones.cursor = first + due.len();
     }
+    let mut confirmed = 0;
     if !due.is_empty() && still_leads(master, term).await {
         let mut sends = stream::iter(due)
             .map(|(kind, id, host)| async move {
@@ -144,10 +153,12 @@ async fn bury(master: &Master, term: Term) {
         while let Some(buried) = sends.next().await {
             if let Some(buried) = buried {
                 master.live().tombstones.deleted.insert(buried);
+                confirmed += 1;
             }
         }
     }
     remove_tombstones(master, &state).await;
+    confirmed == limits::deletions_per_round_max()
 }
 
 /// Deletes tombstones that all hosts have confirmed, once no delayed packet can create a
