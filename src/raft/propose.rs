@@ -17,7 +17,14 @@ pub(super) struct Waiter<O> {
     pub index: u64,
     pub term: u64,
     pub reply: Reply<O>,
-    _room: Room,
+    room: Room,
+}
+
+impl<O> Waiter<O> {
+    /// Changes of the membership have a limit of their own.
+    pub fn is_proposal(&self) -> bool {
+        matches!(self.room, Room::Proposal { .. })
+    }
 }
 
 /// The permits of a request, held until it is answered.
@@ -104,12 +111,7 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
         match self.append(entries) {
             Ok((first, term)) => {
                 for (at, (reply, room)) in waiting.into_iter().enumerate() {
-                    self.waiters.push_back(Waiter {
-                        index: first + at as u64,
-                        term,
-                        reply,
-                        _room: room,
-                    });
+                    self.waiters.push_back(Waiter { index: first + at as u64, term, reply, room });
                 }
             }
             Err(why) => {
@@ -156,7 +158,7 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
                 Ok(_) => match self.append(vec![change_entry(&change)]) {
                     Ok((index, term)) => {
                         if let Some((reply, room)) = reply {
-                            self.waiters.push_back(Waiter { index, term, reply, _room: room });
+                            self.waiters.push_back(Waiter { index, term, reply, room });
                         }
                         return;
                     }

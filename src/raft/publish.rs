@@ -64,7 +64,7 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
             applied: Index(self.applied),
             first: Index(self.node.store().first_index().expect("the log knows its first index")),
             last: Index(log.last_index()),
-            proposals_waiting: self.waiters.len(),
+            proposals_waiting: self.waiters.iter().filter(|it| it.is_proposal()).count(),
             reads_waiting: self.reads.len(),
             members,
         };
