@@ -411,9 +411,8 @@ impl Run {
         let (left, lost) = (self.cluster.left(), self.lost_nodes());
         let mut started = healed;
         for n in left.into_iter().cycle() {
-            let starts = |addr: &String| {
-                !lost.contains(addr) && !self.cluster.fleet().has_started(addr)
-            };
+            let starts =
+                |addr: &String| !lost.contains(addr) && !self.cluster.fleet().has_started(addr);
             if self.cluster.nodes().iter().any(|(_, addr)| starts(addr)) {
                 started = self.world().now().min(healed + progress::NODE_STARTS_LATER);
             }

@@ -34,7 +34,7 @@ pub fn look_at_hosts(fleet: &Fleet, last: &State, state: &State) -> Result<(), V
             )?;
         }
         let is_chosen = |mv: &&Arc<cfs_master::model::Move>| {
-            !mv.to_given && old.is_some_and(|old| old.to.addr.is_empty())
+            !mv.to_given && old.is_some_and(|old| old.number == mv.number && old.to.addr.is_empty())
         };
         if let Some(mv) = new.filter(is_chosen) {
             placement::target(mv, [last, state])?;

@@ -146,12 +146,15 @@ impl Desk {
             return Ok(());
         };
         let (mut doomed, writer) = (BTreeSet::from([id]), self.writer.take());
+        let was_moved = self.state().past_moves.values().any(|it| it.partition.0 == id);
         match self.stream.below(3) {
             0 => self.fleet().lose_replica(addr, id),
             1 => {
                 doomed = self.held(addr, Some(&part.disk));
                 self.reports(addr, &json!({"LostDisks": [part.disk]}));
             }
+            // The scrubber does not trust a majority that includes a copy, so nothing would be healed.
+            _ if was_moved => self.fleet().lose_replica(addr, id),
             _ => {
                 self.fleet().damage(addr, id, 1_025, Damage::Rot(0));
                 self.order(&format!("/scrub/start?id={id}&deep=true&format=json")).await?;
