@@ -35,3 +35,6 @@ pub use handle::response_path;
 pub use helpers::Helper;
 pub use life::registration;
 pub use writes::{Damage, Write};
+
+/// The volume whose meta partitions report no file bytes.
+pub const EMPTY_VOLUME: &str = "placed";

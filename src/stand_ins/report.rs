@@ -271,7 +271,7 @@ fn meta_partition<'a>(
             _ if cursor >= Some(part.end) => 1,
             _ => 2,
         },
-        size: 100,
+        size: if part.vol == super::EMPTY_VOLUME { 0 } else { 100 },
         max_inode_id: cursor.unwrap_or(part.start.max(1)),
         is_leader: leads(state, node, *pid, part),
         vol_name: &part.vol,

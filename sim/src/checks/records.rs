@@ -123,7 +123,11 @@ impl Records {
         if applied.is_none_or(|applied: u64| applied <= self.applied) {
             return;
         }
-        self.applied = applied.unwrap_or_default();
+        // A master whose store has lost a record rejects entries that the others apply.
+        let is_change = |op: &Op| !matches!(op, Op::Put { key, .. } if [key::APPLIED, key::SEAL].iter().any(|it| it.as_bytes() == key));
+        if batch.ops.iter().any(is_change) {
+            self.applied = applied.unwrap_or_default();
+        }
         if !hangs_for.is_zero() {
             self.hangs.push((now, now + hangs_for));
         }

@@ -255,6 +255,7 @@ impl Run {
                 .map(|(sample, _)| (sample.applied, sample.role))
                 .collect();
             samples.len() == left.len()
+                && !left.iter().any(|n| run.cluster.is_ending(*n))
                 && run.operator.busy_with().is_none()
                 && samples
                     .iter()

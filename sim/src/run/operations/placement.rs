@@ -10,7 +10,7 @@ use cfs_master::wire::opcode::Opcode;
 use serde_json::json;
 use std::collections::BTreeSet;
 
-const PLACED: &str = "placed";
+const PLACED: &str = cfs_master::stand_ins::EMPTY_VOLUME;
 const PARTITIONS: usize = 24;
 const SELECTORS: [&str; 4] = ["CarryWeight", "RoundRobin", "AvailableSpaceFirst", "Straw"];
 

@@ -243,6 +243,7 @@ impl Cluster {
     /// Handles the end of a master's program that ended by itself.
     fn ended(&self, n: usize, incarnation: u64, why: &str) {
         self.world().note(Some(self.masters()[n]), What::Node(format!("the program ended: {why}")));
+        self.inner.stops.lock().expect("lock").remove(&n);
         let cluster = self.clone();
         self.world().call(self.world().now() + SUPERVISOR_WAITS, move || {
             if cluster.inner.starts.lock().expect("lock")[n] == incarnation {
@@ -259,6 +260,11 @@ impl Cluster {
             let (host, fleet) = (self.world().add_host(addr, at.ip()), self.fleet().clone());
             self.world().boot(host, move |env| fleet.help(env, helper, addr.to_owned()));
         }
+    }
+
+    /// Its program is stopping, or has ended and waits for its supervisor.
+    pub fn is_ending(&self, n: usize) -> bool {
+        !self.inner.stops.lock().expect("lock").contains_key(&n)
     }
 
     /// Asks a master's program to stop, as an operator does.
