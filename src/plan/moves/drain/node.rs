@@ -119,7 +119,9 @@ pub fn start(txn: &mut Txn, addr: &str, wall_secs: i64) -> Vec<(String, DrainErr
     let Some(queued) = txn.data_node_by_addr(addr) else { return left_out };
     let disabled = &queued.decommissioned_disks;
     let unused = node.all_disks.iter().filter(|it| !by_disk.contains_key(*it));
-    let unused = unused.filter(|it| !disabled.contains(it));
+    // After a partial drain, nothing would enable them again.
+    let is_whole = limit.is_none_or(|limit| limit >= by_disk.values().sum());
+    let unused = unused.filter(|it| is_whole && !disabled.contains(it));
     txn.put(DataNode {
         decommission_status: DecommissionStatus::RUNNING,
         to_be_offline: true,
@@ -178,13 +180,17 @@ pub fn pause(txn: &mut Txn, addr: &str, wall_secs: i64) -> Result<List<String>, 
 }
 
 /// Puts a node back into service, and returns the disks of its drain. Its status stays, as in
-/// v3.5.3.
+/// v3.5.3, unless the drain has yet to start.
 ///
 /// # Errors
 /// The node is unknown.
 pub fn cancel(txn: &mut Txn, addr: &str) -> Result<List<String>, DrainError> {
     let node = txn.data_node_by_addr(addr).ok_or(DrainError::NoSuchNode)?;
-    txn.put(DataNode { to_be_offline: false, ..DataNode::clone(&node) });
+    let decommission_status = match node.decommission_status {
+        DecommissionStatus::MARKED => DecommissionStatus::CANCEL,
+        other => other,
+    };
+    txn.put(DataNode { decommission_status, to_be_offline: false, ..DataNode::clone(&node) });
     Ok(node.decommission_disk_list.clone())
 }
 

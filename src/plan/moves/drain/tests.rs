@@ -248,3 +248,19 @@ fn a_node_that_was_drained_in_part_is_not_removed_when_it_becomes_empty() {
         assert_eq!(cluster.next(), step);
     }
 }
+
+#[test]
+fn a_drain_that_is_cancelled_in_the_queue_never_starts() {
+    let mut cluster = Cluster::new();
+    let request = NodeDecommission { addr: source(), ..Default::default() };
+    cluster.commit(|txn| node::queue(txn, &request, WALL)).unwrap();
+    cluster.commit(|txn| node::cancel(txn, &source())).unwrap();
+    assert_eq!(cluster.next(), None);
+}
+
+#[test]
+fn a_partial_drain_leaves_empty_disks_enabled() {
+    let mut cluster = Cluster::new();
+    cluster.drain_node(NodeDecommission { count: 1, ..Default::default() }).unwrap();
+    assert_eq!(cluster.node().decommissioned_disks.to_vec(), ["/a"]);
+}
