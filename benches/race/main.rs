@@ -48,6 +48,9 @@ pub struct Size {
     /// Also sustain full load for this many minutes and count new raft terms
     #[arg(long, default_value_t = 0)]
     hold: u64,
+    /// Only fill the cluster, and measure the console in Chromium
+    #[arg(long)]
+    console: bool,
     /// Run as the bare HTTP server
     #[arg(long, hide = true)]
     floor: Option<SocketAddr>,
@@ -115,6 +118,9 @@ async fn measure(cluster: &mut Cluster, size: &Size, is_ours: bool) -> Result<Ve
     let mut figures = Figures::default();
     let is_asked_for = |row: &&Row| row.to_string().contains(&size.only);
     figures.note([cluster.fill(size).await?]);
+    if size.console {
+        return console(cluster).await.map(|()| Vec::new());
+    }
     if "idle leader CPU".contains(&size.only) {
         figures.note(cluster.rest().await?);
     }
@@ -149,6 +155,23 @@ async fn measure(cluster: &mut Cluster, size: &Size, is_ours: bool) -> Result<Ve
     }
     figures.note(cluster.fail_over().await?);
     Ok(figures.0)
+}
+
+/// It prints its own figures.
+async fn console(cluster: &Cluster) -> Result<(), String> {
+    // By then the masters no longer check every new volume, and the charts have a sample.
+    sleep(2 * WATCHES_FOR).await;
+    let Server { addr, processes, .. } = cluster.server()?;
+    let mut python = tokio::process::Command::new("/usr/bin/python3");
+    python.env("PYTHONPATH", "tests").args([
+        "-B",
+        "-m",
+        "console.measure",
+        &addr,
+        &processes[0].to_string(),
+    ]);
+    let status = python.status().await.map_err(|why| why.to_string())?;
+    status.success().then_some(()).ok_or_else(|| format!("tests/console/measure.py: {status}"))
 }
 
 /// Many that look at one thing each, and changes meanwhile.

@@ -26,4 +26,5 @@ use load::{joined, long_reads, timings, workers};
 use routing::scrutiny;
 pub use routing::{openapi, params, reply, request, route, table};
 
+pub use handlers::volume::auth_key;
 pub use server::{serve, Ports, Server};

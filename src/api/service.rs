@@ -27,6 +27,7 @@ use super::timings::{self, Timings};
 use super::waiting::Waiting;
 use super::workers::Workers;
 use crate::env::{Mono, Wall, Whom};
+use crate::features::hooks;
 use crate::go::form::{self, Source};
 use crate::limits;
 use crate::master::leadership::Leadership;
@@ -94,9 +95,12 @@ impl Service {
     pub fn background(&self) -> impl Future<Output = ()> + Send + 'static {
         let (master, client) = (self.master.clone(), self.client.clone());
         async move {
-            if master.config.enable_follower_cache {
-                follower_views::keep_fresh(master, client).await;
-            }
+            let views = async {
+                if master.config.enable_follower_cache {
+                    follower_views::keep_fresh(master.clone(), client).await;
+                }
+            };
+            futures::future::join(views, hooks::on_every_master(&master)).await;
         }
     }
 
@@ -283,8 +287,10 @@ impl Service {
         let (subject, began) = (timings::subject(&ctx), self.master.env.now());
         let answer = self.run(ctx, since).await;
         audit::write_line(&by, answer.as_ref().map_or_else(Some, |it| it.refusal.as_deref()));
-        let took = self.master.env.now().since(began);
+        let ended = self.master.env.now();
+        let took = ended.since(began);
         self.timings.count(route.path, &subject, &self.master.state(), took, answer.is_ok());
+        self.master.recorded.requests.count(ended.since(since));
         match answer {
             Ok(reply) => reply.with_warning(warning).into_response(accept_encoding.as_ref()),
             Err(fault) => refused(route, &fault),

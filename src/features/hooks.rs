@@ -1,6 +1,6 @@
 //! What the core asks of the features: their work on the leader, and what nodes tell them.
 
-use super::{answers, autopilot, balance, flash, flow_limits, lifecycle, scrub, versions};
+use super::{answers, autopilot, balance, flash, flow_limits, lifecycle, scrub, status, versions};
 use crate::ids::PartitionId;
 use crate::master::leadership::Round;
 use crate::master::Master;
@@ -11,6 +11,9 @@ use crate::view::volume::FlowUse;
 use crate::wire::prometheus::Page;
 use crate::wire::report::Response;
 use std::time::Duration;
+
+/// What every master does for the features, and its answer when another one asks for their data.
+pub(crate) use status::run::{answer as answer_errand, record as on_every_master};
 
 /// Interval of noting health problems, for their age.
 pub const HEALTH_INTERVAL: Duration = Duration::from_secs(10);

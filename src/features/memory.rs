@@ -7,6 +7,7 @@ use super::balance::rules::execution;
 use super::flash::rules::Fleet;
 use super::flow_limits::rules::ByVolume;
 use super::lifecycle::rules::Jobs;
+use super::status::rules::{history::History, latency::Latencies};
 use super::versions::rules::VersionWork;
 use super::{autopilot, flash, lifecycle, scrub};
 use crate::ids::VolumeId;
@@ -32,6 +33,13 @@ impl SharedPilot {
     pub fn status(&self) -> Arc<Status> {
         self.pilot.lock().status()
     }
+}
+
+/// What every master keeps for the console's charts, across changes of leader.
+#[derive(Default)]
+pub(crate) struct Recorded {
+    pub history: parking_lot::Mutex<History>,
+    pub requests: Latencies,
 }
 
 /// One part for each feature.

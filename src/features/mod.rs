@@ -21,4 +21,5 @@ pub mod memory;
 pub mod quotas;
 pub mod recovery;
 pub mod scrub;
+pub mod status;
 pub mod versions;

@@ -40,6 +40,8 @@ pub use volumes::{
 use crate::config::Config;
 use crate::env::disks::Disks;
 use crate::env::{Env, Mono};
+use crate::features::hooks;
+use crate::features::memory::Recorded;
 use crate::ids::Term;
 use crate::plan::reports::Reports;
 use crate::raft::Raft;
@@ -72,6 +74,7 @@ pub struct Master {
     comparisons: compare::Comparisons,
     awaited: fresh::Awaited,
     own: safeguards::Own,
+    pub(crate) recorded: Recorded,
 }
 
 impl Master {
@@ -107,6 +110,7 @@ impl Master {
             comparisons: compare::Comparisons::default(),
             awaited: fresh::Awaited::default(),
             own: safeguards::Own::default(),
+            recorded: Recorded::default(),
         });
         let (weak, scan) = (Arc::downgrade(&master), compare::scanner(&master));
         master.raft.run_errands(Box::new(move |errand| match errand == safeguards::ERRAND {
@@ -116,7 +120,10 @@ impl Master {
             false if errand.starts_with(probe::ERRAND.as_bytes()) => {
                 Box::pin(probe::answer(weak.upgrade(), errand))
             }
-            false => scan(errand),
+            false => match weak.upgrade().and_then(|it| hooks::answer_errand(&it, &errand)) {
+                None => scan(errand),
+                answer => Box::pin(std::future::ready(answer)),
+            },
         }));
         master
     }

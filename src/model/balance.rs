@@ -55,6 +55,14 @@ record! {
     }
 }
 
+impl BalancePlan {
+    /// The meta node that an `offline` plan drains.
+    pub fn drained_node(&self) -> Option<&str> {
+        let first = self.plan.first()?.over_load.first()?;
+        (self.kind == "offline").then_some(&first.source)
+    }
+}
+
 impl JsonRecord for BalancePlan {
     fn place(&self) -> Key {
         Key::BalancePlan

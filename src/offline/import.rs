@@ -6,6 +6,8 @@
 //! Pairs are copied byte by byte, even unreadable ones, except the notes of a group of cfs-masters
 //! about itself (members, revisions, digest). The new group's log begins behind the applied index.
 
+mod kinds;
+
 use crate::env::storage::{each_piece, piece_after, Pair};
 use crate::env::{Batch, Durability, Store, StoreError, View};
 use crate::ids::Index;
@@ -60,7 +62,7 @@ impl fmt::Display for Findings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "applied index {}", self.applied)?;
         for (kind, count) in &self.kinds {
-            writeln!(f, "{count:9} {kind}")?;
+            writeln!(f, "{}", format!("{count:9} {kind:<13} {}", kinds::meaning(kind)).trim_end())?;
         }
         for (key, bytes) in &self.unknown {
             writeln!(

@@ -1,11 +1,13 @@
 //! The masters as their leader sees them.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// A member of the masters' raft group.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct MasterView {
+    #[serde(rename = "ID")]
+    pub id: u64,
     pub addr: String,
     /// It is no learner.
     pub votes: bool,

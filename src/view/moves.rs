@@ -5,7 +5,7 @@ use crate::go::GoTime;
 use crate::model::{Ending, Evidence, Move, PartitionKind, PastMove, Phase, Task};
 use crate::plan::cluster::Cluster;
 use crate::plan::moves::Wait;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// A move, under way or over.
 #[derive(Clone, Debug, Serialize)]
@@ -62,7 +62,7 @@ pub struct StepView {
 }
 
 /// What a decommission would do with one partition.
-#[derive(Clone, Debug, Default, Serialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct PlannedMove {
     #[serde(rename = "PartitionID")]
@@ -149,7 +149,7 @@ impl MoveView {
     }
 }
 
-fn progress(cluster: &Cluster<'_>, mv: &Move) -> Option<f64> {
+pub(crate) fn progress(cluster: &Cluster<'_>, mv: &Move) -> Option<f64> {
     let reported = cluster.reports.data_partition(mv.partition);
     let new = reported.filter(|_| mv.kind == PartitionKind::Data)?.replica(&mv.to.addr)?;
     (!new.assumed).then(|| new.contents.repair_progress.clamp(0.0, 1.0))

@@ -34,6 +34,15 @@ impl PartialEq for ApiError {
 impl Eq for ApiError {}
 
 impl ApiError {
+    /// Our own words, for places where no program expects those of v3.5.3.
+    pub fn explanation(&self) -> &str {
+        if self.more.is_empty() {
+            &self.msg
+        } else {
+            &self.more
+        }
+    }
+
     /// A refusal with a code of the caller's choice.
     pub fn new(code: i32, msg: impl Into<Cow<'static, str>>) -> Self {
         Self { code, msg: msg.into(), more: Cow::Borrowed("") }

@@ -25,7 +25,8 @@ pub fn caller(ctx: &Ctx, state: &State, ticket: Option<&str>) -> Caller {
         }
     });
     let name = ticket.map_or_else(|| ctx.asker.name.clone(), |client| format!("ticket {client}"));
-    Caller { addr: ctx.from(), name, request, ..Caller::default() }
+    let dry_run = scrutiny::is_dry_run(ctx).then(Default::default);
+    Caller { addr: ctx.from(), name, request, dry_run, ..Caller::default() }
 }
 
 /// A line of the audit file, in the form of v3.5.3.

@@ -47,6 +47,7 @@ pub const ROUTES: &[Route] = &[
     .reads(&[may("addr", Text), may("format", Text)])
     .acts_with("addr")
     .own_ticket("master:admit")
+    .dry_runs()
     .to(&admit),
 ];
 

@@ -89,6 +89,7 @@ pub const ROUTES: &[Route] = &[
         ])
         .awaited()
         .strict()
+        .dry_runs()
         .to(&decommission),
     open(
         "/dataNode/queryDecommissionProgress",
@@ -114,6 +115,7 @@ pub const ROUTES: &[Route] = &[
         ])
         .awaited()
         .strict()
+        .dry_runs()
         .to(&migrate),
     route(
         "/dataNode/pauseDecommission",
@@ -125,6 +127,7 @@ pub const ROUTES: &[Route] = &[
     )
     .ticket(0xd0400, "master:canceldecommissiondatannode")
     .reads(&[must("addr", Text)])
+    .dry_runs()
     .to(&pause_decommission),
     open(
         "/dataNode/cancelDecommission",
@@ -136,6 +139,7 @@ pub const ROUTES: &[Route] = &[
     )
     .limiter("canceldecommissiondatanode")
     .reads(&[must("addr", Text)])
+    .dry_runs()
     .to(&cancel_decommission),
     open(
         "/dataNode/queryDecommissionFailedDps",

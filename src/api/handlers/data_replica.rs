@@ -27,6 +27,7 @@ pub const ROUTES: &[Route] = &[
         .limiter("adminadddatareplica")
         .waits_for_nodes()
         .reads(&[must("id", U64), must("addr", Text), may("verify", Text)])
+        .dry_runs()
         .to(&add),
     route("/dataReplica/delete", GET_POST, Leader, Change, Operator, "delete a data replica")
         .ticket(0xb0600, "master:removedatareplica")
@@ -38,6 +39,7 @@ pub const ROUTES: &[Route] = &[
             may("raftForceDel", Bool),
             may("force", Bool),
         ])
+        .dry_runs()
         .to(&delete),
 ];
 

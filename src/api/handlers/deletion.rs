@@ -4,6 +4,7 @@ use super::{look, volume};
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
+use crate::master::moves::meta_nodes::COUNT_DEFAULT;
 use crate::model::User;
 use crate::plan::volume::{inode_count, used_bytes};
 use crate::state::State;
@@ -41,7 +42,7 @@ pub async fn deletion(ctx: Ctx) -> Result<Reply, ApiError> {
     ctx.answer(&view, view.text())
 }
 
-fn encoded(text: &str) -> String {
+pub(crate) fn encoded(text: &str) -> String {
     utf8_percent_encode(text, NON_ALPHANUMERIC).to_string()
 }
 
@@ -104,11 +105,14 @@ fn of_node(state: &State, addr: &str) -> Result<DeletionView, ApiError> {
         return Err(ApiError::param(format!("no storage node has the address {}", quoted(addr)))
             .more("addresses have the form HOST:PORT"));
     };
+    // `/metaNode/decommission` leaves a node with more partitions in the cluster.
+    let action =
+        if kind == "meta" && partitions > COUNT_DEFAULT { "offline" } else { "decommission" };
     Ok(DeletionView {
         what: format!("{kind} node {addr}"),
         hits: vec![format!("{partitions} replicas will be moved to other nodes first")],
         word: addr.to_owned(),
-        request: format!("/{path}/decommission?addr={}", encoded(addr)),
+        request: format!("/{path}/{action}?addr={}", encoded(addr)),
         undo,
     })
 }

@@ -96,6 +96,7 @@ pub const ROUTES: &[Route] = &[
             may("plan", Bool),
         ])
         .strict()
+        .dry_runs()
         .to(&decommission),
     route(
         "/disk/recommission",
@@ -107,6 +108,7 @@ pub const ROUTES: &[Route] = &[
     )
     .ticket(0xd0a00, "master:recommissiondisk")
     .reads(DISK)
+    .dry_runs()
     .to(&recommission),
     open(
         "/disk/restoreStoppedAutoDecommissionDisk",
@@ -147,6 +149,7 @@ pub const ROUTES: &[Route] = &[
         "pause a disk decommission",
     )
     .reads(OPTIONS)
+    .dry_runs()
     .to(&pause),
     open(
         "/disk/queryDecommissionFailedDps",
@@ -184,6 +187,7 @@ pub const ROUTES: &[Route] = &[
         "cancel a disk decommission",
     )
     .reads(OPTIONS)
+    .dry_runs()
     .to(&cancel),
     open("/disk/recoverBadDisk", GET_POST, Leader, Change, Operator, "recover a bad disk")
         .reads(OPTIONS)

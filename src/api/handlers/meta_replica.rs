@@ -30,12 +30,14 @@ pub const ROUTES: &[Route] = &[
         .limiter("adminaddmetareplica")
         .waits_for_nodes()
         .reads(&[must("id", U64), must("addr", Text)])
+        .dry_runs()
         .to(&add),
     route("/metaReplica/delete", GET_POST, Leader, Change, Operator, "delete a meta replica")
         .ticket(0xa0600, "master:deletemetareplica")
         .limiter("admindeletemetareplica")
         .waits_for_nodes()
         .reads(&[must("id", U64), must("addr", Text), may("force", Bool)])
+        .dry_runs()
         .to(&delete),
 ];
 

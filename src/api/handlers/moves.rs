@@ -17,6 +17,7 @@ pub const ROUTES: &[Route] = &[
         .to(&list),
     open("/moves/cancel", GET_POST, Leader, Change, Operator, "cancel a replica move")
         .reads(&[must("number", U64), may("force", Bool)])
+        .dry_runs()
         .to(&cancel),
 ];
 

@@ -37,6 +37,7 @@ pub const ROUTES: &[Route] = &[
     )
     .reads(&[must("mode", Text), may("force", Bool), FORMAT])
     .own_ticket("master:protectionset")
+    .dry_runs()
     .to(&protect),
     open("/right/list", GET, Leader, Read, Operator, "list granted roles")
         .reads(&[FORMAT])
@@ -53,11 +54,13 @@ pub const ROUTES: &[Route] = &[
     .reads(&[must("role", Text), may("volume", Text), may("days", U64), FORMAT])
     .own_ticket("master:rightgrant")
     .strict()
+    .dry_runs()
     .to(&grant),
     route("/right/revoke", GET_POST, Leader, Change, Admin, "revoke a role")
         .reads(SHOWN)
         .reads(&[may("force", Bool), FORMAT])
         .own_ticket("master:rightrevoke")
+        .dry_runs()
         .to(&revoke),
     open("/audit", GET, Leader, Read, Operator, "audit log of changes, newest last")
         .reads(&[

@@ -13,6 +13,7 @@ pub const ROUTES: &[Route] = &[
         .ticket(0x80200, "master:addraftnode")
         .limiter("addraftnode")
         .reads(&[must("id", U64), must("addr", Text)])
+        .dry_runs()
         .to(&add),
     route(
         "/raftNode/remove",
@@ -25,6 +26,7 @@ pub const ROUTES: &[Route] = &[
     .ticket(0x80300, "master:removeraftnode")
     .limiter("removeraftnode")
     .reads(&[must("id", U64), must("addr", Text), may("force", Bool)])
+    .dry_runs()
     .to(&remove),
     open("/get/raftStatus", GET_POST, Leader, Read, Reader, "raft status of the master group")
         .limiter("raftstatus")

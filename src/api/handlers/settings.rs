@@ -31,6 +31,7 @@ pub const ROUTES: &[Route] = &[
     route("/settings/undo", GET_POST, Leader, Change, Operator, "revert a change to a setting")
         .reads(&[must("number", U64), may("format", Text)])
         .own_ticket("master:settingsundo")
+        .dry_runs()
         .to(&undo),
     open(
         "/admin/setClusterInfo",
@@ -42,6 +43,7 @@ pub const ROUTES: &[Route] = &[
     )
     .limiter("adminsetclusterinfo")
     .reads(&[may("dirSizeLimit", U32), may("dirQuota", U32)])
+    .dry_runs()
     .to(&set_cluster_info),
     route(
         "/cluster/freeze",
@@ -54,6 +56,7 @@ pub const ROUTES: &[Route] = &[
     .ticket(0x80100, "master:clusterfreeze")
     .limiter("adminclusterfreeze")
     .reads(&[must("enable", Bool)])
+    .dry_runs()
     .to(&freeze),
     open(
         "/cluster/forbidMetaPartitionDecommission",
@@ -65,6 +68,7 @@ pub const ROUTES: &[Route] = &[
     )
     .limiter("adminclusterforbidmpdecommission")
     .reads(&[must("enable", Bool)])
+    .dry_runs()
     .to(&decommission::forbid_mp_decommission),
     open(
         "/cluster/setCheckDataReplicasEnable",
@@ -75,6 +79,7 @@ pub const ROUTES: &[Route] = &[
         "enable or disable the data replica check",
     )
     .reads(&[must("enable", Bool)])
+    .dry_runs()
     .to(&set_check_data_replicas),
     open(
         "/admin/setConfig",
@@ -95,6 +100,7 @@ pub const ROUTES: &[Route] = &[
         may("flashReadFlowLimit", I64),
         may("flashWriteFlowLimit", I64),
     ])
+    .dry_runs()
     .to(&config::set_config),
     open("/admin/getConfig", GET_POST, Leader, Read, Reader, "get a runtime configuration value")
         .reads(&[must("config", Text)])
@@ -108,6 +114,7 @@ pub const ROUTES: &[Route] = &[
         "set the limit on parallel repairs from a source disk",
     )
     .reads(&[must("decommissionFirstHostDiskParallelLimit", U64)])
+    .dry_runs()
     .to(&decommission::update_first_host_disk_limit),
     open(
         "/admin/queryDecommissionFirstHostDiskParallelLimit",
@@ -127,6 +134,7 @@ pub const ROUTES: &[Route] = &[
         "set the decommission token limit of every node set",
     )
     .reads(&[must("decommissionLimit", U32)])
+    .dry_runs()
     .to(&decommission::update_decommission_limit),
     open(
         "/admin/queryDecommissionLimit",
@@ -146,6 +154,7 @@ pub const ROUTES: &[Route] = &[
         "enable or disable file size statistics, and set their thresholds",
     )
     .reads(&[may("enable", Bool), may("threshold", Text)])
+    .dry_runs()
     .to(&set_file_stats),
     open("/admin/getFileStats", GET, Leader, Read, Reader, "get the file size statistics settings")
         .to(&get_file_stats),
@@ -158,6 +167,7 @@ pub const ROUTES: &[Route] = &[
         "enable or disable the cluster UUID",
     )
     .reads(&[must("enable", Bool)])
+    .dry_runs()
     .to(&set_uuid_enable),
     open(
         "/admin/getClusterUuid",
@@ -186,6 +196,7 @@ pub const ROUTES: &[Route] = &[
         "set the limit on disks decommissioned in parallel",
     )
     .reads(&[must("decommissionDiskLimit", U32)])
+    .dry_runs()
     .to(&decommission::update_decommission_disk_limit),
     open(
         "/admin/enableAutoDecommissionDisk",
@@ -196,6 +207,7 @@ pub const ROUTES: &[Route] = &[
         "enable or disable automatic disk decommission",
     )
     .reads(&[must("enable", Bool)])
+    .dry_runs()
     .to(&decommission::enable_auto_decommission_disk),
     open(
         "/admin/queryAutoDecommissionDisk",
@@ -236,6 +248,7 @@ pub const ROUTES: &[Route] = &[
     .ticket(0xa0900, "master:qosupdatemasterlimit")
     .limiter("qosupdatemasterlimit")
     .reads(&[must("qosLimit", U64)])
+    .dry_runs()
     .to(&set_qos_master_limit),
     route(
         "/threshold/set",
@@ -248,6 +261,7 @@ pub const ROUTES: &[Route] = &[
     .ticket(0xc0400, "master:setmetanodethreshold")
     .limiter("adminsetmetanodethreshold")
     .reads(&[must("threshold", F64)])
+    .dry_runs()
     .to(&set_threshold),
     open(
         "/volDeletionDelayTime/set",
@@ -259,12 +273,15 @@ pub const ROUTES: &[Route] = &[
     )
     .limiter("adminsetmastervoldeletiondelaytime")
     .reads(&[must("volDeletionDelayTime", I64)])
+    .dry_runs()
     .to(&set_volume_deletion_delay),
     open("/metaNodeGOGC/set", GET_POST, Leader, Change, Operator, "set GOGC for meta nodes")
         .reads(&[must("metaNodeGOGC", I64)])
+        .dry_runs()
         .to(&set_meta_node_gogc),
     open("/dataNodeGOGC/set", GET_POST, Leader, Change, Operator, "set GOGC for data nodes")
         .reads(&[must("dataNodeGOGC", I64)])
+        .dry_runs()
         .to(&set_data_node_gogc),
     route(
         "/admin/setNodeInfo",
@@ -308,6 +325,7 @@ pub const ROUTES: &[Route] = &[
         may("remoteClientFlowLimit", I64),
     ])
     .reads(SELECTORS)
+    .dry_runs()
     .to(&node_info::set_node_info),
     open(
         "/admin/getNodeInfo",

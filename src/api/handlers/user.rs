@@ -21,6 +21,7 @@ pub const ROUTES: &[Route] = &[
         .ticket(0xe0200, "master:userdelete")
         .limiter("userdelete")
         .reads(&[must("user", Text)])
+        .dry_runs()
         .to(&delete),
     route(
         "/user/update",

@@ -7,7 +7,8 @@ mod update;
 
 use crate::master;
 use crate::mutants::mutant;
-pub(super) use update::{auth_key, is_auth_key, wrong_key};
+pub use update::auth_key;
+pub(super) use update::{is_auth_key, wrong_key};
 
 use super::look;
 use crate::api::cache::cached;
@@ -108,6 +109,7 @@ pub const ROUTES: &[Route] = &[
         may("forceDelVol", Bool),
     ])
     .strict()
+    .dry_runs()
     .to(&delete),
     route("/vol/update", GET_POST, Leader, Change, Owner, "change volume attributes")
         .ticket(0x90300, "master:updatevol")
@@ -146,6 +148,7 @@ pub const ROUTES: &[Route] = &[
         ])
         .reads(TRANSACTIONS)
         .reads(shared::ATTRIBUTES)
+        .dry_runs()
         .to(&update),
     route("/vol/shrink", GET_POST, Leader, Change, Owner, "reduce the capacity of a volume")
         .ticket(0x90400, "master:volshrink")

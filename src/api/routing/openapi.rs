@@ -206,7 +206,7 @@ fn responses(route: &Route) -> Value {
             json!({"description": "This document.", "content": {JSON: {"schema": {"type": "object"}}}})
         }
         "/" => {
-            json!({"description": "The status page.", "content": {"text/html": {"schema": {"type": "string"}}}})
+            json!({"description": "The console.", "content": {"text/html": {"schema": {"type": "string"}}}})
         }
         "/backup" => json!({
             "description": "The backup file, or an error.",

@@ -69,6 +69,8 @@ pub struct Route {
     pub is_strict: bool,
     /// Its reply is saved as a file, so a refusal has an error status.
     pub is_download: bool,
+    /// It takes [`DRY_RUN`].
+    pub has_dry_run: bool,
     /// Every route has one.
     pub handler: Option<&'static dyn Handle>,
 }
@@ -225,6 +227,7 @@ pub const fn route(
         only_reads_with: None,
         is_strict: false,
         is_download: false,
+        has_dry_run: false,
         handler: None,
     }
 }
@@ -246,6 +249,9 @@ pub fn must_be(key: &str, kind: Type) -> String {
 
 /// Read for every route that needs a ticket, before its handler runs.
 pub const TICKET: &str = "clientIDKey";
+
+/// Asks only whether a change would be accepted: the request ends in place of its first commit.
+pub const DRY_RUN: &Input = &may("dryRun", Bool);
 
 /// Path and parameter of what [`Route::assert_reads`] saw in this process.
 static READ: Mutex<BTreeSet<(&str, &str)>> = Mutex::new(BTreeSet::new());
@@ -295,6 +301,11 @@ impl Route {
         Self { is_strict: true, ..self }
     }
 
+    /// Only for a handler that has no effect before its first commit, and returns if that fails.
+    pub(crate) const fn dry_runs(self) -> Self {
+        Self { has_dry_run: true, ..self }
+    }
+
     pub(crate) const fn download(self) -> Self {
         Self { is_download: true, ..self }
     }
@@ -334,7 +345,7 @@ impl Route {
     }
 
     pub fn params(&self) -> impl Iterator<Item = &'static Input> {
-        self.reads.into_iter().flatten()
+        self.reads.into_iter().flatten().chain(self.has_dry_run.then_some(DRY_RUN))
     }
 
     /// Panics when the parameter is not declared, or as another type. Any may be read as text.

@@ -4,7 +4,7 @@
 mod said;
 
 use crate::api::request::Ctx;
-use crate::api::route::{Effect, Role, Route, TICKET};
+use crate::api::route::{Effect, Role, Route, DRY_RUN, TICKET};
 use crate::go::number::parse_bool;
 use crate::limits;
 use crate::wire::reply::{quoted, ApiError};
@@ -18,7 +18,7 @@ const CUBEFS: &str = "cubefs-sdk";
 const NAMED_MAX: usize = 10;
 
 /// Names that ask for a dry run, as [`plain`] writes them. So does each with "dry" in it.
-const DRY_RUN: &[&str] = &[
+const DRY_WORDS: &[&str] = &[
     "plan",
     "preview",
     "simulate",
@@ -48,6 +48,11 @@ const FOR_REAL: &[&str] =
 const LONG: &[&str] =
     &["addr", "slots", "query", "owner", "keep", "drop", "delete", "dataNode", "metaNode", TICKET];
 
+/// The request asks for a dry run, and its route offers one.
+pub(crate) fn is_dry_run(ctx: &Ctx) -> bool {
+    ctx.route.has_dry_run && ctx.form().is_ok_and(|it| parse_bool(it.get(DRY_RUN.name)) == Ok(true))
+}
+
 /// The request changes nothing, although its route can.
 pub fn only_reads(ctx: &Ctx) -> bool {
     let route = ctx.route;
@@ -56,6 +61,7 @@ pub fn only_reads(ctx: &Ctx) -> bool {
         |param: &str| form.get(param).is_empty() || parse_bool(form.get(param)) == Ok(false);
     route.effect == Effect::Read
         || (declares(route, PLAN) && parse_bool(form.get(PLAN)) == Ok(true))
+        || is_dry_run(ctx)
         || route.acts_with.is_some_and(is_off)
         || route.only_reads_with.is_some_and(|(param, value)| form.get(param) == value)
         || route
@@ -86,6 +92,9 @@ pub fn examine(ctx: &Ctx) -> Result<Option<String>, ApiError> {
         if acts && asks_for_a_dry_run(route, &item) {
             let how = match (declares(route, PLAN), route.acts_with) {
                 (true, _) => "pass plan=true exactly once, in the query string".to_owned(),
+                _ if route.has_dry_run => {
+                    "pass dryRun=true exactly once, in the query string".to_owned()
+                }
                 (_, Some(param)) => format!("omit {param}"),
                 _ => format!("{} does not support dry runs", route.path),
             };
@@ -109,7 +118,7 @@ pub fn examine(ctx: &Ctx) -> Result<Option<String>, ApiError> {
         let meant = meant(ctx, &item);
         // Scripts send `format` to every route. It is about the reply alone.
         let matters = (route.is_strict && name != "format") || meant.is_some();
-        if acts && route.role != Role::Node && matters {
+        if (acts || is_dry_run(ctx)) && route.role != Role::Node && matters {
             let hint = meant.map(|it| format!("; did you mean {it}?")).unwrap_or_default();
             return unchanged(format!(
                 "{} would be ignored by {}{hint}",
@@ -146,7 +155,7 @@ fn is_dry_word(word: &str) -> bool {
         .fold(bare, |word, end| word.strip_suffix(end).unwrap_or(word));
     let is_mistyped = |known: &&str| strsim::damerau_levenshtein(bare, known) <= 1;
     word.contains("dry")
-        || DRY_RUN.contains(&bare)
+        || DRY_WORDS.contains(&bare)
         || ["plan", "preview", "simulate"].iter().any(is_mistyped)
         || strsim::damerau_levenshtein(word, "dryrun") <= 1
 }
@@ -157,7 +166,9 @@ fn asks_for_a_dry_run(route: &Route, Item { name, value, place, is_read }: &Item
     match place {
         Place::Header if word == "prefer" => value.contains("dry"),
         Place::Header => is_dry_word(&word) && !is_false,
-        _ if *is_read => name == PLAN && declares(route, PLAN) && !is_false,
+        _ if *is_read => {
+            [PLAN, DRY_RUN.name].contains(&name.as_str()) && declares(route, name) && !is_false
+        }
         _ if FOR_REAL.contains(&word.as_str()) => is_false,
         _ => (is_dry_word(&word) && !is_false) || (value != "test" && is_dry_word(&value)),
     }

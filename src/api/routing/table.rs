@@ -4,13 +4,15 @@ use crate::api::graphql;
 use crate::api::handlers::*;
 use crate::api::route::Route;
 use crate::features::{
-    answers, autopilot, balance, flash, flow_limits, lifecycle, quotas, recovery, scrub, versions,
+    answers, autopilot, balance, flash, flow_limits, lifecycle, quotas, recovery, scrub, status,
+    versions,
 };
 
 /// The routes of each file, under their heading in docs/reference/routes.md.
 pub static TOPICS: &[(&str, &[Route])] = &[
     ("Cluster", cluster::ROUTES),
     ("Health and diagnostics", answers::routes::ROUTES),
+    ("Status for ctl and the console", status::routes::ROUTES),
     ("Autopilot", autopilot::routes::ROUTES),
     ("Scrubber", scrub::routes::ROUTES),
     ("Partition recovery", recovery::routes::ROUTES),

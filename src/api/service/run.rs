@@ -3,6 +3,7 @@
 use super::Service;
 use crate::api::joined::{self, Outcome};
 use crate::api::proxy;
+use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::{Effect, Route};
 use crate::env::Mono;
@@ -106,8 +107,11 @@ async fn outcome(ctx: Ctx) -> Outcome {
         }
         Ok(reply)
     });
-    let answer = work_for(caller, work);
+    let answer = work_for(caller.clone(), work);
     let outcome = AssertUnwindSafe(answer).catch_unwind().await;
+    if caller.dry_run.as_ref().is_some_and(|passed| passed.get().is_some()) {
+        return Ok(Reply::text("dry run: the request is valid, and nothing was changed"));
+    }
     outcome.unwrap_or_else(|panic| {
         let reason = panic_text(panic.as_ref());
         tracing::error!(path, reason, "request handler panicked, which is a bug");

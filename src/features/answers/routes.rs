@@ -1,8 +1,10 @@
 //! The routes of the answers. Each gives text, or JSON with `format=json` or a header `Accept` for
 //! JSON.
 
+mod console;
 mod stopping;
 
+pub use console::page;
 pub use stopping::{ok_to_stop, prepare_restart};
 
 use super::rules::why::Answer;
@@ -71,14 +73,15 @@ pub const ROUTES: &[Route] = &[
     )
     .reads(&[may("node", Text), may("zone", Text)])
     .reads(QUIET)
+    .dry_runs()
     .to(&maintenance),
     open("/mute", GET_POST, Leader, Change, Operator, "temporarily hide a code from /health")
         .reads(&[must("code", Text)])
         .reads(QUIET)
+        .dry_runs()
         .to(&mute),
-    open("/overview", GET, Leader, Read, Reader, "masters, zones and nodes for the status page")
-        .to(&overview),
-    open("/", GET, Any, Read, Anyone, "the cluster status page for browsers").to(&page),
+    open("/overview", GET, Leader, Read, Reader, "masters, zones and nodes").to(&overview),
+    open("/", GET, Any, Read, Anyone, "the console for browsers").to(&page),
 ];
 
 /// With `keepWritable` the answer is no where a volume would be left without a writable partition.
@@ -172,7 +175,7 @@ pub async fn fsck(ctx: Ctx) -> Result<Reply, ApiError> {
         }
         None => fsck::of_all(&cluster, &checked),
     };
-    let view = FsckView::of(partitions, found);
+    let view = FsckView::of(partitions, found).with_volumes(&moment.state);
     ctx.answer(&view, view.text())
 }
 
@@ -185,11 +188,6 @@ pub async fn overview(ctx: Ctx) -> Result<Reply, ApiError> {
         masters: ctx.master.members(),
         zones: ZoneView::all(&moment.view(&live.reports)),
     }))
-}
-
-/// `/`: the page, which asks the other routes.
-pub async fn page(_: Ctx) -> Result<Reply, ApiError> {
-    Ok(Reply::raw("text/html; charset=utf-8", include_str!("page.html")))
 }
 
 /// `/why`.

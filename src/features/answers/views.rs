@@ -2,20 +2,22 @@
 
 use super::rules::age;
 use super::rules::fsck::Mismatch;
-use super::rules::health::{Health, Problem, Severity};
+use super::rules::health::{Health, Problem, Severity, Subject};
 use super::rules::stops::Blocked;
 use super::rules::why::Answer;
+use crate::ids::PartitionId;
 use crate::model::PartitionKind;
 use crate::plan::cluster::Cluster;
 use crate::plan::liveness::Liveness;
 use crate::plan::margin::{Margin, Margins};
+use crate::state::State;
 use crate::view::masters::MasterView;
 use crate::wire::reply::printable;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
-/// Blocked partitions that the text names.
+/// Partitions that the text names in one list.
 const NAMED_MAX: usize = 20;
 /// Mismatches that `/fsck` names.
 const MISMATCHES_MAX: usize = 1_000;
@@ -51,9 +53,18 @@ pub struct HealthView {
     zones: MayFail,
     /// The volumes that keep these numbers low.
     limits: Vec<String>,
-    problems: Vec<Problem>,
+    problems: Vec<ProblemView>,
     quiet: Vec<QuietView>,
     autopilot: Vec<String>,
+}
+
+#[derive(Clone, Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct ProblemView {
+    #[serde(flatten)]
+    problem: Problem,
+    subjects: Vec<Subject>,
+    command: String,
 }
 
 /// Something that the answer leaves out.
@@ -98,7 +109,14 @@ impl HealthView {
             zones: within(zones, alive_zones.len()),
             limits,
             autopilot,
-            problems,
+            problems: problems
+                .into_iter()
+                .map(|it| ProblemView {
+                    subjects: it.subjects(),
+                    command: it.command(),
+                    problem: it,
+                })
+                .collect(),
             quiet: quiet
                 .into_iter()
                 .map(|(what, left_secs, reason)| QuietView { what, left_secs, reason })
@@ -130,7 +148,7 @@ impl HealthView {
             let reason = if reason.is_empty() { String::new() } else { format!(": {reason}") };
             let _ = writeln!(text, "{what} for another {}{reason}", age(*left_secs));
         }
-        for problem in &self.problems {
+        for ProblemView { problem, .. } in &self.problems {
             let Problem { code, count, what, names, age_secs, help, .. } = problem;
             let more = if names.len() < *count { ", …" } else { "" };
             let since = age_secs.map(|secs| format!(", for {}", age(secs))).unwrap_or_default();
@@ -285,6 +303,8 @@ pub struct MismatchView {
     kind: &'static str,
     #[serde(rename = "PartitionID")]
     partition_id: u64,
+    /// Empty for a partition without a record.
+    vol_name: String,
     what: String,
 }
 
@@ -293,6 +313,7 @@ impl FsckView {
         let view = |one: Mismatch| MismatchView {
             kind: one.kind.text(),
             partition_id: one.id.0,
+            vol_name: String::new(),
             what: one.what,
         };
         Self {
@@ -301,6 +322,19 @@ impl FsckView {
             mismatches: found.len(),
             found: found.into_iter().take(MISMATCHES_MAX).map(view).collect(),
         }
+    }
+
+    pub(crate) fn with_volumes(mut self, state: &State) -> Self {
+        for it in &mut self.found {
+            let id = PartitionId(it.partition_id);
+            let name = match it.kind == PartitionKind::Data.text() {
+                true => state.data_partitions.get(&id).map(|it| it.vol_name.to_string()),
+                false => state.meta_partitions.get(&id).map(|it| it.vol_name.to_string()),
+            };
+            it.vol_name = name.unwrap_or_default();
+        }
+        self.found.sort_by(|a, b| a.vol_name.cmp(&b.vol_name));
+        self
     }
 
     pub fn text(&self) -> String {
@@ -312,17 +346,27 @@ impl FsckView {
         }
         let mut text =
             format!("{mismatches} inconsistencies found; {partitions} partitions checked\n");
-        for MismatchView { kind, partition_id, what } in found {
-            let _ = writeln!(text, "  {kind} {partition_id} {}", printable(what));
+        for group in found.chunk_by(|a, b| a.vol_name == b.vol_name) {
+            let _ = match group[0].vol_name.as_str() {
+                "" => writeln!(text, "without a record: {}", group.len()),
+                name => writeln!(text, "volume {}: {}", printable(name), group.len()),
+            };
+            for MismatchView { kind, partition_id, what, .. } in group.iter().take(NAMED_MAX) {
+                let _ = writeln!(text, "  {kind} {partition_id} {}", printable(what));
+            }
+            if group.len() > NAMED_MAX {
+                let _ =
+                    writeln!(text, "  and {} more (--json lists them)", group.len() - NAMED_MAX);
+            }
         }
         if found.len() < *mismatches {
-            let _ = writeln!(text, "  and {} more", mismatches - found.len());
+            let _ = writeln!(text, "and {} more that are not listed", mismatches - found.len());
         }
         text
     }
 }
 
-/// What the page shows of nodes and masters: the reply of `/overview`.
+/// The reply of `/overview`.
 #[derive(Clone, Debug, Serialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct Overview {

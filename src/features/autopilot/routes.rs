@@ -51,6 +51,7 @@ pub const ROUTES: &[Route] = &[
     ])
     .own_ticket(TICKET)
     .strict()
+    .dry_runs()
     .to(&set),
     route(
         "/autopilot/run",
@@ -63,6 +64,7 @@ pub const ROUTES: &[Route] = &[
     .reads(&[must("duty", Text), FORMAT])
     .own_ticket(TICKET)
     .strict()
+    .dry_runs()
     .to(&run_once),
     route(
         "/autopilot/hold",
@@ -75,6 +77,7 @@ pub const ROUTES: &[Route] = &[
     .reads(&[may("for", Text), may("reason", Text), may("end", Bool), FORMAT])
     .own_ticket(TICKET)
     .strict()
+    .dry_runs()
     .to(&hold),
     route(
         "/autopilot/approve",
@@ -87,6 +90,7 @@ pub const ROUTES: &[Route] = &[
     .reads(&[must("node", Text), FORMAT])
     .own_ticket(TICKET)
     .strict()
+    .dry_runs()
     .to(&approve),
 ];
 

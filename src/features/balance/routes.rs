@@ -42,7 +42,7 @@ pub const ROUTES: &[Route] = &[
         Operator,
         "create a plan that drains a meta node",
     )
-    .reads(&[must("addr", Text)])
+    .reads(&[must("addr", Text), may("plan", Bool)])
     .awaited()
     .to(&offline),
 ];
@@ -105,6 +105,12 @@ pub async fn offline(ctx: Ctx) -> Result<Reply, ApiError> {
     state
         .meta_node_by_addr(&addr)
         .ok_or_else(|| errors::META_NODE_NOT_EXISTS.more(unregistered(&addr)))?;
+    if state.meta_partition_count_on(&addr) > 0 {
+        crate::api::handlers::meta_replica::allowed(&ctx)?;
+    }
+    if p.bool_val_or("plan", false)? {
+        return Ok(Reply::ok(&run::preview_drain(&ctx.master, &addr)?));
+    }
     if state.meta_partition_count_on(&addr) > 0 {
         return match run::empty_node(&ctx.master, ctx.route.path, &addr).await {
             Ok(()) => {

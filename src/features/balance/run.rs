@@ -11,6 +11,7 @@ use crate::master::moves::MetaMove;
 use crate::master::Master;
 use crate::model::{BalancePlan, Key, MetaNode, PartitionKind};
 use crate::state::Txn;
+use crate::view::moves::PlannedMove;
 use crate::wire::opcode::Opcode;
 use crate::wire::reply::{errors, ApiError};
 use crate::wire::request::IsRaftStatusOkRequest;
@@ -119,6 +120,28 @@ pub async fn empty_node(master: &Master, actor: &str, addr: &str) -> Result<(), 
             Ok(Ok(()))
         })
         .await?
+}
+
+/// Where [`empty_node`] would move each replica.
+pub(crate) fn preview_drain(master: &Master, addr: &str) -> Result<Vec<PlannedMove>, ApiError> {
+    let (moment, reports) = (master.moment(), master.reports());
+    let Draft { plan, refused } = empty(&moment.view(&reports), addr);
+    let planned = moment.state.meta_partitions_on(addr).map(|mp| {
+        let entry = plan.plan.iter().find(|it| it.id == mp.partition_id);
+        let to = entry
+            .and_then(|it| it.moves.first())
+            .map(|it| it.destination.clone())
+            .unwrap_or_default();
+        let outcome = if to.is_empty() { "no meta node has enough free memory" } else { "move" };
+        PlannedMove {
+            partition_id: mp.partition_id.0,
+            from: addr.to_owned(),
+            to,
+            outcome: outcome.to_owned(),
+        }
+    });
+    let planned: Vec<PlannedMove> = planned.collect();
+    refused.filter(|_| !planned.is_empty()).map_or(Ok(planned), Err)
 }
 
 /// Starts or resumes the plan. A running one is left alone.

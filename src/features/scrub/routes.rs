@@ -28,6 +28,7 @@ pub const ROUTES: &[Route] = &[
     ])
     .own_ticket("master:scrub")
     .strict()
+    .dry_runs()
     .to(&start),
     open("/scrub/status", GET, Leader, Read, Reader, "progress and findings of scrubs")
         .reads(&[may("number", U64), may("format", Text)])
@@ -35,6 +36,7 @@ pub const ROUTES: &[Route] = &[
     route("/scrub/stop", GET_POST, Leader, Change, Operator, "stop a scrub")
         .reads(&[must("number", U64), may("format", Text)])
         .own_ticket("master:scrub")
+        .dry_runs()
         .to(&stop),
     route(
         "/scrub/set",
@@ -53,6 +55,7 @@ pub const ROUTES: &[Route] = &[
         may("format", Text),
     ])
     .own_ticket("master:scrub")
+    .dry_runs()
     .to(&set),
 ];
 

@@ -1,5 +1,6 @@
 //! Whose request is being handled. Changes note it.
 
+use crate::wire::reply::ApiError;
 use std::cell::RefCell;
 use std::future::Future;
 use std::pin::Pin;
@@ -22,6 +23,8 @@ pub struct Caller {
     pub number: OnceLock<u64>,
     /// That record is committed.
     pub noted: OnceLock<()>,
+    /// The request is a dry run. It is set when its change has passed all checks.
+    pub dry_run: Option<OnceLock<()>>,
 }
 
 /// A request without its secrets.
@@ -37,6 +40,16 @@ pub struct Request {
 /// The caller; none for what the masters do by themselves.
 pub(crate) fn caller() -> Option<Arc<Caller>> {
     CALLER.with_borrow(Option::clone)
+}
+
+/// Called just before a change is made. A dry run ends here with an error, so that its handler goes no
+/// further. If `check` passes, the reply is a success all the same.
+pub(crate) fn end_dry_run(check: impl FnOnce() -> Result<(), ApiError>) -> Result<(), ApiError> {
+    let caller = caller();
+    let Some(passed) = caller.as_ref().and_then(|it| it.dry_run.as_ref()) else { return Ok(()) };
+    check()?;
+    passed.get_or_init(|| ());
+    Err(ApiError::internal("dry run"))
 }
 
 /// The caller for people; "" for the masters themselves.

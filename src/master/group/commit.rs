@@ -9,7 +9,7 @@ use crate::limits;
 use crate::marks::Mark;
 use crate::master::speculative::Prepared;
 use crate::master::Master;
-use crate::master::{audit, setting_history};
+use crate::master::{audit, caller, setting_history};
 use crate::mutants::mutant;
 use crate::raft::{ProposeError, Refusal};
 use crate::state::{Outcome, State, Txn};
@@ -71,6 +71,10 @@ impl Master {
 
     /// [`Master::commit`] without the value: compiled once, not for each caller.
     async fn commit_built(&self, actor: &str, build: Build<'_>) -> Result<(), ApiError> {
+        caller::end_dry_run(|| {
+            let state = self.state();
+            build(&state, &mut Txn::new(&state))
+        })?;
         let deadline = self.env.now() + limits::PROPOSAL_DEADLINE;
         let (mut conflicts, mut only_committed) = (0, false);
         while conflicts < CONFLICT_RETRIES_MAX {

@@ -2,6 +2,7 @@
 
 use crate::ids::MasterId;
 use crate::limits;
+use crate::master::caller::end_dry_run;
 use crate::master::Master;
 use crate::mutants::mutant;
 use crate::raft::{Change, MemberStatus, MembershipError, ProposeError, Refusal};
@@ -29,11 +30,12 @@ pub fn masters(master: &Master) -> BTreeMap<MasterId, String> {
 /// Code 1: the group does not allow it, this master does not lead, or the outcome is not known.
 pub async fn add_master(master: &Master, id: MasterId, addr: &str) -> Result<(), ApiError> {
     crate::master::version::check_newcomer(master, addr).await?;
+    let change = Change::Add { id, addr: addr.to_owned(), incarnation: None };
+    end_dry_run(|| check(master, &change))?;
     let takes_part = |status: &MemberStatus| {
         status.member.addr == addr && status.progress.is_some_and(|progress| progress.active)
     };
-    match change_masters(master, Change::Add { id, addr: addr.to_owned(), incarnation: None }).await
-    {
+    match change_masters(master, change).await {
         Err(ProposeError::Refused(Refusal::Membership(MembershipError::AlreadyMember(_))))
             if master.raft().status().members.get(&id).is_some_and(takes_part) =>
         {
@@ -52,6 +54,7 @@ pub async fn remove_master(master: &Master, id: MasterId, force: bool) -> Result
     if !force && !mutant!("a master is removed while another is down") {
         leaves_a_quorum(master, id).await?;
     }
+    end_dry_run(|| check(master, &Change::Remove { id }))?;
     match change_masters(master, Change::Remove { id }).await {
         Err(ProposeError::Refused(Refusal::Membership(MembershipError::NotMember(_)))) => Ok(()),
         outcome => outcome.map_err(|why| ApiError::internal(why.to_string())),
@@ -109,6 +112,15 @@ pub(crate) async fn silent_from_now(master: &Master) -> Vec<String> {
             return silent;
         }
     }
+}
+
+fn check(master: &Master, change: &Change) -> Result<(), ApiError> {
+    master
+        .raft()
+        .membership()
+        .after(change)
+        .map(drop)
+        .map_err(|why| ApiError::internal(why.to_string()))
 }
 
 async fn change_masters(master: &Master, change: Change) -> Result<(), ProposeError> {

@@ -12,6 +12,7 @@ impl Master {
     pub fn members(&self) -> Vec<MasterView> {
         let status = self.raft().status();
         let view = |(id, m): (&MasterId, &MemberStatus)| MasterView {
+            id: id.0,
             addr: m.member.addr.clone(),
             votes: !m.member.learner,
             leads: *id == status.id && status.role.leads(),

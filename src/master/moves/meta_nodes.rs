@@ -18,7 +18,7 @@ use futures::future::join_all;
 use std::collections::BTreeSet;
 
 /// Partitions that move when the request does not say how many.
-const COUNT_DEFAULT: usize = 3;
+pub(crate) const COUNT_DEFAULT: usize = 3;
 
 /// A meta node of which partitions are to move away.
 #[derive(Clone, Debug, Default)]

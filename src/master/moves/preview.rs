@@ -90,7 +90,7 @@ pub fn preview_decommission(
             };
         if !force {
             if let Err(why) = allowed::may_be_replaced(&cluster, dp, &from, false) {
-                return planned(&from, "", why.to_string());
+                return planned(&from, "", why.explanation().to_owned());
             }
         }
         let mut marked = dp.clone();

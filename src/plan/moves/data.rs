@@ -154,7 +154,7 @@ fn waiting(view: &View<'_>, dp: &DataPartition) -> Next {
                 if mv.failures == 0 { mv.asked } else { dp.decommission_retry_time + between };
             return match secs_left(due, PATIENCE_SECS, cluster.wall_secs) {
                 0 => Next::Change(failed(view, why)),
-                _ => wait(format!("{} cannot be removed yet: {why}", mv.from)),
+                _ => wait(format!("{} cannot be removed yet: {}", mv.from, why.explanation())),
             };
         }
     }
@@ -256,7 +256,7 @@ fn leaving(view: &View<'_>, dp: &DataPartition) -> Next {
     // Beside a dead member the nodes may refuse to remove any other one.
     let must_go_first = mv.raft_force && life(cluster, dp, &mv.from) == Life::Dead;
     if let (Err(why), false) = (allowed::majority_is_left(cluster, dp, &mv.from), must_go_first) {
-        return wait(format!("{} cannot be removed yet: {why}", mv.from));
+        return wait(format!("{} cannot be removed yet: {}", mv.from, why.explanation()));
     }
     let via = match view.leader() {
         // By force each host acts alone, so those that stay must be asked.

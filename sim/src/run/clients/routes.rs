@@ -41,8 +41,9 @@ pub const NEVER_SUCCEED: &[(&str, &str)] = &[
 
 /// Parameters that are never given: nodes without room, partitions given up at once, disabled
 /// disks, volumes that cannot be deleted, raft groups changed by force while their nodes answer.
-/// Only the model of the API cancels deletions.
-const UNSAID: [&str; 13] = [
+/// Only the model of the API cancels deletions. A dry run would count as a change.
+const UNSAID: [&str; 14] = [
+    "dryRun",
     "delete",
     "maxDpCntLimit",
     "maxMpCntLimit",

@@ -1,11 +1,13 @@
 //! Health problems by severity, and how many failures the cluster tolerates.
 
+mod advice;
 mod autopilot;
 mod masters;
 mod nodes;
 mod services;
 mod volumes;
 
+pub(crate) use advice::Subject;
 pub use services::Outages;
 
 use crate::ids::{PartitionId, VolumeId};
@@ -274,8 +276,8 @@ fn partitions(
         }
     }
     let being_moved = match under_way {
-        0 => "none is being repaired now: see NODE_DOWN, DISK_BROKEN or REPLICA_LOST; otherwise add replicas with /dataReplica/add or /metaReplica/add".to_owned(),
-        moves => format!("{moves} of them are being moved: see /moves"),
+        0 => "none is being repaired now: see NODE_DOWN, DISK_BROKEN or REPLICA_LOST; otherwise add replicas: cfs-master ctl partition add-replica ID ADDR".to_owned(),
+        moves => format!("{moves} of them are being moved: cfs-master ctl move list"),
     };
     [
         dead.problem(

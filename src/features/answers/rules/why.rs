@@ -277,11 +277,12 @@ pub fn data_node(cluster: &Cluster<'_>, node: &DataNode) -> Answer {
     let (report, liveness) = cluster.heard_data_node(&node.addr);
     let rules = cluster.rules;
     let held = cluster.state.data_partition_count_on(&node.addr);
-    let is_full = report.heard_at.is_some() && usable::data_node_is_full(report);
-    let is_withheld =
-        report.heard_at.is_some() && report.available <= crate::limits::DATA_NODE_RESERVED;
+    let is_measured = report.heard_at.is_some() && report.total > 0;
+    let is_full = is_measured && usable::data_node_is_full(report);
+    let is_withheld = is_measured && report.available <= crate::limits::DATA_NODE_RESERVED;
     let reasons = [
         (node.rd_only, "it is set read-only".to_owned()),
+        (report.total == 0, "it has not reported any usable space yet".to_owned()),
         (is_full, format!("only {} GiB free, and 10 GiB are reserved", report.available / GIB)),
         (
             is_withheld && !is_full,
@@ -363,7 +364,7 @@ fn about_node(
         liveness == Liveness::Inactive
             && held > 0
             && !cluster.state.moves.values().any(|mv| mv.from == addr),
-        format!("to rebuild its replicas now and remove it: cfs-master ctl delete node {addr}"),
+        format!("to rebuild its replicas now and remove it: cfs-master ctl node drain {addr}"),
     );
     let holding = reasons.iter().chain([&unrepaired]).filter(|(holds, _)| *holds);
     Answer {

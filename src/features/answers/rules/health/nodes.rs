@@ -71,9 +71,9 @@ pub(super) fn problems(cluster: &Cluster<'_>, maintained: &Maintained<'_>) -> [O
     }
     let to_do = match (leaving, empty) {
         (0, 0) if record_of(cluster.state).allows(Duty::Heal) => "start them, or let the autopilot rebuild their replicas; for its progress: cfs-master ctl autopilot".to_owned(),
-        (0, 0) => "start them. Their replicas are not rebuilt until you decommission them (cfs-master ctl delete node ADDR) or enable healing: cfs-master ctl autopilot set heal on".to_owned(),
+        (0, 0) => "start them. Their replicas are not rebuilt until you drain them (cfs-master ctl node drain ADDR) or enable healing: cfs-master ctl autopilot set heal on".to_owned(),
         (0, empty) => format!("{empty} of them are decommissioned and empty, and will be removed from the cluster"),
-        (leaving, _) => format!("{leaving} of them are being decommissioned: see /moves"),
+        (leaving, _) => format!("{leaving} of them are being decommissioned: cfs-master ctl status"),
     };
     [
         silent.problem("NODE_DOWN", Severity::Warning, "unreachable storage nodes", to_do),
@@ -81,7 +81,7 @@ pub(super) fn problems(cluster: &Cluster<'_>, maintained: &Maintained<'_>) -> [O
             "DISK_BROKEN",
             Severity::Warning,
             "broken or lost disks",
-            "decommission them with /disk/decommission, then replace them",
+            "drain them (cfs-master ctl disk drain ADDR DISK), then replace them",
         ),
         full.problem(
             "NODE_FULL",
@@ -93,7 +93,7 @@ pub(super) fn problems(cluster: &Cluster<'_>, maintained: &Maintained<'_>) -> [O
             "DISK_FULL",
             Severity::Warning,
             "disks that are full or nearly full",
-            "delete data, or move partitions away: /disk/decommission?addr=ADDR&disk=DISK&count=N",
+            "delete data, or move partitions away: cfs-master ctl disk drain ADDR DISK --count N",
         ),
         ahead.problem(
             "NODE_CLOCK",

@@ -69,7 +69,8 @@ pub(super) fn problems(
             None,
         );
     }
-    let expand = "delete files, or raise the capacity: cfs-cli volume expand NAME GIB";
+    let expand =
+        "delete files, or raise the capacity: cfs-master ctl volume set NAME --capacity GIB";
     [
         stopped.problem(
             "VOLUME_NO_WRITES",

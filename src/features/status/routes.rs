@@ -1,0 +1,193 @@
+//! The routes under `/status`. They reply with JSON only; `ctl` and the console render it.
+
+use super::views::{
+    DiskRow, NodeDetails, NodeRow, Order, PartitionList, PartitionRow, Selection, Summary,
+    VolumeRow, Work,
+};
+use crate::api::handlers::look;
+use crate::api::reply::Reply;
+use crate::api::request::Ctx;
+use crate::api::route::*;
+use crate::ids::PartitionId;
+use crate::master::masters::silent_from_now;
+use crate::model::{PartitionKind, Volume};
+use crate::plan::cluster::Cluster;
+use crate::plan::partition::Found;
+use crate::wire::reply::{code, quoted, ApiError};
+
+pub const ROUTES: &[Route] = &[
+    read(
+        "/status",
+        "masters, capacity, counts and running work; `probe` waits for a reply from each master",
+    )
+    .reads(&[may("probe", Bool)])
+    .to(&summary),
+    read("/status/history", "one sample a minute, for the last 24 hours").to(&history),
+    read("/status/nodes", "state and usage of all nodes").to(&nodes),
+    read("/status/node", "one node, with its disks and its drain")
+        .reads(&[must("addr", Text)])
+        .to(&node),
+    read("/status/disks", "state and usage of all disks").to(&disks),
+    read("/status/volumes", "state and usage of all volumes").to(&volumes),
+    read("/status/volume", "state and usage of one volume")
+        .reads(&[must("name", Text)])
+        .to(&volume),
+    read("/status/partitions", "up to 10,000 partitions, sorted by state, id, volume or used")
+        .reads(&[
+            may("volume", Text),
+            may("node", Text),
+            may("degraded", Bool),
+            may("search", Text),
+        ])
+        .reads(&[may("sort", Text), may("reverse", Bool), may("offset", U32), may("count", U32)])
+        .to(&partitions),
+    read("/status/partition", "one data or meta partition, with its replicas")
+        .reads(&[must("id", U64), may("meta", Bool)])
+        .to(&partition),
+];
+
+const PARTITIONS_DEFAULT: u32 = 100;
+const PARTITIONS_MAX: u32 = 10_000;
+
+const fn read(path: &'static str, purpose: &'static str) -> Route {
+    open(path, GET, Leader, Read, Reader, purpose)
+}
+
+fn found(ctx: &Ctx) -> Found {
+    ctx.master.live().checks.found().clone()
+}
+
+fn flash_down(ctx: &Ctx, cluster: &Cluster<'_>) -> Vec<String> {
+    ctx.master.live().features.outages(cluster).flash_nodes
+}
+
+fn named<'a>(cluster: &Cluster<'a>, name: &str) -> Result<&'a Volume, ApiError> {
+    let unknown =
+        || ApiError::new(code::VOL_NOT_EXISTS, format!("there is no volume {}", quoted(name)));
+    cluster.state.volume_by_name(name).map(|it| &**it).ok_or_else(unknown)
+}
+
+fn unknown_node(addr: &str) -> ApiError {
+    ApiError::new(code::DATA_NODE_NOT_EXISTS, format!("no node has the address {}", quoted(addr)))
+}
+
+fn explain_stalls<'a>(ctx: &Ctx, all: impl Iterator<Item = &'a mut Work>) {
+    look(ctx, |cluster| {
+        all.for_each(|it| {
+            it.explain_stall(cluster, |mv| {
+                ctx.master.live().moves.waits_for(mv).map(|it| it.why.clone())
+            })
+        })
+    });
+}
+
+async fn summary(ctx: Ctx) -> Result<Reply, ApiError> {
+    // Otherwise the leader takes seconds to notice that a master has stopped.
+    let silent = match ctx.form()?.bool_val_or("probe", false)? {
+        true => silent_from_now(&ctx.master).await,
+        false => Vec::new(),
+    };
+    let (name, mut masters) = (&ctx.master.config.cluster_name, ctx.master.members());
+    masters.iter_mut().for_each(|it| it.active &= !silent.contains(&it.addr));
+    let autopilot = ctx.master.live().features.autopilot.clone();
+    let mut summary =
+        look(&ctx, |it| Summary::of(it, name, masters, &found(&ctx), &autopilot.status()));
+    explain_stalls(&ctx, summary.work.iter_mut());
+    Ok(Reply::ok(&summary))
+}
+
+async fn history(ctx: Ctx) -> Result<Reply, ApiError> {
+    let samples = ctx.master.recorded.history.lock().last_day(ctx.master.env.wall().secs());
+    Ok(Reply::ok(&samples))
+}
+
+async fn nodes(ctx: Ctx) -> Result<Reply, ApiError> {
+    Ok(Reply::ok(&look(&ctx, |it| NodeRow::all(it, &flash_down(&ctx, it)))))
+}
+
+async fn node(ctx: Ctx) -> Result<Reply, ApiError> {
+    let addr = ctx.addr(&ctx.form()?).await?;
+    let details = look(&ctx, |it| NodeDetails::of(it, &addr, &flash_down(&ctx, it)));
+    let mut details = details.ok_or_else(|| unknown_node(&addr))?;
+    explain_stalls(
+        &ctx,
+        details.disks.iter_mut().flat_map(|it| &mut it.drain).chain(&mut details.drain),
+    );
+    Ok(Reply::ok(&details))
+}
+
+async fn disks(ctx: Ctx) -> Result<Reply, ApiError> {
+    let all: Vec<DiskRow> = look(&ctx, |it| {
+        it.state.data_nodes.values().flat_map(|node| DiskRow::all(it, node)).collect()
+    });
+    Ok(Reply::ok(&all))
+}
+
+async fn volumes(ctx: Ctx) -> Result<Reply, ApiError> {
+    let found = found(&ctx);
+    let all: Vec<VolumeRow> = look(&ctx, |it| {
+        it.state.volumes.values().map(|volume| VolumeRow::of(it, &found, volume)).collect()
+    });
+    Ok(Reply::ok(&all))
+}
+
+async fn volume(ctx: Ctx) -> Result<Reply, ApiError> {
+    let p = ctx.form()?;
+    look(&ctx, |it| {
+        Ok(Reply::ok(&VolumeRow::of(it, &found(&ctx), named(it, p.required("name")?)?)))
+    })
+}
+
+async fn partitions(ctx: Ctx) -> Result<Reply, ApiError> {
+    let p = ctx.form()?;
+    let count = p.value_or("count", PARTITIONS_DEFAULT)?;
+    if count > PARTITIONS_MAX {
+        return Err(ApiError::param(format!("count must be at most {PARTITIONS_MAX}")));
+    }
+    let order = match p.get("sort") {
+        "" | "state" => Order::State,
+        "id" => Order::Id,
+        "volume" => Order::Volume,
+        "used" => Order::Used,
+        other => {
+            return Err(ApiError::param(format!(
+                "sort must be state, id, volume or used, found {}",
+                quoted(other)
+            )))
+        }
+    };
+    let node = ctx.resolved(p.get("node")).await;
+    look(&ctx, |cluster| {
+        if !node.is_empty() && !cluster.nodes().any(|(_, addr, _)| addr == node) {
+            return Err(unknown_node(&node));
+        }
+        let selection = Selection {
+            volume: p
+                .optional("volume")
+                .map(|name| named(cluster, name))
+                .transpose()?
+                .map(|it| it.id),
+            node: Some(node.as_str()).filter(|it| !it.is_empty()),
+            only_degraded: p.bool_val_or("degraded", false)?,
+            search: p.get("search").trim(),
+            order,
+            is_reversed: p.bool_val_or("reverse", false)?,
+            offset: p.value_or("offset", 0u32)? as usize,
+            count: count as usize,
+        };
+        Ok(Reply::ok(&PartitionList::of(cluster, &found(&ctx), &selection)))
+    })
+}
+
+async fn partition(ctx: Ctx) -> Result<Reply, ApiError> {
+    let p = ctx.form()?;
+    let id = PartitionId(p.value("id")?);
+    let (kind, word) = match p.bool_val_or("meta", false)? {
+        true => (PartitionKind::Meta, "meta"),
+        false => (PartitionKind::Data, "data"),
+    };
+    let row = look(&ctx, |it| PartitionRow::of(it, (kind, id)));
+    Ok(Reply::ok(
+        &row.ok_or_else(|| ApiError::param(format!("there is no {word} partition {id}")))?,
+    ))
+}

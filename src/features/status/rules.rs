@@ -1,0 +1,4 @@
+//! The figures behind the charts.
+
+pub mod history;
+pub mod latency;

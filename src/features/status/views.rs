@@ -1,0 +1,35 @@
+//! The replies under `/status`. `ctl` reads them into the same types.
+
+mod drains;
+mod nodes;
+mod partitions;
+mod summary;
+mod volumes;
+mod work;
+
+pub use nodes::{DiskRow, NodeDetails, NodeRow};
+pub(crate) use partitions::{Order, Selection};
+pub use partitions::{PartitionList, PartitionRow, ReplicaRow};
+pub use summary::{Capacity, NodeCount, PartitionCount, Summary};
+pub use volumes::VolumeRow;
+pub(crate) use work::bytes_moved;
+pub use work::{Work, WorkState};
+
+use crate::model::PartitionKind;
+
+fn kind_word(kind: PartitionKind) -> String {
+    match kind {
+        PartitionKind::Data => "data".to_owned(),
+        PartitionKind::Meta => "meta".to_owned(),
+    }
+}
+
+/// The words whose condition holds.
+fn words<const N: usize>(all: [(bool, &'static str); N]) -> impl Iterator<Item = String> {
+    all.into_iter().filter(|(holds, _)| *holds).map(|(_, word)| word.to_owned())
+}
+
+/// The first of them, or `otherwise`.
+fn first_word<const N: usize>(all: [(bool, &'static str); N], otherwise: &str) -> String {
+    words(all).next().unwrap_or_else(|| otherwise.to_owned())
+}
