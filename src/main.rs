@@ -35,6 +35,7 @@ const STOPS_WITHIN: Duration = Duration::from_secs(20);
 #[command(
     version,
     about,
+    max_term_width = 100,
     disable_version_flag = true,
     subcommand_negates_reqs = true,
     args_conflicts_with_subcommands = true
@@ -73,7 +74,7 @@ enum Command {
     Rebuild(Rebuild),
     /// Export a store for the v3.5.3 Go masters, to roll back to them.
     Export(Export),
-    /// Inspect and administer a running cluster: health, restarts, recovery and access control.
+    /// Inspect and administer a running cluster: status, nodes, volumes, masters, recovery and access.
     Ctl(Ctl),
     /// Generate a configuration file for a new master.
     Init(Init),

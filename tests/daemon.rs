@@ -5,6 +5,8 @@
 mod ask;
 #[path = "daemon/container.rs"]
 mod container;
+#[path = "daemon/ctl.rs"]
+mod ctl;
 #[path = "daemon/disks.rs"]
 mod disks;
 #[path = "daemon/faults.rs"]

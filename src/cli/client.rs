@@ -1,37 +1,51 @@
 //! How the commands connect and authenticate to a running master.
 
+mod masters;
+
 use bytes::Bytes;
 use cfs_master::api::client::{Client, ClientError};
+use cfs_master::api::route::TICKET;
 use cfs_master::env::tokio::production;
 use cfs_master::env::{saved, tls, Env};
 use clap::Args;
 use http::header::{AUTHORIZATION, HOST};
 use http::{Request, StatusCode};
-use std::net::Ipv6Addr;
-use std::path::PathBuf;
+use parking_lot::Mutex;
+use percent_encoding::{utf8_percent_encode, NON_ALPHANUMERIC};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// The variable that may hold a token.
 const TOKEN: &str = "CFS_TOKEN";
-const PORT: u16 = 17010;
+/// A master that takes longer to respond at all is skipped, unless it is the last one.
+const RESPONDS_WITHIN: Duration = Duration::from_secs(3);
+const PROBE_BYTES_MAX: usize = 64 << 10;
 
 #[derive(Args, Clone)]
 pub struct ClientOptions {
-    /// Address of any master, or a comma-separated list to try in order. The default port is 17010.
-    #[arg(long, value_name = "HOST[:PORT]", default_value = "127.0.0.1:17010", global = true)]
-    pub addr: String,
+    /// Masters to try in order; repeat it, or use commas. The default port is 17010. Without it, they come
+    /// from CFS_MASTER_ADDR, /etc/cfs-master/master.json, 127.0.0.1 or ~/.cfs-cli.json.
+    #[arg(long, value_name = "HOST[:PORT]", global = true, help_heading = "Connection")]
+    addr: Vec<String>,
     /// Read the access token from this file instead of the environment variable CFS_TOKEN.
-    #[arg(long, value_name = "FILE", global = true)]
+    #[arg(long, value_name = "FILE", global = true, help_heading = "Connection")]
     token_file: Option<PathBuf>,
+    /// Read a clientIDKey from this file, for masters that require tickets.
+    #[arg(long, value_name = "FILE", global = true, help_heading = "Connection")]
+    ticket_file: Option<PathBuf>,
     /// Connect over TLS and verify the master against this CA certificate (PEM).
-    #[arg(long, value_name = "FILE", global = true)]
+    #[arg(long, value_name = "FILE", global = true, help_heading = "Connection")]
     ca: Option<PathBuf>,
     /// Client certificate (PEM) to present. Requires --key and --ca.
-    #[arg(long, value_name = "FILE", global = true)]
+    #[arg(long, value_name = "FILE", global = true, help_heading = "Connection")]
     cert: Option<PathBuf>,
     /// Private key (PEM) of the client certificate.
-    #[arg(long, value_name = "FILE", global = true)]
+    #[arg(long, value_name = "FILE", global = true, help_heading = "Connection")]
     key: Option<PathBuf>,
+    /// The one that answered last comes first. Empty until they are looked up.
+    #[arg(skip)]
+    masters: Arc<Mutex<Vec<String>>>,
 }
 
 impl ClientOptions {
@@ -46,36 +60,79 @@ impl ClientOptions {
         within: Duration,
     ) -> Result<(StatusCode, Bytes), String> {
         let (client, mut failures) = (Client::new(self.env()?, 0), Vec::new());
-        for addr in self.masters()? {
-            let mut request = Request::get(target).header(HOST, &addr);
+        let (all, target) = (self.masters()?, self.with_ticket(target)?);
+        for (at, addr) in all.iter().enumerate() {
+            let is_last = at + 1 == all.len();
+            // Once a change is sent to a master that hangs, it is not safe to send it to the next.
+            if !is_last && !self.responds(addr).await {
+                failures.push(format!("{addr} does not respond"));
+                continue;
+            }
+            let mut request = Request::get(&target).header(HOST, addr);
             if let Some(token) = self.token()? {
                 request = request.header(AUTHORIZATION, format!("Bearer {token}"));
             }
             let request = request.body(Default::default()).map_err(|why| why.to_string())?;
-            match client.ask(&addr, request, bytes_max, client.env().now() + within).await {
-                // Nothing was sent, so it is safe to try the next master.
+            match client.ask(addr, request, bytes_max, client.env().now() + within).await {
+                // In both cases nothing was done, so it is safe to try the next master.
                 Err(why @ ClientError::Connect { .. }) => failures.push(why.to_string()),
-                answer => return answer.map_err(|why| why.to_string()),
+                Ok((StatusCode::BAD_REQUEST, text))
+                    if !is_last && text.starts_with(b"no leader") =>
+                {
+                    failures.push(format!("{addr} has no leader"))
+                }
+                answer => {
+                    self.masters.lock().rotate_left(at);
+                    return answer.map_err(|why| why.to_string());
+                }
             }
         }
-        Err(failures.join("; "))
+        let hint = if self.addr.is_empty() {
+            "; name the masters with --addr or CFS_MASTER_ADDR"
+        } else {
+            ""
+        };
+        Err(failures.join("; ") + hint)
+    }
+
+    /// Whether a master at this address gives any HTTP response, with or without a leader.
+    async fn responds(&self, addr: &str) -> bool {
+        let Ok(env) = self.env() else { return false };
+        let by = env.now() + RESPONDS_WITHIN;
+        Client::new(env, 0).get(addr, "/livez", PROBE_BYTES_MAX, by).await.is_ok()
+    }
+
+    /// The same credentials for one master alone.
+    pub fn only(&self, typed: &str) -> Result<Self, String> {
+        let addr = vec![masters::master(typed, self.ca.is_some())?];
+        Ok(Self { masters: Arc::new(Mutex::new(addr.clone())), addr, ..self.clone() })
+    }
+
+    /// The master that answered last.
+    pub fn addr(&self) -> String {
+        self.masters.lock().first().cloned().unwrap_or_default()
     }
 
     /// Checks the options before any request is sent.
     pub fn check(&self) -> Result<(), String> {
-        self.masters().and(self.token()).and(self.env()).map(drop)
+        self.masters().and(self.token()).and(self.with_ticket("")).and(self.env()).map(drop)
     }
 
-    /// `HOST:PORT` of each master in `--addr`.
     fn masters(&self) -> Result<Vec<String>, String> {
-        let typed = self.addr.split([',', ' ']).filter(|it| !it.is_empty());
-        let all: Vec<String> =
-            typed.map(|it| master(it, self.ca.is_some())).collect::<Result<_, _>>()?;
+        let mut all = self.masters.lock();
         if all.is_empty() {
-            Err("--addr is empty: specify at least one master".to_owned())
-        } else {
-            Ok(all)
+            *all = masters::find(&self.addr, self.ca.is_some())?;
         }
+        Ok(all.clone())
+    }
+
+    fn with_ticket(&self, target: &str) -> Result<String, String> {
+        let Some(file) = &self.ticket_file else { return Ok(target.to_owned()) };
+        let (key, separator) = (secret(file, "key")?, if target.contains('?') { '&' } else { '?' });
+        Ok(format!(
+            "{target}{separator}{TICKET}={}",
+            utf8_percent_encode(key.trim(), NON_ALPHANUMERIC)
+        ))
     }
 
     fn env(&self) -> Result<Env, String> {
@@ -93,12 +150,7 @@ impl ClientOptions {
 
     fn token(&self) -> Result<Option<String>, String> {
         let text = match &self.token_file {
-            Some(file) => {
-                let bytes =
-                    std::fs::read(file).map_err(|why| format!("{}: {why}", file.display()))?;
-                let text = saved::text(&bytes).filter(|text| !text.trim().is_empty());
-                Some(text.ok_or_else(|| format!("{}: the file contains no token", file.display()))?)
-            }
+            Some(file) => Some(secret(file, "token")?),
             None => std::env::var(TOKEN).ok(),
         };
         let token = text.map(|text| {
@@ -117,47 +169,8 @@ impl ClientOptions {
     }
 }
 
-/// `HOST:PORT` of a master as people type it.
-fn master(typed: &str, has_ca: bool) -> Result<String, String> {
-    let wrong = |why: &str| Err(format!("--addr {typed:?}: {why}"));
-    let rest =
-        match typed.split_once("://").map(|(scheme, rest)| (scheme.to_ascii_lowercase(), rest)) {
-            None => typed,
-            Some((scheme, rest)) if scheme == if has_ca { "https" } else { "http" } => rest,
-            Some((scheme, _)) if scheme == "https" => {
-                return wrong("https requires a CA certificate: specify --ca")
-            }
-            Some(_) => return wrong("the scheme must be http, or https with --ca"),
-        };
-    let rest = rest.trim_end_matches('/');
-    if let Ok(ip) = rest.trim_matches(['[', ']']).parse::<Ipv6Addr>() {
-        return Ok(format!("[{ip}]:{PORT}"));
-    }
-    let (host, port) =
-        rest.rsplit_once(':').map_or((rest, Ok(PORT)), |(host, port)| (host, port.parse()));
-    match port {
-        Ok(port) if !host.is_empty() && !host.contains(['/', '@']) => Ok(format!("{host}:{port}")),
-        _ => wrong("expected HOST or HOST:PORT, without a path"),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn addresses_are_taken_as_people_type_them() {
-        for (typed, meant) in [
-            ("m1", "m1:17010"),
-            ("HTTP://10.0.0.1:80/", "10.0.0.1:80"),
-            ("::1", "[::1]:17010"),
-            ("[::1]", "[::1]:17010"),
-            ("http://[fd00::1]:7", "[fd00::1]:7"),
-        ] {
-            assert_eq!(master(typed, false).unwrap(), meant);
-        }
-        assert!(master("https://m1", false).unwrap_err().contains("--ca"));
-        assert_eq!(master("https://m1", true).unwrap(), "m1:17010");
-        assert!(["m1:x", "m1/admin", ":1", "ftp://m1"].iter().all(|it| master(it, false).is_err()));
-    }
+fn secret(file: &Path, what: &str) -> Result<String, String> {
+    let bytes = std::fs::read(file).map_err(|why| format!("{}: {why}", file.display()))?;
+    let text = saved::text(&bytes).filter(|text| !text.trim().is_empty());
+    text.ok_or_else(|| format!("{}: the file contains no {what}", file.display()))
 }

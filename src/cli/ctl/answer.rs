@@ -1,8 +1,14 @@
 //! One request to a master, and its response.
 
+use super::output::print;
+use super::request::Request;
+use super::{Ctl, Outcome};
 use crate::cli::client::ClientOptions;
 use cfs_master::wire::reply::{code, inert};
+use http::StatusCode;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
+use std::process::ExitCode;
 use std::time::Duration;
 
 /// `/adopt` may wait for unreachable nodes and create thousands of records.
@@ -12,44 +18,98 @@ const ANSWER_BYTES_MAX: usize = 256 << 20;
 /// Why there is no answer.
 pub struct Failure {
     pub text: String,
+    /// That of the master's reply; an internal error where there is none.
+    pub code: i32,
+}
+
+impl Failure {
     /// The request is invalid or not permitted, so a retry cannot succeed.
-    pub is_final: bool,
+    pub fn is_final(&self) -> bool {
+        ![code::INTERNAL_ERROR, code::NO_LEADER, code::PERSISTENCE_BY_RAFT].contains(&self.code)
+    }
+}
+
+impl From<Failure> for String {
+    fn from(failure: Failure) -> Self {
+        failure.text
+    }
 }
 
 /// The text of the answer, or its data as JSON.
-pub async fn try_to_ask(client: &ClientOptions, target: &str) -> Result<String, Failure> {
-    let passing = |text: String| Failure { text, is_final: false };
+pub async fn ask(client: &ClientOptions, request: &Request) -> Result<String, Failure> {
+    let passing = |text: String| Failure { text, code: code::INTERNAL_ERROR };
     let (status, body) =
-        client.get(target, ANSWER_BYTES_MAX, ANSWERS_WITHIN).await.map_err(passing)?;
+        client.get(request.target(), ANSWER_BYTES_MAX, ANSWERS_WITHIN).await.map_err(passing)?;
     let text = String::from_utf8_lossy(&body).into_owned();
-    if !status.is_success() {
-        let text = format!("{} returned {status}: {}", client.addr, text.trim_end());
-        return Err(Failure { text, is_final: status == http::StatusCode::NOT_FOUND });
+    if status == StatusCode::NOT_FOUND {
+        let text = format!(
+            "{} has no route {}: check the port, or upgrade the masters",
+            client.addr(),
+            request.path()
+        );
+        return Err(Failure { text, code: code::PARAM_ERROR });
+    } else if !status.is_success() {
+        return Err(passing(format!("{} returned {status}: {}", client.addr(), text.trim_end())));
     }
-    // A refusal is JSON, whatever was asked for.
+    // A refusal is JSON, whatever was asked for. The side ports report success as 200.
     match serde_json::from_str::<Value>(&text) {
-        Ok(reply) if reply["code"] != 0 => Err(Failure {
+        Ok(reply) if reply["code"] != 0 && reply["code"] != 200 => Err(Failure {
             text: reply["msg"].as_str().unwrap_or("the master rejected the request").to_owned(),
-            is_final: reply["code"] != code::INTERNAL_ERROR
-                && reply["code"] != code::NO_LEADER
-                && reply["code"] != code::PERSISTENCE_BY_RAFT,
+            code: reply["code"].as_i64().map_or(code::PARAM_ERROR, |it| it as i32),
         }),
         Ok(reply) => Ok(reply["data"].to_string()),
         Err(_) => Ok(text),
     }
 }
 
-/// The same where every failure is final.
-pub async fn ask(client: &ClientOptions, target: &str) -> Result<String, String> {
-    try_to_ask(client, target).await.map_err(|failure| failure.text)
+pub fn parse<T: DeserializeOwned>(json: &str) -> Result<T, Failure> {
+    serde_json::from_str(json).map_err(|why| Failure {
+        text: format!("unexpected response: {why}"),
+        code: code::PARAM_ERROR,
+    })
+}
+
+impl Ctl {
+    pub(super) async fn read<T: DeserializeOwned>(&self, request: Request) -> Result<T, Failure> {
+        parse(&ask(&self.client, &request).await?)
+    }
+
+    /// Prints the master's JSON, or what `render` makes of it.
+    pub(super) async fn render<T: DeserializeOwned>(
+        &self,
+        request: Request,
+        render: impl FnOnce(T) -> String,
+    ) -> Outcome {
+        let json = ask(&self.client, &request).await?;
+        print(&if self.json { json } else { render(parse(&json)?) })
+    }
+
+    /// For a route that writes its own text.
+    pub(super) fn formatted(&self, request: Request) -> Request {
+        request.with("format", if self.json { "json" } else { "text" })
+    }
+
+    /// Prints the answer of such a route.
+    pub(super) async fn show(&self, request: Request) -> Outcome {
+        show(&ask(&self.client, &self.formatted(request)).await?)
+    }
+
+    /// The same for a question for yes or no.
+    pub(super) async fn show_verdict(&self, request: Request) -> Outcome {
+        show_verdict(&ask(&self.client, &self.formatted(request)).await?)
+    }
 }
 
 /// Prints a response, with terminal control characters neutralized.
-pub fn show(answer: &str) {
+pub fn show(answer: &str) -> Outcome {
     match serde_json::from_str::<Value>(answer) {
-        Ok(_) => println!("{answer}"),
-        Err(_) => println!("{}", inert(answer.trim_end())),
+        Ok(_) => print(answer),
+        Err(_) => print(&inert(answer)),
     }
+}
+
+pub fn show_verdict(answer: &str) -> Outcome {
+    show(answer).map(|_| ExitCode::from(u8::from(!is_good(answer))))
 }
 
 /// The answer to a question for yes or no, as text or as JSON.

@@ -1,11 +1,21 @@
 //! `cfs-master ctl autopilot`.
 
-use super::{encoded, listed};
+use super::answer::ask;
+use super::change::assignments;
+use super::progress::{follow, Poll};
+use super::request::{listed, to};
+use super::restart::Period;
+use super::{Ctl, Outcome};
+use cfs_master::features::status::views::{Summary, Work, WorkState};
+use cfs_master::plan::autopilot::ROUND_INTERVAL;
+use cfs_master::view::units::count;
 use clap::Subcommand;
+use serde::Deserialize;
 
 #[derive(Subcommand)]
 pub enum Order {
     /// Preview all moves, as if the duties were on and no brake held them. Changes nothing.
+    #[command(after_help = example!("autopilot plan --add 6"))]
     Plan {
         /// Duties, separated by commas. The default is all that are not off.
         duty: Option<String>,
@@ -21,6 +31,7 @@ pub enum Order {
     },
     /// Set the mode of duties, or a budget.
     #[command(arg_required_else_help = true)]
+    #[command(after_help = example!("autopilot set heal,space on"))]
     Set {
         /// heal, space, placement, balance or leaders, separated by commas; or all.
         #[arg(requires = "mode")]
@@ -45,23 +56,19 @@ pub enum Order {
         window: Option<String>,
     },
     /// Run duties until nothing is left to do, without changing their modes.
+    #[command(after_help = example!("autopilot run balance --wait"))]
     Run {
         /// heal, space, placement, balance or leaders, separated by commas; or all.
         duty: String,
+        /// Wait until nothing is left to do, and show progress. Exits 1 if partitions are blocked.
+        #[arg(long)]
+        wait: bool,
     },
     /// Start nothing for a period. Moves in flight continue.
-    Hold {
-        /// Duration, such as 40m, 4h or 2d.
-        #[arg(long = "for", value_name = "TIME", default_value = "1h")]
-        time: String,
-        /// Reason to display.
-        #[arg(long, default_value = "")]
-        reason: String,
-        /// End the hold now.
-        #[arg(long)]
-        end: bool,
-    },
+    #[command(after_help = example!("autopilot hold --for 4h --reason 'network work'"))]
+    Hold(Period),
     /// Confirm that unreachable nodes are lost, so that they are healed without waiting, however many have failed.
+    #[command(after_help = example!("autopilot approve 10.0.1.1:17310"))]
     Approve {
         /// Addresses of the nodes.
         #[arg(value_name = "HOST:PORT", required = true)]
@@ -69,37 +76,121 @@ pub enum Order {
     },
 }
 
-/// Path and query, to which further parameters can be appended.
-pub fn target(order: Option<&Order>) -> String {
-    let given = |pairs: &[(&str, &Option<String>)]| -> String {
-        pairs
-            .iter()
-            .filter_map(|(name, value)| Some(format!("{name}={}&", encoded(value.as_deref()?))))
-            .collect()
-    };
+pub async fn run(ctl: &Ctl, order: Option<&Order>) -> Outcome {
     match order {
-        None => "/autopilot?".to_owned(),
+        None => ctl.show(to("/autopilot")).await,
         Some(Order::Plan { duty, add, zone, without }) => {
-            format!(
-                "/autopilot/plan?{}without={}&",
-                given(&[("duty", duty), ("add", add), ("zone", zone)]),
-                listed(without)
+            ctl.show(
+                to("/autopilot/plan")
+                    .given("duty", duty)
+                    .given("add", add)
+                    .given("zone", zone)
+                    .with("without", listed(without)),
             )
+            .await
         }
         Some(Order::Set { duty, mode, wait, node_copies, disk_copies, balance_gib, window }) => {
-            let modes =
-                given(&[("duty", duty), ("mode", mode), ("wait", wait), ("window", window)]);
-            let budgets = given(&[
+            let budgets = [
+                ("wait", wait),
+                ("window", window),
                 ("nodeCopies", node_copies),
                 ("diskCopies", disk_copies),
                 ("balanceGiB", balance_gib),
-            ]);
-            format!("/autopilot/set?{modes}{budgets}")
+            ];
+            let request = budgets
+                .iter()
+                .fold(to("/autopilot/set"), |it, (name, value)| it.given(name, value));
+            let values = assignments(
+                &[&[(duty.as_deref().unwrap_or_default(), mode)], &budgets[..]].concat(),
+            );
+            let plan = plan(ctl, duty.as_deref().filter(|_| mode.as_deref() == Some("on"))).await;
+            ctl.preview(format!("Set {values}.{plan}"))
+                .show(request.given("duty", duty).given("mode", mode))
+                .await
         }
-        Some(Order::Run { duty }) => format!("/autopilot/run?duty={}&", encoded(duty)),
-        Some(Order::Hold { time, reason, end }) => {
-            format!("/autopilot/hold?for={}&reason={}&end={end}&", encoded(time), encoded(reason))
+        Some(Order::Run { duty, wait }) => {
+            let change = ctl.preview(format!("Run {duty} once.{}", plan(ctl, Some(duty)).await));
+            let request = to("/autopilot/run").with("duty", duty);
+            if !wait || ctl.dry_run {
+                return change.show(request).await;
+            }
+            // It may have a warning.
+            ctl.preview(change.send(request).await?.unwrap_or_default());
+            change.ended(await_duties(ctl, duty).await?)
         }
-        Some(Order::Approve { nodes }) => format!("/autopilot/approve?node={}&", listed(nodes)),
+        Some(Order::Hold(period)) => {
+            period.apply(ctl, "the hold of the autopilot", to("/autopilot/hold")).await
+        }
+        Some(Order::Approve { nodes }) => {
+            let preview =
+                format!("Treat {} as lost, so that healing does not wait.", listed(nodes));
+            ctl.preview(preview).show(to("/autopilot/approve").with("node", listed(nodes))).await
+        }
     }
+}
+
+/// What these duties would move. A new leader cannot tell yet, which must not block the change.
+async fn plan(ctl: &Ctl, duties: Option<&str>) -> String {
+    let Some(duties) = duties else { return String::new() };
+    let plan = ask(&ctl.client, &to("/autopilot/plan").with("duty", duties)).await;
+    plan.unwrap_or_default().lines().map(|it| format!("\n  {it}")).collect()
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Status {
+    duties: Vec<Duty>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Duty {
+    duty: String,
+    runs_once: bool,
+    running: usize,
+    waiting: usize,
+}
+
+/// Waits until a run of these duties is over. An error names what it has left undone.
+async fn await_duties(ctl: &Ctl, duties: &str) -> Result<Result<String, String>, String> {
+    let duties = duties.to_lowercase();
+    let is_meant = |name: &str| {
+        (duties == "all" && name != "replicas") || duties.split(',').any(|it| it.trim() == name)
+    };
+    // The figures are those of the autopilot's last round.
+    tokio::time::sleep(2 * ROUND_INTERVAL).await;
+    let mut most_bytes = 0;
+    follow(async || {
+        let Status { duties: mut all } = ctl.read(to("/autopilot?format=json")).await?;
+        all.retain(|it| is_meant(&it.duty));
+        let goes_on = |it: &Duty| it.runs_once || it.running > 0;
+        if !all.is_empty() && !all.iter().any(goes_on) {
+            return Ok(Poll::Ended(match all.iter().map(|it| it.waiting).sum() {
+                0 => Ok("The autopilot has finished.".into()),
+                left => Err(format!(
+                    "The run has ended with {} left; see cfs-master ctl autopilot",
+                    count(left, "partition")
+                )),
+            }));
+        }
+        let work = ctl
+            .read::<Summary>(to("/status"))
+            .await?
+            .work
+            .into_iter()
+            .filter(|work| all.iter().any(|it| it.duty == work.kind));
+        let Some(it) = work.min_by_key(|it| it.state != WorkState::Running) else {
+            return Ok(Poll::Waiting("the autopilot's next round".into()));
+        };
+        most_bytes = it.bytes_left.max(most_bytes);
+        let bytes_done = most_bytes - it.bytes_left;
+        let progress = (most_bytes > 0).then(|| bytes_done as f64 / most_bytes as f64);
+        Ok(Poll::Working(Work {
+            bytes_done,
+            progress,
+            left: if progress.is_some() { 0 } else { it.left },
+            ..it
+        }))
+    })
+    .await
 }

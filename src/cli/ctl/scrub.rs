@@ -1,15 +1,17 @@
 //! `cfs-master ctl scrub`.
 
-use super::{ask, encoded, show, Ctl};
-use cfs_master::env::tokio::production;
+use super::answer::{parse, Failure};
+use super::change::assignments;
+use super::progress::{follow, Poll};
+use super::request::{to, Request};
+use super::{Ctl, Outcome};
+use cfs_master::features::status::views::Work;
+use cfs_master::go::GoTime;
+use cfs_master::view::units::count;
 use clap::Args;
 use serde::Deserialize;
 use std::process::ExitCode;
-use std::time::Duration;
-
-const POLL_EVERY: Duration = Duration::from_secs(1);
-/// Polls in a row that may fail, as while the masters elect a leader.
-const FAILURES_MAX: u32 = 30;
+use time::OffsetDateTime;
 
 #[derive(Args)]
 pub struct Scrub {
@@ -33,6 +35,29 @@ pub struct Scrub {
     /// Stop the scrub with this number.
     #[arg(long, value_name = "NUMBER", conflicts_with_all = ["volume", "partition", "deep", "repair", "wait", "status"])]
     stop: Option<u64>,
+    #[command(flatten)]
+    settings: Settings,
+}
+
+#[derive(Args)]
+#[group(conflicts_with_all = ["volume", "partition", "deep", "repair", "wait", "status", "stop"])]
+#[command(next_help_heading = "Settings (they start no scrub)")]
+struct Settings {
+    /// Hours between scheduled scrubs; 0 disables them.
+    #[arg(long, value_name = "HOURS")]
+    interval_hours: Option<u64>,
+    /// Hours between scheduled deep scrubs; 0 disables them.
+    #[arg(long, value_name = "HOURS")]
+    deep_interval_hours: Option<u64>,
+    /// Read rate limit of scrubs, in MiB/s.
+    #[arg(long, value_name = "MIB")]
+    scrub_mib: Option<u64>,
+    /// Read rate limit for verifying moves, in MiB/s.
+    #[arg(long, value_name = "MIB")]
+    verify_mib: Option<u64>,
+    /// Read rate limit per disk, in MiB/s.
+    #[arg(long, value_name = "MIB")]
+    disk_mib: Option<u64>,
 }
 
 /// What the command needs of `/scrub/status`.
@@ -49,81 +74,85 @@ struct Status {
 #[serde(rename_all = "PascalCase")]
 struct Run {
     number: u64,
-    total: u64,
-    compared: u64,
-    skipped: u64,
+    total: usize,
+    compared: usize,
+    skipped: usize,
     bytes_read: u64,
-}
-
-async fn status(ctl: &Ctl, target: &str) -> Result<Status, String> {
-    let answer = ask(&ctl.client, &format!("{target}format=json")).await?;
-    serde_json::from_str(&answer).map_err(|why| format!("unexpected response: {why}"))
+    started_at: GoTime,
 }
 
 impl Scrub {
     /// With `--wait` or `--status` the exit code is 1 unless all is well.
-    pub async fn run(&self, ctl: &Ctl) -> Result<ExitCode, String> {
-        let number = match self.stop {
-            Some(number) => {
-                status(ctl, &format!("/scrub/stop?number={number}&")).await.map(|_| Some(number))?
-            }
-            None if self.status => None,
-            None => Some(self.start(ctl).await?),
-        };
-        let target =
-            number.map_or("/scrub/status?".to_owned(), |it| format!("/scrub/status?number={it}&"));
-        let last = if self.wait {
-            self.await_end(ctl, &target).await?
-        } else {
-            status(ctl, &target).await?
-        };
-        let format = if ctl.json { "json" } else { "text" };
-        show(&ask(&ctl.client, &format!("{target}format={format}")).await?);
-        Ok(ExitCode::from(u8::from((self.wait || self.status) && !last.ok)))
-    }
-
-    async fn start(&self, ctl: &Ctl) -> Result<u64, String> {
-        let scope = match (&self.volume, self.partition) {
-            (Some(volume), _) => format!("volume={}&", encoded(volume)),
-            (None, Some(id)) => format!("id={id}&"),
-            (None, None) => String::new(),
-        };
-        let started =
-            status(ctl, &format!("/scrub/start?{scope}deep={}&repair={}&", self.deep, self.repair))
-                .await?;
-        let run = started.running.iter().chain(&started.ended).next();
-        run.map(|run| run.number)
-            .ok_or_else(|| "the master did not return a scrub number".to_owned())
-    }
-
-    /// Prints a line to standard error whenever the progress has changed.
-    async fn await_end(&self, ctl: &Ctl, target: &str) -> Result<Status, String> {
-        let (env, mut shown, mut failures) = (production(), String::new(), 0);
-        loop {
-            match status(ctl, target).await {
-                Ok(now) => {
-                    let line = match now.running.first() {
-                        Some(Run { total, compared, skipped, bytes_read, .. }) => {
-                            format!(
-                                "{} of {total} partitions, {} MiB read",
-                                compared + skipped,
-                                bytes_read >> 20
-                            )
-                        }
-                        None if self.repair && now.repairing > 0 => {
-                            format!("partitions being repaired: {} (see /moves)", now.repairing)
-                        }
-                        None => return Ok(now),
-                    };
-                    if line != shown {
-                        eprintln!("{line}");
-                    }
-                    (shown, failures) = (line, 0);
-                }
-                Err(why) if failures == FAILURES_MAX => return Err(why),
-                Err(_) => failures += 1,
-            }
-            env.sleep(POLL_EVERY).await;
+    pub async fn run(&self, ctl: &Ctl) -> Outcome {
+        let it = &self.settings;
+        let settings = [
+            ("intervalHours", &it.interval_hours),
+            ("deepIntervalHours", &it.deep_interval_hours),
+            ("scrubMiB", &it.scrub_mib),
+            ("verifyMiB", &it.verify_mib),
+            ("diskMiB", &it.disk_mib),
+        ];
+        if settings.iter().any(|it| it.1.is_some()) {
+            let request =
+                settings.iter().fold(to("/scrub/set"), |it, (name, value)| it.given(name, value));
+            return ctl.preview(format!("Set {}.", assignments(&settings))).show(request).await;
+        } else if let Some(number) = self.stop {
+            let change = ctl.preview(format!("Stop scrub {number}. Its findings are kept."));
+            return change.show(to("/scrub/stop").with("number", number)).await;
+        } else if self.status {
+            let status: Status = ctl.read(to("/scrub/status?format=json")).await?;
+            return ctl
+                .show(to("/scrub/status"))
+                .await
+                .map(|_| ExitCode::from(u8::from(!status.ok)));
         }
+        let change = ctl.preview(self.preview());
+        let request = to("/scrub/start?format=json")
+            .given("volume", &self.volume)
+            .given("id", &self.partition);
+        let Some(started) =
+            change.send(request.with("deep", self.deep).with("repair", self.repair)).await?
+        else {
+            return change.previewed();
+        };
+        let started: Status = parse(&started)?;
+        let run = started.running.iter().chain(&started.ended).next();
+        let status = to("/scrub/status")
+            .with("number", run.ok_or("the master did not return a scrub number")?.number);
+        let is_ok = !self.wait || follow(async || self.poll(ctl, status.clone()).await).await?;
+        ctl.show(status).await.map(|_| ExitCode::from(u8::from(!is_ok)))
+    }
+
+    fn preview(&self) -> String {
+        let scope = self
+            .volume
+            .as_ref()
+            .map(|it| format!("volume {it}"))
+            .or(self.partition.map(|it| format!("data partition {it}")));
+        let depth = if self.deep { "all bytes" } else { "sizes and CRCs" };
+        let then = if self.repair { ", and replace damaged replicas" } else { "" };
+        format!("Compare {depth} in {}{then}.", scope.as_deref().unwrap_or("the cluster"))
+    }
+
+    async fn poll(&self, ctl: &Ctl, request: Request) -> Result<Poll<bool>, Failure> {
+        let now: Status = ctl.read(request.with("format", "json")).await?;
+        Ok(match now.running.first() {
+            Some(run) => {
+                let done = run.compared + run.skipped;
+                let work = Work {
+                    kind: "scrub".into(),
+                    done,
+                    left: run.total.saturating_sub(done),
+                    ..Work::default()
+                };
+                let elapsed =
+                    OffsetDateTime::now_utc().unix_timestamp() - run.started_at.unix_secs();
+                Poll::Working(Work { bytes_done: run.bytes_read, ..work.estimated(elapsed) })
+            }
+            None if self.repair && now.repairing > 0 => {
+                Poll::Waiting(format!("the repair of {}", count(now.repairing, "partition")))
+            }
+            None => Poll::Ended(now.ok),
+        })
     }
 }

@@ -1,6 +1,8 @@
 //! Polls until the response is positive, and shows the progress on standard error.
 
-use super::answer::{is_good, try_to_ask};
+use super::answer::{ask, is_good};
+use super::progress::NO_ANSWER_FOR;
+use super::request::Request;
 use crate::cli::client::ClientOptions;
 use cfs_master::env::tokio::production;
 use cfs_master::wire::reply::printable;
@@ -8,8 +10,6 @@ use serde_json::Value;
 use std::time::Duration;
 
 const ASKS_AGAIN_AFTER: Duration = Duration::from_secs(2);
-/// Masters that restart or elect a leader answer again within this time.
-const NO_ANSWER_FOR: Duration = Duration::from_secs(120);
 /// Lines of an answer that stand for it.
 const PROGRESS_LINES: usize = 3;
 
@@ -35,12 +35,12 @@ impl Patience {
     };
 
     /// The first good answer, or the last one.
-    pub async fn ask(self, client: &ClientOptions, target: &str) -> Result<String, String> {
+    pub async fn ask(self, client: &ClientOptions, request: &Request) -> Result<String, String> {
         let env = production();
         let began = env.now();
         let (mut shown, mut changed, mut answered) = (String::new(), began, began);
         loop {
-            let answer = try_to_ask(client, target).await;
+            let answer = ask(client, request).await;
             let now = env.now();
             let progress = match &answer {
                 Ok(answer) if is_over(answer) => return Ok(answer.clone()),
@@ -49,7 +49,7 @@ impl Patience {
                     summary(answer)
                 }
                 Err(it)
-                    if it.is_final
+                    if it.is_final()
                         && (now.since(began) >= self.refusals_pass_within
                             || !it.text.contains("to be unreachable")) =>
                 {
@@ -83,7 +83,8 @@ fn is_over(answer: &str) -> bool {
 
 /// One line that changes when the answer does.
 fn summary(answer: &str) -> String {
-    let lines: Vec<&str> = answer.lines().map(str::trim).collect();
+    let lines: Vec<&str> =
+        answer.lines().map(str::trim).filter(|it| !it.starts_with("can be stopped")).collect();
     let is_news = |line: &&&str| {
         line.starts_with("not ready")
             || line.starts_with("no: ")

@@ -242,7 +242,8 @@ impl Cluster {
     fn say_what_to_try(&self) {
         let master = &self.masters.addrs()[0];
         let data_node = self.fleet.addrs().into_iter().next().unwrap_or_default();
-        println!("\ntry, in another terminal:");
+        println!("\nthe console is at http://{master}/\ntry, in another terminal:");
+        println!("  cfs-master ctl --addr {master} status");
         for path in [
             "/admin/getCluster".to_owned(),
             format!("/admin/getVol?name={VOLUME}"),

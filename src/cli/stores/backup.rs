@@ -35,7 +35,7 @@ impl BackUp {
             let said = String::from_utf8_lossy(&file[..file.len().min(500)]).into_owned();
             format!(
                 "{} returned {status} without a valid backup: {}",
-                self.client.addr,
+                self.client.addr(),
                 said.trim_end()
             )
         })?;

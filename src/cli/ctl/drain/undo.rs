@@ -1,0 +1,93 @@
+//! Returns a drained node or disk to service. Each takes several requests, and can be repeated if one fails.
+
+use super::Source;
+use crate::cli::ctl::request::to;
+use crate::cli::ctl::{Ctl, Outcome};
+use cfs_master::features::status::views::{DiskRow, NodeDetails, Work, WorkState};
+use cfs_master::model::BalancePlan;
+use cfs_master::wire::reply::printable;
+
+/// `nodeType` of `/admin/setNodeRdOnly`.
+const META_NODE: u8 = 1;
+
+fn is_open(drain: &Option<Work>) -> bool {
+    drain.as_ref().is_some_and(|it| it.state.is_active() || it.state == WorkState::Paused)
+}
+
+pub async fn node(ctl: &Ctl, details: &NodeDetails, yes: bool) -> Outcome {
+    let source = Source { node: &details.node.addr, disk: None, is_whole: true };
+    let name = source.name();
+    if details.drain.as_ref().is_none_or(|it| it.state == WorkState::Done) {
+        return Err(format!("{name} is not being drained"));
+    }
+    let mut preview =
+        format!("Cancel the drain of {name}. Moves in flight are rolled back or finished.");
+    let requests = match details.node.kind.as_str() {
+        "data" => {
+            for disk in details.disks.iter().filter(|it| it.disabled) {
+                preview += &format!("\n  enable disk {} ({})", printable(&disk.path), disk.state);
+            }
+            // The reset deletes the drains of all disks, and must not leave their moves behind.
+            let disks = details.disks.iter().filter(|it| is_open(&it.drain));
+            let disks =
+                disks.map(|it| source.request("/disk/cancelDecommission").with("disk", &it.path));
+            let node = ["/dataNode/cancelDecommission", "/dataNode/resetDecommissionStatus"];
+            disks.chain(node.map(|it| source.request(it))).collect()
+        }
+        _ => {
+            let plan = ctl.read::<BalancePlan>(to("/metaNode/getBalanceTask")).await.ok();
+            let Some(plan) = plan
+                .filter(|it| it.drained_node() == Some(source.node) && details.node.partitions > 0)
+            else {
+                return Err(format!(
+                    "all replicas are already leaving {name}; to keep it, cancel one of its moves"
+                ));
+            };
+            let stop = (plan.status == "running").then(|| to("/metaNode/stopBalanceTask"));
+            let enable = source
+                .request("/admin/setNodeRdOnly")
+                .with("nodeType", META_NODE)
+                .with("rdOnly", false);
+            stop.into_iter().chain([enable, to("/metaNode/deleteBalanceTask")]).collect::<Vec<_>>()
+        }
+    };
+    let change = ctl.preview(preview);
+    // Somebody may be about to pull such a disk.
+    change.confirm(yes || !details.disks.iter().any(|it| it.replaceable && it.drain.is_some()))?;
+    for request in requests {
+        change.send(request).await?;
+    }
+    change.done(format!("Returned {name} to service."))
+}
+
+pub async fn disk(ctl: &Ctl, node: &NodeDetails, disk: &DiskRow) -> Outcome {
+    let source = Source { node: &disk.node, disk: Some(&disk.path), is_whole: true };
+    let name = source.name();
+    if is_open(&node.drain) {
+        return Err(format!(
+            "the whole node is being drained; see cfs-master ctl node undrain {}",
+            disk.node
+        ));
+    }
+    let is_open = is_open(&disk.drain);
+    let (preview, path) = match disk.state.as_str() {
+        _ if is_open => (
+            format!("Cancel the drain of {name}. Moves in flight are rolled back or finished."),
+            "/disk/cancelDecommission",
+        ),
+        "lost" => (format!("Load {name} again, and let it accept replicas."), "/disk/reloadDisk"),
+        "broken" => {
+            return Err(format!(
+                "{name} is still reported as broken: replace it, and restart the node"
+            ))
+        }
+        _ => (format!("Let {name} accept replicas again."), "/disk/recommission"),
+    };
+    let change = ctl.preview(preview);
+    change.send(source.request(path)).await?;
+    change.done(if is_open {
+        format!("Cancelled the drain of {name}.")
+    } else {
+        format!("Returned {name} to service.")
+    })
+}

@@ -1,0 +1,131 @@
+//! Planned restarts and downtime: `ok-to-stop`, `prepare-restart`, `maintenance` and `mute`.
+
+use super::answer::{ask, is_good, show_verdict};
+use super::request::{listed, to, Request};
+use super::waiting::Patience;
+use super::{Ctl, Outcome};
+use clap::{Args, Subcommand, ValueEnum};
+
+#[derive(Subcommand)]
+pub enum Command {
+    /// Check whether these storage nodes and masters can safely be stopped together. Exits 1 if
+    /// not.
+    #[command(after_help = example!("ok-to-stop 10.0.1.1:17310 --wait"))]
+    OkToStop {
+        /// HOST:PORT of a node or master, or HOST for all of them on that machine.
+        #[arg(required = true)]
+        nodes: Vec<String>,
+        /// Wait until it is safe to stop them and every restarted node has loaded its partitions.
+        #[arg(long)]
+        wait: bool,
+        /// Also fail if a volume would be left without a writable partition.
+        #[arg(long)]
+        keep_writable: bool,
+    },
+    /// Move raft leaders off a storage node before a restart. Exits 0 if it is safe to restart.
+    #[command(after_help = example!("prepare-restart 10.0.1.1:17310"))]
+    PrepareRestart {
+        /// HOST:PORT of a storage node, or HOST for all storage nodes on that machine.
+        #[arg(value_name = "HOST[:PORT]")]
+        node: String,
+        /// Also fail if a volume would be left without a writable partition.
+        #[arg(long)]
+        keep_writable: bool,
+    },
+    /// Put a node or zone into maintenance. While all other nodes are up, `health` does not report
+    /// it as down and its disks are not decommissioned automatically.
+    #[command(after_help = example!("maintenance node 10.0.1.1:17310 --for 40m --reason 'new memory'"))]
+    Maintenance {
+        place: Place,
+        /// Address of the node, or name of the zone.
+        name: String,
+        #[command(flatten)]
+        period: Period,
+    },
+    /// Temporarily hide a health code from `health`.
+    #[command(after_help = example!("mute DISK_FULL --for 4h"))]
+    Mute {
+        /// Health code, such as NODE_DOWN.
+        code: String,
+        #[command(flatten)]
+        period: Period,
+    },
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+pub enum Place {
+    Node,
+    Zone,
+}
+
+#[derive(Args)]
+pub struct Period {
+    /// Duration, such as 40m, 4h or 2d.
+    #[arg(long = "for", value_name = "TIME", default_value = "1h")]
+    time: String,
+    /// Reason to display.
+    #[arg(long, default_value = "")]
+    reason: String,
+    /// End it now.
+    #[arg(long)]
+    end: bool,
+}
+
+impl Period {
+    /// Starts or ends `what`.
+    pub async fn apply(&self, ctl: &Ctl, what: &str, request: Request) -> Outcome {
+        let Self { time, reason, end } = self;
+        let preview =
+            if *end { format!("End {what}.") } else { format!("Start {what}, for {time}.") };
+        ctl.preview(preview)
+            .show(request.with("for", time).with("reason", reason).with("end", end))
+            .await
+    }
+}
+
+impl Command {
+    pub async fn run(&self, ctl: &Ctl) -> Outcome {
+        match self {
+            Self::OkToStop { nodes, wait, keep_writable } => {
+                let request =
+                    to("/okToStop").with("addr", listed(nodes)).with("keepWritable", keep_writable);
+                match wait {
+                    true => show_verdict(
+                        &Patience::STOP.ask(&ctl.client, &ctl.formatted(request)).await?,
+                    ),
+                    false => ctl.show_verdict(request).await,
+                }
+            }
+            Self::PrepareRestart { node, keep_writable } => {
+                prepare(ctl, &listed(std::slice::from_ref(node)), *keep_writable).await
+            }
+            Self::Maintenance { place, name, period } => {
+                let place = if matches!(place, Place::Node) { "node" } else { "zone" };
+                period
+                    .apply(
+                        ctl,
+                        &format!("maintenance of {place} {name}"),
+                        to("/maintenance").with(place, name),
+                    )
+                    .await
+            }
+            Self::Mute { code, period } => {
+                period
+                    .apply(ctl, &format!("the mute of {code}"), to("/mute").with("code", code))
+                    .await
+            }
+        }
+    }
+}
+
+async fn prepare(ctl: &Ctl, node: &str, keep_writable: bool) -> Outcome {
+    let request = |path| to(path).with("addr", node).with("keepWritable", keep_writable);
+    let preview = format!("Move the raft leaders off {node}, if it is safe to stop.");
+    if ctl.dry_run {
+        let verdict = ask(&ctl.client, &request("/okToStop")).await?;
+        let change = ctl.preview(format!("{preview}\n{verdict}"));
+        return change.ended(if is_good(&verdict) { Ok(verdict) } else { Err(verdict) });
+    }
+    let answer = ctl.preview(preview).send(ctl.formatted(request("/prepareRestart"))).await?;
+    show_verdict(&answer.unwrap_or_default())
+}

@@ -1,0 +1,256 @@
+//! A day's work with `cfs-master ctl`, on the cluster of `cfs-master dev`.
+
+use crate::ask::{leader, started};
+use crate::masters::Masters;
+use crate::signal::signal;
+use serde_json::{json, Map, Value};
+use std::io::{BufRead, BufReader};
+use std::process::{Child, Command, Stdio};
+
+const PROGRAM: &str = env!("CARGO_BIN_EXE_cfs-master");
+
+struct Ran {
+    code: i32,
+    out: String,
+    err: String,
+}
+
+/// Runs a line with one variable that names the masters.
+fn run(variable: (&str, &str), line: &str) -> Ran {
+    let mut command = Command::new(PROGRAM);
+    let done = command
+        .env_clear()
+        .envs([variable])
+        .arg("ctl")
+        .args(shlex::split(line).unwrap())
+        .output()
+        .unwrap();
+    let [out, err] = [done.stdout, done.stderr].map(|it| String::from_utf8(it).unwrap());
+    assert!(!out.contains('\x1b') && !err.contains(['\x1b', '\r']), "{line}: {out}{err}");
+    Ran { code: done.status.code().unwrap(), out, err }
+}
+
+struct Dev {
+    process: Child,
+    net: u8,
+    _dir: tempfile::TempDir,
+}
+
+impl Drop for Dev {
+    fn drop(&mut self) {
+        let _ = self.process.kill().and_then(|()| self.process.wait());
+    }
+}
+
+impl Dev {
+    fn start(net: u8) -> Self {
+        let (dir, mut command) = (tempfile::tempdir().unwrap(), Command::new(PROGRAM));
+        command.args(["dev", "--net", &net.to_string(), "--dir"]).arg(dir.path());
+        let mut dev = Self {
+            process: command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap(),
+            net,
+            _dir: dir,
+        };
+        let mut lines = BufReader::new(dev.process.stdout.as_mut().unwrap()).lines();
+        assert!(lines.any(|it| it.unwrap().ends_with("is the leader")));
+        dev.ok("ok-to-stop --wait @101");
+        dev
+    }
+
+    /// `@` stands for the network.
+    fn run(&self, line: &str) -> Ran {
+        let net = format!("127.0.{}.", self.net);
+        run(("CFS_MASTER_ADDR", &"@1,@2,@3".replace('@', &net)), &line.replace('@', &net))
+    }
+
+    fn ok(&self, line: &str) -> Ran {
+        let ran = self.run(line);
+        assert_eq!(ran.code, 0, "{line}: {}{}", ran.err, ran.out);
+        ran
+    }
+
+    fn json(&self, line: &str) -> Value {
+        serde_json::from_str(&self.ok(&format!("{line} --json")).out).expect(line)
+    }
+
+    /// A host of data partition 1, its disk there, and the node that is no host.
+    fn places(&self) -> [String; 3] {
+        let replicas = self.json("partition show 1")["Replicas"].take();
+        let spare =
+            (101..=104).find(|it| !replicas.to_string().contains(&format!(".{it}:"))).unwrap();
+        let [host, disk] =
+            ["Node", "Disk"].map(|key| replicas[0][key].as_str().unwrap().to_owned());
+        [host, disk, format!("@{spare}:17310")]
+    }
+}
+
+#[test]
+fn a_dry_run_changes_nothing_and_bad_input_is_refused() {
+    let dev = Dev::start(111);
+    let [host, disk, spare] = dev.places();
+    for line in
+        ["token create old --role reader", "settings set DecommissionLimit 5", "scrub --wait"]
+    {
+        dev.ok(line);
+    }
+    let state = || {
+        let all =
+            ["audit", "settings", "token list", "move list", "move history"].map(|it| dev.json(it));
+        let states = |line| {
+            dev.json(line)
+                .as_array()
+                .unwrap()
+                .iter()
+                .map(|it| json!([it["ID"], it["Flags"], it["Drain"], it["Total"]]))
+                .collect::<Value>()
+        };
+        let autopilot = dev.json("autopilot");
+        let others = [
+            &autopilot["Settings"],
+            &autopilot["HoldSecs"],
+            &dev.json("status")["Health"]["Quiet"],
+            &dev.json("protect")["Mode"],
+        ];
+        json!([all, others, (["master list", "node list", "disk list", "volume list"].map(states))])
+    };
+    let before = state();
+    let changes = format!(
+        "node drain {host} --wait; node drain {host} --to {spare}; node drain @201 --count 1; disk drain {host} {disk};
+        disk undrain {host} {disk}; volume set demo --capacity 200; partition add-replica 1 {spare} --wait;
+        partition remove-replica 1 {host} --yes; master add 4 @4 --wait; master remove 3 --yes; master transfer-leader;
+        master log-level @1:17020 debug; settings set LoadFactor 2; settings --undo 1; autopilot set all on;
+        autopilot run balance --wait; autopilot hold; scrub --repair --wait; scrub --stop 1; scrub --disk-mib 5;
+        prepare-restart {host}; maintenance node {host}; mute NODE_DOWN; admit @120:17310; protect warn;
+        token create new --role admin; token withdraw old; grant --address 10.0.0.1 --role node;
+        delete volume demo --confirm demo; delete node {host}; delete master @3:17010"
+    );
+    for line in changes.split(';') {
+        let shown = dev.json(&format!("{line} --dry-run"));
+        assert!(shown["DryRun"] == true && shown["Preview"] != "", "{line}: {shown}");
+    }
+    for (line, why) in [
+        ("settings set DecomissionLimit 1", "did you mean DecommissionLimit?"),
+        ("settings set DpRepairTimeOut 5", "with a unit"),
+        ("settings set VolDeletionDelayTimeHour 90m", "multiple of 1h"),
+        ("settings set MarkDiskBrokenThreshold 50", "ratio"),
+        ("settings set MetaNodeGOGC 5 --dry-run", "30"),
+        ("token create old --role admin --dry-run", "already exists"),
+        ("master add 2 @4 --dry-run", "member"),
+        ("master remove 3", "--yes"),
+        ("volume set demo --replicas 2", "--yes"),
+        ("node drain @10", "no node"),
+        ("node drain @101 --count 0", "invalid value"),
+        ("node undrain @101", "not being drained"),
+        ("disk drain @101 '/disk1&count=1'", "no disk"),
+        ("partition list --count 10001", "at most 10000"),
+    ] {
+        let Ran { code, err, .. } = dev.run(line);
+        assert!(code == 2 && err.contains(why), "{line}: {err}");
+    }
+    assert_eq!(state(), before);
+}
+
+#[test]
+fn disks_and_nodes_are_drained_and_shown() {
+    let dev = Dev::start(112);
+    let [host, disk, _] = dev.places();
+    let row = || {
+        dev.json(&format!("disk list {host}"))
+            .as_array()
+            .unwrap()
+            .iter()
+            .find(|it| it["Path"] == disk)
+            .cloned()
+            .unwrap()
+    };
+    let Ran { out, err, .. } = dev.ok(&format!("disk drain {host} {disk} --wait"));
+    assert!(err.starts_with("Drain disk") && out.ends_with("can be replaced.\n"), "{err}{out}");
+    assert_eq!(
+        json!([row()["State"], row()["Partitions"], row()["Drain"]["Progress"]]),
+        json!(["drained", 0, 1.0])
+    );
+    dev.ok(&format!("disk undrain {host} {disk}"));
+    assert_eq!(row()["State"], "ok");
+
+    let [host, ..] = dev.places();
+    // A paused drain keeps its count. Whoever asked for all replicas learns that some stayed.
+    dev.ok(&format!("node drain {host} --count 1"));
+    dev.ok(&format!("node drain {host} --pause"));
+    let Ran { code, out, .. } = dev.run(&format!("node drain {host} --wait"));
+    assert!(code == 1 && out.contains("still in use"), "{out}");
+    assert!(dev.run(&format!("node undrain {host}")).err.contains("not being drained"));
+    assert!(dev.ok(&format!("node drain {host}")).out.starts_with("Draining"));
+    let work = dev.json("status")["Work"].take();
+    assert!(work.as_array().unwrap().iter().any(|it| it["Node"] == host), "{work}");
+    assert!(dev.ok(&format!("node drain {host} --wait")).out.contains("removed from the cluster"));
+    assert_eq!(dev.json("node list --kind data").as_array().unwrap().len(), 3);
+    assert!(!dev.ok("partition list").out.contains(&host));
+
+    // No node is left to take these replicas.
+    let [host, ..] = dev.places();
+    dev.ok(&format!("node drain {host}"));
+    dev.ok(&format!("node drain {host} --pause"));
+    assert_eq!(dev.json(&format!("node show {host}"))["Flags"], json!(["drain paused"]));
+    dev.ok(&format!("node undrain {host}"));
+    assert_eq!(dev.json(&format!("node show {host}"))["Why"]["State"], "accepts new partitions");
+
+    let reads = format!(
+        "status,node list,node show {host},disk list,volume list,volume show demo,partition list,\
+        partition show 1 --meta,move history,move show 1 --wait,master list,settings"
+    );
+    for line in reads.split(',') {
+        let out = dev.ok(line).out;
+        assert!(out.lines().count() > 1 && out.lines().all(|it| it.len() <= 100), "{out}");
+        assert!(!dev.json(line).is_null());
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn each_setting_has_a_meaning_and_is_set_by_its_name() {
+    let masters = started(Masters::new(113, 1, Map::new()).unwrap()).await;
+    let ctl = |line: &str| run(("CFS_MASTER_ADDR", &masters.addr(1)), line);
+    let all = || serde_json::from_str::<Vec<Value>>(&ctl("settings --json").out).unwrap();
+    for (at, it) in all().iter().enumerate() {
+        let [name, unit, value] = ["Name", "Unit", "Value"].map(|key| it[key].as_str().unwrap());
+        assert_ne!(it["Meaning"], "", "{name}");
+        let (typed, stored) = match (name, unit) {
+            // These two need a UUID, and a key in the configuration.
+            ("ClusterUuidEnable" | "LegacyDataMediaType", _) => continue,
+            _ if it["SetBy"] == "" => continue,
+            _ if value == "false" => ("true", "true"),
+            ("MetaNodeMemoryLowPer", _) => ("0.25", "0.25"),
+            (_, "ratio") => ("0.5", "0.5"),
+            (_, "%") => ("50", "50"),
+            (_, "bytes") => ("1,2", "[1,2]"),
+            (_, "ns") => ("2m", "120000000000"),
+            (_, "ms") => ("2m", "120000"),
+            (_, "s") => ("2m", "120"),
+            (_, "h") => ("3d", "72"),
+            _ => ("2000000", "2000000"),
+        };
+        assert_eq!(ctl(&format!("settings set {name} {typed} --dry-run")).code, 0, "{name}");
+        assert_eq!(all()[at]["Value"], value, "{name}");
+        let err = ctl(&format!("settings set {name} {typed}")).err;
+        assert_eq!(all()[at]["Value"], stored, "{name}: {err}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_master_that_hangs_is_skipped_and_replaced() {
+    let mut masters = started(Masters::new(114, 3, Map::new()).unwrap()).await;
+    let config = masters.configure(1).unwrap();
+    let ctl = |line: &str| {
+        let ran = run(("CFS_MASTER_CONFIG", config.to_str().unwrap()), line);
+        assert_eq!(ran.code, 0, "{line}: {}{}", ran.err, ran.out);
+    };
+    ctl("master list --wait");
+    ctl("master transfer-leader 2");
+    signal(&masters.running[&1], "STOP");
+    ctl("master remove 1 --yes");
+    masters.kill(1).await;
+    std::fs::remove_dir_all(masters.dir.path().join("m1")).unwrap();
+    masters.start(1).unwrap();
+    ctl("master add 1 127.0.114.1 --wait");
+    ctl("--addr 127.0.114.9 --addr 127.0.114.3 master transfer-leader 1");
+    assert_eq!(leader(&masters).await, 1);
+}
