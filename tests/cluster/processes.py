@@ -15,6 +15,7 @@ META_NODES = [f"127.0.0.{i}:17210" for i in range(11, 15)]
 DATA_NODES = [f"127.0.0.{i}:17310" for i in range(21, 26)]
 LATE_DATA_NODE = "127.0.0.26:17310"  # It joins after a backup.
 EMPTY_DATA_NODES = ["127.0.0.27:17310", "127.0.0.28:17310"]  # They join to be filled.
+NEW_DATA_NODE = "127.0.0.29:17310"  # It takes the place of a drained one.
 OWNER = "owner1"
 AUTH_KEY = hashlib.md5(OWNER.encode(), usedforsecurity=False).hexdigest()
 GIB = 1 << 30
@@ -131,7 +132,7 @@ class Cluster:
             timeout=600,
             check=False,
         )
-        return done.returncode, done.stdout + done.stderr
+        return done.returncode, done.stderr + done.stdout
 
     def ctl(self, *arguments: str) -> tuple[int, str]:
         return self.command("ctl", "--addr", self.masters.leader(), *arguments)

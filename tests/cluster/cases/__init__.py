@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from ..run import Run
 from ..volume import MIB, Layout, Volume
-from . import autopilot, failures, leader, meta, moves, restarts, scrub
+from . import autopilot, day, failures, leader, meta, moves, restarts, scrub
 
 YOUNG = Layout("young", 1, 100 * MIB)
 IDLE = Layout("idle", 1, 1100 * MIB)
@@ -56,4 +56,5 @@ CASES = [
     Case("scrub-removed", "find and repair a removed extent", SCRUB, scrub.removed_file, False),
     Case("rolling", "restart all nodes as the manual says", ROLLING, restarts.rolling, False),
     Case("backup", "lose the masters, restore an old backup", ROLLING, restarts.old_backup, False),
+    Case("day", "a day's work with ctl alone", ROLLING, day.work, False),
 ]

@@ -26,7 +26,7 @@ def rolling(run: Run, volume: Volume) -> None:
         _restart_in_turn(run.cluster, volume, META_NODES + DATA_NODES, problems)
     count, pause_s = volume.workload.acknowledged_between(began, time.monotonic())
     say(f"rolling: {count} overwrites, longest pause {pause_s:.1f} s")
-    _check_bytes(volume, problems)
+    check_bytes(volume, problems)
     problems.conclude()
 
 
@@ -64,7 +64,7 @@ def old_backup(run: Run, volume: Volume) -> None:
         cluster.unmount(name)
     cluster.unmount(volume.name)
     cluster.mount(volume.name)
-    _check_bytes(volume, problems)
+    check_bytes(volume, problems)
     problems.check(LATE_DATA_NODE in volume.hosts(), "the move after the backup is not recorded")
     problems.check("gone" not in _volumes(cluster), "the deleted volume is back")
     code, said = cluster.ctl("fsck")
@@ -129,7 +129,7 @@ def _set_aside(cluster: Cluster) -> set[str]:
     return {str(path) for node in nodes for path in cluster.directory(node).glob("*/expired_*")}
 
 
-def _check_bytes(volume: Volume, problems: Problems) -> None:
+def check_bytes(volume: Volume, problems: Problems) -> None:
     misread = volume.workload.wrong_blocks(everything=True)
     say(f"{volume.name}: {len(volume.workload.errors)} writes failed, {len(misread)} wrong blocks")
     problems.check(volume.workload.overwrites, "no overwrite was acknowledged")
