@@ -6,7 +6,7 @@ use super::{Judged, VOLUME};
 use crate::nodes::{Damage, Kind, Mishap};
 use crate::run::request::AUTH_KEY;
 use cfs_master::limits::GIB;
-use cfs_master::model::{Counter, Duty};
+use cfs_master::model::{Counter, Duty, PartitionKind};
 use cfs_master::wire::opcode::Opcode;
 use serde_json::{json, Value};
 use std::collections::BTreeSet;
@@ -34,7 +34,7 @@ impl Desk {
     }
 
     /// Waits for the duty's advice, and lets it work until `is_done`.
-    async fn let_work(&mut self, duty: Duty, is_done: impl Fn(&Self) -> bool) -> Judged {
+    pub(super) async fn let_work(&mut self, duty: Duty, is_done: impl Fn(&Self) -> bool) -> Judged {
         let (name, first) = (duty.text(), self.state().counter(Counter::Move) + 1);
         self.pass(ADVISED_WITHIN).await?;
         self.shows(STATUS, MOVED_WITHIN, "advice", |it| {
@@ -240,8 +240,13 @@ impl Desk {
             return self.let_work(Duty::Leaders, |it| led(it) <= node.parts.len() / 2 + 2).await;
         }
         let used = self.fleet().space(&node.addr).1;
-        let (duty, total) =
-            *self.stream.pick(&[(Duty::Space, used * 21 / 20), (Duty::Balance, 40 * GIB)]);
+        // `balance` skips partitions that have moved today, so it may not reach the goal.
+        let has_moved =
+            self.state().past_moves.values().any(|it| {
+                it.kind == PartitionKind::Data && node.parts.contains_key(&it.partition.0)
+            });
+        let duties = [(Duty::Space, used * 21 / 20), (Duty::Balance, 40 * GIB)];
+        let (duty, total) = *self.stream.pick(&duties[..if has_moved { 1 } else { 2 }]);
         self.fleet().resize(&node.addr, Some(total));
         let goal = if duty == Duty::Space { total * 17 / 20 } else { used * 3 / 4 };
         self.let_work(duty, |it| it.fleet().space(&node.addr).1 <= goal).await?;
