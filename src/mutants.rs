@@ -188,4 +188,5 @@ const AUTOPILOT: &[Mutant] = &[
     Mutant { name: "a node is given up at once", caught_by: "P3" },
     Mutant { name: "moves in flight take no budget", caught_by: "P5" },
     Mutant { name: "nodes that fail together are given up", caught_by: "O10" },
+    Mutant { name: "new partitions ignore racks", caught_by: "O4" },
 ];

@@ -24,6 +24,7 @@ pub use load::limiter;
 pub(crate) use load::{cache, share};
 use load::{joined, long_reads, timings, workers};
 use routing::scrutiny;
+pub(crate) use routing::v3_6;
 pub use routing::{openapi, params, reply, request, route, table};
 
 pub use handlers::volume::auth_key;

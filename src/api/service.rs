@@ -26,6 +26,7 @@ use super::share::{Place, Shares};
 use super::timings::{self, Timings};
 use super::waiting::Waiting;
 use super::workers::Workers;
+use crate::api::v3_6;
 use crate::env::{Mono, Wall, Whom};
 use crate::features::hooks;
 use crate::go::form::{self, Source};
@@ -277,7 +278,8 @@ impl Service {
         let ticket = allowed.as_ref().ok().and_then(Option::as_deref);
         let by = Arc::new(audit::caller(&ctx, &state, ticket));
         ctx.caller = by.clone();
-        let warning = match allowed.and_then(|_| scrutiny::examine(&ctx)) {
+        let allowed = allowed.and_then(|_| v3_6::translate(&mut ctx));
+        let warning = match allowed.and_then(|()| scrutiny::examine(&ctx)) {
             Ok(warning) => warning,
             Err(fault) => {
                 audit::write_line(&by, Some(&fault));

@@ -82,6 +82,10 @@ record! {
         flash_groups_off: bool = "FlashGroupsOff", unless is_unset;
         /// Limit of manual flash tasks at a time, if an operator set one. Not in v3.5.3 either.
         flash_task_limit: Option<i32> = "FlashTaskLimit", unless is_unset;
+        /// Of CubeFS 3.6, as the next one. 0 is none, 1 weak, 2 strong.
+        rack_aware_level: u8 = "RackAwareLevel", unless is_unset;
+        /// Seconds; 0 is the default.
+        follower_read_lease_time: u64 = "FollowerReadLeaseTime", unless is_unset;
     }
 }
 

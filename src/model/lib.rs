@@ -23,6 +23,7 @@ pub mod meta_partition;
 pub mod moves;
 pub mod nodes;
 pub mod own;
+pub mod pools;
 pub mod protection;
 pub mod record;
 mod scrub;

@@ -8,6 +8,9 @@ use crate::go::List;
 use crate::ids::{NodeId, NodeSetId, PartitionId};
 use crate::wire::peer::Peer;
 
+/// The rack of the nodes that have been given none.
+pub const DEFAULT_RACK: &str = "default";
+
 record! {
     /// `#dn#<id>#<addr>`.
     pub struct DataNode {
@@ -48,6 +51,8 @@ record! {
         media_type: MediaType = "MediaType";
         /// Data partitions on this node; 0 means the cluster's limit.
         max_dp_cnt_limit: u64 = "MaxDpCntLimit";
+        /// Empty: [`DEFAULT_RACK`].
+        rack: String = "Rack", unless String::is_empty;
     }
 }
 
@@ -114,6 +119,8 @@ record! {
         /// Its own limit of partitions, 0 for the cluster's. Not in v3.5.3, which forgets it at a
         /// change of leader.
         partition_limit: u64 = "PartitionLimit", unless super::record::is_unset;
+        /// Empty: [`DEFAULT_RACK`].
+        rack: String = "Rack", unless String::is_empty;
     }
 }
 

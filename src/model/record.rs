@@ -102,6 +102,11 @@ impl Extra {
         self.0.get_or_insert_with(Box::default).insert(name, value);
     }
 
+    /// Null if there is no such field.
+    pub fn get(&self, name: &str) -> &Value {
+        self.0.as_ref().and_then(|fields| fields.get(name)).unwrap_or(&Value::Null)
+    }
+
     /// The fields, by name.
     pub fn iter(&self) -> impl Iterator<Item = (&String, &Value)> {
         self.0.iter().flat_map(|fields| fields.iter())

@@ -119,6 +119,11 @@ record! {
         /// Milliseconds.
         remote_cache_same_region_timeout: i64 = "RemoteCacheSameRegionTimeout", or 100,
             set by Number("remoteCacheSameRegionTimeout", ANY);
+        /// For clients of CubeFS 3.6, as the next one. 0: the limit in GB applies.
+        remote_cache_max_file_size_mb: i64 = "RemoteCacheMaxFileSizeMB", unless super::record::is_unset,
+            set by Number("remoteCacheMaxFileSizeMB", 0..=i64::MAX);
+        min_read_ahead_size: i64 = "MinReadAheadSize", unless super::record::is_unset,
+            set by Number("minReadAheadSize", 0..=i64::MAX);
     }
 }
 
@@ -136,6 +141,10 @@ record! {
 impl JsonRecord for Volume {
     fn place(&self) -> Key {
         Key::Volume(self.id)
+    }
+
+    fn read(text: &str) -> Result<Self, crate::go::json::Error> {
+        Ok(crate::go::json::from_str::<Self>(text)?.read_3_6(text))
     }
 }
 

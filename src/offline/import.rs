@@ -7,6 +7,7 @@
 //! about itself (members, revisions, digest). The new group's log begins behind the applied index.
 
 mod kinds;
+mod unsupported;
 
 use crate::env::storage::{each_piece, piece_after, Pair};
 use crate::env::{Batch, Durability, Store, StoreError, View};
@@ -49,6 +50,8 @@ pub struct Findings {
     pub left_out: usize,
     /// Violated invariants. They do not keep the new masters from working.
     pub odd: Vec<String>,
+    /// Features of CubeFS 3.6, each with the number of records that use it and the first of their keys.
+    pub unsupported: BTreeMap<&'static str, (usize, String)>,
 }
 
 impl Findings {
@@ -75,6 +78,9 @@ impl fmt::Display for Findings {
         }
         for what in &self.odd {
             writeln!(f, "warning:    {what}")?;
+        }
+        for (feature, (count, key)) in &self.unsupported {
+            writeln!(f, "unsupported: {feature}: used by {count} of the records, such as {key:?}")?;
         }
         if self.left_out > 0 {
             writeln!(
@@ -105,6 +111,7 @@ pub fn examine(source: &dyn View, cluster: &str) -> Result<Findings, ImportError
         return Err(ImportError::NoIndex);
     }
     let (mut state, mut kinds, mut left_out) = (State::new(), BTreeMap::<String, usize>::new(), 0);
+    let mut unsupported = BTreeMap::new();
     each_piece(source, |mut pairs| {
         let all = pairs.len();
         pairs.retain(|(key, _)| is_kept(key));
@@ -113,6 +120,11 @@ pub fn examine(source: &dyn View, cluster: &str) -> Result<Findings, ImportError
             pairs.iter().filter_map(|(key, _)| std::str::from_utf8(key).ok()).filter_map(Key::parse)
         {
             *kinds.entry(kind(&key)).or_default() += 1;
+        }
+        for (key, value) in &pairs {
+            for feature in unsupported::used_by(&String::from_utf8_lossy(key), value) {
+                unsupported.entry(feature).or_insert_with(|| (0, shown(key))).0 += 1;
+            }
         }
         state.load_more(pairs).map_err(ImportError::from)
     })?;
@@ -148,6 +160,7 @@ pub fn examine(source: &dyn View, cluster: &str) -> Result<Findings, ImportError
         odd: odd.collect(),
         kinds,
         left_out,
+        unsupported,
     })
 }
 

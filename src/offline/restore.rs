@@ -69,6 +69,17 @@ pub fn stagger_node_ids(pairs: &mut Pairs, now: i64) {
 pub fn for_go(source: &dyn View) -> Result<Pairs, ImportError> {
     let mut pairs = at_rest(source)?;
     pairs.retain(|key, _| !key.starts_with(b"~"));
+    for (key, value) in &mut pairs {
+        let place = std::str::from_utf8(key)
+            .ok()
+            .and_then(Key::parse)
+            .filter(|it| matches!(it, Key::Volume(_)));
+        if let Some(volume) =
+            place.and_then(|it| crate::model::Volume::decode(&it, value).ok()?.for_3_6())
+        {
+            *value = volume.encode();
+        }
+    }
     pairs.insert(key::APPLIED.into(), b"0".to_vec());
     Ok(pairs)
 }

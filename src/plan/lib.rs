@@ -41,6 +41,7 @@ pub mod moves;
 pub mod node_set;
 pub mod partition;
 pub mod placement;
+pub mod racks;
 pub mod read_only;
 pub mod reports;
 pub mod rules;

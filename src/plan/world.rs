@@ -7,8 +7,8 @@ use crate::go::List;
 use crate::ids::{NodeId, NodeSetId, PartitionId, VolumeId};
 use crate::limits::{DATA_PARTITION_SIZE_DEFAULT, GIB};
 use crate::model::{
-    DataNode, DataPartition, MediaType, MetaNode, MetaPartition, NodeSet, Record, StorageClass,
-    Volume, Zone,
+    ClusterValue, DataNode, DataPartition, MediaType, MetaNode, MetaPartition, NodeSet, Record,
+    StorageClass, Volume, Zone,
 };
 use crate::state::State;
 use crate::wire::report::{
@@ -88,6 +88,17 @@ impl World {
                 NodeSetId(set),
             ));
         }
+    }
+
+    /// Puts the first data nodes into racks, one for each letter.
+    pub fn rack(&mut self, racks: &str, level: u8) {
+        for (node, rack) in self.state.data_nodes.clone().values().zip(racks.chars()) {
+            self.put(DataNode { rack: rack.into(), ..DataNode::clone(node) });
+        }
+        self.put(ClusterValue {
+            rack_aware_level: level,
+            ..ClusterValue::clone(&self.state.settings)
+        });
     }
 
     /// Adds or replaces a record.

@@ -205,6 +205,8 @@ pub(super) struct Node {
     pub is_cut_off: bool,
     /// It listens, and has not decided yet which of its replicas it keeps.
     pub is_loading: bool,
+    /// It runs CubeFS 3.6, and is configured with this rack.
+    pub upgraded: Option<String>,
     /// How long it takes to open its replicas after that. See [`Fleet::load_slowly`].
     pub loads_for: Option<Duration>,
     /// Replicas on its disks that its process has not opened.
@@ -709,6 +711,7 @@ impl Node {
             down_since: 0,
             is_cut_off: false,
             is_loading: false,
+            upgraded: None,
             loads_for: None,
             unloaded: BTreeSet::new(),
             changed: Arc::default(),

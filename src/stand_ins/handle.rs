@@ -76,6 +76,12 @@ pub(super) fn handle(
 ) -> Outcome {
     let Some(node) = state.node(addr) else { return refuse(format!("no node {addr}")) };
     let (kind, own_id, is_loading) = (node.view.kind, node.view.id, node.is_loading);
+    if let Some(what) =
+        node.upgraded.as_ref().and_then(|_| super::v3_6::check_task(opcode, request).err())
+    {
+        state.breaches.push(super::Breach { node: addr.to_owned(), what: what.clone() });
+        return refuse(what);
+    }
     let number = |key: &str| request[key].as_u64();
     let text = |key: &str| request[key].as_str().unwrap_or_default().to_owned();
     // Requests write the key in either case, which Go ignores.

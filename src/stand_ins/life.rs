@@ -120,7 +120,7 @@ impl Fleet {
         else {
             return;
         };
-        let target = registration(kind, addr, &zone, media);
+        let target = registration(kind, addr, &zone, media) + &self.further_registration(addr);
         loop {
             let reply = self.get(env, addr, &target).await;
             if let Some(id) = reply.as_ref().ok().and_then(Value::as_u64) {
@@ -280,7 +280,7 @@ impl Fleet {
     }
 
     /// Notes that the masters broke something on a node.
-    fn breach(&self, addr: &str, what: String) {
+    pub(super) fn breach(&self, addr: &str, what: String) {
         tracing::info!(node = addr, what, "a master violated a safety rule");
         self.lock().breaches.push(Breach { node: addr.to_owned(), what });
     }

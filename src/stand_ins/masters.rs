@@ -50,12 +50,22 @@ impl Fleet {
         body: Bytes,
     ) -> Result<T, Failure> {
         let known = self.lock().answered_last.get(who).copied();
+        let headers: &[(&str, &str)] =
+            if self.is_upgraded(who) { &[super::v3_6::USER_AGENT] } else { &[] };
         let mut failure = Failure::Unreachable;
         for n in known.into_iter().chain(0..self.masters.len()) {
             let (connect_by, answer_by) = (env.now() + CONNECT, env.now() + CONNECT + ANSWER);
             let (master, body) = (&self.masters[n], body.clone());
-            let answer =
-                http::call(env, master, method.clone(), target, body, connect_by, answer_by).await;
+            let answer = http::call_with(
+                env,
+                master,
+                (method.clone(), headers),
+                target,
+                body,
+                connect_by,
+                answer_by,
+            )
+            .await;
             let status = answer.as_ref().map(|answer| answer.status);
             tracing::debug!(
                 node = who,

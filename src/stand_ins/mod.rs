@@ -24,6 +24,7 @@ mod replica;
 mod report;
 mod serve;
 mod task;
+mod v3_6;
 mod writes;
 
 pub use direct::{Call, Heartbeat};

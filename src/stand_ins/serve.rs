@@ -137,8 +137,15 @@ impl Fleet {
     pub(super) async fn call_back(&self, env: &Env, addr: &str, volume: &str) -> bool {
         let target = format!("/admin/getVol?{}", http::query(&[("name", volume)]));
         for _ in 0..CALL_BACKS_MAX {
-            let reply = self.ask::<Code>(env, addr, Method::GET, &target, Bytes::new()).await;
-            match reply.ok().and_then(|reply| reply.code) {
+            let code = match self.is_upgraded(addr) {
+                true => self.load_volume(env, addr, &target).await,
+                false => self
+                    .ask::<Code>(env, addr, Method::GET, &target, Bytes::new())
+                    .await
+                    .ok()
+                    .and_then(|it| it.code),
+            };
+            match code {
                 Some(0) => return true,
                 Some(VOL_NOT_EXISTS) => return false,
                 _ => env.sleep(CALL_BACK_AGAIN).await,

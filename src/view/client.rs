@@ -5,6 +5,8 @@
 use super::data_partition::{DataPartitionResponse, DataPartitionsView};
 use super::meta_partition::MetaPartitionView;
 use super::volume::VolView;
+use crate::go::List;
+use crate::model::pools::{self, DEFAULT_REGION, MEMORY_STORE};
 use crate::model::{DataPartition, MetaPartition, Volume, VolumeType};
 use crate::plan::cluster::Cluster;
 use crate::plan::volume::{class_stats, Facts};
@@ -59,6 +61,8 @@ fn meta_partition_view(
         start: p.start,
         end: p.end,
         members: p.hosts.to_vec(),
+        region: DEFAULT_REGION.into(),
+        store_mode: MEMORY_STORE,
         status: seen.status.0,
         ..Default::default()
     };
@@ -91,14 +95,16 @@ pub fn data_partitions(cluster: &Cluster<'_>, volume: &Volume) -> Option<DataPar
     if views.is_empty() && volume.vol_type == VolumeType::HOT {
         return None;
     }
+    let stat_by_class: List<_> = if volume.dp_read_only_when_vol_full {
+        class_stats(cluster, volume).into()
+    } else {
+        List::default()
+    };
     Some(DataPartitionsView {
         data_partitions: views,
         vol_read_only: facts.full || volume.forbidden,
-        stat_by_class: if volume.dp_read_only_when_vol_full {
-            class_stats(cluster, volume).into()
-        } else {
-            Default::default()
-        },
+        stat_by_pool: super::pools::stats(&stat_by_class),
+        stat_by_class,
     })
 }
 
@@ -108,6 +114,7 @@ fn data_partition_view(
     facts: &Facts,
 ) -> DataPartitionResponse {
     let seen = data_partition::assess(cluster, p, facts);
+    let media = p.effective_media_type(cluster.rules.legacy_media_type);
     DataPartitionResponse {
         partition_type: p.partition_type,
         partition_id: p.partition_id.0,
@@ -118,6 +125,7 @@ fn data_partition_view(
         epoch: 0,
         is_recover: p.is_recover,
         is_discard: p.is_discard,
-        media_type: p.effective_media_type(cluster.rules.legacy_media_type).0,
+        media_type: media.0,
+        pool_id: pools::of_media(media),
     }
 }

@@ -2,11 +2,14 @@
 
 use super::meta_partition::BadPartitionView;
 use super::node::NodeView;
+use super::pools::{self, PoolStat};
 use super::volume::VolStatInfo;
 use crate::config::Config;
 use crate::features::memory::Memory;
+use crate::go::List;
 use crate::go::{self, duration};
 use crate::ids::MasterId;
+use crate::model::pools::DEFAULT_REGION;
 use crate::model::{Counter, MediaType, StorageClass, Volume};
 use crate::plan::cluster::Cluster;
 use crate::plan::statistics::{NodesTotal, Statistics, ZoneNodes};
@@ -36,6 +39,8 @@ pub struct ClusterInfo {
     pub cluster_uuid_enable: bool,
     pub cluster_enable_snapshot: bool,
     pub raft_partition_can_using_different_port: bool,
+    /// Seconds.
+    pub follower_read_lease_time: u64,
 }
 
 /// Reply of `/admin/getCluster`.
@@ -102,6 +107,10 @@ pub struct ClusterView {
     pub flash_write_flow_limit: i64,
     pub flash_key_flow_limit: i64,
     pub remote_client_flow_limit: i64,
+    pub stat_of_pool: List<PoolStat>,
+    pub stat_migrate_pool: List<PoolStat>,
+    pub default_meta_region: &'static str,
+    pub rack_aware_level: u8,
 }
 
 /// Space of all nodes of a kind, GiB cut. `UsedRatio` is "" before the first statistics.
@@ -233,6 +242,11 @@ impl ClusterInfo {
             dir_children_num_limit: s.dir_children_num_limit,
             flash_read_timeout: s.flash_node_handle_read_timeout,
             flash_key_flow_limit: s.flash_key_flow_limit,
+            follower_read_lease_time: match s.follower_read_lease_time {
+                // The longest that all known sources of 3.6 accept. Each meta leader writes three log entries per lease.
+                0 => 60,
+                set => set,
+            },
             ebs_addr: config.blobstore_addr.clone(),
             service_path: config.blobstore_service_path.clone(),
             cluster_uuid: s.cluster_uuid.clone(),
@@ -297,6 +311,10 @@ impl ClusterView {
             master_nodes: masters.collect(),
             meta_nodes: NodeView::meta_nodes(cluster),
             data_nodes: NodeView::data_nodes(cluster),
+            stat_of_pool: pools::stats(&stat_of_storage_class),
+            stat_migrate_pool: pools::stats(&stat_migrate_storage_class),
+            default_meta_region: DEFAULT_REGION,
+            rack_aware_level: s.rack_aware_level,
             stat_of_storage_class,
             stat_migrate_storage_class,
             forbid_write_op_of_proto_ver0: s.forbid_write_op_of_proto_ver0,

@@ -1,9 +1,11 @@
 //! Data partitions as replies show them.
 
 use super::held;
+use super::pools::PoolStat;
 use super::replica_report::ReplicaReport;
 use crate::go::{self, json::uint_keys, GoTime, List};
 use crate::ids::PartitionId;
+use crate::model::pools;
 use crate::model::{
     DataNode, DataPartition, DecommissionStatus, DecommissionType, InternedList, PartitionKind,
     RestoreReplica, Volume, VolumeType,
@@ -11,6 +13,7 @@ use crate::model::{
 use crate::plan::cluster::Cluster;
 use crate::plan::data_partition::{assess, forbids_proto_0, lost_its_leader, Assessment};
 use crate::plan::partition::Partition;
+use crate::plan::racks;
 use crate::plan::reports::{DataPartitionReports, DataReplica as Reported};
 use crate::plan::volume::Facts;
 use crate::wire::peer::Peer;
@@ -51,6 +54,8 @@ pub struct DataPartitionInfo {
     pub forbidden: bool,
     pub media_type: u32,
     pub forbid_write_op_of_proto_ver0: bool,
+    pub pool_id: u8,
+    pub racks: Vec<String>,
 }
 
 /// One replica of a data partition.
@@ -104,6 +109,7 @@ pub struct DataPartitionsView {
     pub data_partitions: Vec<DataPartitionResponse>,
     pub vol_read_only: bool,
     pub stat_by_class: List<StatOfStorageClass>,
+    pub stat_by_pool: List<PoolStat>,
 }
 
 /// A data partition as clients see it.
@@ -121,6 +127,7 @@ pub struct DataPartitionResponse {
     pub is_recover: bool,
     pub is_discard: bool,
     pub media_type: u32,
+    pub pool_id: u8,
 }
 
 /// Reply of `/dataPartition/diagnose`.
@@ -311,6 +318,10 @@ impl DataPartitionInfo {
                 .get(&partition.vol_id)
                 .is_none_or(|volume| volume.forbidden),
             media_type: partition.effective_media_type(cluster.rules.legacy_media_type).0,
+            pool_id: pools::of_media(
+                partition.effective_media_type(cluster.rules.legacy_media_type),
+            ),
+            racks: racks::names(cluster.state, partition),
             forbid_write_op_of_proto_ver0: forbids_proto_0(cluster, partition),
             ..Self::default()
         }

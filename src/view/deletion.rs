@@ -1,6 +1,7 @@
 //! What a deletion will hit.
 
 pub use super::units::size;
+use percent_encoding::{utf8_percent_encode, NON_ALPHANUMERIC};
 use serde::Serialize;
 
 /// `/deletion`.
@@ -24,6 +25,11 @@ impl DeletionView {
         let hits: String = self.hits.iter().map(|hit| format!("  {hit}\n")).collect();
         format!("{}\n{hit}", self.what, hit = hits)
     }
+}
+
+/// A parameter of a request that a reply offers.
+pub(crate) fn encoded(text: &str) -> String {
+    utf8_percent_encode(text, NON_ALPHANUMERIC).to_string()
 }
 
 #[cfg(test)]

@@ -58,6 +58,8 @@ pub fn meta_partitions(
                 is_recover: record.is_recover,
                 freeze: record.freeze.0,
                 last_del_replica_time: record.last_del_replica_time,
+                region: view.region.clone(),
+                store_mode: view.store_mode,
                 ..old
             }
         })

@@ -3,6 +3,7 @@
 use super::client;
 use crate::go::List;
 use crate::ids::PartitionId;
+use crate::model::pools::{DEFAULT_REGION, MEMORY_STORE};
 use crate::model::{DataPartition, Freeze, MetaNode, MetaPartition, PartitionKind, Volume};
 use crate::plan::cluster::Cluster;
 use crate::plan::empty_partitions::is_empty;
@@ -11,6 +12,7 @@ use crate::plan::meta_partition::{
     assess, forbids_proto_0, last_of_volume, lost_its_leader, Assessment,
 };
 use crate::plan::partition::Partition;
+use crate::plan::racks;
 use crate::plan::reports::MetaPartitionReports;
 use crate::state::State;
 use crate::wire::peer::Peer;
@@ -42,6 +44,8 @@ pub struct MetaPartitionView {
     pub status: i8,
     pub freeze: i8,
     pub last_del_replica_time: i64,
+    pub region: std::borrow::Cow<'static, str>,
+    pub store_mode: u8,
 }
 
 /// Reply of `/metaPartition/get`.
@@ -75,6 +79,10 @@ pub struct MetaPartitionInfo {
     /// Null before the first check.
     pub stat_by_migrate_storage_class: List<StatOfStorageClass>,
     pub forbid_write_op_of_proto_ver0: bool,
+    pub racks: Vec<String>,
+    pub region: &'static str,
+    pub regions: Vec<&'static str>,
+    pub store_mode: u8,
 }
 
 /// One replica of a meta partition.
@@ -251,6 +259,10 @@ impl MetaPartitionInfo {
             hosts: partition.hosts.to_vec(),
             peers: partition.peers.to_vec(),
             zones,
+            racks: racks::names(cluster.state, partition),
+            region: DEFAULT_REGION,
+            regions: vec![DEFAULT_REGION; partition.hosts.len()],
+            store_mode: MEMORY_STORE,
             node_sets,
             offline_peer_id: partition.offline_peer_id,
             miss_nodes: reported.missing.iter().map(|(addr, at)| (addr.to_string(), *at)).collect(),

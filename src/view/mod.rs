@@ -21,6 +21,7 @@ pub mod metrics;
 pub mod moves;
 pub mod node;
 pub mod op_log;
+pub mod pools;
 pub mod protection;
 pub mod replica_report;
 pub mod settings;

@@ -1,12 +1,15 @@
 //! Data nodes and meta nodes as replies show them.
 
 use super::held::{self, PartitionOnDisk};
+use super::pools::InPool;
 use super::replica_report::ReplicaReport;
 use crate::go::{GoTime, List};
 use crate::ids::{NodeId, PartitionId};
+use crate::model::pools::DEFAULT_REGION;
 use crate::model::{DataNode, MetaNode, MetaPartition, PartitionKind};
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
+use crate::plan::racks::name_or_default;
 use crate::plan::unrecorded::is_id_certain;
 use crate::plan::usable;
 use crate::wire::peer::Peer;
@@ -26,6 +29,12 @@ pub struct NodeView {
     pub is_writable: bool,
     pub media_type: u32,
     pub forbid_write_op_of_proto_ver0: bool,
+    pub zone_name: String,
+    pub rack: String,
+    /// Of a meta node.
+    pub region: &'static str,
+    #[serde(flatten)]
+    pub pool: Option<InPool>,
 }
 
 /// A meta node in the topology: [`NodeView`] and how full its memory is.
@@ -51,6 +60,7 @@ pub struct NodeStatView {
     pub total: u64,
     pub used: u64,
     pub avail: u64,
+    pub rack: String,
 }
 
 /// A node whose id differs from the one in the peers of some partition.
@@ -108,6 +118,9 @@ pub struct DataNodeInfo<'a> {
     pub media_type: u32,
     pub disk_op_logs: List<OpLog>,
     pub dp_op_logs: List<OpLog>,
+    pub rack: String,
+    #[serde(flatten)]
+    pub pool: InPool,
 }
 
 /// Reply of `/metaNode/get`.
@@ -140,6 +153,8 @@ pub struct MetaNodeInfo {
     pub max_mp_cnt_limit: u64,
     #[serde(rename = "cpuUtil")]
     pub cpu_util: f64,
+    pub rack: String,
+    pub region: &'static str,
 }
 
 impl NodeView {
@@ -151,6 +166,9 @@ impl NodeView {
             status: liveness.is_active(),
             id: node.id.0,
             is_writable: usable::data_node_writable(node, report, liveness),
+            zone_name: node.effective_zone_name().to_owned(),
+            rack: name_or_default(&node.rack).to_owned(),
+            pool: Some(InPool::of(node.effective_media_type(cluster.rules.legacy_media_type))),
             media_type: node.effective_media_type(cluster.rules.legacy_media_type).0,
             forbid_write_op_of_proto_ver0: report.forbids_proto_0,
             ..Self::default()
@@ -165,6 +183,9 @@ impl NodeView {
             status: liveness.is_active(),
             id: node.id.0,
             is_writable: usable::meta_node_writable(node, report, liveness, cluster.rules),
+            zone_name: node.effective_zone_name().to_owned(),
+            rack: name_or_default(&node.rack).to_owned(),
+            region: DEFAULT_REGION,
             forbid_write_op_of_proto_ver0: report.forbids_proto_0,
             ..Self::default()
         }
@@ -204,7 +225,7 @@ impl NodeStatView {
     }
 
     fn new(view: NodeView, total: u64, used: u64) -> Self {
-        let NodeView { addr, status, domain_addr, id, is_writable, .. } = view;
+        let NodeView { addr, status, domain_addr, id, is_writable, rack, .. } = view;
         // v3.5.3 lets the difference wrap.
         Self {
             addr,
@@ -214,6 +235,7 @@ impl NodeStatView {
             is_writable,
             total,
             used,
+            rack,
             avail: total.wrapping_sub(used),
         }
     }
@@ -255,6 +277,8 @@ impl<'a> DataNodeInfo<'a> {
             available_space: report.available,
             id: node.id.0,
             zone: node.effective_zone_name().to_owned(),
+            rack: name_or_default(&node.rack).to_owned(),
+            pool: InPool::of(node.effective_media_type(cluster.rules.legacy_media_type)),
             addr: node.addr.clone(),
             report_time: GoTime::of_secs(if report.heard_wall_secs == 0 {
                 cluster.wall_of(cluster.reports.since())
@@ -329,6 +353,8 @@ impl MetaNodeInfo {
             is_active: liveness.is_active(),
             is_write_able: usable::meta_node_writable(node, report, liveness, cluster.rules),
             zone: node.effective_zone_name().to_owned(),
+            rack: name_or_default(&node.rack).to_owned(),
+            region: DEFAULT_REGION,
             max_mem_avail_weight: report.available(),
             total_weight: report.total,
             used_weight: report.used,

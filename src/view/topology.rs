@@ -1,6 +1,7 @@
 //! Zones and node sets as replies show them.
 
 use super::node::{MetaNodeView, NodeStatView, NodeView};
+use super::pools::InPool;
 use crate::go::List;
 use crate::ids::NodeSetId;
 use crate::model::{topology, NodeSet, Zone};
@@ -28,6 +29,8 @@ pub struct ZoneView {
     /// By id as text: the keys are sorted as texts, `10` before `2`.
     pub node_set: BTreeMap<String, NodeSetView>,
     pub data_media_type: &'static str,
+    #[serde(flatten)]
+    pub pool: Option<InPool>,
 }
 
 /// A node set inside a zone.
@@ -101,13 +104,15 @@ impl ZoneView {
     pub fn full(cluster: &Cluster<'_>, name: &str) -> Self {
         let zone = cluster.state.zones.get(name);
         let legacy = cluster.rules.legacy_media_type;
+        let media = zone.map_or(legacy, |zone| zone.effective_media_type(legacy));
         let sets = cluster
             .state
             .node_sets_of_zone(name)
             .map(|set| (set.id.to_string(), NodeSetView::of(cluster, set.id)));
         Self {
             node_set: sets.collect(),
-            data_media_type: zone.map_or(legacy, |zone| zone.effective_media_type(legacy)).text(),
+            data_media_type: media.text(),
+            pool: media.is_valid().then(|| InPool::of(media)),
             ..Self::brief(cluster, name)
         }
     }

@@ -1,9 +1,11 @@
 //! Volumes as replies show them.
 
 use super::meta_partition::MetaPartitionView;
+use super::pools::{stats, Pool, PoolStat};
 use super::tx_mask;
 use crate::go::{self, List};
 use crate::limits::GIB;
+use crate::model::pools::{self, DEFAULT_REGION, MEMORY_STORE};
 use crate::model::{MediaType, StorageClass, Volume, VolumeType};
 use crate::plan::cluster::Cluster;
 use crate::plan::partition::Findings;
@@ -31,6 +33,7 @@ pub struct SimpleVolView {
     uids: List<UidSimple>,
     latest_ver: u64,
     flow: FlowUse,
+    pub(crate) blobstore_addr: String,
 }
 
 /// A uid whose space is limited.
@@ -106,6 +109,8 @@ pub struct VolInfo {
     pub total_size: u64,
     pub used_size: u64,
     pub dp_read_only_when_vol_full: bool,
+    pub default_pool_id: u8,
+    pub allowed_pools: Vec<u8>,
 }
 
 /// Reply of `/client/volStat`, element of the cluster view.
@@ -133,6 +138,11 @@ pub struct VolStatInfo {
     pub stat_by_storage_class: List<StatOfStorageClass>,
     pub stat_migrate_storage_class: List<StatOfStorageClass>,
     pub stat_by_dp_media_type: List<StatOfStorageClass>,
+    pub default_pool_id: u8,
+    pub default_meta_region: &'static str,
+    pub stat_by_pool: List<PoolStat>,
+    pub stat_by_migrate_pool: List<PoolStat>,
+    pub stat_by_dp_pool: List<PoolStat>,
 }
 
 /// What clients use of a volume's flow limits, bytes per second.
@@ -153,12 +163,17 @@ impl SimpleVolView {
         let (state, legacy) = (cluster.state, cluster.rules.legacy_media_type);
         let meta_partitions = || state.meta_partitions_of_volume(record.id);
         let newest = state.data_partitions_of_volume(record.id).next_back();
+        let effective = record.effective(legacy);
         let is_large = state.data_partition_count_of(record.id) > PARTITIONS_COUNTED_MAX;
         Self {
             // v3.5.3 shows the interval as it is stored.
             volume: Volume {
                 access_time_interval: record.access_time_interval,
-                ..record.effective(legacy)
+                remote_cache_max_file_size_mb: match record.remote_cache_max_file_size_mb {
+                    0 => effective.remote_cache_max_file_size_gb.saturating_mul(1_024),
+                    set => set,
+                },
+                ..effective
             },
             inode_count: volume::inode_count(cluster, record),
             dentry_count: volume::dentry_count(cluster, record),
@@ -176,6 +191,7 @@ impl SimpleVolView {
             uids: uids(cluster, record),
             latest_ver: state.version_lists.get(&record.id).map_or(0, |list| list.ver_seq),
             flow,
+            blobstore_addr: String::new(),
         }
     }
 }
@@ -270,7 +286,30 @@ impl Serialize for SimpleVolView {
         }
         map.serialize_entry("QosInfo", &qos)?;
         map.serialize_entry("RemoteCacheRemoveDupReq", &false)?;
+        map.serialize_entry("QuotaOfPool", &stats(&quotas))?;
+        self.write_pools(&mut map)?;
         map.end()
+    }
+}
+
+impl SimpleVolView {
+    /// What CubeFS 3.6 reads in addition.
+    fn write_pools<M: SerializeMap>(&self, map: &mut M) -> Result<(), M::Error> {
+        let classes =
+            self.volume.allowed_storage_class.iter().chain([&self.volume.vol_storage_class]);
+        let allowed: BTreeMap<u8, Pool> =
+            classes.map(|it| Pool::of(*it, &self.blobstore_addr)).map(|it| (it.id, it)).collect();
+        let by_pool = |of: &BTreeMap<MediaType, usize>| -> BTreeMap<u8, usize> {
+            of.iter().map(|(media, count)| (pools::of_media(*media), *count)).collect()
+        };
+        map.serialize_entry("DefaultPoolId", &pools::of_class(self.volume.vol_storage_class))?;
+        map.serialize_entry("pools", &allowed)?;
+        map.serialize_entry("DpCntByPoolId", &by_pool(&self.data_partitions))?;
+        map.serialize_entry("RwDpCntByPoolId", &by_pool(&self.writable))?;
+        map.serialize_entry("DefaultRegion", DEFAULT_REGION)?;
+        map.serialize_entry("AllowedRegions", &[DEFAULT_REGION])?;
+        map.serialize_entry("DefaultStoreMode", &MEMORY_STORE)?;
+        map.serialize_entry("MemoryMpCount", &self.meta_partitions)
     }
 }
 
@@ -289,6 +328,14 @@ impl VolInfo {
             status: volume.status.0,
             total_size: total_size(volume),
             used_size: shown_use(cluster, volume, false),
+            default_pool_id: pools::of_class(
+                volume.effective_storage_class(cluster.rules.legacy_media_type),
+            ),
+            allowed_pools: volume
+                .effective_allowed_storage_class(cluster.rules.legacy_media_type)
+                .into_iter()
+                .map(pools::of_class)
+                .collect(),
             dp_read_only_when_vol_full: volume.dp_read_only_when_vol_full,
         }
     }
@@ -351,6 +398,18 @@ impl VolStatInfo {
                 by_media.into_iter().map(stat).collect::<Vec<_>>().into()
             },
             ..Self::default()
+        }
+        .with_pools()
+    }
+
+    fn with_pools(self) -> Self {
+        Self {
+            default_pool_id: pools::of_class(StorageClass(self.default_storage_class)),
+            default_meta_region: DEFAULT_REGION,
+            stat_by_pool: stats(&self.stat_by_storage_class),
+            stat_by_migrate_pool: stats(&self.stat_migrate_storage_class),
+            stat_by_dp_pool: stats(&self.stat_by_dp_media_type),
+            ..self
         }
     }
 }

@@ -9,6 +9,7 @@ use crate::api::reply::Reply;
 use crate::api::service::Service;
 use crate::api::side_ports;
 use crate::api::table::{find, routes};
+use crate::api::v3_6;
 use crate::env::{Env, Listener, Stream, TaskHandle};
 use crate::limits;
 use crate::master::Master;
@@ -131,8 +132,13 @@ fn router(service: Arc<Service>) -> Router {
         });
         router = router.route(route.path, answer);
     }
-    let not_found =
-        || async { Reply::plain(StatusCode::NOT_FOUND, "404 page not found").into_response(None) };
+    let not_found = |uri: http::Uri| async move {
+        match v3_6::refusal_of(uri.path()) {
+            Some(why) => Reply::refused(&why, &()),
+            None => Reply::plain(StatusCode::NOT_FOUND, "404 page not found"),
+        }
+        .into_response(None)
+    };
     // Without a state, each request would make a service of its handler.
     router.fallback(not_found).with_state(())
 }

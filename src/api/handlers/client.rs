@@ -123,7 +123,15 @@ pub async fn volume_stat(ctx: Ctx) -> Result<Reply, ApiError> {
     let version = p.legal_u32("version")?;
     let by_meta = p.valid_or("countByMeta", false)?;
     let record = volume::named(&ctx, name)?;
-    ctx.master.clients.saw(client_text(&ctx, &p, name), ctx.master.env.wall().secs());
+    let now = ctx.master.env.wall().secs();
+    ctx.master.clients.saw(client_text(&ctx, &p, name), now);
+    if p.has("clientVer") {
+        ctx.master.client_releases.hear(
+            &format!("{name} {}", ctx.asker.addr),
+            ctx.header("user-agent"),
+            now,
+        );
+    }
     if record.vol_type == VolumeType::COLD && version != 1 {
         return Err(ApiError::param("ec-vol is supported by LF client only")
             .more("clients that can read from the blobstore must send version=1"));

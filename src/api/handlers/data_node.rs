@@ -74,6 +74,7 @@ pub const ROUTES: &[Route] = &[
             may("id", U64),
             may("heartbeatPort", Text),
             may("replicaPort", Text),
+            may("rack", Text),
         ])
         .to(&add),
     route("/dataNode/decommission", GET_POST, Leader, Change, Operator, "decommission a data node")
@@ -225,6 +226,7 @@ pub(super) async fn registration(ctx: &Ctx, p: &Params) -> Result<Registration, 
         heartbeat_port: p.get("heartbeatPort").to_owned(),
         replica_port: p.get("replicaPort").to_owned(),
         zone: p.get("zoneName").to_owned(),
+        rack: super::racks::stored_name(p.get("rack"))?,
         node_set: p.value_or("id", 0)?,
         media_type: crate::model::MediaType(media_type),
     })

@@ -130,6 +130,7 @@ pub const ROUTES: &[Route] = &[
         "decommission status of a data partition",
     )
     .reads(&[must("id", U64)])
+    .reads(&[may("showQueuedTask", Bool)])
     .to(&decommission_status),
     open(
         "/dataPartition/queryDecommissionStatusUpdateRecords",
@@ -437,7 +438,14 @@ pub async fn reset_decommission(ctx: Ctx) -> Result<Reply, ApiError> {
 /// `/dataPartition/queryDecommissionStatus`.
 pub async fn decommission_status(ctx: Ctx) -> Result<Reply, ApiError> {
     let partition = named(&ctx, &ctx.form()?)?;
-    Ok(Reply::ok(&look(&ctx, |cluster| DecommissionDataPartitionInfo::of(cluster, &partition))))
+    let info = look(&ctx, |cluster| DecommissionDataPartitionInfo::of(cluster, &partition));
+    // Only CubeFS 3.6 sends this parameter. A partition has one move at a time here.
+    Ok(match ctx.form()?.has("showQueuedTask") {
+        true => Reply::ok(
+            &serde_json::json!({"DecommissionInfo": info, "QueuedTaskNum": 0, "TaskQueue": []}),
+        ),
+        false => Reply::ok(&info),
+    })
 }
 
 /// `/dataPartition/queryDecommissionStatusUpdateRecords`.

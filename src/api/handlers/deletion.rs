@@ -8,9 +8,8 @@ use crate::master::moves::meta_nodes::COUNT_DEFAULT;
 use crate::model::User;
 use crate::plan::volume::{inode_count, used_bytes};
 use crate::state::State;
-use crate::view::deletion::{size, DeletionView};
+use crate::view::deletion::{encoded, size, DeletionView};
 use crate::wire::reply::{errors, quoted, ApiError};
-use percent_encoding::{utf8_percent_encode, NON_ALPHANUMERIC};
 
 pub const ROUTES: &[Route] = &[open(
     "/deletion",
@@ -40,10 +39,6 @@ pub async fn deletion(ctx: Ctx) -> Result<Reply, ApiError> {
         _ => return Err(ApiError::param("specify exactly one of volume, user, node or master")),
     };
     ctx.answer(&view, view.text())
-}
-
-pub(crate) fn encoded(text: &str) -> String {
-    utf8_percent_encode(text, NON_ALPHANUMERIC).to_string()
 }
 
 fn of_volume(ctx: &Ctx, name: &str) -> Result<DeletionView, ApiError> {

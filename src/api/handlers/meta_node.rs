@@ -34,6 +34,7 @@ pub const ROUTES: &[Route] = &[
             may("id", U64),
             may("heartbeatPort", Text),
             may("replicaPort", Text),
+            may("rack", Text),
         ])
         .to(&add),
     route("/metaNode/decommission", GET_POST, Leader, Change, Operator, "decommission a meta node")

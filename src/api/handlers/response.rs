@@ -69,6 +69,14 @@ pub async fn take(ctx: Ctx) -> Result<Reply, ApiError> {
     let body = ctx.unread_body();
     let (task, repeats) = heartbeat::read(&ctx.master, body).map_err(|e| refusal(body, &e))?;
     ctx.service.guard.hear(&ctx, &task.operator_addr);
+    let (state, addr) = (ctx.master.state(), task.operator_addr.as_str());
+    let is_registered = state.data_node_by_addr(addr).is_some()
+        || state.meta_node_by_addr(addr).is_some()
+        || state.flash_node_by_addr(addr).is_some()
+        || state.lc_nodes.contains_key(addr);
+    if is_registered {
+        ctx.master.node_releases.hear(addr, ctx.header("user-agent"), ctx.master.env.wall().secs());
+    }
     heartbeat::task_answered(&ctx.master, task, repeats).await;
     Ok(Reply::text("200"))
 }

@@ -318,6 +318,9 @@ pub const ROUTES: &[Route] = &[
         may("decommissionLimit", U64),
         may("decommissionDiskLimit", U64),
         may("dataMediaType", U64),
+        may("rackAware", U32),
+        may("followerReadLeaseTime", U64),
+        may("decommissionFirstHostDiskParallelLimit", U64),
         may("forbidWriteOpOfProtoVersion0", Bool),
         may("flashReadFlowLimit", I64),
         may("flashWriteFlowLimit", I64),
@@ -362,8 +365,12 @@ fn not_worked(e: ApiError) -> ApiError {
 pub async fn settings(ctx: Ctx) -> Result<Reply, ApiError> {
     let only_changed = ctx.form()?.bool_val_or("changed", false)?;
     let state = ctx.master.state();
-    let (values, defaults) =
-        (setting_history::settings(&state.settings), setting_history::settings(&view::defaults()));
+    let [values, defaults] = [&*state.settings, &view::defaults()].map(|record| {
+        // These are stored only once they are set.
+        let unset =
+            ["FollowerReadLeaseTime", "RackAwareLevel"].map(|it| (it.to_owned(), "0".to_owned()));
+        unset.into_iter().chain(setting_history::settings(record)).collect()
+    });
     let changes = state.setting_changes.values().map(|change| &**change);
     let mut all = SettingView::all(values, &defaults, changes);
     all.retain(|setting| !only_changed || setting.differs());

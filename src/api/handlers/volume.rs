@@ -238,8 +238,9 @@ pub async fn get(ctx: Ctx) -> Result<Reply, ApiError> {
         let flow = hooks::flow_use(&ctx.master, &volume);
         let checked =
             ctx.master.live().checks.found().get(&(PartitionKind::Data, volume.id)).cloned();
-        let view =
+        let mut view =
             look(&ctx, |cluster| SimpleVolView::of(cluster, &volume, flow, checked.as_deref()));
+        view.blobstore_addr.clone_from(&ctx.master.config.blobstore_addr);
         Ok(Reply::ok(&view))
     })
 }

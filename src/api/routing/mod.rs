@@ -7,3 +7,4 @@ pub mod request;
 pub mod route;
 pub(super) mod scrutiny;
 pub mod table;
+pub(crate) mod v3_6;

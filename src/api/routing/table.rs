@@ -23,6 +23,8 @@ pub static TOPICS: &[(&str, &[Route])] = &[
     ("Masters", masters::ROUTES),
     ("Master raft group", raft::ROUTES),
     ("Zones, node sets and fault domains", topology::ROUTES),
+    ("Racks", racks::ROUTES),
+    ("Storage pools", pools::ROUTES),
     ("Volumes", volume::ROUTES),
     ("Volume access", access::ROUTES),
     ("Directory quotas", quotas::routes::ROUTES),

@@ -3,7 +3,7 @@
 use super::diagnose::{show_explained, What};
 use super::output::{coloured, number, print, print_json, table, text, usage, usage_text};
 use super::progress::describe;
-use super::request::{bare, to};
+use super::request::{bare, listed, to};
 use super::{disk, drain, Ctl, Outcome};
 use cfs_master::features::status::views::{NodeDetails, NodeRow};
 use cfs_master::view::units::age;
@@ -48,6 +48,14 @@ pub enum Command {
         #[arg(long)]
         yes: bool,
     },
+    /// Assign storage nodes to a rack. The rack default removes the assignment.
+    #[command(after_help = example!("node set-rack r1 10.0.1.1 10.0.1.2:17310"))]
+    SetRack {
+        rack: String,
+        /// HOST:PORT, or an IP address for all storage nodes on that machine.
+        #[arg(required = true)]
+        nodes: Vec<String>,
+    },
 }
 
 impl Command {
@@ -57,6 +65,13 @@ impl Command {
             Self::Show { node } => show(ctl, &find(ctl, node).await?).await,
             Self::Drain { node, to, options } => {
                 drain::node(ctl, &find(ctl, node).await?, to.as_deref().map(bare), options).await
+            }
+            Self::SetRack { rack, nodes } => {
+                let change = ctl.preview(format!("Assign {} to rack {rack}.", listed(nodes)));
+                change
+                    .send(to("/admin/setRack").with("addr", listed(nodes)).with("rack", rack))
+                    .await?;
+                change.done("Assigned. For the moves that follow, see cfs-master ctl autopilot plan placement".into())
             }
             Self::Undrain { node, yes } => {
                 drain::undo::node(ctl, &find(ctl, node).await?, *yes).await
@@ -115,6 +130,8 @@ async fn list(ctl: &Ctl, kind: Option<&String>, zone: Option<&String>) -> Outcom
             text(&it.addr),
             text(&it.kind),
             text(&it.zone),
+            text(&it.rack),
+            text(&it.version),
             used,
             size,
             percent,
@@ -123,7 +140,18 @@ async fn list(ctl: &Ctl, kind: Option<&String>, zone: Option<&String>) -> Outcom
         ]
     });
     print(&table(
-        ["ADDRESS", "KIND", "ZONE", "USED", "SIZE", "USE", "PARTITIONS", "STATE"],
+        [
+            "ADDRESS",
+            "KIND",
+            "ZONE",
+            "RACK",
+            "VERSION",
+            "USED",
+            "SIZE",
+            "USE",
+            "PARTITIONS",
+            "STATE",
+        ],
         rows,
         "No nodes.",
     ))
@@ -136,6 +164,8 @@ async fn show(ctl: &Ctl, details: &NodeDetails) -> Outcome {
         ("kind", text(format!("{} {}", it.kind, it.media))),
         ("state", state(it)),
         ("zone", text(&it.zone)),
+        ("rack", text(&it.rack)),
+        ("version", text(&it.version)),
         ("node set", text(it.node_set)),
         (if it.kind == "meta" { "memory" } else { "space" }, text(usage_text(it.used, it.total))),
         ("partitions", text(it.partitions)),

@@ -13,8 +13,14 @@ pub enum Command {
     #[command(after_help = example!("ok-to-stop 10.0.1.1:17310 --wait"))]
     OkToStop {
         /// HOST:PORT of a node or master, or HOST for all of them on that machine.
-        #[arg(required = true)]
+        #[arg(required_unless_present = "rack")]
         nodes: Vec<String>,
+        /// All machines with a storage node in this rack.
+        #[arg(long)]
+        rack: Option<String>,
+        /// The zone of the rack, if several have one of that name.
+        #[arg(long, requires = "rack")]
+        zone: Option<String>,
         /// Wait until it is safe to stop them and every restarted node has loaded its partitions.
         #[arg(long)]
         wait: bool,
@@ -32,13 +38,16 @@ pub enum Command {
         #[arg(long)]
         keep_writable: bool,
     },
-    /// Put a node or zone into maintenance. While all other nodes are up, `health` does not report
+    /// Put a node, rack or zone into maintenance. While all other nodes are up, `health` does not report
     /// it as down and its disks are not decommissioned automatically.
     #[command(after_help = example!("maintenance node 10.0.1.1:17310 --for 40m --reason 'new memory'"))]
     Maintenance {
         place: Place,
-        /// Address of the node, or name of the zone.
+        /// Address of the node, or name of the rack or zone.
         name: String,
+        /// The zone of the rack, if several have one of that name.
+        #[arg(long)]
+        zone: Option<String>,
         #[command(flatten)]
         period: Period,
     },
@@ -55,6 +64,7 @@ pub enum Command {
 #[derive(Clone, Copy, ValueEnum)]
 pub enum Place {
     Node,
+    Rack,
     Zone,
 }
 
@@ -86,9 +96,12 @@ impl Period {
 impl Command {
     pub async fn run(&self, ctl: &Ctl) -> Outcome {
         match self {
-            Self::OkToStop { nodes, wait, keep_writable } => {
-                let request =
-                    to("/okToStop").with("addr", listed(nodes)).with("keepWritable", keep_writable);
+            Self::OkToStop { nodes, rack, zone, wait, keep_writable } => {
+                let request = to("/okToStop")
+                    .with("addr", listed(nodes))
+                    .given("rack", rack)
+                    .given("zone", zone)
+                    .with("keepWritable", keep_writable);
                 match wait {
                     true => show_verdict(
                         &Patience::STOP.ask(&ctl.client, &ctl.formatted(request)).await?,
@@ -99,13 +112,18 @@ impl Command {
             Self::PrepareRestart { node, keep_writable } => {
                 prepare(ctl, &listed(std::slice::from_ref(node)), *keep_writable).await
             }
-            Self::Maintenance { place, name, period } => {
-                let place = if matches!(place, Place::Node) { "node" } else { "zone" };
+            Self::Maintenance { place, name, zone, period } => {
+                let place = match place {
+                    Place::Rack => "rack",
+                    _ if zone.is_some() => return Err("--zone applies to a rack only".into()),
+                    Place::Node => "node",
+                    Place::Zone => "zone",
+                };
                 period
                     .apply(
                         ctl,
                         &format!("maintenance of {place} {name}"),
-                        to("/maintenance").with(place, name),
+                        to("/maintenance").with(place, name).given("zone", zone),
                     )
                     .await
             }

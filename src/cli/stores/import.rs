@@ -35,6 +35,14 @@ impl Import {
         let source = StoppedStore::open(&self.from).map_err(|why| why.to_string())?;
         let from = full(&self.from);
         let findings = found(&source, &config.cluster_name, &from)?;
+        // A cluster that already runs on cfs-master must stay able to move its store.
+        if !findings.unsupported.is_empty() && findings.left_out == 0 {
+            let features: Vec<&str> = findings.unsupported.into_keys().collect();
+            return Err(format!(
+                "{from} uses features of CubeFS 3.6 that cfs-master does not support: {}",
+                features.join(", ")
+            ));
+        }
         if self.check {
             return Ok(());
         }

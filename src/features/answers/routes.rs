@@ -12,6 +12,7 @@ use super::rules::{self, fsck, health, why};
 use super::run;
 use super::views::{FsckView, HealthView, Overview, ZoneView};
 use crate::api::handlers::look;
+use crate::api::handlers::racks;
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
@@ -36,6 +37,7 @@ pub const ROUTES: &[Route] = &[
         Reader,
         "check whether nodes or masters can stop together",
     )
+    .reads(&[may("addr", Text), may("rack", Text), may("zone", Text)])
     .reads(STOPPING)
     .to(&ok_to_stop),
     open("/why", GET, Leader, Read, Reader, "explain one partition, volume, node or move")
@@ -60,6 +62,7 @@ pub const ROUTES: &[Route] = &[
         "move raft leaders off a storage node",
     )
     .waits_for_nodes()
+    .reads(&[must("addr", Text)])
     .reads(STOPPING)
     .own_ticket("master:preparerestart")
     .to(&prepare_restart),
@@ -69,9 +72,9 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Change,
         Operator,
-        "put a node or zone into maintenance for a period",
+        "put a node, rack or zone into maintenance for a period",
     )
-    .reads(&[may("node", Text), may("zone", Text)])
+    .reads(&[may("node", Text), may("rack", Text), may("zone", Text)])
     .reads(QUIET)
     .dry_runs()
     .to(&maintenance),
@@ -85,7 +88,7 @@ pub const ROUTES: &[Route] = &[
 ];
 
 /// With `keepWritable` the answer is no where a volume would be left without a writable partition.
-const STOPPING: &[Input] = &[must("addr", Text), may("keepWritable", Bool), FORMAT];
+const STOPPING: &[Input] = &[may("keepWritable", Bool), FORMAT];
 
 /// How long, why, and whether it is over.
 const QUIET: &[Input] = &[may("for", Text), may("reason", Text), may("end", Bool), FORMAT];
@@ -97,7 +100,9 @@ const QUIET_SECS_MAX: i64 = 30 * 86_400;
 /// `/health`.
 pub async fn health(ctx: Ctx) -> Result<Reply, ApiError> {
     let (health, masters) = (run::health(&ctx.master), ctx.master.members());
-    let view = look(&ctx, |cluster| HealthView::of(cluster, health, &masters));
+    let mut view = look(&ctx, |cluster| HealthView::of(cluster, health, &masters));
+    view.node_versions = ctx.master.node_releases.counts(ctx.master.env.wall().secs());
+    view.client_versions = ctx.master.client_releases.counts(ctx.master.env.wall().secs());
     ctx.answer(&view, view.text())
 }
 
@@ -110,8 +115,12 @@ fn is_node(state: &State, addr: &str) -> bool {
 pub async fn maintenance(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let state = ctx.master.state();
+    if let Some(rack) = p.optional("rack").filter(|_| !p.has("node")) {
+        let nodes = racks::members(&ctx, rack, p.optional("zone"))?;
+        return be_quiet(&ctx, &format!("rack {rack}"), QuietKind::Node, nodes).await;
+    }
     let (kind, name) = match (p.optional("node"), p.optional("zone")) {
-        (Some(node), None) => {
+        (Some(node), None) if !p.has("rack") => {
             let node = ctx.resolved(node).await;
             if !is_node(&state, &node) {
                 return Err(ApiError::param(format!("no storage node has the address {node:?}")));
@@ -122,9 +131,9 @@ pub async fn maintenance(ctx: Ctx) -> Result<Reply, ApiError> {
             (QuietKind::Zone, zone.to_owned())
         }
         (None, Some(zone)) => return Err(ApiError::param(format!("there is no zone {zone:?}"))),
-        _ => return Err(ApiError::param("specify either a node or a zone")),
+        _ => return Err(ApiError::param("specify either a node, a rack or a zone")),
     };
-    be_quiet(&ctx, kind, name).await
+    be_quiet(&ctx, &name, kind, vec![name.clone()]).await
 }
 
 /// `/mute`.
@@ -133,10 +142,15 @@ pub async fn mute(ctx: Ctx) -> Result<Reply, ApiError> {
     if !health::CODES.contains(&code.as_str()) {
         return Err(ApiError::param(format!("code must be one of {}", health::CODES.join(", "))));
     }
-    be_quiet(&ctx, QuietKind::Code, code).await
+    be_quiet(&ctx, &code, QuietKind::Code, vec![code.clone()]).await
 }
 
-async fn be_quiet(ctx: &Ctx, kind: QuietKind, name: String) -> Result<Reply, ApiError> {
+async fn be_quiet(
+    ctx: &Ctx,
+    name: &str,
+    kind: QuietKind,
+    members: Vec<String>,
+) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let secs = if p.bool_val_or("end", false)? { 0 } else { p.secs("for")?.unwrap_or(QUIET_SECS) };
     if secs > QUIET_SECS_MAX {
@@ -151,11 +165,15 @@ async fn be_quiet(ctx: &Ctx, kind: QuietKind, name: String) -> Result<Reply, Api
         (_, QuietKind::Code) => format!("{name} is muted for {}", rules::age(secs.unsigned_abs())),
         _ => format!("{name} is in maintenance for {}", rules::age(secs.unsigned_abs())),
     };
-    if secs == 0 && !ctx.master.state().quiets.contains_key(&(kind, name.clone())) {
+    if secs == 0
+        && !members.iter().any(|it| ctx.master.state().quiets.contains_key(&(kind, it.clone())))
+    {
         return Err(ApiError::param(format!("{name} is neither muted nor in maintenance")));
     }
-    let quiet = Silence { kind, name, reason, by: ctx.caller.text(), ..Silence::default() };
-    run::leave_out(&ctx.master, quiet, secs).await?;
+    let quiet = Silence { kind, reason, by: ctx.caller.text(), ..Silence::default() };
+    let all: Vec<Silence> =
+        members.into_iter().map(|name| Silence { name, ..quiet.clone() }).collect();
+    run::leave_all_out(&ctx.master, &all, secs).await?;
     ctx.answer(&said, format!("{said}\n"))
 }
 

@@ -147,6 +147,15 @@ pub async fn give_leaders_back(master: &Master) {
 
 /// Leaves something out of the answers for a while, or no longer when `secs` is 0.
 pub async fn leave_out(master: &Master, quiet: Silence, secs: i64) -> Result<(), ApiError> {
+    leave_all_out(master, &[quiet], secs).await
+}
+
+/// The same for several, in one transaction.
+pub(super) async fn leave_all_out(
+    master: &Master,
+    all: &[Silence],
+    secs: i64,
+) -> Result<(), ApiError> {
     let now = master.env.wall().secs();
     master
         .commit("leave out of health", |state, txn| {
@@ -154,16 +163,22 @@ pub async fn leave_out(master: &Master, quiet: Silence, secs: i64) -> Result<(),
                 txn.remove(&**old);
             }
             if secs == 0 {
-                txn.remove(&quiet);
+                all.iter().for_each(|it| txn.remove(it));
                 return Ok(());
             }
-            if state.quiets.len() >= QUIETS_MAX {
+            let is_renewed =
+                |old: &Silence| all.iter().any(|it| (it.kind, &it.name) == (old.kind, &old.name));
+            if state.quiets.values().filter(|old| old.until > now && !is_renewed(old)).count()
+                + all.len()
+                > QUIETS_MAX
+            {
                 return Err(ApiError::param(format!(
                     "the limit of {} mutes and maintenance windows has been reached",
                     QUIETS_MAX
                 )));
             }
-            txn.put(Silence { since: now, until: now + secs, ..quiet.clone() });
+            all.iter()
+                .for_each(|it| txn.put(Silence { since: now, until: now + secs, ..it.clone() }));
             Ok(())
         })
         .await

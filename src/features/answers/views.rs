@@ -56,6 +56,9 @@ pub struct HealthView {
     problems: Vec<ProblemView>,
     quiet: Vec<QuietView>,
     autopilot: Vec<String>,
+    /// How many have told each version.
+    pub(super) node_versions: BTreeMap<String, usize>,
+    pub(super) client_versions: BTreeMap<String, usize>,
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -109,6 +112,8 @@ impl HealthView {
             zones: within(zones, alive_zones.len()),
             limits,
             autopilot,
+            node_versions: BTreeMap::new(),
+            client_versions: BTreeMap::new(),
             problems: problems
                 .into_iter()
                 .map(|it| ProblemView {
@@ -143,6 +148,13 @@ impl HealthView {
         );
         self.limits.iter().for_each(|limit| _ = writeln!(text, "  {limit}"));
         let _ = writeln!(text, "master group version: {}", self.group_version);
+        for (of, versions) in [("node", &self.node_versions), ("client", &self.client_versions)] {
+            let all: Vec<String> =
+                versions.iter().map(|(version, number)| format!("{version} ({number})")).collect();
+            if !all.is_empty() {
+                let _ = writeln!(text, "{of} versions: {}", all.join(", "));
+            }
+        }
         self.autopilot.iter().for_each(|note| _ = writeln!(text, "autopilot: {note}"));
         for QuietView { what, left_secs, reason } in &self.quiet {
             let reason = if reason.is_empty() { String::new() } else { format!(": {reason}") };

@@ -111,6 +111,8 @@ async fn status(ctx: Ctx) -> Result<Reply, ApiError> {
 
 async fn plan(ctx: Ctx) -> Result<Reply, ApiError> {
     let (p, state) = (ctx.form()?, ctx.master.state());
+    // A bad format should not cost a whole preview.
+    ctx.wants_json()?;
     let enabled = Duty::WITH_MODE
         .into_iter()
         .filter(|it| record_of(&state).mode(*it) != DutyMode::Off)

@@ -100,7 +100,7 @@ pub async fn delete_balance_task(ctx: Ctx) -> Result<Reply, ApiError> {
 pub async fn offline(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let addr = p.optional("addr").ok_or_else(|| errors::PARAM_ERROR.more("addr is missing"))?;
-    let addr = ctx.resolved(addr).await;
+    let (addr, is_plan) = (ctx.resolved(addr).await, p.bool_val_or("plan", false)?);
     let state = ctx.master.state();
     state
         .meta_node_by_addr(&addr)
@@ -108,7 +108,7 @@ pub async fn offline(ctx: Ctx) -> Result<Reply, ApiError> {
     if state.meta_partition_count_on(&addr) > 0 {
         crate::api::handlers::meta_replica::allowed(&ctx)?;
     }
-    if p.bool_val_or("plan", false)? {
+    if is_plan {
         return Ok(Reply::ok(&run::preview_drain(&ctx.master, &addr)?));
     }
     if state.meta_partition_count_on(&addr) > 0 {

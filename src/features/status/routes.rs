@@ -102,7 +102,9 @@ async fn history(ctx: Ctx) -> Result<Reply, ApiError> {
 }
 
 async fn nodes(ctx: Ctx) -> Result<Reply, ApiError> {
-    Ok(Reply::ok(&look(&ctx, |it| NodeRow::all(it, &flash_down(&ctx, it)))))
+    let mut all = look(&ctx, |it| NodeRow::all(it, &flash_down(&ctx, it)));
+    all.iter_mut().for_each(|it| it.version = ctx.master.node_releases.of(&it.addr));
+    Ok(Reply::ok(&all))
 }
 
 async fn node(ctx: Ctx) -> Result<Reply, ApiError> {
@@ -113,6 +115,7 @@ async fn node(ctx: Ctx) -> Result<Reply, ApiError> {
         &ctx,
         details.disks.iter_mut().flat_map(|it| &mut it.drain).chain(&mut details.drain),
     );
+    details.node.version = ctx.master.node_releases.of(&addr);
     Ok(Reply::ok(&details))
 }
 

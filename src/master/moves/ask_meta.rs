@@ -3,6 +3,7 @@
 use crate::ids::PartitionId;
 use crate::master::moves::ask::call;
 use crate::master::Master;
+use crate::model::pools::MEMORY_STORE;
 use crate::model::Move;
 use crate::plan::moves::{Answer, Ask};
 use crate::wire::opcode::Opcode;
@@ -74,6 +75,7 @@ async fn create_meta_replica(master: &Master, on: &str, id: PartitionId) -> Answ
         start: mp.start,
         end: mp.end,
         partition_id: id,
+        store_mode: Some(MEMORY_STORE),
         members: mp.peers.to_vec().into(),
         ver_seq: state.version_lists.get(&mp.vol_id).map_or(0, |list| list.ver_seq),
         ..Default::default()

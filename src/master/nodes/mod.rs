@@ -6,5 +6,6 @@ pub mod fresh;
 pub mod heartbeat;
 pub(crate) mod probe;
 pub mod register;
+pub(crate) mod releases;
 pub mod reported;
 pub mod senders;

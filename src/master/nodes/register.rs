@@ -7,11 +7,13 @@ use crate::master::admission::admit;
 use crate::master::adoption::survey::raise_ids;
 use crate::master::heartbeat::send_heartbeat_now;
 use crate::master::Master;
+use crate::model::nodes::DEFAULT_RACK;
 use crate::model::topology::zone_or_default;
 use crate::model::{Counter, DataNode, MediaType, MetaNode, NodeSet, PartitionKind, Zone};
 use crate::mutants::mutant;
 use crate::plan::adoption::may_take_id;
 use crate::plan::node_set::{set_with_most_room, sets_to_make};
+use crate::plan::racks::{self, Rack, RackLevel};
 use crate::plan::reports::Start;
 use crate::state::{State, Txn};
 use crate::wire::peer::Peer;
@@ -32,6 +34,8 @@ pub struct Registration {
     pub node_set: u64,
     /// Unspecified: the cluster's legacy type. Meta nodes have none.
     pub media_type: MediaType,
+    /// Empty: the stored one stays.
+    pub rack: String,
 }
 
 impl Registration {
@@ -77,6 +81,10 @@ pub async fn register_data_node(master: &Master, mut r: Registration) -> Result<
                     node.replica_port = r.replica_port.clone();
                     txn.put(node.clone());
                 }
+                if !r.rack.is_empty() && r.rack != node.rack {
+                    node.rack = r.rack.clone();
+                    txn.put(node.clone());
+                }
                 return Ok(renumber(txn, PartitionKind::Data, &r.addr, former.unwrap_or(node.id)));
             }
             ports_needed(master, &r, "datanode", "datanode")?;
@@ -90,10 +98,10 @@ pub async fn register_data_node(master: &Master, mut r: Registration) -> Result<
                 let why = format!("the data nodes in zone {} have {} disks: assign this node to another zone", r.zone, of_zone.text());
                 return Err(ApiError::internal(text).more(why));
             }
-            let set = join_set(master, state, txn, PartitionKind::Data, &r.zone, r.node_set)?;
+            let set = join_set(master, state, txn, PartitionKind::Data, (&r.zone, &r.rack), r.node_set)?;
             let id = former.unwrap_or_else(|| NodeId(txn.alloc(Counter::Common)));
             let (heartbeat_port, replica_port) = (r.heartbeat_port.clone(), r.replica_port.clone());
-            txn.put(DataNode { heartbeat_port, replica_port, ..DataNode::new(id, &r.addr, &r.zone, set, media) });
+            txn.put(DataNode { heartbeat_port, replica_port, rack: r.rack.clone(), ..DataNode::new(id, &r.addr, &r.zone, set, media) });
             Ok(id)
         })
         .await?;
@@ -134,16 +142,22 @@ pub async fn register_meta_node(master: &Master, mut r: Registration) -> Result<
                     node.replica_port = r.replica_port.clone();
                     txn.put(node.clone());
                 }
+                if !r.rack.is_empty() && r.rack != node.rack {
+                    node.rack = r.rack.clone();
+                    txn.put(node.clone());
+                }
                 return Ok(renumber(txn, PartitionKind::Meta, &r.addr, former.unwrap_or(node.id)));
             }
             ports_needed(master, &r, "metanode", "metanode")?;
             welcome(master, state, txn, &r.addr);
-            let set = join_set(master, state, txn, PartitionKind::Meta, &r.zone, r.node_set)?;
+            let set =
+                join_set(master, state, txn, PartitionKind::Meta, (&r.zone, &r.rack), r.node_set)?;
             let id = former.unwrap_or_else(|| NodeId(txn.alloc(Counter::Common)));
             let (heartbeat_port, replica_port) = (r.heartbeat_port.clone(), r.replica_port.clone());
             txn.put(MetaNode {
                 heartbeat_port,
                 replica_port,
+                rack: r.rack.clone(),
                 ..MetaNode::new(id, &r.addr, &r.zone, set)
             });
             Ok(id)
@@ -215,7 +229,7 @@ pub(crate) async fn adopt_node(
                         media = if hdd.contains(zone) { MediaType::HDD } else { beside.media_type };
                         txn.put(Zone { data_media_type: media, ..record });
                     }
-                    let set = join_set(master, state, txn, kind, zone, 0)?;
+                    let set = join_set(master, state, txn, kind, (zone, ""), 0)?;
                     txn.put(DataNode {
                         heartbeat_port,
                         replica_port,
@@ -225,7 +239,7 @@ pub(crate) async fn adopt_node(
                 PartitionKind::Meta => {
                     let beside = state.meta_nodes.values().next().cloned().unwrap_or_default();
                     let zone = said.unwrap_or(beside.effective_zone_name());
-                    let set = join_set(master, state, txn, kind, zone, 0)?;
+                    let set = join_set(master, state, txn, kind, (zone, ""), 0)?;
                     txn.put(MetaNode {
                         heartbeat_port,
                         replica_port,
@@ -283,7 +297,8 @@ pub(crate) async fn move_data_node(
                     "the media type of zone {zone} differs from that of {addr}"
                 )));
             }
-            let node_set_id = join_set(master, state, txn, PartitionKind::Data, zone, 0)?;
+            let node_set_id =
+                join_set(master, state, txn, PartitionKind::Data, (zone, &node.rack), 0)?;
             txn.put(DataNode { zone_name: zone.to_owned(), node_set_id, ..(*node).clone() });
             Ok(())
         })
@@ -303,7 +318,8 @@ pub(crate) async fn move_meta_node(
             else {
                 return Ok(());
             };
-            let node_set_id = join_set(master, state, txn, PartitionKind::Meta, zone, 0)?;
+            let node_set_id =
+                join_set(master, state, txn, PartitionKind::Meta, (zone, &node.rack), 0)?;
             txn.put(MetaNode { zone_name: zone.to_owned(), node_set_id, ..(*node).clone() });
             Ok(())
         })
@@ -329,7 +345,7 @@ fn join_set(
     state: &State,
     txn: &mut Txn,
     kind: PartitionKind,
-    zone: &str,
+    (zone, rack): (&str, &str),
     wanted: u64,
 ) -> Result<NodeSetId, ApiError> {
     let is_there = |set: &Arc<NodeSet>| set.effective_zone_name() == zone;
@@ -340,7 +356,12 @@ fn join_set(
     let rules = master.rules_of(state);
     let live = master.live();
     let cluster = master.view_of(state, &rules, &live.reports);
+    let has_rack =
+        racks::name_or_default(rack) != DEFAULT_RACK && RackLevel::of(state) != RackLevel::None;
     let set = match wanted {
+        0 if has_rack && !rules.fault_domain => {
+            racks::set_for(&cluster, kind, Rack { zone, name: rack })
+        }
         0 => set_with_most_room(&cluster, zone, kind),
         _ => Some(NodeSetId(wanted)),
     };

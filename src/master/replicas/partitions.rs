@@ -13,6 +13,7 @@ use crate::master::fault_domains::prepare_groups;
 use crate::master::live::Live;
 use crate::master::ongoing::Doing;
 use crate::master::Master;
+use crate::model::pools::MEMORY_STORE;
 use crate::model::{
     CreateIntent, DataPartition, Key, MediaType, MetaPartition, PartitionKey, PartitionKind,
     ReplicaDisk, Volume, VolumeStatus,
@@ -198,6 +199,7 @@ pub async fn build_meta_partition(
         start: range.start,
         end: range.end,
         partition_id: id,
+        store_mode: Some(MEMORY_STORE),
         members: chosen.peers.clone().into(),
         ver_seq: version,
         ..Default::default()

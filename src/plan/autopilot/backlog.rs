@@ -9,6 +9,7 @@ use super::{HOUR_SECS, IDLE_INTERVAL};
 use crate::changed::changes;
 use crate::ids::{NodeId, NodeSetId};
 use crate::model::{Duty, PartitionKey, PartitionKind, Volume};
+use crate::racks::RackLevel;
 use crate::state::State;
 use imbl::ordmap::DiffItem;
 use imbl::{OrdMap, OrdSet};
@@ -68,7 +69,8 @@ pub(super) struct Backlog {
     /// Lost nodes come first.
     dirty_nodes: BTreeSet<(bool, PartitionKind, String)>,
     conditions: BTreeMap<String, Condition>,
-    topology: Vec<NodeSetId>,
+    /// With the node set and the rack of each node.
+    topology: (RackLevel, Vec<(NodeSetId, String)>),
     scan: Option<PartitionKey>,
     scan_at: Duration,
 }
@@ -128,7 +130,9 @@ impl Backlog {
         let has_new_demands = old.volumes.diff(&state.volumes).any(
             |it| matches!(it, DiffItem::Update { old, new } if !new.1.is_deleted() && demands(old.1) != demands(new.1)),
         );
-        let topology: Vec<NodeSetId> = layout.nodes.iter().map(|it| it.set).collect();
+        let places =
+            layout.nodes.iter().map(|it| (it.set, it.rack.unwrap_or_default().name.to_owned()));
+        let topology = (RackLevel::of(state), places.collect::<Vec<_>>());
         if has_new_demands || topology != self.topology {
             (self.topology, self.scan_at) = (topology, Duration::ZERO);
         }

@@ -56,7 +56,7 @@ impl Planner<'_> {
             return Ok(());
         }
         self.looks =
-            self.looks.saturating_sub(self.layout.sets.len() * leaving.len() / SETS_A_LOOK);
+            self.looks.saturating_sub(self.layout.racks.len() * leaving.len() / SETS_A_LOOK);
         if let Some((from, to)) =
             self.target(duty, part, &leaving)?.filter(|_| self.spend(duty, part.size))
         {
@@ -172,7 +172,7 @@ impl Planner<'_> {
             let old = &layout.nodes[from.unwrap_or(part.replicas[0]).node];
             // `place` keeps the new replica off these machines.
             let machines = layout.flaws(&rule, staying.clone()).machines;
-            for ((_, set), nodes) in layout.sets.iter().filter(|(of, _)| of.0 == part.key.0) {
+            for ((_, set, _), nodes) in layout.racks.iter().filter(|(of, _)| of.0 == part.key.0) {
                 let new = &layout.nodes[nodes[0]];
                 let flaws = Flaws { machines, ..layout.flaws(&rule, staying.clone().chain([new])) };
                 let is_allowed = match duty {
@@ -180,7 +180,7 @@ impl Planner<'_> {
                     _ if layout.cluster.rules.fault_domain && new.zone != old.zone => false,
                     Duty::Heal => true,
                     Duty::Replicas => flaws.zones <= before.zones,
-                    Duty::Placement => (flaws.zones, machines) < (before.zones, before.machines),
+                    Duty::Placement => Flaws { sets: before.sets, ..flaws } < before,
                     _ => flaws < before && new.zone == old.zone,
                 };
                 let cost = (flaws, new.zone != old.zone);

@@ -9,6 +9,7 @@ use crate::model::{
     Autopilot, DataNode, MediaType, MetaNode, PartitionKey, PartitionKind, PartitionStatus,
 };
 use crate::placement::{Fit, ZoneMap};
+use crate::racks::{Rack, RackLevel};
 use crate::unrecorded::may_have_other_id;
 use crate::usable::{
     data_node_fit, data_node_offline, data_partition_limit, meta_node_fit, meta_partition_limit,
@@ -64,6 +65,8 @@ pub(super) struct Node<'a> {
     pub addr: &'a str,
     pub zone: &'a str,
     pub set: NodeSetId,
+    /// `None` while racks do not matter, and for the nodes that a preview adds.
+    pub rack: Option<Rack<'a>>,
     pub media: MediaType,
     pub load: Load,
     pub disks: Vec<Disk<'a>>,
@@ -89,6 +92,10 @@ impl Node<'_> {
         self.disks.iter().position(|it| it.path == path || it.path.is_empty())
     }
 
+    pub fn shares_rack(&self, other: &Node<'_>) -> bool {
+        self.rack.is_some() && self.rack == other.rack
+    }
+
     /// Changes the load of the node and of one of its disks.
     pub fn change(&mut self, disk: Option<usize>, change: impl Fn(&mut Load)) {
         change(&mut self.load);
@@ -102,6 +109,8 @@ pub(super) struct Layout<'a> {
     pub cluster: Cluster<'a>,
     pub nodes: Vec<Node<'a>>,
     pub sets: BTreeMap<(PartitionKind, NodeSetId), Vec<usize>>,
+    /// The node sets, split by rack.
+    pub racks: BTreeMap<(PartitionKind, NodeSetId, Option<Rack<'a>>), Vec<usize>>,
     pub zones: ZoneMap<'a>,
     /// The replicas of the partitions that a preview has moved.
     pub imagined: BTreeMap<PartitionKey, Vec<Replica>>,
@@ -112,8 +121,8 @@ impl<'a> Layout<'a> {
     /// As reported. [`super::planner::Planner::new`] adds the moves.
     pub fn of(cluster: Cluster<'a>, record: &Autopilot, history: &History) -> Self {
         let (state, zones) = (cluster.state, ZoneMap::of(&cluster));
-        let (nodes, sets, imagined, positions) = Default::default();
-        let mut layout = Self { cluster, nodes, sets, zones, imagined, positions };
+        let (nodes, sets, racks, imagined, positions) = Default::default();
+        let mut layout = Self { cluster, nodes, sets, racks, zones, imagined, positions };
         let data = state.data_nodes.values().map(|it| data_node(&cluster, it));
         for mut node in data.chain(state.meta_nodes.values().map(|it| meta_node(&cluster, it))) {
             let is_maintained = is_in_maintenance(&cluster, node.addr, node.zone);
@@ -123,6 +132,8 @@ impl<'a> Layout<'a> {
                 || state.zones.get(node.zone).is_some_and(|it| it.closed)
                 || may_have_other_id(&cluster, node.kind, node.id, node.addr);
             node.vacancies *= u64::from(!is_closed);
+            node.rack = (RackLevel::of(state) != RackLevel::None)
+                .then(|| Rack::of(state, node.kind, node.addr));
             node.is_lost = record.outages.get(node.addr).is_some_and(|it| it.is_lost);
             node.is_spared = is_maintained || has_gaps(state);
             node.is_settled = history.is_settled(node.addr);
@@ -137,6 +148,7 @@ impl<'a> Layout<'a> {
     pub fn add(&mut self, node: Node<'a>) {
         self.positions.insert((node.kind, node.addr), self.nodes.len());
         self.sets.entry((node.kind, node.set)).or_default().push(self.nodes.len());
+        self.racks.entry((node.kind, node.set, node.rack)).or_default().push(self.nodes.len());
         self.nodes.push(node);
     }
 

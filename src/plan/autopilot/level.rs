@@ -366,11 +366,16 @@ impl<'a> Planner<'a> {
                     && (cluster.rules.several_replicas_per_machine
                         || machine(nodes[a].addr) != machine(nodes[b].addr))
             };
+            let keeps_racks = |(old, (new, _)): &Leg, to: usize| {
+                !nodes[*new].shares_rack(&nodes[to])
+                    || nodes[old.node].shares_rack(&nodes[from.node])
+            };
             let may_wait = |to: usize| {
                 nodes[to].pending < PENDING_MAX && self.record.pending.len() < ALL_PENDING_MAX
             };
             let free = takers.iter().filter(|to| {
-                (now || may_wait(**to)) && legs.iter().all(|leg| is_apart(leg.1 .0, **to))
+                (now || may_wait(**to))
+                    && legs.iter().all(|leg| is_apart(leg.1 .0, **to) && keeps_racks(leg, **to))
             });
             let mut places = free
                 .filter_map(|to| self.place(aim.cause.duty(), part, (Some(from.node), *to), now));

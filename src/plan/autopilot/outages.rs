@@ -6,17 +6,19 @@ use super::brakes::{has_gaps, is_in_maintenance, is_new_leader};
 use crate::cluster::Cluster;
 use crate::ids::NodeSetId;
 use crate::liveness::Liveness;
+use crate::model::nodes::DEFAULT_RACK;
 use crate::model::{Autopilot, Brake, Outage, PartitionKind};
 use crate::mutants::mutant;
 use crate::partition::{leader, live_hosts, Partition};
 use crate::placement::machine;
+use crate::racks::name_or_default;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// So many machines that fail within [`TOGETHER_SECS`] have a common cause.
 pub(super) const TOGETHER_MIN: usize = 3;
 const TOGETHER_SECS: u64 = 60;
-/// So have several that are more than one in so many of a node set, or of the cluster.
+/// So have several that are more than one in so many of a node set or rack, or of the cluster.
 const OF_A_SET: usize = 3;
 pub(super) const OF_ALL: usize = 10;
 /// Partitions of a node whose raft groups are asked for a second opinion.
@@ -27,16 +29,27 @@ struct Node<'a> {
     addr: &'a str,
     zone: &'a str,
     set: NodeSetId,
+    rack: &'a str,
 }
 
 fn nodes<'a>(cluster: &Cluster<'a>, kind: PartitionKind) -> Vec<Node<'a>> {
     let (data, meta) = (cluster.state.data_nodes.values(), cluster.state.meta_nodes.values());
     match kind {
         PartitionKind::Data => data
-            .map(|it| Node { addr: &it.addr, zone: it.effective_zone_name(), set: it.node_set_id })
+            .map(|it| Node {
+                addr: &it.addr,
+                zone: it.effective_zone_name(),
+                set: it.node_set_id,
+                rack: name_or_default(&it.rack),
+            })
             .collect(),
         PartitionKind::Meta => meta
-            .map(|it| Node { addr: &it.addr, zone: it.effective_zone_name(), set: it.node_set_id })
+            .map(|it| Node {
+                addr: &it.addr,
+                zone: it.effective_zone_name(),
+                set: it.node_set_id,
+                rack: name_or_default(&it.rack),
+            })
             .collect(),
     }
 }
@@ -155,9 +168,13 @@ fn with_common_cause<'a>(
     let since = |node: &Node<'_>| record.outages[node.addr].since;
     let has_company = |node: &Node<'_>| {
         let in_set = |nodes: &[Node<'_>]| machines(nodes.iter().filter(|it| it.set == node.set));
+        let in_rack = |nodes: &[Node<'_>]| {
+            machines(nodes.iter().filter(|it| (it.zone, it.rack) == (node.zone, node.rack)))
+        };
         machines(failed.iter().filter(|it| since(it).abs_diff(since(node)) <= TOGETHER_SECS))
             >= TOGETHER_MIN
             || is_many(in_set(failed), OF_A_SET, in_set(all))
+            || (node.rack != DEFAULT_RACK && is_many(in_rack(failed), OF_A_SET, in_rack(all)))
     };
     let found = failed.iter().filter(|it| is_widespread || has_company(it));
     found.filter(|_| !mutant!("nodes that fail together are given up")).map(|it| it.addr).collect()

@@ -12,6 +12,7 @@ use crate::model::{
 use crate::moves::room::size_of;
 use crate::partition::{is_lost, life_of, Partition};
 use crate::placement::{distinct, machine, ZoneRule};
+use crate::racks::RackLevel;
 use crate::state::State;
 use crate::volume::may_be_removed;
 
@@ -211,9 +212,24 @@ impl<'a> Layout<'a> {
             Some(Cause::WrongZones)
         } else if flaws.machines > 0 {
             Some(Cause::SameMachine)
+        } else if flaws.racks > 0 && self.should_spread(part) {
+            Some(Cause::SameRack)
         } else {
             (flaws.sets > 0).then_some(Cause::SeveralSets)
         }
+    }
+
+    /// At the weak level, replicas may share a rack if their node set has no other.
+    fn should_spread(&self, part: &Part<'_>) -> bool {
+        let hosts = self.staying(part, None);
+        let mut sharing =
+            hosts.clone().filter(|a| hosts.clone().any(|b| a.addr != b.addr && a.shares_rack(b)));
+        RackLevel::of(self.cluster.state) == RackLevel::Strong
+            || sharing.any(|host| {
+                let all = self.racks.range((host.kind, host.set, None)..).map(|it| it.0);
+                all.take_while(|it| (it.0, it.1) == (host.kind, host.set))
+                    .any(|of| hosts.clone().all(|it| it.rack != of.2))
+            })
     }
 
     pub fn rule(&self, part: &Part<'_>) -> ZoneRule<'a> {
@@ -243,9 +259,11 @@ impl<'a> Layout<'a> {
             || hosts.clone().count() - distinct(hosts.clone().map(|it| machine(it.addr)));
         let sets =
             || distinct(hosts.clone().map(|it| it.set)).saturating_sub(distinct(zones.clone()));
+        let racks = hosts.clone().filter_map(|it| it.rack);
         Flaws {
             zones: rule.violations(zones.clone()),
             machines: if rules.several_replicas_per_machine { 0 } else { machines() },
+            racks: racks.clone().count() - distinct(racks),
             // A fault domain spreads replicas over node sets on purpose.
             sets: if rules.fault_domain { 0 } else { sets() },
         }
@@ -257,5 +275,6 @@ impl<'a> Layout<'a> {
 pub(super) struct Flaws {
     pub zones: usize,
     pub machines: usize,
+    pub racks: usize,
     pub sets: usize,
 }

@@ -16,6 +16,7 @@ use crate::model::{
 use crate::moves::queue::is_paused;
 use crate::mutants::mutant;
 use crate::placement::machine;
+use crate::racks::RackLevel;
 use crate::reports::sum;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -285,6 +286,7 @@ impl<'a> Planner<'a> {
             && node.media == part.media
             && has_room(&node.load)
             && part.on(to).is_none()
+            && self.keeps_racks(duty, part, (from, to))
             && !(duty == Duty::Balance && self.history.has_left(part.key, node.id))
             && (cluster.rules.several_replicas_per_machine
                 || self
@@ -295,6 +297,19 @@ impl<'a> Planner<'a> {
         let disks = is_eligible.then_some(&node.disks)?.iter().enumerate();
         let open = disks.filter(|(at, it)| it.is_open && has_room(&it.load) && is_free(Some(*at)));
         open.min_by(|a, b| a.1.load.fill().total_cmp(&b.1.load.fill())).map(|(disk, _)| (to, disk))
+    }
+
+    /// The move leaves the partition in no fewer racks, or its duty matters more.
+    fn keeps_racks(&self, duty: Duty, part: &Part<'_>, (from, to): (Option<usize>, usize)) -> bool {
+        let layout = &self.layout;
+        let shares =
+            |at: usize| layout.staying(part, from).any(|it| it.shares_rack(&layout.nodes[at]));
+        match (RackLevel::of(layout.cluster.state), duty) {
+            (RackLevel::None, _)
+            | (_, Duty::Heal)
+            | (RackLevel::Weak, Duty::Placement | Duty::Replicas) => true,
+            _ => !shares(to) || from.is_some_and(shares),
+        }
     }
 
     /// What `balance` may copy in 24 hours.

@@ -284,3 +284,54 @@ fn a_preview_shows_the_loss_of_a_node_with_and_without_a_new_one() {
         assert_eq!((it.next.len(), &it.blocked), (moves, &blocked));
     }
 }
+
+#[test]
+fn balancing_keeps_racks_apart() {
+    let mut lab = uneven();
+    lab.world.rack("abcccc", 1);
+    let sources: BTreeSet<String> = lab.run(3).into_iter().map(|it| it.from).collect();
+    assert_eq!(sources, [node(3)].into());
+}
+
+#[test]
+fn placement_spreads_replicas_over_the_racks_that_exist() {
+    for (racks, level, targets, waits) in [
+        ("aabbc", 0, vec![], false),
+        ("aabbc", 1, vec![node(5)], true),
+        ("aabbb", 1, vec![], false),
+        ("aabbb", 2, vec![], true),
+    ] {
+        let mut lab = Lab::new(5, Duty::Placement);
+        lab.world.rack(racks, level);
+        assert_eq!(
+            lab.run(3).into_iter().map(|it| it.to).collect::<Vec<_>>(),
+            targets,
+            "{racks} {level}"
+        );
+        assert_eq!(lab.progress(Duty::Placement).waiting > 0, waits, "{racks} {level}");
+    }
+}
+
+#[test]
+fn healing_prefers_a_free_rack_and_does_without_one() {
+    for (racks, target) in [("abcba", 5), ("abcb", 4)] {
+        let mut lab = Lab::new(racks.len() as u64, Duty::Heal);
+        lab.world.rack(racks, 2);
+        lab.down.insert(node(1));
+        assert_eq!(
+            lab.run(13).into_iter().map(|it| it.to).collect::<BTreeSet<_>>(),
+            [node(target)].into()
+        );
+    }
+}
+
+#[test]
+fn two_failures_in_a_small_rack_have_a_common_cause() {
+    for (racks, heals) in [("abcd", true), ("abca", false)] {
+        let mut lab = Lab::new(30, Duty::Heal);
+        lab.place(41, &[4, 5, 6].map(node));
+        lab.world.rack(racks, 0);
+        lab.down.extend([1, 4].map(node));
+        assert_eq!(!lab.run(13).is_empty(), heals, "{racks}");
+    }
+}

@@ -12,6 +12,7 @@ use crate::model::{
 };
 use crate::mutants::mutant;
 use crate::placement::{self, data_target, refuse_same_machine, Random, Selectors};
+use crate::racks;
 use crate::state::State;
 use crate::usable::data_node_has_room;
 use crate::wire::peer::Peer;
@@ -263,6 +264,10 @@ fn target(
     let to = match mv.to_given {
         true => {
             let to = given(cluster, dp, mv)?;
+            // The autopilot has weighed racks against the urgency of a repair.
+            if mv.duty.is_none() {
+                racks::check_target(cluster, dp, &mv.from, &to)?;
+            }
             incoming.full_disks(cluster, &to, size_of(cluster, dp.partition_id))?;
             to
         }

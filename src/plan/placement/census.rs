@@ -1,11 +1,13 @@
 //! Nodes, node sets and zones as selection sees them: records, reports and liveness put together.
 
+use super::distinct;
 use super::node_selector::{Fit, Node};
 use super::node_set_selector::Set;
 use crate::cluster::Cluster;
 use crate::ids::{NodeId, NodeSetId};
 use crate::liveness::Liveness;
 use crate::model::{MediaType, PartitionKind, Zone};
+use crate::racks::{Rack, RackLevel};
 use crate::reports::sum;
 use crate::unrecorded::may_have_other_id;
 use crate::usable::{data_node_fit, data_node_offline, meta_node_fit};
@@ -18,6 +20,8 @@ pub(super) struct Census<'a> {
     pub kind: PartitionKind,
     /// Nodes that a new leader has not heard yet count as usable.
     pub presume: bool,
+    /// How the hosts of one choice are kept apart.
+    pub racks: RackLevel,
 }
 
 /// A node, with what only sums over nodes need.
@@ -124,10 +128,19 @@ impl<'a> Census<'a> {
     /// The node set as its zone's selector sees it, for `n` hosts.
     pub fn set(&self, id: NodeSetId, n: usize, excluded: bool) -> Set {
         let nodes = self.set_nodes(id);
-        let usable = !excluded && nodes.iter().filter(|c| c.node.fit > Fit::No).count() >= n;
+        let fit = nodes.iter().filter(|c| c.node.fit > Fit::No);
+        let places = match self.racks {
+            RackLevel::Strong => distinct(fit.map(|c| self.rack(c.node.addr))),
+            _ => fit.count(),
+        };
+        let usable = !excluded && places >= n;
         let total = sum(nodes.iter().map(|c| c.node.total));
         let available = sum(nodes.iter().filter(|c| !c.to_be_offline).map(|c| c.node.available));
         Set { id, total, available, usable }
+    }
+
+    pub fn rack(&self, addr: &str) -> Rack<'a> {
+        Rack::of(self.cluster.state, self.kind, addr)
     }
 
     /// The node as a member of a partition's raft group.

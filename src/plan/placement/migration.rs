@@ -1,7 +1,7 @@
 //! Chooses the node that a replica moves to. It must have reported to this leader: the old replica
 //! leaves first, so with a dead node the partition would be one replica short.
 //!
-//! Only the replacement of a dead replica may break its volume's zone rule, as a last resort.
+//! Only the replacement of a dead replica may break its volume's zone rule, or the strong rack rule, as a last resort.
 
 use super::census::Census;
 use super::domain;
@@ -14,6 +14,7 @@ use crate::ids::NodeSetId;
 use crate::life::Life;
 use crate::model::{DataNode, DataPartition, MediaType, MetaPartition, Volume};
 use crate::partition::{life, Partition};
+use crate::racks::{self, RackLevel};
 use crate::wire::peer::Peer;
 use crate::wire::reply::{errors, ApiError};
 use crate::{data_partition, meta_partition};
@@ -128,6 +129,7 @@ pub fn meta_target(
     search.run(cluster, (partition, volume, step.from), selectors, random)
 }
 
+#[derive(Clone)]
 struct Search<'a> {
     set: NodeSetId,
     zone: &'a str,
@@ -139,14 +141,53 @@ struct Search<'a> {
 }
 
 impl Search<'_> {
+    /// Tries the racks without a replica first.
     fn run<P: Partition>(
+        self,
+        cluster: &Cluster<'_>,
+        replica @ (partition, _, from): (&P, Option<&Volume>, &str),
+        selectors: &mut Selectors,
+        random: &mut Random<'_>,
+    ) -> Result<String, ApiError> {
+        let (state, level) = (cluster.state, RackLevel::of(cluster.state));
+        if level == RackLevel::None {
+            return self.widen(cluster, replica, selectors, random);
+        }
+        let mut apart = self.clone();
+        let beside = cluster
+            .nodes()
+            .filter(|it| it.0 == P::KIND && racks::is_shared(state, partition, from, it.1));
+        apart.hosts.extend(beside.map(|it| it.1.to_owned()));
+        let may_leave = level == RackLevel::Strong && self.to_set.is_none() && !self.in_domain;
+        let others = state
+            .node_sets_of_zone(self.zone)
+            .map(|it| it.id)
+            .filter(|it| may_leave && *it != self.set);
+        let found = [self.to_set.unwrap_or(self.set)].into_iter().chain(others).find_map(|set| {
+            Self { to_set: Some(set), ..apart.clone() }
+                .widen(cluster, replica, selectors, random)
+                .ok()
+        });
+        match found {
+            Some(to) => Ok(to),
+            None if racks::must_stay_apart(cluster, partition, from) => {
+                apart.widen(cluster, replica, selectors, random).map_err(|why| {
+                    why.more("RackAwareLevel 2 excludes the racks of the other replicas")
+                })
+            }
+            None => self.widen(cluster, replica, selectors, random),
+        }
+    }
+
+    /// Searches the node set, then the zone, then other zones.
+    fn widen<P: Partition>(
         mut self,
         cluster: &Cluster<'_>,
         (partition, volume, from): (&P, Option<&Volume>, &str),
         selectors: &mut Selectors,
         random: &mut Random<'_>,
     ) -> Result<String, ApiError> {
-        let census = &Census { cluster, kind: P::KIND, presume: false };
+        let census = &Census { cluster, kind: P::KIND, presume: false, racks: RackLevel::None };
         let nodes = || {
             cluster
                 .nodes()

@@ -30,6 +30,7 @@ pub(crate) use zones::{excluded_zones, names, zone_exists};
 
 use crate::cluster::Cluster;
 use crate::model::{MediaType, PartitionKind, Volume};
+use crate::racks::RackLevel;
 use crate::wire::peer::Peer;
 use crate::wire::reply::ApiError;
 use census::Census;
@@ -138,7 +139,8 @@ fn shortage(cluster: &Cluster<'_>, demand: &Demand) -> String {
     if named.iter().any(|zone| !zone_exists(cluster, zone)) {
         return String::new();
     }
-    let census = Census { cluster, kind: demand.kind, presume: true };
+    let census =
+        Census { cluster, kind: demand.kind, presume: true, racks: RackLevel::of(cluster.state) };
     let wanted = |zone: &&str| {
         (named.is_empty() || named.contains(zone)) && census.zone_has_media(zone, demand.media)
     };
@@ -160,8 +162,13 @@ fn shortage(cluster: &Cluster<'_>, demand: &Demand) -> String {
         true => " in zones that have enough of them",
         false => " in the same node set",
     };
+    let apart = if census.racks == RackLevel::Strong {
+        ", each in another rack (RackAwareLevel is 2)"
+    } else {
+        ""
+    };
     format!(
-        "{fit} of {} {kind} can take a replica, and {} are needed{together}",
+        "{fit} of {} {kind} can take a replica, and {} are needed{together}{apart}",
         nodes.len(),
         demand.replicas
     )
@@ -174,7 +181,7 @@ fn presuming_if_needed<T>(
     kind: PartitionKind,
     mut choice: impl FnMut(&Census<'_>, &mut Selectors) -> Result<T, ApiError>,
 ) -> Result<T, ApiError> {
-    let census = Census { cluster, kind, presume: false };
+    let census = Census { cluster, kind, presume: false, racks: RackLevel::of(cluster.state) };
     if !cluster.reports.presumes(cluster.now) {
         return choice(&census, selectors);
     }

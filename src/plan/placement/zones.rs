@@ -8,6 +8,8 @@ use crate::cluster::Cluster;
 use crate::ids::NodeSetId;
 use crate::model::topology::{DEFAULT_NODE_SELECTOR, DEFAULT_NODE_SET_SELECTOR};
 use crate::model::{MediaType, NodeSet, PartitionKind};
+use crate::mutants::mutant;
+use crate::racks::{Rack, RackLevel};
 use crate::wire::peer::Peer;
 use crate::wire::reply::{errors, ApiError};
 use crate::zone_check;
@@ -209,7 +211,12 @@ fn two_zones(
         zones[*index - 1]
     };
     let mut pair = [next(), next()];
-    pair.sort_by_key(|zone| census.space_left(zone));
+    let has_racks = |zone| {
+        let mut sets = census.cluster.state.node_sets_of_zone(zone);
+        census.racks == RackLevel::Strong
+            && sets.any(|set| census.set(set.id, wanted.replicas - 1, false).usable)
+    };
+    pair.sort_by_key(|zone| (has_racks(*zone), census.space_left(zone)));
     let mut peers = in_zone(census, selectors, pair[0], 1, &wanted.avoid, random)?;
     peers.extend(in_zone(census, selectors, pair[1], wanted.replicas - 1, &wanted.avoid, random)?);
     Ok(peers)
@@ -249,8 +256,38 @@ pub(super) fn in_zone(
     }
 }
 
-/// Hosts from one node set.
+/// Hosts from one node set. If the census has a rack level, they keep out of each other's racks and those of `avoid`.
 pub(super) fn in_set(
+    census: &Census<'_>,
+    selectors: &mut Selectors,
+    set: NodeSetId,
+    n: usize,
+    avoid: &[String],
+    random: &mut Random<'_>,
+) -> Result<Vec<Peer>, ApiError> {
+    if census.racks == RackLevel::None || mutant!("new partitions ignore racks") {
+        return select(census, selectors, set, n, avoid, random);
+    }
+    let (nodes, mut taken, mut peers) = (census.set_nodes(set), avoid.to_vec(), Vec::new());
+    for _ in 0..n {
+        let racks: Vec<Rack<'_>> = taken.iter().map(|it| census.rack(it)).collect();
+        let beside =
+            nodes.iter().map(|it| it.node.addr).filter(|it| racks.contains(&census.rack(it)));
+        let beside: Vec<String> = beside.map(str::to_owned).collect();
+        let found = match select(census, selectors, set, 1, &beside, random) {
+            Err(_) if census.racks == RackLevel::Weak => {
+                select(census, selectors, set, 1, &taken, random)?
+            }
+            found => found?,
+        };
+        taken.extend(found.iter().map(|it| it.addr.clone()));
+        peers.extend(found);
+    }
+    Ok(peers)
+}
+
+/// Asks the selector of a node set.
+fn select(
     census: &Census<'_>,
     selectors: &mut Selectors,
     set: NodeSetId,

@@ -67,6 +67,9 @@ pub struct HeartBeatRequest {
     pub flash_read_flow_limit: i64,
     pub flash_write_flow_limit: i64,
     pub flash_key_flow_limit: i64,
+    /// The disk limits again, as some commits of CubeFS 3.6 read them.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub disk_qos_config: BTreeMap<String, String>,
 }
 
 /// Space of one uid in a volume.

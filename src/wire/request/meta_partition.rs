@@ -19,6 +19,9 @@ pub struct CreateMetaPartitionRequest {
     pub partition_id: PartitionId,
     pub members: List<Peer>,
     pub ver_seq: u64,
+    /// For CubeFS 3.6: 1 is in memory.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub store_mode: Option<u8>,
 }
 
 /// 0x42 delete, 0x44 load, 0x4A back up.

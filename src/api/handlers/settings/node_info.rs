@@ -1,5 +1,6 @@
 //! `/admin/setNodeInfo` and `/admin/getNodeInfo`.
 
+use crate::api::handlers::racks;
 use crate::api::handlers::topology::selectors;
 use crate::api::params::{Params, Value};
 use crate::api::reply::Reply;
@@ -91,6 +92,16 @@ const NODE_INFO: &[(&str, Setter)] = &[
     ("flashWriteFlowLimit", |c, t| read(t, |n| c.flash_write_flow_limit = n)),
     ("flashKeyFlowLimit", |c, t| read(t, |n| c.flash_key_flow_limit = n)),
     ("remoteClientFlowLimit", |c, t| read(t, |n| c.remote_client_flow_limit = n)),
+    ("rackAware", |c, t| {
+        read(t, |n: u32| c.rack_aware_level = n.min(3) as u8).filter(|_| c.rack_aware_level <= 2)
+    }),
+    ("followerReadLeaseTime", |c, t| {
+        read(t, |n| c.follower_read_lease_time = n)
+            .filter(|_| matches!(c.follower_read_lease_time, 0 | 2..=7_200))
+    }),
+    ("decommissionFirstHostDiskParallelLimit", |c, t| {
+        read(t, |n| c.decommission_first_host_disk_parallel_limit = n)
+    }),
 ];
 
 /// Sets what the request names, and shows it.
@@ -128,6 +139,9 @@ pub async fn set_node_info(ctx: Ctx) -> Result<Reply, ApiError> {
     if shown.is_empty() {
         return Err(ApiError::param("no key assigned")
             .more("no setting was specified: see /admin/getNodeInfo for examples"));
+    }
+    if named.rack_aware_level == 2 {
+        racks::check_enough(&ctx)?;
     }
     let created = p.optional("clusterCreateTime").map(go::date::parse_date_time);
     let created = created.transpose().map_err(ApiError::internal)?;

@@ -7,7 +7,7 @@ const MANY_PARTITIONS = 10_000;
 async function nodesPage() {
   const columns = [
     column.link("Address", "Addr", "node"), column.state(nodeStates), { name: "Kind", value: it => `${it.Kind} ${it.Media}` },
-    column.text("Zone", "Zone"), ...USAGE_COLUMNS, column.number("Partitions", "Partitions"),
+    column.text("Zone", "Zone"), column.text("Rack", "Rack"), ...USAGE_COLUMNS, column.number("Partitions", "Partitions"),
   ];
   return [heading("Nodes"), table("All nodes", columns, await getNodes())];
 }
@@ -18,7 +18,7 @@ async function nodePage(addr) {
   const [why, partitions] = await Promise.all([get("/why", { node: addr }), stores && partitionTable({ node: addr }, it.Partitions)]);
   const drains = it.Drain && it.Drain.State !== "done" ? [it.Drain] : it.Disks.map(disk => disk.Drain).filter(Boolean);
   const details = facts({
-    Kind: `${it.Kind} ${it.Media}`, Zone: it.Zone, "Node set": it.NodeSet,
+    Kind: `${it.Kind} ${it.Media}`, Zone: it.Zone, Rack: it.Rack, Version: it.Version || "unknown", "Node set": it.NodeSet,
     [it.Kind === "meta" ? "Memory" : "Space"]: stores && el("span.row", usageText(it), it.Total > 0 && usage(it)),
     "Last report": it.HeardSecs != null && `${age(it.HeardSecs)} ago`,
   });

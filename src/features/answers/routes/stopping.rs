@@ -1,25 +1,36 @@
 //! `/okToStop` and `/prepareRestart`. Both judge by reports that are newer than the question.
 
 use super::is_node;
+use crate::api::handlers::racks;
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::features::answers::rules::stops;
 use crate::features::answers::run;
 use crate::features::answers::views::{voters_without, BlockedView, RestartView, StopView};
 use crate::master::masters::silent_from_now;
+use crate::plan::placement::machine;
 use crate::wire::reply::{printable, quoted, ApiError};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-/// `/okToStop`: of several addresses, separated by commas, all at the same time.
+/// `/okToStop`: of several addresses, separated by commas, and a rack, all at the same time.
 pub async fn ok_to_stop(ctx: Ctx) -> Result<Reply, ApiError> {
-    let view = may_stop(&ctx, &named(&ctx).await?).await?;
+    let p = ctx.form()?;
+    let mut asked =
+        if p.has("rack") && !p.has("addr") { Vec::new() } else { ctx.addrs(&p).await? };
+    if let Some(rack) = p.optional("rack") {
+        // Masters on these machines stop too.
+        asked.extend(
+            racks::members(&ctx, rack, p.optional("zone"))?.iter().map(|it| machine(it).to_owned()),
+        );
+    }
+    let view = may_stop(&ctx, &named(&ctx, asked).await?).await?;
     ctx.answer(&view, view.text())
 }
 
 /// `/prepareRestart`: if the nodes may stop, moves raft leaders off them.
 pub async fn prepare_restart(ctx: Ctx) -> Result<Reply, ApiError> {
-    let (addrs, state) = (named(&ctx).await?, ctx.master.state());
+    let (addrs, state) = (named(&ctx, ctx.addrs(&ctx.form()?).await?).await?, ctx.master.state());
     let nodes: Vec<&String> = addrs.iter().filter(|addr| is_node(&state, addr)).collect();
     if nodes.is_empty() {
         return Err(ApiError::param(format!("no storage node has the address {:?}", addrs[0])));
@@ -36,8 +47,8 @@ pub async fn prepare_restart(ctx: Ctx) -> Result<Reply, ApiError> {
     ctx.answer(&view, view.text())
 }
 
-/// The storage nodes and masters in `addr`. A host without a port stands for all on that machine.
-async fn named(ctx: &Ctx) -> Result<Vec<String>, ApiError> {
+/// The storage nodes and masters in `addrs`. A host without a port stands for all on that machine.
+async fn named(ctx: &Ctx, addrs: Vec<String>) -> Result<Vec<String>, ApiError> {
     let (state, masters) = (ctx.master.state(), ctx.master.members());
     let data = state.data_nodes.values().map(|it| &it.addr);
     let all = data
@@ -58,7 +69,7 @@ async fn named(ctx: &Ctx) -> Result<Vec<String>, ApiError> {
             .chain(by_address.iter().map(|(at, addr)| (at.as_str(), *addr)))
     };
     let mut found = BTreeSet::new();
-    for asked in ctx.addrs(&ctx.form()?).await? {
+    for asked in addrs {
         let bare = asked.trim_matches(['[', ']']);
         let host = match bare.parse::<IpAddr>().is_ok() || !asked.contains(':') {
             true => Some(host_of(&ctx.resolved(&format!("{bare}:0")).await)),

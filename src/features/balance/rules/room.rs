@@ -6,6 +6,7 @@ use crate::limits::GIB;
 use crate::model::{MetaNode, PartitionBalance, PartitionKind, ReplicaBalance};
 use crate::plan::cluster::Cluster;
 use crate::plan::placement::machine;
+use crate::plan::racks::{Rack, RackLevel};
 use crate::plan::reports::MetaNodeReport;
 use std::collections::BTreeMap;
 
@@ -92,6 +93,23 @@ impl Need<'_> {
         !known && !planned && !left && self.has_a_machine_of_its_own(addr, chosen)
     }
 
+    /// Whether this node, and whether the next leaving replica, is in the rack of another replica once the earlier moves are done.
+    fn shared_racks(&self, addr: &str, chosen: &[&Spare<'_>]) -> [bool; 2] {
+        let rack = |addr: &str| Rack::of(self.cluster.state, PartitionKind::Meta, addr);
+        let gone = self.moves.iter().chain(self.leaving[..=chosen.len()].iter().copied());
+        let old = self
+            .entry
+            .original
+            .iter()
+            .map(|it| &it.source)
+            .filter(|old| gone.clone().all(|it| it.source != **old));
+        let others = old
+            .chain(self.moves.iter().map(|it| &it.destination))
+            .chain(chosen.iter().map(|it| &it.node.addr));
+        [addr, &self.leaving[chosen.len()].source]
+            .map(|node| others.clone().any(|it| rack(it) == rack(node)))
+    }
+
     fn has_a_machine_of_its_own(&self, addr: &str, chosen: &[&Spare<'_>]) -> bool {
         let old = self.entry.original.iter().map(|replica| replica.source.as_str());
         let planned = self.moves.iter().map(|mv| mv.destination.as_str());
@@ -167,13 +185,20 @@ impl<'a> Room<'a> {
             nodes.values().filter(|spare| spare.has_room(need.size, self.high)).collect();
         spares.sort_by(|a, b| a.ratio(a.counted()).total_cmp(&b.ratio(b.counted())));
         let mut chosen: Vec<&Spare<'a>> = Vec::new();
-        for spare in spares {
-            if chosen.len() < need.leaving.len() && need.takes(spare, &chosen) {
-                chosen.push(spare);
+        let level = RackLevel::of(need.cluster.state);
+        while chosen.len() < need.leaving.len() {
+            let shares = |it: &Spare<'_>| match level {
+                RackLevel::None => [false; 2],
+                _ => need.shared_racks(&it.node.addr, &chosen),
+            };
+            let able = spares.iter().enumerate().filter(|it| need.takes(it.1, &chosen));
+            let (shared, at) = able.map(|(at, it)| (shares(it), at)).min()?;
+            if level == RackLevel::Strong && shared == [true, false] {
+                return None;
             }
+            chosen.push(spares.remove(at));
         }
-        (chosen.len() == need.leaving.len())
-            .then(|| chosen.iter().map(|spare| spare.node.id).collect())
+        Some(chosen.iter().map(|spare| spare.node.id).collect())
     }
 
     /// Makes the moves to these nodes and reserves the room there.

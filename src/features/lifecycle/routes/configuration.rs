@@ -4,9 +4,11 @@ use crate::api::handlers::volume;
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
+use crate::api::v3_6;
 use crate::features::lifecycle::rules::configuration;
 use crate::go;
 use crate::go::json::{Json, Object};
+use crate::model::pools;
 use crate::model::{Key, LcConfiguration, LcExpiration, LcFilter, LcRule, LcTransition};
 use crate::wire::reply::{errors, ApiError};
 
@@ -40,6 +42,8 @@ pub const ROUTES: &[Route] = &[
         "Rules.Transition.Date",
         "Rules.Transition.Days",
         "Rules.Transition.StorageClass",
+        "Rules.Transition.FromPoolId",
+        "Rules.Transition.ToPoolId",
     ])
     .to(&set),
     open("/s3/getLifecycle", GET_POST, Leader, Read, Reader, "get the lifecycle rules of a volume")
@@ -92,12 +96,19 @@ fn rule(configuration: &Object<'_>, json: &Json) -> Result<LcRule, ApiError> {
     for item in object.items("Transition", "[]*proto.Transition")? {
         let mut transition = object.inner("Transition", item, "proto.Transition")?;
         let (date, days) = (transition.time("Date")?, days(&mut transition));
-        let read = LcTransition {
+        let mut read = LcTransition {
             date,
             days,
             storage_class: transition.text("StorageClass"),
             ..LcTransition::default()
         };
+        for field in ["FromPoolId", "ToPoolId"] {
+            match transition.number::<u8>(field, "uint8") {
+                0 => {}
+                id if pools::name(id.into()).is_some() => read.extra.keep(field.into(), id.into()),
+                id => return Err(v3_6::unsupported(&format!("{field} {id}"), v3_6::CUSTOM_POOLS)),
+            }
+        }
         transitions.push(transition.finish(read)?);
     }
     let (id, status) = (object.text("ID"), object.text("Status"));

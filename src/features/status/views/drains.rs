@@ -1,7 +1,6 @@
 //! The progress of draining nodes and disks, counted from the records.
 
 use super::work::{bytes_moved, copied_and_left, Work, WorkState};
-use crate::api::handlers::deletion::encoded;
 use crate::ids::PartitionId;
 use crate::model::{DataNode, DecommissionDisk, DecommissionStatus, Ending, PartitionKind};
 use crate::plan::cluster::Cluster;
@@ -9,6 +8,7 @@ use crate::plan::moves::disks::{has_failed, leavers};
 use crate::plan::moves::drain::disk;
 use crate::plan::reports::sum;
 use crate::state::State;
+use crate::view::deletion::encoded;
 use crate::view::units::count;
 
 /// The drains that run or need an operator. A disk that is part of its node's drain is not listed.
@@ -141,8 +141,7 @@ fn counted(
         );
     }
     (work.done, work.left) = (moved.len(), left.len());
-    (work.bytes_done, work.bytes_left) =
-        (sum(moved.into_iter().chain(copied)), sum(rest.into_iter()));
+    (work.bytes_done, work.bytes_left) = (sum(moved.into_iter().chain(copied)), sum(rest));
     // The rate is that since the last start. The count includes what was moved before a pause.
     let secs_left = work.clone().estimated(cluster.wall_secs.saturating_sub(since)).secs_left;
     if work.state != WorkState::Cancelled {

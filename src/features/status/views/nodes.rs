@@ -5,6 +5,7 @@ use crate::model::{DataNode, MetaNode, PartitionKind, QuietKind};
 use crate::plan::cluster::Cluster;
 use crate::plan::liveness::Liveness;
 use crate::plan::maintenance::quiet;
+use crate::plan::racks::Rack;
 use crate::plan::usable::{data_node_is_full, meta_node_over_threshold};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -16,6 +17,9 @@ pub struct NodeRow {
     /// `data`, `meta`, `flash` or `lc`.
     pub kind: String,
     pub zone: String,
+    pub rack: String,
+    /// Empty unless the node tells it.
+    pub version: String,
     pub node_set: u64,
     /// Of a data node.
     pub media: String,
@@ -111,6 +115,7 @@ impl NodeRow {
             addr: addr.into(),
             kind: kind_word(kind),
             zone: zone.into(),
+            rack: Rack::of(cluster.state, kind, addr).name.into(),
             state: first_word(
                 [(liveness == Liveness::Active, "up"), (liveness == Liveness::Inactive, "down")],
                 "unknown",

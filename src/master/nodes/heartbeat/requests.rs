@@ -35,6 +35,15 @@ pub(super) fn for_node(state: &State, node: &DataNode, common: &HeartBeatRequest
         request.qos_iops_write_limit = zone.qos_iops_w_limit;
         request.qos_flow_read_limit = zone.qos_flow_r_limit;
         request.qos_flow_write_limit = zone.qos_flow_w_limit;
+        let limits = [
+            ("diskReadIops", zone.qos_iops_r_limit),
+            ("diskWriteIops", zone.qos_iops_w_limit),
+            ("diskReadFlow", zone.qos_flow_r_limit),
+            ("diskWriteFlow", zone.qos_flow_w_limit),
+        ];
+        let set = limits.into_iter().filter(|(_, limit)| *limit > 0);
+        request.disk_qos_config =
+            set.map(|(key, limit)| (key.to_owned(), limit.to_string())).collect();
     }
     encode(&request)
 }

@@ -4,6 +4,7 @@ use super::allowed;
 use crate::cluster::Cluster;
 use crate::model::{MetaPartition, PartitionKind};
 use crate::placement::{self, meta_target, refuse_same_machine, Random, Selectors};
+use crate::racks;
 use crate::wire::peer::Peer;
 use crate::wire::reply::ApiError;
 
@@ -39,7 +40,7 @@ pub fn choose(
     state.peer(PartitionKind::Meta, &to).ok_or_else(|| allowed::unknown(&to))
 }
 
-/// May `to` take the replica? Not on the machine of a host that stays, unless that is allowed.
+/// May `to` take the replica? Not on the machine or in the rack of a host that stays, unless that is allowed.
 ///
 /// # Errors
 /// It may not.
@@ -49,6 +50,7 @@ pub fn fits(
     from: &str,
     to: &str,
 ) -> Result<(), ApiError> {
+    racks::check_target(cluster, mp, from, to)?;
     if cluster.rules.several_replicas_per_machine {
         return Ok(());
     }

@@ -1,0 +1,115 @@
+//! Assigns nodes to racks, and finds the nodes of a rack.
+
+use super::look;
+use crate::api::reply::Reply;
+use crate::api::request::Ctx;
+use crate::api::route::*;
+use crate::model::nodes::DEFAULT_RACK;
+use crate::model::{DataNode, MetaNode, PartitionKind};
+use crate::plan::placement::machine;
+use crate::plan::racks::{Rack, RACKS_NEEDED};
+use crate::view::units::count;
+use crate::wire::reply::{quoted, ApiError};
+use std::collections::BTreeSet;
+
+pub const ROUTES: &[Route] = &[route(
+    "/admin/setRack",
+    GET_POST,
+    Leader,
+    Change,
+    Operator,
+    "assign storage nodes or whole machines to a rack",
+)
+.own_ticket("master:setrack")
+.reads(&[must("addr", Text), must("rack", Text)])
+.dry_runs()
+.to(&set)];
+
+const NAME_BYTES_MAX: usize = 128;
+
+/// Empty for the default rack.
+pub(super) fn stored_name(given: &str) -> Result<String, ApiError> {
+    if given.len() > NAME_BYTES_MAX || given.contains(char::is_control) {
+        return Err(ApiError::param(format!(
+            "rack must have at most {NAME_BYTES_MAX} bytes, and no control characters"
+        )));
+    }
+    Ok(Some(given.trim()).filter(|it| *it != DEFAULT_RACK).unwrap_or_default().to_owned())
+}
+
+async fn set(ctx: Ctx) -> Result<Reply, ApiError> {
+    let p = ctx.form()?;
+    let (rack, mut nodes) = (stored_name(p.required("rack")?)?, BTreeSet::new());
+    for asked in ctx.addrs(&p).await? {
+        let meant: Vec<String> = look(&ctx, |it| {
+            it.nodes()
+                .map(|it| it.1)
+                .filter(|it| *it == asked || machine(it) == asked)
+                .map(str::to_owned)
+                .collect()
+        });
+        if meant.is_empty() {
+            return Err(ApiError::param(format!(
+                "no storage node has the address {}",
+                quoted(&asked)
+            )));
+        }
+        nodes.extend(meant);
+    }
+    let assigned = ctx.master.commit(ctx.route.path, |_, txn| {
+        for addr in &nodes {
+            if let Some(node) = txn.data_node_by_addr(addr) {
+                txn.put(DataNode { rack: rack.clone(), ..DataNode::clone(&node) });
+            }
+            if let Some(node) = txn.meta_node_by_addr(addr) {
+                txn.put(MetaNode { rack: rack.clone(), ..MetaNode::clone(&node) });
+            }
+        }
+        Ok(())
+    });
+    assigned.await?;
+    Ok(Reply::text(format!(
+        "assigned {} to rack {}",
+        count(nodes.len(), "node"),
+        quoted(p.get("rack"))
+    )))
+}
+
+/// The storage nodes of a rack. Its zone is needed if several have a rack of that name.
+pub(crate) fn members(ctx: &Ctx, rack: &str, zone: Option<&str>) -> Result<Vec<String>, ApiError> {
+    look(ctx, |cluster| {
+        let in_zone = cluster.nodes().filter(|it| zone.is_none_or(|zone| zone == it.2));
+        let found = in_zone.filter(|it| Rack::of(cluster.state, it.0, it.1).name == rack);
+        let (nodes, zones): (Vec<String>, BTreeSet<&str>) =
+            found.map(|it| (it.1.to_owned(), it.2)).unzip();
+        match zones.len() {
+            0 => Err(ApiError::param(format!("no storage node is in rack {}", quoted(rack)))),
+            1 => Ok(nodes),
+            _ => Err(ApiError::param(format!(
+                "zones {zones:?} each have a rack {}: specify the zone",
+                quoted(rack)
+            ))),
+        }
+    })
+}
+
+/// Refuses the strong level where it would stop the creation of all partitions.
+pub(super) fn check_enough(ctx: &Ctx) -> Result<(), ApiError> {
+    look(ctx, |cluster| {
+        for (kind, word) in [(PartitionKind::Data, "data"), (PartitionKind::Meta, "meta")] {
+            let nodes = cluster.nodes().filter(|it| it.0 == kind);
+            let racks: BTreeSet<Rack<'_>> =
+                nodes.map(|it| Rack::of(cluster.state, kind, it.1)).collect();
+            if (1..RACKS_NEEDED).contains(&racks.len()) {
+                let why = format!(
+                    "rack level 2 needs {RACKS_NEEDED} racks, but the {word} nodes are in {}",
+                    racks.len()
+                );
+                return Err(
+                    ApiError::param(why).more("assign them with cfs-master ctl node set-rack")
+                );
+            }
+        }
+        Ok(())
+    })
+}

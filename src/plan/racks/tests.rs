@@ -1,0 +1,73 @@
+use super::*;
+use crate::model::MediaType;
+use crate::placement::{choose, data_target, distinct, Demand, Move, Selectors};
+use crate::world::{data_addr, random, World};
+
+fn racked(racks: &str, level: u8) -> World {
+    let mut world = World::one_zone(racks.len() as u64);
+    world.rack(racks, level);
+    world
+}
+
+#[test]
+fn a_new_partition_gets_as_many_racks_as_its_level_demands() {
+    for (racks, level, fewest) in [
+        ("aaaabc", 0, Some(1)),
+        ("aaaabc", 1, Some(3)),
+        ("aaaabc", 2, Some(3)),
+        ("aaaab", 1, Some(2)),
+        ("aaaab", 2, None),
+    ] {
+        let (mut world, mut selectors) = (racked(racks, level), Selectors::default());
+        let volume = world.volume(1);
+        let demand = Demand::data(&world.view(), &volume, MediaType::SSD);
+        let spans = (0..20).map(|seed| {
+            let hosts =
+                choose(&world.view(), &mut selectors, &demand, &mut random(seed)).ok()?.hosts;
+            Some(distinct(hosts.iter().map(|it| Rack::of(&world.state, PartitionKind::Data, it))))
+        });
+        assert_eq!(spans.min().flatten(), fewest, "{racks} at level {level}");
+    }
+}
+
+#[test]
+fn at_the_strong_level_only_a_repair_joins_the_rack_of_another_replica() {
+    for (racks, level, is_dead, target) in [
+        ("abcbca", 1, false, Some(6)),
+        ("abcbca", 2, true, Some(6)),
+        ("abcb", 1, false, Some(4)),
+        ("abcb", 2, false, None),
+        ("abcb", 2, true, Some(4)),
+        ("aaaa", 2, false, Some(4)),
+    ] {
+        let (mut world, from) = (racked(racks, level), data_addr(1, 1));
+        let volume = world.volume(1);
+        let partition = world.data_partition(&volume, 1);
+        world.hear_data_partitions(&[&partition]);
+        if is_dead {
+            world.pass(600);
+            world.hear_all_but(&from);
+        }
+        let (view, step) = (world.view(), Move { from: &from, to_set: None, avoid: &[] });
+        let found = data_target(
+            &view,
+            &mut Selectors::default(),
+            &partition,
+            Some(&volume),
+            step,
+            &mut random(1),
+        );
+        assert_eq!(found.ok(), target.map(|n| data_addr(1, n)), "{racks} at level {level}");
+        assert_eq!(
+            check_target(&view, &partition, &from, &data_addr(1, 4)).is_ok(),
+            target.is_some()
+        );
+    }
+}
+
+#[test]
+fn a_rack_fills_a_third_of_a_node_set() {
+    let world = racked("aaaaaab", 1);
+    let set = |name| set_for(&world.view(), PartitionKind::Data, Rack { zone: "default", name });
+    assert_eq!([set("a"), set("b")], [None, Some(NodeSetId(1))]);
+}
