@@ -31,6 +31,8 @@ mod signal;
 mod stores;
 #[path = "daemon/tls.rs"]
 mod tls;
+#[path = "daemon/v3_6.rs"]
+mod v3_6;
 
 use ask::{done, get, leader, started, terminate, until, CALL_WITHIN, PAUSE, READY_WITHIN};
 use cfs_master::env::tokio::production;

@@ -399,3 +399,92 @@ async fn the_store_for_go_masters_has_their_records_as_they_were() {
     let said = ended(run(&["export", "--from", &to_go, "--to-go", &to_go]), 1);
     assert!(said.contains("is not empty"), "{said}");
 }
+
+/// Gives the first record of a kind fields of CubeFS 3.6, and returns it with its key.
+async fn rewrite_as_3_6(store: &Path, kind: &str, fields: &Value) -> (String, Value) {
+    let (key, text) = records()
+        .into_iter()
+        .find(|(key, _)| key.starts_with(kind))
+        .unwrap_or((kind.into(), "{}".into()));
+    let mut record: Map<String, Value> = serde_json::from_str(&text).unwrap();
+    record.remove("EnableAutoMetaRepair");
+    record.extend(fields.as_object().unwrap().clone());
+    write(store, &key, &json!(record).to_string()).await;
+    (key, record.into())
+}
+
+#[tokio::test]
+async fn a_store_that_uses_a_feature_of_3_6_is_refused_by_its_name() {
+    for (kind, fields, features) in [
+        ("#sp#4", json!({}), "custom storage pools"),
+        ("#dp#", json!({"PoolId": 20}), "custom storage pools"),
+        (
+            "#vol#",
+            json!({"AllowedPools": "AQQ=", "DefaultStoreMode": 2}),
+            "custom storage pools, metadata in RocksDB",
+        ),
+        ("#mn#", json!({"Region": "east", "Tag": "a"}), "regions, tags"),
+        ("#mp#", json!({"Peers": [{"id": 1, "type": 1}]}), "learners"),
+        ("#ft#9", json!({"Name": "own"}), "flash topologies"),
+    ] {
+        let lab = Masters::new(116, 1, Map::new()).unwrap();
+        let from = go_store(&lab);
+        let (key, _) = rewrite_as_3_6(&from, kind, &fields).await;
+        for flags in [&["--check"][..], &[]] {
+            let said = ended(import(&lab, 1, &from, flags), 1);
+            assert!(
+                said.contains(&key) && said.ends_with(&format!("support: {features}\n")),
+                "{said}"
+            );
+        }
+        assert!(!dir_of(&lab, 1, "storeDir").join("CURRENT").exists());
+    }
+}
+
+#[tokio::test]
+async fn fields_of_3_6_survive_import_changes_and_export() {
+    let mut lab = Masters::new(117, 1, Map::new()).unwrap();
+    let from = go_store(&lab);
+    rewrite_as_3_6(&from, "#sp#1", &json!({"Id": 1})).await;
+    rewrite_as_3_6(
+        &from,
+        "#c#",
+        &json!({"AutoFixTag": {}, "DefaultMetaRegion": "default", "RackAwareLevel": 1}),
+    )
+    .await;
+    let fields = json!({"EnableAutoDpMetaRepair": true, "DefaultPoolId": 1, "AllowedPools": "AQ==", "DefaultStoreMode": 1,
+        "QuotaOfPool": [{"PoolId": 1, "QuotaGB": 7}], "DpTag": "", "Later": [1]});
+    let (key, volume) = rewrite_as_3_6(&from, "#vol#", &fields).await;
+    ended(import(&lab, 1, &from, &[]), 0);
+    lab.start(1).unwrap();
+    let [name, owner] = ["Name", "Owner"].map(|it| volume[it].as_str().unwrap());
+    let shown = || async {
+        let it = done(&lab.addr(1), &format!("/admin/getVol?name={name}")).await;
+        json!([it["EnableAutoDpMetaRepair"], it["QuotaOfPool"][0]["QuotaGB"]])
+    };
+    assert_eq!(shown().await, json!([true, 7]));
+    let changes =
+        "autoDpMetaRepair=false&quotaPool=1&quotaOfPool=8&storeMode=1&metaNearRead=false&dpTag=";
+    done(
+        &lab.addr(1),
+        &format!("/vol/update?name={name}&authKey={}&{changes}", cfs_master::api::auth_key(owner)),
+    )
+    .await;
+    assert_eq!(shown().await, json!([false, 8]));
+    lab.kill(1).await;
+
+    let (store, to) = (dir_of(&lab, 1, "storeDir"), lab.dir.path().join("back"));
+    ended(run(&["export", "--from", store.to_str().unwrap(), "--to-go", to.to_str().unwrap()]), 0);
+    let all = pairs_in(&to).await;
+    let it: Value = serde_json::from_str(&all[&key]).unwrap();
+    assert_eq!(
+        json!([
+            it["EnableAutoDpMetaRepair"],
+            it["QuotaOfPool"][0]["QuotaGB"],
+            it["AllowedPools"],
+            it["Later"],
+            all["#sp#1"]
+        ]),
+        json!([false, 8, "AQ==", [1], r#"{"Id":1}"#])
+    );
+}

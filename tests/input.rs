@@ -83,8 +83,10 @@ async fn no_route_acts_on_a_request_for_a_dry_run() {
         }
         forms.push((plain, Some(("x-dry-run", "true"))));
         for (request, header) in forms {
-            let shows_plan = route.params().any(|it| it.name == "plan")
-                && request.params.last().is_some_and(|(name, _)| name == "plan");
+            let shows_plan = ["plan", "dryRun"].iter().any(|offered| {
+                route.params().any(|it| it.name == *offered)
+                    && request.params.last().is_some_and(|(name, _)| name == offered)
+            });
             let answer = bench.ask_with(&request, header.as_slice()).await;
             let said = String::from_utf8_lossy(&answer.body);
             let only_reads = route.unless.is_some_and(|it| it.values.contains(&""));

@@ -115,7 +115,7 @@ fn a_dry_run_changes_nothing_and_bad_input_is_refused() {
     };
     let before = state();
     let changes = format!(
-        "node drain {host} --wait; node drain {host} --to {spare}; node drain @201 --count 1; disk drain {host} {disk};
+        "node drain {host} --wait; node drain {host} --to {spare}; node set-rack r1 @101; disk drain {host} {disk};
         disk undrain {host} {disk}; volume set demo --capacity 200; partition add-replica 1 {spare} --wait;
         partition remove-replica 1 {host} --yes; master add 4 @4 --wait; master remove 3 --yes; master transfer-leader;
         master log-level @1:17020 debug; settings set LoadFactor 2; settings --undo 1; autopilot set all on;
@@ -138,6 +138,13 @@ fn a_dry_run_changes_nothing_and_bad_input_is_refused() {
         ("master add 2 @4 --dry-run", "member"),
         ("master remove 3", "--yes"),
         ("volume set demo --replicas 2", "--yes"),
+        ("node drain @201 --count 1 --dry-run", "cannot move"),
+        ("settings set RackAwareLevel 2", "needs 3 racks"),
+        ("settings set RackAwareLevel 3", "cannot be"),
+        (&format!("node set-rack {} @101", "r".repeat(129)), "128 bytes"),
+        ("node set-rack r1 @101 @9", "no storage node"),
+        ("ok-to-stop --rack r1", "no storage node"),
+        ("maintenance rack r1", "no storage node"),
         ("node drain @10", "no node"),
         ("node drain @101 --count 0", "invalid value"),
         ("node undrain @101", "not being drained"),
@@ -219,6 +226,7 @@ async fn each_setting_has_a_meaning_and_is_set_by_its_name() {
             _ if it["SetBy"] == "" => continue,
             _ if value == "false" => ("true", "true"),
             ("MetaNodeMemoryLowPer", _) => ("0.25", "0.25"),
+            ("RackAwareLevel", _) => ("2", "2"),
             (_, "ratio") => ("0.5", "0.5"),
             (_, "%") => ("50", "50"),
             (_, "bytes") => ("1,2", "[1,2]"),

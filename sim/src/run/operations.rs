@@ -14,6 +14,7 @@ mod growth;
 mod meta_drains;
 mod placement;
 mod races;
+mod racks;
 mod repairs;
 mod restarts;
 mod tickets;
@@ -80,7 +81,8 @@ impl Desk {
         let replicas = if self.options.zones == 1 { *self.stream.pick(&[3, 3, 3, 2]) } else { 3 };
         self.create(VOLUME, &format!("dpCount=10&replicaNum={replicas}&{}", self.zones(spans)))
             .await?;
-        self.pass(20).await
+        self.pass(20).await?;
+        self.mounts(VOLUME).await
     }
 
     async fn perform(&mut self, chore: Chore) -> Judged {
@@ -107,6 +109,7 @@ impl Desk {
             Chore::HealReplica => self.heal_replica().await,
             Chore::Reshape => self.reshape().await,
             Chore::EvenOut => self.even_out().await,
+            Chore::UseRacks => self.use_racks().await,
             Chore::Cache => self.cache().await,
         }
     }

@@ -158,6 +158,7 @@ fn is_needed(path: &str, input: &Input) -> bool {
     let also = match input.name {
         "duty" | "mode" => path == "/autopilot/set",
         "plan" => of_nodes,
+        "addr" => path == "/okToStop",
         "zone" => path == "/maintenance",
         "count" => path == "/disk/decommission",
         "enableQuota" => path == "/vol/update",
@@ -227,6 +228,8 @@ fn value(stream: &mut Stream, path: &str, input: &Input, volume: &str) -> String
         ("/autopilot/set", "window") => word(&["always", "22:00-06:00"]),
         ("/autopilot/set", "wait") => "1m".into(),
         ("/autopilot/approve", "node") | (_, "without") => format!("data:{number}"),
+        (_, "rack") => word(&["default", "r1", "r2"]),
+        (_, "rackAware") => word(&["0", "1"]),
         ("/mute", "code") => "NODE_DOWN".into(),
         (_, "for") => word(&["1m", "2h"]),
         (_, "format") => word(&["json", "text"]),

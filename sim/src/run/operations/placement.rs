@@ -10,7 +10,7 @@ use cfs_master::wire::opcode::Opcode;
 use serde_json::json;
 use std::collections::BTreeSet;
 
-const PLACED: &str = cfs_master::stand_ins::EMPTY_VOLUME;
+const PLACED: &str = crate::nodes::EMPTY_VOLUME;
 const PARTITIONS: usize = 24;
 const SELECTORS: [&str; 4] = ["CarryWeight", "RoundRobin", "AvailableSpaceFirst", "Straw"];
 
@@ -115,6 +115,7 @@ impl Desk {
             it["DeleteLockTime"] == 2
         })
         .await?;
+        self.mounts(PLACED).await?;
         let counts = [Kind::Meta, Kind::Data]
             .map(|kind| self.holders(kind, PLACED).values().map(Vec::len).max());
         let wanted = [Some(if is_single { 1 } else { 3 }), None];
@@ -215,6 +216,7 @@ impl Desk {
             on_hdd(it) == [0, 3].into()
         })
         .await?;
+        self.mounts(VOLUME).await?;
         let rule = json!({"ID": "cold", "Status": "Enabled", "Transition": [{"Days": 30, "StorageClass": "HDD"}]});
         self.post("/s3/setLifecycle", json!({"VolName": VOLUME, "Rules": [rule]})).await?;
         self.health_has("LC_NODE_DOWN", 1).await?;

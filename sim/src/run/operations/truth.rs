@@ -53,6 +53,14 @@ impl Desk {
         self.shows(HEALTH, CHECKED_WITHIN, format!("{count} of {code}"), has).await
     }
 
+    pub(super) async fn mounts(&mut self, volume: &str) -> Judged {
+        let mounted = self.fleet().mount_with_3_6(&self.env, volume).await;
+        self.expect(
+            mounted.is_ok(),
+            format!("a client of CubeFS 3.6 can use {volume}: {mounted:?}"),
+        )
+    }
+
     pub(super) async fn moves_end(&mut self) -> Judged {
         let have_ended = |it: &Self| it.state().moves.is_empty() && it.state().leftovers.is_empty();
         self.until(MOVED_WITHIN, "all moves end", have_ended).await

@@ -39,11 +39,12 @@ pub enum Chore {
     HealReplica,
     Reshape,
     EvenOut,
+    UseRacks,
 }
 
 impl Chore {
     /// Those that any cluster can have. One with many variants is listed several times.
-    const DRAWN: [Self; 27] = {
+    const DRAWN: [Self; 29] = {
         use Chore::*;
         [
             DrainNode,
@@ -73,6 +74,8 @@ impl Chore {
             HealReplica,
             Reshape,
             EvenOut,
+            UseRacks,
+            UseRacks,
         ]
     };
 
@@ -83,7 +86,7 @@ impl Chore {
             DrainNode | DrainDisk | BreakDisk | DrainMetaNode | Balance => "O1",
             Scrub | RepairReplicas => "O2",
             Restart => "O3",
-            Place | PlaceUnheard | PlaceByKeys | Tier => "O4",
+            Place | PlaceUnheard | PlaceByKeys | Tier | UseRacks => "O4",
             Fill | Split => "O5",
             Protect | Encrypt | Authenticate => "O6",
             Cache => "O7",

@@ -119,6 +119,15 @@ impl Cluster {
             &shape,
             FleetOptions { meta_calls_back: true, dir: None, repairs: true },
         );
+        // A third of the runs are halfway through an upgrade to CubeFS 3.6.
+        let mut upgrades = world.stream(&["upgrades"]);
+        if upgrades.chance(333) {
+            fleet
+                .addrs()
+                .iter()
+                .filter(|_| upgrades.chance(500))
+                .for_each(|it| fleet.upgrade(it, ""));
+        }
         let node = |addr: String| {
             let ip = addr
                 .split(':')
