@@ -44,6 +44,7 @@ fn files(folder: &Path, recursive: bool) -> Vec<PathBuf> {
     let below = |path: PathBuf| match path.is_dir() {
         true if recursive => files(&path, true),
         true => Vec::new(),
+        false if path.extension().is_some_and(|it| it == "png") => Vec::new(),
         false => vec![path],
     };
     entries.flat_map(below).collect()

@@ -2,8 +2,8 @@ use super::*;
 use crate::ids::{NodeId, NodeSetId, PartitionId};
 use crate::limits::GIB;
 use crate::model::{
-    Brake, DataNode, DataPartition, GroupVersion, MediaType, Move, PartitionKind, PastMove,
-    ReplicaDisk, Restored, Task, Volume,
+    Brake, ClusterValue, DataNode, DataPartition, GroupVersion, MediaType, Move, PartitionKind,
+    PastMove, ReplicaDisk, Restored, Task, Volume,
 };
 use crate::reports::Reports;
 use crate::wire::report::DiskStat;
@@ -30,6 +30,7 @@ impl Lab {
     /// 40 partitions on the first three nodes.
     fn new(nodes: u64, duty: Duty) -> Self {
         let mut world = World::new();
+        world.put(ClusterValue::new("test", 0));
         world.zone("default", MediaType::SSD, 1, nodes, 0);
         let (volume, (pilot, used, down, emptied)) = (world.volume(8), Default::default());
         let mut lab = Self { world, volume, pilot, used, down, emptied };

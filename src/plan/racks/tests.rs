@@ -1,10 +1,11 @@
 use super::*;
-use crate::model::MediaType;
+use crate::model::{ClusterValue, MediaType};
 use crate::placement::{choose, data_target, distinct, Demand, Move, Selectors};
 use crate::world::{data_addr, random, World};
 
 fn racked(racks: &str, level: u8) -> World {
     let mut world = World::one_zone(racks.len() as u64);
+    world.put(ClusterValue::new("test", 0));
     world.rack(racks, level);
     world
 }
