@@ -205,3 +205,23 @@ fn overwrites_resume_within_30_s_whoever_dies_in_any_phase() {
         }
     }
 }
+
+/// Seed 3000035: the abandoned replica made a client's outdated list of hosts work again.
+#[test]
+fn appends_wait_while_an_abandoned_replica_is_on_a_recent_host() {
+    on_partition(AGED, |it| async move {
+        let old = it.hosts().await;
+        it.decommission("").await;
+        it.until_moved(false).await;
+        it.cluster.world().sleep(TICK * 100).await;
+        assert!(it.write(Write::Append).await && it.write(Write::Delete).await);
+        it.ask(&format!("/dataReplica/add?id={AGED}&addr={}", old[2])).await;
+        let number = it.until(Phase::Repairing, false).await.number;
+        it.ask(&format!("/moves/cancel?number={number}")).await;
+        it.until_moved(false).await;
+        it.cluster.world().sleep(TICK * 100).await;
+        assert!(!it.write(Write::Append).await);
+        it.cluster.world().sleep(TICK * 1500).await;
+        assert!(it.write(Write::Append).await);
+    });
+}

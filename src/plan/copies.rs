@@ -60,15 +60,25 @@ pub fn gains_replica(state: &State, id: PartitionId) -> bool {
 }
 
 /// When the last move that gave the partition a replica ended, unix seconds. Moves whose old replica
-/// left last do not count: that one goes on refusing senders that do not know the new host.
+/// left last do not count: that one goes on refusing senders that do not know the new host. They count again
+/// while its node has the leftover of a later move, which would accept those senders.
 pub fn gained_replica_at(state: &State, id: PartitionId) -> Option<i64> {
-    let has_gained = |past: &&PastMove| {
-        (past.kind, past.partition) == (PartitionKind::Data, id)
-            && past.last.transfer.evidence.is_some()
+    let all = || {
+        state
+            .past_moves
+            .values()
+            .rev()
+            .filter(|past| (past.kind, past.partition) == (PartitionKind::Data, id))
     };
-    let past = state.past_moves.values().rev().map(|past| &**past).filter(has_gained);
-    let mut unannounced =
-        past.filter(|past| (past.last.task, past.ending) != (Task::Relay, Ending::Done));
+    let may_be_back = |past: &PastMove| {
+        state.leftovers.contains_key(&(PartitionKind::Data, id, past.last.from.clone()))
+            && (state.moves.contains_key(&(PartitionKind::Data, id))
+                || all().any(|it| it.number > past.number))
+    };
+    let mut unannounced = all().filter(|past| {
+        past.last.transfer.evidence.is_some()
+            && ((past.last.task, past.ending) != (Task::Relay, Ending::Done) || may_be_back(past))
+    });
     Some(unannounced.next()?.ended)
         .filter(|_| !mutant!("appends resume before clients know the new replica"))
 }
