@@ -89,7 +89,9 @@ impl Version {
 /// All versions of all records, by the name that replies give them.
 #[derive(Default)]
 pub struct Records {
+    /// The last entry that changed a store, and the last one that any master has written.
     applied: u64,
+    written: u64,
     /// From when to when the first write of a batch hung: nobody was told of it meanwhile.
     hangs: Vec<(Duration, Duration)>,
     /// Records of replies that were judged.
@@ -120,17 +122,16 @@ impl Records {
             Op::Put { key, value } if key == key::APPLIED.as_bytes() => number(value),
             _ => None,
         });
-        if applied.is_none_or(|applied: u64| applied <= self.applied) {
-            return;
-        }
+        let Some(applied) = applied.filter(|it: &u64| *it > self.applied) else { return };
         // A master whose store has lost a record rejects entries that the others apply.
         let is_change = |op: &Op| !matches!(op, Op::Put { key, .. } if [key::APPLIED, key::SEAL].iter().any(|it| it.as_bytes() == key));
         if batch.ops.iter().any(is_change) {
-            self.applied = applied.unwrap_or_default();
+            self.applied = applied;
         }
-        if !hangs_for.is_zero() {
+        if applied > self.written && !hangs_for.is_zero() {
             self.hangs.push((now, now + hangs_for));
         }
+        self.written = self.written.max(applied);
         for op in &batch.ops {
             match op {
                 Op::Put { key, value } => {
