@@ -1,9 +1,11 @@
 //! Racks, and the rule that keeps the replicas of a partition in different ones.
 
+pub mod guard;
 #[cfg(test)]
 mod tests;
 
 use crate::cluster::Cluster;
+use crate::copies::is_condemned;
 use crate::ids::NodeSetId;
 use crate::life::Life;
 use crate::model::nodes::DEFAULT_RACK;
@@ -85,7 +87,7 @@ pub(crate) fn is_shared<P: Partition>(
         .any(|it| it != from && it != node && Rack::of(state, P::KIND, it) == rack)
 }
 
-/// Whether the replica on `from` may only move to a rack without other replicas. One that is dead, or shares its
+/// Whether the replica on `from` may only move to a rack without other replicas. One that needs repair, or shares its
 /// rack already, cannot make things worse.
 pub(crate) fn must_stay_apart<P: Partition>(
     cluster: &Cluster<'_>,
@@ -94,8 +96,26 @@ pub(crate) fn must_stay_apart<P: Partition>(
 ) -> bool {
     RackLevel::of(cluster.state) == RackLevel::Strong
         && partition.has_host(from)
-        && life(cluster, partition, from) != Life::Dead
+        && !needs_repair(cluster, partition, from)
         && !is_shared(cluster.state, partition, from, from)
+}
+
+fn needs_repair<P: Partition>(cluster: &Cluster<'_>, partition: &P, host: &str) -> bool {
+    let data = cluster
+        .state
+        .data_partitions
+        .get(&partition.id())
+        .filter(|_| P::KIND == PartitionKind::Data);
+    let disk =
+        data.and_then(|it| it.replicas.iter().find(|it| it.addr == host)).map(|it| &it.disk_path);
+    life(cluster, partition, host) == Life::Dead
+        || is_condemned(cluster.state, (P::KIND, partition.id()), host)
+        || cluster
+            .heard_data_node(host)
+            .0
+            .bad_disk_stats
+            .iter()
+            .any(|it| Some(&it.disk_path) == disk)
 }
 
 /// Refuses a target that the strong level forbids.

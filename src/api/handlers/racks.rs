@@ -7,7 +7,8 @@ use crate::api::route::*;
 use crate::model::nodes::DEFAULT_RACK;
 use crate::model::{DataNode, MetaNode, PartitionKind};
 use crate::plan::placement::machine;
-use crate::plan::racks::{Rack, RACKS_NEEDED};
+use crate::plan::racks::{guard, Rack, RACKS_NEEDED};
+use crate::state::Txn;
 use crate::view::units::count;
 use crate::wire::reply::{quoted, ApiError};
 use std::collections::BTreeSet;
@@ -56,7 +57,7 @@ async fn set(ctx: Ctx) -> Result<Reply, ApiError> {
         }
         nodes.extend(meant);
     }
-    let assigned = ctx.master.commit(ctx.route.path, |_, txn| {
+    let assign = |txn: &mut Txn<'_>| {
         for addr in &nodes {
             if let Some(node) = txn.data_node_by_addr(addr) {
                 txn.put(DataNode { rack: rack.clone(), ..DataNode::clone(&node) });
@@ -65,6 +66,10 @@ async fn set(ctx: Ctx) -> Result<Reply, ApiError> {
                 txn.put(MetaNode { rack: rack.clone(), ..MetaNode::clone(&node) });
             }
         }
+    };
+    look(&ctx, |it| guard::check(it, assign))?;
+    let assigned = ctx.master.commit(ctx.route.path, |_, txn| {
+        assign(txn);
         Ok(())
     });
     assigned.await?;
@@ -93,7 +98,7 @@ pub(crate) fn members(ctx: &Ctx, rack: &str, zone: Option<&str>) -> Result<Vec<S
     })
 }
 
-/// Refuses the strong level where it would stop the creation of all partitions.
+/// Refuses the strong level where it would stop the creation of partitions.
 pub(super) fn check_enough(ctx: &Ctx) -> Result<(), ApiError> {
     look(ctx, |cluster| {
         for (kind, word) in [(PartitionKind::Data, "data"), (PartitionKind::Meta, "meta")] {
@@ -110,6 +115,6 @@ pub(super) fn check_enough(ctx: &Ctx) -> Result<(), ApiError> {
                 );
             }
         }
-        Ok(())
+        guard::check_strong(cluster)
     })
 }

@@ -130,11 +130,12 @@ impl Backlog {
         let has_new_demands = old.volumes.diff(&state.volumes).any(
             |it| matches!(it, DiffItem::Update { old, new } if !new.1.is_deleted() && demands(old.1) != demands(new.1)),
         );
-        let places =
-            layout.nodes.iter().map(|it| (it.set, it.rack.unwrap_or_default().name.to_owned()));
-        let topology = (RackLevel::of(state), places.collect::<Vec<_>>());
-        if has_new_demands || topology != self.topology {
-            (self.topology, self.scan_at) = (topology, Duration::ZERO);
+        let places = layout.nodes.iter().map(|it| (it.set, it.rack.unwrap_or_default().name));
+        let (level, known_places) =
+            (RackLevel::of(state), self.topology.1.iter().map(|it| (it.0, &*it.1)));
+        if has_new_demands || level != self.topology.0 || places.clone().ne(known_places) {
+            self.topology = (level, places.map(|it| (it.0, it.1.to_owned())).collect());
+            self.scan_at = Duration::ZERO;
         }
         self.follow_nodes(layout);
         self.dirty.len() + self.dirty_nodes.len() > known

@@ -141,7 +141,7 @@ struct Search<'a> {
 }
 
 impl Search<'_> {
-    /// Tries the racks without a replica first.
+    /// Tries the racks without a replica first. The weak level shares a rack rather than leave the node set.
     fn run<P: Partition>(
         self,
         cluster: &Cluster<'_>,
@@ -158,16 +158,20 @@ impl Search<'_> {
             .nodes()
             .filter(|it| it.0 == P::KIND && racks::is_shared(state, partition, from, it.1));
         apart.hosts.extend(beside.map(|it| it.1.to_owned()));
-        let may_leave = level == RackLevel::Strong && self.to_set.is_none() && !self.in_domain;
-        let others = state
-            .node_sets_of_zone(self.zone)
-            .map(|it| it.id)
-            .filter(|it| may_leave && *it != self.set);
-        let found = [self.to_set.unwrap_or(self.set)].into_iter().chain(others).find_map(|set| {
-            Self { to_set: Some(set), ..apart.clone() }
-                .widen(cluster, replica, selectors, random)
-                .ok()
-        });
+        let may_leave = self.to_set.is_none() && !self.in_domain;
+        let own = self.to_set.unwrap_or(self.set);
+        let others =
+            state.node_sets_of_zone(self.zone).map(|it| it.id).filter(|it| may_leave && *it != own);
+        let shared = (level == RackLevel::Weak).then_some((&self, own));
+        let found = [(&apart, own)]
+            .into_iter()
+            .chain(shared)
+            .chain(others.map(|set| (&apart, set)))
+            .find_map(|(search, set)| {
+                Self { to_set: Some(set), ..search.clone() }
+                    .widen(cluster, replica, selectors, random)
+                    .ok()
+            });
         match found {
             Some(to) => Ok(to),
             None if racks::must_stay_apart(cluster, partition, from) => {

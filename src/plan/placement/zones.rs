@@ -222,7 +222,7 @@ fn two_zones(
     Ok(peers)
 }
 
-/// Hosts from one node set of the zone.
+/// Hosts from one node set of the zone. The weak rack level prefers sets with enough racks.
 pub(super) fn in_zone(
     census: &Census<'_>,
     selectors: &mut Selectors,
@@ -237,10 +237,15 @@ pub(super) fn in_zone(
         (PartitionKind::Data, Some(zone)) => zone.effective_data_nodeset_selector(),
         (PartitionKind::Meta, Some(zone)) => zone.effective_meta_nodeset_selector(),
     };
-    let sets = census.cluster.state.node_sets_of_zone(zone).map(|set| set.id);
-    let look = |set: NodeSetId| census.set(set, n, avoid.sets.contains(&set));
+    let sets = || census.cluster.state.node_sets_of_zone(zone).map(|set| set.id);
+    let at = |racks: RackLevel, set: NodeSetId| {
+        Census { racks, ..*census }.set(set, n, avoid.sets.contains(&set))
+    };
+    let can_spread =
+        census.racks == RackLevel::Weak && sets().any(|set| at(RackLevel::Strong, set).usable);
+    let look = |set: NodeSetId| at(if can_spread { RackLevel::Strong } else { census.racks }, set);
     let memory = selectors.sets.entry((census.kind, zone.to_owned())).or_default();
-    match node_set_selector::select(NodeSetSelector::named(name), sets, look, memory, random) {
+    match node_set_selector::select(NodeSetSelector::named(name), sets(), look, memory, random) {
         Some(set) => in_set(census, selectors, set, n, &avoid.hosts, random),
         None => Err(ApiError::internal(match census.kind {
             PartitionKind::Data => {

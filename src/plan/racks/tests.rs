@@ -1,12 +1,17 @@
 use super::*;
 use crate::model::{ClusterValue, MediaType};
+use crate::model::{Damage, Finding};
 use crate::placement::{choose, data_target, distinct, Demand, Move, Selectors};
 use crate::world::{data_addr, random, World};
 
+/// A space begins another node set.
 fn racked(racks: &str, level: u8) -> World {
-    let mut world = World::one_zone(racks.len() as u64);
+    let mut sizes = racks.split(' ').map(|it| it.len() as u64);
+    let mut world = World::one_zone(sizes.next().unwrap());
+    sizes.zip(2..).for_each(|(nodes, set)| world.set("default", MediaType::SSD, set, nodes, 0));
+    world.hear_all();
     world.put(ClusterValue::new("test", 0));
-    world.rack(racks, level);
+    world.rack(&racks.replace(' ', ""), level);
     world
 }
 
@@ -16,6 +21,7 @@ fn a_new_partition_gets_as_many_racks_as_its_level_demands() {
         ("aaaabc", 0, Some(1)),
         ("aaaabc", 1, Some(3)),
         ("aaaabc", 2, Some(3)),
+        ("aaa abc", 1, Some(3)),
         ("aaaab", 1, Some(2)),
         ("aaaab", 2, None),
     ] {
@@ -71,4 +77,49 @@ fn a_rack_fills_a_third_of_a_node_set() {
     let world = racked("aaaaaab", 1);
     let set = |name| set_for(&world.view(), PartitionKind::Data, Rack { zone: "default", name });
     assert_eq!([set("a"), set("b")], [None, Some(NodeSetId(1))]);
+}
+
+#[test]
+fn a_drain_that_leaves_its_node_set_keeps_its_racks() {
+    let (mut world, from) = (racked("abc bcbca", 1), data_addr(1, 1));
+    let volume = world.volume(1);
+    let partition = world.data_partition(&volume, 1);
+    let step = Move { from: &from, to_set: None, avoid: &[] };
+    let found = data_target(
+        &world.view(),
+        &mut Selectors::default(),
+        &partition,
+        Some(&volume),
+        step,
+        &mut random(1),
+    );
+    assert_eq!(found, Ok(data_addr(2, 5)));
+}
+
+#[test]
+fn a_damaged_replica_may_move_to_any_rack() {
+    let (mut world, from) = (racked("abcb", 2), data_addr(1, 1));
+    let volume = world.volume(1);
+    let partition = world.data_partition(&volume, 1);
+    world.hear_data_partitions(&[&partition]);
+    assert!(must_stay_apart(&world.view(), &partition, &from));
+    let finding = Finding { nodes: vec![from.clone()], certain: true, ..Finding::default() };
+    world.put(Damage {
+        partition: partition.partition_id,
+        findings: vec![finding],
+        ..Damage::default()
+    });
+    assert!(!must_stay_apart(&world.view(), &partition, &from));
+}
+
+#[test]
+fn the_strong_level_needs_its_racks_within_one_node_set() {
+    for (racks, lacking) in [("aaa bbb ccc", "no new data"), ("aaa abc", "no new meta")] {
+        let mut world = racked(racks, 1);
+        world.volume(1);
+        assert!(
+            guard::check_strong(&world.view()).unwrap_err().to_string().contains(lacking),
+            "{racks}"
+        );
+    }
 }

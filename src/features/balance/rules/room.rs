@@ -5,6 +5,7 @@ use crate::ids::{NodeId, NodeSetId};
 use crate::limits::GIB;
 use crate::model::{MetaNode, PartitionBalance, PartitionKind, ReplicaBalance};
 use crate::plan::cluster::Cluster;
+use crate::plan::liveness::Liveness;
 use crate::plan::placement::machine;
 use crate::plan::racks::{Rack, RackLevel};
 use crate::plan::reports::MetaNodeReport;
@@ -193,7 +194,9 @@ impl<'a> Room<'a> {
             };
             let able = spares.iter().enumerate().filter(|it| need.takes(it.1, &chosen));
             let (shared, at) = able.map(|(at, it)| (shares(it), at)).min()?;
-            if level == RackLevel::Strong && shared == [true, false] {
+            let is_repair = need.cluster.heard_meta_node(&need.leaving[chosen.len()].source).1
+                == Liveness::Inactive;
+            if level == RackLevel::Strong && shared == [true, false] && !is_repair {
                 return None;
             }
             chosen.push(spares.remove(at));
