@@ -28,7 +28,7 @@ impl DeletionView {
 }
 
 /// A parameter of a request that a reply offers.
-pub(crate) fn encoded(text: &str) -> String {
+pub fn encoded(text: &str) -> String {
     utf8_percent_encode(text, NON_ALPHANUMERIC).to_string()
 }
 

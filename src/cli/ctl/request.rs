@@ -1,6 +1,6 @@
 //! Path and parameters of a request.
 
-use percent_encoding::{utf8_percent_encode, NON_ALPHANUMERIC};
+pub use cfs_master::view::deletion::encoded;
 use std::fmt::Display;
 
 #[derive(Clone)]
@@ -9,10 +9,6 @@ pub struct Request(String);
 /// A request to this path, which may have parameters already.
 pub fn to(target: &str) -> Request {
     Request(target.to_owned())
-}
-
-pub fn encoded(text: &str) -> String {
-    utf8_percent_encode(text, NON_ALPHANUMERIC).to_string()
 }
 
 impl Request {
