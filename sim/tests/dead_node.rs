@@ -8,6 +8,7 @@ use cfs_sim::run::options::Options;
 use cfs_sim::run::Cluster;
 use cfs_sim::world::{self, Crash};
 use std::time::Duration;
+use support::partition::{on_partition, AGED};
 use support::{done, led, visitor};
 
 const MINUTE: Duration = Duration::from_secs(60);
@@ -37,5 +38,22 @@ fn a_dead_data_node_leaves_the_cluster_after_its_decommission() {
         let (_, state) = led(&cluster).await;
         assert!(state.data_node_by_addr(&node).is_none(), "it is still in the cluster");
         assert!(state.leftovers.is_empty());
+    });
+}
+
+#[test]
+fn a_node_keeps_its_replicas_while_it_retries_a_refused_registration() {
+    on_partition(AGED, |it| async move {
+        let hosts = it.hosts().await;
+        it.ask("/autopilot/set?duty=heal&mode=on&wait=1m&format=json").await;
+        it.kill(&hosts[2]);
+        for _ in 0..100 {
+            let register = format!("/dataNode/add?addr={}&poolId=20", hosts[2]);
+            assert_eq!(support::reply(&it.cluster, &it.env, &register).await["code"], 1);
+            it.cluster.world().sleep(MINUTE / 20).await;
+        }
+        assert_eq!(it.hosts().await, hosts);
+        it.cluster.world().sleep(MINUTE * 15).await;
+        assert!(!it.hosts().await.contains(&hosts[2]));
     });
 }

@@ -5,6 +5,7 @@ use super::{replica, safeguards, version};
 use crate::env::Mono;
 use crate::features::memory::Memory;
 use crate::limits::{self, work};
+use crate::master::probe;
 use crate::model::topology::zone_or_default;
 use crate::model::PartitionKind;
 use crate::plan::changed::Changed;
@@ -37,6 +38,7 @@ pub struct Live {
     pub(super) delays: marking::Delays,
     pub(super) cleanings: empty_partitions::Tasks,
     pub(crate) moves: moves::MoveTracker,
+    pub(crate) refused: probe::Refused,
     pub(super) gains: replica::Gains,
     /// Partitions whose record and raft group name different hosts.
     pub(super) replica_meta: Watch,

@@ -85,8 +85,14 @@ impl Volume {
             return None;
         }
         self.extra.keep(RENAMED.into(), self.enable_auto_meta_repair.into());
-        // Without these fields, 3.6 derives them.
-        if !self.extra.get("DefaultPoolId").is_null() {
+        // Without these fields, 3.6 derives them. Custom pools, which older releases imported, stay as they are.
+        let pools = ["DefaultPoolId", "AllowedPools"].map(|it| ids(self.extra.get(it))).concat();
+        if !pools.is_empty()
+            && pools
+                .into_iter()
+                .chain([self.vol_storage_class.0.into()])
+                .all(|id| name(id).is_some())
+        {
             let allowed: Vec<u8> =
                 self.allowed_storage_class.iter().copied().map(of_class).collect();
             let quota = |it: &ClassQuota| json!({"PoolId": of_class(it.storage_class), "StorageClass": it.storage_class, "QuotaGB": it.quota_gb});

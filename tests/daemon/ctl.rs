@@ -226,7 +226,7 @@ async fn each_setting_has_a_meaning_and_is_set_by_its_name() {
             _ if it["SetBy"] == "" => continue,
             _ if value == "false" => ("true", "true"),
             ("MetaNodeMemoryLowPer", _) => ("0.25", "0.25"),
-            ("RackAwareLevel", _) => ("2", "2"),
+            ("RackAwareLevel" | "FollowerReadLeaseTime", _) => ("2", "2"),
             (_, "ratio") => ("0.5", "0.5"),
             (_, "%") => ("50", "50"),
             (_, "bytes") => ("1,2", "[1,2]"),

@@ -43,6 +43,7 @@ async fn defaults_are_accepted_and_new_features_are_refused_without_a_change() {
         ("/dataNode/update?tag=0", "tags"),
         ("/admin/setNodeInfo?enableMpDecommissionByLearner=true", "learners"),
         ("/flashGroup/create?name=other", "flash topologies"),
+        ("/flashGroup/list?name=other", "flash topologies"),
         ("/metaPartition/addLearner?id=1", "learners"),
         ("/admin/pool/create?id=4", "custom storage pools"),
         ("/vol/addRegion?region=east", "regions"),
@@ -58,6 +59,10 @@ async fn defaults_are_accepted_and_new_features_are_refused_without_a_change() {
         .await
         .to_string()
         .contains("contradicts"));
+    assert!(send(&lab, &format!("{data}&poolId=2&poolId=20"), None)
+        .await
+        .to_string()
+        .contains("given twice"));
     let rules = json!({"VolName": "vol", "Rules": [{"Transition": [{"Days": 1, "ToPoolId": 9}]}]});
     assert!(send(&lab, "/s3/setLifecycle", Some(rules))
         .await

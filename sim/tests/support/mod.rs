@@ -26,6 +26,13 @@ pub async fn visitor(world: &World) -> Env {
 
 /// A client's request to the leader; the `data` of a success.
 pub async fn done(cluster: &Cluster, env: &Env, target: &str) -> Value {
+    let mut reply = reply(cluster, env, target).await;
+    assert_eq!(reply["code"], 0, "{target}: {reply}");
+    reply["data"].take()
+}
+
+/// The leader's whole reply.
+pub async fn reply(cluster: &Cluster, env: &Env, target: &str) -> Value {
     let leader = cluster.leader().expect("a master leads");
     let (connect_by, answer_by) = (env.now() + SEC * 5, env.now() + SEC * 60);
     let answer = http::call(
@@ -39,9 +46,7 @@ pub async fn done(cluster: &Cluster, env: &Env, target: &str) -> Value {
     )
     .await
     .expect("answers");
-    let reply: Value = serde_json::from_slice(&answer.body).expect("an envelope");
-    assert_eq!(reply["code"], 0, "{target}: {reply}");
-    reply["data"].clone()
+    serde_json::from_slice(&answer.body).expect("an envelope")
 }
 
 /// Waits for a leader that serves.

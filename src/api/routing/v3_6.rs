@@ -4,6 +4,7 @@
 use crate::api::request::Ctx;
 use crate::api::route::Effect;
 use crate::go::form::Form;
+use crate::master::probe;
 use crate::model::pools;
 use crate::wire::reply::{quoted, ApiError};
 use std::sync::Arc;
@@ -80,8 +81,7 @@ const FEATURES: &[Feature] = &[
 ];
 
 /// The beginnings of the paths on which 3.6 has these parameters.
-const EXTENDED: [&str; 8] = [
-    "/flash",
+const EXTENDED: [&str; 7] = [
     "/admin/createVol",
     "/admin/setNodeInfo",
     "/admin/setConfig",
@@ -90,6 +90,9 @@ const EXTENDED: [&str; 8] = [
     "/dataPartition/",
     "/meta",
 ];
+
+/// On these paths, reads too can name a topology.
+const FLASH: &str = "/flash";
 
 /// A path, a parameter of 3.6, and its name in v3.5.3.
 const SYNONYMS: [[&str; 3]; 6] = [
@@ -122,11 +125,24 @@ pub(crate) fn refusal_of(path: &str) -> Option<ApiError> {
 /// Leaves only parameters of v3.5.3 in a request.
 pub(crate) fn translate(ctx: &mut Ctx) -> Result<(), ApiError> {
     let path = ctx.route.path;
-    if ctx.route.effect == Effect::Change && EXTENDED.iter().any(|it| path.starts_with(it)) {
-        for form in ctx.form.explicit.iter_mut().chain([&mut ctx.form.implicit]) {
-            *form = Arc::new(translated(path, form)?);
-        }
+    let is_extended =
+        ctx.route.effect == Effect::Change && EXTENDED.iter().any(|it| path.starts_with(it));
+    if !is_extended && !path.starts_with(FLASH) {
+        return Ok(());
     }
+    let translate = |form: &Form| {
+        translated(path, form).map(Arc::new).inspect_err(|_| {
+            if matches!(path, "/dataNode/add" | "/metaNode/add") {
+                probe::note_refused(&ctx.master, form.get("addr"));
+            }
+        })
+    };
+    let implicit = translate(&ctx.form.implicit)?;
+    if let Ok(form) = &mut ctx.form.explicit {
+        *form =
+            if Arc::ptr_eq(form, &ctx.form.implicit) { implicit.clone() } else { translate(form)? };
+    }
+    ctx.form.implicit = implicit;
     Ok(())
 }
 
@@ -135,7 +151,9 @@ fn translated(path: &str, form: &Form) -> Result<Form, ApiError> {
     let synonyms = SYNONYMS.iter().filter(|it| it[0] == path);
     for [_, new, old] in synonyms.clone() {
         let (value, other, is_quota) = (form.get(new), form.get(old), *new == "quotaOfPool");
-        if value.is_empty() || (value == "0" && !is_quota) {
+        if form.pairs().iter().any(|it| it.0 == *new && it.1 != value) {
+            return Err(ApiError::param(format!("{new} is given twice, with different values")));
+        } else if value.is_empty() || (value == "0" && !is_quota) {
             continue;
         } else if !is_quota
             && !value.split(',').all(|id| id.parse().ok().and_then(pools::name).is_some())
@@ -154,7 +172,7 @@ fn translated(path: &str, form: &Form) -> Result<Form, ApiError> {
     let is_left =
         |name: &str| replaced.first(name).is_none() && synonyms.clone().all(|it| it[1] != name);
     for (name, value) in form.pairs().iter().filter(|it| is_left(&it.0)) {
-        let meaning = if name == "name" && path.starts_with("/flash") { "topoName" } else { name };
+        let meaning = if name == "name" && path.starts_with(FLASH) { "topoName" } else { name };
         match FEATURES.iter().find(|it| has(it.params, meaning)) {
             None => kept.push(name.clone(), value.clone()),
             Some(it) if value.is_empty() || has(it.neutral, value) => {}

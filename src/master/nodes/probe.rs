@@ -1,5 +1,6 @@
-//! A second opinion on nodes that send no heartbeats: can any master connect to them?
+//! A second opinion on nodes that send no heartbeats: can any master connect to them, or do they try to register?
 
+use crate::env::Mono;
 use crate::master::Master;
 use crate::model::PartitionKind;
 use crate::nodes::pool::Pool;
@@ -14,14 +15,33 @@ use tokio::sync::Semaphore;
 pub(crate) const ERRAND: &str = "probe ";
 const CONNECTS: &[u8] = b"connects";
 const CONNECT_WITHIN: Duration = Duration::from_secs(2);
+const RETRIES_WITHIN: Duration = Duration::from_secs(60);
+
+/// When the registration of a known node was last refused. Such a node runs and retries, but does not listen yet.
+#[derive(Default)]
+pub(crate) struct Refused(BTreeMap<String, Mono>);
+
+pub(crate) fn note_refused(master: &Master, addr: &str) {
+    if is_node(master, addr) {
+        master.live().refused.0.insert(addr.to_owned(), master.env.now());
+    }
+}
+
+fn is_refused(master: &Master, addr: &str) -> bool {
+    master.live().refused.0.get(addr).is_some_and(|at| master.env.now().since(*at) < RETRIES_WITHIN)
+}
+
+fn is_node(master: &Master, addr: &str) -> bool {
+    [PartitionKind::Data, PartitionKind::Meta]
+        .into_iter()
+        .any(|kind| master.state().peer(kind, addr).is_some())
+}
 
 /// Only registered nodes are tried.
 async fn connects(master: &Master, addr: &str) -> bool {
-    let is_node = [PartitionKind::Data, PartitionKind::Meta]
-        .into_iter()
-        .any(|kind| master.state().peer(kind, addr).is_some());
     let (env, pool) = (&master.env, Pool::new(addr.to_owned(), Arc::new(Semaphore::new(0))));
-    is_node && matches!(env.until(env.now() + CONNECT_WITHIN, pool.connect(env)).await, Ok(Ok(_)))
+    is_node(master, addr)
+        && matches!(env.until(env.now() + CONNECT_WITHIN, pool.connect(env)).await, Ok(Ok(_)))
 }
 
 pub(crate) async fn answer(master: Option<Arc<Master>>, errand: Bytes) -> Option<Bytes> {
@@ -29,7 +49,7 @@ pub(crate) async fn answer(master: Option<Arc<Master>>, errand: Bytes) -> Option
     Some(Bytes::from_static(if connects(&*master?, addr).await { CONNECTS } else { b"fails" }))
 }
 
-/// For each node, whether some master has connected to it. A master that does not answer has no say.
+/// For each node, whether it is known to run. A master that does not answer has no say.
 pub(crate) async fn by_all_masters(master: &Master, nodes: Vec<String>) -> BTreeMap<String, bool> {
     let by = master.env.now() + 2 * CONNECT_WITHIN;
     let probe = |addr: String| async move {
@@ -44,7 +64,8 @@ pub(crate) async fn by_all_masters(master: &Master, nodes: Vec<String>) -> BTree
             },
         );
         let (own, others) = join(connects(master, &addr), join_all(others)).await;
-        (addr, own || others.contains(&true))
+        let runs = own || others.contains(&true) || is_refused(master, &addr);
+        (addr, runs)
     };
     join_all(nodes.into_iter().map(probe)).await.into_iter().collect()
 }

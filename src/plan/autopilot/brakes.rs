@@ -20,7 +20,7 @@ pub fn explain(brake: Brake) -> &'static str {
         Brake::NewLeader => "a new master leader watches the nodes for a minute first",
         Brake::Maintenance => "maintenance or a planned restart is in progress",
         Brake::CommonCause => "several nodes have failed together, or the master leader is cut off from them",
-        Brake::SecondOpinion => "a node sends no heartbeats, but accepts connections from a master or still leads raft groups",
+        Brake::SecondOpinion => "a node sends no heartbeats, but accepts connections from a master, still leads raft groups, or retries a refused registration",
         Brake::Fuse => "the limit of nodes that are given up in 24 hours has been reached",
         Brake::HealFirst => "a node is unreachable or being healed, or was recently",
         Brake::Window => "it is outside its time window",

@@ -68,7 +68,7 @@ const CATALOG: &[Entry] = &[
         ""],
     ["FlashWriteFlowLimit", "bytes/s", "write limit of a flash node",
         "/admin/setNodeInfo?flashWriteFlowLimit="],
-    ["FollowerReadLeaseTime", "s", "read lease of 3.6 meta followers, 2 to 7200; 0 is 60",
+    ["FollowerReadLeaseTime", "s", "read lease of 3.6 meta followers, 2 to 60; 0 is 60",
         "/admin/setNodeInfo?followerReadLeaseTime="],
     ["ForbidMpDecommission", "", "reject the decommission of meta partitions",
         "/cluster/forbidMetaPartitionDecommission?enable="],

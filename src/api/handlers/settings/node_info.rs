@@ -97,7 +97,7 @@ const NODE_INFO: &[(&str, Setter)] = &[
     }),
     ("followerReadLeaseTime", |c, t| {
         read(t, |n| c.follower_read_lease_time = n)
-            .filter(|_| matches!(c.follower_read_lease_time, 0 | 2..=7_200))
+            .filter(|_| matches!(c.follower_read_lease_time, 0 | 2..=60))
     }),
     ("decommissionFirstHostDiskParallelLimit", |c, t| {
         read(t, |n| c.decommission_first_host_disk_parallel_limit = n)
