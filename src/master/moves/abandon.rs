@@ -1,11 +1,13 @@
 //! Ends a move that cannot go on, without the help of its raft group.
 //!
-//! Invariant: a replica that was never verified does not stay a host. Its node keeps a backup of it.
+//! Invariant: a replica that was never verified does not stay a host, nor does a replaced one that
+//! the raft group may have removed. Its node keeps a backup of it.
 
 use super::changes::{make, stamp};
 use super::replicas::stray;
 use crate::master::Master;
-use crate::model::{DataPartition, Ending, Key, Leftover, Move, PartitionKind, Phase};
+use crate::model::{DataPartition, Ending, Key, Leftover, Move, PartitionKind, Phase, Task};
+use crate::plan::cluster::Cluster;
 use crate::plan::moves::allowed::is_healthy;
 use crate::plan::moves::MoveChange;
 use crate::plan::partition::Partition;
@@ -23,24 +25,24 @@ pub async fn abandon(master: &Master, actor: &str, mv: &Move) -> Result<(), ApiE
         let now = txn.read::<Move>(&Key::Move(mv.kind, id).to_string());
         let Some(mv) = now.filter(|now| now.number == mv.number) else { return Ok(None) };
         let mut taken_off = None;
-        match (mv.kind, mv.unverified()) {
-            (PartitionKind::Data, Some(new)) => {
+        let (rules, reports) = (master.rules_of(state), master.reports());
+        let cluster = master.view_of(state, &rules, &reports);
+        match (mv.kind, mv.unverified().or_else(|| replaced(&cluster, &mv))) {
+            (PartitionKind::Data, Some(addr)) => {
                 let dp = txn.data_partition(id).ok_or(errors::DATA_PARTITION_NOT_EXISTS)?;
-                let (rules, reports) = (master.rules_of(state), master.reports());
-                let cluster = master.view_of(state, &rules, &reports);
                 let has_copy = dp.hosts.iter().any(|host| is_healthy(&cluster, &dp, host));
-                if dp.has_host(new) && !has_copy && !dp.is_discard {
-                    return Err(ApiError::internal(format!("the incomplete replica on {new} may be the only copy left"))
+                if dp.has_host(addr) && !has_copy && !dp.is_discard {
+                    return Err(ApiError::internal(format!("the incomplete replica on {addr} may be the only copy left"))
                         .more("start another of the partition's nodes, or discard its data with /admin/setDpDiscard"));
                 }
                 let mut rest = DataPartition::clone(&dp);
-                rest.remove_host(new);
-                rest.replicas.retain(|replica| replica.addr != new);
+                rest.remove_host(addr);
+                rest.replicas.retain(|replica| replica.addr != addr);
                 rest.is_recover = false;
                 txn.put(rest);
                 let may_copy = mv.phase == Phase::Repairing;
-                txn.put(Leftover { force: true, may_copy, ..stray(&dp, new, stamp.secs, term) });
-                taken_off = Some(new.to_owned());
+                txn.put(Leftover { force: true, may_copy, ..stray(&dp, addr, stamp.secs, term) });
+                taken_off = Some(addr.to_owned());
             }
             // A meta replica is filled by raft, so one that is a host can stay.
             (PartitionKind::Meta, Some(new)) if txn.meta_partition(id).is_some_and(|mp| !mp.has_host(new)) => {
@@ -62,4 +64,15 @@ pub async fn abandon(master: &Master, actor: &str, mv: &Move) -> Result<(), ApiE
     }
     master.moves.tell();
     Ok(())
+}
+
+/// The old data replica, if its removal may have been requested and the partition works without it. As a host outside
+/// the raft group it would miss all overwrites.
+fn replaced<'a>(cluster: &Cluster<'_>, mv: &'a Move) -> Option<&'a str> {
+    let is_leaving =
+        (mv.kind, mv.task, mv.phase) == (PartitionKind::Data, Task::Relay, Phase::Leaving);
+    let dp = cluster.state.data_partitions.get(&mv.partition).filter(|_| is_leaving)?;
+    let healthy: Vec<&String> =
+        dp.hosts.iter().filter(|it| **it != mv.from && is_healthy(cluster, dp, it)).collect();
+    (healthy.contains(&&mv.to.addr) && healthy.len() * 2 >= dp.hosts.len()).then_some(&mv.from)
 }

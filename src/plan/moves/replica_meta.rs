@@ -96,7 +96,8 @@ fn wanted(cluster: &Cluster<'_>, dp: &DataPartition) -> Option<(Repair, Duration
         |addr: &str| state.leftovers.contains_key(&(PartitionKind::Data, id, addr.to_owned()));
     let (hosts, wanted) = (dp.hosts.len(), usize::from(dp.replica_num));
     let agree = hosts == dp.peers.len() && hosts == dp.replicas.len();
-    let repair = if agree && hosts > wanted {
+    // A host outside the raft group is stale, so no other one is surplus.
+    let repair = if agree && hosts > wanted && dp.hosts.iter().all(|it| is_member(it)) {
         let failed = dp.decommission_status == DecommissionStatus::FAIL
             && dp.has_host(&dp.decommission_src_addr);
         Repair::TakeOff(if failed {
@@ -200,6 +201,7 @@ mod tests {
         let cases = [
             (Stage::new().hosts(&[1, 2, 3, 4]).members(&[1, 2, 3, 4]), Repair::TakeOff(node(4))),
             (Stage::new().members(&[1, 2, 3, 4]), Repair::Expel(node(4))),
+            (Stage::new().hosts(&[1, 2, 3, 4]).members(&[1, 2, 4]), Repair::Forget(node(3))),
             (Stage::new().members(&[1, 2]), Repair::Forget(node(3))),
             (Stage::new().hosts(&[1, 2]).members(&[1, 2]), Repair::AddOne),
         ];
