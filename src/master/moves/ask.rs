@@ -53,10 +53,13 @@ impl Group for Hosts<'_> {
     }
 
     async fn add(&self, host: &str, peer: &Peer) -> Answer {
-        // A restored backup needs no repair.
-        let repairing = !self.of.is_some_and(Move::restores);
         match self.key {
-            (PartitionKind::Data, id) => add_member(self.master, host, id, peer, repairing).await,
+            (PartitionKind::Data, id) => {
+                // A restored backup needs no repair.
+                let repairing = !self.of.is_some_and(Move::restores)
+                    || Replicas { master: self.master, id }.refuse_appends();
+                add_member(self.master, host, id, peer, repairing).await
+            }
             (PartitionKind::Meta, id) => add_meta_member(self.master, host, id, peer).await,
         }
     }
