@@ -3,7 +3,7 @@
 use super::desk::{Desk, CHECKED_WITHIN, REPORTED_WITHIN};
 use super::{Judged, VOLUME};
 use crate::nodes::Kind;
-use cfs_master::model::Duty;
+use cfs_master::model::{Duty, Ending};
 use std::collections::{BTreeMap, BTreeSet};
 
 const RACKED: &str = "racked";
@@ -33,6 +33,7 @@ impl Desk {
         self.expect(self.is_spread(RACKED, &racks), "no move puts two replicas into a rack")?;
         self.delete(RACKED).await?;
         if !self.is_spread(VOLUME, &racks) {
+            self.outlast_backoff().await?;
             self.let_work(Duty::Placement, |it| it.is_spread(VOLUME, &racks)).await?;
         }
         if self.holders(Kind::Data, VOLUME).values().all(|it| it.len() == 3) {
@@ -69,6 +70,17 @@ impl Desk {
         })
         .await?;
         Ok(racks)
+    }
+
+    /// `placement` skips a partition for an hour after a failed or cancelled move.
+    async fn outlast_backoff(&mut self) -> Judged {
+        let state = self.state();
+        let stopped = state
+            .past_moves
+            .values()
+            .filter(|it| matches!(it.ending, Ending::Failed | Ending::Cancelled));
+        let left = stopped.map(|it| it.ended + 3_600 - self.env.wall().secs()).fold(0, i64::max);
+        self.pass(left.unsigned_abs()).await
     }
 
     fn is_spread(&self, volume: &str, racks: &Racks) -> bool {
