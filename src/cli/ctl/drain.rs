@@ -273,7 +273,9 @@ impl Source<'_> {
             .map_or((node.drain, node.node.partitions), |it| (it.drain.clone(), it.partitions));
         let rest = count(held, "replica");
         Ok(Poll::Ended(match drain {
-            Some(it) if it.state == WorkState::Finishing && node.node.state == "down" => {
+            Some(it)
+                if it.state == WorkState::Finishing && node.node.state == "down" && held == 0 =>
+            {
                 Ok(format!(
                     "Node {} is drained. It is down, and leaves the cluster within 10 minutes.",
                     self.node

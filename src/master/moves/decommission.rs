@@ -9,6 +9,7 @@ use crate::model::{
     RestoreReplica,
 };
 use crate::plan::moves::mark::DecommissionRequest;
+use crate::plan::moves::queue::is_paused;
 use crate::state::{State, Txn};
 use crate::wire::opcode::Opcode;
 use crate::wire::reply::{errors, ApiError};
@@ -175,6 +176,7 @@ pub async fn cancel_moves_of(
     keys: &[PartitionKey],
 ) -> Result<(), ApiError> {
     let term = master.ready_term().ok_or(errors::NO_LEADER)?;
+    let before = master.state();
     for keys in keys.chunks(limits::records_per_commit_max()) {
         master
             .commit(actor, |state, txn| {
@@ -186,6 +188,13 @@ pub async fn cancel_moves_of(
             .await?;
     }
     master.moves.tell();
+    let after = master.state();
+    for mv in keys.iter().filter_map(|key| after.moves.get(key)) {
+        if mv.phase == Phase::Repairing && is_paused(&before, mv) && !is_paused(&after, mv) {
+            // On failure the copy times out, and the move tries another node.
+            let _ = stop_repair(master, mv.partition, &mv.to.addr, false).await;
+        }
+    }
     Ok(())
 }
 

@@ -115,10 +115,14 @@ async fn queue_moves(
     term: Term,
 ) -> Result<Vec<IgnoredPartition>, ApiError> {
     let queued = master.commit("disk decommission", |state, txn| {
+        if !disk::is_unchanged(txn, disk) {
+            return Err(ApiError::internal("the drain has changed in the meantime"));
+        }
         let (mut skipped, mut repairs) = (Vec::new(), Vec::new());
         for &id in ids {
             match mark_in(master, state, txn, id, &disk::request_for(disk, id), term) {
-                Marked::Queued(None) | Marked::Performing { same_source: true, .. } => {}
+                Marked::Queued(None) => {}
+                Marked::Performing { same_source: true, .. } => disk::adopt(txn, disk, id),
                 Marked::Resumed { repairs_on } => repairs.extend(repairs_on.map(|on| (id, on))),
                 Marked::Queued(Some(why)) | Marked::Performing { why, .. } => {
                     let err_msg = why.to_string();

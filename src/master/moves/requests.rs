@@ -19,6 +19,7 @@ use crate::plan::cluster::Cluster;
 use crate::plan::life::Life;
 use crate::plan::moves::mark::{self, DecommissionRequest, Verdict};
 use crate::plan::moves::movable::Stamp;
+use crate::plan::moves::queue::is_paused;
 use crate::plan::moves::room::{size_of, Incoming};
 use crate::plan::moves::{allowed, meta, MoveChange};
 use crate::plan::partition::{is_lost, life};
@@ -84,19 +85,12 @@ impl Requests<'_> {
                 let mut repairs_on = None;
                 if let Some(mv) = under_way {
                     repairs_on = (mv.phase == Phase::Repairing).then(|| mv.to.addr.clone());
-                    let status = if mv.phase.fills() {
-                        DecommissionStatus::RUNNING
-                    } else {
-                        DecommissionStatus::MARKED
-                    };
                     let changed = DataPartition {
-                        decommission_status: status,
                         decommission_retry: 0,
                         decommission_term: request.term,
                         decommission_weight: request.weight,
                         decommission_type: request.kind,
-                        restore_replica: RestoreReplica::FORBIDDEN,
-                        ..DataPartition::clone(&dp)
+                        ..resumed(&dp, &mv)
                     };
                     txn.put(changed);
                     let verifies_bytes = mv.verifies_bytes || request.verifies_bytes;
@@ -280,7 +274,7 @@ impl Requests<'_> {
         start(txn, mv).map_err(|()| moving())
     }
 
-    /// Cancels the move of a partition, if it has one.
+    /// Cancels the move of a partition, if it has one. One whose old replica has left has to complete, even if paused.
     pub fn cancel(&self, txn: &mut Txn, (kind, id): PartitionKey) {
         let Some(mv) = txn.read::<Move>(&Key::Move(kind, id).to_string()) else { return };
         let has_source = match kind {
@@ -294,7 +288,17 @@ impl Requests<'_> {
         } else if !mv.cancelled {
             txn.put(Move { cancelled: true, ..Move::clone(&mv) });
         }
+        if !has_source && is_paused(self.cluster.state, &mv) {
+            txn.data_partition(id).into_iter().for_each(|dp| txn.put(resumed(&dp, &mv)));
+        }
     }
+}
+
+/// The partition after the pause of its move.
+fn resumed(dp: &DataPartition, mv: &Move) -> DataPartition {
+    let decommission_status =
+        if mv.phase.fills() { DecommissionStatus::RUNNING } else { DecommissionStatus::MARKED };
+    DataPartition { decommission_status, restore_replica: RestoreReplica::FORBIDDEN, ..dp.clone() }
 }
 
 /// A new move of a replica of a meta partition.

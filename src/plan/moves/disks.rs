@@ -153,12 +153,13 @@ pub fn is_given_up(reports: &Reports, addr: &str, now: Duration) -> bool {
     liveness == Liveness::Inactive && silence >= NODE_GIVEN_UP_AFTER
 }
 
-/// May the node's record be deleted? Not while the node holds data or takes part in a move. One that
+/// May the node's record be deleted? Not while the node holds data or takes part in a move or a creation. One that
 /// is not `given_up` must have deleted its old replicas too.
 pub fn is_empty(state: &State, node: &DataNode, given_up: bool) -> bool {
     let addr = &node.addr;
     !holds_data(state, addr)
         && state.data_partitions_leaving(addr).next().is_none()
         && !state.moves.values().any(|mv| mv.from == *addr || mv.to.addr == *addr)
+        && !state.create_intents.values().any(|it| it.hosts.contains(addr))
         && (given_up || !state.leftovers.values().any(|left| left.addr == *addr))
 }

@@ -101,7 +101,9 @@ pub fn judge(
     request: &DecommissionRequest,
 ) -> Verdict {
     let id = dp.partition_id;
-    if !dp.has_host(&request.from) && dp.disk_on(&request.from).is_none() {
+    let is_leaving =
+        under_way.is_some_and(|mv| mv.task.is_decommission() && mv.from == request.from);
+    if !is_leaving && !dp.has_host(&request.from) && dp.disk_on(&request.from).is_none() {
         let why = format!("the partition's hosts are {}", dp.hosts.join(", "));
         return Verdict::Refuse(
             text(format!("dataPartitionID :{id} not find replica for addr {}", request.from))

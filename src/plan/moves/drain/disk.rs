@@ -216,6 +216,18 @@ pub fn leaving(state: &State, disk: &DecommissionDisk) -> Vec<PartitionId> {
     leaving.filter(of_drain).map(|dp| dp.partition_id).collect()
 }
 
+/// Counts a move that was leaving the disk already as part of its drain.
+pub fn adopt(txn: &mut Txn, disk: &DecommissionDisk, id: PartitionId) {
+    if let Some(dp) =
+        txn.data_partition(id).filter(|it| it.decommission_term != disk.decommission_term)
+    {
+        txn.put(DataPartition {
+            decommission_term: disk.decommission_term,
+            ..DataPartition::clone(&dp)
+        });
+    }
+}
+
 /// # Errors
 /// The drain has ended.
 pub fn may_pause(disk: &DecommissionDisk) -> Result<(), DrainError> {
@@ -250,7 +262,7 @@ pub(super) fn read(txn: &mut Txn, addr: &str, disk: &str) -> Option<Arc<Decommis
 }
 
 /// A step that was planned for an earlier version of the record is dropped.
-fn is_unchanged(txn: &mut Txn, disk: &DecommissionDisk) -> bool {
+pub fn is_unchanged(txn: &mut Txn, disk: &DecommissionDisk) -> bool {
     txn.read::<DecommissionDisk>(&disk.key()).is_some_and(|now| *now == *disk)
 }
 

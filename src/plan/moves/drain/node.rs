@@ -36,6 +36,10 @@ pub fn next(state: &State, tally: &Tally, node: &DataNode, given_up: bool) -> Op
     match node.decommission_status {
         DecommissionStatus::MARKED => Some(Step::Start),
         DecommissionStatus::RUNNING => outcome(state, tally, node).map(Step::Finish),
+        // A move or a creation that had chosen it before the drain has ended since.
+        DecommissionStatus::SUCCESS if node.to_be_offline && holds_data(state, &node.addr) => {
+            Some(Step::Finish(DecommissionStatus::FAIL))
+        }
         // A node that went back into service stays, even if it is emptied later.
         DecommissionStatus::SUCCESS if node.to_be_offline => {
             is_empty(state, node, given_up).then_some(Step::Remove)

@@ -6,6 +6,7 @@ use super::disk::{self, DiskDecommission};
 use super::node::{self, NodeDecommission};
 use super::DrainError;
 use crate::ids::{Index, PartitionId};
+use crate::model::CreateIntent;
 use crate::model::{
     ClusterValue, DataNode, DataPartition, DecommissionDisk, DecommissionStatus as Status,
     MediaType, ReplicaDisk,
@@ -263,4 +264,33 @@ fn a_partial_drain_leaves_empty_disks_enabled() {
     let mut cluster = Cluster::new();
     cluster.drain_node(NodeDecommission { count: 1, ..Default::default() }).unwrap();
     assert_eq!(cluster.node().decommissioned_disks.to_vec(), ["/a"]);
+}
+
+#[test]
+fn a_drained_node_stays_while_a_partition_is_created_on_it_and_then_fails_its_drain() {
+    let (mut cluster, addr) = (Cluster::new(), data_addr(1, 4));
+    let request = NodeDecommission { addr: addr.clone(), ..Default::default() };
+    cluster.commit(|txn| node::queue(txn, &request, WALL)).unwrap();
+    cluster.commit(|txn| node::start(txn, &addr, WALL));
+    let next = |state: &State| {
+        node::next(state, &Tally::of(state), state.data_node_by_addr(&addr).unwrap(), false)
+    };
+    assert_eq!(next(&cluster.0), Some(node::Step::Remove));
+    cluster.commit(|txn| {
+        txn.put(CreateIntent {
+            id: PartitionId(4),
+            hosts: vec![addr.clone()],
+            ..Default::default()
+        })
+    });
+    assert_eq!(next(&cluster.0), None);
+    let other = DataPartition::clone(&cluster.0.data_partitions[&PartitionId(1)]);
+    cluster.commit(|txn| {
+        txn.put(DataPartition {
+            partition_id: PartitionId(4),
+            hosts: vec![addr.clone()].into(),
+            ..other
+        })
+    });
+    assert_eq!(next(&cluster.0), Some(node::Step::Finish(Status::FAIL)));
 }

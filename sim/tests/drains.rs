@@ -1,0 +1,68 @@
+//! Drains and moves that an operator interrupts, or that meet each other.
+#![cfg(madsim)]
+
+mod support;
+
+use cfs_master::model::Phase;
+use cfs_master::wire::opcode::Opcode;
+use cfs_sim::nodes::{Mishap, Write};
+use std::time::Duration;
+use support::led;
+use support::partition::{on_partition, AGED};
+
+const SEC: Duration = Duration::from_secs(1);
+
+#[test]
+fn an_aborted_move_keeps_no_host_that_has_left_the_raft_group() {
+    on_partition(AGED, |it| async move {
+        let old = it.hosts().await.pop().unwrap();
+        it.decommission("").await;
+        let mv = it.until(Phase::Electing, false).await;
+        let removal = Opcode::REMOVE_DATA_PARTITION_RAFT_MEMBER.0;
+        it.cluster.fleet().mishap(None, removal, Mishap::AnswerLate(SEC * 20), 1);
+        it.cluster.world().sleep(SEC).await;
+        it.until(Phase::Leaving, false).await;
+        it.ask(&format!("/moves/cancel?number={}&force=true", mv.number)).await;
+        let hosts = it.hosts().await;
+        assert!(hosts.contains(&mv.to.addr) && !hosts.contains(&old), "{hosts:?}");
+        it.cluster.world().sleep(SEC * 180).await;
+        assert!(it.write(Write::Overwrite).await && it.write(Write::Append).await);
+    });
+}
+
+#[test]
+fn a_paused_repair_completes_whether_its_drain_is_cancelled_or_resumed() {
+    for order in ["cancelDecommission", "decommission"] {
+        on_partition(AGED, move |it| async move {
+            let dead = it.hosts().await.pop().unwrap();
+            it.kill(&dead);
+            it.cluster.world().sleep(SEC * 90).await;
+            it.ask(&format!("/dataNode/decommission?addr={dead}")).await;
+            let mv = it.until(Phase::Repairing, false).await;
+            support::reply(
+                &it.cluster,
+                &it.env,
+                &format!("/dataNode/pauseDecommission?addr={dead}"),
+            )
+            .await;
+            it.cluster.world().sleep(SEC * 60).await;
+            assert_eq!(it.counted().await.len(), 2);
+            it.ask(&format!("/dataNode/{order}?addr={dead}")).await;
+            it.cluster.world().sleep(SEC * 60).await;
+            assert!(it.counted().await.contains(&mv.to.addr), "{order}");
+        });
+    }
+}
+
+#[test]
+fn a_drain_waits_for_a_move_that_was_leaving_its_node_already() {
+    on_partition(AGED, |it| async move {
+        let old = it.hosts().await.pop().unwrap();
+        it.cluster.fleet().mishap(None, Opcode::CREATE_DATA_PARTITION.0, Mishap::LoseRequest, 1);
+        it.decommission("").await;
+        it.until(Phase::Retracting, false).await;
+        it.ask(&format!("/dataNode/decommission?addr={old}")).await;
+        it.cluster.world().sleep(SEC * 900).await;
+        assert!(led(&it.cluster).await.1.data_node_by_addr(&old).is_none());
+    });
+}
