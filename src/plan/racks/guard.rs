@@ -3,7 +3,7 @@
 use super::RackLevel;
 use crate::cluster::Cluster;
 use crate::ids::Index;
-use crate::model::{ClusterValue, MediaType};
+use crate::model::{ClusterValue, MediaType, PartitionKind};
 use crate::placement::{choose, Demand, Selectors};
 use crate::state::Txn;
 use crate::wire::reply::{quoted, ApiError};
@@ -33,7 +33,8 @@ pub fn check(before: &Cluster<'_>, change: impl FnOnce(&mut Txn<'_>)) -> Result<
             if tried.contains(&demand) {
                 continue;
             } else if fits(before) && !fits(&after) {
-                let (name, kind) = (quoted(&volume.name), demand.kind.text());
+                let name = quoted(&volume.name);
+                let kind = if demand.kind == PartitionKind::Data { "data" } else { "meta" };
                 return Err(ApiError::param(format!(
                     "at rack level 2, volume {name} would get no new {kind} partitions"
                 ))
