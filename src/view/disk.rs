@@ -7,6 +7,7 @@ use crate::model::{
     IgnoredPartition, NodeSet, PartitionKind, Phase,
 };
 use crate::plan::cluster::Cluster;
+use crate::plan::moves::disks::holds_data;
 use crate::wire::report::DiskStat;
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -444,9 +445,11 @@ impl DataDecommissionProgress {
             [DecommissionStatus::SUCCESS, DecommissionStatus::FAIL, DecommissionStatus::CANCEL];
         let stored = node.decommission_status;
         let untouched = matches!(stored, DecommissionStatus::INITIAL | DecommissionStatus::MARKED);
+        let has_rest = || node.decommission_limit == 0 && holds_data(cluster.state, &node.addr);
         let status = match stored {
             _ if untouched => stored,
-            DecommissionStatus::FAIL if disks.is_empty() => stored,
+            DecommissionStatus::FAIL | DecommissionStatus::CANCEL if disks.is_empty() => stored,
+            DecommissionStatus::FAIL if has_rest() => stored,
             _ if disks.is_empty() => DecommissionStatus::SUCCESS,
             _ if statuses.iter().all(|status| *status == DecommissionStatus::MARKED) => {
                 DecommissionStatus::RUNNING

@@ -172,8 +172,9 @@ async fn add_member(
         add_peer: peer.clone(),
         repairing_status: repairing,
     };
-    call(master, host, Opcode::ADD_DATA_PARTITION_RAFT_MEMBER, Subject::DataPartition(id), request)
-        .await
+    let opcode = Opcode::ADD_DATA_PARTITION_RAFT_MEMBER;
+    let addition = call(master, host, opcode, Subject::DataPartition(id), request);
+    super::repairing::setting_flag(master, id, repairing, addition).await
 }
 
 async fn remove_member(

@@ -90,8 +90,8 @@ pub fn is_member(
 /// The nodes to ask to remove the raft member `addr`, which is no host, and whether by force: then
 /// each forgets it alone, and all are asked. The leader needs no force. If only others count the
 /// member, they are asked by force. Without a leader all live hosts are, if they are most of the
-/// hosts but not of the members. If too many are down there is none: when they are back, a leader is
-/// elected.
+/// hosts but not of the members. If all are live and none leads, the member may, and they forward the
+/// request to it. If too many are down there is none: when they are back, a leader is elected.
 pub fn expelled_by(
     cluster: &Cluster<'_>,
     dp: &DataPartition,
@@ -119,8 +119,10 @@ pub fn expelled_by(
         .filter_map(|host| members(cluster.reports, dp, host))
         .map(InternedList::len)
         .max()?;
-    let stuck = live.len() * 2 > dp.hosts.len() && live.len() * 2 <= members;
-    stuck.then(|| (owned(live), true))
+    if live.len() * 2 > dp.hosts.len() && live.len() * 2 <= members {
+        return Some((owned(live), true));
+    }
+    (live.len() == dp.hosts.len() && !behind.is_empty()).then(|| (owned(behind), false))
 }
 
 /// The live hosts that count `addr` among the raft members although the leader does not.

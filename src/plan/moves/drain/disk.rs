@@ -47,7 +47,7 @@ pub fn next(state: &State, tally: &Tally, disk: &DecommissionDisk, wall_secs: i6
         return Some(Step::Forget);
     }
     let age_secs = wall_secs - disk.decommission_complete_time;
-    match standing(tally, disk) {
+    match status(state, tally, disk) {
         status if status != disk.decommission_status => Some(Step::SetStatus(status)),
         DecommissionStatus::RUNNING if !disk.ignore_decommission_dps.is_empty() => {
             Some(Step::RetrySkipped)
@@ -56,6 +56,19 @@ pub fn next(state: &State, tally: &Tally, disk: &DecommissionDisk, wall_secs: i6
             Some(Step::Forget)
         }
         _ => None,
+    }
+}
+
+/// The status that the record should have. A drain that was to empty the disk has failed if replicas are left:
+/// their moves were cancelled, or they arrived after it had begun.
+pub fn status(state: &State, tally: &Tally, disk: &DecommissionDisk) -> DecommissionStatus {
+    let status = standing(tally, disk);
+    let ends = status == DecommissionStatus::SUCCESS && status != disk.decommission_status;
+    let is_whole = disk.decommission_limit == 0 && disk.dst_addr.is_empty() && disk.disk_disable;
+    let has_rest = || on_disk(state, &disk.src_addr, &disk.disk_path).any(|dp| !dp.is_discard);
+    match ends && is_whole && has_rest() {
+        true => DecommissionStatus::FAIL,
+        false => status,
     }
 }
 
@@ -206,11 +219,13 @@ pub fn set_skipped(txn: &mut Txn, disk: &DecommissionDisk, skipped: &[IgnoredPar
     }
 }
 
-/// The partitions that this drain has queued, and that have not left yet.
+/// The partitions that this drain has queued, and that have not left yet. Paused ones get the generation of a
+/// resumed drain only when it starts.
 pub fn leaving(state: &State, disk: &DecommissionDisk) -> Vec<PartitionId> {
     let of_drain = |dp: &&Arc<DataPartition>| {
         dp.decommission_src_disk_path == disk.disk_path
-            && dp.decommission_term == disk.decommission_term
+            && (dp.decommission_term == disk.decommission_term
+                || dp.decommission_status == DecommissionStatus::PAUSE)
     };
     let leaving = state.data_partitions_leaving(&disk.src_addr);
     leaving.filter(of_drain).map(|dp| dp.partition_id).collect()

@@ -4,7 +4,8 @@ use super::disk::{self, DiskDecommission};
 use super::{check_options, generation, is_in_progress, DrainError};
 use crate::go::List;
 use crate::model::{DataNode, DecommissionDisk, DecommissionStatus, DecommissionType};
-use crate::moves::disks::{holds_data, is_empty, standing, Tally};
+use crate::moves::disks::{holds_data, is_empty, Tally};
+use crate::mutants::mutant;
 use crate::state::{State, Txn};
 use std::collections::BTreeMap;
 
@@ -63,7 +64,13 @@ pub fn queue(txn: &mut Txn, request: &NodeDecommission, wall_secs: i64) -> Resul
     if is_in_progress(status) {
         return Err(DrainError::NodeInProgress { addr: addr.clone(), status });
     }
-    let resumes = status == DecommissionStatus::PAUSE && !node.decommission_disk_list.is_empty();
+    // A cancel leaves the node's status as it is, but not its disks'.
+    let mut drains = txn.base().decommission_disks_of(addr);
+    let is_cancelled = drains.any(|it| {
+        it.decommission_status == DecommissionStatus::CANCEL
+            && node.decommission_disk_list.contains(&it.disk_path)
+    });
+    let resumes = status == DecommissionStatus::PAUSE && !is_cancelled;
     let disks = if resumes { node.decommission_disk_list.clone() } else { Vec::new().into() };
     txn.put(DataNode {
         decommission_status: DecommissionStatus::MARKED,
@@ -266,17 +273,25 @@ fn partitions_by_disk(state: &State, node: &DataNode) -> (BTreeMap<String, usize
     (by_disk, holds_any)
 }
 
-/// How the drain has ended, once that of every disk has. A disk without a record counts as drained.
+/// How the drain has ended, once that of every disk has. A disk without a record counts as drained. A drain
+/// of all replicas that has left some has failed.
 fn outcome(state: &State, tally: &Tally, node: &DataNode) -> Option<DecommissionStatus> {
     let status = |disk: &String| {
         let record = state.decommission_disks.get(&(node.addr.clone(), disk.clone()));
-        record.map_or(DecommissionStatus::SUCCESS, |record| standing(tally, record))
+        record.map_or(DecommissionStatus::SUCCESS, |record| disk::status(state, tally, record))
     };
     let statuses: Vec<DecommissionStatus> =
         node.decommission_disk_list.iter().map(status).collect();
     let worst_first =
         [DecommissionStatus::CANCEL, DecommissionStatus::FAIL, DecommissionStatus::SUCCESS];
-    let worst = worst_first.into_iter().find(|it| statuses.contains(it));
+    let is_whole = node.decommission_limit == 0 && node.decommission_dst_addr.is_empty();
+    let has_rest = is_whole
+        && holds_data(state, &node.addr)
+        && !mutant!("a drain succeeds with replicas left");
+    let has = |it: &DecommissionStatus| {
+        statuses.contains(it) || (has_rest && *it == DecommissionStatus::FAIL)
+    };
+    let worst = worst_first.into_iter().find(has);
     let has_ended = statuses.iter().all(|it| worst_first.contains(it));
     has_ended.then_some(worst.unwrap_or(DecommissionStatus::SUCCESS))
 }

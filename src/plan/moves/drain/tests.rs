@@ -145,11 +145,25 @@ fn a_node_ends_with_the_worst_outcome_of_its_disks() {
         (Status::FAIL, Status::CANCEL, Some(Status::CANCEL)),
     ] {
         let mut cluster = Cluster::new();
-        cluster.drain_node(NodeDecommission::default()).unwrap();
+        cluster.drain_node(NodeDecommission { count: 3, ..Default::default() }).unwrap();
         cluster.stop_disk("/a", a);
         cluster.stop_disk("/b", b);
         assert_eq!(cluster.next(), outcome.map(node::Step::Finish));
     }
+}
+
+#[test]
+fn a_drain_of_everything_that_leaves_replicas_fails() {
+    let mut cluster = Cluster::new();
+    cluster.drain_disk("/a").unwrap();
+    let queued = cluster.disk("/a");
+    cluster.commit(|txn| disk::start(txn, &queued, 2, &[], WALL));
+    let next = disk::next(&cluster.0, &Tally::default(), &cluster.disk("/a"), WALL);
+    assert_eq!(next, Some(disk::Step::SetStatus(Status::FAIL)));
+
+    cluster.drain_node(NodeDecommission::default()).unwrap();
+    ["/a", "/b"].into_iter().for_each(|path| cluster.stop_disk(path, Status::SUCCESS));
+    assert_eq!(cluster.next(), Some(node::Step::Finish(Status::FAIL)));
 }
 
 #[test]
