@@ -113,6 +113,13 @@ impl Fleet {
         }
     }
 
+    /// A power failure during a copy: the files keep their lengths, but not their bytes.
+    pub fn lose_unsynced(&self, addr: &str, pid: u64) {
+        if let Some((replica, _)) = self.lock().replica(addr, pid) {
+            replica.extents.values_mut().for_each(|extent| extent.file.fill(0));
+        }
+    }
+
     /// What a replica lacks of the acknowledged writes, if anything. One that is cut off from its
     /// leader may lag: only its appends and deletions are judged.
     pub fn lost_write(&self, kind: Kind, addr: &str, pid: u64) -> Option<String> {

@@ -3,8 +3,9 @@
 use super::extents::disk_use;
 use super::target::Target;
 use crate::master::compare::{compare, Difference, Span, Use};
+use crate::master::fresh::report_now;
 use crate::master::replica::on;
-use crate::model::{Baseline, Evidence, FindingKind};
+use crate::model::{Baseline, Evidence, FindingKind, PartitionKind};
 use crate::mutants::mutant;
 use crate::plan::compare::{contested, PAGE};
 use crate::plan::moves::Reached;
@@ -40,11 +41,12 @@ pub(super) async fn verify(target: Target<'_>) -> Result<Reached, ApiError> {
         let is_unchanged = applied == baseline.applied + markers && target.has_all_hosts();
         let is_doubted =
             target.mv.verifies_bytes || target.master.state().damage.contains_key(&replicas.id);
-        // A machine that lost power may have lost copied bytes.
-        is_unchanged && !is_doubted && target.started() == baseline.target_started
-            || mutant!("applied indexes prove every copy")
+        (is_unchanged && !is_doubted) || mutant!("applied indexes prove every copy")
     };
-    let baseline = target.mv.transfer.baseline.filter(is_proof);
+    let baseline = match target.mv.transfer.baseline.filter(is_proof) {
+        Some(baseline) if !may_have_restarted(target, &baseline).await => Some(baseline),
+        _ => None,
+    };
     if let Some(baseline) = baseline {
         // Old overwrites that it replays bring back pages of small files that were deleted since.
         let may_have_more = baseline.replays && has_holes(target).await?;
@@ -70,6 +72,14 @@ pub(super) async fn verify(target: Target<'_>) -> Result<Reached, ApiError> {
     }
     let evidence = if baseline.is_some() { Evidence::AppliedIndex } else { Evidence::Bytes };
     Ok(Reached::Verified { evidence, bytes_read })
+}
+
+/// A machine that lost power may have lost copied bytes. Its last report can be older than that.
+async fn may_have_restarted(target: Target<'_>, baseline: &Baseline) -> bool {
+    let node = (PartitionKind::Data, target.addr().to_owned());
+    let is_silent = !report_now(target.master, [node].into()).await.is_empty();
+    (is_silent || target.started() != baseline.target_started)
+        && !mutant!("a target survives a power loss")
 }
 
 /// What is wrong with the sizes of its extents.
