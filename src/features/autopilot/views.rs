@@ -244,7 +244,7 @@ impl StatusView {
     }
 
     pub fn text(&self) -> String {
-        let mut text = "duty       mode    running  waiting  bytes left  ends in\n".to_owned();
+        let mut text = "DUTY       MODE    RUNNING  WAITING  BYTES LEFT  ENDS IN\n".to_owned();
         let (mut details, mut brakes) = (String::new(), BTreeMap::<&str, Vec<&str>>::new());
         let is_shown =
             |it: &&DutyView| it.work.duty != Duty::Replicas || it.running + it.waiting > 0;

@@ -10,7 +10,7 @@ use crate::state::State;
 use std::collections::BTreeMap;
 
 /// A node's reports show a deleted replica's space as free by then, at the longest report interval.
-const SETTLES_SECS: u64 = 75;
+pub(super) const SETTLES_SECS: u64 = 75;
 /// The pause after a request that has not become a move, and after a repair that has failed.
 const RETRY_SECS: u64 = 60;
 /// The pause after a cancelled repair, and of a target with [`FAILURES_MAX`] failed attempts in an hour.

@@ -188,6 +188,9 @@ impl Pilot {
             planner.estimate(duty, bytes_left, &mut progress);
             let is_active = progress.running > 0 || !progress.next.is_empty();
             if mode == DutyMode::On || mutant!("advice is carried out") {
+                let backlog = progress.next.iter().filter_map(|it| self.backlog.get(it.key));
+                let begun = backlog.filter(|it| it.cause.duty() == duty).count();
+                progress.waiting = progress.waiting.saturating_sub(begun);
                 progress.running += progress.next.len();
                 decision.moves.append(&mut progress.next);
                 self.turn += usize::from(is_exhausted);

@@ -1,7 +1,7 @@
 //! The budgets that all duties share: copies in flight, room on targets, and bytes a day.
 
 use super::backlog::Backlog;
-use super::history::History;
+use super::history::{History, SETTLES_SECS};
 use super::layout::{Layout, Load};
 use super::level::Group;
 use super::part::{Part, Replica};
@@ -34,6 +34,13 @@ const DAILY_BYTES_MIN: u64 = 1 << 40;
 /// A node, and one of its disks.
 pub(super) type Place = (usize, usize);
 
+#[derive(Clone, Copy, Default)]
+struct Running {
+    moves: usize,
+    bytes: u64,
+    bytes_left: u64,
+}
+
 #[derive(Clone)]
 pub(super) struct Planner<'a> {
     pub layout: Layout<'a>,
@@ -56,8 +63,8 @@ pub(super) struct Planner<'a> {
     pub volumes: BTreeMap<VolumeId, usize>,
     /// These, and those whose new hosts not all clients know yet.
     pub disturbed: BTreeMap<VolumeId, BTreeSet<PartitionId>>,
-    /// Moves in flight before this round, and the bytes that they have still to copy.
-    running: BTreeMap<Duty, (usize, u64)>,
+    /// Moves in flight before this round.
+    running: BTreeMap<Duty, Running>,
     started: Vec<Proposal>,
 }
 
@@ -120,7 +127,9 @@ impl<'a> Planner<'a> {
             reported.and_then(|it| it.replica(&mv.to.addr)).map_or(0, |it| it.contents.used),
         );
         if let Some(running) = mv.duty.map(|duty| self.running.entry(duty).or_default()) {
-            *running = (running.0 + 1, running.1.saturating_add(left));
+            running.moves += 1;
+            running.bytes = running.bytes.saturating_add(part.size);
+            running.bytes_left = running.bytes_left.saturating_add(left);
         }
         from.and_then(|at| part.on(at)).into_iter().for_each(|from| self.release(from, part.size));
         let Some(to) = to.filter(|_| !is_paused(cluster.state, mv)) else { return };
@@ -203,7 +212,7 @@ impl<'a> Planner<'a> {
 
     /// The duty may examine another partition in this round.
     pub fn may_go_on(&self, duty: Duty) -> bool {
-        let running = self.running.get(&duty).filter(|_| !self.is_preview).map_or(0, |it| it.0);
+        let running = self.running.get(&duty).filter(|_| !self.is_preview).map_or(0, |it| it.moves);
         self.looks > 0
             && self.brake.is_none()
             && self.started.len() < STARTS_MAX.min(RUNNING_MAX.saturating_sub(running))
@@ -391,16 +400,26 @@ impl<'a> Planner<'a> {
 
     /// Adds the moves in flight and `more` bytes to a duty's progress, and estimates its end.
     pub fn estimate(&self, duty: Duty, more: u64, progress: &mut Progress) {
-        let (running, bytes) = self.running.get(&duty).copied().unwrap_or_default();
+        let running = self.running.get(&duty).copied().unwrap_or_default();
         (progress.running, progress.bytes_left) =
-            (running, sum([progress.bytes_left, bytes, more]));
-        let copies = (running + progress.next.len()) as u64;
-        let secs = progress.bytes_left.checked_div(copies.saturating_mul(self.history.rate()));
-        progress.secs_left = secs.map(|secs| self.paced(duty, progress.bytes_left, secs));
+            (running.moves, sum([progress.bytes_left, running.bytes_left, more]));
+        let copies = (running.moves + progress.next.len()) as u64;
+        let at_once = sum(progress.next.iter().map(|it| it.bytes).chain([running.bytes]));
+        let pauses = more.checked_div(at_once).unwrap_or_default();
+        progress.secs_left =
+            (copies > 0).then(|| self.secs_for(duty, progress.bytes_left, copies, pauses));
     }
 
-    /// How long copies of `secs` take within the duty's window and daily budget.
-    pub fn paced(&self, duty: Duty, bytes: u64, secs: u64) -> u64 {
+    /// How long it takes to move so many bytes, `copies` at a time. A duty that evens out bytes waits `pauses`
+    /// times for its nodes' new figures.
+    pub fn secs_for(&self, duty: Duty, bytes: u64, copies: u64, pauses: u64) -> u64 {
+        let pause = if matches!(duty, Duty::Space | Duty::Balance) { SETTLES_SECS } else { 0 };
+        let copying = bytes / copies.saturating_mul(self.history.rate());
+        self.paced(duty, bytes, copying.saturating_add(pauses.saturating_mul(pause)))
+    }
+
+    /// How long work of `secs` takes within the duty's window and daily budget.
+    fn paced(&self, duty: Duty, bytes: u64, secs: u64) -> u64 {
         const DAY_MINUTES: u32 = 24 * 60;
         if duty != Duty::Balance {
             return secs;

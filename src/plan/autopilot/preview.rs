@@ -86,8 +86,8 @@ impl Snapshot {
             }
             backlog.count(duty, &mut progress);
             progress.bytes_left = sum(progress.next.iter().map(|it| it.bytes));
-            let secs = progress.bytes_left / widest / history.rate();
-            progress.secs_left = Some(planner.paced(duty, progress.bytes_left, secs));
+            let pauses = (progress.next.len() as u64).saturating_sub(1) / widest;
+            progress.secs_left = Some(planner.secs_for(duty, progress.bytes_left, widest, pauses));
             preview.duties.insert(duty, progress);
         }
         planner.finish_moves(&mut backlog);

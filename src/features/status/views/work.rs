@@ -88,13 +88,15 @@ impl Work {
 
     fn of_duty((duty, it): (&Duty, &Progress)) -> Self {
         let obstacle = it.blocked.first().filter(|_| it.running == 0).map(|it| it.0.text());
+        let pause = (it.running + it.waiting == 0)
+            .then_some("waiting for usage reports after the last moves");
         Self {
             kind: duty.text().into(),
             state: if it.running > 0 { WorkState::Running } else { WorkState::Queued },
             left: it.running + it.waiting,
             bytes_left: it.bytes_left,
             secs_left: it.secs_left.filter(|_| it.running > 0),
-            note: it.brake.map(explain).or(obstacle).unwrap_or_default().into(),
+            note: it.brake.map(explain).or(obstacle).or(pause).unwrap_or_default().into(),
             ..Self::default()
         }
     }
