@@ -13,7 +13,7 @@ from pathlib import Path
 
 from .browser import LISTS, Browser
 
-RUNS, REPEATS, REFRESH_S = 5, 30, 5
+RUNS, REPEATS, REFRESH_S = 5, 30, 10
 NOTE_PAINT = """window.painted = new Promise(done => new MutationObserver(() =>
     requestAnimationFrame(() => setTimeout(() => done(performance.now())))
 ).observe(document, {subtree: true, attributeFilter: ["data-ready"]}))"""

@@ -1,7 +1,7 @@
 // Reads the master's routes, and the page's own address.
 
 /** Seconds for which a reply is reused. They bound what an open console costs the leader. */
-const FRESH = 4, LIST = 15, LARGE = 60;
+const FRESH = 4, LIST = 20, LARGE = 60;
 /** A reply of this many characters is reused for LARGE seconds, whatever was asked for. */
 const LARGE_REPLY = 500_000;
 const TIMEOUT_MS = 10_000, NO_PERMISSION = 57;

@@ -1,6 +1,6 @@
 // Chooses the page by its address, refreshes it, and handles all events.
 
-const REFRESH_MS = 5000, TYPING_MS = 150;
+const REFRESH_MS = 10_000, TYPING_MS = 150;
 /** By the first part of the address: the title, the page, and the page of one item. */
 const PAGES = new Map([
   ["", ["Overview", overviewPage]],
