@@ -245,7 +245,9 @@ pub async fn why(ctx: Ctx) -> Result<Reply, ApiError> {
                 })
                 .or_else(|| why::other_node(&cluster, &addr, &live.features.outages(&cluster)))
                 .or_else(|| masters.iter().find(|it| it.addr == addr).map(Answer::of_master)),
-            _ => why::move_numbered(&cluster, number).map(|mv| why::a_move(&cluster, mv, &waits)),
+            _ => why::move_numbered(&cluster, number)
+                .map(|mv| why::a_move(&cluster, mv, &waits))
+                .or_else(|| Some(why::past_move(&cluster, state.past_moves.get(&number)?))),
         }
     };
     let mut answer =

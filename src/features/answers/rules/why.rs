@@ -5,8 +5,8 @@ use super::health::Outages;
 use crate::limits::GIB;
 use crate::model::PartitionKey;
 use crate::model::{
-    DataNode, DataPartition, MetaNode, MetaPartition, Move, PartitionKind, PartitionStatus, Phase,
-    Volume,
+    DataNode, DataPartition, Ending, MetaNode, MetaPartition, Move, PartitionKind, PartitionStatus,
+    PastMove, Phase, Volume,
 };
 use crate::plan::cluster::Cluster;
 use crate::plan::life::Life;
@@ -213,8 +213,30 @@ pub fn a_move(cluster: &Cluster<'_>, mv: &Move, waits: WaitsFor<'_>) -> Answer {
     Answer {
         about: format!("move {} of {} {}", mv.number, kind(mv.kind), mv.partition),
         state: format!("{} in this phase: {}", age(secs), of_move(mv, waits)),
-        because: vec![format!("requested by {}: {}", mv.actor, mv.why)],
+        because: vec![origin(mv)],
     }
+}
+
+/// About a move that has ended.
+pub(crate) fn past_move(cluster: &Cluster<'_>, past: &PastMove) -> Answer {
+    let (mv, secs) = (&past.last, cluster.wall_secs.saturating_sub(past.ended).max(0));
+    let ending = match past.ending {
+        Ending::Done => "finished",
+        Ending::Failed => "failed",
+        Ending::Cancelled => "was cancelled",
+        Ending::PartitionGone => "ended with the deletion of its partition",
+    };
+    let error = (!mv.error.is_empty()).then(|| format!("last error: {}", mv.error));
+    Answer {
+        about: format!("move {} of {} {}", past.number, kind(past.kind), past.partition),
+        state: format!("{ending} {} ago", age(secs.unsigned_abs())),
+        because: [origin(mv)].into_iter().chain(error).collect(),
+    }
+}
+
+fn origin(mv: &Move) -> String {
+    let duty = mv.duty.map(|it| format!(" ({})", it.text())).unwrap_or_default();
+    format!("requested by {}{duty}: {}", mv.actor, mv.why)
 }
 
 /// About a volume: how many of its partitions take writes, and whether it could get another one.
@@ -366,7 +388,11 @@ fn about_node(
             && !cluster.state.moves.values().any(|mv| mv.from == addr),
         format!("to rebuild its replicas now and remove it: cfs-master ctl node drain {addr}"),
     );
-    let holding = reasons.iter().chain([&unrepaired]).filter(|(holds, _)| *holds);
+    let healed = (
+        liveness == Liveness::Inactive && held == 0,
+        format!("it holds no replicas; to remove it: cfs-master ctl node drain {addr}"),
+    );
+    let holding = reasons.iter().chain([&unrepaired, &healed]).filter(|(holds, _)| *holds);
     Answer {
         about: format!("{kind} {addr} with {held} partitions"),
         state,

@@ -23,6 +23,7 @@ pub(super) fn problems(cluster: &Cluster<'_>, maintained: &Maintained<'_>) -> [O
     let (mut silent, mut full, mut ahead, mut disks) =
         (Cases::default(), Cases::default(), Cases::default(), Cases::default());
     let (mut filling, mut leaving, mut empty) = (Cases::default(), 0, 0);
+    let mut holds_any = false;
     let age = |at: Option<Duration>| at.map(|at| cluster.now.saturating_sub(at));
     for node in cluster.state.data_nodes.values() {
         let (report, liveness) = cluster.heard_data_node(&node.addr);
@@ -32,6 +33,7 @@ pub(super) fn problems(cluster: &Cluster<'_>, maintained: &Maintained<'_>) -> [O
         if liveness == Liveness::Inactive {
             silent.add(&node.addr, age(report.heard_at));
             let is_empty = cluster.state.data_partition_count_on(&node.addr) == 0;
+            holds_any |= !is_empty;
             leaving += usize::from(is_leaving(node) && !is_empty);
             empty += usize::from(is_leaving(node) && is_empty);
         } else if report.heard_at.is_some() {
@@ -65,11 +67,13 @@ pub(super) fn problems(cluster: &Cluster<'_>, maintained: &Maintained<'_>) -> [O
         }
         if liveness == Liveness::Inactive {
             silent.add(&node.addr, age(report.heard_at));
+            holds_any |= cluster.state.meta_partition_count_on(&node.addr) > 0;
         } else if report.heard_at.is_some() && meta_node_over_threshold(report, cluster.rules) {
             full.add(&node.addr, None);
         }
     }
     let to_do = match (leaving, empty) {
+        (0, 0) if !holds_any => "they hold no replicas. Start them, or remove them: cfs-master ctl node drain ADDR".to_owned(),
         (0, 0) if record_of(cluster.state).allows(Duty::Heal) => "start them, or let the autopilot rebuild their replicas; for its progress: cfs-master ctl autopilot".to_owned(),
         (0, 0) => "start them. Their replicas are not rebuilt until you drain them (cfs-master ctl node drain ADDR) or enable healing: cfs-master ctl autopilot set heal on".to_owned(),
         (0, empty) => format!("{empty} of them are decommissioned and empty, and will be removed from the cluster"),

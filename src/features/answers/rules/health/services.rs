@@ -19,13 +19,13 @@ pub(super) fn problems(outages: &Outages) -> [Option<Problem>; 3] {
             "FLASH_NODE_DOWN",
             Severity::Warning,
             "unreachable flash nodes",
-            "start them, or remove them: /flashNode/remove?addr=ADDR",
+            "start them, or remove them: cfs-cli flashnode remove ADDR",
         ),
         Cases::of(outages.flash_groups.iter()).problem(
             "FLASH_GROUP_DOWN",
             Severity::Warning,
             "flash groups without a working node, whose reads go to the data nodes",
-            "start their nodes, or add one: /flashGroup/addFlashNode?id=ID&addr=ADDR",
+            "start their nodes, or add one: cfs-cli flashgroup nodeAdd ID --addr ADDR",
         ),
         Cases::of(outages.unscanned.iter()).problem(
             "LC_NODE_DOWN",
