@@ -212,14 +212,18 @@ impl Making<'_> {
         volume.zone_name = zones.into_iter().collect::<Vec<_>>().join(",");
         self.put(&volume);
         data.iter().for_each(|group| self.add_data_partition(&volume, group));
-        meta.iter().for_each(|group| self.add_meta_partition(&volume, group));
+        let ranges: Vec<_> = meta.iter().map(|group| (group.best.start, group.best.end)).collect();
+        // A gap in the records would pass for cleaned partitions. The adoption adds the later ones once
+        // it has found what lies between.
+        let last = end_before_gap(ranges.clone());
+        let joined = meta.iter().filter(|group| group.best.start <= last);
+        joined.for_each(|group| self.add_meta_partition(&volume, group));
         let of_data = data.iter().filter_map(|group| {
             Some(format!("data partition {} {}", group.best.id(), group.doubt()?))
         });
         let of_meta = meta.iter().filter_map(|group| {
             Some(format!("meta partition {} {}", group.best.id(), group.doubt()?))
         });
-        let ranges = meta.iter().map(|group| (group.best.start, group.best.end)).collect();
         Found {
             owner: owner.to_owned(),
             data_partitions: data.len(),
@@ -253,6 +257,16 @@ impl Making<'_> {
     }
 }
 
+/// The last inode of the ranges that join the lowest one.
+fn end_before_gap(mut ranges: Vec<(u64, u64)>) -> u64 {
+    ranges.sort_unstable();
+    let join = |last: (u64, u64), next: (u64, u64)| match next.0 <= last.1.saturating_add(1) {
+        true => (last.0, last.1.max(next.1)),
+        false => last,
+    };
+    ranges.into_iter().reduce(join).map_or(0, |joined| joined.1)
+}
+
 /// Inodes that no meta partition of a volume has.
 fn gaps(mut ranges: Vec<(u64, u64)>) -> Vec<String> {
     ranges.sort_unstable();
@@ -274,6 +288,12 @@ mod tests {
     use crate::ids::NodeId;
     use crate::state::{invariants, State};
     use crate::wire::report::{DataNodeHeartbeatResponse, MetaNodeHeartbeatResponse};
+
+    #[test]
+    fn ranges_beyond_a_gap_are_left_to_the_adoption() {
+        assert_eq!(end_before_gap(vec![(21, INODE_MAX), (0, 10), (11, 20)]), INODE_MAX);
+        assert_eq!(end_before_gap(vec![(0, 10), (21, 30), (31, INODE_MAX)]), 10);
+    }
 
     fn peer(id: u64) -> Peer {
         Peer { id: NodeId(id), addr: format!("n{id}:1"), ..Peer::default() }
