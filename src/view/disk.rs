@@ -447,10 +447,13 @@ impl DataDecommissionProgress {
         let untouched = matches!(stored, DecommissionStatus::INITIAL | DecommissionStatus::MARKED);
         let has_rest = || node.decommission_limit == 0 && holds_data(cluster.state, &node.addr);
         let status = match stored {
-            _ if untouched => stored,
-            DecommissionStatus::FAIL | DecommissionStatus::CANCEL if disks.is_empty() => stored,
+            _ if untouched || disks.is_empty() => stored,
             DecommissionStatus::FAIL if has_rest() => stored,
-            _ if disks.is_empty() => DecommissionStatus::SUCCESS,
+            DecommissionStatus::RUNNING
+                if has_rest() && statuses.iter().all(|it| *it == DecommissionStatus::SUCCESS) =>
+            {
+                stored
+            }
             _ if statuses.iter().all(|status| *status == DecommissionStatus::MARKED) => {
                 DecommissionStatus::RUNNING
             }

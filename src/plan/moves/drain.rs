@@ -12,8 +12,9 @@ mod tests;
 
 use super::UPGRADE_FIRST;
 use crate::go::List;
-use crate::model::{DataNode, DecommissionStatus, MediaType};
+use crate::model::{DataNode, DataPartition, DecommissionStatus, MediaType};
 use crate::state::State;
+use crate::volume::may_be_removed;
 use crate::wire::reply::{errors, ApiError};
 
 /// Why a drain cannot start or pause. Its `ApiError` has the text of v3.5.3.
@@ -104,6 +105,11 @@ fn check_options(
         return Err(media_differ(source, target));
     }
     Ok(())
+}
+
+/// The partition is neither discarded nor being deleted, so a drain has to move it.
+fn is_needed(state: &State, dp: &DataPartition) -> bool {
+    !dp.is_discard && state.volumes.get(&dp.vol_id).is_some_and(|it| !may_be_removed(it))
 }
 
 fn is_in_progress(status: DecommissionStatus) -> bool {

@@ -1,6 +1,6 @@
 //! Draining one disk of a data node.
 
-use super::{check_options, generation, is_in_progress, with, without, DrainError};
+use super::{check_options, generation, is_in_progress, is_needed, with, without, DrainError};
 use crate::ids::PartitionId;
 use crate::limits;
 use crate::model::{
@@ -64,12 +64,15 @@ pub fn next(state: &State, tally: &Tally, disk: &DecommissionDisk, wall_secs: i6
 pub fn status(state: &State, tally: &Tally, disk: &DecommissionDisk) -> DecommissionStatus {
     let status = standing(tally, disk);
     let ends = status == DecommissionStatus::SUCCESS && status != disk.decommission_status;
-    let is_whole = disk.decommission_limit == 0 && disk.dst_addr.is_empty() && disk.disk_disable;
-    let has_rest = || on_disk(state, &disk.src_addr, &disk.disk_path).any(|dp| !dp.is_discard);
-    match ends && is_whole && has_rest() {
+    match ends && has_rest(state, disk) {
         true => DecommissionStatus::FAIL,
         false => status,
     }
+}
+
+fn has_rest(state: &State, disk: &DecommissionDisk) -> bool {
+    let is_whole = disk.decommission_limit == 0 && disk.dst_addr.is_empty() && disk.disk_disable;
+    is_whole && on_disk(state, &disk.src_addr, &disk.disk_path).any(|dp| is_needed(state, dp))
 }
 
 /// Queues the drain of a disk, or resumes a paused one.
@@ -162,7 +165,11 @@ pub fn start(
         return;
     }
     let is_done = count == 0;
-    let status = if is_done { DecommissionStatus::SUCCESS } else { DecommissionStatus::RUNNING };
+    let status = match is_done {
+        true if has_rest(txn.base(), disk) => DecommissionStatus::FAIL,
+        true => DecommissionStatus::SUCCESS,
+        false => DecommissionStatus::RUNNING,
+    };
     let was_counted = disk.decommission_dp_total >= 0;
     txn.put(DecommissionDisk {
         decommission_status: status,

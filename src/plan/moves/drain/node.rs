@@ -1,7 +1,7 @@
 //! Draining a data node. Each of its disks is drained, and its progress follows from theirs.
 
 use super::disk::{self, DiskDecommission};
-use super::{check_options, generation, is_in_progress, DrainError};
+use super::{check_options, generation, is_in_progress, is_needed, DrainError};
 use crate::go::List;
 use crate::model::{DataNode, DecommissionDisk, DecommissionStatus, DecommissionType};
 use crate::moves::disks::{holds_data, is_empty, Tally};
@@ -293,7 +293,9 @@ fn outcome(state: &State, tally: &Tally, node: &DataNode) -> Option<Decommission
     };
     let worst = worst_first.into_iter().find(has);
     let has_ended = statuses.iter().all(|it| worst_first.contains(it));
-    has_ended.then_some(worst.unwrap_or(DecommissionStatus::SUCCESS))
+    // The replicas of a deleted volume are not moved, but go soon.
+    let waits = has_rest && !state.data_partitions_on(&node.addr).any(|dp| is_needed(state, dp));
+    (has_ended && !waits).then_some(worst.unwrap_or(DecommissionStatus::SUCCESS))
 }
 
 /// A step that was planned for an earlier version of the record is dropped.

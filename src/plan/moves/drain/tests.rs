@@ -161,6 +161,11 @@ fn a_drain_of_everything_that_leaves_replicas_fails() {
     let next = disk::next(&cluster.0, &Tally::default(), &cluster.disk("/a"), WALL);
     assert_eq!(next, Some(disk::Step::SetStatus(Status::FAIL)));
 
+    cluster.drain_disk("/b").unwrap();
+    let resumed = cluster.disk("/b");
+    cluster.commit(|txn| disk::start(txn, &resumed, 0, &[], WALL));
+    assert_eq!(cluster.disk("/b").decommission_status, Status::FAIL);
+
     cluster.drain_node(NodeDecommission::default()).unwrap();
     ["/a", "/b"].into_iter().for_each(|path| cluster.stop_disk(path, Status::SUCCESS));
     assert_eq!(cluster.next(), Some(node::Step::Finish(Status::FAIL)));
