@@ -189,4 +189,9 @@ const AUTOPILOT: &[Mutant] = &[
     Mutant { name: "moves in flight take no budget", caught_by: "P5" },
     Mutant { name: "nodes that fail together are given up", caught_by: "O10" },
     Mutant { name: "new partitions ignore racks", caught_by: "O4" },
+    Mutant { name: "a drain succeeds with replicas left", caught_by: "O1" },
+    Mutant { name: "a rotten majority is right", caught_by: "O2" },
+    Mutant { name: "ok-to-stop counts an unverified replica", caught_by: "O11" },
+    Mutant { name: "a target survives a power loss", caught_by: "O11" },
+    Mutant { name: "a quota may contain another", caught_by: "O12" },
 ];

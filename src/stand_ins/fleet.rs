@@ -449,6 +449,11 @@ impl Fleet {
             .map_or(0, |node| node.silence.max(now - node.heard).unsigned_abs() / 1_000_000_000)
     }
 
+    /// From now on [`Self::longest_silence`] ignores the silences that have ended.
+    pub fn forget_silences(&self, addr: &str) {
+        self.lock().node(addr).into_iter().for_each(|node| node.silence = 0);
+    }
+
     /// The zone of a node; empty if there is none at this address.
     pub fn zone_of(&self, addr: &str) -> String {
         self.lock().node(addr).map(|node| node.view.zone.clone()).unwrap_or_default()

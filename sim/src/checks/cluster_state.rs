@@ -1,5 +1,5 @@
 //! G1 to G4 of every state that is looked at: the predicates of `src/state/invariants.rs`, and what
-//! is stricter here because the workload cleans no empty partitions: ranges leave no gap, and a
+//! is stricter here by the workload: ranges leave no gap, unless empty partitions are cleaned, and a
 //! partition that is not being moved has all its replicas, unless a client asked for one less.
 
 use super::Violation;
@@ -9,12 +9,18 @@ use cfs_master::state::invariants::{self, Invariant};
 use cfs_master::state::State;
 use std::collections::{BTreeMap, BTreeSet};
 
+/// The only volume whose empty meta partitions are cleaned. O13 judges its gaps.
+pub const CLEANED_VOLUME: &str = "emptied";
+
 /// The invariants checked for a simulated cluster. The indexes of G6 are recounted less often.
 const HERE: [Invariant; 6] = [
     invariants::counters_cover_ids,
     invariants::references_hold,
     invariants::hosts_are_distinct,
-    invariants::meta_ranges_leave_no_gap,
+    |state| match state.volume_by_name(CLEANED_VOLUME) {
+        Some(_) => invariants::meta_ranges_tile(state),
+        None => invariants::meta_ranges_leave_no_gap(state),
+    },
     invariants::users_equal_recount,
     invariants::keys_belong_to_users,
 ];

@@ -13,7 +13,7 @@ pub struct Truth {
     pub lacking: BTreeSet<Partition>,
     /// Operators have added or taken away replicas.
     pub uneven: BTreeSet<Partition>,
-    /// Fewer live replicas than there should be, also of those that are being moved.
+    /// Fewer live replicas than there should be, also of those that are being moved; or no leader.
     pub short: BTreeSet<Partition>,
     /// With a lost node raft groups may keep members that the record has no more.
     pub are_members_known: bool,

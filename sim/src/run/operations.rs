@@ -6,20 +6,28 @@
 
 mod access;
 mod autopilot;
+mod budgets;
 mod cache;
 mod certificates;
+mod cleanup;
 mod desk;
+mod dithering;
 mod drains;
 mod growth;
 mod meta_drains;
+mod node_sets;
 mod placement;
+mod quotas;
 mod races;
 mod racks;
+mod reasons;
 mod repairs;
 mod restarts;
+mod scrubs;
 mod tickets;
 mod tls;
 mod truth;
+mod unverified;
 
 use super::chores::Chore;
 use super::execute::Ended;
@@ -110,6 +118,12 @@ impl Desk {
             Chore::Reshape => self.reshape().await,
             Chore::EvenOut => self.even_out().await,
             Chore::UseRacks => self.use_racks().await,
+            Chore::SelectSets => self.select_sets().await,
+            Chore::WatchMove => self.watch_a_move().await,
+            Chore::SetQuotas => self.set_quotas().await,
+            Chore::CleanUp => self.clean_up().await,
+            Chore::Explain => self.explain().await,
+            Chore::KeepBudgets => self.keep_budgets().await,
             Chore::Cache => self.cache().await,
         }
     }

@@ -1,6 +1,7 @@
 //! Directories of different quotas must not be equal or contain each other.
 
 use crate::model::QuotaPath;
+use crate::mutants::mutant;
 
 /// Why a directory cannot be under a new quota.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,7 +19,9 @@ pub fn clash(present: &[QuotaPath], wanted: &[QuotaPath]) -> Option<Clash> {
             if old.root_inode == new.root_inode || old.full_path == new.full_path {
                 return Some(Clash::Same(new.full_path.clone()));
             }
-            if is_above(&old.full_path, &new.full_path) || is_above(&new.full_path, &old.full_path)
+            if is_above(&old.full_path, &new.full_path)
+                || (is_above(&new.full_path, &old.full_path)
+                    && !mutant!("a quota may contain another"))
             {
                 return Some(Clash::Nested(new.full_path.clone(), old.full_path.clone()));
             }

@@ -53,11 +53,18 @@ impl Scene {
             .meta_partitions_of_volume(record.id)
             .map(|it| (it.partition_id, it.hosts.to_vec()))
             .collect();
-        let target = match self.stream.below(8) {
+        let target = match self.stream.below(9) {
             _ if record.is_deleted() => format!("{delete}&delete=false"),
             0 | 1 => delete,
             2 | 3 => format!("/dataPartition/create?name={volume}&count=3&force=true"),
             4 => format!("/metaPartition/create?name={volume}&count=1"),
+            8 => {
+                let Some((_, hosts)) = data.first() else { return };
+                format!(
+                    "/disk/decommission?addr={}&disk=/disk1&count=2&diskDisable=false",
+                    self.stream.pick(hosts)
+                )
+            }
             kind => {
                 let (route, all) =
                     if kind == 5 { ("metaPartition", meta) } else { ("dataPartition", data) };
@@ -67,7 +74,7 @@ impl Scene {
         };
         self.ask(&target).await;
         // A move of a data replica begins by then.
-        if target.starts_with("/dataPartition/decommission") {
+        if target.contains("/decommission") && !target.starts_with("/meta") {
             self.sleep(SEC * 5).await;
         }
         self.write().await;

@@ -40,6 +40,10 @@ pub fn look_at_hosts(fleet: &Fleet, last: &State, state: &State) -> Result<(), V
             placement::target(mv, [last, state])?;
         }
     }
+    // An outage that is over justifies no later repair (P3).
+    let outages = last.autopilot.iter().flat_map(|it| it.outages.keys());
+    let is_over = |addr: &&String| state.autopilot.iter().all(|it| !it.outages.contains_key(*addr));
+    outages.filter(is_over).for_each(|addr| fleet.forget_silences(addr));
     Ok(())
 }
 

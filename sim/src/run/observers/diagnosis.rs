@@ -111,6 +111,11 @@ fn truth(cluster: &Cluster, state: &State, lost: &[String]) -> Truth {
     let mut truth = Truth { are_members_known: lost.is_empty(), ..Truth::default() };
     for dp in state.data_partitions.values().filter(|dp| !dp.is_discard) {
         look(&**dp, state, &held, lost, &mut truth);
+        // A single replica has no quorum beside the stopped one of a paused move.
+        let id = dp.partition_id.0;
+        if dp.replica_num == 1 && cluster.fleet().leader_of(Kind::Data, id).is_none() {
+            truth.short.insert((PartitionKind::Data.text().to_owned(), id));
+        }
     }
     for mp in state.meta_partitions.values() {
         look(&**mp, state, &held, lost, &mut truth);

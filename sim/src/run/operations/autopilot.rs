@@ -1,33 +1,33 @@
 //! O10: the autopilot does nothing until it may, then does what it has advised, and stops when it is done.
 
-use super::desk::{Desk, CHECKED_WITHIN};
+use super::desk::{Desk, CHECKED_WITHIN, REPORTED_WITHIN};
 use super::truth::MOVED_WITHIN;
 use super::{Judged, VOLUME};
 use crate::nodes::{Damage, Kind, Mishap};
 use crate::run::request::AUTH_KEY;
 use cfs_master::limits::GIB;
-use cfs_master::model::{Counter, Duty, PartitionKind};
+use cfs_master::model::{Counter, Duty, Ending, PartitionKind};
 use cfs_master::wire::opcode::Opcode;
 use serde_json::{json, Value};
 use std::collections::BTreeSet;
 
-const STATUS: &str = "/autopilot?format=json";
+pub const STATUS: &str = "/autopilot?format=json";
 /// Longer than the wait of one minute, and than a new leader's.
 const WATCHED_FOR: u64 = 130;
 /// Older advice has been replaced by then.
 const ADVISED_WITHIN: u64 = 50;
 const OWN: &str = "piloted";
 
-fn of_duty(status: &Value, duty: Duty) -> &Value {
+pub fn of_duty(status: &Value, duty: Duty) -> &Value {
     &status["Duties"][duty as usize]
 }
 
 impl Desk {
-    async fn pilot(&mut self, order: &str) -> Judged {
+    pub(super) async fn pilot(&mut self, order: &str) -> Judged {
         self.order(&format!("/autopilot/{order}&format=json")).await.map(drop)
     }
 
-    async fn nothing_starts(&mut self, why: &str) -> Judged {
+    pub(super) async fn nothing_starts(&mut self, why: &str) -> Judged {
         let last = self.state().counter(Counter::Move);
         self.pass(WATCHED_FOR).await?;
         self.expect(self.state().counter(Counter::Move) == last, format!("nothing starts {why}"))
@@ -35,6 +35,8 @@ impl Desk {
 
     /// Waits for the duty's advice, and lets it work until `is_done`.
     pub(super) async fn let_work(&mut self, duty: Duty, is_done: impl Fn(&Self) -> bool) -> Judged {
+        let copies = *self.stream.pick(&[1, 2, 4]);
+        self.pilot(&format!("set?nodeCopies={copies}")).await?;
         let (name, first) = (duty.text(), self.state().counter(Counter::Move) + 1);
         self.pass(ADVISED_WITHIN).await?;
         self.shows(STATUS, MOVED_WITHIN, "advice", |it| {
@@ -52,7 +54,24 @@ impl Desk {
             self.nothing_starts("on hold").await?;
         }
         self.fails_over = self.stream.chance(300);
-        self.until(2 * MOVED_WITHIN, name, |it| is_done(it) && it.state().moves.is_empty()).await?;
+        let copies = if duty == Duty::Heal { copies } else { 1 };
+        let is_over = |it: &Self| {
+            it.busiest_source() > copies || (is_done(it) && it.state().moves.is_empty())
+        };
+        // Failovers can delay a move until its raft log is truncated, and then its verification fails.
+        let has_failed = |it: &Self| {
+            it.fails_over
+                && it.state().past_moves.range(first..).any(|it| it.1.ending == Ending::Failed)
+        };
+        self.until(2 * MOVED_WITHIN, name, |it| is_over(it) || has_failed(it)).await?;
+        if !is_over(self) && duty != Duty::Heal {
+            self.outlast_backoff().await?;
+        }
+        self.until(2 * MOVED_WITHIN, name, is_over).await?;
+        self.expect(
+            self.busiest_source() <= copies,
+            format!("at most {copies} copies read one node"),
+        )?;
         self.fails_over = false;
         // P8.
         self.shows(STATUS, 4 * MOVED_WITHIN, "the end of the pass", |it| {
@@ -168,7 +187,7 @@ impl Desk {
         self.is_complete(VOLUME)
     }
 
-    fn is_complete(&self, volume: &str) -> Judged {
+    pub(super) fn is_complete(&self, volume: &str) -> Judged {
         let holders = self.holders(Kind::Data, volume);
         let mut all = self
             .state()
@@ -251,6 +270,6 @@ impl Desk {
         let goal = if duty == Duty::Space { total * 17 / 20 } else { used * 3 / 4 };
         self.let_work(duty, |it| it.fleet().space(&node.addr).1 <= goal).await?;
         self.fleet().resize(&node.addr, None);
-        Ok(())
+        self.pass(REPORTED_WITHIN).await
     }
 }

@@ -3,7 +3,7 @@
 use super::Judged;
 use crate::checks::Violation;
 use crate::http;
-use crate::nodes::Fleet;
+use crate::nodes::{Fleet, Kind};
 use crate::run::cluster::{client_ip, master_addr, Cluster};
 use crate::run::observe::Observer;
 use crate::run::options::Options;
@@ -271,6 +271,14 @@ impl Desk {
             Default::default(),
             0,
         );
+    }
+
+    /// From now on all replicas of a partition report these fields.
+    pub fn replicas_report(&self, kind: Kind, id: u64, fields: &Value) {
+        for node in self.nodes(kind).iter().filter(|it| it.parts.contains_key(&id)) {
+            let fields = fields.as_object().cloned().unwrap_or_default();
+            self.fleet().report(&node.addr, Default::default(), fields, id);
+        }
     }
 }
 

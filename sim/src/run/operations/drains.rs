@@ -25,7 +25,8 @@ impl Desk {
         self.fails_over = self.stream.chance(300);
         let first = self.state().counter(Counter::Move) + 1;
         let has_three = node.parts.values().all(|part| part.peers.len() == 3);
-        match self.stream.below(8) {
+        match self.stream.below(11) {
+            8.. => return self.dither(addr).await,
             0 | 1 => return self.migrate_some(&node).await,
             2 if has_three => return self.drain_dead_node(addr).await,
             3 => {

@@ -15,18 +15,6 @@ const WRITABLE: usize = 10;
 const CREATED_WITHIN: u64 = 270;
 
 impl Desk {
-    /// From now on all replicas of a partition report these fields.
-    fn replicas_report(&self, kind: Kind, id: u64, fields: &Value) {
-        for host in self.holders(kind, GROWING).remove(&id).unwrap_or_default() {
-            self.fleet().report(
-                &host,
-                Default::default(),
-                fields.as_object().cloned().unwrap_or_default(),
-                id,
-            );
-        }
-    }
-
     async fn has_writable(&mut self, count: usize, within: u64) -> Judged {
         let is_right = |view: &Value| {
             let all = view["DataPartitions"].as_array();

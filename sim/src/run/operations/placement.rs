@@ -30,6 +30,8 @@ impl Desk {
             barred.push((self.bar(&node).await?, node.addr));
         }
         self.pass(REPORTED_WITHIN).await?;
+        self.says_whether_it_accepts(&barred[0].1, false).await?;
+        self.says_whether_it_accepts(&open[0].addr, true).await?;
         let replicas = if spans { 3 } else { *self.stream.pick(&[1, 2, 3, 3]) };
         let params =
             format!("dpCount={PARTITIONS}&mpCount=6&replicaNum={replicas}&{}", self.zones(spans));
@@ -127,7 +129,7 @@ impl Desk {
         self.reconfigure(&json!({})).await
     }
 
-    async fn select(&mut self, nodes: &str, sets: &str) -> Judged {
+    pub(super) async fn select(&mut self, nodes: &str, sets: &str) -> Judged {
         let of = |kind| format!("{kind}NodeSelector={nodes}&{kind}NodesetSelector={sets}");
         self.order(&format!("/admin/setNodeInfo?{}&{}", of("data"), of("meta"))).await.map(drop)
     }

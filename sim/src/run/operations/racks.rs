@@ -73,7 +73,7 @@ impl Desk {
     }
 
     /// `placement` skips a partition for an hour after a failed or cancelled move.
-    async fn outlast_backoff(&mut self) -> Judged {
+    pub(super) async fn outlast_backoff(&mut self) -> Judged {
         let state = self.state();
         let stopped = state
             .past_moves

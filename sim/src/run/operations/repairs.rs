@@ -1,62 +1,11 @@
-//! O2: a scrub blames exactly the damaged replica and replaces it. A wrong number of replicas is corrected
-//! if, and only if, that is enabled.
+//! O2: a wrong number of replicas is corrected if, and only if, that is enabled.
 
-use super::desk::{Desk, CHECKED_WITHIN, REPORTED_WITHIN};
+use super::desk::{Desk, CHECKED_WITHIN};
 use super::truth::MOVED_WITHIN;
 use super::{Judged, VOLUME};
-use crate::nodes::{Damage, Kind};
-use crate::run::writer::Writer;
-use serde_json::{json, Value};
-
-/// An extent of two pages that every partition has.
-const EXTENT: u64 = 1_025;
-const SCRUBBED: &str = "scrubbed";
+use crate::nodes::Kind;
 
 impl Desk {
-    pub(super) async fn scrub(&mut self) -> Judged {
-        let findings = self.scrub_with("deep=true").await?;
-        self.expect(findings == json!([]), format!("intact replicas raise no alarm: {findings}"))?;
-        self.create(SCRUBBED, &format!("dpCount=3&{}", self.zones(false))).await?;
-        self.pass(REPORTED_WITHIN).await?;
-        let (id, hosts) = self.holders(Kind::Data, SCRUBBED).pop_first().unwrap_or_default();
-        let (bad, offset) = (self.stream.pick(&hosts).clone(), self.stream.below(8_192));
-        self.writer = None;
-        self.fleet().damage(&bad, id, EXTENT, Damage::Rot(offset));
-        let findings = self.scrub_with(&format!("volume={SCRUBBED}&deep=true")).await?;
-        self.expect(
-            findings == json!([[EXTENT, [bad], true]]),
-            format!("{bad} is blamed: {findings}"),
-        )?;
-        self.health_has("REPLICA_DAMAGED", 1).await?;
-        self.fails_over = self.stream.chance(300);
-        self.order(&format!("/scrub/start?id={id}&deep=true&repair=true&format=json")).await?;
-        self.until(MOVED_WITHIN, "the replica is replaced", |it| {
-            !it.held(&bad, None).contains(&id)
-        })
-        .await?;
-        self.moves_end().await?;
-        let hosts = self.holders(Kind::Data, SCRUBBED).remove(&id).unwrap_or_default();
-        let whole = hosts.iter().filter(|it| self.fleet().lost_write(Kind::Data, it, id).is_none());
-        self.expect(
-            whole.count() == 3,
-            format!("partition {id} has three good replicas on {hosts:?}"),
-        )?;
-        self.health_has("REPLICA_DAMAGED", 0).await?;
-        self.writer = Some(Writer::new(self.options.seed));
-        self.delete(SCRUBBED).await
-    }
-
-    /// Runs a scrub. Returns the extent, the nodes and the certainty of each finding.
-    async fn scrub_with(&mut self, params: &str) -> Judged<Value> {
-        const STATUS: &str = "/scrub/status?format=json";
-        self.order(&format!("/scrub/start?{params}&format=json")).await?;
-        self.shows(STATUS, MOVED_WITHIN, "no running scrub", |it| it["Running"] == json!([]))
-            .await?;
-        let status = self.order(STATUS).await?;
-        let findings = status["Findings"].as_array().into_iter().flatten();
-        Ok(findings.map(|it| json!([it["Extent"], it["Nodes"], it["Certain"]])).collect())
-    }
-
     pub(super) async fn repair_replicas(&mut self) -> Judged {
         let all = Vec::from_iter(self.holders(Kind::Data, VOLUME));
         let (id, hosts) = self.stream.pick(&all).clone();

@@ -50,6 +50,9 @@ impl Desk {
         let is_true = |it: &Value| it[&nodes]["Whole"] == spare && it[&nodes]["Working"] == 0;
         self.shows(HEALTH, 0, format!("that {spare} more may be lost"), is_true).await?;
         self.is_diagnosed(&down, CHECKED_WITHIN).await?;
+        if kind == Kind::Meta {
+            self.no_member_joins(&down).await?;
+        }
         match self.stream.chance(500) {
             true => self.maintain(&down).await?,
             false => self.is_counted().await?,
@@ -65,6 +68,21 @@ impl Desk {
         self.pass(STILL_UP_AFTER).await?;
         self.shows(&target, 0, "an active node", |it| it["IsActive"] == true).await?;
         self.shows(&target, DOWN_WITHIN, "an inactive node", |it| it["IsActive"] == false).await
+    }
+
+    /// Beside a dead replica, a fourth member that fails to join would cost a meta partition its quorum.
+    async fn no_member_joins(&mut self, down: &[String]) -> Judged {
+        let mut all = self.holders(Kind::Meta, VOLUME).into_iter();
+        let Some((id, hosts)) = all.find(|(_, hosts)| hosts.contains(&down[0])) else {
+            return Ok(());
+        };
+        let mut free =
+            self.nodes(Kind::Meta).into_iter().filter(|it| it.up && !hosts.contains(&it.addr));
+        let Some(free) = free.next() else { return Ok(()) };
+        self.is_refused(&format!("/metaReplica/add?id={id}&addr={}", free.addr)).await?;
+        let is_unchanged =
+            self.state().moves.is_empty() && !self.held(&free.addr, None).contains(&id);
+        self.expect(is_unchanged, format!("{} does not join meta partition {id}", free.addr))
     }
 
     /// Maintenance hides a node until it expires, unless another one is down.
@@ -89,19 +107,29 @@ impl Desk {
         }
         let zone = &nodes[0].zone;
         let up =
-            |kind| self.nodes(kind).iter().filter(|it| it.up && it.zone == *zone).count() as u64;
+            |kind| self.nodes(kind).iter().filter(|it| it.up && it.zone == *zone).count() as f64;
         let in_zone = nodes.iter().filter(|it| it.zone == *zone);
-        let of_zone: u64 = in_zone.map(|it| self.fleet().space(&it.addr).0).sum();
+        let of_zone = in_zone.map(|it| self.fleet().space(&it.addr));
+        let (zone_total, zone_used) = of_zone.fold((0, 0), |sum, it| (sum.0 + it.0, sum.1 + it.1));
+        let (gib, in_zone) =
+            (|bytes: u64| bytes as f64 / GIB as f64, format!("/ZoneStatInfo/{zone}"));
         let wanted = [
-            (format!("/ZoneStatInfo/{zone}/DataNodeStat/TotalGB"), of_zone / GIB),
-            ("/DataNodeStatInfo/TotalGB".to_owned(), total / GIB),
-            ("/DataNodeStatInfo/UsedGB".to_owned(), used / GIB),
-            ("/DataNodeStatInfo/AvailGB".to_owned(), available / GIB),
-            (format!("/ZoneStatInfo/{zone}/DataNodeStat/WritableNodes"), up(Kind::Data)),
-            (format!("/ZoneStatInfo/{zone}/MetaNodeStat/WritableNodes"), up(Kind::Meta)),
+            ("/DataNodeStatInfo/TotalGB".to_owned(), gib(total).floor()),
+            ("/DataNodeStatInfo/UsedGB".to_owned(), gib(used).floor()),
+            ("/DataNodeStatInfo/AvailGB".to_owned(), gib(available).floor()),
+            ("/MetaNodeStatInfo/UsedGB".to_owned(), self.nodes(Kind::Meta).len() as f64),
+            (format!("{in_zone}/DataNodeStat/TotalGB"), gib(zone_total)),
+            (format!("{in_zone}/DataNodeStat/UsedGB"), gib(zone_used)),
+            (format!("{in_zone}/DataNodeStat/AvailGB"), gib(zone_total - zone_used)),
+            (format!("{in_zone}/DataNodeStat/UsedRatio"), gib(zone_used) / gib(zone_total)),
+            (format!("{in_zone}/DataNodeStat/WritableNodes"), up(Kind::Data)),
+            (format!("{in_zone}/MetaNodeStat/WritableNodes"), up(Kind::Meta)),
         ];
-        let is_true =
-            |it: &Value| wanted.iter().all(|(at, n)| it.pointer(at).is_some_and(|it| it == n));
+        // Figures are rounded to two decimals.
+        let shown = |it: &Value, at: &str| it.pointer(at).and_then(Value::as_f64);
+        let is_true = |it: &Value| {
+            wanted.iter().all(|(at, n)| shown(it, at).is_some_and(|it| (it - n).abs() < 0.011))
+        };
         self.shows("/cluster/stat", COUNTED_WITHIN, format!("{wanted:?}"), is_true).await
     }
 }

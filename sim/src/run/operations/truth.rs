@@ -1,12 +1,12 @@
 //! What the nodes hold, and O8: after each chore the cluster is whole, and the masters say so.
 
 use super::desk::{Desk, CHECKED_WITHIN};
-use super::Judged;
+use super::{Judged, VOLUME};
 use crate::checks::{at_rest, progress, Violation};
 use crate::nodes::{Kind, NodeView};
 use crate::run::diagnosis;
 use crate::run::holdings::Agreement;
-use serde_json::Value;
+use serde_json::{json, Value};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub const HEALTH: &str = "/health?format=json";
@@ -78,6 +78,28 @@ impl Desk {
         diagnosis::judge(&self.env, &self.cluster, down).await
     }
 
+    /// `/health` says how many nodes and zones may fail, whichever they are.
+    async fn tolerates_what_it_says(&mut self) -> Judged {
+        let [data, meta] = [Kind::Data, Kind::Meta].map(|kind| self.holders(kind, VOLUME));
+        let fewest =
+            |all: &BTreeMap<u64, Vec<String>>| all.values().map(Vec::len).min().unwrap_or(1);
+        // Appends need every host of a partition that is not full.
+        let open = || data.iter().filter(|it| !self.fleet().usage(*it.0).1).map(|it| it.1);
+        let stops_appends = open().flatten().any(|host| open().all(|it| it.contains(host)));
+        let zones = |hosts: &Vec<String>| {
+            BTreeSet::from_iter(hosts.iter().map(|it| self.fleet().zone_of(it))).len()
+        };
+        let zones = data.values().chain(meta.values()).map(zones).min().unwrap_or(1);
+        let wanted = json!([
+            {"Working": if stops_appends { 0 } else { (fewest(&data) - 1) / 2 }, "Whole": fewest(&data) - 1},
+            {"Working": (fewest(&meta) - 1) / 2, "Whole": fewest(&meta) - 1},
+            // Of at most three replicas, a majority survives only if each has its own zone.
+            {"Working": usize::from(zones == 3), "Whole": zones - 1},
+        ]);
+        let is_true = |it: &Value| json!([it["DataNodes"], it["MetaNodes"], it["Zones"]]) == wanted;
+        self.shows(HEALTH, CHECKED_WITHIN, &wanted, is_true).await
+    }
+
     pub(super) async fn is_healthy_again(&mut self) -> Judged {
         self.fleet().heal();
         self.moves_end().await?;
@@ -85,6 +107,9 @@ impl Desk {
         let is_well = |it: &Value| problems(it).is_empty();
         // A partition takes no appends for 130 s after it has got a replica.
         self.shows(HEALTH, 2 * CHECKED_WITHIN, "no problem", is_well).await?;
+        if self.state().volumes.len() == 1 {
+            self.tolerates_what_it_says().await?;
+        }
         self.state().recount().map_err(|text| Violation::new("G6", text))?;
         let differences = |it: &Self| Agreement::of(it.state(), it.fleet(), &[]).differences;
         let agreed = self.until(CHECKED_WITHIN, "", |it| differences(it).is_empty()).await;

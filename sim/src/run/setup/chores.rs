@@ -40,11 +40,17 @@ pub enum Chore {
     Reshape,
     EvenOut,
     UseRacks,
+    SelectSets,
+    WatchMove,
+    SetQuotas,
+    CleanUp,
+    Explain,
+    KeepBudgets,
 }
 
 impl Chore {
     /// Those that any cluster can have. One with many variants is listed several times.
-    const DRAWN: [Self; 29] = {
+    const DRAWN: [Self; 37] = {
         use Chore::*;
         [
             DrainNode,
@@ -76,7 +82,21 @@ impl Chore {
             EvenOut,
             UseRacks,
             UseRacks,
+            Scrub,
+            WatchMove,
+            WatchMove,
+            SetQuotas,
+            CleanUp,
+            Explain,
+            KeepBudgets,
+            KeepBudgets,
         ]
+    };
+
+    /// Those of a zone with two node sets.
+    const WITH_SETS: [Self; 5] = {
+        use Chore::*;
+        [SelectSets, SelectSets, SelectSets, WatchMove, SetQuotas]
     };
 
     /// The invariant that judges its outcome.
@@ -86,12 +106,16 @@ impl Chore {
             DrainNode | DrainDisk | BreakDisk | DrainMetaNode | Balance => "O1",
             Scrub | RepairReplicas => "O2",
             Restart => "O3",
-            Place | PlaceUnheard | PlaceByKeys | Tier | UseRacks => "O4",
+            Place | PlaceUnheard | PlaceByKeys | Tier | UseRacks | SelectSets => "O4",
             Fill | Split => "O5",
             Protect | Encrypt | Authenticate => "O6",
             Cache => "O7",
             Race => "O9",
-            HealNode | HealReplica | Reshape | EvenOut => "O10",
+            HealNode | HealReplica | Reshape | EvenOut | KeepBudgets => "O10",
+            WatchMove => "O11",
+            SetQuotas => "O12",
+            CleanUp => "O13",
+            Explain => "O14",
         }
     }
 }
@@ -113,10 +137,17 @@ fn of_chores(seed: u64) -> Options {
     let zones = *stream.pick(&[1, 1, 1, 2, 3]);
     let has_domains = zones == 3 && stream.chance(600);
     let hdd_nodes = if zones == 1 && stream.chance(150) { 3 } else { 0 };
+    let has_sets = zones == 1 && hdd_nodes == 0 && stream.chance(150);
     let per_zone = if zones == 1 { stream.range(5, 6) as usize } else { 4 };
-    let config = json!({"faultDomain": has_domains, "holdUnknownNodes": stream.chance(300)});
+    let (per_zone, meta_per_zone) = if has_sets { (8, 8) } else { (per_zone, 4) };
+    let config = json!({
+        "faultDomain": has_domains,
+        "holdUnknownNodes": stream.chance(300),
+        "nodeSetCap": if has_sets { 4 } else { 18 },
+    });
+    let drawn: &[Chore] = if has_sets { &Chore::WITH_SETS } else { &Chore::DRAWN };
     let step = |n: u32| {
-        let chore = if n == 1 && hdd_nodes > 0 { Chore::Tier } else { *stream.pick(&Chore::DRAWN) };
+        let chore = if n == 1 && hdd_nodes > 0 { Chore::Tier } else { *stream.pick(drawn) };
         let op = Op::Chore { chore, number: stream.below(1 << 16) };
         Step { at: Duration::from_secs(n.into()), client: 0, master: 0, op }
     };
@@ -127,7 +158,7 @@ fn of_chores(seed: u64) -> Options {
         masters: *stream.pick(&[1, 1, 1, 1, 1, 3]),
         data_nodes: per_zone * zones + hdd_nodes,
         hdd_nodes,
-        meta_nodes: 4 * zones,
+        meta_nodes: meta_per_zone * zones,
         zones,
         length: Duration::from_secs(CHORES.into()),
         retain_logs: 20_000,

@@ -86,7 +86,10 @@ fn left<'a, P: Partition>(
     partition: &'a P,
     stopping: &[&str],
 ) -> Vec<&'a str> {
-    let counts = |host: &str| is_complete(cluster.state, (P::KIND, partition.id()), host);
+    let counts = |host: &str| {
+        is_complete(cluster.state, (P::KIND, partition.id()), host)
+            || mutant!("ok-to-stop counts an unverified replica")
+    };
     let stays = |host: &str| counts(host) && !stopping.contains(&host);
     let is_live = |life| life == Life::Live || mutant!("a node may stop although another is down");
     let left = lives(cluster, partition).filter(|(host, life)| stays(host) && is_live(*life));

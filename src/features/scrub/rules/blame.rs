@@ -5,6 +5,7 @@
 
 use crate::limits;
 use crate::model::{DataPartition, Ending, PartitionKind};
+use crate::mutants::mutant;
 use crate::plan::copies::is_inherited;
 use crate::state::State;
 
@@ -39,7 +40,7 @@ pub(crate) fn of_difference(
     // A replica that contradicts its own CRC has rotted, however many copies were made of it.
     if let (Some(right), None) = (intact.next(), intact.next()) {
         let nodes = deviating(right);
-        if nodes.iter().all(|host| says(host, false)) {
+        if nodes.iter().all(|host| says(host, false)) && !mutant!("a rotten majority is right") {
             return Blame { nodes, certain: true };
         }
     }
