@@ -235,8 +235,7 @@ pub(crate) fn past_move(cluster: &Cluster<'_>, past: &PastMove) -> Answer {
 }
 
 fn origin(mv: &Move) -> String {
-    let duty = mv.duty.map(|it| format!(" ({})", it.text())).unwrap_or_default();
-    format!("requested by {}{duty}: {}", mv.actor, mv.why)
+    format!("requested by {}: {}", mv.actor, mv.why)
 }
 
 /// About a volume: how many of its partitions take writes, and whether it could get another one.
