@@ -71,16 +71,13 @@ fn a_drain_waits_for_a_move_that_was_leaving_its_node_already() {
 fn a_replica_that_leads_when_its_move_is_aborted_is_expelled() {
     on_partition(AGED, |it| async move {
         let (fleet, old) = (it.cluster.fleet(), it.hosts().await.pop().unwrap());
-        it.ask(&format!("/dataPartition/changeleader?id={AGED}&addr={old}")).await;
-        for opcode in [
-            Opcode::DATA_PARTITION_TRY_TO_LEADER,
-            Opcode::REMOVE_DATA_PARTITION_RAFT_MEMBER,
-            Opcode::DELETE_DATA_PARTITION,
-        ] {
+        it.decommission("").await;
+        it.until(Phase::Electing, false).await;
+        for opcode in [Opcode::REMOVE_DATA_PARTITION_RAFT_MEMBER, Opcode::DELETE_DATA_PARTITION] {
             fleet.mishap(None, opcode.0, Mishap::Refuse, u32::MAX);
         }
-        it.decommission("").await;
         let mv = it.until(Phase::Leaving, false).await;
+        it.ask(&format!("/dataPartition/changeleader?id={AGED}&addr={old}")).await;
         it.ask(&format!("/moves/cancel?number={}&force=true", mv.number)).await;
         it.cluster.world().sleep(SEC * 30).await;
         assert_eq!(fleet.leader_of(Kind::Data, AGED), Some(old));
