@@ -11,6 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub const HEALTH: &str = "/health?format=json";
 pub const MOVED_WITHIN: u64 = progress::MOVES_WITHIN.as_secs();
+/// A partition takes no appends for 130 s after it has got a replica.
+const APPENDS_WITHIN: u64 = 2 * CHECKED_WITHIN;
 
 /// The count of each problem in a reply of `/health`.
 pub fn problems(health: &Value) -> BTreeMap<&str, u64> {
@@ -97,7 +99,7 @@ impl Desk {
             {"Working": usize::from(zones == 3), "Whole": zones - 1},
         ]);
         let is_true = |it: &Value| json!([it["DataNodes"], it["MetaNodes"], it["Zones"]]) == wanted;
-        self.shows(HEALTH, CHECKED_WITHIN, &wanted, is_true).await
+        self.shows(HEALTH, APPENDS_WITHIN, &wanted, is_true).await
     }
 
     pub(super) async fn is_healthy_again(&mut self) -> Judged {
@@ -105,8 +107,7 @@ impl Desk {
         self.moves_end().await?;
         self.is_diagnosed(&[], CHECKED_WITHIN).await?;
         let is_well = |it: &Value| problems(it).is_empty();
-        // A partition takes no appends for 130 s after it has got a replica.
-        self.shows(HEALTH, 2 * CHECKED_WITHIN, "no problem", is_well).await?;
+        self.shows(HEALTH, APPENDS_WITHIN, "no problem", is_well).await?;
         if self.state().volumes.len() == 1 {
             self.tolerates_what_it_says().await?;
         }
