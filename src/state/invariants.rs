@@ -5,7 +5,7 @@
 use super::State;
 use crate::ids::{NodeSetId, PartitionId, VolumeId};
 use crate::limits::INODE_MAX;
-use crate::model::{Counter, InternedList, PartitionKind};
+use crate::model::{Counter, InternedList, PartitionKind, Volume};
 use crate::wire::peer::Peer;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -152,27 +152,19 @@ pub fn hosts_are_distinct(state: &State) -> Result<(), Violation> {
 /// G4: the meta partitions of a volume begin at inode 0, do not overlap, and just the last is open.
 /// v3.5.3's cleaning of empty meta partitions takes some away, so that there may be gaps.
 pub fn meta_ranges_tile(state: &State) -> Result<(), Violation> {
-    each_meta_range(state, |at, end, start| {
-        check("G4", start > end, || {
-            format!("{at} starts at {start}, but the previous one ends at {end}")
-        })
-    })
+    meta_ranges_have_gaps_only_in(state, |_| true)
 }
 
 /// G4 of a cluster in which no empty meta partition was ever cleaned: each begins right after the
 /// one before.
 pub fn meta_ranges_leave_no_gap(state: &State) -> Result<(), Violation> {
-    each_meta_range(state, |at, end, start| {
-        check("G4", Some(start) == end.checked_add(1), || {
-            format!("{at} starts at {start}, but the previous one ends at {end}")
-        })
-    })
+    meta_ranges_have_gaps_only_in(state, |_| false)
 }
 
-/// Checks each volume's ranges; `follows` judges where one ends and the next starts.
-fn each_meta_range(
+/// G4 of a cluster in which only some volumes were cleaned.
+pub fn meta_ranges_have_gaps_only_in(
     state: &State,
-    follows: impl Fn(&str, u64, u64) -> Result<(), Violation>,
+    is_cleaned: impl Fn(&Volume) -> bool,
 ) -> Result<(), Violation> {
     for volume in state.volumes.values() {
         let mut before: Option<u64> = None;
@@ -186,7 +178,12 @@ fn each_meta_range(
                 None => check("G4", partition.start == 0 || volume.is_deleted(), || {
                     format!("{at} is the first and starts at {}", partition.start)
                 })?,
-                Some(end) => follows(&at, end, partition.start)?,
+                Some(end) => {
+                    let start = partition.start;
+                    check("G4", start > end && (start - end == 1 || is_cleaned(volume)), || {
+                        format!("{at} starts at {start}, but the previous one ends at {end}")
+                    })?
+                }
             }
             before = Some(partition.end);
         }

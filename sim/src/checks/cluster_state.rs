@@ -17,10 +17,7 @@ const HERE: [Invariant; 6] = [
     invariants::counters_cover_ids,
     invariants::references_hold,
     invariants::hosts_are_distinct,
-    |state| match state.volume_by_name(CLEANED_VOLUME) {
-        Some(_) => invariants::meta_ranges_tile(state),
-        None => invariants::meta_ranges_leave_no_gap(state),
-    },
+    |state| invariants::meta_ranges_have_gaps_only_in(state, |it| it.name == CLEANED_VOLUME),
     invariants::users_equal_recount,
     invariants::keys_belong_to_users,
 ];
