@@ -139,8 +139,8 @@ impl Run {
         healed: Duration,
         moved_before: BTreeSet<u64>,
     ) -> Result<(), Verdict> {
-        // A drain queues a partition only when its previous move has ended. Without a target, a move fails only
-        // after five attempts, five minutes apart.
+        // A drain queues a partition only when its previous move has ended, which may be that of another drain.
+        let in_turn = 1 + self.observer.newest().decommission_disks.len() as u32;
         let last = self.observer.newest().counter(Counter::Move);
         let takes_longer =
             |mv: &Arc<Move>| mv.number > last || (mv.phase == Phase::Waiting && mv.failures >= 3);
@@ -166,7 +166,7 @@ impl Run {
             let mut agreed = self.wait(healed, within, agree).await?;
             let has_later = self.observer.newest().moves.values().any(takes_longer);
             if !spares_moved && Exemption::LaterMove.applies(agreed.is_none() && has_later) {
-                within *= 2;
+                within += progress::MOVE_FAILS_WITHIN * in_turn;
                 agreed = self.wait(healed, within, agree).await?;
             }
             progress::check("agreement of nodes and metadata", within, agreed, || {
