@@ -7,7 +7,7 @@ use crate::model::{
     IgnoredPartition, NodeSet, PartitionKind, Phase,
 };
 use crate::plan::cluster::Cluster;
-use crate::plan::moves::disks::holds_data;
+use crate::plan::moves::drain;
 use crate::wire::report::DiskStat;
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -445,7 +445,7 @@ impl DataDecommissionProgress {
             [DecommissionStatus::SUCCESS, DecommissionStatus::FAIL, DecommissionStatus::CANCEL];
         let stored = node.decommission_status;
         let untouched = matches!(stored, DecommissionStatus::INITIAL | DecommissionStatus::MARKED);
-        let has_rest = || node.decommission_limit == 0 && holds_data(cluster.state, &node.addr);
+        let has_rest = || drain::node::has_rest(cluster.state, node);
         let status = match stored {
             _ if untouched || disks.is_empty() => stored,
             DecommissionStatus::FAIL if has_rest() => stored,

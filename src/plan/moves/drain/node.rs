@@ -284,18 +284,24 @@ fn outcome(state: &State, tally: &Tally, node: &DataNode) -> Option<Decommission
         node.decommission_disk_list.iter().map(status).collect();
     let worst_first =
         [DecommissionStatus::CANCEL, DecommissionStatus::FAIL, DecommissionStatus::SUCCESS];
+    if !statuses.iter().all(|it| worst_first.contains(it)) {
+        return None;
+    }
+    let worst = worst_first.into_iter().find(|it| statuses.contains(it));
+    match worst.unwrap_or(DecommissionStatus::SUCCESS) {
+        DecommissionStatus::SUCCESS if has_rest(state, node) => {
+            // The replicas of a deleted volume are not moved, but go soon.
+            let stays = state.data_partitions_on(&node.addr).any(|dp| is_needed(state, dp));
+            stays.then_some(DecommissionStatus::FAIL)
+        }
+        worst => Some(worst),
+    }
+}
+
+/// The drain is to move all replicas of the node, and some are still there.
+pub fn has_rest(state: &State, node: &DataNode) -> bool {
     let is_whole = node.decommission_limit == 0 && node.decommission_dst_addr.is_empty();
-    let has_rest = is_whole
-        && holds_data(state, &node.addr)
-        && !mutant!("a drain succeeds with replicas left");
-    let has = |it: &DecommissionStatus| {
-        statuses.contains(it) || (has_rest && *it == DecommissionStatus::FAIL)
-    };
-    let worst = worst_first.into_iter().find(has);
-    let has_ended = statuses.iter().all(|it| worst_first.contains(it));
-    // The replicas of a deleted volume are not moved, but go soon.
-    let waits = has_rest && !state.data_partitions_on(&node.addr).any(|dp| is_needed(state, dp));
-    (has_ended && !waits).then_some(worst.unwrap_or(DecommissionStatus::SUCCESS))
+    is_whole && holds_data(state, &node.addr) && !mutant!("a drain succeeds with replicas left")
 }
 
 /// A step that was planned for an earlier version of the record is dropped.
