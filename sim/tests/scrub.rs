@@ -101,6 +101,17 @@ fn where_all_replicas_differ_nothing_is_changed_and_an_overwrite_ends_the_findin
 }
 
 #[test]
+fn a_scrub_does_not_report_an_extent_that_the_nodes_have_copied_since_the_last_one() {
+    on_partition(AGED, |it| async move {
+        let hosts = it.hosts().await;
+        it.cluster.fleet().damage(&hosts[2], it.id, 1_025, Damage::Lost);
+        assert_eq!(found(&scrub(&it, "").await), json!([[1_025, "missing", [hosts[2]], true]]));
+        it.cluster.fleet().copy_extent([&hosts[0], &hosts[2]], it.id, 1_025);
+        assert_eq!(scrub(&it, "").await["Ok"], true);
+    });
+}
+
+#[test]
 fn writes_raise_no_alarm() {
     on_partition(AGED, |it| async move {
         let scrubs = async {

@@ -113,6 +113,13 @@ impl Fleet {
         }
     }
 
+    /// The nodes' own repair: a replica gets an extent that it lacks from another one.
+    pub fn copy_extent(&self, [from, to]: [&str; 2], pid: u64, extent: u64) {
+        let mut state = self.lock();
+        let file = state.replica(from, pid).expect("a replica").0.extents[&extent].clone();
+        state.replica(to, pid).expect("a replica").0.extents.insert(extent, file);
+    }
+
     /// A power failure during a copy: the files keep their lengths, but not their bytes.
     pub fn lose_unsynced(&self, addr: &str, pid: u64) {
         if let Some((replica, _)) = self.lock().replica(addr, pid) {

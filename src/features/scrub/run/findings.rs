@@ -87,7 +87,8 @@ pub(super) async fn record(
             "replicas of a data partition differ"
         );
     }
-    master.live().features.scrub.confirmed.insert(id, master.env.now().0);
+    // New findings do not postpone the next look at older ones.
+    master.live().features.scrub.confirmed.entry(id).or_insert(master.env.now().0);
     Ok(())
 }
 
@@ -129,7 +130,8 @@ pub(super) async fn confirm_due(master: &Master) {
     }
 }
 
-async fn confirm(
+/// Drops the partition's findings that no longer hold, and reports those of `uneven` that still lack bytes.
+pub(super) async fn confirm(
     master: &Master,
     id: PartitionId,
     mut uneven: Vec<(u64, u64)>,

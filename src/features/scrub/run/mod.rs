@@ -145,6 +145,9 @@ async fn step(
     id: PartitionId,
     from: u64,
 ) -> Result<Option<u64>, ApiError> {
+    if from == 0 && master.state().damage.contains_key(&id) {
+        findings::confirm(master, id, Vec::new()).await?;
+    }
     let dp = comparable(master, id)?;
     let examiner = Examiner { replicas: Replicas { master, id }, dp: &dp };
     let lists = examiner.lists().await?;
