@@ -268,12 +268,12 @@ impl LeaderTasks {
                         (round.run)(&m, term).await;
                     }
                     let wall = m.env.wall();
-                    m.env.clock.sleep_until(began + round.every).await;
+                    // Pauses even after a round that took longer than the period.
+                    let due = (began + round.every).max(m.env.now());
+                    m.env.clock.sleep_until(due + Duration::from_millis(10)).await;
                     while mutant!("rounds go by the wall clock") && m.env.wall() < wall {
                         m.env.sleep(round.every).await;
                     }
-                    // Pauses even after a round that took longer than the period.
-                    m.env.sleep(Duration::from_millis(10)).await;
                 }
             }));
         }
