@@ -8,6 +8,7 @@ use super::clocks::Clocks;
 use super::election::{self, ElectionTimeout};
 use super::gathering;
 use super::handle::{Request, Shared};
+use super::heartbeats::Heartbeats;
 use super::hello::{Identity, Own};
 use super::listener::Incoming;
 use super::log::Log;
@@ -107,7 +108,7 @@ pub struct Driver<O> {
     pub(super) compacting: bool,
     pub(super) states: States,
     pub(super) clocks: Clocks,
-    pub(super) next_tick: Mono,
+    pub(super) heartbeats: Heartbeats,
     pub(super) next_look: Mono,
     pub(super) campaign_soon: bool,
     /// The term in which this master leads, as of the last call of `settle`.
@@ -165,7 +166,7 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
             election: ElectionTimeout::new(env.clone(), options.election_ticks),
             transport: Transport::new(env.clone(), options.replica_port, events.clone()),
             identity: shared.identity.clone(),
-            next_tick: env.now() + options.tick,
+            heartbeats: Heartbeats::new(env.now()),
             membership: Arc::default(),
             contacts: BTreeMap::new(),
             heard: BTreeMap::new(),
@@ -243,7 +244,7 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
         }
         let now = self.env.now();
         if let Some(round) = self.leads_ready().then(|| self.reads.begin_round(now)).flatten() {
-            self.node.read_index(round.to_be_bytes().to_vec());
+            self.confirm_leadership(round);
         }
     }
 
@@ -252,13 +253,14 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
             true => self.reads.awaited(self.env.now()),
             false => (1, None),
         };
-        let wake = until.map_or(self.next_tick, |at| at.min(self.next_tick));
+        let tick = self.next_tick();
+        let wake = until.map_or(tick, |at| at.min(tick));
         let inputs = &mut self.inputs;
         let leaving = self.leaving.is_some();
         tokio::select! {
             biased;
             () = async { drop(inputs.stop.wait_for(|stop| *stop).await) }, if !leaving => Input::Stop,
-            () = self.env.clock.sleep_until(wake) => match wake < self.next_tick {
+            () = self.env.clock.sleep_until(wake) => match wake < tick {
                 true => Input::ReadsAreDue,
                 false => Input::Tick,
             },
@@ -471,6 +473,9 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
         }
         if message.msg_type() == MessageType::MsgTimeoutNow && self.states.distrusted.is_some() {
             return;
+        }
+        if message.msg_type() == MessageType::MsgHeartbeatResponse {
+            self.heartbeat_answered(from);
         }
         if let Err(e) = self.node.step(message) {
             tracing::debug!(from = from.0, "ignored a raft message from another master: {e}");

@@ -47,8 +47,7 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
         if self.leaving.is_some_and(|until| now >= until || !self.leads()) {
             return Err(Stopped::Requested);
         }
-        // One tick even after a pause: messages of peers may wait to be read.
-        self.next_tick = now + self.options.tick;
+        self.begin_tick(now);
         // A follower's ticks lead to an election, for which it needs the group's state and disk.
         if self.leads() || self.may_lead() {
             self.node.tick();

@@ -25,6 +25,7 @@ mod errands;
 pub mod frame;
 mod gathering;
 mod handle;
+mod heartbeats;
 mod hello;
 pub mod limits;
 mod listener;
