@@ -95,8 +95,8 @@ impl View for Watched {
 
 impl Store for Watched {
     fn write(&self, batch: Batch, durability: Durability) -> BoxFuture<'_, Result<(), StoreError>> {
-        // The store takes writes in the order of the calls.
-        let (write, under_way) = (self.store.write(batch, durability), self.begin());
+        // The store takes writes in the order of the calls, and may block in the call.
+        let (under_way, write) = (self.begin(), self.store.write(batch, durability));
         Box::pin(async move {
             let _under_way = under_way;
             write.await

@@ -1,8 +1,5 @@
 //! Production: RocksDB behind the Storage seam.
 //!
-//! One thread per store writes. So calls take effect in their order, no reactor thread waits for
-//! the disk, and writes that queued up behind a sync share the next one.
-//!
 //! Only the default column family and plain byte order are used, so that a directory left by a
 //! v3.5.3 master opens as it is. Knows nothing of what the keys mean.
 #![allow(clippy::disallowed_methods, reason = "the seams' real side")]
@@ -10,23 +7,23 @@
 mod install;
 mod portable;
 mod stopped;
+mod writer;
 
 pub use portable::write_portable;
 pub use stopped::StoppedStore;
 
 use super::storage::Pair;
-use super::{Batch, BoxFuture, Durability, Op, Storage, Store, StoreError, View};
+use super::{Batch, BoxFuture, Durability, Storage, Store, StoreError, View};
 use rocksdb::{
     BlockBasedOptions, DBCompressionType, DBRecoveryMode, Direction, ErrorKind, IteratorMode,
-    LogLevel, Options, ReadOptions, WriteBatch, WriteOptions, DB,
+    LogLevel, Options, ReadOptions, DB,
 };
 use std::fs;
 use std::ops::Bound;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
-use std::sync::{mpsc, Arc};
-use std::thread;
-use tokio::sync::oneshot;
+use std::sync::Arc;
+use writer::{Work, Writer};
 
 /// In-memory table of a store before it becomes a file, bytes.
 const WRITE_BUFFER_BYTES: usize = 16 << 20;
@@ -42,8 +39,6 @@ const WRITTEN_BACK_BYTES: u64 = 1 << 20;
 const TABLES_OPEN_MAX: i32 = 64;
 /// RocksDB's own text logs kept in the directory.
 const TEXT_LOGS_KEPT: usize = 4;
-/// Writes that one sync covers.
-const WRITES_PER_SYNC_MAX: usize = 256;
 
 /// Directories of RocksDB.
 pub struct RocksStorage;
@@ -51,12 +46,12 @@ pub struct RocksStorage;
 impl Storage for RocksStorage {
     fn open<'a>(&'a self, dir: &'a Path) -> BoxFuture<'a, Result<Arc<dyn Store>, StoreError>> {
         // Buffered promises a prefix of the writes: those before the first damage.
-        open(dir, DBRecoveryMode::PointInTime, WRITE_BUFFER_BYTES)
+        open(dir, DBRecoveryMode::PointInTime, WRITE_BUFFER_BYTES, true)
     }
 
     fn open_log<'a>(&'a self, dir: &'a Path) -> BoxFuture<'a, Result<Arc<dyn Store>, StoreError>> {
         // Only a write that a crash cut short may be missing at the end.
-        open(dir, DBRecoveryMode::TolerateCorruptedTailRecords, LOG_BUFFER_BYTES)
+        open(dir, DBRecoveryMode::TolerateCorruptedTailRecords, LOG_BUFFER_BYTES, false)
     }
 }
 
@@ -64,13 +59,15 @@ fn open(
     dir: &Path,
     recovery: DBRecoveryMode,
     buffer_bytes: usize,
+    may_block: bool,
 ) -> BoxFuture<'static, Result<Arc<dyn Store>, StoreError>> {
     let (dir, mut options) = (dir.to_path_buf(), options());
     options.set_wal_recovery_mode(recovery);
     options.set_write_buffer_size(buffer_bytes);
     Box::pin(async move {
         let name = dir.display().to_string();
-        match tokio::task::spawn_blocking(move || RocksStore::open(dir, &options)).await {
+        match tokio::task::spawn_blocking(move || RocksStore::open(dir, &options, may_block)).await
+        {
             Ok(opened) => Ok(Arc::new(opened?) as Arc<dyn Store>),
             Err(ended) => Err(StoreError { path: name, reason: ended.to_string() }),
         }
@@ -98,23 +95,13 @@ fn options() -> Options {
 
 struct RocksStore {
     reads: Reads<Arc<DB>>,
-    writes: Option<mpsc::Sender<Write>>,
-    writer: Option<thread::JoinHandle<()>>,
-}
-
-/// A write on its way to the writer thread.
-struct Write {
-    work: Work,
-    done: oneshot::Sender<Result<(), StoreError>>,
-}
-
-enum Work {
-    Batch(Batch, Durability),
-    Install(Vec<Pair>),
+    writer: Writer,
+    /// The caller has a thread of its own, and makes buffered writes on it.
+    may_block: bool,
 }
 
 impl RocksStore {
-    fn open(dir: PathBuf, options: &Options) -> Result<Self, StoreError> {
+    fn open(dir: PathBuf, options: &Options, may_block: bool) -> Result<Self, StoreError> {
         let path: Arc<str> = dir.display().to_string().into();
         let failed = |reason: String| StoreError { path: path.to_string(), reason };
         if let Some(parent) = dir.parent() {
@@ -135,40 +122,8 @@ impl RocksStore {
                 .and_then(|parent| parent.sync_all())
                 .map_err(|e| failed(e.to_string()))?;
         }
-        let (writes, inbox) = mpsc::channel();
-        let writer = Writer { db: db.clone(), path: path.clone(), broken: None };
-        let writer = thread::Builder::new()
-            .name("rocksdb-writer".into())
-            .spawn(move || writer.run(inbox))
-            .map_err(|e| failed(e.to_string()))?;
-        Ok(Self { reads: Reads { db, path }, writes: Some(writes), writer: Some(writer) })
-    }
-
-    /// Sends the work at the call, not when the future is first polled: writes keep their order.
-    fn submit(&self, work: Work) -> BoxFuture<'_, Result<(), StoreError>> {
-        let (done, outcome) = oneshot::channel();
-        let writes = self.writes.as_ref().expect("the writer lives as long as the store");
-        let sent = writes.send(Write { work, done });
-        Box::pin(async move {
-            let gone = || StoreError {
-                path: self.reads.path.to_string(),
-                reason: "the writer thread has exited".into(),
-            };
-            sent.map_err(|_| gone())?;
-            outcome.await.map_err(|_| gone())?
-        })
-    }
-}
-
-impl Drop for RocksStore {
-    /// Waits for the writer, so that the directory can be opened again as soon as the last reader
-    /// is gone.
-    fn drop(&mut self) {
-        self.writes = None;
-        if let Some(writer) = self.writer.take() {
-            // A writer that panicked has already failed every write that waited for it.
-            let _ = writer.join();
-        }
+        let writer = Writer::start(db.clone(), path.clone()).map_err(|e| failed(e.to_string()))?;
+        Ok(Self { reads: Reads { db, path }, writer, may_block })
     }
 }
 
@@ -184,7 +139,11 @@ impl View for RocksStore {
 
 impl Store for RocksStore {
     fn write(&self, batch: Batch, durability: Durability) -> BoxFuture<'_, Result<(), StoreError>> {
-        self.submit(Work::Batch(batch, durability))
+        let work = Work::Batch(batch, durability);
+        match durability {
+            Durability::Buffered if self.may_block => self.writer.write_here(work),
+            _ => self.writer.submit(work),
+        }
     }
 
     fn view(&self) -> Arc<dyn View> {
@@ -193,81 +152,8 @@ impl Store for RocksStore {
     }
 
     fn install(&self, pairs: Vec<Pair>) -> BoxFuture<'_, Result<(), StoreError>> {
-        self.submit(Work::Install(pairs))
+        self.writer.submit(Work::Install(pairs))
     }
-}
-
-/// The writing side: the only place that writes to the database.
-struct Writer {
-    db: Arc<DB>,
-    path: Arc<str>,
-    /// The first failure. What it left on disk is unknown, so nothing is written after it.
-    broken: Option<String>,
-}
-
-impl Writer {
-    fn run(mut self, inbox: mpsc::Receiver<Write>) {
-        while let Ok(first) = inbox.recv() {
-            let mut writes = vec![first];
-            writes.extend(inbox.try_iter().take(WRITES_PER_SYNC_MAX - 1));
-            self.write_all(writes);
-        }
-    }
-
-    /// Writes in order. A sync covers all earlier writes, so only the last one that needs it syncs.
-    fn write_all(&mut self, writes: Vec<Write>) {
-        let synced = |write: &Write| {
-            matches!(write.work, Work::Batch(_, Durability::Synced) | Work::Install(_))
-        };
-        let syncs_at = writes.iter().rposition(synced);
-        let mut finished = Vec::with_capacity(writes.len());
-        for (at, Write { work, done }) in writes.into_iter().enumerate() {
-            if self.broken.is_none() {
-                let written = match work {
-                    Work::Batch(batch, _) => {
-                        self.write_one(plain_batch(batch), syncs_at == Some(at))
-                    }
-                    Work::Install(pairs) => install::install(&self.db, pairs),
-                };
-                self.broken = written.err().map(|e| e.to_string());
-            }
-            finished.push(done);
-        }
-        for done in finished {
-            let outcome = match &self.broken {
-                Some(reason) => {
-                    Err(StoreError { path: self.path.to_string(), reason: reason.clone() })
-                }
-                None => Ok(()),
-            };
-            // The caller may have stopped waiting; the write stands.
-            let _ = done.send(outcome);
-        }
-    }
-
-    fn write_one(&self, batch: WriteBatch, sync: bool) -> Result<(), rocksdb::Error> {
-        if batch.is_empty() {
-            // An empty batch adds nothing to the log, so the earlier writes are synced directly.
-            return if sync { self.db.flush_wal(true) } else { Ok(()) };
-        }
-        let mut options = WriteOptions::default();
-        options.set_sync(sync);
-        self.db.write_opt(batch, &options)
-    }
-}
-
-fn plain_batch(batch: Batch) -> WriteBatch {
-    let mut out = WriteBatch::default();
-    for op in batch.ops {
-        match op {
-            Op::Put { key, value } => out.put(key, value),
-            Op::Delete { key } => out.delete(key),
-            // RocksDB refuses a range that ends before it begins; here it is empty.
-            Op::DeleteRange { from, to } if from < to => out.delete_range(from, to),
-            Op::DeleteRange { .. } => {}
-        }
-    }
-    out
 }
 
 type Snapshot<'a> = rocksdb::SnapshotWithThreadMode<'a, DB>;
@@ -389,6 +275,29 @@ mod tests {
         second.await.unwrap();
         first.await.unwrap();
         assert_eq!(store.get(b"k").unwrap().unwrap(), b"second");
+    }
+
+    #[tokio::test]
+    async fn a_store_at_rest_leaves_no_write_ahead_log_to_replay() {
+        let dir = tempfile::tempdir().unwrap();
+        let store = open(dir.path()).await;
+        for key in 0..writer::UNFLUSHED_KEYS_MAX {
+            store.write(put(&key.to_string(), "value"), Durability::Buffered).await.unwrap();
+        }
+        let log_bytes = || -> u64 {
+            let files = fs::read_dir(dir.path()).unwrap().flatten();
+            let logs = files.filter(|it| it.path().extension().is_some_and(|it| it == "log"));
+            logs.filter_map(|it| it.metadata().ok()).map(|it| it.len()).sum()
+        };
+        assert!(log_bytes() > 0);
+        for _ in 0..600 {
+            if log_bytes() == 0 {
+                break;
+            }
+            tokio::time::sleep(std::time::Duration::from_millis(100)).await;
+        }
+        assert_eq!(log_bytes(), 0);
+        assert_eq!(keys(store.as_ref()).len() as u64, writer::UNFLUSHED_KEYS_MAX);
     }
 
     #[tokio::test]

@@ -120,7 +120,8 @@ impl View for BTreeMap<Vec<u8>, Vec<u8>> {
 
 /// An open store. Its directory is locked as long as it lives.
 pub trait Store: View {
-    /// Applies a batch atomically. Batches of one store take effect in the order of the calls.
+    /// Applies a batch atomically. Batches of one store take effect in the order of the calls. Unless
+    /// the store is a log, a buffered write may block the calling thread.
     fn write(&self, batch: Batch, durability: Durability) -> BoxFuture<'_, Result<(), StoreError>>;
     /// A consistent view that later writes do not change.
     fn view(&self) -> Arc<dyn View>;
