@@ -58,8 +58,19 @@ pub fn check(
 /// P5: the copies into the target and its disk, and the fuse.
 pub fn budgets(state: &State, mv: &Move) -> Result<(), Violation> {
     let record = record_of(state);
+    // A move copies nothing while half of its partition's hosts are down.
+    let is_stalled = |it: &Move| {
+        let hosts = match it.kind {
+            PartitionKind::Data => state.data_partitions.get(&it.partition).map(|it| &it.hosts),
+            PartitionKind::Meta => state.meta_partitions.get(&it.partition).map(|it| &it.hosts),
+        };
+        hosts.is_some_and(|all| {
+            all.iter().filter(|host| record.outages.contains_key(*host)).count() * 2 >= all.len()
+        })
+    };
     let shares = |it: &&Move| {
-        it.duty.is_some() && it.to_given && it.to.addr == mv.to.addr && it.number <= mv.number
+        let is_ahead = it.duty.is_some() && it.to_given && it.number <= mv.number;
+        is_ahead && it.to.addr == mv.to.addr && (it.number == mv.number || !is_stalled(it))
     };
     let to_node: Vec<&Move> = state.moves.values().map(|it| &**it).filter(shares).collect();
     let to_disk =

@@ -134,7 +134,18 @@ impl<'a> Planner<'a> {
         from.and_then(|at| part.on(at)).into_iter().for_each(|from| self.release(from, part.size));
         let Some(to) = to.filter(|_| !is_paused(cluster.state, mv)) else { return };
         let disk = part.on(to).and_then(|it| it.disk).or(self.layout.nodes[to].disk(&mv.to_disk));
-        self.count_copy(&part, self.sources(&part, false).next(), (to, disk), left);
+        if self.has_quorum(&part) {
+            self.count_copy(&part, self.sources(&part, false).next(), (to, disk), left);
+        } else {
+            // It waits for nodes that may never return, so it keeps its room but holds up no other move.
+            self.layout.nodes[to].change(disk, |it| it.used = it.used.saturating_add(left));
+        }
+    }
+
+    fn has_quorum(&self, part: &Part<'_>) -> bool {
+        let is_down =
+            |it: &&Replica| self.record.outages.contains_key(self.layout.nodes[it.node].addr);
+        part.replicas.iter().filter(is_down).count() * 2 < part.replicas.len()
     }
 
     fn release(&mut self, from: Replica, bytes: u64) {

@@ -3,7 +3,7 @@ use crate::ids::{NodeId, NodeSetId, PartitionId};
 use crate::limits::GIB;
 use crate::model::{
     Brake, ClusterValue, DataNode, DataPartition, GroupVersion, MediaType, Move, PartitionKind,
-    PastMove, ReplicaDisk, Restored, Task, Volume,
+    PastMove, Phase, ReplicaDisk, Restored, Task, Volume,
 };
 use crate::reports::Reports;
 use crate::wire::report::DiskStat;
@@ -128,6 +128,25 @@ fn the_wait_survives_a_change_of_leader_and_ignores_the_wall_clock() {
     assert_eq!(lab.run(3), []);
     let sources: Vec<String> = lab.run(2).into_iter().map(|it| it.source).collect();
     assert_eq!(sources, [2, 3, 2, 3].map(node), "two copies from each disk");
+}
+
+#[test]
+fn only_a_move_that_has_a_quorum_holds_up_other_repairs() {
+    for (hosts, others_start) in [(&[1, 4][..], true), (&[1, 2, 3, 4], false)] {
+        let mut lab = Lab::new(4, Duty::Heal);
+        lab.set(|it| it.settings.node_copies = 1);
+        lab.place(1, &hosts.iter().copied().map(node).collect::<Vec<_>>());
+        lab.world.put(Move {
+            partition: PartitionId(1),
+            volume: lab.volume.id,
+            from: node(1),
+            to: lab.world.state.peer(PartitionKind::Data, &node(4)).unwrap(),
+            phase: Phase::Electing,
+            ..Move::default()
+        });
+        lab.down.insert(node(1));
+        assert_eq!(lab.run(15).len(), usize::from(others_start), "{hosts:?}");
+    }
 }
 
 #[test]
