@@ -36,7 +36,7 @@ pub const NEVER_SUCCEED: &[(&str, &str)] = &[
     ("/disk/restoreStoppedAutoDecommissionDisk", "it always fails, as in v3.5.3"),
     ("/dataPartition/recoverBackupDataReplica", "fake nodes keep no backups of data replicas"),
     ("/multiVer/del", "only a strategy creates versions, later than a run lasts"),
-    ("/admin/updateNodeSetId", "the runs that send it have one node set per zone"),
+    ("/admin/updateNodeSetId", "only rare restores send it with two node sets in a zone"),
 ];
 
 /// Parameters that are never given: nodes without room, partitions given up at once, disabled

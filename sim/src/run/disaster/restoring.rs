@@ -11,6 +11,7 @@ use crate::run::options::Disaster;
 use crate::run::report::Verdict;
 use crate::world::disk::Image;
 use crate::world::Crash;
+use cfs_master::ids::NodeSetId;
 use cfs_master::model::{MediaType, PartitionKind};
 use cfs_master::rebuild::{census, records};
 use cfs_master::restore::{self, Pairs};
@@ -277,6 +278,22 @@ impl Scene {
         named
     }
 
+    /// Nodes that return after the adoption are spread over the node sets like new ones. If that leaves no set
+    /// with three meta nodes, the operator moves one.
+    async fn gather_meta_nodes(&mut self) {
+        let state = self.state().await;
+        let size = |set: &NodeSetId| state.meta_nodes_of_set(*set).count();
+        let Some(set) = state.node_sets.keys().copied().max_by_key(size).filter(|it| size(it) < 3)
+        else {
+            return;
+        };
+        if let Some(node) = state.meta_nodes.values().find(|it| it.node_set_id != set) {
+            self.mark("meta nodes gathered");
+            self.ask(&format!("/admin/updateNodeSetId?nodeType=1&addr={}&id={set}", node.addr))
+                .await;
+        }
+    }
+
     /// B2: a new volume gets no id that a node holds.
     async fn use_new_ids(&mut self, volume: &str) -> Result<(), Verdict> {
         let dump = self.cluster.fleet().dump();
@@ -289,6 +306,7 @@ impl Scene {
                 return Ok(());
             }
             self.is_in_time(since, || format!("{volume} cannot be created"))?;
+            self.gather_meta_nodes().await;
             self.sleep(SEC * 10).await;
         }
         self.write().await;
