@@ -4,7 +4,7 @@
 use super::desk::{Desk, REPORTED_WITHIN};
 use super::Judged;
 use crate::nodes::Kind;
-use cfs_master::limits::GIB;
+use cfs_master::limits::{GIB, NODE_TIMEOUT};
 use serde_json::json;
 use std::collections::BTreeSet;
 
@@ -46,7 +46,8 @@ impl Desk {
         let share = if barred.is_empty() { share.clone() } else { 0..=0 };
         self.set_read_only(barred, true).await?;
         self.select("CarryWeight", selector).await?;
-        self.pass(REPORTED_WITHIN).await?;
+        // The leader takes over a rise of free space only this often.
+        self.pass(NODE_TIMEOUT.as_secs() + REPORTED_WITHIN).await?;
         self.create(SPREAD, &format!("dpCount={PARTITIONS}")).await?;
         let holders = self.holders(Kind::Data, SPREAD);
         let within = |set: &[String]| {
