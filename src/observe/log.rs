@@ -32,6 +32,8 @@ use tracing_subscriber::Layer;
 const MIB: u64 = 1 << 20;
 /// Lines that wait for the writer.
 const WAITING_MAX: usize = 16_384;
+/// The writer pauses so long when it has written all lines. Under load, no request then has to wake it.
+const GATHERED_FOR: Duration = Duration::from_millis(5);
 /// Period of checking the free space on the disk.
 const TIDY_INTERVAL: Duration = Duration::from_secs(10);
 /// Longest wait for the writer at the end of the process.
@@ -141,10 +143,18 @@ fn start_writer(waiting: Receiver<Work>, files: Option<Files>) -> io::Result<()>
         .map(drop)
 }
 
+#[allow(
+    clippy::disallowed_methods,
+    reason = "a thread of the operating system, outside any runtime"
+)]
 fn write_all(waiting: &Receiver<Work>, mut files: Option<Files>) {
     let mut tidied: Option<OffsetDateTime> = None;
     loop {
-        let work = match waiting.recv_timeout(TIDY_INTERVAL) {
+        let next = waiting.try_recv().or_else(|_| {
+            std::thread::sleep(GATHERED_FOR);
+            waiting.recv_timeout(TIDY_INTERVAL)
+        });
+        let work = match next {
             Ok(work) => Some(work),
             Err(RecvTimeoutError::Timeout) => None,
             Err(RecvTimeoutError::Disconnected) => return,

@@ -112,7 +112,8 @@ impl LogFile {
                 (self.file, self.size) = (file, 0);
             }
         }
-        if writeln!(self.file, "{line}").is_ok() {
+        // One system call: `writeln!` would make two.
+        if self.file.write_all(format!("{line}\n").as_bytes()).is_ok() {
             self.size += line.len() as u64 + 1;
         }
     }
