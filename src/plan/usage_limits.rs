@@ -7,12 +7,13 @@ use crate::mutants::mutant;
 use crate::state::State;
 use std::collections::BTreeMap;
 
-/// What the leaders of a volume's meta partitions have reported, and whether that is all of them.
+/// What the leaders of a volume's meta partitions have reported, and whether all did so in time.
 fn usage<'a>(state: &State, reports: &'a Reports, volume: VolumeId) -> (Vec<&'a MetaUsage>, bool) {
     let (mut told, mut is_all) = (Vec::new(), true);
     for partition in state.meta_partitions_of_volume(volume) {
         let reported = reports.meta_partition(partition.partition_id);
-        is_all &= reported.is_some_and(|it| it.leader_at().or(it.created_at).is_some());
+        is_all &= reported
+            .is_some_and(|it| it.leader_at().or(it.created_at).is_some() && !it.more.is_late);
         told.extend(reported.map(|it| &it.more));
     }
     (told, is_all || mutant!("a part of the reports lifts a limit"))
@@ -81,11 +82,12 @@ pub fn users(state: &State, reports: &Reports, volume: &Volume) -> Vec<UidLimit>
 mod tests {
     use super::*;
     use crate::model::{MetaPartition, UidSpace};
+    use crate::reports::apply_meta_heartbeat_sent_at;
     use crate::wire::report::{QuotaReportInfo, QuotaUsedInfo, UidReportSpaceInfo};
     use crate::world::{meta_addr, meta_heartbeat, meta_report, World};
 
     #[test]
-    fn a_new_leader_lifts_a_limit_only_when_all_partitions_have_reported() {
+    fn a_new_leader_lifts_a_limit_only_when_all_partitions_have_reported_in_time() {
         let mut world = World::one_zone(3);
         let volume = world.volume(1);
         let partitions =
@@ -110,6 +112,14 @@ mod tests {
             let (state, reports) = (&world.state, &world.reports);
             assert_eq!(quotas(state, reports, volume.id)[0].limited.bytes, is_limited, "{heard}");
             assert_eq!(users(state, reports, &volume)[0].limited, is_limited, "{heard}");
+        }
+        for (age, is_limited) in [(19, true), (18, false)] {
+            let (moment, addr) = (world.moment(), meta_addr(1, 1));
+            let (sent, report) =
+                ((&*addr, moment.wall_secs - age), meta_heartbeat(64, 1, &reports));
+            apply_meta_heartbeat_sent_at(&moment, &mut world.reports, sent, report);
+            let quota = &quotas(&world.state, &world.reports, volume.id)[0];
+            assert_eq!(quota.limited.bytes, is_limited, "a report that is {age} s old");
         }
     }
 

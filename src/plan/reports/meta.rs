@@ -20,6 +20,27 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+/// The same as [`apply_meta_heartbeat`] for the response to a heartbeat that was sent at this wall time, if
+/// that is known. A node retries a response for minutes, so it may be older than the last one.
+pub fn apply_meta_heartbeat_sent_at(
+    moment: &Moment,
+    reports: &mut Reports,
+    (addr, sent_secs): (&str, i64),
+    response: MetaNodeHeartbeatResponse,
+) -> Vec<Change> {
+    let age = moment.wall_secs.saturating_sub(sent_secs);
+    let is_late = sent_secs != 0 && age > crate::limits::NODE_TIMEOUT.as_secs() as i64;
+    let led = response.meta_partition_reports.iter().filter(|it| is_late && it.is_leader);
+    let led: Vec<_> = led.map(|it| it.partition_id).collect();
+    let changes = apply_meta_heartbeat(moment, reports, addr, response);
+    for id in led {
+        if reports.meta_partition(id).is_some() {
+            reports.meta_partition_mut(id).more.is_late = true;
+        }
+    }
+    changes
+}
+
 /// Stores a heartbeat and returns what follows: nothing if it failed, or if the node is unknown or
 /// is being decommissioned.
 pub fn apply_meta_heartbeat(
@@ -137,6 +158,7 @@ fn take_replica(
         if report.is_leader {
             partition.more.uids = report.uid_info.to_vec();
             partition.more.quotas = report.quota_report_infos.to_vec();
+            partition.more.is_late = false;
         }
         let replica = partition.heard(addr, report.is_leader, MetaContents::default(), now);
         if update(replica, report, &record.peers, now) {

@@ -17,6 +17,8 @@ pub struct MetaUsage {
     pub uids: Vec<UidReportSpaceInfo>,
     /// Directory quota usage as the leader last reported.
     pub quotas: Vec<QuotaReportInfo>,
+    /// That report arrived late, and may show too little.
+    pub is_late: bool,
 }
 
 /// What a replica holds.

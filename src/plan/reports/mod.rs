@@ -24,7 +24,7 @@ mod used;
 pub use change::{Change, Correction};
 pub use data::apply_data_heartbeat;
 pub use data_partition::{DataContents, DataPartitionReports, DataReplica, DataTimes};
-pub use meta::apply_meta_heartbeat;
+pub use meta::{apply_meta_heartbeat, apply_meta_heartbeat_sent_at};
 pub use meta_partition::{MetaContents, MetaPartitionReports, MetaReplica, MetaUsage};
 pub use newcomers::{Newcomers, NodeKey, Start, Visitor};
 pub use node::{DataNodeReport, MetaNodeReport};

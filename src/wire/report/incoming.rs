@@ -19,6 +19,8 @@ pub struct Incoming {
     /// The node that answers.
     pub operator_addr: String,
     pub request_id: String,
+    /// When a master sent it, unix seconds by that master's clock; 0 if unknown.
+    pub send_time: i64,
     /// An error here does not make the envelope wrong: the task is answered, only without a result.
     pub response: Result<Response, go::json::Error>,
 }
@@ -62,6 +64,7 @@ impl Incoming {
             opcode: task.opcode,
             operator_addr: task.operator_addr,
             request_id: task.request_id,
+            send_time: task.send_time,
             response,
         })
     }
@@ -121,7 +124,7 @@ struct Envelope<'a> {
     opcode: Opcode,
     operator_addr: String,
     _status: i8,
-    _send_time: i64,
+    send_time: i64,
     _create_time: i64,
     _send_count: u8,
     #[serde(borrow)]
@@ -191,6 +194,7 @@ impl<'de> Visitor<'de> for InOrderVisitor {
             opcode: Opcode::default(),
             operator_addr: String::new(),
             request_id: String::new(),
+            send_time: 0,
             response: Ok(Response::Other),
         };
         let (mut opcode, mut response) = (None, None);
@@ -205,7 +209,8 @@ impl<'de> Visitor<'de> for InOrderVisitor {
                 Key::OperatorAddr => task.operator_addr = entries.next_value()?,
                 Key::Disk => drop(entries.next_value::<String>()?),
                 Key::Status => drop(entries.next_value::<i8>()?),
-                Key::SendTime | Key::CreateTime => drop(entries.next_value::<i64>()?),
+                Key::SendTime => task.send_time = entries.next_value()?,
+                Key::CreateTime => drop(entries.next_value::<i64>()?),
                 Key::SendCount => drop(entries.next_value::<u8>()?),
                 Key::Response => {
                     let opcode =

@@ -109,7 +109,8 @@ async fn take_answer(master: &Master, task: Incoming, repeats: Repeats) {
             for report in heartbeat.meta_partition_reports.iter() {
                 reported(&mut live, &moment.state, kind, report.partition_id, addr);
             }
-            reports::apply_meta_heartbeat(&moment, &mut live.reports, addr, *heartbeat)
+            let sent = (addr, task.send_time);
+            reports::apply_meta_heartbeat_sent_at(&moment, &mut live.reports, sent, *heartbeat)
         }
         Response::UpdateMetaPartition(answer) if answer.status == status::FAILED => {
             return tracing::warn!(
