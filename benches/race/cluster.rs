@@ -31,10 +31,7 @@ const RIGHTS: usize = 50;
 const READY_WITHIN: Duration = Duration::from_secs(300);
 const LOOK_AGAIN: Duration = Duration::from_millis(50);
 /// All nodes have reported the new partitions by then.
-const SETTLES_FOR: Duration = Duration::from_secs(10);
-/// Masters look closer at what is new.
-const CALMS_DOWN_FOR: Duration = Duration::from_secs(35);
-const RESTS_FOR: Duration = Duration::from_secs(30);
+const SETTLES_FOR: Duration = Duration::from_secs(7);
 /// Nodes may be silent for so long, and count as active.
 const SILENT_FOR: Duration = Duration::from_secs(6);
 
@@ -194,6 +191,12 @@ impl Cluster {
         Ok(Figure::new("data partition creation", &[Number(speed, "partitions/s"), cpu]))
     }
 
+    /// Turns on all duties of the autopilot. Scheduled scrubs are on by default.
+    pub async fn enable_autopilot(&self) -> Result<(), String> {
+        let (leader, _) = self.leader()?;
+        get(&self.env, &leader, "/autopilot/set?format=json&duty=all&mode=on").await.map(drop)
+    }
+
     /// Gives rights to many, and enforces them.
     pub async fn protect(&mut self) -> Result<(), String> {
         let (leader, _) = self.leader()?;
@@ -212,7 +215,7 @@ impl Cluster {
     }
 
     /// What the leader needs while nobody asks.
-    pub async fn rest(&self) -> Result<[Figure; 3], String> {
+    pub async fn rest(&self, lasts: Duration) -> Result<[Figure; 3], String> {
         let processes = self.server()?.processes;
         let leader = processes[0];
         let cores = |lasts: Duration| async move {
@@ -220,8 +223,7 @@ impl Cluster {
             self.env.sleep(lasts).await;
             [Number((cpu_seconds(leader) - before) / lasts.as_secs_f64(), "cores")]
         };
-        self.env.sleep(CALMS_DOWN_FOR).await;
-        let with_reports = cores(RESTS_FOR).await;
+        let with_reports = cores(lasts).await;
         self.nodes.hush(true);
         let without = cores(SILENT_FOR).await;
         self.nodes.hush(false);
@@ -273,24 +275,24 @@ impl Cluster {
         self.masters.start(i).map_err(|e| format!("master {i}: {e}"))
     }
 
-    /// Kills a master and starts it again. Returns the seconds until it answers.
-    async fn restart(&mut self, i: usize) -> Result<f64, String> {
-        self.masters.kill(i).await;
+    /// Kills a follower with signal 9, and measures how long after its start it responds.
+    pub async fn restart_follower(&mut self) -> Result<Figure, String> {
+        let follower = self.stop_follower().await;
         let begun = Instant::now();
-        self.start_master(i)?;
-        while let Err(why) = get(&self.env, &self.masters.addr(i), "/admin/getIp").await {
+        self.start_master(follower)?;
+        while let Err(why) = get(&self.env, &self.masters.addr(follower), "/admin/getIp").await {
             if begun.elapsed() > READY_WITHIN {
                 return Err(why);
             }
-            self.env.sleep(LOOK_AGAIN).await;
+            self.env.sleep(LOOK_AGAIN / 10).await;
         }
-        Ok(begun.elapsed().as_secs_f64())
+        let took = Number(begun.elapsed().as_secs_f64(), "s");
+        self.settle().await;
+        Ok(Figure::new("follower restart", &[took]))
     }
 
-    /// Kills with signal 9: a follower, the leader, and then all masters.
-    pub async fn fail_over(&mut self) -> Result<[Figure; 4], String> {
-        let loaded = self.restart(self.follower()).await?;
-        self.settle().await;
+    /// Kills with signal 9: the leader, and then all masters.
+    pub async fn fail_over(&mut self) -> Result<[Figure; 3], String> {
         self.masters.kill(self.leader).await;
         let begun = Instant::now();
         self.find_leader().await?;
@@ -308,7 +310,6 @@ impl Cluster {
         let started = begun.elapsed().as_secs_f64();
         let figure = |name: &str, secs: f64| Figure::new(name, &[Number(secs, "s")]);
         Ok([
-            figure("follower restart", loaded),
             figure("new leader after kill -9 of the leader", led),
             figure("complete volume view after kill -9 of the leader", seen),
             figure("new leader after a restart of all masters", started),

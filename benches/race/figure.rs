@@ -14,9 +14,12 @@ pub struct Figure {
 #[derive(Clone, Copy)]
 pub struct Number(pub f64, pub &'static str);
 
-/// Higher is better for a unit that ends in `/s`, and lower for all others.
+/// Higher is better for [`SHARE`] and for a unit that ends in `/s`, and lower for all others.
 pub const RATE: &str = "requests/s";
+pub const SHARE: &str = "% of the rate of /unknown";
 pub const LEADER_CPU: &str = "us leader CPU";
+pub const SWITCHES: &str = "leader context switches";
+pub const P99: &str = "ms p99";
 
 impl Figure {
     pub fn new(name: &str, numbers: &[Number]) -> Self {
@@ -33,10 +36,13 @@ impl Figure {
         format!("{name}: {ours} (Go master: {theirs}; ratio {times:.2}{in_cpu})")
     }
 
+    pub fn of(&self, unit: &str) -> Option<Number> {
+        self.numbers.iter().find(|it| it.1 == unit).copied()
+    }
+
     fn times(&self, other: &Self, unit: &str) -> Option<f64> {
-        let of = |figure: &Self| figure.numbers.iter().find(|it| it.1 == unit).map(|it| it.0);
-        let (ours, theirs) = (of(self)?, of(other)?);
-        Some(if unit.ends_with("/s") { ours / theirs } else { theirs / ours })
+        let (ours, theirs) = (self.of(unit)?.0, other.of(unit)?.0);
+        Some(if unit.ends_with("/s") || unit == SHARE { ours / theirs } else { theirs / ours })
     }
 
     /// The numbers by their units.

@@ -1,8 +1,8 @@
 //! The rows of the race: what is asked, by how many connections.
 
 use crate::client::{head, Client, ANSWER_WITHIN};
-use crate::cpu::cpu_seconds;
-use crate::figure::{Figure, Number, LEADER_CPU, RATE};
+use crate::cpu::{cpu_seconds, scheduled};
+use crate::figure::{Figure, Number, LEADER_CPU, P99, RATE, SHARE, SWITCHES};
 use crate::{nodes, Size};
 use cfs_sim::nodes::Kind;
 use futures::stream::{FuturesUnordered, TryStreamExt};
@@ -40,15 +40,22 @@ const fn answer(path: &'static str, query: &'static str) -> Row {
 }
 
 pub const FLOOR: Row = row(NO_MASTER, "", 32);
+/// The same process without a handler.
+pub const UNKNOWN: Row = row(NO_ROUTE, "", 32);
 
-pub const ROWS: &[Row] = &[
+pub const READS: &[Row] = &[
     // It reads nothing, and asks no other master.
     row("/admin/getIp", "", 32),
+    row("/admin/getVol", "name=vol1", 1),
+    UNKNOWN,
     row("/admin/getVol", "name=vol1", 32),
-    row("/client/partitions", "name=vol1", 64),
-    row("/dataPartition/get", "id=7", 32),
-    row("/admin/getCluster", "", 8),
     row("/client/volStat", "name=vol1&version=0", 32),
+    row("/dataPartition/get", "id=7", 32),
+    row("/client/partitions", "name=vol1", 64),
+    row("/admin/getCluster", "", 8),
+];
+
+pub const WRITES: &[Row] = &[
     row(ONE_RECORD, "", 1),
     row(ONE_RECORD, "", 16),
     row(ONE_RECORD, "", 64),
@@ -85,6 +92,7 @@ pub const AWAY: Row = row(ONE_RECORD, "", 64);
 pub const BACK: Row = Row { every: Duration::from_millis(10), ..row(ONE_RECORD, "", 1) };
 
 const NO_MASTER: &str = "bare HTTP server";
+const NO_ROUTE: &str = "/unknown";
 const BY_ADDRESS: &str = "/admin/getVol authorized by address";
 const WITH_TOKEN: &str = "/admin/getVol authorized by token";
 const STOP: &str = "/okToStop";
@@ -105,6 +113,25 @@ impl fmt::Display for Row {
 }
 
 impl Row {
+    /// Further figures of this row, each of which counts by itself. `unknown` is that of [`UNKNOWN`].
+    pub fn details(&self, figure: &Figure, unknown: Option<&Figure>) -> Vec<Figure> {
+        let of =
+            |what: &str, unit| Some(Figure::new(&format!("{self}, {what}"), &[figure.of(unit)?]));
+        let share = |unknown: &Figure| {
+            let percent = figure.of(RATE)?.0 / unknown.of(RATE)?.0 * 100.0;
+            Some(Figure::new(&format!("{self}, share"), &[Number(percent, SHARE)]))
+        };
+        let details = match (self.path, self.connections) {
+            ("/admin/getVol", 1) => vec![of("cost", LEADER_CPU), of("switches", SWITCHES)],
+            ("/admin/getVol" | "/client/volStat" | "/dataPartition/get", _) => {
+                vec![unknown.and_then(share)]
+            }
+            (ONE_RECORD, 64) => vec![of("latency", P99)],
+            _ => Vec::new(),
+        };
+        details.into_iter().flatten().collect()
+    }
+
     /// The request with this number.
     fn request(&self, number: u64, server: &Server, size: &Size) -> String {
         let one_of = |count: usize| number as usize / 3 % count;
@@ -155,6 +182,7 @@ pub async fn ask(
 ) -> Result<Figure, String> {
     let cpu = || server.processes.iter().map(|process| cpu_seconds(*process)).collect::<Vec<_>>();
     let (begun, before, number, goes_on) = (Instant::now(), cpu(), Cell::new(0), Cell::new(true));
+    let switches = context_switches(server.processes[0]);
     let next =
         &|| goes_on.get().then(|| row.request(number.replace(number.get() + 1), server, size));
     let apart = row.every / row.connections as u32;
@@ -179,7 +207,7 @@ pub async fn ask(
         let time = times.get(times.len().saturating_sub(1) * percent / 100);
         time.copied().unwrap_or_default().as_secs_f64() * 1e3
     };
-    let (median, most) = (Number(at(50), "ms p50"), Number(at(99), "ms p99"));
+    let (median, most) = (Number(at(50), "ms p50"), Number(at(99), P99));
     let longest = Number(at(100), "ms max");
     let mut numbers = match row.every.is_zero() {
         true => vec![Number(answers / took, RATE), median, most, Number(cpu[0], LEADER_CPU)],
@@ -187,9 +215,16 @@ pub async fn ask(
         false => vec![most, longest, median],
     };
     if row.every.is_zero() {
+        numbers
+            .push(Number((context_switches(server.processes[0]) - switches) / answers, SWITCHES));
         numbers.extend(cpu[1..].iter().zip(FOLLOWERS).map(|(cpu, unit)| Number(*cpu, unit)));
     }
     Ok(Figure { name: row.to_string(), numbers })
+}
+
+/// How often the threads of a process have been given a core.
+fn context_switches(process: u32) -> f64 {
+    scheduled(process, 2)
 }
 
 const FOLLOWERS: [&str; 2] = ["us follower 1 CPU", "us follower 2 CPU"];
@@ -205,7 +240,8 @@ async fn repeat(
     while let Some(request) = next() {
         let begun = Instant::now();
         let reply = client.ask(&[request.as_bytes()]).await.map_err(|e| e.to_string())?;
-        if !reply.starts_with(br#"{"code":0,"#) {
+        let expected: &[u8] = if row.path == NO_ROUTE { b"404" } else { br#"{"code":0,"# };
+        if !reply.starts_with(expected) {
             return Err(String::from_utf8_lossy(reply).into_owned());
         }
         times.push(begun.elapsed());

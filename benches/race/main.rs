@@ -18,12 +18,12 @@ use cfs_master::env::tokio::production;
 use clap::Parser;
 use cluster::Cluster;
 use figure::{Figure, Number};
-use load::{Row, Server, AWAY, BACK, FLOOR, FULL, OURS, ROWS, TOGETHER};
+use load::{Row, Server, AWAY, BACK, FLOOR, FULL, OURS, READS, TOGETHER, UNKNOWN, WRITES};
 use serde_json::{json, Map};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use tokio::time::sleep;
+use tokio::time::{sleep, sleep_until, Instant};
 
 /// Cluster size and load for the comparison benchmark.
 #[derive(Parser)]
@@ -59,9 +59,17 @@ pub struct Size {
     bench: bool,
 }
 
-const ASKS_FOR: Duration = Duration::from_secs(5);
-/// So that every node reports meanwhile.
-const WATCHES_FOR: Duration = Duration::from_secs(30);
+const ASKS_FOR: Duration = Duration::from_secs(3);
+/// Masters check new partitions more closely for so long.
+const CALMS_DOWN_FOR: Duration = Duration::from_secs(35);
+
+impl Size {
+    /// Every node reports in this time, and equally often.
+    fn watches_for(&self) -> Duration {
+        let reports = self.reports.max(1);
+        Duration::from_secs(18_u64.div_ceil(reports) * reports)
+    }
+}
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), String> {
@@ -94,6 +102,17 @@ impl Figures {
     fn note(&mut self, figures: impl IntoIterator<Item = Figure>) {
         self.0.extend(figures.into_iter().inspect(|figure| println!("{figure}")));
     }
+
+    /// Measures those of the rows that `--only` selects.
+    async fn ask(&mut self, cluster: &Cluster, size: &Size, rows: &[Row]) -> Result<(), String> {
+        for row in rows.iter().filter(|row| row.to_string().contains(&size.only)) {
+            let figure = load::ask(&cluster.server()?, size, row, sleep(ASKS_FOR)).await?;
+            let unknown = self.0.iter().find(|it| it.name == UNKNOWN.to_string());
+            let details = row.details(&figure, unknown);
+            self.note([figure].into_iter().chain(details));
+        }
+        Ok(())
+    }
 }
 
 /// Measures everything with one program, on addresses of its own.
@@ -121,13 +140,7 @@ async fn measure(cluster: &mut Cluster, size: &Size, is_ours: bool) -> Result<Ve
     if size.console {
         return console(cluster).await.map(|()| Vec::new());
     }
-    if "idle leader CPU".contains(&size.only) {
-        figures.note(cluster.rest().await?);
-    }
-    // Before the floods of changes: the disk is busy with those for a while.
-    if is_asked_for(&&TOGETHER[0]) {
-        figures.note(together(cluster, size, WATCHES_FOR).await?);
-    }
+    let calm = Instant::now() + CALMS_DOWN_FOR;
     if is_ours && is_asked_for(&&FLOOR) {
         let addr = format!("127.0.{}.9:17010", cluster.net);
         let process = floor::start(&addr).await.map_err(|e| format!("{addr}: {e}"))?;
@@ -138,9 +151,21 @@ async fn measure(cluster: &mut Cluster, size: &Size, is_ours: bool) -> Result<Ve
     if is_ours && floor::DISK.contains(&size.only) {
         figures.note([floor::disk().map_err(|e| format!("{}: {e}", floor::DISK))?]);
     }
-    for row in ROWS.iter().filter(is_asked_for) {
-        figures.note([load::ask(&cluster.server()?, size, row, sleep(ASKS_FOR)).await?]);
+    figures.ask(cluster, size, READS).await?;
+    if "idle leader CPU".contains(&size.only) {
+        if is_ours {
+            cluster.enable_autopilot().await?;
+        }
+        sleep_until(calm).await;
+        figures.note(cluster.rest(size.watches_for()).await?);
     }
+    // While both programs hold the same records: the faster one gets more of them later.
+    figures.note([cluster.restart_follower().await?]);
+    // Before the floods of changes: the disk is busy with those for a while.
+    if is_asked_for(&&TOGETHER[0]) {
+        figures.note(together(cluster, size, size.watches_for()).await?);
+    }
+    figures.ask(cluster, size, WRITES).await?;
     if "writes during a snapshot transfer".contains(&size.only) {
         figures.note([with_a_snapshot(cluster, size).await?]);
     }
@@ -149,9 +174,7 @@ async fn measure(cluster: &mut Cluster, size: &Size, is_ours: bool) -> Result<Ve
     }
     if is_ours {
         cluster.protect().await?;
-        for row in OURS.iter().filter(is_asked_for) {
-            figures.note([load::ask(&cluster.server()?, size, row, sleep(ASKS_FOR)).await?]);
-        }
+        figures.ask(cluster, size, OURS).await?;
     }
     figures.note(cluster.fail_over().await?);
     Ok(figures.0)
@@ -160,7 +183,7 @@ async fn measure(cluster: &mut Cluster, size: &Size, is_ours: bool) -> Result<Ve
 /// It prints its own figures.
 async fn console(cluster: &Cluster) -> Result<(), String> {
     // By then the masters no longer check every new volume, and the charts have a sample.
-    sleep(2 * WATCHES_FOR).await;
+    sleep(Duration::from_secs(60)).await;
     let Server { addr, processes, .. } = cluster.server()?;
     let mut python = tokio::process::Command::new("/usr/bin/python3");
     python.env("PYTHONPATH", "tests").args([

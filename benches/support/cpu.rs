@@ -1,15 +1,16 @@
 //! The CPU time of master processes.
 
-/// Of `/proc/PID/stat`.
-const TICKS_PER_SECOND: f64 = 100.0;
+use std::fs;
 
-/// The CPU time that a running process has used, seconds.
+/// The CPU time that the threads of a running process have used, seconds. The figures of the whole
+/// process are in ticks of 10 ms, too coarse for an idle master. Threads that have ended do not count.
 pub fn cpu_seconds(pid: u32) -> f64 {
-    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).expect("it runs");
-    let after_name = stat.rsplit_once(')').expect("a name").1;
-    let fields: Vec<f64> =
-        after_name.split_whitespace().filter_map(|field| field.parse().ok()).collect();
-    // What follows the name and the state: the 11th and 12th number are the time in the program and
-    // in the kernel.
-    (fields[10] + fields[11]) / TICKS_PER_SECOND
+    scheduled(pid, 0) / 1e9
+}
+
+/// The sum of a column of `schedstat` over the threads of a running process.
+pub fn scheduled(pid: u32, column: usize) -> f64 {
+    let threads = fs::read_dir(format!("/proc/{pid}/task")).expect("it runs").flatten();
+    let stats = threads.filter_map(|it| fs::read_to_string(it.path().join("schedstat")).ok());
+    stats.filter_map(|it| it.split_whitespace().nth(column)?.parse::<f64>().ok()).sum()
 }
