@@ -20,6 +20,8 @@ pub const AGREEMENT_WITHIN: Duration = Duration::from_secs(180);
 
 /// The same where replicas are being moved: an attempt that failed is repeated after five minutes.
 pub const MOVES_WITHIN: Duration = Duration::from_secs(900);
+/// A partition takes no appends for so long after a move.
+pub const APPENDS_AFTER: Duration = Duration::from_secs(130);
 /// A move without a target fails after five attempts, five minutes apart.
 pub const MOVE_FAILS_WITHIN: Duration = Duration::from_secs(1_260);
 /// Until meta nodes know of a limit: a heartbeat names it, the next reports its use, the third stops.

@@ -1,6 +1,7 @@
 //! O14: `why` names the cause that makes a partition read-only, and no other.
 
 use super::desk::{Desk, CHECKED_WITHIN};
+use super::truth::APPENDS_WITHIN;
 use super::{Judged, VOLUME};
 use crate::nodes::Kind;
 use serde_json::{json, Value};
@@ -12,6 +13,12 @@ impl Desk {
         let (id, hosts) = self.stream.pick(&all).clone();
         let (host, why) =
             (self.stream.pick(&hosts).clone(), format!("/why?dataPartition={id}&format=json"));
+        // The last chore may have moved it.
+        let is_writable =
+            |it: &Value| it["State"].as_str().is_some_and(|it| it.starts_with("is writable"));
+        let is_explained = |it: &Value| is_writable(it) || it["Because"] != json!([]);
+        self.shows(&why, 0, "a reason unless it is writable", is_explained).await?;
+        self.shows(&why, APPENDS_WITHIN, "that it is writable", is_writable).await?;
         self.says(&why, "is writable", None).await?;
         let switches = [
             (

@@ -11,8 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub const HEALTH: &str = "/health?format=json";
 pub const MOVED_WITHIN: u64 = progress::MOVES_WITHIN.as_secs();
-/// A partition takes no appends for 130 s after it has got a replica.
-const APPENDS_WITHIN: u64 = 2 * CHECKED_WITHIN;
+/// A partition that has moved is shown as writable by then.
+pub const APPENDS_WITHIN: u64 = progress::APPENDS_AFTER.as_secs() + CHECKED_WITHIN;
 
 /// The count of each problem in a reply of `/health`.
 pub fn problems(health: &Value) -> BTreeMap<&str, u64> {

@@ -66,7 +66,11 @@ pub fn data_partition(cluster: &Cluster<'_>, dp: &DataPartition, waits: WaitsFor
     let seen = data_partition::assess(cluster, dp, &facts);
     let mut because = replicas(cluster, dp, &seen, DATA_REASONS);
     let is_full = facts.is_full(dp.effective_media_type(cluster.rules.legacy_media_type));
+    let reported = cluster.reports.data_partition(dp.partition_id);
+    let is_settling = (dp.is_recover || reported.is_some_and(|it| it.is_repairing()))
+        && !cluster.state.moves.contains_key(&(PartitionKind::Data, dp.partition_id));
     let reasons = [
+        (is_settling, "it takes no appends for about two minutes after a move, until all clients know its hosts"),
         (dp.is_discard, "it is discarded"),
         (facts.forbidden, "its volume is forbidden"),
         (is_full, "its volume is read-only because it is full"),
