@@ -42,6 +42,7 @@ const COMMITS_JUDGED_OVER: Duration = Duration::from_secs(60);
 const RESTS_PER_MILLE: u64 = 20;
 const SETTLES_WITHIN: Duration = Duration::from_secs(750);
 const RESTS_FOR: Duration = Duration::from_secs(300);
+const REST_SAMPLES: usize = 6;
 const RECORDS_MORE: u64 = 3;
 const CONNECTIONS_MORE: u64 = 20;
 const KIB_MORE: u64 = 2 << 10;
@@ -198,12 +199,13 @@ impl Run {
     async fn is_diagnosed(&mut self, env: &Env) -> Result<(), Verdict> {
         let last_move = |run: &Run| Some(run.cluster.ready_leader()?.1.past_moves.get_max()?.0);
         let (begun, mut moved) = (self.world().now(), last_move(self));
-        let mut until = begun + progress::DIAGNOSIS_WITHIN;
+        let settles = if moved.is_some() { progress::APPENDS_AFTER } else { Duration::ZERO };
+        let mut until = begun + settles + progress::DIAGNOSIS_WITHIN;
         loop {
             // A decommission may go on with further partitions, whose reports come later.
             if std::mem::replace(&mut moved, last_move(self)) != moved {
                 let changed = self.world().now().min(begun + progress::MOVES_WITHIN);
-                until = changed + progress::DIAGNOSIS_WITHIN;
+                until = changed + progress::APPENDS_AFTER + progress::DIAGNOSIS_WITHIN;
             }
             match diagnosis::judge(env, &self.cluster, &self.lost_nodes()).await {
                 Err(_) if self.world().now() <= until => {}
@@ -218,7 +220,13 @@ impl Run {
         self.look_until(self.world().now() + SETTLES_WITHIN).await?;
         let before = self.levels();
         self.look_until(self.world().now() + RESTS_FOR).await?;
-        for ((what, before, more), (_, after, _)) in before.into_iter().zip(self.levels()) {
+        // Reports and views in flight count too, but do not stay.
+        let mut lowest = self.levels();
+        for _ in 0..REST_SAMPLES {
+            self.look_until(self.world().now() + Duration::from_secs(1)).await?;
+            lowest.iter_mut().zip(self.levels()).for_each(|(it, now)| it.1 = it.1.min(now.1));
+        }
+        for ((what, before, more), (_, after, _)) in before.into_iter().zip(lowest) {
             bounds::at_rest(what, before, after, more).map_err(Verdict::Safety)?;
         }
         Ok(())
