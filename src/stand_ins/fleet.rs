@@ -256,6 +256,13 @@ pub(super) struct State {
 }
 
 impl State {
+    /// Not all hosts of a new data partition have created it, so no client has been sent there.
+    pub fn is_half_created(&self, pid: u64, replicas: i64) -> bool {
+        let key = (Kind::Data, pid);
+        !self.moved.contains(&key)
+            && self.answered.get(&key).is_some_and(|it| (it.len() as i64) < replicas)
+    }
+
     /// The fault of an operation on a partition, if it has one: first those of the node, then those
     /// of moves, then those of any node.
     pub fn next_mishap(&mut self, addr: &str, opcode: u8, pid: u64) -> Option<Mishap> {

@@ -268,14 +268,17 @@ impl Fleet {
                 part.peers.retain(|peer| {
                     let stays = ids.get(&*peer.addr).is_none_or(|id| *id == peer.id.0);
                     if !stays {
-                        dropped.push(format!("{} leaves the raft group of {pid}", peer.addr));
+                        dropped.push((peer.addr.clone(), *pid, part.repl));
                     }
                     stays
                 });
             }
         }
-        for what in dropped {
-            self.breach(addr, format!("{what}: the masters report a different ID for it"));
+        for (peer, pid, replicas) in dropped {
+            if !self.lock().is_half_created(pid, replicas) {
+                let what = format!("{peer} leaves the raft group of {pid}");
+                self.breach(addr, format!("{what}: the masters report a different ID for it"));
+            }
         }
     }
 
