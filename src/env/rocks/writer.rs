@@ -108,10 +108,9 @@ impl Target {
                 Err(RecvTimeoutError::Disconnected) => return,
                 Err(RecvTimeoutError::Timeout) => {
                     let now = self.db.latest_sequence_number();
-                    if now - before < UNFLUSHED_KEYS_MAX / 10 && now - flushed >= UNFLUSHED_KEYS_MAX
-                    {
+                    let is_at_rest = now - before < UNFLUSHED_KEYS_MAX / 10;
+                    if is_at_rest && now - flushed >= UNFLUSHED_KEYS_MAX && self.begin_flush() {
                         flushed = now;
-                        self.begin_flush();
                     }
                     continue;
                 }
@@ -127,13 +126,14 @@ impl Target {
         }
     }
 
-    fn begin_flush(&self) {
+    /// False: not now. A failed flush loses nothing, and a failed disk fails the next write.
+    fn begin_flush(&self) -> bool {
+        // Behind another flush, the call would block.
+        let flushing = self.db.property_int_value("rocksdb.num-immutable-mem-table");
         let mut options = FlushOptions::default();
         options.set_wait(false);
-        let mut broken = self.broken.lock();
-        if broken.is_none() {
-            *broken = self.db.flush_opt(&options).err().map(|e| e.to_string());
-        }
+        let is_sound = self.broken.lock().is_none();
+        is_sound && flushing == Ok(Some(0)) && self.db.flush_opt(&options).is_ok()
     }
 
     /// Writes in order. A sync covers all earlier writes, so only the last one that needs it syncs.
