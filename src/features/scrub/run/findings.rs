@@ -124,14 +124,18 @@ pub(super) async fn confirm_due(master: &Master) {
         .into_iter()
         .chain(known.map(|id| (id, Vec::new())));
     for (id, short) in due {
-        if let Err(why) = confirm(master, id, short).await {
-            tracing::debug!(partition = id.0, %why, "could not confirm scrub findings: will retry");
-        }
+        try_to_confirm(master, id, short).await;
     }
 }
 
 /// Drops the partition's findings that no longer hold, and reports those of `uneven` that still lack bytes.
-pub(super) async fn confirm(
+pub(super) async fn try_to_confirm(master: &Master, id: PartitionId, uneven: Vec<(u64, u64)>) {
+    if let Err(why) = confirm(master, id, uneven).await {
+        tracing::debug!(partition = id.0, %why, "could not confirm scrub findings: will retry");
+    }
+}
+
+async fn confirm(
     master: &Master,
     id: PartitionId,
     mut uneven: Vec<(u64, u64)>,

@@ -146,7 +146,7 @@ async fn step(
     from: u64,
 ) -> Result<Option<u64>, ApiError> {
     if from == 0 && master.state().damage.contains_key(&id) {
-        findings::confirm(master, id, Vec::new()).await?;
+        findings::try_to_confirm(master, id, Vec::new()).await;
     }
     let dp = comparable(master, id)?;
     let examiner = Examiner { replicas: Replicas { master, id }, dp: &dp };
