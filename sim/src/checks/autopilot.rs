@@ -1,7 +1,7 @@
 //! P1 to P6: what must hold for each move that the autopilot starts.
 
 use super::{copies, Violation};
-use crate::nodes::Fleet;
+use crate::nodes::{Fleet, Kind};
 use cfs_master::model::{Duty, Move, PartitionKind, Phase, Task};
 use cfs_master::plan::autopilot::{record_of, Cause};
 use cfs_master::state::State;
@@ -47,7 +47,11 @@ pub fn check(
         require(away >= wait, "P3", mv, &format!("starts after {away} s instead of {wait} s"))?;
     }
     if records[0].settings == records[1].settings {
-        budgets(state, mv)?;
+        let has_leader = |it: &Move| {
+            let kind = if it.kind == PartitionKind::Data { Kind::Data } else { Kind::Meta };
+            fleet.leader_of(kind, it.partition.0).is_some()
+        };
+        budgets(state, mv, has_leader)?;
     }
     match duty != Duty::Heal && states[0].volumes.get(&mv.volume) == state.volumes.get(&mv.volume) {
         true => keeps_zones(fleet, states[0], mv),
@@ -56,17 +60,23 @@ pub fn check(
 }
 
 /// P5: the copies into the target and its disk, and the fuse.
-pub fn budgets(state: &State, mv: &Move) -> Result<(), Violation> {
+pub fn budgets(
+    state: &State,
+    mv: &Move,
+    has_leader: impl Fn(&Move) -> bool,
+) -> Result<(), Violation> {
     let record = record_of(state);
-    // A move copies nothing while half of its partition's hosts are down.
+    // A move copies nothing while its partition has no leader, or half of the hosts are down.
     let is_stalled = |it: &Move| {
         let hosts = match it.kind {
             PartitionKind::Data => state.data_partitions.get(&it.partition).map(|it| &it.hosts),
             PartitionKind::Meta => state.meta_partitions.get(&it.partition).map(|it| &it.hosts),
         };
-        hosts.is_some_and(|all| {
-            all.iter().filter(|host| record.outages.contains_key(*host)).count() * 2 >= all.len()
-        })
+        !has_leader(it)
+            || hosts.is_some_and(|all| {
+                all.iter().filter(|host| record.outages.contains_key(*host)).count() * 2
+                    >= all.len()
+            })
     };
     let shares = |it: &&Move| {
         let is_ahead = it.duty.is_some() && it.to_given && it.number <= mv.number;

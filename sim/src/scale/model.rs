@@ -271,7 +271,7 @@ impl Model {
                 Ok(Vec::new())
             );
             decision.moves.iter().for_each(|it| {
-                assert_eq!(budgets(&self.state, &self.state.moves[&it.key]), Ok(()))
+                assert_eq!(budgets(&self.state, &self.state.moves[&it.key], |_| true), Ok(()))
             });
         }
         self.transfers += decision.transfers.len();

@@ -134,18 +134,27 @@ impl<'a> Planner<'a> {
         from.and_then(|at| part.on(at)).into_iter().for_each(|from| self.release(from, part.size));
         let Some(to) = to.filter(|_| !is_paused(cluster.state, mv)) else { return };
         let disk = part.on(to).and_then(|it| it.disk).or(self.layout.nodes[to].disk(&mv.to_disk));
-        if self.has_quorum(&part) {
+        if self.has_quorum(&part, to) {
             self.count_copy(&part, self.sources(&part, false).next(), (to, disk), left);
         } else {
-            // It waits for nodes that may never return, so it keeps its room but holds up no other move.
-            self.layout.nodes[to].change(disk, |it| it.used = it.used.saturating_add(left));
+            // It waits for replicas that may never return, so it keeps its room but holds up no other move.
+            self.take_room(&part, (to, disk), left);
         }
     }
 
-    fn has_quorum(&self, part: &Part<'_>) -> bool {
-        let is_down =
-            |it: &&Replica| self.record.outages.contains_key(self.layout.nodes[it.node].addr);
+    /// The new replica on `to` may not have been reported yet.
+    fn has_quorum(&self, part: &Part<'_>, to: usize) -> bool {
+        let is_down = |it: &&Replica| {
+            self.record.outages.contains_key(self.layout.nodes[it.node].addr)
+                || (it.node != to && !it.is_live && it.fault.is_some())
+        };
         part.replicas.iter().filter(is_down).count() * 2 < part.replicas.len()
+    }
+
+    fn take_room(&mut self, part: &Part<'_>, (to, disk): (usize, Option<usize>), bytes: u64) {
+        let node = &mut self.layout.nodes[to];
+        node.vacancies = node.vacancies.saturating_sub(part.on(to).is_none().into());
+        node.change(disk, |it| it.used = it.used.saturating_add(bytes));
     }
 
     fn release(&mut self, from: Replica, bytes: u64) {
@@ -164,11 +173,9 @@ impl<'a> Planner<'a> {
         (to, disk): (usize, Option<usize>),
         bytes: u64,
     ) {
+        self.take_room(part, (to, disk), bytes);
         let nodes = &mut self.layout.nodes;
-        nodes[to].vacancies = nodes[to].vacancies.saturating_sub(part.on(to).is_none().into());
-        nodes[to].change(disk, |it| {
-            (it.used, it.writes) = (it.used.saturating_add(bytes), it.writes + 1)
-        });
+        nodes[to].change(disk, |it| it.writes += 1);
         source
             .into_iter()
             .for_each(|source| nodes[source.node].change(source.disk, |it| it.reads += 1));
