@@ -13,7 +13,7 @@ use cfs_master::env::tokio::production;
 use cfs_master::env::Env;
 use cfs_sim::http;
 use cfs_sim::nodes::{Fleet, FleetOptions, Shape};
-use cpu::cpu_seconds;
+use cpu::CpuMeter;
 use masters::Masters;
 use serde_json::{json, Map, Value};
 use std::sync::Arc;
@@ -152,14 +152,17 @@ impl Cluster {
     async fn drain(&self, limits: &str) {
         let addr = self.fleet.addrs()[0].clone();
         let partitions = self.held(&addr);
-        let (begun, index, cpu) = (Instant::now(), self.index().await, self.cpu_seconds());
+        let (begun, index, cpu) = (Instant::now(), self.index().await, self.cpu_meters());
         self.ask("/dataNode/decommission", &[("addr", &addr)]).await;
         while self.held(&addr) > 0 {
             assert!(begun.elapsed() < DRAINED_WITHIN, "{} partitions remain", self.held(&addr));
             self.env.sleep(Duration::from_millis(100)).await;
         }
-        let (took, commits, cpu) =
-            (begun.elapsed().as_secs_f64(), self.index().await - index, self.cpu_seconds() - cpu);
+        let (took, commits, cpu) = (
+            begun.elapsed().as_secs_f64(),
+            self.index().await - index,
+            cpu.iter().map(CpuMeter::seconds).sum::<f64>(),
+        );
         println!(
             "drained {partitions} partitions, {limits}: {took:.1} s, {:.1} commits per partition, {cpu:.1} CPU seconds on {MASTERS} masters",
             commits / partitions as f64
@@ -177,7 +180,7 @@ impl Cluster {
         self.ask("/get/raftStatus", &[]).await["Commit"].as_f64().expect("an index")
     }
 
-    fn cpu_seconds(&self) -> f64 {
-        self.masters.running.values().filter_map(|child| child.id()).map(cpu_seconds).sum()
+    fn cpu_meters(&self) -> Vec<CpuMeter> {
+        self.masters.running.values().filter_map(|child| child.id()).map(CpuMeter::start).collect()
     }
 }

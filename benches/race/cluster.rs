@@ -1,11 +1,12 @@
 //! Three masters and their nodes: filled, at rest, and without its leader.
 
 use crate::client::ANSWER_WITHIN;
-use crate::cpu::cpu_seconds;
+use crate::cpu::CpuMeter;
 use crate::figure::{Figure, Number, LEADER_CPU};
 use crate::load::Server;
 use crate::masters::Masters;
 use crate::nodes::Nodes;
+use crate::stores::Stores;
 use crate::Size;
 use ::http::Method;
 use bytes::Bytes;
@@ -18,6 +19,9 @@ use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
+pub const IDLE: &str = "idle leader CPU";
+pub const HUSHED: &str = "idle CPU of a leader without node reports";
+pub const RESTART: &str = "follower restart";
 pub const MASTERS: usize = 3;
 /// Fewer than the changes that are made while a master is away.
 const LOGS_KEPT: u64 = 2_000;
@@ -30,8 +34,8 @@ const REGISTERED_AT_A_TIME: usize = 16;
 const RIGHTS: usize = 50;
 const READY_WITHIN: Duration = Duration::from_secs(300);
 const LOOK_AGAIN: Duration = Duration::from_millis(50);
-/// All nodes have reported the new partitions by then.
-const SETTLES_FOR: Duration = Duration::from_secs(7);
+const NODES_REPORT_WITHIN: Duration = Duration::from_secs(7);
+const PAUSE: Duration = Duration::from_secs(2);
 /// Nodes may be silent for so long, and count as active.
 const SILENT_FOR: Duration = Duration::from_secs(6);
 
@@ -48,22 +52,14 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Masters of this build, or of `program`.
-    pub async fn start(
-        env: Env,
-        net: u8,
-        program: Option<&Path>,
-        size: &Size,
-    ) -> Result<Self, String> {
+    pub async fn start(env: Env, net: u8, program: &Path, size: &Size) -> Result<Self, String> {
         let keys = Map::from_iter([
             ("legacyDataMediaType".to_owned(), json!(1)),
             ("retainLogs".to_owned(), json!(LOGS_KEPT.to_string())),
             ("dataNodeReportInterval".to_owned(), json!(size.reports)),
         ]);
         let mut masters = Masters::new(net, MASTERS, keys).map_err(|e| e.to_string())?;
-        if let Some(program) = program {
-            masters.program = program.to_owned();
-        }
+        masters.program = program.to_owned();
         for i in masters.ids() {
             masters.start(i).map_err(|e| format!("master {i}: {e}"))?;
         }
@@ -130,7 +126,7 @@ impl Cluster {
     }
 
     /// Waits for a leader that answers.
-    async fn find_leader(&mut self) -> Result<(), String> {
+    pub async fn find_leader(&mut self) -> Result<(), String> {
         let until = Instant::now() + READY_WITHIN;
         while Instant::now() < until {
             for i in self.masters.running.keys().copied().collect::<Vec<_>>() {
@@ -158,8 +154,8 @@ impl Cluster {
             .buffer_unordered(REGISTERED_AT_A_TIME)
             .try_collect::<()>()
             .await?;
-        self.settle().await;
-        let (begun, busy) = (Instant::now(), cpu_seconds(pid));
+        self.env.sleep(NODES_REPORT_WITHIN).await;
+        let (begun, busy) = (Instant::now(), CpuMeter::start(pid));
         let each = size.partitions / size.volumes;
         let filled = &AtomicUsize::new(0);
         let fill = |volume: usize| async move {
@@ -182,10 +178,9 @@ impl Cluster {
         };
         let filling = stream::iter(0..size.volumes).map(fill).buffer_unordered(FILLED_AT_A_TIME);
         filling.try_collect::<()>().await?;
-        let (took, busy) = (begun.elapsed().as_secs_f64(), cpu_seconds(pid) - busy);
+        let (took, busy) = (begun.elapsed().as_secs_f64(), busy.seconds());
         let speed = size.partitions as f64 / took;
         self.last_volume = format!("vol{}", size.volumes - 1);
-        self.settle().await;
         self.whole_view().await?;
         let cpu = Number(busy / size.partitions as f64 * 1e6, LEADER_CPU);
         Ok(Figure::new("data partition creation", &[Number(speed, "partitions/s"), cpu]))
@@ -215,30 +210,28 @@ impl Cluster {
     }
 
     /// What the leader needs while nobody asks.
-    pub async fn rest(&self, lasts: Duration) -> Result<[Figure; 3], String> {
-        let processes = self.server()?.processes;
-        let leader = processes[0];
-        let cores = |lasts: Duration| async move {
-            let before = cpu_seconds(leader);
-            self.env.sleep(lasts).await;
-            [Number((cpu_seconds(leader) - before) / lasts.as_secs_f64(), "cores")]
-        };
-        let with_reports = cores(lasts).await;
+    pub async fn idle(&self, lasts: Duration) -> Result<Figure, String> {
+        let meter = CpuMeter::start(self.leader()?.1);
+        self.env.sleep(lasts).await;
+        Ok(Figure::new(IDLE, &[Number(meter.seconds() / lasts.as_secs_f64(), "cores")]))
+    }
+
+    pub async fn idle_without_reports(&self) -> Result<Figure, String> {
         self.nodes.hush(true);
-        let without = cores(SILENT_FOR).await;
+        let idle = self.idle(SILENT_FOR).await;
         self.nodes.hush(false);
-        let memory = processes.iter().zip(["MiB", "MiB on follower 1", "MiB on follower 2"]);
-        let memory: Vec<_> = memory.map(|(id, unit)| Number(memory_mib(*id), unit)).collect();
-        self.settle().await;
-        Ok([
-            Figure::new("idle leader CPU", &with_reports),
-            Figure::new("idle leader CPU without node reports", &without),
-            Figure::new("leader resident memory", &memory),
-        ])
+        Ok(Figure { name: HUSHED.into(), ..idle? })
+    }
+
+    pub fn memory(&self) -> Result<Vec<Figure>, String> {
+        let of = |(role, pid): (&str, u32)| {
+            Figure::new(&format!("{role} resident memory"), &[Number(memory_mib(pid), "MiB")])
+        };
+        Ok(["leader", "follower"].into_iter().zip(self.server()?.processes).map(of).collect())
     }
 
     /// Waits until clients see every partition of the last volume with its leader.
-    async fn whole_view(&self) -> Result<(), String> {
+    pub async fn whole_view(&self) -> Result<(), String> {
         let target = format!("/client/partitions?name={}", self.last_volume);
         let until = Instant::now() + READY_WITHIN;
         while Instant::now() < until {
@@ -266,9 +259,9 @@ impl Cluster {
         follower
     }
 
-    /// Waits until all masters and nodes know what the others do.
-    pub async fn settle(&self) {
-        self.env.sleep(SETTLES_FOR).await;
+    /// Lets the masters finish what the last step has left them to do.
+    pub async fn pause(&self) {
+        self.env.sleep(PAUSE).await;
     }
 
     pub fn start_master(&mut self, i: usize) -> Result<(), String> {
@@ -286,42 +279,48 @@ impl Cluster {
             }
             self.env.sleep(LOOK_AGAIN / 10).await;
         }
-        let took = Number(begun.elapsed().as_secs_f64(), "s");
-        self.settle().await;
-        Ok(Figure::new("follower restart", &[took]))
+        let took = since(RESTART, begun);
+        self.pause().await;
+        Ok(took)
     }
 
-    /// Kills with signal 9: the leader, and then all masters.
-    pub async fn fail_over(&mut self) -> Result<[Figure; 3], String> {
+    /// Kills the leader with signal 9.
+    pub async fn fail_over(&mut self) -> Result<Vec<Figure>, String> {
         self.masters.kill(self.leader).await;
         let begun = Instant::now();
         self.find_leader().await?;
-        let led = begun.elapsed().as_secs_f64();
+        let led = since("new leader after kill -9 of the leader", begun);
         self.whole_view().await?;
-        let seen = begun.elapsed().as_secs_f64();
-        for i in self.masters.ids() {
-            self.masters.kill(i).await;
-        }
+        Ok(vec![led, since("complete volume view after kill -9 of the leader", begun)])
+    }
+
+    /// Kills all masters, and copies their stores.
+    pub async fn save(&mut self) -> Result<Stores, String> {
+        self.stop().await;
+        Stores::of(&self.masters, self.leader).map_err(|e| format!("saving the stores: {e}"))
+    }
+
+    /// Starts all masters anew on a copy of these stores.
+    pub async fn restart(&mut self, stores: &Stores) -> Result<Figure, String> {
+        self.stop().await;
+        stores.give_to(&mut self.masters).map_err(|e| format!("copying the stores: {e}"))?;
         let begun = Instant::now();
         for i in self.masters.ids() {
             self.start_master(i)?;
         }
         self.find_leader().await?;
-        let started = begun.elapsed().as_secs_f64();
-        let figure = |name: &str, secs: f64| Figure::new(name, &[Number(secs, "s")]);
-        Ok([
-            figure("new leader after kill -9 of the leader", led),
-            figure("complete volume view after kill -9 of the leader", seen),
-            figure("new leader after a restart of all masters", started),
-        ])
+        Ok(since("new leader after a restart of all masters", begun))
     }
 
-    pub async fn stop(mut self) {
-        self.nodes.hush(true);
+    pub async fn stop(&mut self) {
         for i in self.masters.ids() {
             self.masters.kill(i).await;
         }
     }
+}
+
+fn since(name: &str, begun: Instant) -> Figure {
+    Figure::new(name, &[Number(begun.elapsed().as_secs_f64(), "s")])
 }
 
 /// A master that is busy says that it goes on, and answers the same request later.

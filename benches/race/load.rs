@@ -1,7 +1,7 @@
 //! The rows of the race: what is asked, by how many connections.
 
 use crate::client::{head, Client, ANSWER_WITHIN};
-use crate::cpu::{cpu_seconds, scheduled};
+use crate::cpu::{scheduled, CpuMeter};
 use crate::figure::{Figure, Number, LEADER_CPU, P99, RATE, SHARE, SWITCHES};
 use crate::{nodes, Size};
 use cfs_sim::nodes::Kind;
@@ -180,8 +180,8 @@ pub async fn ask(
     row: &Row,
     end: impl Future<Output = ()>,
 ) -> Result<Figure, String> {
-    let cpu = || server.processes.iter().map(|process| cpu_seconds(*process)).collect::<Vec<_>>();
-    let (begun, before, number, goes_on) = (Instant::now(), cpu(), Cell::new(0), Cell::new(true));
+    let meters: Vec<_> = server.processes.iter().copied().map(CpuMeter::start).collect();
+    let (begun, number, goes_on) = (Instant::now(), Cell::new(0), Cell::new(true));
     let switches = context_switches(server.processes[0]);
     let next =
         &|| goes_on.get().then(|| row.request(number.replace(number.get() + 1), server, size));
@@ -200,8 +200,7 @@ pub async fn ask(
         }
     };
     let (took, answers) = (begun.elapsed().as_secs_f64(), times.len().max(1) as f64);
-    let cpu: Vec<f64> =
-        cpu().iter().zip(before).map(|(now, was)| (now - was) / answers * 1e6).collect();
+    let cpu: Vec<f64> = meters.iter().map(|meter| meter.seconds() / answers * 1e6).collect();
     times.sort_unstable();
     let at = |percent: usize| {
         let time = times.get(times.len().saturating_sub(1) * percent / 100);

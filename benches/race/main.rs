@@ -1,7 +1,8 @@
 //! A race: three master processes with RocksDB, stand-in nodes and clients on loopback. Prints how
 //! many requests a second the leader answers, the masters' CPU time for each, and how long they take.
 //!
-//! `GO_MASTER=PROGRAM` lets the Go master of v3.5.3 do the same in turn.
+//! `GO_MASTER=PROGRAM` lets the Go master of v3.5.3 do the same in turn. `CFS_MASTER=PROGRAM`
+//! measures another build of cfs-master.
 
 mod client;
 mod cluster;
@@ -13,17 +14,22 @@ mod load;
 #[path = "../../tests/support/masters.rs"]
 mod masters;
 mod nodes;
+mod run;
+mod stores;
 
 use cfs_master::env::tokio::production;
 use clap::Parser;
 use cluster::Cluster;
-use figure::{Figure, Number};
-use load::{Row, Server, AWAY, BACK, FLOOR, FULL, OURS, READS, TOGETHER, UNKNOWN, WRITES};
+use figure::Figure;
+use load::Server;
+use run::run;
 use serde_json::{json, Map};
+use std::fmt::Display;
 use std::net::SocketAddr;
+use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use tokio::time::{sleep, sleep_until, Instant};
+use tokio::time::sleep;
 
 /// Cluster size and load for the comparison benchmark.
 #[derive(Parser)]
@@ -42,9 +48,12 @@ pub struct Size {
     /// Percentage of data partitions that receive writes, and so change between reports
     #[arg(long, default_value_t = 0, value_name = "PERCENT")]
     written: usize,
-    /// Measure only the metrics whose name contains this text (creation and failover always run)
-    #[arg(long, default_value = "")]
-    only: String,
+    /// Measure only the metrics whose name contains this text; repeatable (creation and failover always run)
+    #[arg(long)]
+    only: Vec<String>,
+    /// Make this many runs from one fill; the Go masters then start from an export of it
+    #[arg(long)]
+    runs: Option<NonZeroUsize>,
     /// Also sustain full load for this many minutes and count new raft terms
     #[arg(long, default_value_t = 0)]
     hold: u64,
@@ -59,11 +68,11 @@ pub struct Size {
     bench: bool,
 }
 
-const ASKS_FOR: Duration = Duration::from_secs(3);
-/// Masters check new partitions more closely for so long.
-const CALMS_DOWN_FOR: Duration = Duration::from_secs(35);
-
 impl Size {
+    fn selects(&self, name: impl Display) -> bool {
+        self.only.is_empty() || self.only.iter().any(|text| name.to_string().contains(text))
+    }
+
     /// Every node reports in this time, and equally often.
     fn watches_for(&self) -> Duration {
         let reports = self.reports.max(1);
@@ -80,104 +89,55 @@ async fn main() -> Result<(), String> {
     if size.volumes < 2 || size.nodes < 9 || size.partitions < 10 * size.volumes {
         return Err("at least 9 nodes, 2 volumes and 10 partitions per volume are required".into());
     }
-    let ours = run("cfs-master", &size, 240, None).await?;
-    let mut all = json!({"cfs-master": ours.iter().map(Figure::json).collect::<Map<_, _>>()});
-    let mut theirs = Vec::new();
-    if let Some(go) = std::env::var_os("GO_MASTER").map(PathBuf::from) {
-        theirs = run("Go master", &size, 241, Some(&go)).await?;
-        all["Go master"] = theirs.iter().map(Figure::json).collect::<Map<_, _>>().into();
+    let program = |name: &str| std::env::var_os(name).map(PathBuf::from);
+    let ours = program("CFS_MASTER").unwrap_or(env!("CARGO_BIN_EXE_cfs-master").into());
+    let go = program("GO_MASTER");
+    let Size { nodes, volumes, partitions, .. } = size;
+    println!("{nodes} data nodes, {volumes} volumes, {partitions} data partitions");
+    let (mut cluster, created) = filled(&ours, 240, &size).await?;
+    if size.console {
+        return console(&cluster).await;
     }
-    println!("\n{all}\n\nsummary:");
-    for our in &ours {
-        println!("* {}", our.in_short(theirs.iter().find(|their| their.name == our.name)));
+    let (stores, mut created) = (cluster.save().await?, Some(created));
+    let exported = go.as_ref().filter(|_| size.runs.is_some()).map(|go| stores.exported(go));
+    let exported = exported.transpose().map_err(|e| format!("export: {e}"))?;
+    for number in 1..=size.runs.map_or(1, NonZeroUsize::get) {
+        println!("\nrun {number}");
+        let mut ours = Vec::from_iter(created.take());
+        ours.extend(run(&mut cluster, &stores, &size, true).await?);
+        let theirs = match (&exported, &go) {
+            (Some(exported), _) => run(&mut cluster, exported, &size, false).await?,
+            (None, Some(go)) => fill_and_run(go, &size).await?,
+            (None, None) => Vec::new(),
+        };
+        summarize(&ours, &theirs);
     }
     Ok(())
 }
 
-/// The figures so far. Each is printed when it comes.
-#[derive(Default)]
-struct Figures(Vec<Figure>);
-
-impl Figures {
-    fn note(&mut self, figures: impl IntoIterator<Item = Figure>) {
-        self.0.extend(figures.into_iter().inspect(|figure| println!("{figure}")));
-    }
-
-    /// Measures those of the rows that `--only` selects.
-    async fn ask(&mut self, cluster: &Cluster, size: &Size, rows: &[Row]) -> Result<(), String> {
-        for row in rows.iter().filter(|row| row.to_string().contains(&size.only)) {
-            let figure = load::ask(&cluster.server()?, size, row, sleep(ASKS_FOR)).await?;
-            let unknown = self.0.iter().find(|it| it.name == UNKNOWN.to_string());
-            let details = row.details(&figure, unknown);
-            self.note([figure].into_iter().chain(details));
-        }
-        Ok(())
-    }
-}
-
-/// Measures everything with one program, on addresses of its own.
-async fn run(
-    name: &str,
-    size: &Size,
-    net: u8,
-    program: Option<&Path>,
-) -> Result<Vec<Figure>, String> {
-    println!(
-        "\n{name}: {} data nodes, {} volumes, {} data partitions",
-        size.nodes, size.volumes, size.partitions
-    );
+/// A new cluster on addresses of its own, and how fast it was filled.
+async fn filled(program: &Path, net: u8, size: &Size) -> Result<(Cluster, Figure), String> {
     let mut cluster = Cluster::start(production(), net, program, size).await?;
-    let figures = measure(&mut cluster, size, program.is_none()).await;
-    let figures = figures.map_err(|why| cluster.explain(&why));
-    cluster.stop().await;
-    figures
+    let created = cluster.fill(size).await.map_err(|why| cluster.explain(&why))?;
+    println!("{created}");
+    Ok((cluster, created))
 }
 
-async fn measure(cluster: &mut Cluster, size: &Size, is_ours: bool) -> Result<Vec<Figure>, String> {
-    let mut figures = Figures::default();
-    let is_asked_for = |row: &&Row| row.to_string().contains(&size.only);
-    figures.note([cluster.fill(size).await?]);
-    if size.console {
-        return console(cluster).await.map(|()| Vec::new());
+async fn fill_and_run(go: &Path, size: &Size) -> Result<Vec<Figure>, String> {
+    let (mut cluster, created) = filled(go, 241, size).await?;
+    let stores = cluster.save().await?;
+    Ok([created].into_iter().chain(run(&mut cluster, &stores, size, false).await?).collect())
+}
+
+fn summarize(ours: &[Figure], theirs: &[Figure]) {
+    let mut all = json!({"cfs-master": ours.iter().map(Figure::json).collect::<Map<_, _>>()});
+    if !theirs.is_empty() {
+        all["Go master"] = theirs.iter().map(Figure::json).collect::<Map<_, _>>().into();
     }
-    let calm = Instant::now() + CALMS_DOWN_FOR;
-    if is_ours && is_asked_for(&&FLOOR) {
-        let addr = format!("127.0.{}.9:17010", cluster.net);
-        let process = floor::start(&addr).await.map_err(|e| format!("{addr}: {e}"))?;
-        let server =
-            Server { addr, processes: process.id().into_iter().collect(), ..cluster.server()? };
-        figures.note([load::ask(&server, size, &FLOOR, sleep(ASKS_FOR)).await?]);
+    println!("\n{all}\n\nsummary:");
+    for our in ours {
+        println!("* {}", our.in_short(theirs.iter().find(|their| their.name == our.name)));
     }
-    if is_ours && floor::DISK.contains(&size.only) {
-        figures.note([floor::disk().map_err(|e| format!("{}: {e}", floor::DISK))?]);
-    }
-    figures.ask(cluster, size, READS).await?;
-    if "idle leader CPU".contains(&size.only) {
-        if is_ours {
-            cluster.enable_autopilot().await?;
-        }
-        sleep_until(calm).await;
-        figures.note(cluster.rest(size.watches_for()).await?);
-    }
-    // While both programs hold the same records: the faster one gets more of them later.
-    figures.note([cluster.restart_follower().await?]);
-    // Before the floods of changes: the disk is busy with those for a while.
-    if is_asked_for(&&TOGETHER[0]) {
-        figures.note(together(cluster, size, size.watches_for()).await?);
-    }
-    figures.ask(cluster, size, WRITES).await?;
-    if "writes during a snapshot transfer".contains(&size.only) {
-        figures.note([with_a_snapshot(cluster, size).await?]);
-    }
-    if is_ours && size.hold > 0 {
-        figures.note([hold(cluster, size).await?]);
-    }
-    if is_ours {
-        cluster.protect().await?;
-        figures.ask(cluster, size, OURS).await?;
-    }
-    figures.note(cluster.fail_over().await?);
-    Ok(figures.0)
 }
 
 /// It prints its own figures.
@@ -195,44 +155,4 @@ async fn console(cluster: &Cluster) -> Result<(), String> {
     ]);
     let status = python.status().await.map_err(|why| why.to_string())?;
     status.success().then_some(()).ok_or_else(|| format!("tests/console/measure.py: {status}"))
-}
-
-/// Many that look at one thing each, and changes meanwhile.
-async fn together(cluster: &Cluster, size: &Size, lasts: Duration) -> Result<[Figure; 3], String> {
-    let server = cluster.server()?;
-    let [many, nodes, changes] =
-        TOGETHER.each_ref().map(|row| load::ask(&server, size, row, sleep(lasts)));
-    let (many, nodes, changes) = tokio::try_join!(many, nodes, changes)?;
-    Ok([many, nodes, Figure { name: "concurrent writes".into(), ..changes }])
-}
-
-/// Callers keep the leader as busy as they can, for as many minutes as are asked for.
-async fn hold(cluster: &Cluster, size: &Size) -> Result<Figure, String> {
-    let (server, before) = (cluster.server()?, cluster.term().await?);
-    let mut rates = [0.0; 2];
-    for minute in 1..=size.hold {
-        let lasts = Duration::from_secs(60);
-        let [reads, changes] =
-            FULL.each_ref().map(|row| load::ask(&server, size, row, sleep(lasts)));
-        let (reads, changes, _) = tokio::try_join!(reads, changes, together(cluster, size, lasts))?;
-        let [reads, changes] = [reads, changes].map(|figure| figure.numbers[0].0);
-        rates = [rates[0] + reads, rates[1] + changes];
-        let terms = cluster.term().await? - before;
-        eprintln!("minute {minute}: {reads:.0} reads/s, {changes:.0} writes/s, {terms} new terms");
-    }
-    let [reads, changes] = rates.map(|sum| sum / size.hold as f64);
-    let terms = Number((cluster.term().await? - before) as f64, "new terms");
-    let numbers = [terms, Number(reads, "reads/s"), Number(changes, "writes/s")];
-    Ok(Figure::new(&format!("{} minutes of full load", size.hold), &numbers))
-}
-
-/// Changes from the start of a master that was away until it has caught up.
-async fn with_a_snapshot(cluster: &mut Cluster, size: &Size) -> Result<Figure, String> {
-    let follower = cluster.stop_follower().await;
-    let server = cluster.server()?;
-    load::ask(&server, size, &AWAY, cluster.forgets_its_log()).await?;
-    cluster.start_master(follower)?;
-    let changes = load::ask(&server, size, &BACK, cluster.catches_up(follower)).await?;
-    cluster.settle().await;
-    Ok(Figure { name: "writes during a snapshot transfer".into(), ..changes })
 }
