@@ -31,6 +31,8 @@ marks! {
     ProposalDisplaced,
     /// A transaction is built again after a conflict.
     CommitConflicts,
+    /// A transaction shares the log entry of the one before it.
+    CommitMerged,
     /// A transaction waits for the outcome of those it was built on.
     CommitUnsure,
     /// The outcome of a transaction is unknown.

@@ -44,7 +44,7 @@ use crate::features::hooks;
 use crate::features::memory::Recorded;
 use crate::ids::Term;
 use crate::plan::reports::Reports;
-use crate::raft::Raft;
+use crate::raft::{Proposed, Raft};
 use crate::state::{Outcome, State};
 use crate::wire::reply::{errors, ApiError};
 use leadership::Leadership;
@@ -63,7 +63,7 @@ pub struct Master {
     disks: Disks,
     live: Remembered,
     proposers: commit::Proposers,
-    speculative: speculative::SpeculativeState,
+    speculative: speculative::SpeculativeState<Proposed<Outcome>>,
     audit_numbers: audit::Numbers,
     pub(crate) senders: Senders,
     leadership: watch::Sender<Leadership>,

@@ -2,6 +2,7 @@
 
 use super::applier::Reply;
 use super::course::Guess;
+use super::draft::{Draft, Proposed};
 use super::gathering;
 use super::hello::{ask, Identity};
 use super::reads::Read;
@@ -101,7 +102,7 @@ impl Default for Permits {
 /// Requests to the driver. One that is dropped without an answer means that raft has ended.
 pub enum Request<O> {
     Propose {
-        command: Bytes,
+        command: Draft,
         guess: Option<Guess>,
         deadline: Mono,
         reply: Reply<O>,
@@ -142,22 +143,22 @@ impl<O: Clone + Send + Sync + 'static> Raft<O> {
         deadline: Mono,
     ) -> Result<impl Future<Output = Result<(Index, O), ProposeError>> + Send + '_, ProposeError>
     {
-        self.send_guessed(command, None, deadline)
+        let proposed = self.send_guessed(Draft::Final(command), None, deadline)?;
+        Ok(proposed.outcome(&self.shared.env, deadline))
     }
 
     /// The same for a command whose log index was guessed.
     ///
     /// # Errors
-    /// As [`Raft::send`]. The future also fails with [`Refusal::Displaced`].
+    /// As [`Raft::send`]. The outcome can also be [`Refusal::Displaced`].
     pub fn send_guessed(
         &self,
-        command: Bytes,
+        command: Draft,
         guess: Option<Guess>,
         deadline: Mono,
-    ) -> Result<impl Future<Output = Result<(Index, O), ProposeError>> + Send + '_, ProposeError>
-    {
-        assert!(!command.is_empty(), "an empty entry is no command");
-        let bytes = command.len();
+    ) -> Result<Proposed<O>, ProposeError> {
+        let bytes = command.bytes_max();
+        assert!(bytes > 0, "an empty entry is no command");
         if bytes > limits::COMMAND_BYTES_MAX {
             return Err(Refusal::TooLarge { bytes }.into());
         }
@@ -177,13 +178,7 @@ impl<O: Clone + Send + Sync + 'static> Raft<O> {
             reply: Reply::Command(reply),
             room: (slot, room),
         })?;
-        Ok(async move {
-            match self.shared.env.until(deadline, outcome).await {
-                Ok(Ok(outcome)) => outcome,
-                // The driver ended, or did not get to it in time.
-                Ok(Err(_)) | Err(_) => Err(ProposeError::Unknown),
-            }
-        })
+        Ok(Proposed::new(outcome))
     }
 
     /// Confirms that this master still leads, and waits until everything that was committed before

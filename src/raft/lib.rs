@@ -18,6 +18,7 @@ mod bootstrap;
 mod clocks;
 mod connection;
 mod course;
+mod draft;
 mod driver;
 mod duties;
 mod election;
@@ -50,6 +51,7 @@ use cfs_master_base::{ids, log_targets, marks, mutants};
 use cfs_master_env as env;
 
 pub use course::{Course, Guess};
+pub use draft::{Draft, Proposed};
 pub use handle::Raft;
 pub use membership::{Change, Member, Membership, MembershipError};
 pub use start::{start, start_with, StartError};

@@ -2,6 +2,7 @@
 
 use super::applier::Reply;
 use super::course::Guess;
+use super::draft::Draft;
 use super::driver::Driver;
 use super::handle::Request;
 use super::{Change, Refusal};
@@ -34,7 +35,7 @@ pub(super) enum Room {
 }
 
 pub(super) struct Proposal<O> {
-    entry: eraftpb::Entry,
+    command: Draft,
     guess: Option<Guess>,
     pub reply: Reply<O>,
     room: Room,
@@ -64,9 +65,8 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
                 reply.fail(Refusal::Deadline.into())
             }
             Request::Propose { command, guess, reply, room: (_slot, _kib), .. } => {
-                let entry = eraftpb::Entry { data: command.to_vec(), ..Default::default() };
                 self.proposals.push(Proposal {
-                    entry,
+                    command,
                     guess,
                     reply,
                     room: Room::Proposal { _slot, _kib },
@@ -94,7 +94,14 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
     pub(super) fn append_proposals(&mut self) {
         let (term, next) = (self.node.raft.term, self.node.raft.raft_log.last_index() + 1);
         let (mut entries, mut waiting, mut courses) = (Vec::new(), Vec::new(), Vec::new());
-        for Proposal { entry, guess, reply, room } in std::mem::take(&mut self.proposals) {
+        // While the entries before it are replicated, an open one collects more commands.
+        let is_replicating = self.node.raft.raft_log.committed + 1 < next;
+        if is_replicating
+            && matches!(self.proposals[..], [Proposal { command: Draft::Open { .. }, .. }])
+        {
+            return;
+        }
+        for Proposal { command, guess, reply, room } in std::mem::take(&mut self.proposals) {
             if guess.as_ref().is_some_and(|guess| !guess.admits(term, next + entries.len() as u64))
             {
                 Mark::ProposalDisplaced.reach();
@@ -102,7 +109,7 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
                 continue;
             }
             courses.extend(guess.map(|guess| guess.course));
-            entries.push(entry);
+            entries.push(eraftpb::Entry { data: command.close().into(), ..Default::default() });
             waiting.push((reply, room));
         }
         if entries.is_empty() {

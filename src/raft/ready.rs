@@ -44,6 +44,8 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
                 self.node.report_snapshot(to.0, SnapshotStatus::Failure);
             }
             self.settle();
+            // An open entry may have waited for this sync.
+            self.append_proposals();
         }
         // The library did not take this snapshot.
         self.received = None;
@@ -81,7 +83,10 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
         let no_entries = ready.entries().is_empty();
         let log = self.node.mut_store();
         log.stage_entries(&mut batch, ready.take_entries());
-        log.stage_hard_state(&mut batch, self.hard.clone());
+        // A commit index alone is not worth a write: it goes with the next batch.
+        if ready.must_sync() || !batch.is_empty() || !at_once {
+            log.stage_hard_state(&mut batch, self.hard.clone());
+        }
         if mutant!("messages before the sync") {
             self.send(ready.take_persisted_messages());
         }

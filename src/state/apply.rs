@@ -65,6 +65,13 @@ impl State {
         Some((self, applied))
     }
 
+    /// The state if the last entry had also held `command`. `None`: it conflicts or is invalid.
+    pub fn amended(mut self, command: &Command) -> Option<Self> {
+        let index = self.contents.applied;
+        self.contents.applied = Index(index.0.checked_sub(1)?);
+        matches!(self.attempt(index, command), Ok((Outcome::Done, _))).then_some(self)
+    }
+
     /// Counts the entry at `index`, which is no command, as applied.
     pub fn skip(&mut self, index: Index) -> Writes {
         let mut writes = Writes::default();

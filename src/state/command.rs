@@ -58,6 +58,11 @@ impl Command {
         self.encode_to_vec().into()
     }
 
+    /// Bytes of the form in the log.
+    pub fn size(&self) -> usize {
+        self.encoded_len()
+    }
+
     /// Reads the form in the log. Errors: not a command.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, prost::DecodeError> {
         Self::decode(bytes)

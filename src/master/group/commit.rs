@@ -96,11 +96,11 @@ impl Master {
                     audit::note(&self.audit_numbers, state, &mut txn, wall);
                     Ok(Some(txn.finish(actor, self.env.wall().0)))
                 },
-                |bytes, guess| self.raft.send_guessed(bytes, guess, deadline),
+                |draft, guess| self.raft.send_guessed(draft, guess, deadline),
             );
             let (outcome, under_way) = match prepared {
                 Prepared::Ended(answer) => return answer,
-                Prepared::Sent(outcome, under_way) => (outcome, under_way),
+                Prepared::Sent(sent, under_way) => (sent.outcome(&self.env, deadline), under_way),
                 Prepared::NotSent(why) => return self.not_committed(actor, &why),
                 Prepared::Unsure(number) => {
                     Mark::CommitUnsure.reach();

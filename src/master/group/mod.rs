@@ -3,6 +3,7 @@
 pub mod commit;
 pub mod machine;
 pub mod masters;
+mod open_entry;
 mod raft_status;
 pub mod safeguards;
 pub(super) mod speculative;

@@ -1,9 +1,14 @@
 //! The state as the changes under way will leave it. A change that reads what one of them writes is
 //! prepared on it. So changes of one record follow each other instead of colliding. Their log indexes
 //! are guessed; raft refuses such a change unless every guess before it was right ([`Course`]).
+//!
+//! So if such a change is appended at all, it meets exactly the state that it was prepared on. That
+//! lets those that wait together share one log entry, and one outcome.
 
+use super::open_entry::OpenEntry;
 use crate::ids::Index;
-use crate::raft::{Course, Guess, ProposeError};
+use crate::marks::Mark;
+use crate::raft::{Course, Draft, Guess, ProposeError};
 use crate::state::{Command, Expect, State};
 use crate::wire::reply::ApiError;
 use bytes::Bytes;
@@ -13,9 +18,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
 use tokio::sync::Notify;
 
-#[derive(Default)]
-pub struct SpeculativeState {
-    line: Mutex<Line>,
+/// `P` is a proposal in flight.
+pub struct SpeculativeState<P> {
+    line: Mutex<Line<P>>,
     /// The last change read what another one writes. The next one is likely to do so too.
     is_crowded: AtomicBool,
     /// One of the changes has ended.
@@ -23,8 +28,7 @@ pub struct SpeculativeState {
 }
 
 /// The changes under way, in the order of the log.
-#[derive(Default)]
-struct Line {
+struct Line<P> {
     /// What each of them writes.
     under_way: BTreeMap<u64, Vec<String>>,
     /// The number of the last one that writes a key.
@@ -32,8 +36,18 @@ struct Line {
     /// The state with them, but for those in `sent`; `None` when that is not known.
     state: Option<(State, Course)>,
     sent: Vec<Bytes>,
+    /// The last entry, if its changes succeed on `state` and raft appends it only as guessed.
+    open: Option<(OpenEntry, P)>,
     /// The number of the last one.
     last: u64,
+}
+
+impl<P> Default for SpeculativeState<P> {
+    fn default() -> Self {
+        let (under_way, writers, sent) = Default::default();
+        let line = Mutex::new(Line { under_way, writers, state: None, sent, open: None, last: 0 });
+        Self { line, is_crowded: false.into(), ended: Notify::new() }
+    }
 }
 
 /// Changes that are remembered without need.
@@ -46,26 +60,26 @@ pub enum Prepared<'a, P> {
     /// The same, but it may follow from a change up to this one, which is not committed yet.
     Unsure(u64),
     NotSent(ProposeError),
-    Sent(P, UnderWay<'a>),
+    Sent(P, UnderWay<'a, P>),
 }
 
 /// A change under way. Dropped without [`UnderWay::done`] it may have failed.
-pub struct UnderWay<'a> {
-    speculative: &'a SpeculativeState,
+pub struct UnderWay<'a, P> {
+    speculative: &'a SpeculativeState<P>,
     number: u64,
     done: bool,
 }
 
-impl SpeculativeState {
+impl<P: Clone> SpeculativeState<P> {
     /// Prepares a change and sends it. `committed` is the newest applied state. `make` prepares it on
     /// a state, and `send` puts it into the log behind the ones before. With `only_committed` it is
     /// not prepared on changes under way.
-    pub fn prepare<P>(
+    pub fn prepare(
         &self,
         committed: impl Fn() -> Arc<State>,
         only_committed: bool,
         mut make: impl FnMut(&State) -> Result<Option<Command>, ApiError>,
-        send: impl FnOnce(Bytes, Option<Guess>) -> Result<P, ProposeError>,
+        send: impl FnOnce(Draft, Option<Guess>) -> Result<P, ProposeError>,
     ) -> Prepared<'_, P> {
         if !only_committed && self.is_crowded.load(Ordering::Relaxed) {
             let mut line = self.line.lock();
@@ -85,8 +99,8 @@ impl SpeculativeState {
         let mut line = self.line.lock();
         let committed = committed();
         if line.under_way.is_empty() {
+            line.forget();
             line.state = Some((State::clone(&committed), Course::after(committed.applied)));
-            line.sent.clear();
         }
         let speculative = match !only_committed && line.changes_what_is_read_by(&command) {
             true => line.follow(),
@@ -108,22 +122,26 @@ impl SpeculativeState {
         self.send(&mut line, command, is_speculative, send)
     }
 
-    fn send<P>(
+    fn send(
         &self,
-        line: &mut Line,
+        line: &mut Line<P>,
         command: Command,
         is_binding: bool,
-        send: impl FnOnce(Bytes, Option<Guess>) -> Result<P, ProposeError>,
+        send: impl FnOnce(Draft, Option<Guess>) -> Result<P, ProposeError>,
     ) -> Prepared<'_, P> {
-        let bytes = command.to_bytes();
         let guess = line.state.as_ref().map(|(state, course)| Guess {
             course: course.clone(),
             index: Index(state.applied.0 + line.sent.len() as u64 + 1),
             is_binding,
         });
-        match send(bytes.clone(), guess) {
+        let raised = command.raises.iter().map(|it| &it.key);
+        let written = command.ops.iter().map(|op| &op.key).chain(raised).cloned().collect();
+        let may_share =
+            is_binding && line.state.as_ref().is_some_and(|(state, _)| is_newest(&command, state));
+        let merged = if may_share { line.merge(command) } else { Err(command) };
+        match merged.or_else(|alone| line.propose(&alone, may_share, |draft| send(draft, guess))) {
             Ok(sent) => {
-                let number = line.add(command, bytes);
+                let number = line.add(written);
                 Prepared::Sent(sent, UnderWay { speculative: self, number, done: false })
             }
             Err(why) => Prepared::NotSent(why),
@@ -143,17 +161,45 @@ impl SpeculativeState {
     }
 }
 
-impl Line {
-    fn add(&mut self, command: Command, bytes: Bytes) -> u64 {
-        self.last += 1;
-        let ops = command.ops.into_iter().map(|op| op.key);
-        let written: Vec<String> = ops.chain(command.raises.into_iter().map(|it| it.key)).collect();
-        self.writers.extend(written.iter().map(|key| (key.clone(), self.last)));
-        self.under_way.insert(self.last, written);
+impl<P: Clone> Line<P> {
+    /// Adds a command that was prepared on all earlier ones to the last entry, or returns it.
+    fn merge(&mut self, command: Command) -> Result<P, Command> {
+        let Some((entry, proposed)) = &mut self.open else { return Err(command) };
+        assert!(self.sent.is_empty(), "the state includes the last entry");
+        // An invalid command must not fail the others.
+        entry.merge(command, |command| {
+            let amend = |(state, course): (State, Course)| Some((state.amended(command)?, course));
+            self.state = self.state.take().and_then(amend);
+            self.state.is_some()
+        })?;
+        Mark::CommitMerged.reach();
+        Ok(proposed.clone())
+    }
+
+    /// Sends a command as the next entry.
+    fn propose(
+        &mut self,
+        command: &Command,
+        may_share: bool,
+        send: impl FnOnce(Draft) -> Result<P, ProposeError>,
+    ) -> Result<P, ProposeError> {
+        let bytes = command.to_bytes();
+        let (entry, draft) = may_share.then(|| OpenEntry::with(command)).flatten().unzip();
+        let proposed = send(draft.unwrap_or_else(|| Draft::Final(bytes.clone())))?;
+        self.open = entry.map(|entry| (entry, proposed.clone()));
         self.sent.push(bytes);
         if self.sent.len() > SENT_MAX {
             self.forget();
         }
+        Ok(proposed)
+    }
+}
+
+impl<P> Line<P> {
+    fn add(&mut self, written: Vec<String>) -> u64 {
+        self.last += 1;
+        self.writers.extend(written.iter().map(|key| (key.clone(), self.last)));
+        self.under_way.insert(self.last, written);
         self.last
     }
 
@@ -178,7 +224,7 @@ impl Line {
 
     /// Until no change is under way, they are prepared on committed ones, and may collide.
     fn forget(&mut self) {
-        self.state = None;
+        (self.state, self.open) = (None, None);
         self.sent.clear();
     }
 }
@@ -189,14 +235,14 @@ fn is_newest(command: &Command, state: &State) -> bool {
     command.expects.iter().all(is_same)
 }
 
-impl UnderWay<'_> {
+impl<P> UnderWay<'_, P> {
     /// It was applied.
     pub fn done(mut self) {
         self.done = true;
     }
 }
 
-impl Drop for UnderWay<'_> {
+impl<P> Drop for UnderWay<'_, P> {
     fn drop(&mut self) {
         let mut line = self.speculative.line.lock();
         line.end(self.number);
@@ -228,7 +274,7 @@ mod tests {
     }
 
     fn prepare<'a>(
-        speculative: &'a SpeculativeState,
+        speculative: &'a SpeculativeState<Bytes>,
         state: &Arc<State>,
         letter: &str,
     ) -> Prepared<'a, Bytes> {
@@ -236,7 +282,7 @@ mod tests {
             || state.clone(),
             false,
             |state| write(state, letter),
-            |bytes, _| Ok(bytes),
+            |draft, _| Ok(draft.close()),
         )
     }
 
@@ -264,6 +310,60 @@ mod tests {
         assert_eq!(state.users["a"].description, "xyz");
     }
 
+    /// Prepares these changes before raft appends any. Returns the entry that each has got, whether
+    /// each entry succeeds, and the state after all.
+    fn waiting_together(letters: &[&str]) -> (Vec<usize>, Vec<bool>, Arc<State>) {
+        let (speculative, mut state) = (SpeculativeState::default(), Arc::new(State::new()));
+        let (mut drafts, mut entries, mut in_flight) = (Vec::new(), Vec::new(), Vec::new());
+        for letter in letters {
+            let make = |state: &State| {
+                let mut command = write(state, letter)?.unwrap();
+                match *letter {
+                    "invalid" => command.ops[0].value = Some("{".into()),
+                    "conflict" => command.expects[0].revision = None,
+                    "stranger" => (command.expects, command.ops[0].key) = (vec![], "#other".into()),
+                    _ => {}
+                }
+                Ok(Some(command))
+            };
+            let send = |draft, _| {
+                drafts.push(draft);
+                Ok(drafts.len())
+            };
+            let Prepared::Sent(entry, change) =
+                speculative.prepare(|| state.clone(), false, make, send)
+            else {
+                panic!("{letter} was not sent")
+            };
+            entries.push(entry);
+            in_flight.push(change);
+        }
+        let done = drafts.into_iter().map(|draft| apply(&mut state, &draft.close())).collect();
+        (entries, done, state)
+    }
+
+    #[test]
+    fn changes_that_wait_together_share_an_entry_until_another_follows_it() {
+        let (entries, done, state) = waiting_together(&["a", "b", "c", "stranger", "d", "e"]);
+        assert_eq!((entries, done), (vec![1, 2, 2, 3, 4, 4], vec![true; 4]));
+        assert_eq!(state.users["a"].description, "abcde");
+    }
+
+    #[test]
+    fn a_change_that_will_fail_shares_no_entry() {
+        for bad in ["invalid", "conflict"] {
+            let (entries, done, _) = waiting_together(&["a", "b", bad, "c"]);
+            assert_eq!((entries, &done[..3]), (vec![1, 2, 3, 4], &[true, true, false][..]));
+            assert_eq!(waiting_together(&["a", bad, "b"]).0, [1, 2, 3]);
+        }
+    }
+
+    #[test]
+    fn a_shared_entry_is_bounded() {
+        let long = "a".repeat(super::super::open_entry::MERGED_BYTES_MAX / 3);
+        assert_eq!(waiting_together(&[&long, "b", "c", "d"]).0, [1, 2, 2, 3]);
+    }
+
     #[test]
     fn in_a_crowd_a_change_is_prepared_once_and_a_stranger_sees_only_what_is_committed() {
         let (speculative, state) = (SpeculativeState::default(), Arc::new(State::new()));
@@ -273,7 +373,8 @@ mod tests {
             times += 1;
             write(state, "z")
         };
-        let _third = speculative.prepare(|| state.clone(), false, make, |bytes, _| Ok(bytes));
+        let _third =
+            speculative.prepare(|| state.clone(), false, make, |draft, _| Ok(draft.close()));
         assert_eq!(times, 1);
         let count_users = |state: &State| {
             let mut txn = Txn::new(state);
@@ -281,7 +382,7 @@ mod tests {
             Ok(Some(txn.finish("test", 0)))
         };
         let Prepared::Sent(bytes, _) =
-            speculative.prepare(|| state.clone(), false, count_users, |bytes, _| Ok(bytes))
+            speculative.prepare(|| state.clone(), false, count_users, |draft, _| Ok(draft.close()))
         else {
             panic!("not sent")
         };
