@@ -34,11 +34,16 @@ pub fn data_partitions(
     shows_discarded: impl Fn(PartitionId) -> bool,
 ) -> Vec<u64> {
     let is_shown = |dp: &&Arc<DataPartition>| !dp.is_discard || shows_discarded(dp.partition_id);
-    let recorded = state.data_partitions_on(addr).filter(is_shown).map(|dp| dp.partition_id);
+    // In a pass of its own, the processor fetches several records from memory at a time.
+    let recorded: Vec<_> = state.data_partitions_on(addr).collect();
+    let recorded = recorded.into_iter().filter(is_shown).map(|dp| dp.partition_id);
     let unsettled = unsettled(state, PartitionKind::Data, addr)
         .filter(|id| state.data_partitions.get(id).as_ref().is_none_or(is_shown));
-    let ids: BTreeSet<_> = recorded.chain(unsettled).collect();
-    ids.into_iter().map(|id| id.0).collect()
+    let mut ids: Vec<_> = recorded.map(|id| id.0).collect();
+    ids.extend(unsettled.map(|id| id.0));
+    ids.sort_unstable();
+    ids.dedup();
+    ids
 }
 
 /// Meta partitions that the node may hold.

@@ -53,13 +53,22 @@ impl<'a> ReplicaReport<'a> {
         if node.strays.is_nil() {
             return List::NIL;
         }
-        // In short passes the processor fetches from memory for several replicas at a time.
-        let found = |id: &PartitionId| Some((record_of(*id)?, reports.data_partition(*id)?));
-        let found: Vec<_> = node.partitions.iter().filter_map(found).collect();
-        let replicas =
-            found.into_iter().filter_map(|(record, it)| Some((record, it.replica(addr)?)));
-        let replicas: Vec<_> = replicas.collect();
-        let known = replicas.into_iter().map(|(record, replica)| Self::known(record, replica));
+        let found =
+            node.partitions.iter().filter_map(|id| Some((*id, reports.data_partition(*id)?)));
+        let found: Vec<_> = found.collect();
+        let found: Vec<_> =
+            found.iter().filter_map(|(id, it)| Some((record_of(*id)?, *it))).collect();
+        prefetch(&found, |(record, it)| {
+            record.peers.len() + record.replicas.len() + it.replicas.len()
+        });
+        prefetch(&found, |(record, _)| record.vol_name.len());
+        prefetch(&found, |(record, _)| record.vol_name.bytes().next().map_or(0, usize::from));
+        prefetch(&found, |(_, it)| {
+            it.replicas.iter().map(|it| it.addr.len() + it.contents.disk.len()).sum()
+        });
+        let known = found
+            .into_iter()
+            .filter_map(|(record, it)| Some(Self::known(record, it.replica(addr)?)));
         known.chain(node.strays.iter().map(Self::Stray)).collect::<Vec<_>>().into()
     }
 
@@ -91,6 +100,12 @@ impl<'a> ReplicaReport<'a> {
             Self::Stray(stray) => &stray.disk_path,
         }
     }
+}
+
+/// Loads what `read` touches into the cache. A node's replicas lie scattered over a gigabyte, and only
+/// in so short a loop does the processor wait for many of them at once.
+fn prefetch<T>(items: &[T], read: impl Fn(&T) -> usize) {
+    std::hint::black_box(items.iter().map(read).sum::<usize>());
 }
 
 #[cfg(test)]

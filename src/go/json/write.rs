@@ -41,6 +41,7 @@ struct Open<'a> {
 }
 
 impl<'a> Encoder<'a> {
+    #[inline]
     fn open(self, open: u8, close: &'static [u8]) -> Open<'a> {
         self.out.push(open);
         Open { out: self.out, first: true, close }
@@ -55,6 +56,7 @@ impl<'a> Encoder<'a> {
 }
 
 impl Open<'_> {
+    #[inline]
     fn comma(&mut self) {
         if !self.first {
             self.out.push(b',');
@@ -77,6 +79,7 @@ impl Open<'_> {
         value.serialize(Encoder { out: self.out })
     }
 
+    #[inline]
     fn close(self) {
         self.out.extend_from_slice(self.close);
     }
@@ -131,6 +134,7 @@ static IS_PLAIN: [bool; 256] = {
 
 macro_rules! numbers {
     ($($method:ident $write:ident $kind:ty;)*) => {$(
+        #[inline]
         fn $method(self, value: $kind) -> Result<(), Error> {
             CompactFormatter.$write(self.out, value).map_err(Error::io)
         }
@@ -167,6 +171,10 @@ impl<'a> ser::Serializer for Encoder<'a> {
     }
 
     fn serialize_f64(self, value: f64) -> Result<(), Error> {
+        // Most are 0 or 1.
+        if f64::from(value as u32).to_bits() == value.to_bits() {
+            return self.serialize_u32(value as u32);
+        }
         finite(value.is_finite(), value)?;
         self.out.extend_from_slice(text_of_f64(value).as_bytes());
         Ok(())
@@ -176,6 +184,7 @@ impl<'a> ser::Serializer for Encoder<'a> {
         self.serialize_str(value.encode_utf8(&mut [0; 4]))
     }
 
+    #[inline]
     fn serialize_str(self, value: &str) -> Result<(), Error> {
         write_str(self.out, value);
         Ok(())
@@ -185,6 +194,7 @@ impl<'a> ser::Serializer for Encoder<'a> {
         self.serialize_str(&base64::engine::general_purpose::STANDARD.encode(value))
     }
 
+    #[inline]
     fn serialize_none(self) -> Result<(), Error> {
         self.serialize_unit()
     }
@@ -193,6 +203,7 @@ impl<'a> ser::Serializer for Encoder<'a> {
         value.serialize(self)
     }
 
+    #[inline]
     fn serialize_unit(self) -> Result<(), Error> {
         self.out.extend_from_slice(b"null");
         Ok(())
@@ -233,6 +244,7 @@ impl<'a> ser::Serializer for Encoder<'a> {
         Ok(())
     }
 
+    #[inline]
     fn serialize_seq(self, _len: Option<usize>) -> Result<Open<'a>, Error> {
         Ok(self.open(b'[', b"]"))
     }
@@ -255,10 +267,12 @@ impl<'a> ser::Serializer for Encoder<'a> {
         Ok(self.open_variant(variant, b'[', b"]}"))
     }
 
+    #[inline]
     fn serialize_map(self, _len: Option<usize>) -> Result<Open<'a>, Error> {
         Ok(self.open(b'{', b"}"))
     }
 
+    #[inline]
     fn serialize_struct(self, name: &'static str, _len: usize) -> Result<StructEncoder<'a>, Error> {
         Ok(if name == RAW_VALUE {
             StructEncoder::Raw(self.out)
@@ -293,6 +307,7 @@ macro_rules! items {
             fn $method<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), Error> {
                 self.item(value)
             }
+            #[inline]
             fn end(self) -> Result<(), Error> {
                 self.close();
                 Ok(())
@@ -334,6 +349,7 @@ impl ser::SerializeMap for Open<'_> {
         value.serialize(Encoder { out: self.out })
     }
 
+    #[inline]
     fn end(self) -> Result<(), Error> {
         self.close();
         Ok(())
@@ -352,6 +368,7 @@ impl ser::SerializeStructVariant for Open<'_> {
         self.field(key, value)
     }
 
+    #[inline]
     fn end(self) -> Result<(), Error> {
         self.close();
         Ok(())
@@ -380,6 +397,7 @@ impl ser::SerializeStruct for StructEncoder<'_> {
         }
     }
 
+    #[inline]
     fn end(self) -> Result<(), Error> {
         if let Self::Fields(open) = self {
             open.close();
@@ -414,6 +432,13 @@ mod tests {
         let want = "\"a\\\"\\\\/\\u003cb\\u003e\\u0026\\u2028\\u2029\u{20ac}\\n\\r\\t\\u0008\\u000c\\u001f\u{7f}é\"";
         assert_eq!(to_string(text).unwrap(), want);
         assert_eq!(serde_json::from_str::<String>(want).unwrap(), text);
+    }
+
+    #[test]
+    fn whole_floats_have_the_text_of_any_float() {
+        for value in [0.0, -0.0, 1.0, -1.0, 0.5, 4294967295.0, 4294967296.0] {
+            assert_eq!(to_string(&value).unwrap(), text_of_f64(value));
+        }
     }
 
     #[test]
