@@ -146,6 +146,11 @@ fn plain(text: &str) -> String {
     letters.map(|it| it.to_ascii_lowercase()).collect()
 }
 
+/// Whether so many typos turn one [`plain`] word into the other.
+fn is_within(typos: usize, one: &str, other: &str) -> bool {
+    one.len().abs_diff(other.len()) <= typos && strsim::damerau_levenshtein(one, other) <= typos
+}
+
 fn is_dry_word(word: &str) -> bool {
     let bare = ["x", "cfs", "is", "only", "just", "show"].iter().fold(word, |word, prefix| {
         word.strip_prefix(prefix).filter(|it| !it.is_empty()).unwrap_or(word)
@@ -153,11 +158,11 @@ fn is_dry_word(word: &str) -> bool {
     let bare = ["only", "mode", "run"]
         .iter()
         .fold(bare, |word, end| word.strip_suffix(end).unwrap_or(word));
-    let is_mistyped = |known: &&str| strsim::damerau_levenshtein(bare, known) <= 1;
+    let is_mistyped = |known: &&str| is_within(1, bare, known);
     word.contains("dry")
         || DRY_WORDS.contains(&bare)
         || ["plan", "preview", "simulate"].iter().any(is_mistyped)
-        || strsim::damerau_levenshtein(word, "dryrun") <= 1
+        || is_within(1, word, "dryrun")
 }
 
 fn asks_for_a_dry_run(route: &Route, Item { name, value, place, is_read }: &Item) -> bool {
@@ -182,7 +187,7 @@ fn meant(ctx: &Ctx, item: &Item) -> Option<&'static str> {
     let resembles = |known: &&str| {
         let allowed =
             usize::from(known.len() >= CHARS_MIN) + usize::from(known.len() >= 2 * CHARS_MIN);
-        strsim::damerau_levenshtein(&plain(known), &word) <= allowed
+        is_within(allowed, &plain(known), &word)
     };
     let params = ctx.route.params().map(|input| input.name);
     let mut missing = params.filter(|name| ctx.form.implicit.first(name).is_none());

@@ -105,7 +105,7 @@ const SYNONYMS: [[&str; 3]; 6] = [
 ];
 
 fn has(list: &str, word: &str) -> bool {
-    list.split_whitespace().any(|it| it == word)
+    list.contains(word) && list.split_whitespace().any(|it| it == word)
 }
 
 pub(crate) fn unsupported(what: &str, feature: &str) -> ApiError {
