@@ -45,7 +45,7 @@ pub struct Cluster {
     pub net: u8,
     /// Of one who may read.
     token: String,
-    nodes: Nodes,
+    pub nodes: Nodes,
     masters: Masters,
     leader: usize,
     last_volume: String,
@@ -130,6 +130,11 @@ impl Cluster {
         let until = Instant::now() + READY_WITHIN;
         while Instant::now() < until {
             for i in self.masters.running.keys().copied().collect::<Vec<_>>() {
+                if let Some(Ok(Some(status))) =
+                    self.masters.running.get_mut(&i).map(|it| it.try_wait())
+                {
+                    return Err(format!("master {i}: {status}\n{}", self.masters.printed(i)));
+                }
                 let addr = self.masters.addr(i);
                 let Ok(view) = get(&self.env, &addr, "/get/raftStatus").await else { continue };
                 let leader = view["Leader"].as_u64().unwrap_or_default() as usize;
@@ -285,11 +290,14 @@ impl Cluster {
     }
 
     /// Kills the leader with signal 9.
-    pub async fn fail_over(&mut self) -> Result<Vec<Figure>, String> {
+    pub async fn fail_over(&mut self, until_view: bool) -> Result<Vec<Figure>, String> {
         self.masters.kill(self.leader).await;
         let begun = Instant::now();
         self.find_leader().await?;
         let led = since("new leader after kill -9 of the leader", begun);
+        if !until_view {
+            return Ok(vec![led]);
+        }
         self.whole_view().await?;
         Ok(vec![led, since("complete volume view after kill -9 of the leader", begun)])
     }

@@ -72,12 +72,6 @@ impl Size {
     fn selects(&self, name: impl Display) -> bool {
         self.only.is_empty() || self.only.iter().any(|text| name.to_string().contains(text))
     }
-
-    /// Every node reports in this time, and equally often.
-    fn watches_for(&self) -> Duration {
-        let reports = self.reports.max(1);
-        Duration::from_secs(18_u64.div_ceil(reports) * reports)
-    }
 }
 
 #[tokio::main(flavor = "current_thread")]

@@ -16,7 +16,7 @@ use serde_json::json;
 use serde_json::value::RawValue;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use tokio::runtime::{Builder, Runtime};
 
@@ -30,16 +30,25 @@ pub struct Nodes {
     net: u8,
     written: usize,
     thread: Option<Runtime>,
-    is_hushed: Arc<AtomicBool>,
+    switches: Arc<Switches>,
+}
+
+#[derive(Default)]
+struct Switches {
+    is_hushed: AtomicBool,
+    /// Responses of a data node without replicas, between two with them.
+    unlisted: AtomicU64,
 }
 
 struct Node {
+    /// Counts its responses, from its own number on.
+    turn: AtomicU64,
     kind: Kind,
     addr: String,
     /// Replicas of a hundred that take writes.
     written: usize,
     reports: Mutex<Reports>,
-    is_hushed: Arc<AtomicBool>,
+    switches: Arc<Switches>,
 }
 
 #[derive(Default)]
@@ -99,7 +108,7 @@ impl Nodes {
             net,
             written,
             thread: Some(thread.expect("a thread")),
-            is_hushed: Arc::default(),
+            switches: Arc::default(),
         }
     }
 
@@ -110,13 +119,13 @@ impl Nodes {
     pub async fn start(&self, kind: Kind, number: usize, master: &str) -> Result<(), String> {
         let (env, addr) = (self.env.clone(), addr(kind, number, self.net));
         let at = addr.parse().map_err(|e| format!("{addr}: {e}"))?;
-        let is_hushed = self.is_hushed.clone();
         let node = Arc::new(Node {
             kind,
             addr: addr.clone(),
             written: self.written,
             reports: Mutex::default(),
-            is_hushed,
+            switches: self.switches.clone(),
+            turn: AtomicU64::new(number as u64),
         });
         let listens = self.thread.as_ref().expect("it runs").spawn(async move {
             let mut listener = env.network.listen(at).await?;
@@ -133,9 +142,14 @@ impl Nodes {
         crate::cluster::get(&self.env, master, &target).await.map(drop)
     }
 
+    /// Data nodes take turns to list their replicas, each in one of so many responses.
+    pub fn list_every(&self, responses: u64) {
+        self.switches.unlisted.store(responses.saturating_sub(1), Ordering::Relaxed);
+    }
+
     /// Nodes that are hushed take heartbeats, and post no reports.
     pub fn hush(&self, is_hushed: bool) {
-        self.is_hushed.store(is_hushed, Ordering::Relaxed);
+        self.switches.is_hushed.store(is_hushed, Ordering::Relaxed);
     }
 }
 
@@ -155,7 +169,7 @@ impl Node {
                     DISK
                 }
                 Opcode::DATA_NODE_HEARTBEAT | Opcode::META_NODE_HEARTBEAT => {
-                    if !self.is_hushed.load(Ordering::Relaxed) {
+                    if !self.switches.is_hushed.load(Ordering::Relaxed) {
                         // If it fails, the next heartbeat says it again.
                         tokio::spawn(self.clone().report(packet.data.clone()));
                     }
@@ -265,6 +279,9 @@ impl Node {
         };
         let head = head.to_string();
         let head = head.strip_suffix('}').expect("an object");
-        (format!(r#"{head},"{name}":["#), reports.list.clone())
+        let every = self.switches.unlisted.load(Ordering::Relaxed) + 1;
+        let lists =
+            self.kind == Kind::Meta || self.turn.fetch_add(1, Ordering::Relaxed) % every == 0;
+        (format!(r#"{head},"{name}":["#), if lists { reports.list.clone() } else { Arc::default() })
     }
 }

@@ -12,6 +12,8 @@ use std::time::Duration;
 use tokio::time::{sleep, sleep_until, Instant};
 
 const ASKS_FOR: Duration = Duration::from_secs(2);
+/// Three rounds of heartbeats.
+const WATCHES_FOR: Duration = Duration::from_secs(18);
 /// A leader checks partitions more closely for so long after their first report.
 const CALMS_DOWN_FOR: Duration = Duration::from_secs(36);
 const SNAPSHOT: &str = "writes during a snapshot transfer";
@@ -40,6 +42,10 @@ pub async fn run(
 impl Run<'_> {
     async fn measure(&mut self, stores: &Stores) -> Result<(), String> {
         let size = self.size;
+        // The Go master has no setting for the report interval, so its nodes keep it for it.
+        let lists_every =
+            if self.is_ours { 1 } else { size.reports / HEARTBEAT_INTERVAL.as_secs() };
+        self.cluster.nodes.list_every(lists_every);
         let started = self.cluster.restart(stores).await?;
         self.note([started]);
         let rounds = (size.partitions / FIRST_REPORTS_A_ROUND) as u32;
@@ -55,12 +61,12 @@ impl Run<'_> {
             sleep_until(asked + CALMS_DOWN_FOR).await;
         }
         if size.selects(IDLE) {
-            self.note([self.cluster.idle(size.watches_for()).await?]);
+            self.note([self.cluster.idle(WATCHES_FOR).await?]);
         }
         self.note(self.cluster.memory()?);
         // Before the floods of changes: the disk is busy with those for a while.
         if size.selects(&TOGETHER[0]) {
-            self.note(together(self.cluster, size, size.watches_for()).await?);
+            self.note(together(self.cluster, size, WATCHES_FOR).await?);
         }
         // While both programs hold the same records: the faster one gets more of them later.
         if size.selects(RESTART) {
@@ -82,7 +88,8 @@ impl Run<'_> {
             self.cluster.protect().await?;
             self.ask(OURS).await?;
         }
-        let failed_over = self.cluster.fail_over().await?;
+        // Real nodes would tell a new Go leader sooner.
+        let failed_over = self.cluster.fail_over(lists_every <= 1).await?;
         self.note(failed_over);
         Ok(())
     }

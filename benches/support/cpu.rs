@@ -25,7 +25,9 @@ impl CpuMeter {
     /// CPU seconds since the start. Wrong by a few ticks at most, and only if a thread has ended.
     pub fn seconds(&self) -> f64 {
         let now = Self::start(self.pid);
-        (now.of_threads - self.of_threads).max(now.of_process - self.of_process - 2.0 * TICK)
+        (now.of_threads - self.of_threads)
+            .max(now.of_process - self.of_process - 2.0 * TICK)
+            .max(0.0)
     }
 }
 
