@@ -11,10 +11,13 @@ use cfs_master::env::{
     Batch, BoxFuture, Durability, Env, Mono, Store, StoreError, TaskHandle, Tasks, View,
 };
 use cfs_master::ids::{Index, MasterId, Term};
+use cfs_master::raft::frame::Frame;
+use cfs_master::raft::message::Envelope;
 use cfs_master::raft::{
-    start, Change, Entry, Membership, Options, Payload, ProposeError, Raft, Refusal, Role,
+    start, Change, Entry, Membership, Options, Payload, ProposeError, Raft, Reader, Refusal, Role,
     StartError, State, StateMachine, Stopped,
 };
+use raft::eraftpb::{Message, MessageType};
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
 use std::ops::Bound;
@@ -23,6 +26,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tempfile::TempDir;
+use tokio::io::AsyncWriteExt;
 
 const TICK: Duration = Duration::from_millis(40);
 /// Far above what anything here takes, also on a busy machine.
@@ -621,4 +625,39 @@ async fn noise_on_the_replica_port_harms_no_master() {
     }
     group.set("a", "1").await;
     assert_eq!(group.leader().await, leader);
+}
+
+/// The leader learns of that term only with its next heartbeat, and a read comes first.
+#[tokio::test(flavor = "multi_thread")]
+async fn followers_in_a_later_term_confirm_no_read() {
+    let mut group = Group::new(24, &[1, 2, 3]);
+    group.start_all().await;
+    for _ in 0..5 {
+        let leader = group.leader().await;
+        let reader = Reader::start(group.raft(leader).clone());
+        // The first read makes it connect.
+        let _ = reader.read_index(group.within(5)).await;
+        group.set("a", "1").await;
+        let term = group.raft(leader).role().term.0 + 100;
+        for (to, follower) in group.running().filter(|(id, _)| *id != leader) {
+            let (from, msg_type) = (6 - leader - to, MessageType::MsgHeartbeat as i32);
+            let message = Some(Message { msg_type, from, to, term, ..Message::default() });
+            let (to_incarnation, mut frame) = (follower.status().incarnation, Vec::new());
+            let from_addr = group.addr(from);
+            Frame::Message(Envelope {
+                from,
+                from_addr,
+                to,
+                to_incarnation,
+                message,
+                ..Envelope::default()
+            })
+            .encode(&mut frame);
+            let port = group.addr(to).replace("17010", "15902");
+            tokio::net::TcpStream::connect(port).await.unwrap().write_all(&frame).await.unwrap();
+            follower.watch().wait_for(|role| role.term.0 >= term).await.unwrap();
+        }
+        let read = reader.read_index(group.within(5)).await;
+        assert!(read.is_err() || group.raft(leader).role().term.0 > term, "{read:?}");
+    }
 }

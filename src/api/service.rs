@@ -202,8 +202,10 @@ impl Service {
         self.hold_body(route, pending).await?;
         if route.served != Served::Any && matches!(leadership, Leadership::Leader { .. }) {
             let deadline = self.master.env.now() + limits::CONFIRM_LEADERSHIP_TIMEOUT;
-            let leads = self.master.raft().role().leads()
-                && (!route.may_only_read || self.master.confirm_leadership(deadline).await.is_ok());
+            let leads = match route.may_only_read {
+                true => self.master.confirm_read(deadline).await.is_ok(),
+                false => self.master.raft().role().leads(),
+            };
             if !leads {
                 return Ok((Decision::Wait("no leader".into()), None));
             }

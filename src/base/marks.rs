@@ -27,6 +27,8 @@ marks! {
     MembershipChanged,
     /// A master learns that its state differs from the majority's.
     StateDistrusted,
+    /// The followers that a leader has chosen did not confirm its reads.
+    ReadRoundFailed,
     /// A proposal did not get the index that was guessed for it.
     ProposalDisplaced,
     /// A transaction is built again after a conflict.

@@ -44,7 +44,7 @@ use crate::features::hooks;
 use crate::features::memory::Recorded;
 use crate::ids::Term;
 use crate::plan::reports::Reports;
-use crate::raft::{Proposed, Raft};
+use crate::raft::{Proposed, Raft, Reader};
 use crate::state::{Outcome, State};
 use crate::wire::reply::{errors, ApiError};
 use leadership::Leadership;
@@ -59,6 +59,7 @@ pub struct Master {
     pub env: Env,
     pub config: Arc<Config>,
     raft: Raft<Outcome>,
+    reader: Reader<Outcome>,
     published: Published,
     disks: Disks,
     live: Remembered,
@@ -96,6 +97,7 @@ impl Master {
         let master = Arc::new(Self {
             env,
             config,
+            reader: Reader::start(raft.clone()),
             raft,
             published,
             disks,
@@ -213,6 +215,14 @@ impl Master {
             Ok(_) => Ok(()),
             Err(_) => Err(errors::NO_LEADER),
         }
+    }
+
+    /// The same at less cost, for a caller on the threads of requests.
+    ///
+    /// # Errors
+    /// As [`Master::confirm_leadership`].
+    pub async fn confirm_read(&self, deadline: Mono) -> Result<(), ApiError> {
+        self.reader.read_index(deadline).await.map(drop).map_err(|_| errors::NO_LEADER)
     }
 
     /// The term in which this master leads and may act on nodes, if it does.

@@ -10,18 +10,19 @@ use tokio::sync::oneshot;
 /// A command on its way to the log.
 pub enum Draft {
     Final(Bytes),
+    /// `bytes` is its size so far.
     /// The driver calls `close` when it appends the entry, and never if it refuses it before.
     Open {
-        bytes_max: usize,
+        bytes: usize,
         close: Box<dyn FnOnce() -> Bytes + Send>,
     },
 }
 
 impl Draft {
-    pub(super) fn bytes_max(&self) -> usize {
+    pub(super) fn bytes(&self) -> usize {
         match self {
             Self::Final(bytes) => bytes.len(),
-            Self::Open { bytes_max, .. } => *bytes_max,
+            Self::Open { bytes, .. } => *bytes,
         }
     }
 

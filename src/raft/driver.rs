@@ -6,7 +6,6 @@ use super::agreement::Digest;
 use super::applier::{Done, Work};
 use super::clocks::Clocks;
 use super::election::{self, ElectionTimeout};
-use super::gathering;
 use super::handle::{Request, Shared};
 use super::heartbeats::Heartbeats;
 use super::hello::{Identity, Own};
@@ -15,7 +14,7 @@ use super::log::Log;
 use super::message::{is_request, Envelope, Hello};
 use super::outgoing::Outgoing;
 use super::propose::{PendingChange, Proposal, Waiter};
-use super::reads::{Read, Reads};
+use super::reads::Reads;
 use super::states::States;
 use super::transport::Transport;
 use super::{Change, Membership, Options, ProposeError, Refusal, Stopped};
@@ -45,7 +44,6 @@ pub enum Event {
 /// Where the driver's input comes from.
 pub struct Inputs<O> {
     pub requests: mpsc::UnboundedReceiver<Request<O>>,
-    pub reads: gathering::Receiver<Read>,
     pub inbox: mpsc::Receiver<Incoming>,
     pub done: mpsc::UnboundedReceiver<Done>,
     pub events: mpsc::UnboundedReceiver<Event>,
@@ -97,6 +95,8 @@ pub struct Driver<O> {
     pub(super) backlog_bytes: usize,
     /// Not yet in the log.
     pub(super) proposals: Vec<Proposal<O>>,
+    /// The last of them need not wait for its proposer any longer.
+    pub(super) is_released: bool,
     pub(super) waiters: VecDeque<Waiter<O>>,
     pub(super) reads: Reads,
     pub(super) changes: VecDeque<PendingChange<O>>,
@@ -123,7 +123,6 @@ pub struct Driver<O> {
 enum Input<O> {
     Stop,
     Tick,
-    ReadsAreDue,
     Done(Option<Done>),
     Event(Event),
     Incoming(Incoming),
@@ -173,6 +172,7 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
             dispatched: applied,
             backlog_bytes: 0,
             proposals: Vec::new(),
+            is_released: false,
             waiters: VecDeque::new(),
             reads: Reads::default(),
             changes: VecDeque::new(),
@@ -227,48 +227,35 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
         let first = self.next_input().await;
         self.take(first)?;
         self.take_what_is_there()?;
-        self.append_proposals();
+        self.append_due_proposals();
         self.begin_change();
-        self.take_reads();
+        self.confirm_reads();
         self.settle();
         Ok(())
     }
 
-    /// Takes the reads that have come, and begins their round if it is due.
-    fn take_reads(&mut self) {
-        while let Some(read) = self.inputs.reads.take() {
-            self.reads.add(read);
-        }
+    /// Begins a round for the reads that wait, unless one is in flight.
+    pub(super) fn confirm_reads(&mut self) {
         if !self.leads() {
             self.reads.fail(&self.not_leader());
         }
-        let now = self.env.now();
-        if let Some(round) = self.leads_ready().then(|| self.reads.begin_round(now)).flatten() {
-            self.confirm_leadership(round);
+        if let Some(round) = self.leads_ready().then(|| self.reads.begin_round()).flatten() {
+            self.node.read_index(round.to_be_bytes().to_vec());
         }
     }
 
     async fn next_input(&mut self) -> Input<O> {
-        let (reads, until) = match self.leads_ready() {
-            true => self.reads.awaited(self.env.now()),
-            false => (1, None),
-        };
         let tick = self.next_tick();
-        let wake = until.map_or(tick, |at| at.min(tick));
         let inputs = &mut self.inputs;
         let leaving = self.leaving.is_some();
         tokio::select! {
             biased;
             () = async { drop(inputs.stop.wait_for(|stop| *stop).await) }, if !leaving => Input::Stop,
-            () = self.env.clock.sleep_until(wake) => match wake < tick {
-                true => Input::ReadsAreDue,
-                false => Input::Tick,
-            },
+            () = self.env.clock.sleep_until(tick) => Input::Tick,
             done = inputs.done.recv() => Input::Done(done),
             Some(event) = inputs.events.recv() => Input::Event(event),
             Some(incoming) = inputs.inbox.recv() => Input::Incoming(incoming),
             Some(request) = inputs.requests.recv() => Input::Request(request),
-            () = inputs.reads.wait_for(reads) => Input::ReadsAreDue,
         }
     }
 
@@ -297,7 +284,6 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
         match input {
             Input::Stop => self.begin_to_leave()?,
             Input::Tick => self.tick()?,
-            Input::ReadsAreDue => {}
             Input::Done(Some(done)) => self.take_done(done)?,
             Input::Done(None) => {
                 return Err(Stopped::Failed("the state machine task has exited".into()))
@@ -382,6 +368,7 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
             Event::Unreachable(id) => self.node.report_unreachable(id.0),
             Event::Ended(id) => {
                 self.node.report_unreachable(id.0);
+                self.heartbeats.awaited.insert(id);
                 if self.leader() == Some(id) {
                     election::hasten(&mut self.node);
                 }
@@ -475,7 +462,10 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
             return;
         }
         if message.msg_type() == MessageType::MsgHeartbeatResponse {
-            self.heartbeat_answered(from);
+            self.heartbeats.awaited.remove(&from);
+        }
+        if message.msg_type() == MessageType::MsgTransferLeader {
+            self.append_proposals();
         }
         if let Err(e) = self.node.step(message) {
             tracing::debug!(from = from.0, "ignored a raft message from another master: {e}");

@@ -22,6 +22,8 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
 
     /// Hands over to the voter with the longest log. False: no other voter, or not the leader.
     pub(super) fn hand_over(&mut self) -> bool {
+        // During the transfer they would be refused.
+        self.append_proposals();
         let progress = self.node.raft.prs();
         let heir = self
             .membership
@@ -48,6 +50,7 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
             return Err(Stopped::Requested);
         }
         self.begin_tick(now);
+        self.is_released = true;
         // A follower's ticks lead to an election, for which it needs the group's state and disk.
         if self.leads() || self.may_lead() {
             self.node.tick();

@@ -1,9 +1,9 @@
-//! A channel whose receiver sleeps until enough has come. To wake a thread for each item would cost
+//! A channel whose receiver sleeps until enough has come. To wake a task for each item would cost
 //! more than the item.
 
 use std::sync::atomic::{AtomicIsize, Ordering};
 use std::sync::Arc;
-use tokio::sync::mpsc::{self, error::SendError};
+use tokio::sync::mpsc;
 use tokio::sync::Notify;
 
 pub struct Sender<T> {
@@ -29,14 +29,13 @@ pub fn channel<T>() -> (Sender<T>, Receiver<T>) {
 }
 
 impl<T> Sender<T> {
-    /// # Errors
-    /// The receiver is gone.
-    pub fn send(&self, item: T) -> Result<(), SendError<T>> {
-        self.items.send(item)?;
+    /// False: the receiver is gone, and the item may be neither taken nor dropped.
+    pub fn send(&self, item: T) -> bool {
+        drop(self.items.send(item));
         if self.bell.missing.fetch_sub(1, Ordering::AcqRel) == 1 {
             self.bell.rung.notify_one();
         }
-        Ok(())
+        !self.items.is_closed()
     }
 }
 
@@ -67,13 +66,13 @@ mod tests {
     #[test]
     fn the_receiver_wakes_with_the_last_item_that_it_waits_for() {
         let (sender, mut receiver) = channel();
-        sender.send(1).unwrap();
+        assert!(sender.send(1));
         assert!(receiver.wait_for(1).now_or_never().is_some());
         let mut three = pin!(receiver.wait_for(3));
         assert!(three.as_mut().now_or_never().is_none());
-        sender.send(2).unwrap();
+        assert!(sender.send(2));
         assert!(three.as_mut().now_or_never().is_none());
-        sender.send(3).unwrap();
+        assert!(sender.send(3));
         assert!(three.now_or_never().is_some());
     }
 
@@ -85,7 +84,7 @@ mod tests {
         for _ in 0..10_000 {
             for _ in 0..3 {
                 let sender = sender.clone();
-                env.spawn("sender", async move { sender.send(()).unwrap() });
+                env.spawn("sender", async move { assert!(sender.send(())) });
             }
             let mut missing = 3;
             while missing > 0 {

@@ -3,8 +3,8 @@
 use super::applier::Reply;
 use super::course::Guess;
 use super::draft::{Draft, Proposed};
-use super::gathering;
 use super::hello::{ask, Identity};
+use super::reader::Leading;
 use super::reads::Read;
 use super::{Change, Membership, MembershipError, ProposeError, Refusal, Role, Status, Stopped};
 use crate::env::{Env, Mono};
@@ -38,11 +38,12 @@ pub struct Shared<O> {
     pub replica_port: u16,
     /// Unbounded, because each request holds its permits.
     pub requests: mpsc::UnboundedSender<Request<O>>,
-    pub reads: gathering::Sender<Read>,
     pub permits: Permits,
     pub role: watch::Sender<Role>,
     pub status: Mutex<Arc<Status>>,
     pub membership: Mutex<Arc<Membership>>,
+    /// Unlike `status`, it is never behind what the driver has sent or handed on to be applied.
+    pub(super) leading: Mutex<Option<Leading>>,
     pub pulse: Pulse,
     /// Index of the last entry that is applied here.
     pub applied: Arc<AtomicU64>,
@@ -83,7 +84,7 @@ pub struct Permits {
     proposals: Arc<Semaphore>,
     /// In KiB.
     proposal_kib: Arc<Semaphore>,
-    reads: Arc<Semaphore>,
+    pub(super) reads: Arc<Semaphore>,
     changes: Arc<Semaphore>,
 }
 
@@ -114,6 +115,8 @@ pub enum Request<O> {
         reply: Reply<O>,
         room: OwnedSemaphorePermit,
     },
+    Release,
+    Read(Read),
     Campaign,
     HandOver,
 }
@@ -157,7 +160,7 @@ impl<O: Clone + Send + Sync + 'static> Raft<O> {
         guess: Option<Guess>,
         deadline: Mono,
     ) -> Result<Proposed<O>, ProposeError> {
-        let bytes = command.bytes_max();
+        let bytes = command.bytes();
         assert!(bytes > 0, "an empty entry is no command");
         if bytes > limits::COMMAND_BYTES_MAX {
             return Err(Refusal::TooLarge { bytes }.into());
@@ -181,27 +184,46 @@ impl<O: Clone + Send + Sync + 'static> Raft<O> {
         Ok(Proposed::new(outcome))
     }
 
+    /// Lets the last [`Draft::Open`] be appended. Otherwise it may wait until the next tick.
+    pub fn release(&self) {
+        // Nothing to do when raft has ended.
+        let _ = self.request(Request::Release);
+    }
+
     /// Confirms that this master still leads, and waits until everything that was committed before
     /// the call is applied here. Many callers share one round of heartbeats.
     pub async fn read_index(&self, deadline: Mono) -> Result<Index, Refusal> {
-        self.check_leads()?;
-        if mutant!("stale read after losing leadership") {
-            return Ok(self.status().applied);
+        match self.read_index_alone()? {
+            Some(index) => Ok(index),
+            None => self.read_by_driver(None, deadline).await,
         }
-        // No other master can lead without the vote of the only voter.
-        let status = self.status();
-        if status.role.ready && status.voters().eq([status.id]) {
-            return Ok(Index(self.shared.applied.load(Ordering::Acquire)));
-        }
+    }
+
+    /// `confirmed`: a quorum has confirmed this commit index already, and it only has to be applied.
+    pub(super) async fn read_by_driver(
+        &self,
+        confirmed: Option<u64>,
+        deadline: Mono,
+    ) -> Result<Index, Refusal> {
         let room =
             self.shared.permits.reads.clone().try_acquire_owned().map_err(|_| Refusal::Busy)?;
         let (reply, index) = oneshot::channel();
-        self.shared.reads.send(Read { reply, _room: Some(room) }).map_err(|_| Refusal::Stopped)?;
+        self.request(Request::Read(Read { confirmed, reply, _room: Some(room) }))?;
         match self.shared.env.until(deadline, index).await {
             Ok(Ok(index)) => index,
             Ok(Err(_)) => Err(Refusal::Stopped),
             Err(_) => Err(Refusal::Deadline),
         }
+    }
+
+    /// The index of a read that needs no round. `None`: there are other voters.
+    pub(super) fn read_index_alone(&self) -> Result<Option<Index>, Refusal> {
+        self.check_leads()?;
+        // No other master can lead without the vote of the only voter.
+        let status = self.status();
+        let is_alone = status.role.ready && status.voters().eq([status.id]);
+        let is_sure = is_alone || mutant!("stale read after losing leadership");
+        Ok(is_sure.then(|| Index(self.shared.applied.load(Ordering::Acquire))))
     }
 
     /// Changes the group by one member and waits until that is applied here. An added master is

@@ -1,10 +1,8 @@
-//! Spares heartbeats. An idle leader sends fewer, and a round of reads asks only as many followers as
-//! a quorum needs. Raft tolerates the loss of any message, so neither affects safety.
+//! An idle leader sends fewer heartbeats. Raft tolerates the loss of any message, so that is safe.
 
 use super::driver::Driver;
 use crate::env::Mono;
 use crate::ids::MasterId;
-use raft::eraftpb::MessageType;
 use std::collections::BTreeSet;
 
 /// An idle leader sends at least so many heartbeats per election timeout.
@@ -12,13 +10,13 @@ const IDLE_HEARTBEATS: usize = 8;
 
 pub struct Heartbeats {
     last_tick: Mono,
-    /// The voters that were first to respond since the last tick.
-    fastest: BTreeSet<u64>,
+    /// Masters whose process has ended. One that starts again needs a heartbeat to find the leader.
+    pub awaited: BTreeSet<MasterId>,
 }
 
 impl Heartbeats {
     pub fn new(now: Mono) -> Self {
-        Self { last_tick: now, fastest: BTreeSet::new() }
+        Self { last_tick: now, awaited: BTreeSet::new() }
     }
 }
 
@@ -37,7 +35,7 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
             self.node.raft.election_elapsed +=
                 (passed as u32).clamp(1, self.idle_ticks()) as usize - 1;
         }
-        self.heartbeats = Heartbeats::new(now);
+        self.heartbeats.last_tick = now;
     }
 
     fn idle_ticks(&self) -> u32 {
@@ -52,35 +50,7 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
             && self.leaving.is_none()
             && self.states.distrusted.is_none()
             && self.reads.len() == 0
+            && !self.heartbeats.awaited.iter().any(|id| self.membership.members.contains_key(id))
             && raft.prs().iter().all(|(id, it)| *id == raft.id || it.committed_index == last)
-    }
-
-    /// Followers that make a quorum with the leader.
-    fn followers_needed(&self) -> usize {
-        self.membership.voters().count() / 2
-    }
-
-    pub(super) fn heartbeat_answered(&mut self, by: MasterId) {
-        let has_room = self.heartbeats.fastest.len() < self.followers_needed();
-        if has_room && self.membership.voters().any(|id| id == by) {
-            self.heartbeats.fastest.insert(by.0);
-        }
-    }
-
-    /// Has a quorum confirm the leadership. If a chosen follower is silent, the next tick asks all.
-    pub(super) fn confirm_leadership(&mut self, round: u64) {
-        let earlier = self.node.raft.msgs.len();
-        self.node.read_index(round.to_be_bytes().to_vec());
-        let log = &self.node.raft.raft_log;
-        // While entries are in flight, any follower may be waiting for its disk.
-        let is_settled = log.committed == log.last_index();
-        let fastest = &self.heartbeats.fastest;
-        if is_settled && fastest.len() == self.followers_needed() {
-            let messages = &mut self.node.raft.msgs;
-            let asked = messages.split_off(earlier).into_iter().filter(|it| {
-                it.msg_type() != MessageType::MsgHeartbeat || fastest.contains(&it.to)
-            });
-            messages.extend(asked);
-        }
     }
 }

@@ -11,7 +11,7 @@ use crate::limits;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 /// What this master tells others of its disk.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,6 +37,8 @@ pub struct Identity {
     pub cluster: String,
     /// A master that it has asked guards its replica port.
     pub has_met_guard: AtomicBool,
+    /// Raised before any message of the term is sent; 0 until the driver runs.
+    pub term: AtomicU64,
 }
 
 impl Identity {
@@ -51,6 +53,7 @@ impl Identity {
             token: 0,
             cluster: String::new(),
             has_met_guard: AtomicBool::new(false),
+            term: AtomicU64::new(0),
         }
     }
 
@@ -90,6 +93,7 @@ impl Identity {
             group: self.group(),
             token: self.token,
             about,
+            round: 0,
         }
     }
 
@@ -115,6 +119,8 @@ impl Identity {
             member_addr: member_addr.unwrap_or_default(),
             cluster: self.cluster.clone(),
             guards: false,
+            round: hello.round,
+            term: self.term.load(Ordering::SeqCst),
         }
     }
 }

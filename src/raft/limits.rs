@@ -41,7 +41,7 @@ pub const SNAPSHOT_ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 pub const SNAPSHOT_KEPT_FOR: Duration = Duration::from_secs(10);
 /// A learner whose log is this close to the leader's is made a voter, entries.
 pub const PROMOTION_LAG_MAX: u64 = 256;
-/// Reads that follow others at once wait so long at most, to share a round of raft's heartbeats.
+/// Reads that follow others at once wait so long at most, to share a round.
 pub const READS_GATHERED_FOR: Duration = Duration::from_millis(1);
 /// So many do not wait for more.
 pub const READS_GATHERED_MAX: usize = 16;

@@ -59,6 +59,9 @@ pub struct Hello {
     /// With it, the hello asks only for that and has no effect.
     #[prost(message, optional, tag = "7")]
     pub about: Option<Claim>,
+    /// The reply repeats it.
+    #[prost(uint64, tag = "8")]
+    pub round: u64,
 }
 
 /// A sender says that it is this master.
@@ -103,6 +106,12 @@ pub struct HelloReply {
     /// It takes frames only from confirmed members.
     #[prost(bool, tag = "11")]
     pub guards: bool,
+    /// That of the question.
+    #[prost(uint64, tag = "12")]
+    pub round: u64,
+    /// Its raft term: it has voted in no later one. 0: not told.
+    #[prost(uint64, tag = "13")]
+    pub term: u64,
 }
 
 /// What the master that was asked knows of the asking one. Zero: the reply cannot be read.

@@ -65,6 +65,7 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
                 reply.fail(Refusal::Deadline.into())
             }
             Request::Propose { command, guess, reply, room: (_slot, _kib), .. } => {
+                self.is_released = false;
                 self.proposals.push(Proposal {
                     command,
                     guess,
@@ -79,6 +80,11 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
                     reply: Some((reply, Room::Change { _slot: room })),
                 });
             }
+            Request::Release => self.is_released = true,
+            Request::Read(read) => {
+                self.reads.add(read);
+                self.reads.applied(self.applied);
+            }
             Request::Campaign if self.leads() => {}
             Request::Campaign if self.leader().is_some() => {
                 self.node.transfer_leader(self.options.id.0)
@@ -90,17 +96,21 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
         }
     }
 
+    /// A lone open entry collects commands until it is released and those before it are committed.
+    pub(super) fn append_due_proposals(&mut self) {
+        let log = &self.node.raft.raft_log;
+        let is_open = matches!(self.proposals[..], [Proposal { command: Draft::Open { .. }, .. }]);
+        let is_due = self.is_released && log.committed == log.last_index();
+        // A change of the membership would take the index that was guessed for it.
+        if !is_open || is_due || !self.changes.is_empty() {
+            self.append_proposals();
+        }
+    }
+
     /// Appends everything that was proposed in this round as one message: one broadcast, one sync.
     pub(super) fn append_proposals(&mut self) {
         let (term, next) = (self.node.raft.term, self.node.raft.raft_log.last_index() + 1);
         let (mut entries, mut waiting, mut courses) = (Vec::new(), Vec::new(), Vec::new());
-        // While the entries before it are replicated, an open one collects more commands.
-        let is_replicating = self.node.raft.raft_log.committed + 1 < next;
-        if is_replicating
-            && matches!(self.proposals[..], [Proposal { command: Draft::Open { .. }, .. }])
-        {
-            return;
-        }
         for Proposal { command, guess, reply, room } in std::mem::take(&mut self.proposals) {
             if guess.as_ref().is_some_and(|guess| !guess.admits(term, next + entries.len() as u64))
             {

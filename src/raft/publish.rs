@@ -1,9 +1,11 @@
 //! Publishes the role and the status of the driver.
 
 use super::driver::Driver;
+use super::reader::Leading;
 use super::{Member, MemberStatus, Progress, Role, State, Status};
 use crate::ids::{Index, MasterId, Term};
 use raft::{ProgressState, StateRole, Storage};
+use std::sync::atomic::Ordering;
 use std::sync::Arc;
 
 impl<O: Clone + Send + Sync + 'static> Driver<O> {
@@ -19,8 +21,17 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
         }
     }
 
+    /// Publishes what readers rely on. Called before messages or committed entries leave the driver.
+    pub(super) fn publish_term(&self) {
+        let (term, commit) = (self.node.raft.term, self.node.raft.raft_log.committed);
+        self.identity.term.store(term, Ordering::SeqCst);
+        let leading = || Leading { term, commit, membership: self.membership.clone() };
+        *self.shared.leading.lock() = self.leads_ready().then(leading);
+    }
+
     /// Publishes role and status. A leader that is handing over no longer calls itself ready.
     pub(super) fn publish(&mut self) {
+        self.publish_term();
         self.shared.pulse.beat(self.env.now());
         let ready =
             self.leads_ready() && self.leaving.is_none() && self.states.distrusted.is_none();

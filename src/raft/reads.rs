@@ -1,17 +1,14 @@
 //! Reads that wait for a confirmation of leadership. One round of heartbeats serves all reads that
 //! wait when it begins; later ones wait for the next round. Pure.
-//!
-//! A round costs as much as several reads. So one that follows another at once waits a moment, until it
-//! serves as many.
 
 use super::Refusal;
-use crate::env::Mono;
 use crate::ids::Index;
-use crate::limits::{READS_GATHERED_FOR, READS_GATHERED_MAX};
 use std::collections::BTreeMap;
 use tokio::sync::{oneshot, OwnedSemaphorePermit};
 
 pub struct Read {
+    /// The commit index that a quorum has confirmed for it already.
+    pub confirmed: Option<u64>,
     pub reply: oneshot::Sender<Result<Index, Refusal>>,
     pub _room: Option<OwnedSemaphorePermit>,
 }
@@ -23,36 +20,24 @@ pub struct Reads {
     /// The round under way and its number.
     round: Option<(u64, Vec<Read>)>,
     last_round: u64,
-    /// The next round waits for so many reads, until then at most.
-    gathers: (usize, Mono),
     /// Confirmed reads by the index that must be applied first.
     confirmed: BTreeMap<u64, Vec<Read>>,
 }
 
 impl Reads {
     pub fn add(&mut self, read: Read) {
-        self.waiting.push(read);
-    }
-
-    /// How many more reads begin the next round, and when it begins with fewer.
-    pub fn awaited(&self, now: Mono) -> (usize, Option<Mono>) {
-        let (count, until) = self.gathers;
-        match self.round {
-            Some(_) => (usize::MAX, None),
-            None if count > 1 && now < until => {
-                (count.saturating_sub(self.waiting.len()), Some(until))
-            }
-            None => (usize::from(self.waiting.is_empty()), None),
+        match read.confirmed {
+            Some(index) => self.confirmed.entry(index).or_default().push(read),
+            None => self.waiting.push(read),
         }
     }
 
     /// Begins a round if one is due, and returns its number.
-    pub fn begin_round(&mut self, now: Mono) -> Option<u64> {
+    pub fn begin_round(&mut self) -> Option<u64> {
         self.waiting.retain(|read| !read.reply.is_closed());
-        if self.awaited(now).0 > 0 {
+        if self.round.is_some() || self.waiting.is_empty() {
             return None;
         }
-        self.gathers = (self.waiting.len().min(READS_GATHERED_MAX), now + READS_GATHERED_FOR);
         self.last_round += 1;
         self.round = Some((self.last_round, std::mem::take(&mut self.waiting)));
         Some(self.last_round)
@@ -92,13 +77,10 @@ impl Reads {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::time::Duration;
-
-    const NOW: Mono = Mono(Duration::ZERO);
 
     fn read(reads: &mut Reads) -> oneshot::Receiver<Result<Index, Refusal>> {
         let (reply, answer) = oneshot::channel();
-        reads.add(Read { reply, _room: None });
+        reads.add(Read { confirmed: None, reply, _room: None });
         answer
     }
 
@@ -106,45 +88,27 @@ mod tests {
     fn one_round_serves_all_that_wait_and_later_ones_wait_for_the_next() {
         let mut reads = Reads::default();
         let (mut first, mut second) = (read(&mut reads), read(&mut reads));
-        assert_eq!(reads.begin_round(NOW), Some(1));
+        assert_eq!(reads.begin_round(), Some(1));
         let mut third = read(&mut reads);
-        assert_eq!(reads.begin_round(NOW), None);
+        assert_eq!(reads.begin_round(), None);
         reads.confirm(1, 7);
         reads.applied(6);
         assert!(first.try_recv().is_err());
         reads.applied(8);
         assert_eq!([first.try_recv(), second.try_recv()], [Ok(Ok(Index(8))), Ok(Ok(Index(8)))]);
         assert!(third.try_recv().is_err());
-        assert_eq!(reads.begin_round(NOW + READS_GATHERED_FOR), Some(2));
-    }
-
-    #[test]
-    fn a_round_waits_a_moment_for_as_many_reads_as_the_last_one_had() {
-        let (mut reads, later) = (Reads::default(), NOW + READS_GATHERED_FOR);
-        let mut callers = Vec::new();
-        let mut begins = |more: usize, now: Mono| {
-            callers.extend((0..more).map(|_| read(&mut reads)));
-            let round = reads.begin_round(now).inspect(|round| reads.confirm(*round, 1));
-            let (missing, until) = reads.awaited(now);
-            assert!(missing > 0, "no further round is due");
-            assert_eq!(until, (now < later).then_some(later));
-            round.is_some()
-        };
-        assert!(begins(3, NOW) && !begins(2, NOW) && begins(1, NOW));
-        assert!(begins(100, NOW) && begins(READS_GATHERED_MAX, NOW));
-        assert!(!begins(1, NOW) && begins(0, later));
-        assert!(begins(1, later), "a caller who is alone does not wait");
+        assert_eq!(reads.begin_round(), Some(2));
     }
 
     #[test]
     fn a_round_of_an_earlier_leadership_confirms_nothing() {
         let mut reads = Reads::default();
         let mut old = read(&mut reads);
-        reads.begin_round(NOW);
+        reads.begin_round();
         reads.fail(&Refusal::NotLeader { leader: None });
         assert!(matches!(old.try_recv(), Ok(Err(Refusal::NotLeader { .. }))));
         let mut new = read(&mut reads);
-        assert_eq!(reads.begin_round(NOW), Some(2));
+        assert_eq!(reads.begin_round(), Some(2));
         reads.confirm(1, 3);
         reads.applied(9);
         assert!(new.try_recv().is_err());
@@ -152,9 +116,20 @@ mod tests {
     }
 
     #[test]
+    fn a_confirmed_read_waits_for_its_index_and_for_no_round() {
+        let (mut reads, (reply, mut answer)) = (Reads::default(), oneshot::channel());
+        reads.add(Read { confirmed: Some(7), reply, _room: None });
+        assert_eq!(reads.begin_round(), None);
+        reads.applied(6);
+        assert!(answer.try_recv().is_err());
+        reads.applied(7);
+        assert_eq!(answer.try_recv(), Ok(Ok(Index(7))));
+    }
+
+    #[test]
     fn reads_without_a_caller_begin_no_round() {
         let mut reads = Reads::default();
         drop(read(&mut reads));
-        assert_eq!(reads.begin_round(NOW), None);
+        assert_eq!(reads.begin_round(), None);
     }
 }

@@ -44,8 +44,9 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
                 self.node.report_snapshot(to.0, SnapshotStatus::Failure);
             }
             self.settle();
-            // An open entry may have waited for this sync.
-            self.append_proposals();
+            // An open entry may have waited for this sync, and reads for the end of a round.
+            self.append_due_proposals();
+            self.confirm_reads();
         }
         // The library did not take this snapshot.
         self.received = None;
@@ -53,8 +54,9 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
             self.outgoing.asked = true;
             self.give(Work::Snapshot);
         }
-        let deferred = std::mem::take(&mut self.deferred);
+        let mut deferred = std::mem::take(&mut self.deferred);
         if !deferred.is_empty() {
+            self.node.mut_store().stage_hard_state(&mut deferred, self.hard.clone());
             self.store.write(deferred, Durability::Buffered).await.map_err(failed)?;
         }
         self.wait_for_backlog().await
@@ -154,6 +156,7 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
             }
             entries.push(Entry { index, term, payload });
         }
+        self.publish_term();
         self.backlog_bytes += bytes;
         let (membership, is_urgent) = (self.membership.clone(), self.leads());
         self.give(Work::Apply(Committed { entries, membership, replies, bytes, is_urgent }));
@@ -259,6 +262,9 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
     }
 
     fn send(&mut self, messages: Vec<Message>) {
+        if !messages.is_empty() {
+            self.publish_term();
+        }
         for message in messages {
             let to = MasterId(message.to);
             let snapshot = message.msg_type() == MessageType::MsgSnapshot;

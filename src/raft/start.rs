@@ -3,12 +3,10 @@
 use super::applier;
 use super::bootstrap::wait_for_group;
 use super::driver::{Beginning, Driver, Event, Inputs};
-use super::gathering;
 use super::handle::{Permits, Pulse, Raft, Request, Shared};
 use super::hello::{Identity, Own};
 use super::listener::{Incoming, Server};
 use super::log::{Log, Point};
-use super::reads::Read;
 use super::trust::{Access, Trust};
 use super::{Entry, Member, Membership, Options, Payload, Role, StateMachine, Status, Stopped};
 use crate::env::{Batch, Durability, Env, Purpose, Store, StoreError};
@@ -99,7 +97,6 @@ pub async fn start_with<M: StateMachine>(
     let server = env.spawn("raft listener", server.run(listener));
 
     let (requests_in, requests) = mpsc::unbounded_channel();
-    let (reads_in, reads) = gathering::channel();
     let status = Status { id: options.id, incarnation: log.incarnation(), ..Status::default() };
     let shared = Arc::new(Shared {
         env: env.clone(),
@@ -107,11 +104,11 @@ pub async fn start_with<M: StateMachine>(
         errands,
         replica_port: options.replica_port,
         requests: requests_in,
-        reads: reads_in,
         permits: Permits::default(),
         role: watch::Sender::new(Role::default()),
         status: Mutex::new(Arc::new(status)),
         membership: Mutex::default(),
+        leading: Mutex::default(),
         pulse: Pulse::new(options.tick * options.election_ticks as u32),
         applied: Arc::default(),
         stop: watch::Sender::new(false),
@@ -127,7 +124,6 @@ pub async fn start_with<M: StateMachine>(
         begin,
         inbox,
         requests,
-        reads,
     };
     let ending =
         Ending { shared: shared.clone(), reason: Stopped::Failed("the raft task panicked".into()) };
@@ -245,7 +241,6 @@ struct Life<M: StateMachine> {
     begin: Begin,
     inbox: mpsc::Receiver<Incoming>,
     requests: mpsc::UnboundedReceiver<Request<M::Outcome>>,
-    reads: gathering::Receiver<Read>,
 }
 
 impl<M: StateMachine> Life<M> {
@@ -277,7 +272,6 @@ impl<M: StateMachine> Life<M> {
         let (events_in, events) = mpsc::unbounded_channel::<Event>();
         let inputs = Inputs {
             requests: self.requests,
-            reads: self.reads,
             inbox: self.inbox,
             done,
             events,
@@ -373,6 +367,7 @@ impl<O> Drop for Ending<O> {
         if let Stopped::Failed(reason) = &self.reason {
             tracing::error!("raft has stopped, so this master is shutting down: {reason}");
         }
+        *self.shared.leading.lock() = None;
         let term = self.shared.role.borrow().term;
         self.shared.role.send_replace(Role { term, ..Role::default() });
         self.shared.ended.send_replace(Some(self.reason.clone()));

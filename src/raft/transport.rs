@@ -167,10 +167,9 @@ impl Sender {
                     "raft connection to another master closed: {e}"
                 );
                 was_closed = is_closed(&e);
-                let event = match e.kind() {
-                    io::ErrorKind::ConnectionRefused => Event::Ended(self.id),
-                    _ => Event::Unreachable(self.id),
-                };
+                let has_ended = e.kind() == io::ErrorKind::ConnectionRefused;
+                let event =
+                    if has_ended { Event::Ended(self.id) } else { Event::Unreachable(self.id) };
                 if self.events.send(event).is_err() {
                     return;
                 }
@@ -180,7 +179,9 @@ impl Sender {
                     backoff = limits::RAFT_BACKOFF_MIN;
                 }
                 self.env.sleep(backoff).await;
-                backoff = (backoff * 2).min(limits::RAFT_BACKOFF_MAX);
+                // A refusal costs little, and the process is often about to listen again.
+                let growth = if has_ended { backoff / 16 } else { backoff };
+                backoff = (backoff + growth).min(limits::RAFT_BACKOFF_MAX);
                 self.queue.clear();
             }
         }

@@ -515,6 +515,31 @@ proptest! {
     }
 
     #[test]
+    fn a_merged_entry_does_what_its_commands_do(before in prop::collection::vec(steps(), 0..30), together in prop::collection::vec(steps(), 1..30)) {
+        let mut master = Master::default();
+        for step in &before {
+            master.apply(&command(&master.state, step));
+        }
+        let (mut apart, mut foreseen, mut merged) = (master.clone(), master.state.clone(), Merged::default());
+        foreseen.skip(Index(master.state.applied.0 + 1));
+        for step in &together {
+            let next = command(&foreseen, step);
+            let amended = foreseen.clone().amended(&next);
+            prop_assert_eq!(amended.is_some(), apart.apply(&command(&apart.state, step)) == Outcome::Done);
+            if let Some(amended) = amended {
+                foreseen = amended;
+                merged.push(next);
+            }
+        }
+        prop_assert_eq!(master.apply(&merged.finish()), Outcome::Done);
+        assert_same(&Master { state: foreseen, store: master.store.clone() }, &master.restarted());
+        for store in [&mut master.store, &mut apart.store] {
+            store.retain(|key, _| key.starts_with(b"#"));
+        }
+        prop_assert_eq!(master.store, apart.store);
+    }
+
+    #[test]
     fn bytes_that_are_no_command_never_panic(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
         let mut master = Master::default();
         master.state.apply_bytes(Index(1), &bytes);

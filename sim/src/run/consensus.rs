@@ -228,7 +228,7 @@ impl Clients {
 
     async fn read(&self, master: &Master) -> Result<(), Violation> {
         let floor = self.ledger().floor();
-        if master.confirm_leadership(master.env.now() + PROPOSAL_DEADLINE).await.is_err() {
+        if master.confirm_read(master.env.now() + PROPOSAL_DEADLINE).await.is_err() {
             return Ok(());
         }
         *self.answered.lock().expect("lock") = self.cluster.world().now();

@@ -11,7 +11,7 @@ use crate::master::speculative::Prepared;
 use crate::master::Master;
 use crate::master::{audit, caller, setting_history};
 use crate::mutants::mutant;
-use crate::raft::{ProposeError, Refusal};
+use crate::raft::{Draft, ProposeError, Refusal};
 use crate::state::{Outcome, State, Txn};
 use crate::wire::reply::{errors, ApiError};
 use std::time::Duration;
@@ -82,6 +82,7 @@ impl Master {
             else {
                 break;
             };
+            let mut opens = false;
             let prepared = self.speculative.prepare(
                 || self.state(),
                 only_committed,
@@ -96,7 +97,10 @@ impl Master {
                     audit::note(&self.audit_numbers, state, &mut txn, wall);
                     Ok(Some(txn.finish(actor, self.env.wall().0)))
                 },
-                |draft, guess| self.raft.send_guessed(draft, guess, deadline),
+                |draft, guess| {
+                    opens = matches!(draft, Draft::Open { .. });
+                    self.raft.send_guessed(draft, guess, deadline)
+                },
             );
             let (outcome, under_way) = match prepared {
                 Prepared::Ended(answer) => return answer,
@@ -112,6 +116,11 @@ impl Master {
                     continue;
                 }
             };
+            if opens {
+                // The requests that are ready to run can still merge into the entry.
+                self.env.give_way().await;
+                self.raft.release();
+            }
             let proposed = match mutant!("acknowledge before commit") {
                 false => outcome.await,
                 true => {

@@ -26,7 +26,7 @@ impl OpenEntry {
             let merged = commands.lock().take();
             merged.expect("it is closed once").finish().to_bytes()
         });
-        Some((entry, Draft::Open { bytes_max: MERGED_BYTES_MAX, close }))
+        Some((entry, Draft::Open { bytes, close }))
     }
 
     /// Merges a command, if the entry is still open and has room, and `accept` then agrees.

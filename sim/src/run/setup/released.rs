@@ -108,6 +108,10 @@ fn rewrite(frames: &[u8], out: &mut Vec<u8>) -> Option<usize> {
     let (start, rest) = frames.split_first_chunk()?;
     let header = FrameHeader::decode(start).expect("a frame");
     let mut frame = header.finish(rest.get(..header.body_len())?).expect("a frame");
+    // So its reads are confirmed by heartbeats.
+    if let Frame::Hello(hello) = &mut frame {
+        hello.round = 0;
+    }
     if let Frame::Message(envelope)
     | Frame::SnapshotBegin(SnapshotBegin { envelope: Some(envelope), .. }) = &mut frame
     {
