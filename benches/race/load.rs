@@ -87,8 +87,8 @@ pub const TOGETHER: [Row; 3] = [
 pub const FULL: [Row; 2] = [row(ONE_THING, "", 32), row(ONE_RECORD, "", 16)];
 
 /// Enough changes that a master which was away meanwhile needs a snapshot, and changes while it gets
-/// one.
-pub const AWAY: Row = row(ONE_RECORD, "", 64);
+/// one. Those of more connections would share their log entries.
+pub const AWAY: Row = row(ONE_RECORD, "", 2);
 pub const BACK: Row = Row { every: Duration::from_millis(10), ..row(ONE_RECORD, "", 1) };
 
 const NO_MASTER: &str = "bare HTTP server";

@@ -7,6 +7,7 @@ use crate::load::{
 };
 use crate::stores::Stores;
 use crate::{floor, Size};
+use cfs_master::env::{tokio::production, Purpose};
 use cfs_master::limits::{FIRST_REPORTS_A_ROUND, HEARTBEAT_INTERVAL};
 use std::time::Duration;
 use tokio::time::{sleep, sleep_until, Instant};
@@ -49,9 +50,14 @@ impl Run<'_> {
         let started = self.cluster.restart(stores).await?;
         self.note([started]);
         let rounds = (size.partitions / FIRST_REPORTS_A_ROUND) as u32;
-        let asked = Instant::now() + HEARTBEAT_INTERVAL * rounds;
+        // Otherwise the same rows would meet a round of reports in every run.
+        let shift = HEARTBEAT_INTERVAL
+            * (production().entropy.next_u64(Purpose::Request) % 100) as u32
+            / 100;
+        let asked = Instant::now() + HEARTBEAT_INTERVAL * rounds + shift;
         sleep_until(asked + HEARTBEAT_INTERVAL).await;
         self.cluster.whole_view().await?;
+        let term = self.cluster.term().await?;
         if self.is_ours {
             self.cluster.enable_autopilot().await?;
             self.baselines().await?;
@@ -87,6 +93,10 @@ impl Run<'_> {
         if self.is_ours {
             self.cluster.protect().await?;
             self.ask(OURS).await?;
+        }
+        if self.cluster.term().await? != term {
+            println!("warning: there was an election, so some rows may have measured a follower");
+            self.cluster.find_leader().await?;
         }
         // Real nodes would tell a new Go leader sooner.
         let failed_over = self.cluster.fail_over(lists_every <= 1).await?;
