@@ -52,10 +52,12 @@ struct Target {
 
 impl Writer {
     pub fn start(db: Arc<DB>, path: Arc<str>) -> io::Result<Self> {
+        // Sequence numbers count written keys. Callers may write before the thread runs.
+        let flushed = db.latest_sequence_number();
         let target = Arc::new(Target { db, path, queued: 0.into(), broken: Mutex::default() });
         let ((writes, inbox), same) = (mpsc::channel(), target.clone());
         let thread = thread::Builder::new().name("rocksdb-writer".into());
-        let thread = thread.spawn(move || same.serve(&inbox))?;
+        let thread = thread.spawn(move || same.serve(&inbox, flushed))?;
         Ok(Self { target, writes: Some(writes), thread: Some(thread) })
     }
 
@@ -98,9 +100,7 @@ impl Target {
         StoreError { path: self.path.to_string(), reason: reason.to_owned() }
     }
 
-    fn serve(&self, inbox: &mpsc::Receiver<Write>) {
-        // Sequence numbers count written keys.
-        let mut flushed = self.db.latest_sequence_number();
+    fn serve(&self, inbox: &mpsc::Receiver<Write>, mut flushed: u64) {
         loop {
             let before = self.db.latest_sequence_number();
             let first = match inbox.recv_timeout(AT_REST_AFTER) {
