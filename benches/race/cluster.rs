@@ -308,7 +308,7 @@ impl Cluster {
         Stores::of(&self.masters, self.leader).map_err(|e| format!("saving the stores: {e}"))
     }
 
-    /// Starts all masters anew on a copy of these stores.
+    /// Restarts all masters on a copy of these stores.
     pub async fn restart(&mut self, stores: &Stores) -> Result<Figure, String> {
         self.stop().await;
         stores.give_to(&mut self.masters).map_err(|e| format!("copying the stores: {e}"))?;

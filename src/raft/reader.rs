@@ -28,7 +28,7 @@ const ANSWER_WITHIN: Duration = Duration::from_millis(50);
 /// The pause after that, or after any other failure.
 const RECONNECT_AFTER: Duration = Duration::from_secs(1);
 
-/// The followers are chosen anew after this: a nearer one may have returned.
+/// The followers are selected again after this: a nearer one may have returned.
 const CHOSEN_FOR: Duration = Duration::from_secs(5);
 
 /// What a leader knows that has applied an entry of its own term.
