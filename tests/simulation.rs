@@ -113,6 +113,7 @@ scenarios! {
     scenario_0018_migrated_to_a_node_that_shares_partitions,
     scenario_0019_a_failing_replica_has_left_its_disk,
     scenario_0020_adopted_again_after_its_record_was_dropped,
+    scenario_0021_late_meta_nodes_restart_during_adoption,
 }
 
 /// Too slow without optimisation; `cargo sim --profile sim` runs all scenarios.

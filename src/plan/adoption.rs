@@ -14,9 +14,10 @@ pub use sightings::{Group, Sighting};
 pub use volumes::{Decision, Doubt};
 
 use super::cluster::Cluster;
-use super::partition::Partition;
+use super::partition::{may_be_loading, Partition};
 use super::reports::NodeKey;
-use super::unrecorded::{own_id, record_of, recorded_ids, unrecorded, was_restored};
+use super::strays::{strays, unloaded_strays, Stray};
+use super::unrecorded::{is_unrecorded, own_id, record_of, recorded_ids, unrecorded, was_restored};
 use crate::ids::{NodeId, PartitionId, VolumeId};
 use crate::limits::{GIB, NODE_LOADS_WITHIN};
 use crate::model::{PartitionKey, PartitionKind, Volume};
@@ -147,9 +148,8 @@ pub fn plan(cluster: &Cluster<'_>) -> Plan {
 /// nodes hold more than the records say.
 pub fn plan_with(cluster: &Cluster<'_>, orders: &Orders) -> Plan {
     let state = cluster.state;
-    let nothing = || Plan { open: to_restart(cluster).into_iter().collect(), ..Plan::default() };
     if !was_restored(state) {
-        return nothing();
+        return Plan::default();
     }
     let is_restored = state.restored.is_some();
     // Meta nodes that started while a volume had no record do not report its replicas.
@@ -161,19 +161,28 @@ pub fn plan_with(cluster: &Cluster<'_>, orders: &Orders) -> Plan {
     let bare = state.volumes.values().map(|it| &**it).filter(|it| !orders.force && lacks_root(it));
     let late: BTreeSet<&str> =
         unrecorded(cluster).map(|it| it.vol_name).chain(bare.map(|it| it.name.as_str())).collect();
-    if !is_restored && late.is_empty() {
-        return nothing();
-    }
-    let seen = Sightings::of(cluster);
+    let is_comparing = is_restored || !late.is_empty();
+    let seen = if is_comparing { Sightings::of(cluster) } else { Sightings::default() };
     let mut held: BTreeMap<&str, Vec<(PartitionKey, &Sighting)>> = BTreeMap::new();
     held.extend(state.volumes.values().map(|volume| (volume.name.as_str(), Vec::new())));
     seen.all
         .iter()
         .for_each(|(of, it)| held.entry(&it.group.vol_name).or_default().push((*of, it)));
     held.retain(|name, _| is_restored || late.contains(name));
-    let plan = Plan { is_early: cluster.reports.presumes(cluster.now), ..Plan::default() };
-    let mut making =
-        Making { cluster, orders, plan, silent: BTreeSet::new(), loading: BTreeSet::new() };
+    let has_gaps = state.survey.as_ref().is_some_and(|it| it.has_gaps);
+    let is_early = (is_comparing || has_gaps) && cluster.reports.presumes(cluster.now);
+    // A replica stays unresolved while its node is down or restarts.
+    let is_up = |it: &Stray<'_>| reports(cluster, it.of.0, it.on);
+    let on_silent = strays(cluster).chain(unloaded_strays(cluster)).filter(|it| !is_up(it));
+    let on_loading =
+        unloaded_strays(cluster).filter(|it| is_up(it) && may_be_loading(cluster, it.of.0, it.on));
+    let mut making = Making {
+        cluster,
+        orders,
+        plan: Plan { is_early, ..Plan::default() },
+        silent: awaited_nodes(cluster, on_silent),
+        loading: awaited_nodes(cluster, on_loading),
+    };
     making.nodes(held.values().flatten().copied());
     held.iter().for_each(|(name, held)| making.volume(name, held));
     let Making { mut plan, silent, loading, .. } = making;
@@ -199,6 +208,19 @@ pub fn plan_with(cluster: &Cluster<'_>, orders: &Orders) -> Plan {
     plan.open.splice(0..0, first.into_iter().flatten());
     plan.open.extend(seen.clashes.into_iter().map(|(of, volume, on)| Open::Clash(of, volume, on)));
     plan
+}
+
+/// The nodes of those `replicas` that a recorded volume has yet to adopt.
+fn awaited_nodes<'a>(
+    cluster: &Cluster<'_>,
+    replicas: impl Iterator<Item = Stray<'a>>,
+) -> BTreeSet<String> {
+    let is_awaited = |it: &Stray<'_>| {
+        cluster.state.volume_by_name(it.vol_name).is_some_and(|volume| !volume.is_deleted())
+            && is_unrecorded(cluster, it)
+            && !mutant!("adoption forgets the replicas of a restarting node")
+    };
+    replicas.filter(is_awaited).map(|it| it.on.to_owned()).collect()
 }
 
 /// Nodes whose record has got another id since they started.

@@ -56,6 +56,15 @@ pub fn strays<'a>(cluster: &Cluster<'a>) -> impl Iterator<Item = Stray<'a>> {
     cluster.nodes().flat_map(move |(kind, addr, _)| strays_on(&cluster, kind, addr))
 }
 
+/// Those that meta nodes reported before a restart, and not since.
+pub(crate) fn unloaded_strays<'a>(cluster: &Cluster<'a>) -> impl Iterator<Item = Stray<'a>> {
+    let (cluster, kind) = (*cluster, PartitionKind::Meta);
+    let nodes = cluster.state.meta_nodes.values().map(|node| node.addr.as_str());
+    nodes.flat_map(move |addr| {
+        cluster.meta_node(addr).unloaded_strays.iter().map(move |it| stray(kind, addr, it))
+    })
+}
+
 /// Whether a node without a record has just reported, or one that has got its record since.
 pub(crate) fn is_visitor(cluster: &Cluster<'_>, kind: PartitionKind, addr: &str) -> bool {
     let visitor = cluster.reports.newcomers.visitors.get(&(kind, addr.to_owned()));

@@ -100,7 +100,9 @@ pub fn record_of<'a>(
 fn is_superseded(cluster: &Cluster<'_>, stray: &Stray<'_>) -> bool {
     let volume = cluster.state.volume_by_name(stray.vol_name);
     let mut all = volume.into_iter().flat_map(|it| cluster.state.meta_partitions_of_volume(it.id));
-    let has_leader = || live_strays(cluster).any(|it| it.of == stray.of && it.is_leader);
+    // Its own node may be down by now.
+    let has_leader =
+        || stray.is_leader || live_strays(cluster).any(|it| it.of == stray.of && it.is_leader);
     stray.of.0 == PartitionKind::Meta
         && all.any(|mp| {
             let told = leader(cluster, &**mp).and_then(|on| mp.replica(cluster.reports, &on));

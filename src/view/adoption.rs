@@ -40,10 +40,10 @@ impl AdoptionView {
         };
         let is_stuck = |open: &Open| matches!(open, Open::Restart(_) | Open::Twin(_));
         let mut open: Vec<String> = plan.open.iter().map(open).collect();
-        if plan.is_early && restored.is_some() {
+        if plan.is_early {
             open.insert(0, "the leader is new: wait 20 s until all nodes have reported".to_owned());
         }
-        let is_due = !plan.open.is_empty() || !plan.doubts.is_empty() || !plan.steps.is_empty();
+        let is_due = !open.is_empty() || !plan.doubts.is_empty() || !plan.steps.is_empty();
         Self {
             ok: restored.is_none() && (!is_due || plan.has_ended),
             restored: restored.is_some(),
@@ -66,6 +66,7 @@ impl AdoptionView {
             _ if self.needs_operator => "action needed: resolve the items below, then run cfs-master ctl adopt --yes again\n",
             (_, true) => "not done yet: retry, or use --force to finish without the unreachable nodes\n",
             _ if self.restored => "restored from a backup: moves, repairs and deletions are paused until the metadata is reconciled with the nodes (--yes)\n",
+            _ if self.changes.is_empty() && self.decisions.is_empty() => "not done yet: nodes may hold replicas that are missing from the metadata\n",
             _ => "nodes hold replicas that are missing from the metadata: rerun with --yes to adopt them\n",
         }
         .to_owned();
@@ -198,7 +199,7 @@ fn open(open: &Open) -> String {
         ),
         Open::Restart(all) => format!("restart these nodes, which run with a provisional id: {}", nodes(all)),
         Open::Loading(all) => format!(
-            "these meta nodes have not loaded all their replicas; restart those that started while a volume had no record: {}",
+            "these meta nodes have not loaded all their replicas; wait for them, or restart those that started while a volume had no record: {}",
             nodes(all)
         ),
         Open::Unseen(ids) => format!(

@@ -3,7 +3,7 @@
 use super::*;
 use crate::limits::INODE_MAX;
 use crate::model::{DataPartition, MetaPartition, Restored, Survey, VolumeUsers};
-use crate::reports::{Change, Correction};
+use crate::reports::{Change, Correction, Start};
 use crate::wire::report::{DataPartitionReport, MetaPartitionReport};
 use crate::world::{
     data_addr, data_heartbeat, data_report, meta_addr, meta_heartbeat, meta_report, World,
@@ -135,6 +135,44 @@ fn a_split_that_a_forced_adoption_has_missed_is_recorded_and_never_undone() {
     let recorded = Correction::MetaEnd { partition: split.partition_id, end: 99 };
     assert_eq!(ends(1, true), [Change::Record(recorded)]);
     assert_eq!(ends(2, false), []);
+}
+
+#[test]
+fn an_unrecorded_replica_stays_unresolved_through_a_restart_and_a_failover() {
+    let mut world = World::one_zone(3);
+    let volume = world.volume(8);
+    world.put(Survey { has_gaps: true, ..Survey::default() });
+    // The masters were lost in a split, before the first partition was told its end.
+    let first = world.meta_partition(&volume, 1, 0, INODE_MAX);
+    let pass = |world: &mut World, secs| {
+        world.pass(secs);
+        world.hear_meta(&meta_addr(1, 2), meta_heartbeat(64, 1, &[meta_report(&first, true, 50)]));
+    };
+    let late = MetaPartition { partition_id: PartitionId(2), start: 100, ..first.clone() };
+    let (kind, addr) = (PartitionKind::Meta, meta_addr(1, 1));
+    let with_replica = || meta_heartbeat(64, 1, &[meta_report(&late, true, 150)]);
+    let open = |world: &World| plan(&world.view()).open;
+    world.hear_meta(&addr, with_replica());
+
+    pass(&mut world, 60);
+    assert_eq!(open(&world), [Open::Nodes(vec![addr.clone()])]);
+    for _ in 0..2 {
+        let start = Start { at: world.now, id: world.state.peer(kind, &addr).unwrap().id };
+        world.reports.newcomers.started((kind, addr.clone()), start);
+        world.reports.meta_node_registered(&addr);
+        world.hear_meta(&addr, meta_heartbeat(64, 1, &[]));
+        assert_eq!(open(&world), [Open::Loading(vec![addr.clone()])]);
+    }
+    pass(&mut world, NODE_LOADS_WITHIN.as_secs());
+    assert_eq!(open(&world), [Open::Nodes(vec![addr.clone()])], "it died while loading");
+    assert!(plan(&world.view()).is_complete(true));
+
+    // The node loads it, and then deletes it.
+    world.hear_meta(&addr, with_replica());
+    world.hear_meta(&addr, meta_heartbeat(64, 1, &[]));
+    assert!(plan(&world.view()).is_complete(false));
+    world.new_leader();
+    assert!(!plan(&world.view()).is_complete(false));
 }
 
 #[test]

@@ -12,6 +12,7 @@ use crate::meta_partition::last_of_volume;
 use crate::model::topology::zone_or_default;
 use crate::model::{InternedList, MetaPartition, PartitionKind};
 use crate::partition::leader;
+use crate::unrecorded::is_surveyed;
 use crate::unrecorded::was_restored;
 use crate::usable::meta_node_over_threshold;
 use crate::wire::peer::Peer;
@@ -97,6 +98,9 @@ pub fn apply_meta_heartbeat(
     let stayed = if is_full == was_full { &known[..] } else { &[] };
     changes.extend(no_longer(&before, stayed).map(Change::MetaPartition));
     let node = reports.meta_node_mut(addr);
+    let is_reported =
+        |id| known.binary_search(&id).is_ok() || strays.iter().any(|it| it.partition_id == id);
+    node.unloaded_strays.retain(|it| !is_surveyed(state, addr) && !is_reported(it.partition_id));
     (node.partitions, node.strays) = (known, strays);
     if is_full && rules.auto_create {
         changes.extend(

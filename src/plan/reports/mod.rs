@@ -150,7 +150,11 @@ impl Reports {
 
     /// A meta node registered under this leader.
     pub fn meta_node_registered(&mut self, addr: &str) {
-        self.meta_node_mut(addr).fresh = true;
+        let node = self.meta_node_mut(addr);
+        node.fresh = true;
+        node.unloaded_strays.extend_from_slice(&node.strays);
+        node.unloaded_strays.sort_by_key(|it| it.partition_id);
+        node.unloaded_strays.dedup_by_key(|it| it.partition_id);
     }
 
     /// The record of a data node is gone.

@@ -111,6 +111,8 @@ pub struct MetaNodeReport {
     pub partitions: Vec<PartitionId>,
     /// Reports of its last heartbeat that belong to no known replica.
     pub strays: List<MetaPartitionReport>,
+    /// After a restore: strays from before its last registration that it has not reported since.
+    pub unloaded_strays: Vec<MetaPartitionReport>,
     /// Percent.
     pub cpu_util: f64,
     pub forbids_proto_0: bool,
