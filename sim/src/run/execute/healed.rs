@@ -23,7 +23,9 @@ use crate::world::HostId;
 use ::http::Method;
 use bytes::Bytes;
 use cfs_master::env::Env;
+use cfs_master::limits;
 use cfs_master::model::{key, Counter, Move, Phase};
+use cfs_master::state::State;
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
@@ -238,7 +240,11 @@ impl Run {
         let sum = |level: &dyn Fn(HostId) -> u64| masters.iter().map(|host| level(*host)).sum();
         let records = |host| {
             let stored = self.world().disk(host).read(Path::new(STATE_DIR));
-            stored.map_or(0, |pairs| pairs.len() as u64)
+            let pairs = stored.unwrap_or_default();
+            let all = pairs.len();
+            let state = State::from_pairs(pairs).unwrap_or_default();
+            // Each record has a second pair for its revision.
+            (all - 2 * records_of_autopilot_moves(&state)) as u64
         };
         // They keep the newest entries of the log in memory, and deletions that wait add some.
         let memory = |host| {
@@ -484,8 +490,18 @@ impl Run {
 }
 
 /// The numbers of the past moves whose partitions have no leftover.
-fn cleaned_up_moves(state: &cfs_master::state::State) -> BTreeSet<u64> {
+fn cleaned_up_moves(state: &State) -> BTreeSet<u64> {
     let left: BTreeSet<_> = state.leftovers.keys().map(|(kind, id, _)| (*kind, *id)).collect();
     let past = state.past_moves.values().filter(|it| !left.contains(&(it.kind, it.partition)));
     past.map(|it| it.number).collect()
+}
+
+/// The autopilot balances without a request, and that can take hours. History beyond its limit is not excused.
+fn records_of_autopilot_moves(state: &State) -> usize {
+    let running = state.moves.values().filter(|it| it.duty.is_some());
+    let past = || state.past_moves.values().filter(|it| it.last.duty.is_some());
+    let left = state.leftovers.keys().filter(|(kind, id, addr)| {
+        past().any(|it| (it.kind, it.partition, &it.last.from) == (*kind, *id, addr))
+    });
+    running.count() + left.count() + past().count().min(limits::moves_remembered())
 }
