@@ -50,6 +50,7 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
             && self.leaving.is_none()
             && self.states.distrusted.is_none()
             && self.reads.len() == 0
+            && self.proposals.is_empty()
             && !self.heartbeats.awaited.iter().any(|id| self.membership.members.contains_key(id))
             && raft.prs().iter().all(|(id, it)| *id == raft.id || it.committed_index == last)
     }

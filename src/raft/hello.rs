@@ -99,7 +99,9 @@ impl Identity {
 
     /// The answer to another master's question.
     pub fn answer(&self, hello: &Hello) -> HelloReply {
-        let member_addr = hello.about.and_then(|claim| self.members().remove(&MasterId(claim.id)));
+        // A round of reads asks only for the term.
+        let about = hello.about.filter(|_| hello.round == 0);
+        let member_addr = about.and_then(|claim| self.members().remove(&MasterId(claim.id)));
         let own = self.own.lock();
         let (standing, applied, group) = match &*own {
             Own::Fresh { applied } => (Standing::Fresh, *applied, None),

@@ -14,6 +14,7 @@ use crate::env::{Env, Mono, Stream};
 use crate::ids::{Index, MasterId};
 use crate::limits;
 use crate::marks::Mark;
+use crate::mutants::mutant;
 use futures::stream::{FuturesUnordered, StreamExt};
 use std::future::Future;
 use std::pin::pin;
@@ -109,6 +110,15 @@ async fn declining<T>(reads: &mut gathering::Receiver<Read>, work: impl Future<O
     }
 }
 
+/// A round costs as much as several reads, so the next waits a moment for as many as the last had.
+async fn gather(env: &Env, reads: &mut gathering::Receiver<Read>, count: usize, began: Mono) {
+    if count > 1 {
+        let enough = reads.wait_for(count.min(limits::READS_GATHERED_MAX));
+        // Fewer reads make a round too.
+        let _ = env.until(began + limits::READS_GATHERED_FOR, enough).await;
+    }
+}
+
 /// Connections to followers that make a quorum with this leader, in one membership.
 struct Quorum {
     membership: Arc<Membership>,
@@ -147,7 +157,7 @@ impl Quorum {
             if batch.is_empty() {
                 continue;
             }
-            let (began, count) = (env.now(), batch.len().min(limits::READS_GATHERED_MAX));
+            let (began, count) = (env.now(), batch.len());
             if began > until {
                 return Some(());
             }
@@ -166,10 +176,7 @@ impl Quorum {
                 // The caller may have stopped waiting.
                 let _ = read.send(commit);
             }
-            // A round costs as much as several reads, so the next waits a moment for as many.
-            if count > 1 {
-                let _ = env.until(began + limits::READS_GATHERED_FOR, reads.wait_for(count)).await;
-            }
+            gather(env, reads, count, began).await;
         }
     }
 
@@ -220,7 +227,8 @@ impl Link {
         };
         let is_its_answer =
             (reply.id, reply.incarnation, reply.round) == (self.id.0, self.incarnation, self.round);
-        (is_its_answer && reply.term == term).then_some(())
+        let is_in_term = reply.term == term || mutant!("a follower confirms reads of any term");
+        (is_its_answer && is_in_term).then_some(())
     }
 }
 
@@ -231,6 +239,26 @@ mod tests {
     use crate::hello::{Identity, Own};
     use crate::message::HelloReply;
     use crate::Options;
+    use futures::FutureExt;
+
+    #[tokio::test]
+    async fn a_round_waits_a_moment_for_as_many_reads_as_the_last_one_had() {
+        let (env, most) = (production(), limits::READS_GATHERED_MAX);
+        let waits = |last_had, waiting| {
+            let (sender, mut reads) = gathering::channel();
+            (0..waiting).for_each(|_| assert!(sender.send(oneshot::channel().0)));
+            let never = env.now() + Duration::from_secs(3600);
+            gather(&env, &mut reads, last_had, never).now_or_never().is_none()
+        };
+        assert!(!waits(1, 0), "a single caller");
+        assert!(waits(3, 2) && !waits(3, 3));
+        assert!(waits(2 * most, most - 1) && !waits(2 * most, most));
+
+        let ((_sender, mut reads), began) = (gathering::channel(), env.now());
+        let gathered = gather(&env, &mut reads, 3, began);
+        assert!(env.until(began + Duration::from_secs(60), gathered).await.is_ok());
+        assert!(env.now() >= began + limits::READS_GATHERED_FOR);
+    }
 
     /// Whether a follower in term 5 confirms that term, if its reply is changed so.
     async fn confirms(change: fn(&mut HelloReply)) -> bool {

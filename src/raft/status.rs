@@ -51,7 +51,7 @@ pub struct Status {
     pub last: Index,
     /// Proposals that were appended and not yet answered.
     pub proposals_waiting: usize,
-    /// Reads that wait for a confirmation of leadership or for an entry to be applied.
+    /// Reads that wait in the driver, for a confirmation of leadership or for an entry to be applied.
     pub reads_waiting: usize,
     pub members: BTreeMap<MasterId, MemberStatus>,
 }
