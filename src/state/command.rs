@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use prost::Message;
+use std::collections::BTreeMap;
 
 /// A transaction that is ready to be replicated.
 #[derive(Clone, PartialEq, Message)]
@@ -53,6 +54,23 @@ pub struct Raise {
 }
 
 impl Command {
+    /// From revisions, values and counter values by key.
+    pub(super) fn new(
+        expects: BTreeMap<String, Option<u64>>,
+        ops: BTreeMap<String, Option<Bytes>>,
+        raises: impl IntoIterator<Item = (String, u64)>,
+        actor: String,
+        wall: i64,
+    ) -> Self {
+        Self {
+            expects: expects.into_iter().map(|(key, revision)| Expect { key, revision }).collect(),
+            ops: ops.into_iter().map(|(key, value)| Op { key, value }).collect(),
+            raises: raises.into_iter().map(|(key, to)| Raise { key, to }).collect(),
+            actor,
+            wall,
+        }
+    }
+
     /// The form in the log.
     pub fn to_bytes(&self) -> Bytes {
         self.encode_to_vec().into()

@@ -39,13 +39,6 @@ impl Merged {
     /// An ordinary command, which every release can apply.
     pub fn finish(self) -> Command {
         let (actor, wall) = self.origin.unwrap_or_default();
-        let expects = self.expects.into_iter().map(|(key, revision)| Expect { key, revision });
-        Command {
-            expects: expects.collect(),
-            ops: self.ops.into_iter().map(|(key, value)| Op { key, value }).collect(),
-            raises: self.raises.into_iter().map(|(key, to)| Raise { key, to }).collect(),
-            actor,
-            wall,
-        }
+        Command::new(self.expects, self.ops, self.raises, actor, wall)
     }
 }

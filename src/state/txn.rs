@@ -1,6 +1,6 @@
 //! Builds a command: reads note revisions, writes are whole records, ids come from the counters.
 
-use super::command::{Command, Expect, Op, Raise};
+use super::command::Command;
 use super::{State, Stored};
 use crate::ids::{NodeId, NodeSetId, PartitionId, VolumeId};
 use crate::model::{
@@ -96,21 +96,8 @@ impl<'a> Txn<'a> {
 
     /// The command, asked for by the operation `actor` at this time, nanoseconds since 1970.
     pub fn finish(self, actor: &str, wall_nanos: i64) -> Command {
-        Command {
-            expects: self
-                .expects
-                .into_iter()
-                .map(|(key, revision)| Expect { key, revision })
-                .collect(),
-            ops: self.ops.into_iter().map(|(key, value)| Op { key, value }).collect(),
-            raises: self
-                .raises
-                .into_iter()
-                .map(|(counter, to)| Raise { key: counter.key().to_owned(), to })
-                .collect(),
-            actor: actor.to_owned(),
-            wall: wall_nanos,
-        }
+        let raises = self.raises.into_iter().map(|(counter, to)| (counter.key().to_owned(), to));
+        Command::new(self.expects, self.ops, raises, actor.to_owned(), wall_nanos)
     }
 }
 
