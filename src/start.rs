@@ -95,11 +95,8 @@ async fn consensus(mut env: Env, mut config: Config) -> Result<Consensus, StartE
     let disks = Disks::default();
     let watched =
         |key: &str, dir: &Path, store| disks.watch(&env, format!("{key} {}", dir.display()), store);
-    let (machine, published) = Machine::load(watched(
-        "storeDir",
-        &config.store_dir,
-        env.storage.open(&config.store_dir).await?,
-    ))?;
+    let store = watched("storeDir", &config.store_dir, env.storage.open(&config.store_dir).await?);
+    let (machine, published) = Machine::load_in_parallel(store, &*env.tasks)?;
     let version = published.get().group_version();
     if version > limits::GROUP_VERSION {
         return Err(StartError::TooOld { version });

@@ -78,6 +78,12 @@ pub trait Tasks: Send + Sync {
     fn spawn_apart(&self, name: &'static str, future: BoxFuture<'static, ()>) -> TaskHandle {
         self.spawn(name, future)
     }
+
+    /// Runs two independent computations, and blocks until both are done. `other` may get a thread.
+    fn in_parallel(&self, own: Box<dyn FnOnce() + '_>, other: Box<dyn FnOnce() + Send + '_>) {
+        own();
+        other();
+    }
 }
 
 /// A running background task. Dropping the handle leaves the task running.

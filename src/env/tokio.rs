@@ -116,6 +116,13 @@ impl Tasks for TokioTasks {
         thread::Builder::new().name(name.into()).spawn(run).expect("a thread can be started");
         handle(name, task)
     }
+
+    fn in_parallel(&self, own: Box<dyn FnOnce() + '_>, other: Box<dyn FnOnce() + Send + '_>) {
+        thread::scope(|scope| {
+            scope.spawn(other);
+            own();
+        });
+    }
 }
 
 struct TokioNetwork {

@@ -74,6 +74,10 @@ impl Tasks for Vital {
     fn spawn_apart(&self, name: &'static str, future: BoxFuture<'static, ()>) -> TaskHandle {
         self.guarded(name, future, |future| self.tasks.spawn_apart(name, future))
     }
+
+    fn in_parallel(&self, own: Box<dyn FnOnce() + '_>, other: Box<dyn FnOnce() + Send + '_>) {
+        self.tasks.in_parallel(own, other);
+    }
 }
 
 #[cfg(test)]

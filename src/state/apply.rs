@@ -153,11 +153,20 @@ impl State {
 
     /// Puts a pair into its table, or among the raw ones if its kind is unknown.
     pub(super) fn put_record(&mut self, key: &[u8], value: &Bytes) -> Result<(), String> {
-        let Some(place) = std::str::from_utf8(key).ok().and_then(Key::parse) else {
+        self.put_decoded(key, value, decode(key, value)?)
+    }
+
+    /// The same with what [`decode`] has made of the pair.
+    pub(super) fn put_decoded(
+        &mut self,
+        key: &[u8],
+        value: &Bytes,
+        record: Option<(Key, Any)>,
+    ) -> Result<(), String> {
+        let Some((place, record)) = record else {
             self.contents.raw.insert(key.to_vec(), value.clone());
             return Ok(());
         };
-        let record = Any::decode(&place, value).map_err(|error| error.to_string())?;
         if let Some(other) = Any::in_place_of(&self.contents, &place)
             .map(|other| other.place())
             .filter(|other| *other != place)
@@ -212,6 +221,13 @@ impl State {
             self.contents.settings = Arc::new(settings(self.contents.cluster.as_deref()));
         }
     }
+}
+
+/// The record in a pair. `None`: its kind is unknown.
+pub(super) fn decode(key: &[u8], value: &[u8]) -> Result<Option<(Key, Any)>, String> {
+    let Some(place) = std::str::from_utf8(key).ok().and_then(Key::parse) else { return Ok(None) };
+    let record = Any::decode(&place, value).map_err(|error| error.to_string())?;
+    Ok(Some((place, record)))
 }
 
 /// Refuses keys that no command may write: those kept by apply itself, and counters.

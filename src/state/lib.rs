@@ -38,7 +38,7 @@ pub use by_text::ByText;
 pub use command::{Command, Expect, Op, Raise};
 pub use contents::{Contents, UnreadableValue};
 pub use index::DataPartitions;
-pub use load::LoadError;
+pub use load::{DecodedPair, LoadError};
 pub use merged::Merged;
 pub use seal::digest_of_stored;
 pub use tables::Stored;

@@ -1,9 +1,11 @@
 //! From stored pairs to a state: at start, and when a snapshot is installed.
 
+use super::apply::decode;
 use super::stamps::Stamp;
+use super::tables::Any;
 use super::{digest, State, UnreadableValue, Writes};
 use crate::ids::Index;
-use crate::model::{key, Counter};
+use crate::model::{key, Counter, Key};
 
 /// A state that cannot be loaded.
 #[derive(Debug, thiserror::Error)]
@@ -11,6 +13,19 @@ pub enum LoadError {
     /// Without this value the store cannot be used safely.
     #[error("the value of {key} is damaged: {value:?}")]
     Damaged { key: String, value: String },
+}
+
+/// A stored pair with its record. Decoding needs no state, so another thread can do it.
+pub struct DecodedPair {
+    key: Vec<u8>,
+    value: Vec<u8>,
+    record: Result<Option<(Key, Any)>, String>,
+}
+
+impl From<(Vec<u8>, Vec<u8>)> for DecodedPair {
+    fn from((key, value): (Vec<u8>, Vec<u8>)) -> Self {
+        Self { record: decode(&key, &value), key, value }
+    }
 }
 
 impl State {
@@ -30,7 +45,7 @@ impl State {
         &mut self,
         pairs: impl IntoIterator<Item = (Vec<u8>, Vec<u8>)>,
     ) -> Result<(), LoadError> {
-        pairs.into_iter().try_for_each(|(key, value)| self.load(key, value))
+        pairs.into_iter().try_for_each(|pair| self.load(pair.into()))
     }
 
     /// The deletions of loaded revisions that belong to no record, once. v3.5.3 leaves the revision of
@@ -41,7 +56,9 @@ impl State {
         )
     }
 
-    fn load(&mut self, key: Vec<u8>, value: Vec<u8>) -> Result<(), LoadError> {
+    /// Adds one pair, as [`State::load_more`].
+    pub fn load(&mut self, pair: DecodedPair) -> Result<(), LoadError> {
+        let DecodedPair { key, value, record } = pair;
         let text = std::str::from_utf8(&key).unwrap_or_default();
         if text == key::APPLIED {
             self.contents.applied = Index(number(text, &value)?);
@@ -69,7 +86,7 @@ impl State {
         }
         let stamp = Stamp { revision: 0, pair: digest::of_pair(&key, &value) };
         let value = value.into();
-        if let Err(reason) = self.put_record(&key, &value) {
+        if let Err(reason) = record.and_then(|record| self.put_decoded(&key, &value, record)) {
             self.contents.unreadable.insert(key.clone(), UnreadableValue { value, reason });
         }
         self.stamp(&key, Some(stamp));

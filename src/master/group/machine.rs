@@ -4,14 +4,14 @@
 //! with its index in one batch and then publishes a consistent copy (O(1), the tables are
 //! persistent maps). Readers take a copy from [`Published`] and never wait for it.
 
-use crate::env::storage::{each_piece, Pair};
-use crate::env::{Batch, BoxFuture, Durability, Op, Store, StoreError};
+use crate::env::storage::{each_piece, piece_after, Pair};
+use crate::env::{Batch, BoxFuture, Durability, Op, Store, StoreError, Tasks};
 use crate::ids::{Index, Term};
 use crate::limits::work;
 use crate::model::key;
 use crate::mutants::mutant;
 use crate::raft::{Entry, Membership, Payload, StateMachine};
-use crate::state::{digest_of_stored, LoadError, Outcome, State, Writes};
+use crate::state::{digest_of_stored, DecodedPair, LoadError, Outcome, State, Writes};
 use parking_lot::RwLock;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -68,13 +68,49 @@ impl Machine {
     /// The store cannot be read, an import into it has not finished, or its applied index or a
     /// counter is damaged.
     pub fn load(store: Arc<dyn Store>) -> Result<(Self, Published), MachineError> {
+        Self::load_with(store, |store, state| {
+            each_piece(store, |pairs| Ok(state.load_more(pairs)?))
+        })
+    }
+
+    /// The same on two threads: one reads and decodes a piece while the other indexes the last.
+    pub(crate) fn load_in_parallel(
+        store: Arc<dyn Store>,
+        tasks: &dyn Tasks,
+    ) -> Result<(Self, Published), MachineError> {
+        Self::load_with(store, |store, state| {
+            let (mut piece, mut last) = (Vec::new(), None::<Vec<u8>>);
+            loop {
+                let (mut next, mut loaded) = (Ok(Vec::new()), Ok(()));
+                // Always on this thread: records share their addresses only within one.
+                let decode = || {
+                    next = piece_after(store, last.as_deref()).map(|pairs| {
+                        last = pairs.last().map(|(key, _)| key.clone());
+                        pairs.into_iter().map(DecodedPair::from).collect()
+                    });
+                };
+                let index = || loaded = piece.into_iter().try_for_each(|pair| state.load(pair));
+                tasks.in_parallel(Box::new(decode), Box::new(index));
+                loaded?;
+                piece = next?;
+                if piece.is_empty() {
+                    return Ok(());
+                }
+            }
+        })
+    }
+
+    fn load_with(
+        store: Arc<dyn Store>,
+        read: impl FnOnce(&dyn Store, &mut State) -> Result<(), MachineError>,
+    ) -> Result<(Self, Published), MachineError> {
         if let Some(from) = store.get(key::IMPORTING.as_bytes())? {
             return Err(MachineError::HalfImported {
                 from: String::from_utf8_lossy(&from).into_owned(),
             });
         }
         let mut state = State::new();
-        each_piece(&*store, |pairs| state.load_more(pairs).map_err(MachineError::from))?;
+        read(&*store, &mut state)?;
         for (key, bad) in &state.unreadable {
             tracing::error!(key = %String::from_utf8_lossy(key), reason = bad.reason, "cannot decode a stored record: it is kept but ignored");
         }
@@ -209,5 +245,36 @@ fn to_op((key, value): (Vec<u8>, Option<Vec<u8>>)) -> Op {
     match value {
         Some(value) => Op::Put { key, value },
         None => Op::Delete { key },
+    }
+}
+
+#[cfg(all(test, feature = "production"))]
+mod tests {
+    use super::*;
+    use crate::env::tokio::production;
+    use crate::model::{Record, User};
+
+    #[tokio::test]
+    async fn two_threads_load_the_same_state_as_one_and_refuse_the_same_damage() {
+        let (env, dir) = (production(), tempfile::tempdir().unwrap());
+        let store = env.storage.open(dir.path()).await.unwrap();
+        let mut batch = Batch::default();
+        for n in 1..=5_000 {
+            let user = User { user_id: format!("u{n}"), ..User::default() };
+            batch.put(user.key(), user.encode());
+            batch.put(key::revision_key(&user.key()), n.to_string());
+        }
+        batch.put("#vol#1", "{");
+        batch.put("#unknown", "kept");
+        store.write(batch, Durability::Buffered).await.unwrap();
+        let load = || Machine::load_in_parallel(store.clone(), &*env.tasks).map(|it| it.0.state);
+        let state = load().unwrap();
+        assert_eq!((state.users.len(), state.unreadable.len(), state.raw.len()), (5_000, 1, 1));
+        assert!(*state == *Machine::load(store.clone()).unwrap().0.state);
+
+        let mut in_last_piece = Batch::default();
+        in_last_piece.put(key::revision_key("#vol#1"), "x");
+        store.write(in_last_piece, Durability::Buffered).await.unwrap();
+        assert!(load().is_err_and(|why| why.to_string().contains("#vol#1")));
     }
 }
