@@ -63,7 +63,7 @@ impl Cluster {
         for i in masters.ids() {
             masters.start(i).map_err(|e| format!("master {i}: {e}"))?;
         }
-        let (token, last_volume) = (String::new(), String::new());
+        let (token, last_volume) = (String::new(), format!("vol{}", size.volumes - 1));
         let mut cluster = Self {
             nodes: Nodes::new(env.clone(), net, size.written),
             env,
@@ -152,9 +152,7 @@ impl Cluster {
     pub async fn fill(&mut self, size: &Size) -> Result<Figure, String> {
         let (leader, pid) = self.leader()?;
         let (env, leader) = (&self.env, leader.as_str());
-        let data = (0..size.nodes).map(|n| (Kind::Data, n));
-        let meta = (0..size.nodes.div_ceil(3)).map(|n| (Kind::Meta, n));
-        stream::iter(data.chain(meta))
+        stream::iter(all_nodes(size))
             .map(|(kind, n)| self.nodes.start(kind, n, leader))
             .buffer_unordered(REGISTERED_AT_A_TIME)
             .try_collect::<()>()
@@ -185,10 +183,18 @@ impl Cluster {
         filling.try_collect::<()>().await?;
         let (took, busy) = (begun.elapsed().as_secs_f64(), busy.seconds());
         let speed = size.partitions as f64 / took;
-        self.last_volume = format!("vol{}", size.volumes - 1);
         self.whole_view().await?;
         let cpu = Number(busy / size.partitions as f64 * 1e6, LEADER_CPU);
         Ok(Figure::new("data partition creation", &[Number(speed, "partitions/s"), cpu]))
+    }
+
+    /// Starts the nodes as an earlier fill has left them.
+    pub async fn resume(&self, size: &Size, stores: &Stores) -> Result<(), String> {
+        let state = stores.state().map_err(|e| format!("reading the stores: {e}"))?;
+        for (kind, n) in all_nodes(size) {
+            self.nodes.resume(kind, n, &state).await?;
+        }
+        Ok(())
     }
 
     /// Turns on all duties of the autopilot. Scheduled scrubs are on by default.
@@ -325,6 +331,12 @@ impl Cluster {
             self.masters.kill(i).await;
         }
     }
+}
+
+fn all_nodes(size: &Size) -> impl Iterator<Item = (Kind, usize)> {
+    let data = (0..size.nodes).map(|n| (Kind::Data, n));
+    let meta = (0..size.nodes.div_ceil(3)).map(|n| (Kind::Meta, n));
+    data.chain(meta)
 }
 
 fn since(name: &str, begun: Instant) -> Figure {

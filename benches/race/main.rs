@@ -29,7 +29,12 @@ use std::net::SocketAddr;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use stores::Stores;
 use tokio::time::sleep;
+
+/// The third number of all addresses in a cluster that this program has filled.
+const OUR_NET: u8 = 240;
+const GO_NET: u8 = 241;
 
 /// Cluster size and load for the comparison benchmark.
 #[derive(Parser)]
@@ -54,6 +59,9 @@ pub struct Size {
     /// Make this many runs from one fill; the Go masters then start from an export of it
     #[arg(long)]
     runs: Option<NonZeroUsize>,
+    /// Keep the filled stores in this directory, or start from those of the same size that it holds
+    #[arg(long, value_name = "DIR", conflicts_with = "console")]
+    fills: Option<PathBuf>,
     /// Also sustain full load for this many minutes and count new raft terms
     #[arg(long, default_value_t = 0)]
     hold: u64,
@@ -88,11 +96,10 @@ async fn main() -> Result<(), String> {
     let go = program("GO_MASTER");
     let Size { nodes, volumes, partitions, .. } = size;
     println!("{nodes} data nodes, {volumes} volumes, {partitions} data partitions");
-    let (mut cluster, created) = filled(&ours, 240, &size).await?;
     if size.console {
-        return console(&cluster).await;
+        return console(&filled(&ours, OUR_NET, &size).await?.0).await;
     }
-    let (stores, mut created) = (cluster.save().await?, Some(created));
+    let (mut cluster, stores, mut created) = prepared(&ours, &size).await?;
     let exported = go.as_ref().filter(|_| size.runs.is_some()).map(|go| stores.exported(go));
     let exported = exported.transpose().map_err(|e| format!("export: {e}"))?;
     for number in 1..=size.runs.map_or(1, NonZeroUsize::get) {
@@ -109,6 +116,25 @@ async fn main() -> Result<(), String> {
     Ok(())
 }
 
+/// Our cluster and the stores that each run starts from. A fill that is reused gives no figure.
+async fn prepared(ours: &Path, size: &Size) -> Result<(Cluster, Stores, Option<Figure>), String> {
+    let Size { nodes, volumes, partitions, .. } = size;
+    let kept = size.fills.as_ref().map(|dir| dir.join(format!("{nodes}-{volumes}-{partitions}")));
+    if let Some(dir) = kept.as_ref().filter(|dir| dir.exists()) {
+        let stores = Stores::kept(dir, ours)
+            .map_err(|e| format!("cannot reuse {}: {e}; remove it to fill again", dir.display()))?;
+        let cluster = Cluster::start(production(), OUR_NET, ours, size).await?;
+        cluster.resume(size, &stores).await?;
+        return Ok((cluster, stores, None));
+    }
+    let (mut cluster, created) = filled(ours, OUR_NET, size).await?;
+    let stores = cluster.save().await?;
+    if let Some(dir) = kept {
+        stores.keep(&dir).map_err(|e| format!("{}: {e}", dir.display()))?;
+    }
+    Ok((cluster, stores, Some(created)))
+}
+
 /// A new cluster on addresses of its own, and how fast it was filled.
 async fn filled(program: &Path, net: u8, size: &Size) -> Result<(Cluster, Figure), String> {
     let mut cluster = Cluster::start(production(), net, program, size).await?;
@@ -118,7 +144,7 @@ async fn filled(program: &Path, net: u8, size: &Size) -> Result<(Cluster, Figure
 }
 
 async fn fill_and_run(go: &Path, size: &Size) -> Result<Vec<Figure>, String> {
-    let (mut cluster, created) = filled(go, 241, size).await?;
+    let (mut cluster, created) = filled(go, GO_NET, size).await?;
     let stores = cluster.save().await?;
     Ok([created].into_iter().chain(run(&mut cluster, &stores, size, false).await?).collect())
 }

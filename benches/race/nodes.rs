@@ -6,6 +6,7 @@ use cfs_master::env::{Env, Stream};
 use cfs_master::go::json::to_vec;
 use cfs_master::go::List;
 use cfs_master::ids::PartitionId;
+use cfs_master::state::State;
 use cfs_master::wire::opcode::Opcode;
 use cfs_master::wire::peer::Peer;
 use cfs_master::wire::report::{DataPartitionReport, MetaPartitionReport};
@@ -22,6 +23,7 @@ use tokio::runtime::{Builder, Runtime};
 
 const GIB: u64 = 1 << 30;
 const DATA_NODE_BYTES: u64 = 4 << 50;
+const PARTITION_BYTES: u64 = 120 * GIB;
 const DISK: &str = "/disk1";
 
 /// All nodes of a cluster. They have a thread of their own, so that no caller waits for them.
@@ -117,6 +119,34 @@ impl Nodes {
     /// # Errors
     /// The address is taken, or the master refuses.
     pub async fn start(&self, kind: Kind, number: usize, master: &str) -> Result<(), String> {
+        let node = self.listen(kind, number).await?;
+        let target = registration(kind, &node.addr, "default", "1");
+        crate::cluster::get(&self.env, master, &target).await.map(drop)
+    }
+
+    /// Starts one node with the replicas that these records place on it.
+    pub async fn resume(&self, kind: Kind, number: usize, state: &State) -> Result<(), String> {
+        let node = self.listen(kind, number).await?;
+        let data = state.data_partitions_on(&node.addr).map(|it| Request {
+            partition_id: it.partition_id,
+            vol_name: it.vol_name.to_string(),
+            members: it.peers.to_vec().into(),
+            partition_size: PARTITION_BYTES,
+            ..Request::default()
+        });
+        let meta = state.meta_partitions_on(&node.addr).map(|it| Request {
+            partition_id: it.partition_id,
+            vol_name: it.vol_name.clone(),
+            members: it.peers.to_vec().into(),
+            start: it.start,
+            end: it.end,
+            ..Request::default()
+        });
+        data.chain(meta).for_each(|replica| node.keep(replica));
+        Ok(())
+    }
+
+    async fn listen(&self, kind: Kind, number: usize) -> Result<Arc<Node>, String> {
         let (env, addr) = (self.env.clone(), addr(kind, number, self.net));
         let at = addr.parse().map_err(|e| format!("{addr}: {e}"))?;
         let node = Arc::new(Node {
@@ -127,6 +157,7 @@ impl Nodes {
             switches: self.switches.clone(),
             turn: AtomicU64::new(number as u64),
         });
+        let started = node.clone();
         let listens = self.thread.as_ref().expect("it runs").spawn(async move {
             let mut listener = env.network.listen(at).await?;
             tokio::spawn(async move {
@@ -138,8 +169,7 @@ impl Nodes {
             io::Result::Ok(())
         });
         listens.await.expect("it does not panic").map_err(|e| format!("{addr}: {e}"))?;
-        let target = registration(kind, &addr, "default", "1");
-        crate::cluster::get(&self.env, master, &target).await.map(drop)
+        Ok(started)
     }
 
     /// Data nodes take turns to list their replicas, each in one of so many responses.
@@ -261,7 +291,7 @@ impl Node {
                     "IOUtil": 0.0, "TotalPartitionCnt": count, "DiskErrPartitionList": null,
                 });
                 let head = json!({
-                    "Total": DATA_NODE_BYTES, "Used": used, "Available": DATA_NODE_BYTES - used, "TotalPartitionSize": count * 120 * GIB,
+                    "Total": DATA_NODE_BYTES, "Used": used, "Available": DATA_NODE_BYTES - used, "TotalPartitionSize": count * PARTITION_BYTES,
                     "RemainingCapacity": DATA_NODE_BYTES - used, "CreatedPartitionCnt": count, "MaxCapacity": DATA_NODE_BYTES,
                     "StartTime": 1, "ZoneName": "default", "Status": 1, "Result": "", "AllDisks": [DISK], "DiskStats": [disk],
                     "BadDisks": [], "BadDiskStats": [], "LostDisks": null, "cpuUtil": 1.0, "ioUtil": {DISK: 0.0},

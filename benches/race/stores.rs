@@ -3,10 +3,16 @@
 
 use crate::cluster::MASTERS;
 use crate::masters::Masters;
+use cfs_master::env::{rocks::StoppedStore, storage::each_piece};
+use cfs_master::state::State;
+use std::error::Error;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::{fs, io};
 use tempfile::TempDir;
+
+/// The file with the leader's number. It is written last, so an unfinished copy lacks it.
+const LEADER: &str = "leader";
 
 /// The directories of all masters, and the program that reads them.
 pub struct Stores {
@@ -24,20 +30,40 @@ impl Stores {
         Ok(Self { dir, program: masters.program.clone(), leader })
     }
 
+    /// Those that [`Stores::keep`] has left in a directory.
+    pub fn kept(from: &Path, program: &Path) -> io::Result<Self> {
+        let leader = fs::read_to_string(from.join(LEADER))?.parse().map_err(io::Error::other)?;
+        let dir = tempfile::tempdir()?;
+        copy(from, dir.path())?;
+        Ok(Self { dir, program: program.to_owned(), leader })
+    }
+
+    pub fn keep(&self, to: &Path) -> io::Result<()> {
+        fs::create_dir_all(to)?;
+        copy(self.dir.path(), to)?;
+        fs::write(to.join(LEADER), self.leader.to_string())
+    }
+
+    /// The leader's records.
+    pub fn state(&self) -> Result<State, Box<dyn Error>> {
+        let (store, mut state) = (StoppedStore::open(&self.of_leader())?, State::new());
+        each_piece(&store, |pairs| state.load_more(pairs).map_err(Box::<dyn Error>::from))?;
+        Ok(state)
+    }
+
+    fn of_leader(&self) -> PathBuf {
+        self.dir.path().join(format!("m{}/store", self.leader))
+    }
+
     /// The same records for Go masters.
     pub fn exported(&self, go: &Path) -> io::Result<Self> {
         let dir = tempfile::tempdir()?;
-        let from = self.dir.path().join(format!("m{}/store", self.leader));
-        for i in 1..=MASTERS {
-            let home = dir.path().join(format!("m{i}"));
-            fs::create_dir(&home)?;
-            let mut export = Command::new(&self.program);
-            run(export
-                .args(["export", "--from"])
-                .arg(&from)
-                .arg("--to-go")
-                .arg(home.join("store")))?;
-        }
+        let from = self.of_leader();
+        let home = |i: usize| dir.path().join(format!("m{i}"));
+        fs::create_dir(home(1))?;
+        let mut export = Command::new(&self.program);
+        run(export.args(["export", "--from"]).arg(from).arg("--to-go").arg(home(1).join("store")))?;
+        (2..=MASTERS).try_for_each(|i| copy(&home(1), &home(i)))?;
         Ok(Self { dir, program: go.to_owned(), leader: self.leader })
     }
 
