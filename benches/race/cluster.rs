@@ -159,7 +159,7 @@ impl Cluster {
             .await?;
         self.env.sleep(NODES_REPORT_WITHIN).await;
         let (begun, busy) = (Instant::now(), CpuMeter::start(pid));
-        let each = size.partitions / size.volumes;
+        let each = size.created() / size.volumes;
         let filled = &AtomicUsize::new(0);
         let fill = |volume: usize| async move {
             let first = each.min(CREATED_AT_A_TIME);
@@ -182,13 +182,13 @@ impl Cluster {
         let filling = stream::iter(0..size.volumes).map(fill).buffer_unordered(FILLED_AT_A_TIME);
         filling.try_collect::<()>().await?;
         let (took, busy) = (begun.elapsed().as_secs_f64(), busy.seconds());
-        let speed = size.partitions as f64 / took;
+        let speed = size.created() as f64 / took;
         self.whole_view().await?;
-        let cpu = Number(busy / size.partitions as f64 * 1e6, LEADER_CPU);
+        let cpu = Number(busy / size.created() as f64 * 1e6, LEADER_CPU);
         Ok(Figure::new("data partition creation", &[Number(speed, "partitions/s"), cpu]))
     }
 
-    /// Starts the nodes as an earlier fill has left them.
+    /// Lets the nodes hold what these stores say.
     pub async fn resume(&self, size: &Size, stores: &Stores) -> Result<(), String> {
         let state = stores.state().map_err(|e| format!("reading the stores: {e}"))?;
         for (kind, n) in all_nodes(size) {

@@ -6,6 +6,7 @@
 
 mod client;
 mod cluster;
+mod copies;
 #[path = "../support/cpu.rs"]
 mod cpu;
 mod figure;
@@ -59,6 +60,9 @@ pub struct Size {
     /// Make this many runs from one fill; the Go masters then start from an export of it
     #[arg(long)]
     runs: Option<NonZeroUsize>,
+    /// Create only one in this many data partitions, and write the others into the stores as copies
+    #[arg(long, value_name = "FACTOR", requires = "runs", conflicts_with = "console")]
+    multiply: Option<NonZeroUsize>,
     /// Keep the filled stores in this directory, or start from those of the same size that it holds
     #[arg(long, value_name = "DIR", conflicts_with = "console")]
     fills: Option<PathBuf>,
@@ -77,6 +81,11 @@ pub struct Size {
 }
 
 impl Size {
+    /// Data partitions that requests create.
+    fn created(&self) -> usize {
+        self.partitions / self.multiply.map_or(1, NonZeroUsize::get)
+    }
+
     fn selects(&self, name: impl Display) -> bool {
         self.only.is_empty() || self.only.iter().any(|text| name.to_string().contains(text))
     }
@@ -88,8 +97,10 @@ async fn main() -> Result<(), String> {
     if let Some(addr) = size.floor {
         return floor::serve(addr).await.map_err(|e| e.to_string());
     }
-    if size.volumes < 2 || size.nodes < 9 || size.partitions < 10 * size.volumes {
-        return Err("at least 9 nodes, 2 volumes and 10 partitions per volume are required".into());
+    if size.volumes < 2 || size.nodes < 9 || size.created() < 10 * size.volumes {
+        return Err(
+            "at least 9 nodes, 2 volumes and 10 created partitions per volume are required".into(),
+        );
     }
     let program = |name: &str| std::env::var_os(name).map(PathBuf::from);
     let ours = program("CFS_MASTER").unwrap_or(env!("CARGO_BIN_EXE_cfs-master").into());
@@ -116,7 +127,7 @@ async fn main() -> Result<(), String> {
     Ok(())
 }
 
-/// Our cluster and the stores that each run starts from. A fill that is reused gives no figure.
+/// Our cluster and the stores that each run starts from. Only a whole, new fill gives a figure.
 async fn prepared(ours: &Path, size: &Size) -> Result<(Cluster, Stores, Option<Figure>), String> {
     let Size { nodes, volumes, partitions, .. } = size;
     let kept = size.fills.as_ref().map(|dir| dir.join(format!("{nodes}-{volumes}-{partitions}")));
@@ -129,10 +140,14 @@ async fn prepared(ours: &Path, size: &Size) -> Result<(Cluster, Stores, Option<F
     }
     let (mut cluster, created) = filled(ours, OUR_NET, size).await?;
     let stores = cluster.save().await?;
+    if let Some(factor) = size.multiply {
+        copies::multiply(&stores, factor.get() as u64).await.map_err(|e| format!("copies: {e}"))?;
+        cluster.resume(size, &stores).await?;
+    }
     if let Some(dir) = kept {
         stores.keep(&dir).map_err(|e| format!("{}: {e}", dir.display()))?;
     }
-    Ok((cluster, stores, Some(created)))
+    Ok((cluster, stores, size.multiply.is_none().then_some(created)))
 }
 
 /// A new cluster on addresses of its own, and how fast it was filled.

@@ -33,6 +33,7 @@ pub struct Nodes {
     written: usize,
     thread: Option<Runtime>,
     switches: Arc<Switches>,
+    running: Mutex<BTreeMap<String, Arc<Node>>>,
 }
 
 #[derive(Default)]
@@ -111,6 +112,7 @@ impl Nodes {
             written,
             thread: Some(thread.expect("a thread")),
             switches: Arc::default(),
+            running: Mutex::default(),
         }
     }
 
@@ -124,7 +126,7 @@ impl Nodes {
         crate::cluster::get(&self.env, master, &target).await.map(drop)
     }
 
-    /// Starts one node with the replicas that these records place on it.
+    /// Gives a node the replicas that these records place on it, and starts it unless it runs.
     pub async fn resume(&self, kind: Kind, number: usize, state: &State) -> Result<(), String> {
         let node = self.listen(kind, number).await?;
         let data = state.data_partitions_on(&node.addr).map(|it| Request {
@@ -148,6 +150,9 @@ impl Nodes {
 
     async fn listen(&self, kind: Kind, number: usize) -> Result<Arc<Node>, String> {
         let (env, addr) = (self.env.clone(), addr(kind, number, self.net));
+        if let Some(node) = self.running.lock().expect("lock").get(&addr) {
+            return Ok(node.clone());
+        }
         let at = addr.parse().map_err(|e| format!("{addr}: {e}"))?;
         let node = Arc::new(Node {
             kind,
@@ -169,6 +174,7 @@ impl Nodes {
             io::Result::Ok(())
         });
         listens.await.expect("it does not panic").map_err(|e| format!("{addr}: {e}"))?;
+        self.running.lock().expect("lock").insert(addr, started.clone());
         Ok(started)
     }
 

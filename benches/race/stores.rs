@@ -46,19 +46,20 @@ impl Stores {
 
     /// The leader's records.
     pub fn state(&self) -> Result<State, Box<dyn Error>> {
-        let (store, mut state) = (StoppedStore::open(&self.of_leader())?, State::new());
+        let (store, mut state) = (StoppedStore::open(&self.of_master(self.leader))?, State::new());
         each_piece(&store, |pairs| state.load_more(pairs).map_err(Box::<dyn Error>::from))?;
         Ok(state)
     }
 
-    fn of_leader(&self) -> PathBuf {
-        self.dir.path().join(format!("m{}/store", self.leader))
+    /// The `storeDir` of one master.
+    pub fn of_master(&self, i: usize) -> PathBuf {
+        self.dir.path().join(format!("m{i}/store"))
     }
 
     /// The same records for Go masters.
     pub fn exported(&self, go: &Path) -> io::Result<Self> {
         let dir = tempfile::tempdir()?;
-        let from = self.of_leader();
+        let from = self.of_master(self.leader);
         let home = |i: usize| dir.path().join(format!("m{i}"));
         fs::create_dir(home(1))?;
         let mut export = Command::new(&self.program);
