@@ -19,11 +19,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 use tokio::runtime::{Builder, Runtime};
 
 const GIB: u64 = 1 << 30;
 const DATA_NODE_BYTES: u64 = 4 << 50;
 const PARTITION_BYTES: u64 = 120 * GIB;
+/// As in real nodes.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(30);
 const DISK: &str = "/disk1";
 
 /// All nodes of a cluster. They have a thread of their own, so that no caller waits for them.
@@ -207,7 +210,8 @@ impl Node {
                 Opcode::DATA_NODE_HEARTBEAT | Opcode::META_NODE_HEARTBEAT => {
                     if !self.switches.is_hushed.load(Ordering::Relaxed) {
                         // If it fails, the next heartbeat says it again.
-                        tokio::spawn(self.clone().report(packet.data.clone()));
+                        let report = self.clone().report(packet.data.clone());
+                        tokio::spawn(tokio::time::timeout(REPORT_TIMEOUT, report));
                     }
                     ""
                 }

@@ -17,6 +17,8 @@ const ASKS_FOR: Duration = Duration::from_secs(2);
 const WATCHES_FOR: Duration = Duration::from_secs(18);
 /// A leader checks partitions more closely for so long after their first report.
 const CALMS_DOWN_FOR: Duration = Duration::from_secs(36);
+/// With more partitions those checks would show in the cost of a read.
+const CHECKS_ARE_CHEAP_UP_TO: usize = 10_000;
 const SNAPSHOT: &str = "writes during a snapshot transfer";
 
 struct Run<'a> {
@@ -61,6 +63,9 @@ impl Run<'_> {
         if self.is_ours {
             self.cluster.enable_autopilot().await?;
             self.baselines().await?;
+        }
+        if size.partitions > CHECKS_ARE_CHEAP_UP_TO {
+            sleep_until(asked + CALMS_DOWN_FOR).await;
         }
         self.ask(READS).await?;
         if size.selects(IDLE) || size.selects(&TOGETHER[0]) {
