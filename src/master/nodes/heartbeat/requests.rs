@@ -62,13 +62,11 @@ fn common_heartbeat(master: &Master, state: &State) -> HeartBeatRequest {
 
 /// The heartbeat fields that all data nodes get.
 pub(super) fn data_heartbeat(master: &Master, state: &State) -> HeartBeatRequest {
-    let sizes =
-        state.volumes.values().map(|v| (v.name.clone(), v.effective_dp_repair_block_size()));
+    let sizes = state.volumes.values().map(|v| (&v.name, v.effective_dp_repair_block_size()));
+    let unusual = sizes.filter(|(_, size)| *size != Volume::REPAIR_BLOCK_SIZE);
     HeartBeatRequest {
         enable_disk_qos: state.settings.disk_qos_enable,
-        vol_dp_repair_block_size: Some(
-            sizes.filter(|(_, size)| *size != Volume::REPAIR_BLOCK_SIZE).collect(),
-        ),
+        vol_dp_repair_block_size: Some(unusual.map(|(name, size)| (name.clone(), size)).collect()),
         dp_backup_timeout: duration::to_text(
             state.settings.effective_dp_backup_time_out().as_nanos() as i64,
         ),
