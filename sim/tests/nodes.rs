@@ -5,7 +5,6 @@
 use cfs_master::env::{Env, Stream};
 use cfs_master::ids::PartitionId;
 use cfs_master::limits::POOL_IDLE_TIMEOUT;
-use cfs_master::nodes::backlog::REPORT_BACKLOG_BYTES_MAX;
 use cfs_master::nodes::{CallError, NodeClient, Shared};
 use cfs_master::wire::opcode::Opcode;
 use cfs_master::wire::task::{AdminTask, EncodedTask, Subject};
@@ -262,26 +261,5 @@ fn an_idle_connection_is_closed_in_time_while_its_sender_rests() {
         assert_eq!(open(), before + 1);
         lab.world.sleep(2 * second).await;
         assert_eq!(open(), before);
-    });
-}
-
-#[test]
-fn a_full_backlog_of_reports_holds_back_heartbeats_and_nothing_else() {
-    lab(1, |lab| async move {
-        let shared = Arc::new(Shared::new(&lab.env, 1, || true));
-        let (_at_limit, over) =
-            (shared.backlog.add(REPORT_BACKLOG_BYTES_MAX), shared.backlog.add(1));
-        let client = NodeClient::start(lab.env.clone(), DATA.into(), shared);
-        let reports = || {
-            let asked = lab.asked.lock().expect("lock");
-            asked.iter().filter(|(line, _)| line.contains("/dataNode/response")).count()
-        };
-        client.enqueue(task(Opcode::DATA_NODE_HEARTBEAT, 0, json!({"MasterAddr": MASTER})));
-        client.enqueue(create(7));
-        lab.world.sleep(Duration::from_secs(200)).await;
-        assert_eq!((reports(), parts(&lab)), (0, vec![7]));
-        drop(over);
-        lab.world.sleep(Duration::from_secs(4)).await;
-        assert_eq!(reports(), 1);
     });
 }

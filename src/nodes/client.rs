@@ -1,6 +1,5 @@
 //! The sender of one node: sends commands and queued tasks over its connections.
 
-use super::backlog::Backlog;
 use super::exchange::{exchange, ExchangeError};
 use super::pool::{Pool, Taken};
 use super::queue::Queue;
@@ -33,7 +32,6 @@ pub const NODE_ACK_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What the senders of all nodes share.
 pub struct Shared {
-    pub backlog: Backlog,
     /// Request ids: one counter per process.
     ids: AtomicI64,
     /// Places for idle connections.
@@ -55,7 +53,6 @@ impl Shared {
     ) -> Self {
         let quarter = env.network.connections_max() / 4;
         Self {
-            backlog: Backlog::default(),
             ids: AtomicI64::new(first_req_id(started_unix_secs)),
             idle: Arc::new(Semaphore::new(quarter.min(POOLS_IDLE_MAX))),
             commands: Semaphore::new(quarter.min(NODE_COMMANDS_MAX)),
@@ -322,9 +319,6 @@ impl NodeClient {
             queue.due(now.0)
         };
         for id in due {
-            if self.shared.backlog.is_full() && self.queue.lock().is_data_heartbeat(&id) {
-                continue;
-            }
             let next =
                 self.queue.lock().begin_sending(&id, self.env.now().0, self.env.wall().secs());
             let Some(task) = next else { continue };

@@ -4,7 +4,6 @@
 //! * `exchange.rs`: one request and its reply on one connection.
 //! * `pool.rs`: idle connections to one node.
 //! * `queue.rs`: which tasks are due, expired or answered; pure.
-//! * `backlog.rs`: whether the leader has room for more reports.
 //! * `http.rs`: the few requests that lc nodes and flash nodes take by HTTP.
 //! * `client.rs`: the sender of one node: synchronous calls, and the worker with its 2-second
 //!   rounds.
@@ -12,7 +11,6 @@
 //! Invariant: this layer never looks into the body of a task. Tasks of the queue are repeated. A
 //! command is sent again only if the node cannot have executed it, or if it may be repeated.
 
-pub mod backlog;
 pub(crate) mod client;
 pub(crate) mod exchange;
 pub mod http;

@@ -112,10 +112,6 @@ impl Queue {
         (!self.tasks.is_empty()).then(|| rounds.find(has_work))?
     }
 
-    pub fn is_data_heartbeat(&self, id: &str) -> bool {
-        self.tasks.get(id).is_some_and(|it| it.task.opcode == Opcode::DATA_NODE_HEARTBEAT)
-    }
-
     /// The envelope to send now, with `SendTime` now. `None`: the task was answered meanwhile.
     pub fn begin_sending(&mut self, id: &str, now: Now, wall_secs: i64) -> Option<EncodedTask> {
         let queued = self.tasks.get_mut(id)?;

@@ -80,10 +80,8 @@ impl Service {
     fn begin(&self, ctx: Ctx, done: impl FnOnce(Outcome) + Send + 'static) {
         let (effect, service) = (ctx.route.effect, ctx.service.clone());
         let is_long = effect == Effect::Report && ctx.body.len() > limits::http_body_bytes_free();
-        let unprocessed = is_long.then(|| self.master.senders.backlog().add(ctx.body.len()));
         let work = Box::pin(async move {
             let outcome = outcome(ctx).await;
-            drop(unprocessed);
             if effect == Effect::Change {
                 service.cache.outdate();
             }

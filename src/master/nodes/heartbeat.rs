@@ -117,8 +117,7 @@ fn between_reports(master: &Master, node: &DataNode) -> Option<PartitionId> {
     let live = master.live();
     let report = live.reports.data_node(&node.addr)?;
     let is_late = now.saturating_sub(report.heard_at?) >= every;
-    let must_report = (has_turn || is_late) && !master.senders.backlog().is_full();
-    report.partitions.first().copied().filter(|_| !must_report)
+    report.partitions.first().copied().filter(|_| !has_turn && !is_late)
 }
 
 /// Asks for a number of one replica, which costs a node nothing. One that does not answer well is

@@ -3,7 +3,6 @@
 
 use crate::env::Env;
 use crate::master::Master;
-use crate::nodes::backlog::Backlog;
 use crate::nodes::{encode, new_task, CallError, NodeClient, Shared};
 use crate::wire::opcode::Opcode;
 use crate::wire::packet::Packet;
@@ -30,10 +29,6 @@ impl Senders {
     ) -> Self {
         let shared = Arc::new(Shared::new(env, started_unix_secs, leads));
         Self { by_addr: Mutex::default(), shared }
-    }
-
-    pub fn backlog(&self) -> &Backlog {
-        &self.shared.backlog
     }
 
     /// The sender of a node, made at first use.
