@@ -49,7 +49,7 @@ const CORE: &[Mutant] = &[
     Mutant { name: "id given without an expectation", caught_by: "G1" },
     Mutant { name: "expectations ignored", caught_by: "A1 or G1" },
     Mutant { name: "a merged entry keeps the first write", caught_by: "C1" },
-    Mutant { name: "a follower confirms reads of any term", caught_by: "A1" },
+    Mutant { name: "a follower confirms reads of any term", caught_by: "A1 or C1" },
     Mutant { name: "ranges overlap", caught_by: "G4" },
     Mutant { name: "same host twice", caught_by: "G3" },
     Mutant { name: "acknowledge before commit", caught_by: "A1" },

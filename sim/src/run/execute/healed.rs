@@ -23,10 +23,11 @@ use crate::world::HostId;
 use ::http::Method;
 use bytes::Bytes;
 use cfs_master::env::Env;
+use cfs_master::ids::VolumeId;
 use cfs_master::limits;
 use cfs_master::model::{key, Counter, Move, Phase};
 use cfs_master::state::State;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -220,22 +221,33 @@ impl Run {
     /// L2: at rest nothing grows.
     async fn rest(&mut self) -> Result<(), Verdict> {
         self.look_until(self.world().now() + SETTLES_WITHIN).await?;
-        let before = self.levels();
+        let since = State::clone(self.observer.newest());
+        let (before, keys) = (self.levels(&since), self.stored_keys());
         self.look_until(self.world().now() + RESTS_FOR).await?;
         // Reports and views in flight count too, but do not stay.
-        let mut lowest = self.levels();
+        let mut lowest = self.levels(&since);
         for _ in 0..REST_SAMPLES {
             self.look_until(self.world().now() + Duration::from_secs(1)).await?;
-            lowest.iter_mut().zip(self.levels()).for_each(|(it, now)| it.1 = it.1.min(now.1));
+            lowest.iter_mut().zip(self.levels(&since)).for_each(|(it, now)| it.1 = it.1.min(now.1));
         }
         for ((what, before, more), (_, after, _)) in before.into_iter().zip(lowest) {
-            bounds::at_rest(what, before, after, more).map_err(Verdict::Safety)?;
+            bounds::at_rest(what, before, after, more).map_err(|grown| {
+                let new = &self.stored_keys() - &keys;
+                Verdict::Safety(Violation::new("L2", format!("{}; new keys: {new:?}", grown.text)))
+            })?;
         }
         Ok(())
     }
 
+    fn stored_keys(&self) -> BTreeSet<String> {
+        let stored = |host: &HostId| self.world().disk(*host).read(Path::new(STATE_DIR));
+        let pairs = self.cluster.masters().iter().filter_map(stored).flatten();
+        let keys = pairs.map(|(key, _)| String::from_utf8_lossy(&key).into_owned());
+        keys.filter(|it| !it.starts_with(key::REVISION_PREFIX)).collect()
+    }
+
     /// What masters hold in all, and by how much it may go up and down.
-    fn levels(&self) -> [(&'static str, u64, u64); 3] {
+    fn levels(&self, since: &State) -> [(&'static str, u64, u64); 3] {
         let masters = self.cluster.masters();
         let sum = |level: &dyn Fn(HostId) -> u64| masters.iter().map(|host| level(*host)).sum();
         let records = |host| {
@@ -244,7 +256,7 @@ impl Run {
             let all = pairs.len();
             let state = State::from_pairs(pairs).unwrap_or_default();
             // Each record has a second pair for its revision.
-            (all - 2 * records_of_autopilot_moves(&state)) as u64
+            (all - 2 * records_of_autopilot_moves(&state, since)) as u64
         };
         // They keep the newest entries of the log in memory, and deletions that wait add some.
         let memory = |host| {
@@ -497,11 +509,22 @@ fn cleaned_up_moves(state: &State) -> BTreeSet<u64> {
 }
 
 /// The autopilot balances without a request, and that can take hours. History beyond its limit is not excused.
-fn records_of_autopilot_moves(state: &State) -> usize {
-    let running = state.moves.values().filter(|it| it.duty.is_some());
+fn records_of_autopilot_moves(state: &State, since: &State) -> usize {
+    let running = || state.moves.values().filter(|it| it.duty.is_some());
     let past = || state.past_moves.values().filter(|it| it.last.duty.is_some());
     let left = state.leftovers.keys().filter(|(kind, id, addr)| {
         past().any(|it| (it.kind, it.partition, &it.last.from) == (*kind, *id, addr))
     });
-    running.count() + left.count() + past().count().min(limits::moves_remembered())
+    // A moved partition refuses appends for a while, so its volume may get another one.
+    let new_in = |volume: &VolumeId| {
+        state
+            .data_partition_count_of(*volume)
+            .saturating_sub(since.data_partition_count_of(*volume))
+    };
+    let mut moved: BTreeMap<VolumeId, usize> = BTreeMap::new();
+    for volume in running().map(|it| it.volume).chain(past().map(|it| it.last.volume)) {
+        *moved.entry(volume).or_default() += 1;
+    }
+    let spares: usize = moved.iter().map(|(volume, moves)| new_in(volume).min(*moves)).sum();
+    spares + running().count() + left.count() + past().count().min(limits::moves_remembered())
 }
