@@ -2,6 +2,7 @@
 //!
 //! A body takes its part of the budget as it grows, and returns it with the last copy of its bytes.
 //! When the budget is used up, one body at a time may exceed it, so that one is always finished.
+//! The others wait for a limited time, so that an overloaded master sheds load.
 
 use crate::api::body::{self, BodyError};
 use crate::env::Env;
@@ -11,13 +12,16 @@ use bytes::{Bytes, BytesMut};
 use hyper::body::Body;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
 
 /// A body must arrive within this time, and a second more for each
 /// [`HTTP_BODY_BYTES_PER_SEC_MIN`] of it.
 pub const HTTP_BODY_TIMEOUT: Duration = Duration::from_secs(30);
 /// The slowest upload that is accepted.
 pub const HTTP_BODY_BYTES_PER_SEC_MIN: usize = 1 << 20;
+
+/// The longest wait for room. After a heartbeat round, a node's next report replaces a waiting one.
+const ROOM_TIMEOUT: Duration = limits::HEARTBEAT_INTERVAL;
 
 /// Room that a body gets before it comes. Until then it takes no memory, only addresses.
 const RESERVED_BYTES_MAX: usize = 1 << 20;
@@ -28,6 +32,9 @@ pub struct Bodies {
     room: Arc<Semaphore>,
     /// Held by the one body that may exceed the budget.
     exempt: Arc<Semaphore>,
+    /// Lets one new body at a time wait for room. Otherwise freed room would be spread over all
+    /// waiting bodies, and none would finish.
+    admission: Mutex<()>,
 }
 
 /// Why a body could not be read.
@@ -37,6 +44,8 @@ pub enum Missing {
     Bad(#[from] BodyError),
     #[error("timed out reading the request body")]
     TooSlow,
+    #[error("timed out waiting for memory for the request body")]
+    NoRoom,
 }
 
 impl Default for Bodies {
@@ -47,7 +56,11 @@ impl Default for Bodies {
 
 impl Bodies {
     fn of_kib(budget: usize) -> Self {
-        Self { room: Arc::new(Semaphore::new(budget)), exempt: Arc::new(Semaphore::new(1)) }
+        Self {
+            room: Arc::new(Semaphore::new(budget)),
+            exempt: Arc::new(Semaphore::new(1)),
+            admission: Mutex::default(),
+        }
     }
 
     /// The whole body, of at most `bytes_max` bytes.
@@ -68,7 +81,8 @@ impl Bodies {
                 + Duration::from_secs_f64(piece.len() as f64 / HTTP_BODY_BYTES_PER_SEC_MIN as f64);
             if whole.len() > limits::http_body_bytes_free() && !mutant!("bodies take any room") {
                 let waits = env.now();
-                share.grow_to(self, whole.len()).await;
+                let grown = share.grow_to(self, whole.len());
+                env.until(waits + ROOM_TIMEOUT, grown).await.map_err(|_| Missing::NoRoom)?;
                 due = due + env.now().since(waits);
             }
         }
@@ -97,6 +111,7 @@ impl Share {
         if more == 0 || self.exempt.is_some() {
             return;
         }
+        let _admitted = if drawn == 0 { Some(bodies.admission.lock().await) } else { None };
         tokio::select! {
             biased;
             room = bodies.room.clone().acquire_many_owned(more as u32) => {
@@ -128,7 +143,7 @@ mod tests {
     use super::*;
     use crate::env::tokio::production;
     use crate::env::{Clock, Mono, Wall};
-    use futures::{stream, StreamExt};
+    use futures::{stream, FutureExt, StreamExt};
     use http_body_util::{Full, StreamBody};
     use hyper::body::Frame;
     use std::convert::Infallible;
@@ -192,6 +207,30 @@ mod tests {
             stream::iter([Ok::<_, Infallible>(Frame::data(Bytes::from_static(b"begins")))]);
         let stands_still = StreamBody::new(Box::pin(begins.chain(stream::pending())));
         assert!(matches!(bodies.read(&env, stands_still, MAX).await, Err(Missing::TooSlow)));
+    }
+
+    #[tokio::test]
+    async fn a_body_that_gets_no_room_is_refused() {
+        let (env, bodies) = (Env { clock: Arc::new(Hasty), ..production() }, Bodies::of_kib(50));
+        let _exempt = bodies.read(&production(), of_kib(60), MAX).await.unwrap();
+        let refused = bodies.read(&env, of_kib(60), MAX).now_or_never();
+        assert!(matches!(refused, Some(Err(Missing::NoRoom))));
+        assert_eq!(bodies.room.available_permits(), 50);
+    }
+
+    #[tokio::test]
+    async fn a_partial_body_waits_behind_at_most_one_new_body() {
+        let bodies = Bodies::of_kib(60);
+        let [mut exempt, mut whole, mut partial, mut first, mut second] = <[Share; 5]>::default();
+        exempt.grow_to(&bodies, 70 << 10).await;
+        whole.grow_to(&bodies, 40 << 10).await;
+        partial.grow_to(&bodies, 20 << 10).await;
+        let mut waiting = [(&mut first, 20), (&mut second, 20), (&mut partial, 40)]
+            .map(|(share, kib)| Box::pin(share.grow_to(&bodies, kib << 10)));
+        let mut have_room = || waiting.each_mut().map(|it| it.now_or_never().is_some());
+        assert_eq!(have_room(), [false; 3]);
+        drop(whole);
+        assert_eq!(have_room(), [true, false, true]);
     }
 
     #[tokio::test]

@@ -48,6 +48,10 @@ impl Service {
                 Missing::Bad(BodyError::TooLarge(_)) => StatusCode::PAYLOAD_TOO_LARGE,
                 Missing::Bad(BodyError::Broken(_)) => StatusCode::BAD_REQUEST,
                 Missing::TooSlow => StatusCode::REQUEST_TIMEOUT,
+                Missing::NoRoom => {
+                    tracing::warn!("request refused: too many request bodies are unprocessed");
+                    StatusCode::TOO_MANY_REQUESTS
+                }
             })
         })
     }
