@@ -130,7 +130,8 @@ async fn main() -> Result<(), String> {
 /// Our cluster and the stores that each run starts from. Only a whole, new fill gives a figure.
 async fn prepared(ours: &Path, size: &Size) -> Result<(Cluster, Stores, Option<Figure>), String> {
     let Size { nodes, volumes, partitions, .. } = size;
-    let kept = size.fills.as_ref().map(|dir| dir.join(format!("{nodes}-{volumes}-{partitions}")));
+    let name = format!("{nodes}-{volumes}-{partitions}-{}", size.created());
+    let kept = size.fills.as_ref().map(|dir| dir.join(name));
     if let Some(dir) = kept.as_ref().filter(|dir| dir.exists()) {
         let stores = Stores::kept(dir, ours)
             .map_err(|e| format!("cannot reuse {}: {e}; remove it to fill again", dir.display()))?;

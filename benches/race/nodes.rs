@@ -6,6 +6,7 @@ use cfs_master::env::{Env, Stream};
 use cfs_master::go::json::to_vec;
 use cfs_master::go::List;
 use cfs_master::ids::PartitionId;
+use cfs_master::limits::DATA_PARTITION_SIZE_DEFAULT;
 use cfs_master::state::State;
 use cfs_master::wire::opcode::Opcode;
 use cfs_master::wire::peer::Peer;
@@ -24,7 +25,6 @@ use tokio::runtime::{Builder, Runtime};
 
 const GIB: u64 = 1 << 30;
 const DATA_NODE_BYTES: u64 = 4 << 50;
-const PARTITION_BYTES: u64 = 120 * GIB;
 /// As in real nodes.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(30);
 const DISK: &str = "/disk1";
@@ -136,7 +136,7 @@ impl Nodes {
             partition_id: it.partition_id,
             vol_name: it.vol_name.to_string(),
             members: it.peers.to_vec().into(),
-            partition_size: PARTITION_BYTES,
+            partition_size: DATA_PARTITION_SIZE_DEFAULT,
             ..Request::default()
         });
         let meta = state.meta_partitions_on(&node.addr).map(|it| Request {
@@ -301,7 +301,7 @@ impl Node {
                     "IOUtil": 0.0, "TotalPartitionCnt": count, "DiskErrPartitionList": null,
                 });
                 let head = json!({
-                    "Total": DATA_NODE_BYTES, "Used": used, "Available": DATA_NODE_BYTES - used, "TotalPartitionSize": count * PARTITION_BYTES,
+                    "Total": DATA_NODE_BYTES, "Used": used, "Available": DATA_NODE_BYTES - used, "TotalPartitionSize": count * DATA_PARTITION_SIZE_DEFAULT,
                     "RemainingCapacity": DATA_NODE_BYTES - used, "CreatedPartitionCnt": count, "MaxCapacity": DATA_NODE_BYTES,
                     "StartTime": 1, "ZoneName": "default", "Status": 1, "Result": "", "AllDisks": [DISK], "DiskStats": [disk],
                     "BadDisks": [], "BadDiskStats": [], "LostDisks": null, "cpuUtil": 1.0, "ioUtil": {DISK: 0.0},

@@ -19,6 +19,8 @@ const WATCHES_FOR: Duration = Duration::from_secs(18);
 const CALMS_DOWN_FOR: Duration = Duration::from_secs(36);
 /// With more partitions those checks would show in the cost of a read.
 const CHECKS_ARE_CHEAP_UP_TO: usize = 10_000;
+/// Mixed requests overload a large Go master. Its backlog must not count against its next rows.
+const GO_RECOVERS_FOR: Duration = Duration::from_secs(30);
 const SNAPSHOT: &str = "writes during a snapshot transfer";
 
 struct Run<'a> {
@@ -78,6 +80,9 @@ impl Run<'_> {
         // Before the floods of changes: the disk is busy with those for a while.
         if size.selects(&TOGETHER[0]) {
             self.note(together(self.cluster, size, WATCHES_FOR).await?);
+            if !self.is_ours && size.partitions > CHECKS_ARE_CHEAP_UP_TO {
+                sleep(GO_RECOVERS_FOR).await;
+            }
         }
         // While both programs hold the same records: the faster one gets more of them later.
         if size.selects(RESTART) {
