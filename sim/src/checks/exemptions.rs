@@ -24,10 +24,11 @@ pub enum Exemption {
     DeposedLeader,
     RaisedWeight,
     LaterMove,
+    SparePartition,
 }
 
 /// Each exemption with its invariant and its case, in the order of their declaration.
-pub const ALL: [(Exemption, &str); 15] = [
+pub const ALL: [(Exemption, &str); 16] = [
     (Exemption::LostQuorum, "T4: a partition without quorum after a loss"),
     (Exemption::BlockedMove, "T4: a move that waits for a lost node or replica"),
     (Exemption::PausedMove, "T4: a paused move"),
@@ -46,6 +47,7 @@ pub const ALL: [(Exemption, &str); 15] = [
         Exemption::LaterMove,
         "T4: a second deadline for a move queued after healing, or in its last attempts",
     ),
+    (Exemption::SparePartition, "L2: a new partition after a recent move of the autopilot"),
 ];
 
 /// How often a check met its subject, and how often it was excused then.

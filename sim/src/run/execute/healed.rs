@@ -220,15 +220,18 @@ impl Run {
 
     /// L2: at rest nothing grows.
     async fn rest(&mut self) -> Result<(), Verdict> {
-        self.look_until(self.world().now() + SETTLES_WITHIN).await?;
+        self.look_until(self.world().now() + SETTLES_WITHIN - progress::APPENDS_AFTER).await?;
+        let old_moves = cleaned_up_moves(self.observer.newest());
+        self.look_until(self.world().now() + progress::APPENDS_AFTER).await?;
         let since = State::clone(self.observer.newest());
-        let (before, keys) = (self.levels(&since), self.stored_keys());
+        let levels = |run: &Run| run.levels(&since, &old_moves);
+        let (before, keys) = (levels(self), self.stored_keys());
         self.look_until(self.world().now() + RESTS_FOR).await?;
         // Reports and views in flight count too, but do not stay.
-        let mut lowest = self.levels(&since);
+        let mut lowest = levels(self);
         for _ in 0..REST_SAMPLES {
             self.look_until(self.world().now() + Duration::from_secs(1)).await?;
-            lowest.iter_mut().zip(self.levels(&since)).for_each(|(it, now)| it.1 = it.1.min(now.1));
+            lowest.iter_mut().zip(levels(self)).for_each(|(it, now)| it.1 = it.1.min(now.1));
         }
         for ((what, before, more), (_, after, _)) in before.into_iter().zip(lowest) {
             bounds::at_rest(what, before, after, more).map_err(|grown| {
@@ -247,7 +250,7 @@ impl Run {
     }
 
     /// What masters hold in all, and by how much it may go up and down.
-    fn levels(&self, since: &State) -> [(&'static str, u64, u64); 3] {
+    fn levels(&self, since: &State, old_moves: &BTreeSet<u64>) -> [(&'static str, u64, u64); 3] {
         let masters = self.cluster.masters();
         let sum = |level: &dyn Fn(HostId) -> u64| masters.iter().map(|host| level(*host)).sum();
         let records = |host| {
@@ -255,8 +258,10 @@ impl Run {
             let pairs = stored.unwrap_or_default();
             let all = pairs.len();
             let state = State::from_pairs(pairs).unwrap_or_default();
+            let excused =
+                records_of_autopilot_moves(&state) + spare_partitions(&state, since, old_moves);
             // Each record has a second pair for its revision.
-            (all - 2 * records_of_autopilot_moves(&state, since)) as u64
+            (all - 2 * excused) as u64
         };
         // They keep the newest entries of the log in memory, and deletions that wait add some.
         let memory = |host| {
@@ -509,22 +514,29 @@ fn cleaned_up_moves(state: &State) -> BTreeSet<u64> {
 }
 
 /// The autopilot balances without a request, and that can take hours. History beyond its limit is not excused.
-fn records_of_autopilot_moves(state: &State, since: &State) -> usize {
-    let running = || state.moves.values().filter(|it| it.duty.is_some());
+fn records_of_autopilot_moves(state: &State) -> usize {
+    let running = state.moves.values().filter(|it| it.duty.is_some());
     let past = || state.past_moves.values().filter(|it| it.last.duty.is_some());
     let left = state.leftovers.keys().filter(|(kind, id, addr)| {
         past().any(|it| (it.kind, it.partition, &it.last.from) == (*kind, *id, addr))
     });
-    // A moved partition refuses appends for a while, so its volume may get another one.
+    running.count() + left.count() + past().count().min(limits::moves_remembered())
+}
+
+/// A partition that the autopilot has moved refuses appends for a while, so its volume may get another one.
+fn spare_partitions(state: &State, since: &State, old_moves: &BTreeSet<u64>) -> usize {
+    let recent = state.past_moves.values().filter(|it| !old_moves.contains(&it.number));
+    let moves = state.moves.values().map(|it| &**it).chain(recent.map(|it| &it.last));
     let new_in = |volume: &VolumeId| {
         state
             .data_partition_count_of(*volume)
             .saturating_sub(since.data_partition_count_of(*volume))
     };
     let mut moved: BTreeMap<VolumeId, usize> = BTreeMap::new();
-    for volume in running().map(|it| it.volume).chain(past().map(|it| it.last.volume)) {
+    for volume in moves.filter(|it| it.duty.is_some()).map(|it| it.volume) {
         *moved.entry(volume).or_default() += 1;
     }
     let spares: usize = moved.iter().map(|(volume, moves)| new_in(volume).min(*moves)).sum();
-    spares + running().count() + left.count() + past().count().min(limits::moves_remembered())
+    Exemption::SparePartition.applies(spares > 0);
+    spares
 }
