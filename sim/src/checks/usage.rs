@@ -2,35 +2,58 @@
 
 use super::Violation;
 use crate::nodes::{Order, LIMITED_VOLUME};
+use cfs_master::limits::CHECK_INTERVAL;
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 /// After so many heartbeats that say the same, a leader has had time to record it.
 const SURE_AFTER: u32 = 4;
+/// They must also span this time: heartbeats can come in a burst, and a leader commits once a round.
+const COMMITTED_WITHIN: Duration = CHECK_INTERVAL.saturating_mul(2);
 
-/// For each meta node: how many heartbeats in a row have stopped the directory, and the user.
+/// Consecutive heartbeats that block one writer.
+#[derive(Clone, Copy, Default)]
+struct Streak {
+    count: u32,
+    first: Duration,
+    last: Duration,
+}
+
+impl Streak {
+    fn extended(self, now: Duration) -> Self {
+        let first = if self.count == 0 { now } else { self.first };
+        Self { count: self.count + 1, first, last: now }
+    }
+
+    fn is_committed(self) -> bool {
+        self.count >= SURE_AFTER && self.last - self.first >= COMMITTED_WITHIN
+    }
+}
+
+/// For each meta node: the streak of the directory, and that of the user.
 #[derive(Default)]
-pub struct Stopped(BTreeMap<String, [u32; 2]>);
+pub struct Stopped(BTreeMap<String, [Streak; 2]>);
 
 impl Stopped {
     /// Judges a heartbeat. `is_over`: both hold more than they may.
-    pub fn observe(&mut self, order: Order, is_over: bool) -> Result<(), Violation> {
+    pub fn observe(&mut self, order: Order, is_over: bool, now: Duration) -> Result<(), Violation> {
         super::ran("usage");
         let Order { node, stops } = order;
-        let counts = self.0.entry(node.clone()).or_default();
-        for ((count, stops), who) in counts.iter_mut().zip(stops).zip(["directory", "user"]) {
-            if is_over && !stops && *count >= SURE_AFTER {
+        let streaks = self.0.entry(node.clone()).or_default();
+        for ((streak, stops), who) in streaks.iter_mut().zip(stops).zip(["directory", "user"]) {
+            if is_over && !stops && streak.is_committed() {
                 let text =
                     format!("{node} lets a {who} of {LIMITED_VOLUME} write again, over the limit");
                 return Err(Violation::new("T5", text));
             }
-            *count = if stops { *count + 1 } else { 0 };
+            *streak = if stops { streak.extended(now) } else { Streak::default() };
         }
         Ok(())
     }
 
     /// Nodes that were last told just this of both.
     pub fn nodes_told(&self, stops: bool) -> usize {
-        self.0.values().filter(|counts| counts.map(|count| count > 0) == [stops; 2]).count()
+        self.0.values().filter(|streaks| streaks.map(|it| it.count > 0) == [stops; 2]).count()
     }
 }
 
@@ -42,12 +65,12 @@ mod tests {
     fn a_limit_that_is_lifted_too_early_is_seen() {
         let order = |stops| Order { node: "a".into(), stops };
         let mut stopped = Stopped::default();
-        for _ in 0..SURE_AFTER {
-            assert!(stopped.observe(order([true; 2]), true).is_ok());
+        for n in 0..SURE_AFTER {
+            assert!(stopped.observe(order([true; 2]), true, CHECK_INTERVAL * n).is_ok());
         }
         assert_eq!((stopped.nodes_told(true), stopped.nodes_told(false)), (1, 0));
-        assert!(stopped.observe(order([true, false]), true).is_err());
-        assert!(stopped.observe(order([false; 2]), false).is_ok());
+        assert!(stopped.observe(order([true, false]), true, Duration::MAX).is_err());
+        assert!(stopped.observe(order([false; 2]), false, Duration::MAX).is_ok());
         assert_eq!(stopped.nodes_told(false), 1);
     }
 }

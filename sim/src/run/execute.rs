@@ -387,7 +387,8 @@ impl Run {
         if self.world().now() < self.options.length {
             self.observer.look_at_inodes(self.cluster.fleet().make_files())?;
         }
-        self.tenant.look(self.cluster.fleet())
+        let now = self.world().now();
+        self.tenant.look(self.cluster.fleet(), now)
     }
 
     /// L1, L3, A7: the masters that can serve do so, and in time.

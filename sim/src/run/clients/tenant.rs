@@ -49,11 +49,11 @@ impl Tenant {
     }
 
     /// Judges the heartbeats since the last look.
-    pub fn look(&mut self, fleet: &Fleet) -> Result<(), Violation> {
+    pub fn look(&mut self, fleet: &Fleet, now: Duration) -> Result<(), Violation> {
         fleet
             .take_orders()
             .into_iter()
-            .try_for_each(|order| self.stopped.observe(order, self.is_over))
+            .try_for_each(|order| self.stopped.observe(order, self.is_over, now))
     }
 
     pub fn delete_files(&mut self, fleet: &Fleet) {
