@@ -157,6 +157,9 @@ impl Cluster {
             .buffer_unordered(REGISTERED_AT_A_TIME)
             .try_collect::<()>()
             .await?;
+        // Concurrent requests to the Go master would each try to create the owner, and can fail.
+        let owner = Bytes::from_static(br#"{"id":"cfs","pwd":"password","type":3}"#);
+        call(env, leader, Method::POST, "/user/create", owner).await?;
         self.env.sleep(NODES_REPORT_WITHIN).await;
         let (begun, busy) = (Instant::now(), CpuMeter::start(pid));
         let each = size.created() / size.volumes;
@@ -356,8 +359,18 @@ async fn until_done(env: &Env, master: &str, target: &str) -> Result<(), String>
 
 /// The data of a reply to a request that must succeed.
 pub async fn get(env: &Env, master: &str, target: &str) -> Result<Value, String> {
+    call(env, master, Method::GET, target, Bytes::new()).await
+}
+
+async fn call(
+    env: &Env,
+    master: &str,
+    method: Method,
+    target: &str,
+    body: Bytes,
+) -> Result<Value, String> {
     let by = env.now() + ANSWER_WITHIN;
-    let answer = http::call(env, master, Method::GET, target, Bytes::new(), by, by)
+    let answer = http::call(env, master, method, target, body, by, by)
         .await
         .map_err(|e| format!("{target}: {e}"))?;
     let mut reply: Value = serde_json::from_slice(&answer.body).unwrap_or_default();

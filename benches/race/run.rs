@@ -19,8 +19,8 @@ const WATCHES_FOR: Duration = Duration::from_secs(18);
 const CALMS_DOWN_FOR: Duration = Duration::from_secs(36);
 /// With more partitions those checks would show in the cost of a read.
 const CHECKS_ARE_CHEAP_UP_TO: usize = 10_000;
-/// Mixed requests overload a large Go master. Its backlog must not count against its next rows.
-const GO_RECOVERS_FOR: Duration = Duration::from_secs(30);
+/// The mixed requests and the restart must not count against the writes of a large Go master.
+const GO_RECOVERS_FOR: Duration = Duration::from_secs(15);
 const SNAPSHOT: &str = "writes during a snapshot transfer";
 
 struct Run<'a> {
@@ -80,9 +80,6 @@ impl Run<'_> {
         // Before the floods of changes: the disk is busy with those for a while.
         if size.selects(&TOGETHER[0]) {
             self.note(together(self.cluster, size, WATCHES_FOR).await?);
-            if !self.is_ours && size.partitions > CHECKS_ARE_CHEAP_UP_TO {
-                sleep(GO_RECOVERS_FOR).await;
-            }
         }
         // While both programs hold the same records: the faster one gets more of them later.
         if size.selects(RESTART) {
@@ -91,6 +88,9 @@ impl Run<'_> {
         }
         if size.selects(HUSHED) {
             self.note([self.cluster.idle_without_reports().await?]);
+        }
+        if !self.is_ours && size.partitions > CHECKS_ARE_CHEAP_UP_TO {
+            sleep(GO_RECOVERS_FOR).await;
         }
         self.ask(WRITES).await?;
         if size.selects(SNAPSHOT) {
@@ -131,8 +131,11 @@ impl Run<'_> {
 
     async fn ask(&mut self, rows: &[Row]) -> Result<(), String> {
         let size = self.size;
+        // In a large cluster, a burst of periodic work can fill a shorter sample.
+        let lasts =
+            if size.partitions > CHECKS_ARE_CHEAP_UP_TO { HEARTBEAT_INTERVAL } else { ASKS_FOR };
         for row in rows.iter().filter(|row| size.selects(row)) {
-            let figure = load::ask(&self.cluster.server()?, size, row, sleep(ASKS_FOR)).await?;
+            let figure = load::ask(&self.cluster.server()?, size, row, sleep(lasts)).await?;
             let unknown = self.figures.iter().find(|it| it.name == UNKNOWN.to_string());
             let details = row.details(&figure, unknown);
             self.note([figure].into_iter().chain(details));
