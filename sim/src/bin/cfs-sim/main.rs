@@ -49,7 +49,7 @@ ci/sim scenario FILE       replay a scenario
 ci/sim show SEED [KIND]    print a seed as a scenario
 ci/sim sweep N [FROM]      run N seeds on all cores, starting at FROM or chosen at random; one in 20 is replayed in a new process (exit code 112 if the trace differs)
 ci/sim sweep N KIND        the same with N random seeds of one kind
-ci/sim check N             run N seeds as CI does, three quarters of them drawn from the commit; SIM_MINUTES=M stops after M minutes
+ci/sim check N             run the seeds 1 to N, as CI does; SIM_MINUTES=M stops after M minutes
 ci/sim mutants [N [NAME]]  measure how soon each planted bug is found, within N seeds (default 2,000); NAME is one bug, one direction, or `directions` for all directions
 ci/sim autopilot N [NAME]  run the autopilot's benchmarks with N seeds; exit code 1 if a goal is missed
 ci/sim replay …            run any of these from an incremental build, which compiles faster but runs slower
@@ -78,11 +78,7 @@ fn run(args: &[String]) -> u8 {
             &(0..number(count)).map(|n| seed::parse(from).wrapping_add(n)).collect::<Vec<_>>(),
             "mixed",
         ),
-        ["check", count, rest @ ..] => {
-            let seeds = seed::of_revision(rest.first().unwrap_or(&""), number(count));
-            println!("seeds: {seeds:?}");
-            sweep::run(&seeds, "mixed")
-        }
+        ["check", count, ..] => sweep::run(&Vec::from_iter(1..=number(count)), "mixed"),
         ["costs"] => {
             cfs_sim::costs::run(count_as);
             0

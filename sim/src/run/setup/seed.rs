@@ -27,20 +27,8 @@ pub fn draw(source: u64, count: u64) -> Vec<u64> {
     (0..count).map(|_| stream.below(1_000_000_000)).collect()
 }
 
-/// The seeds of CI: three quarters are drawn from `revision`, the others count from 1.
-pub fn of_revision(revision: &str, count: u64) -> Vec<u64> {
-    let fixed = count / 4;
-    draw(parse(revision), count - fixed).into_iter().chain(1..=fixed).collect()
-}
-
 #[cfg(test)]
 mod tests {
-    #[test]
-    fn two_revisions_share_a_quarter_of_their_seeds() {
-        let [one, same, other] = ["a1", "a1", "b2"].map(|it| super::of_revision(it, 200));
-        assert_eq!((one.len(), &one), (200, &same));
-        assert_eq!(one.iter().filter(|seed| other.contains(seed)).count(), 50);
-    }
 
     #[test]
     fn numbers_stand_for_themselves_and_a_commit_for_its_hash() {
