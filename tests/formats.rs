@@ -12,7 +12,7 @@ mod masters;
 use cfs_master::env::tokio::production;
 use http::{call, Request};
 use masters::Masters;
-use serde_json::{Map, Value};
+use serde_json::{json, Map, Value};
 use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::path::{Path, PathBuf};
@@ -113,4 +113,79 @@ async fn a_master_goes_on_with_a_store_of_format_1() {
             || before.contains_key(&format!("~move#{kind}#{id}"));
         assert!(may_change || after.get(key) == Some(record), "{key} {record}");
     }
+}
+
+/// The `data` of a successful reply. Retries, because the master may not lead yet.
+async fn get(lab: &Masters, target: &str) -> Value {
+    let request = Request { method: "GET", target, headers: Vec::new(), body: None };
+    let end = Instant::now() + DONE_WITHIN;
+    loop {
+        let reply = call(&production(), &lab.addr(1), &request, Duration::from_secs(5)).await;
+        if reply["body"]["code"] == 0 {
+            return reply["body"]["data"].clone();
+        }
+        assert!(Instant::now() < end, "{target}: {reply}\n{}", lab.printed(1));
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+}
+
+fn format_3(name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released/format-3").join(name)
+}
+
+fn master_of_format_3(net: u8) -> (Masters, PathBuf) {
+    let lab = Masters::new(net, 1, json!({"clusterName": "lab"}).as_object().unwrap().clone());
+    let lab = lab.unwrap();
+    let store = PathBuf::from(lab.config(1)["storeDir"].as_str().unwrap());
+    (lab, store)
+}
+
+/// Starts the master. It answers as release 857264c did, and keeps what operators have stored.
+async fn assert_format_3_is_whole(lab: &mut Masters, store: &Path) -> Value {
+    let then: Value = serde_json::from_str(include_str!("released/format-3/answers.json")).unwrap();
+    let before = records(store).await;
+    lab.start(1).unwrap();
+    let history = "/moves?history=true";
+    assert_eq!(get(lab, history).await, then[history]);
+    for target in ["/scrub/status?format=json", "/autopilot?format=json"] {
+        let now = get(lab, target).await;
+        for (name, value) in then[target]["Settings"].as_object().unwrap() {
+            assert_eq!(now["Settings"][name], *value, "{target}");
+        }
+    }
+    let moves = get(lab, "/moves").await;
+    lab.kill(1).await;
+    let after = records(store).await;
+    assert_eq!(keys(&before, "#dp#").len(), 3);
+    for (key, record) in
+        before.iter().filter(|it| it.0.starts_with('#') || it.0.starts_with("~right"))
+    {
+        assert_eq!(after.get(key), Some(record), "{key}");
+    }
+    moves
+}
+
+/// `released/format-3` is what 857264c left of a cluster of real nodes: healed partitions, a damaged
+/// replica, and a move in progress.
+#[tokio::test]
+async fn a_master_goes_on_with_a_store_of_format_3() {
+    let (mut lab, store) = master_of_format_3(91);
+    copy(format_3("store"), &store);
+    copy(format_3("wal"), Path::new(lab.config(1)["walDir"].as_str().unwrap()));
+    let moves = assert_format_3_is_whole(&mut lab, &store).await;
+    assert_eq!(moves[0]["Task"], "relay");
+    // That release condemned without proof.
+    let damage = records(&store).await.into_iter().find(|it| it.0.starts_with("~damage#")).unwrap();
+    let finding = json!({"extent": 1025, "offset": 100, "kind": "differs", "nodes": ["127.0.91.22:17310"], "certain": false});
+    assert_eq!(damage.1["findings"], json!([finding]));
+}
+
+#[tokio::test]
+async fn a_master_starts_on_a_backup_of_format_3() {
+    let (mut lab, store) = master_of_format_3(92);
+    let mut restore = std::process::Command::new(env!("CARGO_BIN_EXE_cfs-master"));
+    restore.args(["restore", "--from"]).arg(format_3("records.backup.gz"));
+    let ended = restore.arg("-c").arg(lab.configure(1).unwrap()).output().unwrap();
+    assert!(ended.status.success(), "{ended:?}");
+    assert_format_3_is_whole(&mut lab, &store).await;
 }
