@@ -164,18 +164,19 @@ async fn put_together(env: Env, config: Config) -> Result<Running, StartError> {
 #[cfg(any(feature = "production", feature = "simulation"))]
 pub fn secure(env: Env, config: &Config) -> Result<Env, StartError> {
     use crate::config::TlsOfMasters;
-    use crate::env::tls::{secure_for, Accepts, Files, Places};
+    use crate::env::tls::{check_host, secure_for, Accepts, Files, Places};
     if config.tls.is_none() && config.auth_node_certificate.is_none() {
         return Ok(env);
     }
+    let host_of =
+        |addr: &String| Some(addr.rsplit_once(':')?.0.trim_matches(['[', ']']).to_owned());
     let mut places =
         Places { auth_nodes: config.auth_node_certificate.clone(), ..Places::default() };
     if let Some(tls) = &config.tls {
-        let masters = config.peers.values().filter_map(|addr| addr.rsplit_once(':'));
         let of_masters = match tls.masters {
-            TlsOfMasters::Only => Accepts::Named(
-                masters.map(|(host, _)| host.trim_matches(['[', ']']).to_owned()).collect(),
-            ),
+            TlsOfMasters::Only => {
+                Accepts::Named(config.peers.values().filter_map(host_of).collect())
+            }
             TlsOfMasters::On | TlsOfMasters::Off => Accepts::Both,
         };
         let api = if tls.only { Accepts::Tls } else { Accepts::Both };
@@ -189,7 +190,21 @@ pub fn secure(env: Env, config: &Config) -> Result<Env, StartError> {
         key: tls.key.clone(),
         ca: tls.ca.clone(),
     });
-    secure_for(&env, files, places, is_shown).map_err(|why| StartError::Tls(why.to_string()))
+    let own = config
+        .peers
+        .get(&config.id)
+        .and_then(host_of)
+        .zip(config.tls.as_ref())
+        .filter(|_| is_shown);
+    let secured = secure_for(&env, files, places, is_shown).and_then(|env| {
+        match own.map(|(host, tls)| (check_host(&tls.certificate, &host), tls.masters)) {
+            Some((Err(why), TlsOfMasters::Only)) => return Err(why),
+            Some((Err(why), _)) => tracing::warn!("other masters cannot connect with TLS: {why}"),
+            _ => {}
+        }
+        Ok(env)
+    });
+    secured.map_err(|why| StartError::Tls(why.to_string()))
 }
 
 #[cfg(not(any(feature = "production", feature = "simulation")))]

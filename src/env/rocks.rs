@@ -7,6 +7,7 @@
 mod install;
 mod portable;
 mod stopped;
+mod torn;
 mod writer;
 
 pub use portable::write_portable;
@@ -50,8 +51,17 @@ impl Storage for RocksStorage {
     }
 
     fn open_log<'a>(&'a self, dir: &'a Path) -> BoxFuture<'a, Result<Arc<dyn Store>, StoreError>> {
-        // Only a write that a crash cut short may be missing at the end.
-        open(dir, DBRecoveryMode::TolerateCorruptedTailRecords, LOG_BUFFER_BYTES, false)
+        // Only the last write may be missing. RocksDB forgives it only if it is short, not if it is torn.
+        let open = move |recovery| open(dir, recovery, LOG_BUFFER_BYTES, false);
+        Box::pin(async move {
+            match open(DBRecoveryMode::TolerateCorruptedTailRecords).await {
+                Err(why) if why.reason.contains("Corruption") && torn::has_torn_tail(dir) => {
+                    tracing::warn!(dir = %dir.display(), "dropping the last write of the raft log, which a crash has torn");
+                    open(DBRecoveryMode::PointInTime).await
+                }
+                opened => opened,
+            }
+        })
     }
 }
 
@@ -275,6 +285,29 @@ mod tests {
         second.await.unwrap();
         first.await.unwrap();
         assert_eq!(store.get(b"k").unwrap().unwrap(), b"second");
+    }
+
+    #[tokio::test]
+    async fn a_torn_last_write_of_a_log_is_dropped_but_earlier_damage_is_refused() {
+        // Each write takes two blocks of the log. These pages of it never reached the disk.
+        for (page, is_last) in [(39, true), (31, true), (22, false), (1, false)] {
+            let dir = tempfile::tempdir().unwrap();
+            let (ours, crashed) = (dir.path().join("log"), dir.path().join("crashed"));
+            let log = RocksStorage.open_log(&ours).await.unwrap();
+            for key in ["a", "b", "c", "d"] {
+                log.write(put(key, &"x".repeat(40 << 10)), Durability::Synced).await.unwrap();
+            }
+            fs::create_dir(&crashed).unwrap();
+            for file in fs::read_dir(&ours).unwrap().flatten() {
+                let mut bytes = fs::read(file.path()).unwrap();
+                if file.path().extension().is_some_and(|it| it == "log") {
+                    bytes[page << 12..(page + 1) << 12].fill(0);
+                }
+                fs::write(crashed.join(file.file_name()), bytes).unwrap();
+            }
+            let kept = RocksStorage.open_log(&crashed).await.map(|it| keys(&*it).concat());
+            assert_eq!(kept.ok().as_deref(), is_last.then_some("abc"), "page {page}");
+        }
     }
 
     #[tokio::test]

@@ -79,6 +79,20 @@ pub fn secure_for(
     Ok(Env { network: Arc::new(network), ..env.clone() })
 }
 
+/// Checks that other masters will accept this certificate from this host.
+///
+/// # Errors
+/// They will not, or it cannot be read.
+#[doc(hidden)]
+pub fn check_host(certificate: &Path, host: &str) -> Result<(), TlsError> {
+    match pem::is_for(&pem::certificates(certificate)?[0], host) {
+        true => Ok(()),
+        false => Err(files::wrong(certificate)(format!(
+"the certificate has no subject alternative name for {host}, this master's host in peers"
+))),
+    }
+}
+
 /// A network whose connections are all TLS, to servers that `ca` vouches for.
 ///
 /// # Errors
@@ -327,6 +341,54 @@ mod tests {
         }
         let other = client(&plain, &ca, Some((&files.certificate, &files.key))).unwrap();
         assert!(heard(&masters, &other).await.is_ok());
+    }
+
+    #[tokio::test]
+    async fn both_ends_of_the_raft_port_accept_the_same_names() {
+        let dir = tempfile::tempdir().unwrap();
+        let ca = ca(dir.path());
+        let own = issue(&ca, dir.path(), "own", "127.0.0.1");
+        let peer = issue(&ca, dir.path(), "peer", "*.masters.example");
+        let shown = Some((&*peer.certificate, &*peer.key));
+        let caller = client(&production(), &dir.path().join("ca"), shown).unwrap();
+        for (host, fits) in [("M1.Masters.example", true), ("m1.other.example", false)] {
+            let port = listening(&own, Accepts::Named([host.to_owned()].into()));
+            assert_eq!(heard(&port, &caller).await.is_ok(), fits, "{host}");
+            assert_eq!(check_host(&peer.certificate, host).is_ok(), fits, "{host}");
+        }
+    }
+
+    #[tokio::test]
+    async fn an_expired_certificate_keeps_neither_its_connection_nor_its_session() {
+        let dir = tempfile::tempdir().unwrap();
+        let (ca, key) = (ca(dir.path()), KeyPair::generate().unwrap());
+        let port = listening(&issue(&ca, dir.path(), "master", "127.0.0.1"), Accepts::Tls);
+        let (certificate, key_file) = (dir.path().join("brief.cert"), dir.path().join("brief.key"));
+        let mut params = CertificateParams::new(vec!["brief.example".to_owned()]).unwrap();
+        let life = Duration::from_secs(4);
+        params.not_after = rcgen::date_time_ymd(1970, 1, 1)
+            + Duration::from_secs(port.wall().secs() as u64)
+            + life;
+        std::fs::write(&certificate, params.signed_by(&key, &ca).unwrap().pem()).unwrap();
+        std::fs::write(&key_file, key.serialize_pem()).unwrap();
+        let caller =
+            client(&production(), &dir.path().join("ca"), Some((&certificate, &key_file))).unwrap();
+        let mut listener = port.network.listen("127.0.0.1:0".parse().unwrap()).await.unwrap();
+        let (addr, by) = (listener.local_addr(), port.now() + life);
+        let (called, mut accepted) = tokio::join!(caller.network.connect(addr, by), async {
+            let mut stream = listener.accept().await.unwrap().0;
+            assert!(stream.is_write_vectored(), "hyper would copy every reply");
+            stream.write_all(b"!").await.unwrap();
+            stream.flush().await.unwrap();
+            stream
+        });
+        let mut called = called.unwrap();
+        // This takes in any session ticket.
+        called.read_u8().await.unwrap();
+        port.sleep(life + Duration::from_secs(1)).await;
+        called.write_all(b"?").await.unwrap();
+        assert!(accepted.read_u8().await.is_err());
+        assert!(heard(&port, &caller).await.is_err());
     }
 
     #[tokio::test]

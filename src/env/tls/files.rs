@@ -5,7 +5,7 @@ use super::pem::{self, certificates};
 use parking_lot::Mutex;
 use rustls::crypto::{ring, CryptoProvider};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::server::WebPkiClientVerifier;
+use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
@@ -77,12 +77,15 @@ impl Files {
                 server.with_client_cert_verifier(verifier.map_err(wrong(ca))?)
             }
         };
-        let server = server.with_single_cert(certificates, key).map_err(|why| {
+        let mut server = server.with_single_cert(certificates, key).map_err(|why| {
             wrong(own.1)(format!(
                 "the key does not match the first certificate in {} ({why})",
                 own.0.display()
             ))
         })?;
+        // A resumed session would keep the role of a certificate that has expired since.
+        server.session_storage = Arc::new(NoServerSessionStorage {});
+        server.send_tls13_tickets = 0;
         let client = match &self.ca {
             Some(ca) => client(ca, Some(own))?,
             None => Arc::new(believer(own.0, RootCertStore::empty(), None)?),

@@ -100,3 +100,12 @@ pub fn explained(why: io::Error) -> io::Error {
         None => why,
     }
 }
+
+/// The certificate is valid for this host, by the check that outgoing connections use.
+pub(super) fn is_for(certificate: &CertificateDer<'_>, host: &str) -> bool {
+    let parsed = rustls::server::ParsedCertificate::try_from(certificate).ok();
+    let name = rustls::pki_types::ServerName::try_from(host).ok();
+    parsed
+        .zip(name)
+        .is_some_and(|(it, name)| rustls::client::verify_server_name(&it, &name).is_ok())
+}

@@ -1,10 +1,11 @@
 //! Connections that may turn out to be TLS.
 
-use super::Accepts;
+use super::{pem, Accepts};
 use crate::{Io, Names, Stream};
+use rustls::pki_types::UnixTime;
 use rustls::ServerConfig;
 use std::future::Future;
-use std::io;
+use std::io::{self, IoSlice};
 use std::net::{Ipv4Addr, Ipv6Addr};
 use std::pin::Pin;
 use std::sync::Arc;
@@ -59,6 +60,14 @@ macro_rules! writes_to {
                 Pin::new(&mut self.$($field)+).poll_write(cx, bytes)
             }
 
+            fn poll_write_vectored(mut self: Pin<&mut Self>, cx: &mut Context<'_>, parts: &[IoSlice<'_>]) -> Poll<io::Result<usize>> {
+                Pin::new(&mut self.$($field)+).poll_write_vectored(cx, parts)
+            }
+
+            fn is_write_vectored(&self) -> bool {
+                self.$($field)+.is_write_vectored()
+            }
+
             fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
                 Pin::new(&mut self.$($field)+).poll_flush(cx)
             }
@@ -110,11 +119,19 @@ pub struct Arriving {
     accepts: Accepts,
     config: Arc<ServerConfig>,
     names: Names,
+    /// When the certificate that gives the caller its roles expires, unix seconds.
+    ends: Option<i64>,
 }
 
 impl Arriving {
     pub fn new(stream: Stream, accepts: Accepts, config: Arc<ServerConfig>) -> Self {
-        Self { state: State::Silent(Some(stream)), accepts, config, names: Names::default() }
+        Self {
+            state: State::Silent(Some(stream)),
+            accepts,
+            config,
+            names: Names::default(),
+            ends: None,
+        }
     }
 
     /// Goes on until it is known what the connection is.
@@ -147,10 +164,15 @@ impl Arriving {
                 }
                 State::Shaking(shaking) => {
                     let stream = ready!(shaking.as_mut().poll(cx))?;
-                    let shown = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
-                    let names = shown.map(|shown| names(shown)).unwrap_or_default();
+                    let chain = stream.get_ref().1.peer_certificates().unwrap_or_default();
+                    let names = chain.first().map(|shown| names(shown)).unwrap_or_default();
+                    let has_roles = !matches!(self.accepts, Accepts::Named(_));
+                    self.ends = chain.first().and_then(pem::end_of).filter(|_| has_roles);
                     if let Accepts::Named(wanted) = &self.accepts {
-                        if !names.iter().any(|name| wanted.contains(name)) {
+                        if !chain
+                            .first()
+                            .is_some_and(|shown| wanted.iter().any(|it| pem::is_for(shown, it)))
+                        {
                             let why = format!("the client certificate is for {names:?}");
                             tracing::warn!(
                                 "connection rejected: {why}, expected one of {wanted:?}"
@@ -201,6 +223,9 @@ impl AsyncRead for Arriving {
         cx: &mut Context<'_>,
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
+        if self.ends.is_some_and(|ends| UnixTime::now().as_secs() > ends.unsigned_abs()) {
+            return Poll::Ready(Err(io::Error::other("the client certificate has expired")));
+        }
         ready!(self.poll_known(cx))?.poll_read(cx, buf)
     }
 }
@@ -212,6 +237,19 @@ impl AsyncWrite for Arriving {
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
         ready!(self.poll_known(cx))?.poll_write(cx, bytes)
+    }
+
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        parts: &[IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        ready!(self.poll_known(cx))?.poll_write_vectored(cx, parts)
+    }
+
+    /// Asked before the first byte. Otherwise hyper would copy every body into a buffer of its own.
+    fn is_write_vectored(&self) -> bool {
+        true
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
