@@ -8,7 +8,7 @@ use crate::go::json::Object;
 use crate::master;
 use crate::master::users::{is_access_key, no_policy, NewUser, Transfer, UserChange};
 use crate::model::{User, UserType};
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{errors, quoted, ApiError};
 
 pub const ROUTES: &[Route] = &[
     route("/user/create", POST, Leader, Change, Admin, "create a user")
@@ -186,8 +186,25 @@ pub async fn update_policy(ctx: Ctx) -> Result<Reply, ApiError> {
     let mut body = Object::new(&json, "proto.UserPermUpdateParam")?;
     let wanted =
         (body.text("user_id"), body.text("volume"), body.text("subdir"), body.texts("policy"));
-    let (id, volume, _, policy) = body.finish(wanted)?;
-    Ok(Reply::ok(&master::users::update_user_policy(&ctx.master, &id, &volume, &policy).await?))
+    let (id, volume, subdir, policy) = body.finish(wanted)?;
+    // v3.5.3 ignores both mistakes: it grants the whole volume, or erases all permissions.
+    let is_wider =
+        |it: &String| it.strip_prefix("perm:builtin:").is_some_and(|rest| !rest.contains(':'));
+    if !subdir.trim_matches('/').is_empty() && policy.iter().any(is_wider) {
+        return Err(ApiError::param("subdir has no effect")
+            .more("name the directory in the permission, such as perm:builtin:/dir:ReadOnly"));
+    }
+    let keys = serde_json::from_slice::<serde_json::Map<_, _>>(&ctx.body).unwrap_or_default();
+    let is_read =
+        |key: &String| ["user_id", "volume", "subdir", "policy"].contains(&&*key.to_lowercase());
+    if let Some(key) = keys.keys().find(|key| policy.is_empty() && !is_read(key)) {
+        return Err(ApiError::param(format!("unknown key {}", quoted(key)))
+            .more("list the permissions in policy"));
+    }
+    let user = master::users::update_user_policy(&ctx.master, &id, &volume, &policy).await?;
+    let dropped = policy.iter().find(|it| !user.policy.authorized_vols[&*volume].contains(it));
+    Ok(Reply::ok(&user)
+        .with_warning(dropped.map(|it| format!("unknown permission {} was ignored", quoted(it)))))
 }
 
 /// `/user/removePolicy`.

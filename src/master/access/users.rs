@@ -422,23 +422,29 @@ pub async fn update_user(master: &Master, change: UserChange) -> Result<User, Ap
         .await
 }
 
-/// Sets a user's permissions on a volume. Unknown ones are dropped.
+/// Sets a user's permissions on a volume. Unknown ones are dropped, as in v3.5.3.
 ///
 /// # Errors
-/// Unknown volume or user; the user owns the volume.
+/// Unknown volume or user; the user owns the volume; one is unknown, and none would be left or the user
+/// would lose one.
 pub async fn update_user_policy(
     master: &Master,
     id: &str,
     volume: &str,
     permissions: &[String],
 ) -> Result<User, ApiError> {
-    let kept: Vec<String> =
-        permissions.iter().filter(|text| policy::is_known(text)).cloned().collect();
+    let (kept, unknown): (Vec<String>, Vec<String>) =
+        permissions.iter().cloned().partition(|text| policy::is_understood(text));
     master
         .commit("update user policy", |_, txn| {
             txn.volume_by_name(volume).ok_or(errors::VOL_NOT_EXISTS)?;
             let mut user = not_owner(txn, id, volume)?;
-            user.policy.authorized_vols.insert(volume.to_owned(), kept.clone());
+            let before = user.policy.authorized_vols.insert(volume.to_owned(), kept.clone());
+let loses = kept.is_empty() || before.iter().flatten().any(|it| !kept.contains(it));
+if let Some(text) = unknown.first().filter(|_| loses) {
+return Err(ApiError::param(format!("unknown permission {}", crate::wire::reply::quoted(text)))
+.more("nothing was changed; permissions are case-sensitive, such as perm:builtin:ReadOnly"));
+}
             txn.put(user.clone());
             list_user(txn, volume, id);
             Ok(user)

@@ -80,7 +80,13 @@ const OSS_ACTIONS: &[&str] = &[
     "GetObjectLockConfiguration",
 ];
 
-/// Whether a permission text is kept; others are dropped without an error.
+/// Whether a permission text means something. v3.5.3 also keeps `perm:builtin:NotWritable`.
+pub(super) fn is_understood(text: &str) -> bool {
+    let builtin = text.strip_prefix("perm:builtin:").map(|rest| rest.rsplit(':').next());
+    is_known(text) && matches!(builtin, None | Some(Some("Writable" | "ReadOnly")))
+}
+
+/// Whether v3.5.3 keeps a permission text.
 pub fn is_known(text: &str) -> bool {
     match text.split_once(':') {
         Some(("perm", rest)) => is_permission(rest),
