@@ -98,6 +98,7 @@ const MOVES: &[Mutant] = &[
     Mutant { name: "the old replica leaves first", caught_by: "T7" },
     Mutant { name: "appends resume before clients know the new replica", caught_by: "T6" },
     Mutant { name: "an empty meta replica counts as complete", caught_by: "T6" },
+    Mutant { name: "a meta snapshot is stored at once", caught_by: "T6" },
 ];
 
 /// Those that only a test of `sim/tests` finds, which `caught_by` names. Sweeps leave them out.
@@ -125,7 +126,7 @@ const NODES: &[Mutant] = &[
 const CLIENTS: &[Mutant] = &[
     Mutant { name: "ready views are built once", caught_by: "A1" },
     Mutant { name: "taking a deletion back deletes", caught_by: "A1" },
-    Mutant { name: "a name that is taken is an internal error", caught_by: "A2" },
+    Mutant { name: "a script gets the SDK's code for a name that is taken", caught_by: "A2" },
     Mutant { name: "a reply waits as long as the nodes take", caught_by: "A7" },
     Mutant { name: "the key of a deleted user stays", caught_by: "G6" },
     Mutant { name: "a repeated request begins anew", caught_by: "A7" },
@@ -197,4 +198,13 @@ const AUTOPILOT: &[Mutant] = &[
     Mutant { name: "ok-to-stop counts an unverified replica", caught_by: "O11" },
     Mutant { name: "a target survives a power loss", caught_by: "O11" },
     Mutant { name: "a quota may contain another", caught_by: "O12" },
+    Mutant { name: "nodes lose power one by one", caught_by: "T10" },
+    Mutant { name: "an absence is damage", caught_by: "T10" },
+    Mutant { name: "an uncertain version is removed", caught_by: "O2" },
+    Mutant { name: "clients read a condemned replica", caught_by: "O2" },
+    Mutant { name: "a queued move holds up healing", caught_by: "P10 or O10" },
+    Mutant { name: "a copy is on disk at once", caught_by: "T6 or O11" },
+    Mutant { name: "a replica returns to its node at once", caught_by: "O11" },
+    Mutant { name: "a slow copy is ordered again", caught_by: "O11" },
+    Mutant { name: "a late report means a dead node", caught_by: "O3" },
 ];

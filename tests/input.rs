@@ -170,7 +170,7 @@ async fn a_refused_backup_has_an_error_status() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_autopilot_of_an_import_advises_and_refuses_bad_orders() {
-    let bench = Bench::start(95, json!({"autopilot": "all"})).await;
+    let bench = Bench::start(96, json!({"autopilot": "all"})).await;
     let long = "x".repeat(257);
     let orders: [(&str, &[(&str, &str)]); 14] = [
         ("run", &[("format", "xml"), ("duty", "heal")]),
@@ -200,4 +200,62 @@ async fn the_autopilot_of_an_import_advises_and_refuses_bad_orders() {
     assert!(String::from_utf8_lossy(&shown).contains("2Jb") && !shown.contains(&0x1b), "{shown:?}");
     assert!(changes(&bench).await.to_string().contains("/autopilot/hold"));
     bench.running.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_permission_that_is_not_understood_erases_none() {
+    let bench = Bench::start(98, json!({})).await;
+    let user = json!({"id": "anna", "type": 3}).to_string();
+    assert_eq!(bench.ask(&posted("/user/create", user)).await.json()["code"], 0);
+    let update = |mut body: Value| {
+        (body["user_id"], body["volume"]) = ("anna".into(), VOLUME.into());
+        posted("/user/updatePolicy", body.to_string())
+    };
+    let read_only = "perm:builtin:ReadOnly";
+    assert_eq!(bench.ask(&update(json!({"policy": [read_only]}))).await.json()["code"], 0);
+    for body in [
+        json!({"policy": ["perm:builtin:Readonly"]}),
+        json!({"policy": ["perm:builtin:Readonly", "action:oss:GetObject"]}),
+        json!({"policy": ["perm:builtin:NotWritable"]}),
+        json!({"policy": ["perm:builtin:Writable"], "subdir": "/photos"}),
+        json!({"polcy": [read_only]}),
+    ] {
+        refusal(&bench, &update(body)).await;
+    }
+    let reply = bench.ask(&update(json!({"policy": [read_only, "perm:new"]}))).await.json();
+    assert_eq!(reply["data"]["policy"]["authorized_vols"][VOLUME], json!([read_only]));
+    assert!(reply["warning"].as_str().unwrap().contains("perm:new"), "{reply}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_the_sdk_gets_its_own_code_for_an_existing_volume() {
+    let bench = Bench::start(99, json!({})).await;
+    let create =
+        sent("/admin/createVol", &[("name", VOLUME), ("owner", "anna"), ("capacity", "10")]);
+    for (agent, code) in [("curl/8.0", 1), ("cubefs-sdk/3.5.3 (commit 1)", 14)] {
+        let reply = bench.ask_with(&create, &[("user-agent", agent)]).await.json();
+        assert!(
+            reply["code"] == code && reply["msg"].to_string().contains("duplicate vol"),
+            "{reply}"
+        );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_caller_without_the_role_may_not_send_a_large_body() {
+    let bench = Bench::start(97, json!({})).await;
+    let mut tokens = Vec::new();
+    for role in ["reader", "node", "admin"] {
+        let grant = sent("/right/grant", &[("token", role), ("role", role), ("format", "json")]);
+        tokens.push(bench.ask(&grant).await.json()["data"].as_str().map(str::to_owned));
+    }
+    let enforce = sent("/protection/set", &[("mode", "enforce"), ("format", "json")]);
+    let reply = bench.ask(&Sent { token: tokens[2].clone(), ..enforce }).await.json();
+    assert_eq!(reply["code"], 0, "{reply}");
+    let report = || posted("/dataNode/response", " ".repeat(limits::http_body_bytes_free() + 1));
+    for (token, is_refused) in [(None, true), (tokens[0].clone(), true), (tokens[1].clone(), false)]
+    {
+        let status = bench.ask(&Sent { token, ..report() }).await.status;
+        assert_eq!(status == StatusCode::FORBIDDEN, is_refused);
+    }
 }

@@ -114,6 +114,12 @@ scenarios! {
     scenario_0019_a_failing_replica_has_left_its_disk,
     scenario_0020_adopted_again_after_its_record_was_dropped,
     scenario_0021_late_meta_nodes_restart_during_adoption,
+    scenario_0022_two_hosts_lose_an_overwrite_together,
+    scenario_0023_a_deletion_reaches_one_replica,
+    scenario_0024_a_meta_snapshot_is_not_stored,
+    scenario_0025_clients_read_from_a_damaged_follower,
+    scenario_0026_a_drain_is_queued_beside_a_dead_replica,
+    scenario_0027_the_leader_goes_silent,
 }
 
 /// Too slow without optimisation; `cargo sim --profile sim` runs all scenarios.

@@ -48,7 +48,8 @@ fn a_paused_repair_completes_whether_its_drain_is_cancelled_or_resumed() {
             it.cluster.world().sleep(SEC * 60).await;
             assert_eq!(it.counted().await.len(), 2);
             it.ask(&format!("/dataNode/{order}?addr={dead}")).await;
-            it.cluster.world().sleep(SEC * 60).await;
+            // The copy has a minute to reach the disk.
+            it.cluster.world().sleep(SEC * 120).await;
             assert!(it.counted().await.contains(&mv.to.addr), "{order}");
         });
     }

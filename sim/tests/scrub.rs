@@ -67,16 +67,32 @@ fn a_flipped_byte_is_named_its_replica_stops_leading_and_is_replaced() {
 }
 
 #[test]
-fn the_cheap_scrub_and_a_load_find_a_stale_block_and_a_lost_extent() {
-    for (damage, kind) in [(Damage::Stale(4_096), "differs"), (Damage::Lost, "missing")] {
-        on_partition(AGED, move |it| async move {
-            let bad = it.hosts().await[2].clone();
-            it.cluster.fleet().damage(&bad, it.id, 1_025, damage);
-            it.ask(&format!("/dataPartition/load?id={}", it.id)).await;
-            let status = ended(&it, it.ask("/scrub/status").await).await;
-            assert_eq!(found(&status), json!([[1_025, kind, [bad], true]]));
-        });
-    }
+fn the_cheap_scrub_and_a_load_find_a_stale_block() {
+    on_partition(AGED, |it| async move {
+        let bad = it.hosts().await[2].clone();
+        it.cluster.fleet().damage(&bad, it.id, 1_025, Damage::Stale(4_096));
+        it.ask(&format!("/dataPartition/load?id={}", it.id)).await;
+        let status = ended(&it, it.ask("/scrub/status").await).await;
+        assert_eq!(found(&status), json!([[1_025, "differs", [bad], true]]));
+    });
+}
+
+#[test]
+fn an_extent_that_a_node_does_not_list_is_a_warning_after_an_hour_and_condemns_nothing() {
+    on_partition(AGED, |it| async move {
+        let hosts = it.hosts().await;
+        it.cluster.fleet().damage(&hosts[2], it.id, 1_025, Damage::Lost);
+        it.kill(&hosts[2]);
+        it.cluster.start_all();
+        it.cluster.world().sleep(SEC * 60).await;
+        let status = scrub(&it, "&deep=true&repair=true").await;
+        assert_eq!((found(&status), &status["Suspected"]), (json!([]), &json!(1)));
+        it.cluster.world().sleep(SEC * 3_700).await;
+        let status = it.ask("/scrub/status").await;
+        assert_eq!(found(&status), json!([[1_025, "missing", [hosts[2]], false]]));
+        assert_eq!(it.ask("/health").await["Problems"][0]["Code"], "EXTENTS_ABSENT");
+        assert_eq!(it.hosts().await, hosts);
+    });
 }
 
 #[test]
@@ -105,7 +121,8 @@ fn a_scrub_does_not_report_an_extent_that_the_nodes_have_copied_since_the_last_o
     on_partition(AGED, |it| async move {
         let hosts = it.hosts().await;
         it.cluster.fleet().damage(&hosts[2], it.id, 1_025, Damage::Lost);
-        assert_eq!(found(&scrub(&it, "").await), json!([[1_025, "missing", [hosts[2]], true]]));
+        let status = scrub(&it, "&deep=true").await;
+        assert_eq!(found(&status), json!([[1_025, "missing", [hosts[2]], true]]));
         it.cluster.fleet().copy_extent([&hosts[0], &hosts[2]], it.id, 1_025);
         assert_eq!(scrub(&it, "").await["Ok"], true);
     });

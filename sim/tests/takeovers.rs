@@ -88,9 +88,9 @@ fn a_replica_that_an_earlier_leader_asked_for_does_not_outlive_its_volume() {
         // The raft log of the second one was cut, so its move needs no second beginning.
         let (id, dp) = state.data_partitions.iter().nth(1).expect("the volume has partitions");
 
-        // The request for the new replica is under way for a minute and a half; the next leader
+        // The request for the new replica is under way for almost two minutes; the next leader
         // sends another one.
-        cluster.fleet().mishap(None, Opcode::CREATE_DATA_PARTITION.0, Mishap::DoLate(SEC * 90), 1);
+        cluster.fleet().mishap(None, Opcode::CREATE_DATA_PARTITION.0, Mishap::DoLate(SEC * 110), 1);
         done(&cluster, &env, &format!("/dataPartition/decommission?id={id}&addr={}", dp.hosts[0]))
             .await;
         while !led(&cluster).await.1.moves.values().any(|mv| mv.phase == Phase::Creating) {
@@ -108,8 +108,8 @@ fn a_replica_that_an_earlier_leader_asked_for_does_not_outlive_its_volume() {
             world.sleep(SEC).await;
         }
         let took = world.now() - asked;
-        assert!(took < SEC * 80, "before the first request comes: {took:?}");
-        world.sleep_until(asked + SEC * 130).await;
+        assert!(took < SEC * 100, "before the first request comes: {took:?}");
+        world.sleep_until(asked + SEC * 150).await;
         assert_eq!(replicas(&cluster), 0);
     });
 }

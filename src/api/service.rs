@@ -125,7 +125,7 @@ impl Service {
         }
         let mut pending = Pending::new(request, since);
         if pending.is_small() {
-            if let Err(response) = self.hold_body(route, &mut pending).await {
+            if let Err(response) = self.hold_body(route, peer, &mut pending).await {
                 return response;
             }
         }
@@ -181,7 +181,7 @@ impl Service {
     /// * for each try, as the leader may have changed during the limiter's pause or the last try;
     /// * after the body is read, as this master may have lost leadership meanwhile;
     /// * a quorum before a read, as a deposed leader must not answer from an old state. A change
-    ///   would fail by itself.
+    ///   asks afterwards, unless it has committed.
     ///
     /// # Errors
     /// The response to a request without its body.
@@ -199,7 +199,7 @@ impl Service {
         if decision != Decision::Handle || view.is_some() {
             return Ok((decision, view));
         }
-        self.hold_body(route, pending).await?;
+        self.hold_body(route, peer, pending).await?;
         if route.served != Served::Any && matches!(leadership, Leadership::Leader { .. }) {
             let deadline = self.master.env.now() + limits::CONFIRM_LEADERSHIP_TIMEOUT;
             let leads = match route.may_only_read {

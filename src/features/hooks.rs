@@ -33,6 +33,8 @@ pub const BALANCE_LOOK_INTERVAL: Duration = Duration::from_secs(1);
 pub const BALANCE_PLANS_INTERVAL: Duration = Duration::from_secs(60);
 /// Interval of the scrubber's rounds.
 const SCRUB_INTERVAL: Duration = Duration::from_secs(1);
+/// Interval of looking for data nodes that have restarted.
+const RESTARTS_INTERVAL: Duration = Duration::from_secs(5);
 /// The placement of changed volumes is checked this often.
 const PLACEMENT_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -66,6 +68,9 @@ pub const ROUNDS: &[Round] = &[
         Box::pin(autopilot::run::round(master, term))
     }),
     Round::changing("scrub", SCRUB_INTERVAL, |master, _| Box::pin(scrub::run::work(master))),
+    Round::changing("restarts of data nodes", RESTARTS_INTERVAL, |master, _| {
+        Box::pin(scrub::run::restarts::round(master))
+    }),
     Round::changing("damaged replicas", SCRUB_INTERVAL, |master, term| {
         Box::pin(scrub::run::findings::act(master, term))
     }),

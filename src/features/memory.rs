@@ -65,6 +65,7 @@ pub struct Memory {
     pub relieved: Relieved,
     /// Which findings and suspicions the scrubber looks at again.
     pub scrub: scrub::rules::Memory,
+    pub(crate) scrubber: scrub::run::Scrubber,
     /// Snapshot versions that are being made or deleted.
     pub versions: VersionWork,
 }
@@ -73,11 +74,6 @@ impl Memory {
     /// That of a leader whose term begins.
     pub fn new(now: Duration) -> Self {
         Self { flash: Fleet::new(now), lifecycle: Jobs::new(now), ..Self::default() }
-    }
-
-    /// A node has been prepared for a restart, which may not be over.
-    pub(crate) fn is_restart_planned(&self, now: Duration) -> bool {
-        self.relieved.has_prepared(now)
     }
 
     /// The flash nodes in the view of the cluster.
@@ -97,5 +93,6 @@ impl Memory {
         lifecycle::gauges::scans(page, cluster);
         autopilot::gauges::all(page, &record_of(cluster.state), &self.autopilot.status());
         scrub::views::gauges(page, cluster.state);
+        scrub::views::age_gauge(page, cluster);
     }
 }

@@ -25,8 +25,12 @@ use crate::master::live::Live;
 use crate::master::loading::load_meta_partitions;
 use crate::master::moves::carry_out_moves;
 use crate::master::moves::disks::poll_drains;
-use crate::master::moves::repairing::{clear_repairing_flags, settle_moved_partitions};
+use crate::master::moves::log_growth::limit_logs;
+use crate::master::moves::repairing::{
+    clear_repairing_flags, protect_all_hidden, settle_moved_partitions,
+};
 use crate::master::moves::replica_meta::{remove_forgotten_members, repair_replica_meta};
+use crate::master::nodes::contacts::note_contacts;
 use crate::master::usage_limits::record_all_limits;
 use crate::master::version::raise_version;
 use crate::model::{Autopilot, ClusterValue, DutyMode};
@@ -50,6 +54,8 @@ const MOVED_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 const VERSION_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// Disks and nodes that are being decommissioned are checked this often.
 pub const DISKS_LOOK_INTERVAL: Duration = Duration::from_secs(2);
+/// Interval of looking at the connections to nodes whose reports are late.
+const CONTACTS_INTERVAL: Duration = Duration::from_secs(3);
 /// Period of the look at what nodes hold besides the records.
 const SURVEY_INTERVAL: Duration = Duration::from_secs(30);
 /// The leader asks the other masters for their backups and certificates this often.
@@ -168,9 +174,16 @@ impl Round {
 
 const ROUNDS: &[Round] = &[
     Round::new("heartbeats", limits::HEARTBEAT_INTERVAL, |m, _| Box::pin(heartbeat_round(m))),
+    Round::new("silent nodes", CONTACTS_INTERVAL, |m, _| Box::pin(note_contacts(m))),
     Round::new("version", VERSION_CHECK_INTERVAL, |m, _| Box::pin(raise_version(m))),
     Round::changing("moved partitions", MOVED_CHECK_INTERVAL, |m, term| {
         Box::pin(settle_moved_partitions(m, term))
+    }),
+    Round::changing("hidden replicas", MOVED_CHECK_INTERVAL, |m, term| {
+        Box::pin(protect_all_hidden(m, term))
+    }),
+    Round::changing("raft logs of copies", MOVED_CHECK_INTERVAL, |m, term| {
+        Box::pin(limit_logs(m, term))
     }),
     Round::changing("disks and nodes", DISKS_LOOK_INTERVAL, |m, term| {
         Box::pin(poll_drains(m, term))

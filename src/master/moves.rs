@@ -11,7 +11,9 @@
 //! * `begin.rs`: starting decommissions. `preview.rs`: what they would do.
 //! * `decommission.rs`, `disks.rs`, `nodes.rs`: decommissioning replicas, disks and nodes.
 //! * `replicas.rs`: adding, restoring and deleting a replica on request.
-//! * `prime.rs`, `copy.rs`, `verify.rs`, with `target.rs` and `extents.rs`: filling a new data replica.
+//! * `prime.rs`, `copy.rs`, `verify.rs`, `verify_bytes.rs`, with `target.rs` and `extents.rs`: filling a new
+//!   data replica. `log_growth.rs`: the raft logs meanwhile.
+//! * `displace.rs`: a more urgent move takes the place of a queued one.
 //! * `repairing.rs`: letting a partition take appends again.
 //! * `replica_meta.rs`: records and raft groups that name different hosts.
 //! * `meta.rs`, `ask_meta.rs`, `verify_meta.rs`, `meta_nodes.rs`: the same for meta partitions and meta nodes.
@@ -38,10 +40,13 @@ pub mod requests;
 
 mod autopilot;
 mod copy;
+pub(crate) mod displace;
+pub(crate) mod log_growth;
 mod prime;
 mod target;
 mod tracker;
 mod verify;
+mod verify_bytes;
 mod verify_meta;
 
 use crate::master::cleanup::still_leads;

@@ -126,6 +126,16 @@ impl From<CallError> for ApiError {
     }
 }
 
+/// How the last exchange with a node went.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Contact {
+    #[default]
+    Unreachable,
+    Responds,
+    /// It has accepted a new connection, and has not responded since.
+    Frozen,
+}
+
 /// The sender of one node: its pool, its queue and the worker that empties the queue.
 pub struct NodeClient {
     env: Env,
@@ -136,6 +146,7 @@ pub struct NodeClient {
     /// Wakes the worker for a new task before the next round.
     fresh: Notify,
     worker: Mutex<Option<TaskHandle>>,
+    contact: Mutex<Contact>,
 }
 
 impl NodeClient {
@@ -149,6 +160,7 @@ impl NodeClient {
             queue: Mutex::default(),
             fresh: Notify::new(),
             worker: Mutex::default(),
+            contact: Mutex::default(),
         });
         let worker = client.env.spawn("task queue", work(client.clone()));
         *client.worker.lock() = Some(worker);
@@ -244,32 +256,54 @@ impl NodeClient {
     ) -> (u8, Result<Packet, Failure>) {
         let Taken { stream, reused } = match self.pool.take(&self.env).await {
             Ok(taken) => taken,
-            Err(why) => return (1, Err(Failure::Connect(why))),
+            Err(why) => {
+                self.note_failure(why.kind() == io::ErrorKind::TimedOut, false);
+                return (1, Err(Failure::Connect(why)));
+            }
         };
-        let first = match self.exchange_on(stream, request, reply_timeout).await {
+        let first = match self.exchange_on((stream, reused), request, reply_timeout).await {
             Err(why) if reused && why.is_end_of_connection() && (repeatable || why.is_unsent()) => {
                 why
             }
             outcome => return (1, outcome.map_err(Failure::Exchange)),
         };
         let second = match self.pool.connect(&self.env).await {
-            Ok(stream) => {
-                self.exchange_on(stream, request, reply_timeout).await.map_err(Failure::Exchange)
-            }
+            Ok(stream) => self
+                .exchange_on((stream, false), request, reply_timeout)
+                .await
+                .map_err(Failure::Exchange),
             Err(why) => Err(Failure::Connect(why)),
         };
         // If the first connection took the request, it may be executed, whatever the second did.
         (2, second.map_err(|why| if first.is_unsent() { why } else { Failure::Exchange(first) }))
     }
 
+    pub(crate) fn contact(&self) -> Contact {
+        *self.contact.lock()
+    }
+
+    /// The listen queue of a frozen process fills up, so a later timeout does not change that state.
+    fn note_failure(&self, is_timeout: bool, was_accepted: bool) {
+        let mut contact = self.contact.lock();
+        let is_frozen = is_timeout && (was_accepted || *contact == Contact::Frozen);
+        *contact = if is_frozen { Contact::Frozen } else { Contact::Unreachable };
+    }
+
     async fn exchange_on(
         &self,
-        mut stream: Stream,
+        (mut stream, reused): (Stream, bool),
         request: &Packet,
         reply_timeout: Duration,
     ) -> Result<Packet, ExchangeError> {
         let leads = &self.shared.leads;
         let outcome = exchange(&self.env, &mut *stream, request, reply_timeout, leads).await;
+        match &outcome {
+            Ok(_) => *self.contact.lock() = Contact::Responds,
+            Err(ExchangeError::NoReply(why)) => {
+                self.note_failure(why.kind() == io::ErrorKind::TimedOut, !reused)
+            }
+            Err(_) => self.note_failure(false, false),
+        }
         match &outcome {
             // After an error reply, a data node drops the next request on the same connection.
             Ok(reply) if reply.header.result_code == ResultCode::OK => {

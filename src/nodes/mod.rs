@@ -18,4 +18,5 @@ pub(crate) mod pool;
 pub(crate) mod queue;
 pub mod read;
 
+pub(crate) use client::Contact;
 pub use client::{encode, new_task, CallError, NodeClient, Shared};

@@ -49,17 +49,25 @@ pub struct Reader {
     stream: Option<Stream>,
     partition: PartitionId,
     requests: i64,
+    has_vanished: bool,
 }
 
 impl Reader {
     pub fn new(env: &Env, addr: &str, partition: PartitionId) -> Self {
         let pool = Pool::new(addr.to_owned(), Arc::new(Semaphore::new(0)));
-        Self { env: env.clone(), pool, stream: None, partition, requests: 0 }
+        Self { env: env.clone(), pool, stream: None, partition, requests: 0, has_vanished: false }
+    }
+
+    /// The last read has found an extent whose file is gone, although the node has not deleted it. The
+    /// node says so only once: then it forgets the extent.
+    pub(crate) fn has_vanished(&self) -> bool {
+        self.has_vanished
     }
 
     /// Reads a range that begins at a page and lies within the listed size of the extent.
     pub async fn read(&mut self, extent: u64, range: Range<u64>) -> Result<Contents, ReadError> {
         let mut tries = 0;
+        self.has_vanished = false;
         loop {
             let (env, by) = (self.env.clone(), self.env.now() + limits::NODE_REPLY_TIMEOUT);
             let outcome = env.until(by, self.read_once(extent, &range)).await;
@@ -71,16 +79,14 @@ impl Reader {
             tries += 1;
             match code {
                 ResultCode::NOT_EXIST_ERR | ResultCode::ARG_MISMATCH_ERR => {
-                    return Err(ReadError::Missing)
+                    // A deletion in progress gives the second text alone.
+                    self.has_vanished = ["restore from file", "extent does not exist"]
+                        .iter()
+                        .all(|it| text.contains(it));
+                    return Err(ReadError::Missing);
                 }
                 _ if text.ends_with("EOF") => return Err(ReadError::Missing),
-                ResultCode::READ_REPAIR_EXTENT_AGAIN
-                | ResultCode::LIMITED_IO_ERR
-                | ResultCode::AGAIN
-                    if tries < BUSY_TRIES =>
-                {
-                    env.sleep(BUSY_PAUSE).await
-                }
+                _ if is_busy(code, &text) && tries < BUSY_TRIES => env.sleep(BUSY_PAUSE).await,
                 _ => return Err(ReadError::Failed(code.refusal_text(text.as_bytes()).to_string())),
             }
         }
@@ -134,6 +140,13 @@ impl Reader {
         self.stream = Some(stream);
         Ok(Ok(contents))
     }
+}
+
+/// A node at its `autoRepairRate` answers with a general code.
+fn is_busy(code: ResultCode, text: &str) -> bool {
+    [ResultCode::READ_REPAIR_EXTENT_AGAIN, ResultCode::LIMITED_IO_ERR, ResultCode::AGAIN]
+        .contains(&code)
+        || text.contains("repair limit")
 }
 
 fn request(partition_id: PartitionId, req_id: i64, extent_id: u64, range: &Range<u64>) -> Packet {

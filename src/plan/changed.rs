@@ -63,6 +63,11 @@ impl Changed {
         volumes.extend(changes(old.volumes.diff(&state.volumes)).map(|volume| volume.id));
         volumes.extend(changes(old.data_partitions.diff(&state.data_partitions)).map(|p| p.vol_id));
         volumes.extend(changes(old.meta_partitions.diff(&state.meta_partitions)).map(|p| p.vol_id));
+        // Clients are not told of condemned replicas.
+        let damaged = changes(old.damage.diff(&state.damage));
+        volumes.extend(
+            damaged.filter_map(|it| Some(state.data_partitions.get(&it.partition)?.vol_id)),
+        );
         let data = changes(old.data_nodes.diff(&state.data_nodes)).map(|node| &node.addr);
         let meta = changes(old.meta_nodes.diff(&state.meta_nodes)).map(|node| &node.addr);
         let records = data

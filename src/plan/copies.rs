@@ -1,12 +1,14 @@
 //! Which replicas count as complete copies, and when a data partition must refuse appends.
 
 use crate::ids::PartitionId;
+use crate::model::record::Extension;
 use crate::model::{
-    DataPartition, Ending, Finding, FindingKind, InternedList, PartitionKey, PartitionKind,
+    DataPartition, Ending, Finding, FindingKind, InternedList, Move, PartitionKey, PartitionKind,
     PastMove, Phase, Task,
 };
 use crate::mutants::mutant;
 use crate::state::State;
+use serde::{Deserialize, Serialize};
 
 /// Every client and meta node has fetched the hosts of a partition again by then, seconds.
 pub const VIEWS_RENEWED_SECS: i64 = 130;
@@ -39,15 +41,58 @@ pub fn describe(Finding { extent, offset, kind, nodes, certain }: &Finding) -> S
         (FindingKind::Missing, _) => format!("is missing from offset {offset}"),
         (FindingKind::Differs, _) => format!("differs at offset {offset}"),
     };
-    let doubt = if *certain { "" } else { "; it is unclear which replica is correct" };
+    let doubt = match (certain, kind) {
+        (true, _) => "",
+        (_, FindingKind::Missing) => "; it is unclear whether a file still uses it",
+        (_, FindingKind::Differs) => "; it is unclear which replica is correct",
+    };
     format!("extent {extent} {what} on {}{doubt}", nodes.join(" and "))
 }
 
-/// The hosts that clients are told. They would read old bytes from an unverified replica.
+/// A finding is uncertain, and the version on this host may be right and on no other.
+#[doc(hidden)]
+pub fn may_hold_only_version(state: &State, dp: &DataPartition, addr: &str) -> bool {
+    let findings = state.damage.get(&dp.partition_id).into_iter().flat_map(|it| &it.findings);
+    findings.filter(|it| !it.certain && dp.has_host(addr)).any(|it| {
+        let is_named = |host: &str| it.nodes.iter().any(|node| node == host);
+        match is_named(addr) {
+            true => it.kind == FindingKind::Differs,
+            false => dp.hosts.iter().filter(|host| !is_named(host)).count() == 1,
+        }
+    }) && !mutant!("an uncertain version is removed")
+}
+
+/// Clients are not told of this condemned replica. If all are condemned, they are told of all.
+#[doc(hidden)]
+pub fn is_hidden(state: &State, dp: &DataPartition, addr: &str) -> bool {
+    let key = (PartitionKind::Data, dp.partition_id);
+    is_condemned(state, key, addr)
+        && dp.hosts.iter().any(|host| is_complete(state, key, host))
+        && !mutant!("clients read a condemned replica")
+}
+
+/// Appends and deletions would bypass a hidden replica.
+#[doc(hidden)]
+pub fn hides_replica(state: &State, dp: &DataPartition) -> bool {
+    state.damage.contains_key(&dp.partition_id)
+        && dp.hosts.iter().any(|it| is_hidden(state, dp, it))
+}
+
+/// Marks a move whose old replica clients may not know. It cannot refuse their appends after the move.
+#[doc(hidden)]
+#[derive(Default, PartialEq, Serialize, Deserialize)]
+pub struct HiddenSource(pub bool);
+
+impl Extension for HiddenSource {
+    const NAME: &'static str = "hidden-source";
+}
+
+/// The hosts that clients are told. They would read wrong bytes from an unverified or damaged replica.
 pub fn hosts_for_clients(state: &State, dp: &DataPartition) -> InternedList<String> {
     let mut hosts = dp.hosts.clone();
-    if let Some(new) = unverified(state, (PartitionKind::Data, dp.partition_id)) {
-        hosts.retain(|host| host != new);
+    let new = unverified(state, (PartitionKind::Data, dp.partition_id));
+    if new.is_some() || hides_replica(state, dp) {
+        hosts.retain(|host| Some(host.as_str()) != new && !is_hidden(state, dp, host));
     }
     hosts
 }
@@ -77,10 +122,27 @@ pub fn gained_replica_at(state: &State, id: PartitionId) -> Option<i64> {
     };
     let mut unannounced = all().filter(|past| {
         past.last.transfer.evidence.is_some()
-            && ((past.last.task, past.ending) != (Task::Relay, Ending::Done) || may_be_back(past))
+            && ((past.last.task, past.ending) != (Task::Relay, Ending::Done)
+                || past.last.extra.part::<HiddenSource>().0
+                || may_be_back(past))
     });
     Some(unannounced.next()?.ended)
         .filter(|_| !mutant!("appends resume before clients know the new replica"))
+}
+
+/// How much longer clients may know the move's target as the host of an earlier replica.
+#[doc(hidden)]
+pub fn known_for_secs(state: &State, mv: &Move, wall_secs: i64) -> u64 {
+    let was_host = |past: &&PastMove| {
+        let (last, to) = (&past.last, &mv.to.addr);
+        past.partition == mv.partition && last.from == *to
+    };
+    let left =
+        ended_within(state, VIEWS_RENEWED_SECS, wall_secs).filter(was_host).map(|it| it.ended);
+    let left = left.chain((mv.from == mv.to.addr).then_some(mv.since)).max();
+    let passed = left.map_or(u64::MAX, |at| at.abs_diff(wall_secs));
+    VIEWS_RENEWED_SECS.unsigned_abs().saturating_sub(passed)
+        * u64::from(!mutant!("a replica returns to its node at once"))
 }
 
 /// Moves of data replicas that ended at most so many seconds ago.

@@ -12,6 +12,7 @@ use super::read_only::data_reason;
 use super::reports::{DataPartitionReports, DataReplica, Reports};
 use super::volume::Facts;
 use crate::cluster::{Cluster, Moment};
+use crate::copies::hides_replica;
 use crate::limits::DATA_NODE_RESERVED;
 use crate::model::{DataPartition, PartitionStatus, Volume};
 use std::sync::Arc;
@@ -45,6 +46,7 @@ pub fn assess(cluster: &Cluster<'_>, partition: &DataPartition, volume: &Facts) 
         && !volume.is_full(partition.effective_media_type(cluster.rules.legacy_media_type))
         && !volume.forbidden
         && !partition.is_recover
+&& !hides_replica(cluster.state, partition)
         && !reported.is_repairing();
     let moving =
         partition.has_special_replica_num() && partition.special_replica_decommission_step > 0;

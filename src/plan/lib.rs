@@ -39,6 +39,8 @@ pub mod meta_contents;
 pub mod meta_partition;
 pub mod moves;
 pub mod node_set;
+#[doc(hidden)]
+pub mod overdue;
 pub mod partition;
 pub mod placement;
 pub mod racks;

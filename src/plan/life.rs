@@ -24,8 +24,8 @@ impl Life {
                 Self::Dead
             }
             (Some((silence, true)), _) if silence <= timeout => Self::Live,
+            (_, Liveness::Unknown) => Self::Unknown,
             (Some(_), _) => Self::Dead,
-            (None, Liveness::Unknown) => Self::Unknown,
         }
     }
 }

@@ -12,7 +12,8 @@ use std::time::Duration;
 pub enum Liveness {
     /// Silent for [`NODE_TIMEOUT`], or registered under this leader and never heard.
     Inactive,
-    /// Not heard yet by a leader that asked all nodes less than [`NODE_TIMEOUT`] ago.
+    /// Not heard yet by a leader that asked all nodes less than [`NODE_TIMEOUT`] ago. Or it accepts
+    /// heartbeats, and its report may hang on a silent master.
     Unknown,
     /// Heard within [`NODE_TIMEOUT`].
     Active,

@@ -11,17 +11,24 @@ pub fn quiet<'a>(cluster: &Cluster<'a>) -> impl Iterator<Item = &'a Silence> {
     cluster.state.quiets.values().map(|quiet| &**quiet).filter(move |quiet| quiet.until > now)
 }
 
+/// An operator has put this node or its zone into maintenance.
+pub(crate) fn is_in_maintenance(cluster: &Cluster<'_>, addr: &str, zone: &str) -> bool {
+    let quiets = &cluster.state.quiets;
+    let is = |kind, name: &str| {
+        quiets.get(&(kind, name.to_owned())).is_some_and(|it| it.until > cluster.wall_secs)
+    };
+    !quiets.is_empty() && (is(QuietKind::Node, addr) || is(QuietKind::Zone, zone))
+}
+
 /// The nodes in maintenance. There are none while a node elsewhere is silent: then each replica
 /// counts.
 pub fn maintained<'a>(cluster: &Cluster<'a>) -> BTreeSet<(PartitionKind, &'a str)> {
-    let is =
-        |kind, name: &str| quiet(cluster).any(|it| (it.kind, it.name.as_str()) == (kind, name));
     if quiet(cluster).all(|it| it.kind == QuietKind::Code) {
         return BTreeSet::new();
     }
     let mut maintained = BTreeSet::new();
     for (kind, addr, zone) in cluster.nodes() {
-        if is(QuietKind::Node, addr) || is(QuietKind::Zone, zone) {
+        if is_in_maintenance(cluster, addr, zone) {
             maintained.insert((kind, addr));
         } else if cluster.reports.liveness(kind, addr, cluster.now) == Liveness::Inactive {
             return BTreeSet::new();

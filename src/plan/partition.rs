@@ -10,7 +10,7 @@ use super::reports::{
 };
 use crate::copies::is_complete;
 use crate::ids::{PartitionId, VolumeId};
-use crate::limits::NODE_REPLY_TIMEOUT;
+use crate::limits::{NODE_LOADS_WITHIN, NODE_REPLY_TIMEOUT};
 use crate::model::{
     DataPartition, InternedList, MediaType, MetaPartition, PartitionKind, PartitionStatus,
 };
@@ -220,7 +220,16 @@ pub fn is_lost<P: Partition>(cluster: &Cluster<'_>, partition: &P, addr: &str) -
 /// The node has started so recently that it may not have loaded all its replicas.
 pub(crate) fn may_be_loading(cluster: &Cluster<'_>, kind: PartitionKind, addr: &str) -> bool {
     let start = cluster.reports.newcomers.starts.get(&(kind, addr.to_owned()));
-    start.is_some_and(|it| cluster.now < it.at + crate::limits::NODE_LOADS_WITHIN)
+    // A new leader has not seen the start. Only a data node reports it.
+    let reported = cluster.reports.data_node(addr).filter(|_| kind == PartitionKind::Data);
+    let is_recent = |secs: i64| secs.abs_diff(cluster.wall_secs) < NODE_LOADS_WITHIN.as_secs();
+    match start {
+        Some(it) => cluster.now < it.at + NODE_LOADS_WITHIN,
+        None => {
+            cluster.reports.age(cluster.now) < NODE_LOADS_WITHIN
+                && reported.is_some_and(|it| is_recent(it.start_time))
+        }
+    }
 }
 
 /// The hosts in the order of the record, and whether their replicas live.
@@ -307,7 +316,9 @@ pub fn lost_its_leader<P: Partition>(cluster: &Cluster<'_>, partition: &P) -> bo
         PartitionKind::Data => rules.data_leader_lost_after,
         PartitionKind::Meta => rules.meta_leader_lost_after,
     };
-    leader(cluster, partition).is_none() && now.saturating_sub(last) > after
+    leader(cluster, partition).is_none()
+        && now.saturating_sub(last) > after
+        && !has_unheard_hosts(cluster, partition)
 }
 
 /// All live replicas report that they refuse writes of clients with protocol version 0.

@@ -354,8 +354,9 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
 
     fn take_hello(&mut self, hello: &Hello) {
         let id = MasterId(hello.from);
-        if hello.group.is_none_or(|theirs| theirs == self.membership.group) {
-            self.take_event(Event::Met { id, incarnation: hello.incarnation });
+        // Only its reply to a question tells its version.
+        if self.membership.members.get(&id).is_some_and(|it| it.incarnation.is_none()) {
+            self.next_look = self.env.now();
         }
         // The sender has just learnt that it is a member: now it can vote for the founder.
         if self.leader().is_none() && self.membership.knows(id, hello.incarnation) {
@@ -466,6 +467,14 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
         }
         if message.msg_type() == MessageType::MsgTransferLeader {
             self.append_proposals();
+        }
+        // raft-rs keeps a request for a snapshot across terms, although its index may be overwritten.
+        let is_pre_vote = matches!(
+            message.msg_type(),
+            MessageType::MsgRequestPreVote | MessageType::MsgRequestPreVoteResponse
+        );
+        if message.term > self.node.raft.term && !is_pre_vote {
+            self.node.raft.pending_request_snapshot = raft::INVALID_INDEX;
         }
         if let Err(e) = self.node.step(message) {
             tracing::debug!(from = from.0, "ignored a raft message from another master: {e}");

@@ -10,6 +10,7 @@ use crate::ids::MasterId;
 use crate::limits;
 use crate::log_targets::ALWAYS;
 use crate::mutants::mutant;
+use std::sync::atomic::Ordering;
 
 impl<O: Clone + Send + Sync + 'static> Driver<O> {
     pub(super) fn begin_to_leave(&mut self) -> Result<(), Stopped> {
@@ -153,7 +154,8 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
         }
     }
 
-    /// Asks the members whose disk is not known for it.
+    /// Asks the members whose disk is not known for it. One with too old a program stays unbound, and so
+    /// is not promoted.
     fn look_for_unbound(&mut self, now: Mono) {
         if now < self.next_look {
             return;
@@ -168,7 +170,12 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
                 (*id, member.addr.clone(), self.options.replica_port, self.membership.group);
             self.env.spawn("raft hello", async move {
                 if let Ok(reply) = ask(&env, &identity, &addr, port).await {
-                    if reply.id == id.0 && reply.group.is_none_or(|theirs| theirs == group) {
+                    let is_recent = reply.version.unwrap_or_default()
+                        >= identity.version_needed.load(Ordering::Relaxed);
+                    if reply.id == id.0
+                        && reply.group.is_none_or(|theirs| theirs == group)
+                        && is_recent
+                    {
                         // Raft may have ended meanwhile.
                         let _ = events.send(Event::Met { id, incarnation: reply.incarnation });
                     }

@@ -53,4 +53,10 @@ impl<O: Clone + Send + Sync + 'static> Raft<O> {
         let shared = &self.shared;
         Ok(hello::ask(&shared.env, &shared.identity, addr, shared.replica_port).await?.version)
     }
+
+    /// While this master leads, a new member gets no vote unless it supports this version of the group.
+    #[doc(hidden)]
+    pub fn require_version(&self, version: u32) {
+        self.shared.identity.version_needed.store(version, std::sync::atomic::Ordering::Relaxed);
+    }
 }

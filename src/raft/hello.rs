@@ -11,7 +11,7 @@ use crate::limits;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 
 /// What this master tells others of its disk.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,6 +39,8 @@ pub struct Identity {
     pub has_met_guard: AtomicBool,
     /// Raised before any message of the term is sent; 0 until the driver runs.
     pub term: AtomicU64,
+    /// The group version that a new member must support; 0: any.
+    pub version_needed: AtomicU32,
 }
 
 impl Identity {
@@ -54,6 +56,7 @@ impl Identity {
             cluster: String::new(),
             has_met_guard: AtomicBool::new(false),
             term: AtomicU64::new(0),
+            version_needed: AtomicU32::new(limits::GROUP_VERSION),
         }
     }
 

@@ -3,6 +3,7 @@
 use super::driver::Driver;
 use super::reader::Leading;
 use super::{Member, MemberStatus, Progress, Role, State, Status};
+use crate::env::Mono;
 use crate::ids::{Index, MasterId, Term};
 use raft::{ProgressState, StateRole, Storage};
 use std::sync::atomic::Ordering;
@@ -43,13 +44,18 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
         };
         self.shared.role.send_if_modified(|shown| std::mem::replace(shown, role) != role);
         let log = &self.node.raft.raft_log;
+        let timeout = self.options.tick * self.options.election_ticks as u32;
+        let is_recent = |at: &Mono| self.env.now().since(*at) <= timeout;
         let progress = |id: &MasterId| {
             let progress = self.node.raft.prs().get(id.0).filter(|_| role.leads())?;
             Some(Progress {
                 matched: Index(progress.matched),
                 next: Index(progress.next_idx),
                 commit: Index(progress.committed_index),
-                active: progress.recent_active || *id == self.options.id,
+                // raft-rs clears its flag for all followers at each quorum check.
+                active: progress.recent_active
+                    || *id == self.options.id
+                    || self.heard.get(id).is_some_and(is_recent),
                 heard: self.heard.get(id).copied(),
                 snapshot: progress.state == ProgressState::Snapshot,
             })

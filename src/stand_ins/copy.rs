@@ -34,9 +34,15 @@ impl State {
 
     /// `None`: the replica refuses it.
     fn land(&mut self, to: &str, pid: u64, piece: Piece) -> Option<()> {
-        let now = self.now;
+        let (now, is_wrong) = (self.now, self.has_large_repair_blocks);
         let (replica, _) = self.replica(to, pid)?;
-        let is_locked = replica.locked.contains(&piece.extent);
+        let is_locked =
+            replica.locked.contains(&piece.extent) || replica.deleted.contains(&piece.extent);
+        if let Some(data) = piece.data.as_ref().filter(|_| !is_locked) {
+            replica.will_write(piece.extent, piece.range.start, data.len(), now);
+            replica.crcs.entry(piece.extent).or_default().is_wrong = is_wrong;
+            replica.copied += data.len() as u64;
+        }
         let extent = replica.extent(piece.extent).filter(|_| !is_locked)?;
         match piece.data {
             Some(data) => extent.append(piece.extent, piece.range.start, &data, now),
@@ -64,7 +70,26 @@ impl State {
 }
 
 impl Fleet {
-    /// `OpNotifyReplicasToRepair`. Its answer is OK whatever was copied.
+    /// Each page of a copy that the node is ordered to make takes this long.
+    #[doc(hidden)]
+    pub fn copy_slowly(&self, addr: &str, page_takes: Option<Duration>) {
+        self.lock().node(addr).into_iter().for_each(|node| node.page_takes = page_takes);
+    }
+
+    /// From now on copies use a `dpRepairBlockSize` above 128 KiB.
+    #[doc(hidden)]
+    pub fn use_large_repair_blocks(&self) {
+        self.lock().has_large_repair_blocks = true;
+    }
+
+    /// The bytes that copies have written to a replica, repeated ones too.
+    #[doc(hidden)]
+    pub fn bytes_copied(&self, addr: &str, pid: u64) -> u64 {
+        self.lock().replica(addr, pid).map_or(0, |(replica, _)| replica.copied)
+    }
+
+    /// `OpNotifyReplicasToRepair`. Its answer is OK whatever was copied. It continues after the connection
+    /// has closed, and beside other orders.
     pub(super) async fn copy(&self, env: &Env, to: &str, pid: u64, order: RepairExtentsRequest) {
         let opened = {
             let mut state = self.lock();
@@ -79,8 +104,9 @@ impl Fleet {
             loop {
                 let piece = self.lock().fetch(&extent.source, to, pid, extent.id, extent.size);
                 let Some(piece) = piece else { break };
-                if self.options.repairs {
-                    env.sleep(IN_FLIGHT_FOR).await;
+                let slow = self.lock().node(to).and_then(|node| node.page_takes);
+                if let Some(time) = slow.or(self.options.repairs.then_some(IN_FLIGHT_FOR)) {
+                    env.sleep(time).await;
                 }
                 let mut state = self.lock();
                 state.now = env.wall().0;

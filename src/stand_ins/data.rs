@@ -15,11 +15,13 @@ const BLOCK: u64 = 128 << 10;
 /// A normal extent has a CRC this long after its last append.
 const CRC_AFTER: i64 = 600 * SECOND;
 
-type Refusal = (ResultCode, &'static str);
+pub(super) type Refusal = (ResultCode, &'static str);
 type Handler = fn(&mut State, &str, &Packet, &Value) -> Result<Vec<Packet>, Refusal>;
 
-const NO_PARTITION: Refusal = (ResultCode::TRY_OTHER_ADDR, "data partition not exists");
+pub(super) const NO_PARTITION: Refusal = (ResultCode::TRY_OTHER_ADDR, "data partition not exists");
 const NO_EXTENT: Refusal = (ResultCode::NOT_EXIST_ERR, "extent does not exist");
+/// The response to a read of any extent that the node does not list.
+const DELETED: Refusal = (ResultCode::NOT_EXIST_ERR, "extent has been deleted");
 const MISMATCH: Refusal = (ResultCode::ARG_MISMATCH_ERR, "parameter mismatch error");
 const UNDER_REPAIR: Refusal = (ResultCode::DP_DECOMMISSION_REPAIR_ERR, "partition is repairing");
 
@@ -68,8 +70,10 @@ fn describe(
     let used = replica.extents.values().map(Extent::bytes_on_disk).sum();
     let last = replica.extents.keys().copied().fold(*Listed::SHARED.end(), u64::max);
     let listed = |id: u64, extent: &Extent| {
-        let has_crc = !is_tiny(id) && extent.appended + CRC_AFTER < now && extent.size > 0;
-        let crc = if has_crc { extent.stored_crc() } else { 0 };
+        let kept = replica.crcs.get(&id).copied().unwrap_or_default();
+        let is_old = extent.appended + CRC_AFTER < now && kept.cleared_until <= now;
+        let has_crc = !is_tiny(id) && is_old && extent.size > 0;
+        let crc = if has_crc { extent.stored_crc() ^ u32::from(kept.is_wrong) } else { 0 };
         let snapshot_end = if is_tiny(id) { 0 } else { Listed::SIZE_MAX };
         json!({"fileId": id, "size": extent.size, "snapSize": snapshot_end, "Crc": crc})
     };
@@ -100,10 +104,15 @@ fn piece(packet: &Packet, offset: u64, data: &[u8]) -> Packet {
 }
 
 fn read(state: &mut State, addr: &str, packet: &Packet, _: &Value) -> Result<Vec<Packet>, Refusal> {
-    let header = &packet.header;
+    let (header, now) = (&packet.header, state.now);
     let (replica, part) = state.replica(addr, header.partition_id.0).ok_or(NO_PARTITION)?;
+    if replica.vanished.remove(&header.extent_id) {
+        replica.extents.remove(&header.extent_id);
+        return Err((NO_EXTENT.0, "restore from file: extent does not exist"));
+    }
+    replica.touch(header.extent_id, false, now);
     let was_closed = replica.closed.remove(&header.extent_id);
-    let extent = replica.extent(header.extent_id).ok_or(NO_EXTENT)?;
+    let extent = replica.extent(header.extent_id).ok_or(DELETED)?;
     if was_closed {
         extent.reopen(header.extent_id);
     }
@@ -244,7 +253,7 @@ impl State {
     }
 
     /// Appends and deletions go to each host that the sender knows, not through raft.
-    fn takes_appends(
+    pub(super) fn takes_appends(
         &mut self,
         hosts: &[String],
         pid: u64,
@@ -297,28 +306,6 @@ impl State {
             extent.ok_or(NO_EXTENT)?.append(id, offset, data, now);
         }
         self.group(pid).acknowledged.entry(id).or_default().append(id, offset, data, now);
-        Ok(())
-    }
-
-    /// Deletes a normal extent, or a range of a tiny one.
-    pub fn delete(
-        &mut self,
-        hosts: &[String],
-        pid: u64,
-        (id, offset, len): (u64, u64, u64),
-        is_batch: bool,
-    ) -> Result<(), Refusal> {
-        self.takes_appends(hosts, pid, is_batch)?;
-        let delete = |extents: &mut super::replica::Extents| match extents.get_mut(&id) {
-            Some(extent) if is_tiny(id) => extent.punch(offset, len),
-            _ => drop(extents.remove(&id)),
-        };
-        for host in hosts {
-            delete(&mut self.replica(host, pid).ok_or(NO_PARTITION)?.0.extents);
-        }
-        if is_batch {
-            delete(&mut self.group(pid).acknowledged);
-        }
         Ok(())
     }
 }

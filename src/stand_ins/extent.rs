@@ -27,6 +27,17 @@ pub struct Extent {
     rotten: BTreeSet<u64>,
 }
 
+/// How a node keeps the CRC of a normal extent.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Crc {
+    /// When the file was last used, unix nanoseconds; `None`: it is not open.
+    pub used: Option<i64>,
+    /// It is listed as 0 until then.
+    pub cleared_until: i64,
+    /// It was copied in blocks above 128 KiB, so it does not match the bytes.
+    pub is_wrong: bool,
+}
+
 impl Extent {
     /// Writes into the file, and leaves `size` as it is.
     pub fn overwrite(&mut self, offset: u64, data: &[u8]) {

@@ -42,7 +42,7 @@ pub struct Part {
     /// Its raft does not run.
     #[serde(skip_serializing_if = "is_default")]
     pub is_stopped: bool,
-    /// A data replica reports that it is being repaired; a meta replica has not got its snapshot.
+    /// A data replica reports that it is being repaired; a meta replica has not stored its snapshot.
     #[serde(skip_serializing_if = "is_default")]
     pub is_recovering: bool,
     /// It refuses appends and deletions.
@@ -211,6 +211,10 @@ pub(super) struct Node {
     pub loads_for: Option<Duration>,
     /// Replicas on its disks that its process has not opened.
     pub unloaded: BTreeSet<u64>,
+    /// See [`Fleet::copy_slowly`].
+    pub page_takes: Option<Duration>,
+    /// See [`Fleet::fail_to_store`].
+    cannot_store: bool,
     /// Wakes the task that writes the partitions to disk.
     pub changed: Arc<tokio::sync::Notify>,
     /// Ends its process ([`Mishap::Restart`], [`Mishap::Crash`]).
@@ -227,6 +231,8 @@ pub(super) struct State {
     pub repairs: bool,
     /// See [`Fleet::vary`].
     pub varies: bool,
+    /// See [`Fleet::use_large_repair_blocks`].
+    pub has_large_repair_blocks: bool,
     /// The leaders that partitions were told to have.
     pub leaders: BTreeMap<(Kind, u64), u64>,
     /// Faults for the next operations on any node.
@@ -308,8 +314,8 @@ impl State {
         holders.next().is_some_and(|node| node.view.addr == addr) && holders.next().is_none()
     }
 
-    /// A heartbeat has come: lets the timers of the node's replicas run. A new meta replica gets its
-    /// snapshot at one of the next three.
+    /// A heartbeat has come: lets the timers of the node's replicas run. A new meta replica has stored
+    /// its snapshot at one of the next three.
     pub(crate) fn pass_time(&mut self, addr: &str) {
         let now = self.now;
         let Some(node) = self.node(addr) else { return };
@@ -319,8 +325,9 @@ impl State {
         node.heard = now;
         if node.view.kind == Kind::Meta {
             node.heartbeats += 1;
-            let beat = node.heartbeats;
-            let due = node.view.parts.iter_mut().filter(|(pid, _)| (*pid + beat) % 3 == 0);
+            let (beat, stores) = (node.heartbeats, !node.cannot_store);
+            let due =
+                node.view.parts.iter_mut().filter(|(pid, _)| stores && (*pid + beat) % 3 == 0);
             return due.for_each(|(_, part)| part.is_recovering = false);
         }
         let is_due =
@@ -515,6 +522,12 @@ impl Fleet {
             (node.view.addr.clone(), (node.started, all.copied().collect()))
         };
         self.lock().nodes.iter().map(open).collect()
+    }
+
+    /// A meta node cannot store the snapshots of new replicas, as with a full disk.
+    #[doc(hidden)]
+    pub fn fail_to_store(&self, addr: &str, fails: bool) {
+        self.lock().node(addr).into_iter().for_each(|node| node.cannot_store = fails);
     }
 
     /// A replica vanishes from a running node.
@@ -726,6 +739,8 @@ impl Node {
             upgraded: None,
             loads_for: None,
             unloaded: BTreeSet::new(),
+            page_takes: None,
+            cannot_store: false,
             changed: Arc::default(),
             restarts: Arc::default(),
         }

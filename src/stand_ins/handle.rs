@@ -264,11 +264,13 @@ pub(super) fn handle(
             refuse(format!("unknown meta partition: {pid}"))
         }
         Opcode::LOAD_META_PARTITION => {
-            let is_empty = state.node(addr).is_some_and(|node| node.view.parts[&pid].is_recovering);
-            let one = u64::from(!is_empty);
+            // The index and counts of a snapshot are published before it is stored.
+            let is_storing =
+                state.node(addr).is_some_and(|node| node.view.parts[&pid].is_recovering);
+            let stored = u64::from(!is_storing);
             let loaded = json!({
-                "PartitionID": pid, "DoCompare": true, "ApplyID": one, "CommittedID": one, "MaxInode": one, "DentryCount": 0, "InodeCount": one,
-                "Addr": addr,
+                "PartitionID": pid, "DoCompare": true, "ApplyID": 1, "CommittedID": stored, "MaxInode": 1, "DentryCount": 0, "InodeCount": 1,
+                "Addr": addr, "RaftInfo": {"RaftStatus": {"Applied": stored, "RestoringSnapshot": is_storing}},
             });
             ok(loaded.to_string())
         }

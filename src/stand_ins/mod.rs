@@ -8,6 +8,7 @@
 
 mod copy;
 mod data;
+mod deletions;
 mod direct;
 mod extent;
 mod files;
@@ -20,6 +21,7 @@ mod life;
 mod masters;
 pub mod packets;
 mod parts;
+mod power;
 mod replica;
 mod report;
 mod serve;

@@ -4,8 +4,9 @@
 //! member that lacks its beginning gets a snapshot without any data. A new replica starts raft by a
 //! timer, and what it applies before it has an extent is lost.
 
-use super::extent::{is_tiny, Extent, PAGE};
+use super::extent::{is_tiny, Crc, Extent, PAGE};
 use super::fleet::{Kind, Part, State};
+use super::power::Unsynced;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub const SECOND: i64 = 1_000_000_000;
@@ -22,6 +23,10 @@ const CUT_EVERY: i64 = 60 * SECOND;
 const ENTRIES_RETAINED: u64 = 10;
 /// A replica that was reloaded hears from its leader after this time.
 pub(crate) const RECONNECTS_AFTER: i64 = SECOND / 4;
+/// A cleared CRC is computed again after this time.
+const CRC_BACK_AFTER: i64 = 61 * SECOND;
+/// A file that is not used is closed after this time.
+const OPEN_FOR: i64 = 1_800 * SECOND;
 /// The lowest number of a normal extent.
 pub(crate) const FIRST_EXTENT: u64 = 1_025;
 
@@ -55,6 +60,8 @@ pub struct Group {
     pub acknowledged: Extents,
     /// The highest number that a client has taken for a file. None is used twice.
     pub last_extent: u64,
+    /// Deletions that reached only some hosts: extent, offset and length, and when a meta node retries.
+    pub unfinished: Vec<((u64, u64, u64), i64)>,
 }
 
 #[derive(Default)]
@@ -79,6 +86,16 @@ pub struct Replica {
     pub closed: BTreeSet<u64>,
     /// How often it was opened. Copies in flight end with each time.
     pub opened: u32,
+    pub crcs: BTreeMap<u64, Crc>,
+    /// Extents that it has deleted since it was opened. A repair creates them again, but leaves them empty.
+    pub deleted: BTreeSet<u64>,
+    /// Extents whose files are gone. They are listed until the node tries to open them.
+    pub vanished: BTreeSet<u64>,
+    pub unsynced: Unsynced,
+    /// Its disk or a power loss has changed it.
+    pub was_damaged: bool,
+    /// Bytes that copies have written to it.
+    pub copied: u64,
 }
 
 impl Group {
@@ -121,6 +138,14 @@ impl Replica {
         }
     }
 
+    /// The node reads or writes an extent. Opening its file clears the CRC, and so does every write.
+    pub(super) fn touch(&mut self, id: u64, writes: bool, now: i64) {
+        let crc = self.crcs.entry(id).or_default();
+        if crc.used.replace(now).is_none_or(|at| at + OPEN_FOR < now) || writes {
+            crc.cleared_until = now + CRC_BACK_AFTER;
+        }
+    }
+
     /// Bytes of the extents up to this number.
     pub(crate) fn bytes_up_to(&self, last: u64) -> u64 {
         self.extents.range(..=last).map(|(_, extent)| extent.size).sum()
@@ -144,6 +169,8 @@ impl Replica {
                     return part.is_stopped = true;
                 }
                 Entry::Overwrite { extent, offset, data } => {
+                    self.touch(*extent, true, now);
+                    self.will_write(*extent, *offset, data.len(), now);
                     self.extent(*extent).into_iter().for_each(|it| it.overwrite(*offset, data));
                 }
                 Entry::Members(flag) => (self.is_new, part.is_repairing) = (false, *flag),
@@ -214,6 +241,13 @@ impl State {
         let Some((replica, part)) = self.replica(addr, pid) else { return };
         replica.opened += 1;
         replica.locked.clear();
+        replica.deleted.clear();
+        let vanished = std::mem::take(&mut replica.vanished);
+        replica.extents.retain(|id, _| !vanished.contains(id));
+        for id in replica.extents.keys() {
+            let crc = replica.crcs.entry(*id).or_default();
+            (crc.used, crc.cleared_until) = (None, now + CRC_BACK_AFTER);
+        }
         replica.closed = replica.extents.keys().copied().collect();
         replica.starts_at = replica.is_new.then_some(now + START_CHECK_EVERY);
         (part.is_stopped, part.is_recovering) = (replica.is_new, replica.is_new);
@@ -262,6 +296,7 @@ impl State {
             }
         }
         self.cut_log(pid, &holders);
+        self.retry_deletions(pid, &holders);
     }
 
     /// The replica runs raft, and a leader counts it as a member and reaches it.

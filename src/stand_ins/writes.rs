@@ -22,7 +22,7 @@ pub enum Damage {
     Rot(u64),
     /// The page at this offset has older contents, as after a move that lost an overwrite.
     Stale(u64),
-    /// The file is gone.
+    /// The file is gone. The node notices that when it tries to read it.
     Lost,
 }
 
@@ -105,11 +105,12 @@ impl Fleet {
     pub fn damage(&self, addr: &str, pid: u64, extent: u64, damage: Damage) {
         let mut state = self.lock();
         let (replica, _) = state.replica(addr, pid).expect("a replica");
+        replica.was_damaged = true;
         let file = replica.extents.get_mut(&extent).expect("an extent");
         match damage {
             Damage::Rot(offset) => file.rot(offset),
             Damage::Stale(offset) => file.overwrite(offset, &[0xEE; PAGE as usize]),
-            Damage::Lost => drop(replica.extents.remove(&extent)),
+            Damage::Lost => drop(replica.vanished.insert(extent)),
         }
     }
 
@@ -123,8 +124,34 @@ impl Fleet {
     /// A power failure during a copy: the files keep their lengths, but not their bytes.
     pub fn lose_unsynced(&self, addr: &str, pid: u64) {
         if let Some((replica, _)) = self.lock().replica(addr, pid) {
+            replica.was_damaged = true;
             replica.extents.values_mut().for_each(|extent| extent.file.fill(0));
         }
+    }
+
+    /// Nothing has damaged the data replica, and it lacks no acknowledged write.
+    #[doc(hidden)]
+    pub fn is_intact(&self, addr: &str, pid: u64) -> bool {
+        let is_untouched = self.lock().replica(addr, pid).is_some_and(|(it, _)| !it.was_damaged);
+        is_untouched && self.lost_write(Kind::Data, addr, pid).is_none()
+    }
+
+    /// Whether a follower read from this replica can return other bytes than were last acknowledged. A read
+    /// of what it lacks fails, and the client tries another host.
+    #[doc(hidden)]
+    pub fn serves_wrong_bytes(&self, addr: &str, pid: u64) -> bool {
+        let mut state = self.lock();
+        state.advance(pid);
+        let acknowledged = state.group(pid).acknowledged.clone();
+        let Some((replica, _)) = state.replica(addr, pid) else { return false };
+        acknowledged.iter().any(|(id, wanted)| {
+            let pages =
+                (0..wanted.size).step_by(PAGE as usize).filter(|at| wanted.run_at(*at, PAGE).1);
+            let read = |at: u64| replica.extents.get(id)?.read(at..at + PAGE);
+            pages
+                .into_iter()
+                .any(|at| read(at).is_some_and(|it| Some(it) != wanted.read(at..at + PAGE)))
+        })
     }
 
     /// What a replica lacks of the acknowledged writes, if anything. One that is cut off from its
@@ -139,9 +166,10 @@ impl Fleet {
         state.advance(pid);
         let follows = state.follows(addr, pid) && state.now >= reconnects_at;
         let node = state.nodes.iter().find(|node| node.view.addr == addr)?;
-        let (held, acknowledged) = (&node.replicas[&pid].extents, &state.groups[&pid].acknowledged);
+        let (replica, group) = (&node.replicas[&pid], &state.groups[&pid]);
+        let (held, acknowledged) = (&replica.extents, &group.acknowledged);
         for (id, wanted) in acknowledged {
-            match held.get(id) {
+            match held.get(id).filter(|_| !replica.vanished.contains(id)) {
                 Some(extent) if extent.size < wanted.size => {
                     return Some(format!("an append to extent {id}"))
                 }
@@ -153,7 +181,8 @@ impl Fleet {
             }
         }
         let mut kept = held.iter().filter(|(id, extent)| !is_tiny(**id) && extent.size > 0);
-        kept.find(|(id, _)| !acknowledged.contains_key(id))
+        let is_retried = |id: u64| group.unfinished.iter().any(|(place, _)| place.0 == id);
+        kept.find(|(id, _)| !acknowledged.contains_key(id) && !is_retried(**id))
             .map(|(id, _)| format!("the deletion of extent {id}"))
     }
 }

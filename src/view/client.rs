@@ -9,6 +9,7 @@ use crate::go::List;
 use crate::model::pools::{self, DEFAULT_REGION, MEMORY_STORE};
 use crate::model::{DataPartition, MetaPartition, Volume, VolumeType};
 use crate::plan::cluster::Cluster;
+use crate::plan::copies::{hosts_for_clients, is_hidden};
 use crate::plan::volume::{class_stats, Facts};
 use crate::plan::{data_partition, meta_partition};
 
@@ -120,8 +121,12 @@ fn data_partition_view(
         partition_id: p.partition_id.0,
         status: seen.status.0,
         replica_num: p.replica_num,
-        hosts: crate::plan::copies::hosts_for_clients(cluster.state, p),
-        leader_addr: seen.leader.map(|l| l.to_string()).unwrap_or_default(),
+        hosts: hosts_for_clients(cluster.state, p),
+        leader_addr: seen
+            .leader
+            .filter(|it| !is_hidden(cluster.state, p, it))
+            .map(|it| it.to_string())
+            .unwrap_or_default(),
         epoch: 0,
         is_recover: p.is_recover,
         is_discard: p.is_discard,

@@ -31,7 +31,7 @@ pub struct Known<'a> {
 }
 
 /// Gauges without labels that tell of the cluster. A follower shows them as 0.
-const OF_THE_LEADER: [&str; 19] = [
+const OF_THE_LEADER: [&str; 20] = [
     "dataNodes_allocable",
     "dataNodes_count",
     "dataNodes_inactive",
@@ -50,6 +50,7 @@ const OF_THE_LEADER: [&str; 19] = [
     "metaNodes_used_GB",
     "mp_missing_Leader_count",
     "mp_missing_Replica_count",
+    "scrub_oldest_age_seconds",
     "vol_count",
 ];
 

@@ -3,7 +3,8 @@
 use super::{copies, Violation};
 use crate::nodes::{Fleet, Kind};
 use cfs_master::model::{Duty, Move, PartitionKind, Phase, Task};
-use cfs_master::plan::autopilot::{record_of, Cause};
+use cfs_master::plan::autopilot::{record_of, Cause, Kept};
+use cfs_master::plan::moves::settling::is_settling;
 use cfs_master::state::State;
 use std::collections::BTreeSet;
 
@@ -26,7 +27,12 @@ pub fn check(
 ) -> Result<(), Violation> {
     let Some(duty) = mv.duty else { return Ok(()) };
     super::ran("autopilot");
-    require(!mv.raft_force, "P2", mv, "forces its raft group")?;
+    let is_pair = state.data_partitions.get(&mv.partition).is_some_and(|it| it.replica_num == 2);
+    let may_force = mv.kind == PartitionKind::Data
+        && duty == Duty::Heal
+        && is_pair
+        && (!is_new || states.iter().any(|it| Kept::of(&record_of(it)).heals_pairs));
+    require(!mv.raft_force || may_force, "P2", mv, "forces its raft group")?;
     let removes_first = mv.task == Task::Replace && mv.phase != Phase::Waiting;
     require(duty == Duty::Heal || !removes_first, "P4", mv, "removes the old replica first")?;
     if !is_new {
@@ -80,7 +86,9 @@ pub fn budgets(
     };
     let shares = |it: &&Move| {
         let is_ahead = it.duty.is_some() && it.to_given && it.number <= mv.number;
-        is_ahead && it.to.addr == mv.to.addr && (it.number == mv.number || !is_stalled(it))
+        is_ahead
+            && it.to.addr == mv.to.addr
+            && (it.number == mv.number || !(is_stalled(it) || is_settling(it)))
     };
     let to_node: Vec<&Move> = state.moves.values().map(|it| &**it).filter(shares).collect();
     let to_disk =

@@ -2,10 +2,12 @@
 
 use super::Violation;
 use cfs_master::model::{Move, PartitionKind, Phase};
+use cfs_master::plan::moves::precedence::is_stalled;
 use cfs_master::plan::moves::queue::SET_LIMIT_DEFAULT;
+use cfs_master::plan::moves::settling::is_settling;
 use cfs_master::state::State;
 
-/// Judges the state in which `mv` has just got its target. No move may be paused.
+/// Judges the state in which `mv` has just got its target. Moves that copy nothing now do not count.
 pub fn check(state: &State, mv: &Move) -> Result<(), Violation> {
     super::ran("concurrency");
     let copies = |it: &Move| {
@@ -13,6 +15,7 @@ pub fn check(state: &State, mv: &Move) -> Result<(), Violation> {
             && it.task.is_decommission()
             && it.phase != Phase::Waiting
             && !it.to.addr.is_empty()
+            && (it.number == mv.number || !(is_stalled(state, it) || is_settling(it)))
     };
     if !copies(mv) {
         return Ok(());

@@ -24,6 +24,7 @@ const PLAIN: [StatusCode; 8] = [
 
 /// Routes whose good reply has a form of its own.
 const OTHER_FORM: [&str; 5] = ["/", "/metrics", "/openapi.json", "/api/cluster", "/api/user"];
+const INTERNAL_ERROR: i64 = 1;
 const DUPLICATE_VOL: i64 = 14;
 const BACKUP: &str = "/backup";
 
@@ -58,11 +59,8 @@ pub fn check(target: &str, answer: &Answer) -> Result<(), Violation> {
     if has_another_form(path) {
         return Ok(());
     }
-    // By its code an object node knows that the bucket exists.
-    let hides_code = |reply: &Value| {
-        reply["msg"].as_str().is_some_and(|msg| msg.contains("duplicate vol"))
-            && reply["code"] != DUPLICATE_VOL
-    };
+    // The callers are scripts, which expect the code of v3.5.3.
+    let hides_code = |reply: &Value| is_duplicate(reply) && reply["code"] != INTERNAL_ERROR;
     if value.as_ref().is_some_and(hides_code) {
         return Err(Violation::new("A2", format!("{target} has a wrong code: {}", text())));
     }
@@ -79,6 +77,15 @@ pub fn check(target: &str, answer: &Answer) -> Result<(), Violation> {
             Err(Violation::new("A2", format!("{target} is answered with no envelope: {}", text())))
         }
     }
+}
+
+fn is_duplicate(reply: &Value) -> bool {
+    reply["msg"].as_str().is_some_and(|msg| msg.contains("duplicate vol"))
+}
+
+/// The code of a reply as the SDK would get it. A script tells a name that is taken by the text.
+pub fn sdk_code(reply: &Value) -> Option<i64> {
+    reply["code"].as_i64().map(|code| if is_duplicate(reply) { DUPLICATE_VOL } else { code })
 }
 
 #[cfg(test)]

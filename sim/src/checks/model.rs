@@ -90,7 +90,8 @@ fn explains(expected: &Expected, reply: &Value) -> bool {
     let shows = |(at, value): &(&str, Value)| {
         reply["data"].pointer(at).is_some_and(|it| sorted(it) == sorted(value))
     };
-    reply["code"] == expected.code && expected.shows.iter().all(shows)
+    super::envelope::sdk_code(reply) == Some(expected.code.into())
+        && expected.shows.iter().all(shows)
 }
 
 #[cfg(test)]

@@ -45,7 +45,11 @@ pub fn check(id: u64, before: Option<&Shape>, after: Option<&Shape>) -> Result<(
         (
             Some(DataPartition { volume, replicas }),
             Some(DataPartition { volume: other, replicas: count }),
-        ) => volume == other && (replicas == count || (*count == replicas + 1 && *count <= 3)),
+        ) => {
+            volume == other
+                && (replicas == count
+                    || (count.abs_diff(*replicas) == 1 && (1..=3).contains(count)))
+        }
         _ => true,
     };
     match legal {

@@ -17,6 +17,8 @@ mod growth;
 mod meta_drains;
 mod node_sets;
 mod placement;
+mod precedence;
+mod proof;
 mod quotas;
 mod races;
 mod racks;
@@ -24,6 +26,8 @@ mod reasons;
 mod repairs;
 mod restarts;
 mod scrubs;
+mod silence;
+mod stored;
 mod tickets;
 mod tls;
 mod truth;
@@ -125,6 +129,15 @@ impl Desk {
             Chore::Explain => self.explain().await,
             Chore::KeepBudgets => self.keep_budgets().await,
             Chore::Cache => self.cache().await,
+            Chore::LosePower => self.lose_power().await,
+            Chore::HalfDelete => self.half_delete().await,
+            Chore::HideDamage => self.hide_damage().await,
+            Chore::StoreMeta => self.store_meta().await,
+            Chore::DrainBesideDead => self.drain_beside_dead().await,
+            Chore::SilenceLeader => self.silence_leader().await,
+            Chore::ReturnReplica => self.return_replica().await,
+            Chore::CopySlowly => self.copy_slowly().await,
+            Chore::HealPair => self.heal_pair().await,
         }
     }
 }

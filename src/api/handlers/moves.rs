@@ -6,7 +6,11 @@ use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::master;
 use crate::master::moves::abandon::abandon;
+use crate::master::moves::displace;
 use crate::model::{Move, PartitionKind};
+use crate::plan::moves::precedence::{waits_behind, Displaced};
+use crate::plan::moves::Wait;
+use crate::state::{State, Txn};
 use crate::view::moves::MoveView;
 use crate::wire::reply::ApiError;
 use std::sync::Arc;
@@ -36,6 +40,10 @@ pub async fn list(ctx: Ctx) -> Result<Reply, ApiError> {
     let live = ctx.master.live();
     let cluster = moment.view(&live.reports);
     let state = &moment.state;
+    let displaced = Displaced::all(state).map(|(first, it)| {
+        MoveView::of(&cluster, it.queued(), Some(&Wait { why: waits_behind(first), until: None }))
+    });
+    let mut displaced = displaced.collect::<Vec<_>>().into_iter();
     if let Some(number) = number {
         let now = state
             .moves
@@ -43,8 +51,10 @@ pub async fn list(ctx: Ctx) -> Result<Reply, ApiError> {
             .find(|mv| mv.number == number)
             .map(|mv| MoveView::of(&cluster, mv, live.moves.waits_for(mv)));
         let then = || state.past_moves.get(&number).map(|past| MoveView::of_past(&cluster, past));
-        let found =
-            now.or_else(then).ok_or_else(|| ApiError::param(format!("move {number} not found")))?;
+        let found = now
+            .or_else(|| displaced.find(|it| it.number == number))
+            .or_else(then)
+            .ok_or_else(|| ApiError::param(format!("move {number} not found")))?;
         return Ok(Reply::ok(&found));
     }
     let wanted = |id: u64| partition.is_none_or(|wanted| wanted == id);
@@ -53,7 +63,8 @@ pub async fn list(ctx: Ctx) -> Result<Reply, ApiError> {
         past.take(count).map(|past| MoveView::of_past(&cluster, past)).collect()
     } else {
         let now = state.moves.values().filter(|mv| wanted(mv.partition.0));
-        now.take(count).map(|mv| MoveView::of(&cluster, mv, live.moves.waits_for(mv))).collect()
+        let now = now.map(|mv| MoveView::of(&cluster, mv, live.moves.waits_for(mv)));
+        now.chain(displaced.filter(|it| wanted(it.partition_id))).take(count).collect()
     };
     Ok(Reply::ok(&shown))
 }
@@ -63,6 +74,16 @@ pub async fn list(ctx: Ctx) -> Result<Reply, ApiError> {
 pub async fn cancel(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let (number, force) = (p.value::<u64>("number")?, p.bool_val_or("force", false)?);
+    let state = ctx.master.state();
+    let is_meant = |it: &Displaced| it.queued().number == number;
+    if Displaced::all(&state).any(|(_, it)| is_meant(&it)) {
+        let wall = ctx.master.env.wall().secs();
+        let cancel =
+            |state: &State, txn: &mut Txn| Ok(displace::cancel(state, txn, is_meant, wall));
+        if ctx.master.commit(ctx.route.path, cancel).await? {
+            return Ok(Reply::text(format!("move {number} is cancelled")));
+        }
+    }
     let state = ctx.master.state();
     let found: Option<&Arc<Move>> = state.moves.values().find(|mv| mv.number == number);
     let mv = found.ok_or_else(|| ApiError::param(format!("move {number} is not in progress")))?;

@@ -225,7 +225,18 @@ pub async fn create(ctx: Ctx) -> Result<Reply, ApiError> {
         &ctx.master.config,
     )?;
     let name = new.record.name.clone();
-    let partitions = master::volume::create_volume(&ctx.master, new).await?;
+    let partitions = master::volume::create_volume(&ctx.master, new).await.map_err(|why| {
+        // Only the SDK's object node needs this code. Scripts expect that of v3.5.3.
+        let agent = ctx.head.headers.get(http::header::USER_AGENT);
+        let is_sdk = agent.is_some_and(|it| it.as_bytes().starts_with(b"cubefs-sdk"));
+        match why.code == errors::DUPLICATE_VOL.code
+            && !is_sdk
+            && !mutant!("a script gets the SDK's code for a name that is taken")
+        {
+            true => why.with_code(code::INTERNAL_ERROR),
+            false => why,
+        }
+    })?;
     Ok(Reply::text(format!(
         "create vol[{name}] successfully, has allocate [{partitions}] data partitions"
     )))

@@ -4,7 +4,7 @@ use super::Service;
 use crate::api::auth::AuthNodes;
 use crate::api::guard::{self, Principal};
 use crate::api::request::Ctx;
-use crate::api::route::TICKET;
+use crate::api::route::{Route, TICKET};
 use crate::model::{Mode, Role};
 use crate::mutants::mutant;
 use crate::state::State;
@@ -19,6 +19,19 @@ impl Service {
         self.mode(&state) != Mode::Enforce
             || Principal::of(&state, self.master.env.wall().secs(), head, peer)
                 .may(&state, needed, "")
+    }
+
+    /// Whether the caller may send a large body. Which volume it is about is not known yet.
+    pub(super) fn may_use_room(&self, route: &Route, head: &Parts, peer: SocketAddr) -> bool {
+        let state = self.master.state();
+        if self.mode(&state) != Mode::Enforce {
+            return true;
+        }
+        let caller = Principal::of(&state, self.master.env.wall().secs(), head, peer);
+        match route.role {
+            Role::Anyone | Role::Owner => !caller.roles(&state).is_empty(),
+            role => caller.may(&state, role, ""),
+        }
     }
 
     pub(in crate::api) fn mode(&self, state: &State) -> Mode {

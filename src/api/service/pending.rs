@@ -11,6 +11,7 @@ use axum::response::Response;
 use bytes::Bytes;
 use http::request::Parts;
 use http::{Request, StatusCode};
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 /// The body of any other request, bytes.
@@ -23,29 +24,47 @@ impl Service {
     pub(super) async fn hold_body(
         &self,
         route: &Route,
+        peer: SocketAddr,
         pending: &mut Pending,
     ) -> Result<(), Response> {
         pending.body = match std::mem::replace(&mut pending.body, Held::Gone) {
             Held::Stream(body) if body.is_end_stream() => Held::Whole(Bytes::new()),
-            Held::Stream(body) => Held::Whole(Box::pin(self.read_body(route, body)).await?),
+            Held::Stream(body) => {
+                let is_free = body
+                    .size_hint()
+                    .upper()
+                    .is_some_and(|it| it <= limits::http_body_bytes_free() as u64);
+                let is_trusted = is_free || self.may_use_room(route, &pending.head, peer);
+                Held::Whole(Box::pin(self.read_body(route, body, is_trusted)).await?)
+            }
             held => held,
         };
         Ok(())
     }
 
-    async fn read_body(&self, route: &Route, body: Body) -> Result<Bytes, Response> {
-        let bytes_max = if route.effect == Effect::Report {
+    /// A caller that is not trusted takes nothing of the memory budget, which the reports of nodes need.
+    async fn read_body(
+        &self,
+        route: &Route,
+        body: Body,
+        is_trusted: bool,
+    ) -> Result<Bytes, Response> {
+        let too_large =
+            if is_trusted { StatusCode::PAYLOAD_TOO_LARGE } else { StatusCode::FORBIDDEN };
+        let bytes_max = if !is_trusted {
+            limits::http_body_bytes_free()
+        } else if route.effect == Effect::Report {
             limits::HTTP_REPORT_BYTES_MAX
         } else {
             HTTP_BODY_BYTES_MAX
         };
         if body.size_hint().lower() > bytes_max as u64 {
-            return Err(status_only(StatusCode::PAYLOAD_TOO_LARGE));
+            return Err(status_only(too_large));
         }
         self.bodies.read(&self.master.env, body, bytes_max).await.map_err(|missing| {
             tracing::debug!(%missing, "request refused: its body was not fully received");
             status_only(match missing {
-                Missing::Bad(BodyError::TooLarge(_)) => StatusCode::PAYLOAD_TOO_LARGE,
+                Missing::Bad(BodyError::TooLarge(_)) => too_large,
                 Missing::Bad(BodyError::Broken(_)) => StatusCode::BAD_REQUEST,
                 Missing::TooSlow => StatusCode::REQUEST_TIMEOUT,
                 Missing::NoRoom => {

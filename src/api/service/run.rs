@@ -5,13 +5,16 @@ use crate::api::joined::{self, Outcome};
 use crate::api::proxy;
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
-use crate::api::route::{Effect, Route};
+use crate::api::route::{Effect, Route, Served};
 use crate::env::Mono;
+use crate::ids::Term;
 use crate::limits;
-use crate::master;
 use crate::master::caller::work_for;
+use crate::master::cleanup::still_leads;
+use crate::master::{self, Master};
 use crate::mutants::mutant;
 use crate::wire::reply::{errors, ApiError};
+use futures::future::BoxFuture;
 use futures::FutureExt;
 use std::any::Any;
 use std::future::Future;
@@ -100,10 +103,24 @@ async fn outcome(ctx: Ctx) -> Outcome {
     let (path, is_audited) = (ctx.route.path, ctx.caller.request.is_some());
     let (caller, master) = (ctx.caller.clone(), ctx.master.clone());
     let work = std::pin::pin!(async move {
+        let (term, route) = (master.ready_term(), ctx.route);
+        let is_change =
+            route.effect == Effect::Change && route.served != Served::Any && !route.may_only_read;
+        // A change of the masters may end this one's leadership, so it is confirmed first.
+        let is_of_masters = route.path.starts_with("/raftNode/");
+        if is_change && is_of_masters && !leads_in(&master, term).await {
+            return Err(errors::NO_LEADER);
+        }
         let reply = handler.call(ctx).await?;
         if is_audited && reply.refusal.is_none() {
             // Boxed: reads would carry its size.
             Box::pin(master::audit::succeeded(&master)).await;
+        }
+        // A deposed leader may have found the change unnecessary by outdated records.
+        let is_unproven = is_change && !is_of_masters && !master::audit::has_committed();
+        if is_unproven && reply.refusal.is_none() && !leads_in(&master, term).await {
+            return Err(errors::PERSISTENCE_BY_RAFT
+                .more("this master is no longer the leader: check the outcome before retrying"));
         }
         Ok(reply)
     });
@@ -119,6 +136,16 @@ async fn outcome(ctx: Ctx) -> Outcome {
             "{}: the handler of {path} failed: {reason}",
             errors::INTERNAL_ERROR
         )))
+    })
+}
+
+/// A quorum confirms that this master still leads in the term. Boxed: reads would carry its size.
+fn leads_in(master: &Master, term: Option<Term>) -> BoxFuture<'_, bool> {
+    Box::pin(async move {
+        match term {
+            Some(term) => still_leads(master, term).await,
+            None => false,
+        }
     })
 }
 

@@ -54,6 +54,9 @@ pub enum Order {
         /// When balance may start moves, in UTC: such as 22:00-06:00, or always.
         #[arg(long, value_name = "FROM-TO")]
         window: Option<String>,
+        /// Whether heal may rebuild a data partition of two replicas from its survivor. That forces its raft group.
+        #[arg(long, value_name = "BOOL", value_parser = ["true", "false"])]
+        heal_pairs: Option<String>,
     },
     /// Run duties until nothing is left to do, without changing their modes.
     #[command(after_help = example!("autopilot run balance --wait"))]
@@ -89,13 +92,23 @@ pub async fn run(ctl: &Ctl, order: Option<&Order>) -> Outcome {
             )
             .await
         }
-        Some(Order::Set { duty, mode, wait, node_copies, disk_copies, balance_gib, window }) => {
+        Some(Order::Set {
+            duty,
+            mode,
+            wait,
+            node_copies,
+            disk_copies,
+            balance_gib,
+            window,
+            heal_pairs,
+        }) => {
             let budgets = [
                 ("wait", wait),
                 ("window", window),
                 ("nodeCopies", node_copies),
                 ("diskCopies", disk_copies),
                 ("balanceGiB", balance_gib),
+                ("healPairs", heal_pairs),
             ];
             let request = budgets
                 .iter()

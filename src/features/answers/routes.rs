@@ -10,7 +10,7 @@ pub use stopping::{ok_to_stop, prepare_restart};
 use super::rules::why::Answer;
 use super::rules::{self, fsck, health, why};
 use super::run;
-use super::views::{FsckView, HealthView, Overview, ZoneView};
+use super::views::{FsckReply, FsckView, HealthView, Overview, ZoneView};
 use crate::api::handlers::look;
 use crate::api::handlers::racks;
 use crate::api::reply::Reply;
@@ -19,6 +19,7 @@ use crate::api::route::*;
 use crate::ids::PartitionId;
 use crate::model::{InternedList, Move, PartitionKind, QuietKind, Silence};
 use crate::plan::autopilot::record_of;
+use crate::plan::moves::precedence::{waits_behind, Displaced};
 use crate::state::State;
 use crate::view::autopilot::{need_text, outage_text};
 use crate::wire::reply::{errors, ApiError};
@@ -139,8 +140,8 @@ pub async fn maintenance(ctx: Ctx) -> Result<Reply, ApiError> {
 /// `/mute`.
 pub async fn mute(ctx: Ctx) -> Result<Reply, ApiError> {
     let code = ctx.form()?.required("code")?.to_ascii_uppercase();
-    if !health::CODES.contains(&code.as_str()) {
-        return Err(ApiError::param(format!("code must be one of {}", health::CODES.join(", "))));
+    if !health::codes().contains(&code.as_str()) {
+        return Err(ApiError::param(format!("code must be one of {}", health::codes().join(", "))));
     }
     be_quiet(&ctx, &code, QuietKind::Code, vec![code.clone()]).await
 }
@@ -193,7 +194,11 @@ pub async fn fsck(ctx: Ctx) -> Result<Reply, ApiError> {
         }
         None => fsck::of_all(&cluster, &checked),
     };
-    let view = FsckView::of(partitions, found).with_volumes(&moment.state);
+    let volume = p.optional("volume").and_then(|name| moment.state.volume_by_name(name));
+    let skipped = fsck::skipped(&moment.state, volume.map(|it| it.id));
+    let checked =
+        FsckView::of(partitions.saturating_sub(skipped), found).with_volumes(&moment.state);
+    let view = FsckReply { checked, skipped };
     ctx.answer(&view, view.text())
 }
 
@@ -247,6 +252,11 @@ pub async fn why(ctx: Ctx) -> Result<Reply, ApiError> {
                 .or_else(|| masters.iter().find(|it| it.addr == addr).map(Answer::of_master)),
             _ => why::move_numbered(&cluster, number)
                 .map(|mv| why::a_move(&cluster, mv, &waits))
+                .or_else(|| {
+                    let (first, it) =
+                        Displaced::all(state).find(|it| it.1.queued().number == number)?;
+                    Some(why::a_move(&cluster, it.queued(), &|_| waits_behind(first)))
+                })
                 .or_else(|| Some(why::past_move(&cluster, state.past_moves.get(&number)?))),
         }
     };

@@ -8,13 +8,15 @@ use crate::master::fresh::report_now;
 use crate::master::heartbeat::send_heartbeat_now;
 use crate::master::leaders::ask_to_lead;
 use crate::master::Master;
-use crate::model::{PartitionKind, Silence};
+use crate::model::{Autopilot, GroupVersion, Key, PartitionKind, Silence};
 use crate::mutants::mutant;
+use crate::plan::autopilot::Kept;
 use crate::plan::liveness::Liveness;
 use crate::plan::reports::NodeKey;
 use crate::wire::reply::ApiError;
 use futures::stream::{self, StreamExt};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Problems, nodes and zones that operators need not be told of, at the same time.
@@ -102,6 +104,22 @@ pub(crate) async fn hear_witnesses(
         failed.extend(report_now(master, nodes).await);
     }
     failed
+}
+
+/// Keeps the autopilot from giving a node its leaders back, under any master leader.
+pub(super) async fn note_restart(master: &Master) -> Result<(), ApiError> {
+    let wall = master.env.wall().secs();
+    let noted = master.commit("prepare restart", |state, txn| {
+        if state.group_version() >= GroupVersion::AUTOPILOT {
+            let mut record = Arc::unwrap_or_clone(
+                txn.read::<Autopilot>(&Key::Autopilot.to_string()).unwrap_or_default(),
+            );
+            record.extra.edit(|it: &mut Kept| it.restart_prepared = Some(wall));
+            txn.put(record);
+        }
+        Ok(())
+    });
+    noted.await
 }
 
 /// Asks other replicas to lead what this node leads, until it leads nothing or time is up. Returns

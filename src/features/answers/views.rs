@@ -8,8 +8,10 @@ use super::rules::why::Answer;
 use crate::ids::PartitionId;
 use crate::model::PartitionKind;
 use crate::plan::cluster::Cluster;
+use crate::plan::copies::unverified;
 use crate::plan::liveness::Liveness;
 use crate::plan::margin::{Margin, Margins};
+use crate::plan::overdue::Overdue;
 use crate::state::State;
 use crate::view::masters::MasterView;
 use crate::wire::reply::printable;
@@ -56,6 +58,8 @@ pub struct HealthView {
     problems: Vec<ProblemView>,
     quiet: Vec<QuietView>,
     autopilot: Vec<String>,
+    /// Every data partition has been scrubbed within this time.
+    oldest_scrub_secs: u64,
     /// How many have told each version.
     pub(super) node_versions: BTreeMap<String, usize>,
     pub(super) client_versions: BTreeMap<String, usize>,
@@ -112,6 +116,8 @@ impl HealthView {
             zones: within(zones, alive_zones.len()),
             limits,
             autopilot,
+            oldest_scrub_secs: Overdue::of(cluster.state)
+                .oldest_scrub_secs(cluster.state, cluster.wall_secs),
             node_versions: BTreeMap::new(),
             client_versions: BTreeMap::new(),
             problems: problems
@@ -148,6 +154,7 @@ impl HealthView {
         );
         self.limits.iter().for_each(|limit| _ = writeln!(text, "  {limit}"));
         let _ = writeln!(text, "master group version: {}", self.group_version);
+        let _ = writeln!(text, "oldest scrub: {} ago", age(self.oldest_scrub_secs));
         for (of, versions) in [("node", &self.node_versions), ("client", &self.client_versions)] {
             let all: Vec<String> =
                 versions.iter().map(|(version, number)| format!("{version} ({number})")).collect();
@@ -182,6 +189,9 @@ pub struct BlockedView {
     on: Vec<String>,
     left: usize,
     replicas: usize,
+    /// The node of a new replica that is a raft member, but no copy yet.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    joining: String,
 }
 
 impl BlockedView {
@@ -194,6 +204,9 @@ impl BlockedView {
             on: blocked.on,
             left: blocked.left,
             replicas: blocked.replicas,
+            joining: unverified(cluster.state, (blocked.kind, blocked.id))
+                .unwrap_or_default()
+                .to_owned(),
         }
     }
 }
@@ -240,11 +253,15 @@ impl StopView {
             format!("no: {blocked} of {all} partitions would lose quorum\n")
         };
         for blocked in self.blocked.iter().take(NAMED_MAX) {
-            let BlockedView { kind, partition_id, vol_name, on, left, replicas } = blocked;
+            let BlockedView { kind, partition_id, vol_name, on, left, replicas, joining } = blocked;
+            let more = match joining.as_str() {
+                "" => String::new(),
+                addr => format!("; a move adds {addr} as a raft member, which raises the quorum"),
+            };
             let on = on.join(", ");
             let _ = writeln!(
                 text,
-                "  {kind} {partition_id} of volume {vol_name} on {on}: {left} of {replicas} replicas would remain"
+                "  {kind} {partition_id} of volume {vol_name} on {on}: {left} of {replicas} replicas would remain{more}"
             );
         }
         if self.blocked.len() > NAMED_MAX {
@@ -299,6 +316,27 @@ impl RestartView {
 }
 
 /// The reply of `/fsck`.
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub(super) struct FsckReply {
+    #[serde(flatten)]
+    pub checked: FsckView,
+    pub skipped: usize,
+}
+
+impl FsckReply {
+    pub fn text(&self) -> String {
+        match self.skipped {
+            0 => self.checked.text(),
+            some => format!(
+                "{}partitions skipped because a move is in progress: {some}\n",
+                self.checked.text()
+            ),
+        }
+    }
+}
+
+/// The partitions that `/fsck` has checked.
 #[derive(Clone, Debug, Serialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct FsckView {

@@ -7,7 +7,7 @@ use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::model::{Autopilot, Duty, DutyMode, Hold, Outage, PartitionKind};
-use crate::plan::autopilot::{record_of, WhatIf};
+use crate::plan::autopilot::{record_of, Kept, WhatIf};
 use crate::plan::copies::is_inherited;
 use crate::view::units::age;
 use crate::wire::reply::{quoted, ApiError};
@@ -47,6 +47,7 @@ pub const ROUTES: &[Route] = &[
         may("diskCopies", U64),
         may("balanceGiB", U64),
         may("window", Text),
+        may("healPairs", Bool),
         FORMAT,
     ])
     .own_ticket(TICKET)
@@ -146,7 +147,9 @@ async fn set(ctx: Ctx) -> Result<Reply, ApiError> {
     let (per_node, per_disk) =
         (number(&p, "nodeCopies", COPIES)?, number(&p, "diskCopies", COPIES)?);
     let window = p.optional("window").map(window).transpose()?;
+    let pairs = p.has("healPairs").then(|| p.bool_val_or("healPairs", false)).transpose()?;
     let record = run::change(&ctx.master, ctx.route.path, |record| {
+        record.extra.edit(|it: &mut Kept| it.heals_pairs = pairs.unwrap_or(it.heals_pairs));
         let it = &mut record.settings;
         if let Some((duties, mode)) = &modes {
             it.set_mode(duties, *mode);
@@ -160,7 +163,7 @@ async fn set(ctx: Ctx) -> Result<Reply, ApiError> {
         Ok(())
     });
     let record = record.await?;
-    let view = SettingsView::of(&record.settings);
+    let view = SettingsView::of_record(&record);
     ctx.answer(&view, view.modes_text() + &view.text() + scrub_first(&ctx, &record))
 }
 

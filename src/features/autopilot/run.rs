@@ -6,7 +6,7 @@ use crate::master::leaders::ask_to_lead;
 use crate::master::moves::requests::Requests;
 use crate::master::{probe, Master};
 use crate::model::{Autopilot, Key};
-use crate::plan::autopilot::{Preview, Senses, WhatIf};
+use crate::plan::autopilot::{record_of, Kept, Preview, Senses, WhatIf};
 use crate::wire::reply::ApiError;
 use futures::future::join_all;
 use std::sync::Arc;
@@ -23,7 +23,8 @@ pub(crate) async fn round(master: &Master, term: Term) {
     let moment = master.moment();
     let decision = {
         let reports = master.reports();
-        let is_restart_planned = master.live().features.is_restart_planned(moment.now);
+        let is_restart_planned =
+            Kept::of(&record_of(&moment.state)).is_restart_planned(moment.wall_secs);
         pilot.lock().round(&moment.view(&reports), &Senses { probed, is_restart_planned })
     };
     if decision.record.is_some() {

@@ -2,7 +2,7 @@
 
 use crate::model::{Autopilot, AutopilotSettings, Brake, Duty, DutyMode};
 use crate::plan::autopilot::{
-    explain, Cause, Obstacle, Preview, Progress, Proposal, Spread, Status,
+    explain, Cause, Kept, Obstacle, Preview, Progress, Proposal, Spread, Status,
 };
 use crate::plan::reports::sum;
 use crate::view::autopilot::outage_text;
@@ -26,9 +26,14 @@ pub struct SettingsView {
     #[serde(rename = "BalanceGiB")]
     balance_gib: u64,
     window: String,
+    heal_pairs: bool,
 }
 
 impl SettingsView {
+    pub(crate) fn of_record(record: &Autopilot) -> Self {
+        Self { heal_pairs: Kept::of(record).heals_pairs, ..Self::of(&record.settings) }
+    }
+
     pub fn of(it: &AutopilotSettings) -> Self {
         let time = |minute: u32| format!("{:02}:{:02}", minute / 60, minute % 60);
         Self {
@@ -37,6 +42,7 @@ impl SettingsView {
             node_copies: it.node_copies,
             disk_copies: it.disk_copies,
             balance_gib: it.balance_gib,
+            heal_pairs: false,
             window: it
                 .window
                 .map_or("always".to_owned(), |(from, to)| format!("{}-{}", time(from), time(to))),
@@ -55,8 +61,9 @@ impl SettingsView {
             0 => "5 % of the stored bytes (at least 1 TiB)".to_owned(),
             gib => format!("{gib} GiB"),
         };
+        let pairs = if self.heal_pairs { "; also from the survivor of two replicas" } else { "" };
         format!(
-            "heal: waits {}; at most {node_copies} copies per node and {disk_copies} per disk\nbalance: {budget} in 24 hours; window (UTC): {window}\n",
+"heal: waits {}; at most {node_copies} copies per node and {disk_copies} per disk{pairs}\nbalance: {budget} in 24 hours; window (UTC): {window}\n",
             age(self.wait_secs)
         )
     }
@@ -121,7 +128,7 @@ impl WorkView {
         {
             let way = match (from.as_str(), to.as_str()) {
                 _ if self.duty == Duty::Leaders => format!("leader from {from} to {to}"),
-                ("", "") => "keep its spare replica".to_owned(),
+                ("", "") => "keep the replicas that it has".to_owned(),
                 (_, "") => format!("remove the replica on {from}"),
                 ("", _) => format!("{} to {to}", size(*bytes)),
                 _ => format!("{} from {from} to {to}", size(*bytes)),
@@ -233,7 +240,7 @@ impl StatusView {
         });
         let hold = record.hold.clone().unwrap_or_default();
         Self {
-            settings: SettingsView::of(&record.settings),
+            settings: SettingsView::of_record(record),
             hold_secs: hold.until.saturating_sub(wall_secs).max(0).unsigned_abs(),
             hold_reason: hold.reason,
             duties: status.duties.iter().map(duty).collect(),

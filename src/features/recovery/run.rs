@@ -6,7 +6,7 @@ use crate::master::heartbeat::send_heartbeat_now;
 use crate::master::moves::abandon::abandon;
 use crate::master::moves::meta::{add_meta_replica, delete_meta_replica};
 use crate::master::moves::replica_meta::add_one;
-use crate::master::moves::replicas::{delete_data_replica, Deletion};
+use crate::master::moves::replicas::{delete_data_replica, makes_way, Deletion};
 use crate::master::Master;
 use crate::model::{PartitionKey, PartitionKind, Task};
 use crate::mutants::mutant;
@@ -106,7 +106,8 @@ async fn take_off(
         }
         let is_own =
             |mv: &crate::model::Move| mv.task == Task::Remove && mv.from == *addr && mv.raft_force;
-        let in_the_way = under_way().filter(|mv| is_forced && !is_own(mv));
+        let in_the_way = under_way()
+            .filter(|mv| is_forced && !is_own(mv) && !makes_way(&master.state(), id, actor));
         if let Some(mv) = in_the_way.filter(|_| !mutant!("a move holds up the recovery")) {
             abandon(master, actor, &mv).await?;
         }
@@ -134,9 +135,10 @@ async fn add(
 ) -> Result<(), ApiError> {
     let state = master.state();
     match state.data_partitions.get(&id).zip(state.moves.get(&(PartitionKind::Data, id))) {
+        Some(_) if makes_way(&state, id, actor) => {}
         Some((dp, mv)) if holds_up(dp, mv, named) => abandon(master, actor, mv).await?,
         Some(_) => return Ok(()),
         None => {}
     }
-    add_one(master, id).await
+    add_one(master, actor, id).await
 }

@@ -129,7 +129,7 @@ pub async fn set(ctx: Ctx) -> Result<Reply, ApiError> {
         Ok(())
     })
     .await?;
-    let view = StatusView::of(&ctx.master.state(), None);
+    let view = complete(&ctx, StatusView::of(&ctx.master.state(), None));
     ctx.answer(&view, view.settings_text())
 }
 
@@ -139,9 +139,14 @@ fn show(ctx: &Ctx, number: Option<u64>) -> Result<Reply, ApiError> {
         let mut runs = state.scrub.iter().flat_map(|scrub| &scrub.runs);
         runs.find(|run| run.number == number).ok_or_else(|| unknown(number))
     };
-    let view = StatusView::of(&state, number.map(find).transpose()?);
-    let settings = if number.is_none() { view.settings_text() } else { String::new() };
-    ctx.answer(&view, view.text() + &settings)
+    let view = complete(ctx, StatusView::of(&state, number.map(find).transpose()?));
+    let rest = number.is_none().then(|| view.backlog_text() + &view.settings_text());
+    ctx.answer(&view, view.text() + &rest.unwrap_or_default())
+}
+
+fn complete(ctx: &Ctx, view: StatusView) -> StatusView {
+    let suspected = ctx.master.live().features.scrub.short.len();
+    view.at(&ctx.master.state(), ctx.master.env.wall().secs(), suspected)
 }
 
 fn unknown(number: u64) -> ApiError {

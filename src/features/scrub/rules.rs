@@ -2,6 +2,7 @@
 
 pub(crate) mod blame;
 pub mod lists;
+pub(crate) mod restarts;
 
 use crate::ids::{PartitionId, VolumeId};
 use crate::model::{Scrub, ScrubRun};
@@ -22,8 +23,7 @@ pub(crate) const FINDINGS_MAX: usize = 16;
 pub struct Memory {
     /// When the findings of each partition were last confirmed.
     pub confirmed: BTreeMap<PartitionId, Duration>,
-    /// Extents that a replica had not in full, with the size that the others had, and since when. Nodes
-    /// even that out by themselves after a failed append.
+    /// Extents in which a replica lacked bytes, each with a size that includes them, and since when.
     pub short: BTreeMap<PartitionId, (Duration, Vec<(u64, u64)>)>,
 }
 

@@ -3,8 +3,11 @@
 use super::rules::covers;
 use crate::go::GoTime;
 use crate::model::{Damage, FindingKind, PartitionKind, ScrubRun, ScrubSettings};
+use crate::plan::cluster::Cluster;
 use crate::plan::copies::describe;
+use crate::plan::overdue::Overdue;
 use crate::state::State;
+use crate::view::units::age;
 use crate::wire::prometheus::Page;
 use crate::wire::reply::quoted;
 use serde::Serialize;
@@ -16,7 +19,7 @@ const SHOWN_MAX: usize = 1_000;
 #[derive(Clone, Debug, Serialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct StatusView {
-    /// There is no finding, and the run that was asked for has compared all its partitions.
+    /// There is no finding, and no partition is left out: by the run that was asked for, or else by any.
     ok: bool,
     running: Vec<RunView>,
     ended: Vec<RunView>,
@@ -24,6 +27,11 @@ pub struct StatusView {
     repairing: usize,
     finding_count: usize,
     findings: Vec<FindingView>,
+    /// Partitions that the master scrubs by itself, after a skip, a restart of a host, or a move.
+    overdue: usize,
+    /// Partitions in which a replica lacks bytes, most likely because a deletion is under way.
+    suspected: usize,
+    oldest_scrub_secs: u64,
     settings: SettingsView,
 }
 
@@ -155,9 +163,13 @@ impl StatusView {
         });
         let ScrubSettings { interval_hours, deep_interval_hours, scrub_mib, verify_mib, disk_mib } =
             state.scrub.as_ref().map(|scrub| scrub.settings).unwrap_or_default();
+        let overdue = Overdue::of(state);
+        let is_complete = |run: &ScrubRun| run.ended.is_some() && !run.stopped && run.skipped == 0;
         Self {
-            ok: finding_count == 0
-                && only.is_none_or(|run| run.ended.is_some() && !run.stopped && run.skipped == 0),
+            ok: finding_count == 0 && only.map_or(!overdue.has_skipped(), is_complete),
+            overdue: overdue.waiting(state).len(),
+            suspected: 0,
+            oldest_scrub_secs: 0,
             running,
             ended,
             repairing: damage().filter(|it| is_repaired(it)).count(),
@@ -171,6 +183,31 @@ impl StatusView {
                 disk_mib,
             },
         }
+    }
+
+    /// Adds what only the leader knows.
+    pub(crate) fn at(self, state: &State, wall_secs: i64, suspected: usize) -> Self {
+        let oldest_scrub_secs = Overdue::of(state).oldest_scrub_secs(state, wall_secs);
+        Self { suspected, oldest_scrub_secs, ..self }
+    }
+
+    pub(crate) fn backlog_text(&self) -> String {
+        let mut text = format!("oldest scrub: {} ago\n", age(self.oldest_scrub_secs));
+        if self.overdue > 0 {
+            let _ = writeln!(
+                text,
+                "partitions queued after a skip, a node restart or a move: {}",
+                self.overdue
+            );
+        }
+        if self.suspected > 0 {
+            let _ = writeln!(
+                text,
+                "partitions with deletions that seem unfinished, checked again after 1 h: {}",
+                self.suspected
+            );
+        }
+        text
     }
 
     pub fn text(&self) -> String {
@@ -214,4 +251,9 @@ pub fn gauges(page: &mut Page, state: &State) {
         let count = findings.filter(|finding| finding.certain == certain).count();
         page.gauge("scrub_findings", &[("certain", label)], count as f64);
     }
+}
+
+pub(crate) fn age_gauge(page: &mut Page, cluster: &Cluster<'_>) {
+    let secs = Overdue::of(cluster.state).oldest_scrub_secs(cluster.state, cluster.wall_secs);
+    page.gauge("scrub_oldest_age_seconds", &[], secs as f64);
 }

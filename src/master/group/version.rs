@@ -30,11 +30,12 @@ async fn supported_by(master: &Master, addr: &str) -> std::io::Result<u32> {
     Ok(master.raft().version_of(addr).await?.unwrap_or(GroupVersion::FIRST))
 }
 
-/// Asks all members, learners too. One that does not answer keeps the version where it is.
+/// Asks all members, learners too. One that does not answer keeps the version where it is. They are asked
+/// after that as well: a master can be started with an older program at any time.
 pub(crate) async fn raise_version(master: &Master) {
-    if master.state().group_version() >= limits::GROUP_VERSION {
-        return master.live().old_masters.0.clear();
-    }
+    let needed = master.state().group_version();
+    master.raft().require_version(if needed > GroupVersion::FIRST { needed } else { 0 });
+    let is_raised = needed >= limits::GROUP_VERSION;
     let members = || -> BTreeMap<MasterId, String> { crate::master::masters::masters(master) };
     let asked = members();
     let others = asked.iter().filter(|(id, _)| **id != master.config.id);
@@ -42,12 +43,14 @@ pub(crate) async fn raise_version(master: &Master) {
         match supported_by(master, addr).await {
             Ok(version) if version >= limits::GROUP_VERSION => None,
             Ok(version) => Some(format!("{addr} supports version {version}")),
-            Err(_) => Some(format!("{addr} is unreachable")),
+            Err(_) => (!is_raised).then(|| format!("{addr} is unreachable")),
         }
     });
     let old: Vec<String> = join_all(holds_back).await.into_iter().flatten().collect();
-    master.live().old_masters.0.clone_from(&old);
-    if !old.is_empty() {
+    if master.live().old_masters.0 != old {
+        master.live().old_masters.0.clone_from(&old);
+    }
+    if is_raised || !old.is_empty() {
         return;
     }
     let since = master.env.wall().secs();
@@ -69,7 +72,7 @@ pub(crate) async fn raise_version(master: &Master) {
 }
 
 /// Refuses a new master whose program could not read what the group stores. One that is not up yet
-/// cannot be asked.
+/// cannot be asked; raft gives it no vote until it supports the version.
 pub(crate) async fn check_newcomer(master: &Master, addr: &str) -> Result<(), ApiError> {
     let needed = master.state().group_version();
     match supported_by(master, addr).await {

@@ -3,18 +3,20 @@
 use super::decommission::Marked;
 use super::replicas::{asked, performing, start};
 use super::requests::Requests;
-use super::MetaMove;
+use super::{Deletion, MetaMove};
 use crate::model::{
     Autopilot, DataPartition, DecommissionType, Duty, Key, Move, PartitionKind, RestoreReplica,
     Task,
 };
-use crate::plan::autopilot::{Cause, Decision, Proposal};
+use crate::plan::autopilot::{record_of, Cause, Decision, Kept, Proposal};
+use crate::plan::life::Life;
 use crate::plan::moves::mark::DecommissionRequest;
-use crate::plan::partition::live_hosts;
+use crate::plan::moves::precedence::Rank;
+use crate::plan::partition::{life, live_hosts};
 use crate::state::{State, Txn};
 use crate::wire::reply::{errors, ApiError};
 
-/// A repair starts before an operator's decommission, and any other move after it.
+/// As operators see them. The order of starts follows from `precedence::Rank` first.
 const REPAIR_WEIGHT: i64 = 6;
 const WEIGHT: i64 = 1;
 
@@ -44,12 +46,22 @@ impl Requests<'_> {
     fn propose(&self, txn: &mut Txn, planned_on: &State, it: &Proposal) -> Result<(), ApiError> {
         let ((kind, id), duty) = (it.key, it.cause.duty());
         let key = Key::Move(kind, id).to_string();
-        if txn.read::<Move>(&key).is_some() {
-            return Err(performing());
-        }
+        let is_free = |txn: &mut Txn| txn.read::<Move>(&key).map_or(Ok(()), |_| Err(performing()));
         match kind {
-            PartitionKind::Data => self.propose_data(txn, planned_on, it)?,
-            PartitionKind::Meta => self.propose_meta(txn, planned_on, it)?,
+            PartitionKind::Data => {
+                let state = self.cluster.state;
+                if txn.data_partition(id).as_ref() != planned_on.data_partitions.get(&id)
+                    || state.damage.get(&id) != planned_on.damage.get(&id)
+                {
+                    return Err(outdated());
+                }
+                self.claiming(txn, (id, Rank::of(self.actor, Some(duty)), &it.from), |txn| {
+                    is_free(txn).and_then(|()| self.propose_data(txn, it))
+                })?
+            }
+            PartitionKind::Meta => {
+                is_free(txn).and_then(|()| self.propose_meta(txn, planned_on, it))?
+            }
         }
         if let Some(mv) = txn.read::<Move>(&key) {
             txn.put(Move {
@@ -92,25 +104,22 @@ impl Requests<'_> {
         .map(drop)
     }
 
-    fn propose_data(
-        &self,
-        txn: &mut Txn,
-        planned_on: &State,
-        it: &Proposal,
-    ) -> Result<(), ApiError> {
+    fn propose_data(&self, txn: &mut Txn, it: &Proposal) -> Result<(), ApiError> {
         let (id, wall) = (it.key.1, self.cluster.wall_secs);
-        let is_as_planned = |dp: &DataPartition| {
-            *dp == *planned_on.data_partitions[&id]
-                && self.cluster.state.damage.get(&id) == planned_on.damage.get(&id)
-        };
-        let mut dp = txn
-            .data_partition(id)
-            .as_deref()
-            .cloned()
-            .filter(is_as_planned)
-            .ok_or_else(outdated)?;
+        let mut dp = txn.data_partition(id).as_deref().cloned().ok_or_else(outdated)?;
         if it.from.is_empty() {
             return self.add_replica(txn, dp, &it.to);
+        }
+        if it.cause == Cause::MoreReplicas {
+            if live_hosts(&self.cluster, &dp).len() < dp.hosts.len() {
+                return Err(outdated());
+            }
+            return self.delete_data(txn, id, &it.from, Deletion::default()).map(drop);
+        }
+        // The planner proposes that only where the operator has allowed it.
+        let raft_force = dp.hosts.len() == 2 && life(&self.cluster, &dp, &it.from) == Life::Dead;
+        if raft_force && !Kept::of(&record_of(self.cluster.state)).heals_pairs {
+            return Err(outdated());
         }
         // Nodes copy from the first host.
         dp.hosts.edit(|hosts| hosts.sort_by_key(|host| *host != it.source));
@@ -119,6 +128,7 @@ impl Requests<'_> {
             from: it.from.clone(),
             to: it.to.clone(),
             weight: if it.cause.duty() == Duty::Heal { REPAIR_WEIGHT } else { WEIGHT },
+            raft_force,
             // The type for automatic moves would force a raft group that has no leader.
             kind: DecommissionType::MANUAL,
             term: wall.max(0).unsigned_abs(),
@@ -132,12 +142,14 @@ impl Requests<'_> {
         }
     }
 
-    /// Without a target, a spare replica becomes a regular one.
+    /// Without a target, the partition has the replicas that its volume wants, and only counts them.
     fn add_replica(&self, txn: &mut Txn, mut dp: DataPartition, to: &str) -> Result<(), ApiError> {
         if to.is_empty() {
-            dp.raise_replica_num(
-                txn.volume(dp.vol_id).ok_or(errors::VOL_NOT_EXISTS)?.dp_replica_num,
-            );
+            let wanted = txn.volume(dp.vol_id).ok_or(errors::VOL_NOT_EXISTS)?.dp_replica_num;
+            dp.raise_replica_num(wanted);
+            if dp.hosts.len() == usize::from(wanted) {
+                dp.replica_num = wanted;
+            }
         } else {
             let to = txn.data_node_by_addr(to).ok_or(errors::DATA_NODE_NOT_EXISTS)?.peer();
             let base = asked(&dp, self.actor, self.cluster.wall_secs, self.term);

@@ -1,18 +1,20 @@
 //! Changes of the records for moves. Each is one transaction, which fails if the move has changed.
 
-use super::{decide, Master};
+use super::{decide, displace, Master};
 use crate::go;
 use crate::ids::Term;
 use crate::limits;
 use crate::master::moves::repairing::end_repairing;
 use crate::model::{
-    Damage, DataPartition, Ending, InternedList, Key, Leftover, MetaPartition, Move, PartitionKey,
-    PartitionKind, PastMove, Phase,
+    Damage, DataPartition, Ending, FindingKind, InternedList, Key, Leftover, MetaPartition, Move,
+    PartitionKey, PartitionKind, PastMove, Phase,
 };
 use crate::plan::cluster::Cluster;
-use crate::plan::copies::VIEWS_RENEWED_SECS;
+use crate::plan::copies::{HiddenSource, VIEWS_RENEWED_SECS};
 use crate::plan::moves::movable::{apply_change, Effect, Stamp};
+use crate::plan::moves::precedence::{Displaced, Rank};
 use crate::plan::moves::{MoveChange, LATE_MAX};
+use crate::plan::overdue::Overdue;
 use crate::state::{State, Txn};
 use crate::wire::peer::Peer;
 use crate::wire::reply::ApiError;
@@ -168,7 +170,11 @@ pub(crate) fn make(
     };
     let key: PartitionKey = (mv.kind, mv.partition);
     if let Some(left) = &effect.left {
-        let keeps_backup = *change == MoveChange::Left && forget_damage(txn, left);
+        let had_findings = *change == MoveChange::Left && forget_damage(txn, left);
+        if had_findings {
+            now.extra.set_part(&HiddenSource(true));
+        }
+        let keeps_backup = had_findings || (*change == MoveChange::Left && is_in_doubt(state, mv));
         txn.put(Leftover { force: keeps_backup || left.force, ..left.clone() });
     }
     if let Some(addr) = &effect.confirmed {
@@ -178,10 +184,21 @@ pub(crate) fn make(
         None => txn.put(now),
         Some(ending) => {
             txn.delete::<Move>(&Key::Move(key.0, key.1).to_string());
+            displace::restore(state, txn, &now, stamp.secs);
             remember(state, txn, now, ending, stamp.secs);
         }
     }
     effect
+}
+
+/// The old data replica may be better than it seems, so its node is to keep a backup: the master has
+/// taken it for damaged, or the other hosts have restarted since their last scrub.
+fn is_in_doubt(state: &State, mv: &Move) -> bool {
+    let dp = state.data_partitions.get(&mv.partition).filter(|_| mv.kind == PartitionKind::Data);
+    dp.is_some_and(|dp| {
+        (mv.verifies_bytes && Rank::of_move(mv) == Rank::Heal)
+            || Overdue::of(state).may_be_only_right(dp, &mv.from, &mv.to.addr)
+    })
 }
 
 /// Takes a replica that has left out of the scrubber's findings. True: its partition has some, so the
@@ -193,6 +210,11 @@ fn forget_damage(txn: &mut Txn, left: &Leftover) -> bool {
     };
     let mut rest = Damage::clone(&damage);
     rest.forget(&left.addr);
+    // Until they are judged again, any host may be the last one with a version.
+    let hosts = txn.data_partition(left.partition).map(|dp| dp.hosts.to_vec()).unwrap_or_default();
+    for it in rest.findings.iter_mut().filter(|it| !it.certain && it.kind == FindingKind::Differs) {
+        it.nodes.clone_from(&hosts);
+    }
     match rest.findings.is_empty() {
         true => txn.delete::<Damage>(&key),
         false => txn.put(rest),
@@ -202,7 +224,14 @@ fn forget_damage(txn: &mut Txn, left: &Leftover) -> bool {
 
 /// Stores a move that has ended, and deletes the two oldest if there are too many. Those of the last
 /// minutes stay: a late request may still bring their replicas back.
-fn remember(state: &State, txn: &mut Txn, last: Move, ending: Ending, wall_secs: i64) {
+pub(super) fn remember(
+    state: &State,
+    txn: &mut Txn,
+    mut last: Move,
+    ending: Ending,
+    wall_secs: i64,
+) {
+    last.extra.set_part(&Displaced::default());
     let over = (state.past_moves.len() + 1).saturating_sub(limits::moves_remembered());
     let lately = wall_secs.saturating_sub(VIEWS_RENEWED_SECS.max(LATE_MAX.as_secs() as i64));
     // A long move has a low number, but its partition refuses appends after it like any other.

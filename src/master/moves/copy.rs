@@ -19,6 +19,9 @@ const BATCH_EXTENTS_MAX: usize = 200;
 /// every extent as it is.
 const STUCK_AFTER: Duration = Duration::from_secs(90);
 const STUCK_PAUSE: Duration = Duration::from_secs(5);
+/// A slow copy is looked at this often, and has ended if it has not grown for the second time.
+const GROWTH_INTERVAL: Duration = Duration::from_secs(2);
+const STOPPED_AFTER: Duration = Duration::from_secs(30);
 
 pub(super) async fn copy(target: Target<'_>) -> Result<Reached, ApiError> {
     let env = &target.master.env;
@@ -27,6 +30,7 @@ pub(super) async fn copy(target: Target<'_>) -> Result<Reached, ApiError> {
         env.sleep(STUCK_PAUSE).await;
     }
     let (mut least_left, mut progressed_at) = (u64::MAX, env.now());
+    let mut is_first = true;
     let bytes = loop {
         let wanted = target.wanted().await?;
         let mut lacking = target.lacking(&wanted).await?;
@@ -35,6 +39,15 @@ pub(super) async fn copy(target: Target<'_>) -> Result<Reached, ApiError> {
         let all = sum(wanted.iter().map(Extent::bytes));
         let mut left = sum(lacking.iter().map(|(extent, has)| extent.bytes() - has));
         let Some((first, _)) = lacking.first() else { break all };
+        // The order of an earlier step or leader may still be running.
+        if std::mem::take(&mut is_first) && left < all {
+            let extents: Vec<Extent> = lacking.iter().map(|it| it.0.clone()).collect();
+            let has = target.bytes(1, u64::MAX).await?;
+            env.sleep(GROWTH_INTERVAL).await;
+            if outwait(target, extents, has, all).await? {
+                continue;
+            }
+        }
         if left < least_left {
             (least_left, progressed_at) = (left, env.now());
         } else if mutant!("tiny extents are not locked") {
@@ -53,19 +66,42 @@ pub(super) async fn copy(target: Target<'_>) -> Result<Reached, ApiError> {
                 extents_to_be_created: own.cloned().collect(),
                 extents_to_be_repaired: batch,
             };
+            let has = target.bytes(1, u64::MAX).await?;
             if let Err(why) = target.send(Opcode::NOTIFY_REPLICAS_TO_REPAIR, 0, &order).await {
-                // A slow copy goes on although its answer is late.
-                let has = target.bytes(1, u64::MAX).await?;
-                if has > all - least_left {
-                    target.note_progress("copies", has, all);
+                if !outwait(target, order.extents_to_be_repaired, has, all).await? {
+                    return Err(why);
                 }
-                return Err(why);
+                break;
             }
             left -= bytes;
             target.note_progress("copies", all - left, all);
         }
     };
     Ok(Reached::Copied { bytes, baseline: start_raft(target).await? })
+}
+
+/// Waits while the replica grows and lacks some of these extents. A node goes on copying after its
+/// request has timed out, and another order would copy the same bytes again. False: it has not grown.
+async fn outwait(
+    target: Target<'_>,
+    mut extents: Vec<Extent>,
+    mut had: u64,
+    all: u64,
+) -> Result<bool, ApiError> {
+    let (env, mut grown_at) = (&target.master.env, None);
+    extents.sort_by_key(|it| it.id);
+    loop {
+        let has = target.bytes(1, u64::MAX).await?;
+        if has > had && !mutant!("a slow copy is ordered again") {
+            (had, grown_at) = (has, Some(env.now()));
+            target.note_progress("copies", has, all);
+        }
+        let Some(at) = grown_at else { return Ok(false) };
+        if env.now().since(at) > STOPPED_AFTER || target.lacking(&extents).await?.is_empty() {
+            return Ok(true);
+        }
+        env.sleep(GROWTH_INTERVAL).await;
+    }
 }
 
 /// Cuts what is lacking into requests, each with its bytes. A tiny extent can be larger than one, and

@@ -11,12 +11,14 @@ use crate::model::{InternedList, Leftover, Move, PartitionKey, PartitionKind, Pa
 use crate::plan::cluster::{Cluster, Moment};
 use crate::plan::moves::meta::{self, target};
 use crate::plan::moves::movable::{Effect, Stamp};
+use crate::plan::moves::precedence::Rank;
 use crate::plan::moves::queue::{self, Loads, Start};
 use crate::plan::moves::{allowed, leftover};
 use crate::plan::moves::{AfterAnswer, Answer, Ask, MoveChange, MoveView, Next, Wait};
 use crate::plan::placement::Random;
 use crate::wire::peer::Peer;
 use crate::wire::reply::ApiError;
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -174,7 +176,7 @@ impl Decisions<'_> {
         }
     }
 
-    /// Decides which waiting decommissions start, those with the highest weight first.
+    /// Decides which waiting decommissions start, by rank and then by weight.
     pub fn beginnings(&mut self, random: &mut Random<'_>) -> Vec<(Arc<Move>, MoveChange)> {
         let (moment, live, term) = (self.moment, &mut *self.live, self.term);
         let state = &moment.state;
@@ -187,7 +189,7 @@ impl Decisions<'_> {
                 waiting.push(mv);
             }
         }
-        waiting.sort_by_key(|mv| (std::cmp::Reverse(mv.weight), mv.number));
+        waiting.sort_by_key(|mv| (Reverse((Rank::of_move(mv), mv.weight)), mv.number));
         let mut loads = Loads::of(state);
         let mut changes = Vec::new();
         for mv in waiting {

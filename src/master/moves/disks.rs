@@ -4,6 +4,7 @@ use super::decommission::{
     cancel_moves, decommission_data_replica, mark_in, pause_move, reset_decommission,
     resume_repair, Marked,
 };
+use super::displace;
 use super::meta_nodes::look_at_meta_nodes;
 use super::nodes::poll_nodes;
 use super::replicas::is_moving;
@@ -70,7 +71,10 @@ pub(crate) async fn poll_drains(master: &Master, term: Term) {
         }
     }
     let state = master.state();
-    for key in disks::to_start(&state, state.settings.disk_limit()) {
+    // A new leader does not know yet which nodes are down.
+    let is_new = master.reports().presumes(master.env.now().0);
+    let holds_slot = |disk: &DecommissionDisk| is_new || !disks::is_stuck(&state, disk);
+    for key in disks::to_start_beside(&state, state.settings.disk_limit(), holds_slot) {
         if let Err(why) = start(master, &key, term).await {
             tracing::info!(addr = key.0, disk = key.1, %why, "failed to start a disk drain; will retry");
         }
@@ -204,8 +208,11 @@ pub async fn cancel_disk(
         return Ok(());
     };
     let wall = master.env.wall().secs();
-    record(master, actor, |txn| disk::stop(txn, addr, disk, DecommissionStatus::CANCEL, wall))
-        .await?;
+    record(master, actor, |txn| {
+        disk::stop(txn, addr, disk, DecommissionStatus::CANCEL, wall);
+        displace::cancel(txn.base(), txn, |it| it.is_of(drain), wall);
+    })
+    .await?;
     let leaving = || disk::leaving(&master.state(), drain);
     cancel_moves(master, actor, &leaving()).await?;
     // Moves that had failed before are reset too.

@@ -128,27 +128,9 @@ pub(crate) async fn bytes_up_to(
     id: PartitionId,
     number: u64,
 ) -> Result<u64, CallError> {
-    Ok(sizes(master, host, id, number).await?.0)
-}
-
-/// The bytes of all extents, and those that they took on disk when the node last counted.
-pub(crate) async fn disk_use(
-    master: &Master,
-    host: &str,
-    id: PartitionId,
-) -> Result<(u64, u64), CallError> {
-    sizes(master, host, id, u64::MAX).await
-}
-
-async fn sizes(
-    master: &Master,
-    host: &str,
-    id: PartitionId,
-    number: u64,
-) -> Result<(u64, u64), CallError> {
     let mut request = Packet::request(Opcode::GET_PARTITION_SIZE, 0, id, Bytes::new());
     request.header.extent_id = number;
-    two_numbers(host, &master.call_plain(host, request).await?)
+    Ok(two_numbers(host, &master.call_plain(host, request).await?)?.0)
 }
 
 fn two_numbers(host: &str, reply: &[u8]) -> Result<(u64, u64), CallError> {

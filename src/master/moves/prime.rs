@@ -8,6 +8,7 @@ use super::target::Target;
 use crate::model::Baseline;
 use crate::mutants::mutant;
 use crate::nodes::CallError;
+use crate::plan::copies::known_for_secs;
 use crate::plan::moves::Reached;
 use crate::wire::opcode::Opcode;
 use crate::wire::reply::ApiError;
@@ -36,6 +37,7 @@ pub(super) async fn prime(target: Target<'_>) -> Result<Reached, ApiError> {
     let (replicas, from) = (target.replicas(), target.from);
     let target_started = target.started();
     target.pause(true).await?;
+    outwait_old_views(target).await?;
     let (_, applied) = replicas.applied_range(from).await?;
     // Beside a silent member a single replica commits nothing.
     let is_alone = from.len() == 1 && target.has_all_hosts();
@@ -87,6 +89,21 @@ pub(super) async fn prime(target: Target<'_>) -> Result<Reached, ApiError> {
         replays: !needs_snapshot && !is_alone && joined > FIRST_JOINING,
     };
     Ok(Reached::Primed(Some(baseline).filter(|_| is_empty && target.has_all_hosts())))
+}
+
+/// Clients that knew the node's earlier replica would read stale bytes from the copy. While the replica
+/// is empty, it refuses their reads.
+async fn outwait_old_views(target: Target<'_>) -> Result<(), ApiError> {
+    let (env, to) = (&target.master.env, target.addr());
+    let secs = known_for_secs(&target.master.state(), target.mv, env.wall().secs());
+    if secs > 0 && !target.wanted().await?.is_empty() {
+        target.note_wait(format!(
+            "{to} had a replica a moment ago: waiting {secs} s until no client reads from it"
+        ));
+        env.sleep(Duration::from_secs(secs)).await;
+        target.pause(true).await?;
+    }
+    Ok(())
 }
 
 /// Overwrites that the replica applies meanwhile find no normal extent, and are skipped. Tiny extents

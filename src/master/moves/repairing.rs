@@ -1,4 +1,4 @@
-//! Clears the repairing flag, by which the replicas of a data partition refuse appends and deletions.
+//! Sets and clears the repairing flag, by which the replicas of a data partition refuse appends and deletions.
 
 use crate::ids::{PartitionId, Term};
 use crate::limits;
@@ -7,10 +7,11 @@ use crate::master::moves::ask::{answer_of, Hosts};
 use crate::master::moves::members::ask_each;
 use crate::master::replica::Replicas;
 use crate::master::Master;
-use crate::model::PartitionKind;
-use crate::plan::copies::{ended_within, VIEWS_RENEWED_SECS};
+use crate::model::{DataPartition, PartitionKind};
+use crate::plan::copies::{ended_within, hides_replica, VIEWS_RENEWED_SECS};
 use crate::plan::data_partition::leader;
 use crate::plan::moves::{Answer, LATE_MAX};
+use crate::plan::reports::DataPartitionReports;
 use crate::wire::opcode::Opcode;
 use crate::wire::request::SetDataPartitionRepairingStatusRequest;
 use crate::wire::task::Subject;
@@ -18,10 +19,42 @@ use futures::stream::{self, StreamExt};
 use futures::FutureExt;
 use std::collections::BTreeSet;
 use std::future::Future;
+use std::time::Duration;
 
-/// Clears the flag, unless it is still needed. Only the raft leader can: each host is asked in turn,
-/// the one that was last known to lead first. A failure changes nothing.
+/// Clears the flag, unless it is still needed.
 pub(crate) async fn end_repairing(master: &Master, id: PartitionId) {
+    set_flag(master, id, false).await;
+}
+
+/// Sets the flag of a partition that hides a replica from clients.
+pub(crate) async fn protect_hidden(master: &Master, id: PartitionId) {
+    let is_set = |it: &DataPartitionReports| it.replicas.iter().all(|it| it.contents.is_repairing);
+    if (Replicas { master, id }).refuse_appends()
+        && !master.live().reports.data_partition(id).is_some_and(is_set)
+    {
+        set_flag(master, id, true).await;
+    }
+}
+
+/// The same for all that have a raft leader.
+pub(crate) async fn protect_all_hidden(master: &Master, term: Term) {
+    let moment = master.moment();
+    let (state, damaged) = (&moment.state, moment.state.damage.keys());
+    let hiding = damaged
+        .filter_map(|id| state.data_partitions.get(id))
+        .filter(|dp| hides_replica(state, dp));
+    let has_leader =
+        |dp: &DataPartition| leader(&moment.view(&master.live().reports), dp).is_some();
+    let ids: Vec<_> = hiding.filter(|dp| has_leader(dp)).map(|dp| dp.partition_id).collect();
+    if !ids.is_empty() && still_leads(master, term).await {
+        let protect = |id| protect_hidden(master, id);
+        stream::iter(ids).for_each_concurrent(limits::moves_at_a_time(), protect).await;
+    }
+}
+
+/// Only the raft leader can: each host is asked in turn, the one that was last known to lead first. A
+/// failure changes nothing.
+async fn set_flag(master: &Master, id: PartitionId, flag: bool) {
     let via = {
         let moment = master.moment();
         let Some(dp) = moment.state.data_partitions.get(&id) else { return };
@@ -31,21 +64,21 @@ pub(crate) async fn end_repairing(master: &Master, id: PartitionId) {
         hosts
     };
     if let Answer::No(why) | Answer::Unknown(why) =
-        ask_each(&Hosts::of_data(master, id), &via, |host| clear(master, host, id)).await
+        ask_each(&Hosts::of_data(master, id), &via, |host| ask(master, host, id, flag)).await
     {
-        tracing::debug!(partition = id.0, %why, "failed to clear the repairing flag of a data partition: will retry");
+        tracing::debug!(partition = id.0, flag, %why, "failed to change the repairing flag of a data partition: will retry");
     }
 }
 
-async fn clear(master: &Master, host: &str, id: PartitionId) -> Answer {
-    if (Replicas { master, id }).refuse_appends() {
+async fn ask(master: &Master, host: &str, id: PartitionId, flag: bool) -> Answer {
+    if (Replicas { master, id }).refuse_appends() != flag {
         return Answer::Done(String::new());
     }
     let request =
-        SetDataPartitionRepairingStatusRequest { partition_id: id, repairing_status: false };
+        SetDataPartitionRepairingStatusRequest { partition_id: id, repairing_status: flag };
     let subject = Subject::DataPartition(id);
     let call = master.call(host, Opcode::SET_REPAIRING_STATUS, subject, request);
-    setting_flag(master, id, false, call.map(answer_of)).await
+    setting_flag(master, id, flag, call.map(answer_of)).await
 }
 
 /// Awaits a request that sets the flag to `flag`. No member joins while one that clears it may still be
@@ -80,7 +113,10 @@ pub(crate) async fn settle_moved_partitions(master: &Master, term: Term) {
     let moving =
         state.moves.keys().filter(|(kind, _)| *kind == PartitionKind::Data).map(|(_, id)| *id);
     let ids: BTreeSet<PartitionId> = ended.chain(moving).collect();
-    clear_reported(master, term, ids.iter().copied()).await;
+    let lately = Duration::from_secs(3 * VIEWS_RENEWED_SECS.unsigned_abs());
+    let hidden = master.live().gains.hidden_within(lately, master.env.now());
+    let shown_again = hidden.into_iter().filter(|id| !ids.contains(id));
+    clear_reported(master, term, ids.iter().copied().chain(shown_again)).await;
     super::replica_meta::remove_forgotten_of(master, term, ids.into_iter()).await;
 }
 

@@ -1,11 +1,13 @@
 //! Repairs data partitions whose record and raft group name different hosts, if switched on.
 
 use super::replicas::{asked, is_moving, start, stray};
+use super::requests::Requests;
 use crate::env::Purpose;
 use crate::ids::{PartitionId, Term};
 use crate::limits;
 use crate::marks::Mark;
 use crate::master::cleanup::still_leads;
+use crate::master::version::require_verification;
 use crate::master::Master;
 use crate::model::{
     DataPartition, DecommissionStatus, Key, Leftover, Move, PartitionKind, Phase, RestoreReplica,
@@ -13,11 +15,13 @@ use crate::model::{
 };
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
+use crate::plan::copies::may_hold_only_version;
 use crate::plan::moves::allowed;
+use crate::plan::moves::precedence::Rank;
 use crate::plan::moves::queue::best_target;
 use crate::plan::moves::replica_meta::Repair;
 use crate::plan::moves::room::Incoming;
-use crate::state::State;
+use crate::state::{State, Txn};
 use crate::wire::reply::{errors, ApiError};
 
 /// Actor of these moves.
@@ -125,11 +129,43 @@ fn replica_meta_repairs(master: &Master) -> Vec<(PartitionId, Repair)> {
 ///
 /// # Errors
 /// Another change of its replicas is under way, or no node can take it.
-pub(crate) async fn add_one(master: &Master, id: PartitionId) -> Result<(), ApiError> {
+pub(crate) async fn add_one(master: &Master, actor: &str, id: PartitionId) -> Result<(), ApiError> {
     let term = master.ready_term().ok_or(errors::NO_LEADER)?;
-    repair_one(master, id, &Repair::AddOne, term).await?;
+    let to = choose_target(master, id)?;
+    let added = master.commit(actor, |state, txn| {
+        Requests::now(master, state, actor, term, |it| {
+            it.claiming(txn, (id, Rank::of(actor, None), ""), |txn| start_adding(it, txn, id, &to))
+        })
+    });
+    added.await?;
     master.moves.wake();
     Ok(())
+}
+
+fn start_adding(
+    it: &Requests<'_>,
+    txn: &mut Txn,
+    id: PartitionId,
+    to: &str,
+) -> Result<(), ApiError> {
+    let dp = txn.data_partition(id).ok_or(errors::DATA_PARTITION_NOT_EXISTS)?;
+    if dp.restore_replica == RestoreReplica::RUNNING {
+        return Err(busy());
+    }
+    require_verification(it.cluster.state)?;
+    allowed::may_gain(&it.cluster, &dp, to)?;
+    let to = txn.data_node_by_addr(to).ok_or(errors::DATA_NODE_NOT_EXISTS)?.peer();
+    let base = asked(&dp, it.actor, it.cluster.wall_secs, it.term);
+    start(txn, Move { task: Task::Add, phase: Phase::Joining, to, ..base }).map_err(|()| busy())?;
+    txn.put(DataPartition {
+        restore_replica: RestoreReplica::FORBIDDEN,
+        ..DataPartition::clone(&dp)
+    });
+    Ok(())
+}
+
+fn busy() -> ApiError {
+    ApiError::internal("a replica is being moved")
 }
 
 async fn repair_one(
@@ -153,8 +189,11 @@ async fn repair_one(
                 _ => is_moving(state, id),
             };
             if is_busy || dp.restore_replica == RestoreReplica::RUNNING {
-                return Err(ApiError::internal("a replica is being moved"));
-            }
+                return Err(busy());
+}
+if matches!(repair, Repair::TakeOff(addr) | Repair::Forget(addr) if may_hold_only_version(state, &dp, addr)) {
+return Err(ApiError::internal("the replica may have the only correct version of an extent"));
+}
             let mut changed = DataPartition::clone(&dp);
             let left = |addr: &str| unwanted_member(&dp, addr, wall, term);
             match repair {
@@ -175,9 +214,9 @@ async fn repair_one(
                         phase: Phase::Leaving,
                         from,
                         from_id: peer.id,
-                        ..asked(&dp, ACTOR, wall, term)
-                    };
-                    start(txn, mv).map_err(|()| ApiError::internal("a replica is being moved"))?;
+..asked(&dp, ACTOR, wall, term)
+};
+start(txn, mv).map_err(|()| busy())?;
                 }
                 Repair::Expel(addr) => {
                     txn.expect_absent(
@@ -198,23 +237,8 @@ async fn repair_one(
                     txn.put(left(addr));
                 }
                 Repair::AddOne => {
-                    crate::master::version::require_verification(state)?;
                     let to = target.as_deref().unwrap_or_default();
-                    let rules = master.rules_of(state);
-                    allowed::may_gain(
-                        &master.view_of(state, &rules, &master.live().reports),
-                        &dp,
-                        to,
-                    )?;
-                    let to = txn.data_node_by_addr(to).ok_or(errors::DATA_NODE_NOT_EXISTS)?.peer();
-                    changed.restore_replica = RestoreReplica::FORBIDDEN;
-                    let mv = Move {
-                        task: Task::Add,
-                        phase: Phase::Joining,
-                        to,
-                        ..asked(&dp, ACTOR, wall, term)
-                    };
-                    start(txn, mv).map_err(|()| ApiError::internal("a replica is being moved"))?;
+return Requests::now(master, state, ACTOR, term, |it| start_adding(it, txn, id, to));
                 }
             }
             txn.put(changed);

@@ -15,6 +15,7 @@ use crate::model::{
 };
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
+use crate::plan::moves::precedence::{yields, Rank};
 use crate::plan::moves::{allowed, Answer, ASK_AGAIN_AFTER};
 use crate::state::{State, Txn};
 use crate::wire::reply::{errors, ApiError};
@@ -116,7 +117,9 @@ async fn join(
         return outcome;
     }
     // A decommission that has not begun is not waited for: the answer would depend on the moment.
-    let is_queued = |mv: &Move| mv.phase == Phase::Waiting && !mv.cancelled;
+    let is_queued = |mv: &Move| {
+        mv.phase == Phase::Waiting && !mv.cancelled && !makes_way(&master.state(), id, actor)
+    };
     if master.state().moves.get(&(PartitionKind::Data, id)).is_some_and(|mv| is_queued(mv)) {
         return Err(taken());
     }
@@ -125,7 +128,7 @@ async fn join(
             .data_partitions
             .get(&id)
             .is_none_or(|dp| dp.restore_replica == RestoreReplica::STOP);
-        unmarked && !is_moving(state, id)
+        (unmarked && !is_moving(state, id)) || makes_way(state, id, actor)
     };
     wait_until_free(master, MOVE_WAIT_TIMEOUT, free).await.map_err(|_| taken())?;
     let number = master
@@ -165,9 +168,8 @@ pub async fn delete_data_replica(
         let dp = moment.state.data_partitions.get(&id).ok_or(errors::DATA_PARTITION_NOT_EXISTS)?;
         check_deletion(&moment.view(&master.live().reports), dp, addr, how)?;
     }
-    wait_until_free(master, MOVE_WAIT_TIMEOUT, |state| !is_moving(state, id))
-        .await
-        .map_err(|_| performing())?;
+    let free = |state: &State| !is_moving(state, id) || makes_way(state, id, actor);
+    wait_until_free(master, MOVE_WAIT_TIMEOUT, free).await.map_err(|_| performing())?;
     let number = master
         .commit(actor, |state, txn| {
             Requests::now(master, state, actor, term, |it| it.delete_data(txn, id, addr, how))
@@ -292,6 +294,12 @@ fn ended(state: &State, number: u64) -> Option<Result<(), ApiError>> {
 /// Is a replica of the data partition being moved?
 pub(crate) fn is_moving(state: &State, id: PartitionId) -> bool {
     state.moves.contains_key(&(PartitionKind::Data, id))
+}
+
+/// The partition has a queued move that yields to a request of this actor.
+pub(crate) fn makes_way(state: &State, id: PartitionId, actor: &str) -> bool {
+    let mv = state.moves.get(&(PartitionKind::Data, id));
+    mv.is_some_and(|mv| yields(state, mv, Rank::of(actor, None), ""))
 }
 
 /// A new move of a replica of a data partition.

@@ -4,6 +4,7 @@
 
 use super::changes::{make, stamp_at};
 use super::decommission::Marked;
+use super::displace::{displacing, Claim};
 use super::meta::{is_new_host, moving};
 use super::replicas::{asked, asked_now, check_deletion, performing, start, taken};
 use super::{Deletion, MetaMove};
@@ -19,6 +20,7 @@ use crate::plan::cluster::Cluster;
 use crate::plan::life::Life;
 use crate::plan::moves::mark::{self, DecommissionRequest, Verdict};
 use crate::plan::moves::movable::Stamp;
+use crate::plan::moves::precedence::Rank;
 use crate::plan::moves::queue::is_paused;
 use crate::plan::moves::room::{size_of, Incoming};
 use crate::plan::moves::{allowed, meta, MoveChange};
@@ -55,6 +57,21 @@ impl Requests<'_> {
         stamp_at(self.cluster.wall_secs, self.term, false, 0)
     }
 
+    /// Runs a request of this rank for a data partition, in the place of a queued move that yields to it.
+    pub(super) fn claiming<T>(
+        &self,
+        txn: &mut Txn,
+        (partition, rank, replaced): (PartitionId, Rank, &str),
+        request: impl FnOnce(&mut Txn) -> T,
+    ) -> T {
+        let claim = Claim { partition, rank, replaced, wall_secs: self.cluster.wall_secs };
+        displacing(self.cluster.state, txn, &claim, request)
+    }
+
+    fn rank(&self) -> Rank {
+        Rank::of(self.actor, None)
+    }
+
     /// Marks a data replica to be moved.
     pub fn decommission(
         &self,
@@ -62,6 +79,10 @@ impl Requests<'_> {
         id: PartitionId,
         request: &DecommissionRequest,
     ) -> Marked {
+        self.claiming(txn, (id, self.rank(), &request.from), |txn| self.mark(txn, id, request))
+    }
+
+    fn mark(&self, txn: &mut Txn, id: PartitionId, request: &DecommissionRequest) -> Marked {
         let Some(dp) = txn.data_partition(id) else {
             return Marked::Refused(errors::DATA_PARTITION_NOT_EXISTS);
         };
@@ -119,6 +140,16 @@ impl Requests<'_> {
         txn: &mut Txn,
         id: PartitionId,
         addr: &str,
+        how: (&str, bool),
+    ) -> Result<Option<u64>, ApiError> {
+        self.claiming(txn, (id, self.rank(), ""), |txn| self.join(txn, id, addr, how))
+    }
+
+    fn join(
+        &self,
+        txn: &mut Txn,
+        id: PartitionId,
+        addr: &str,
         (backup_disk, verifies_bytes): (&str, bool),
     ) -> Result<Option<u64>, ApiError> {
         let (cluster, actor, wall, term) = self.parts();
@@ -157,6 +188,17 @@ impl Requests<'_> {
 
     /// Deletes a data replica.
     pub fn delete_data(
+        &self,
+        txn: &mut Txn,
+        id: PartitionId,
+        addr: &str,
+        how: Deletion,
+    ) -> Result<u64, ApiError> {
+        // A queued move of the same replica yields too: it would keep the replica for now.
+        self.claiming(txn, (id, self.rank(), ""), |txn| self.remove(txn, id, addr, how))
+    }
+
+    fn remove(
         &self,
         txn: &mut Txn,
         id: PartitionId,

@@ -1,6 +1,7 @@
 //! The new data replica of a move, and the requests that only it gets.
 
 use super::extents::{bytes_up_to, extents};
+use super::tracker::Attempt;
 use crate::go;
 use crate::marks::Mark;
 use crate::master::cleanup::still_leads;
@@ -9,6 +10,9 @@ use crate::master::Master;
 use crate::model::Move;
 use crate::nodes::CallError;
 use crate::plan::compare::wanted;
+use crate::plan::copies::is_condemned;
+use crate::plan::moves::Wait;
+use crate::plan::overdue::Overdue;
 use crate::plan::reports::sum;
 use crate::wire::opcode::Opcode;
 use crate::wire::packet::Packet;
@@ -58,6 +62,15 @@ impl<'a> Target<'a> {
     pub(crate) fn note_progress(&self, verb: &str, done: u64, all: u64) {
         let text = format!("{} {verb}: {} of {} MiB", self.addr(), done >> 20, all >> 20);
         self.master.live().moves.progressed(self.mv, text);
+    }
+
+    /// Tells operators what the step waits for.
+    pub fn note_wait(&self, why: String) {
+        self.master.live().moves.progress(self.mv).wait = Some(Wait { why, until: None });
+    }
+
+    pub fn remember<T>(&self, change: impl FnOnce(&mut Attempt) -> T) -> T {
+        change(&mut self.master.live().moves.progress(self.mv).attempt)
     }
 
     /// Precedes every request that changes the replica. A leader that was paused in mid-step would
@@ -123,13 +136,19 @@ impl<'a> Target<'a> {
         self.master.call_plain(self.addr(), request).await
     }
 
-    /// The extents of each old host that is up.
+    /// The extents of each old host that is up. Those that are damaged come last, and before them
+    /// those that may have lost overwrites in a restart.
     pub async fn lists(&self) -> Result<Vec<Vec<Extent>>, ApiError> {
         let Self { master, mv, from } = *self;
         let list = |host: &'a String| async move {
             extents(master, host, mv.partition).await.map_err(on(host))
         };
-        try_join_all(from.iter().map(list)).await
+        let (state, mut from) = (master.state(), Vec::from_iter(from));
+        let (overdue, key) = (Overdue::of(&state), (mv.kind, mv.partition));
+        from.sort_by_key(|host| {
+            (is_condemned(&state, key, host), overdue.has_restarted(mv.partition, host))
+        });
+        try_join_all(from.into_iter().map(list)).await
     }
 
     /// The extents that it has to hold, in the order of their numbers, each with its source.

@@ -1,12 +1,14 @@
 //! What a leader remembers of moves and leftovers between their steps.
 
 use super::LeftoverKey;
+use crate::env::Mono;
 use crate::ids::Term;
 use crate::model::{Move, PartitionKey, Phase};
 use crate::plan::moves::leftover::Known;
 use crate::plan::moves::{Memory, Wait};
 use crate::state::State;
 use crate::wire::reply::ApiError;
+use rangemap::RangeSet;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -29,9 +31,33 @@ pub(super) struct MoveProgress {
     /// Number of the move. The memory of an earlier move is dropped.
     number: u64,
     /// Phase and failures of the move when `memory` began. Every attempt begins with an empty one.
-    attempt: (Phase, u32),
+    phase: (Phase, u32),
     pub(super) memory: Memory,
+    pub(super) attempt: Attempt,
     pub(super) wait: Option<Wait>,
+}
+
+/// What the long steps of one phase remember across their retries.
+#[derive(Default)]
+pub(super) struct Attempt {
+    /// The raft index at which the disk of an old host was first seen nearly full.
+    pub low_at_index: Option<u64>,
+    /// The fields below hold for the target's process that started then.
+    target_started: i64,
+    /// What has been found equal, by source and extent, and the bytes read for that.
+    pub compared: BTreeMap<(String, u64), RangeSet<u64>>,
+    pub bytes_read: u64,
+    /// When the target last got bytes that it does not sync.
+    pub written_at: Option<Mono>,
+    pub is_empty: bool,
+}
+
+impl Attempt {
+    pub fn follow_start(&mut self, target_started: i64) {
+        if self.target_started != target_started {
+            *self = Self { target_started, ..Self::default() };
+        }
+    }
 }
 
 impl MoveTracker {
@@ -51,10 +77,11 @@ impl MoveTracker {
         if progress.number != mv.number {
             *progress = MoveProgress { number: mv.number, ..MoveProgress::default() };
         }
-        let attempt = (mv.phase, mv.failures);
-        if progress.attempt != attempt {
+        let phase = (mv.phase, mv.failures);
+        if progress.phase != phase {
+            progress.attempt = Attempt::default();
             let fault = progress.memory.fault.take();
-            (progress.attempt, progress.memory) = (attempt, Memory { fault, ..Memory::default() });
+            (progress.phase, progress.memory) = (phase, Memory { fault, ..Memory::default() });
         }
         let reopenings = self.reopenings.iter().filter(|(key, _)| *key == (mv.kind, mv.partition));
         progress.memory.may_reopen_until = reopenings.map(|(_, until)| *until).max();

@@ -1,25 +1,74 @@
-//! Proves that a new data replica is complete, by the cheapest evidence that is sound.
+//! Proves that a new data replica is complete, by the cheapest evidence that is sound, and waits until
+//! it is on disk.
 
-use super::extents::disk_use;
 use super::target::Target;
-use crate::master::compare::{compare, Difference, Span, Use};
+use super::verify_bytes::first_difference;
+use crate::master::compare::Difference;
 use crate::master::fresh::report_now;
-use crate::master::replica::on;
-use crate::model::{Baseline, Evidence, FindingKind, PartitionKind};
+use crate::model::{Baseline, Evidence, Move, PartitionKind, Record};
 use crate::mutants::mutant;
-use crate::plan::compare::{contested, PAGE};
+use crate::plan::compare::contested;
+use crate::plan::moves::settling::{Settling, ON_DISK_AFTER};
 use crate::plan::moves::Reached;
+use crate::plan::overdue::Overdue;
 use crate::plan::reports::sum;
-use crate::wire::opcode::Opcode;
 use crate::wire::reply::ApiError;
 use crate::wire::request::Extent;
-use serde_json::json;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 pub(super) async fn verify(target: Target<'_>) -> Result<Reached, ApiError> {
+    let (env, to) = (&target.master.env, target.addr());
+    let settling: Settling = target.mv.extra.part();
+    let Some(evidence) = settling.evidence else {
+        let target_started = target.started();
+        target.remember(|it| it.follow_start(target_started));
+        return match prove(target).await? {
+            Reached::Verified { evidence, bytes_read } if may_be_unsynced(target) => {
+                store(target, Settling { evidence: Some(evidence), bytes_read, target_started })
+                    .await
+            }
+            reached => Ok(reached),
+        };
+    };
+    let written_at = target.remember(|it| *it.written_at.get_or_insert(env.now()));
+    if env.now() < written_at + ON_DISK_AFTER {
+        let secs = ON_DISK_AFTER.as_secs();
+        target.note_wait(format!("the copy is correct; {to} gets {secs} s to write it to disk"));
+        env.clock.sleep_until(written_at + ON_DISK_AFTER).await;
+    }
+    let all: Vec<String> = target.from.iter().cloned().chain([to.to_owned()]).collect();
+    target.replicas().pass_markers(&all).await?;
+    if started_now(target).await? != settling.target_started
+        && !mutant!("a target survives a power loss")
+    {
+        return store(target, Settling::default()).await;
+    }
+    Ok(Reached::Verified { evidence, bytes_read: settling.bytes_read })
+}
+
+fn may_be_unsynced(target: Target<'_>) -> bool {
+    !target.remember(|it| it.is_empty) && !mutant!("a copy is on disk at once")
+}
+
+/// Changes the move's record, which ends this step.
+async fn store(target: Target<'_>, settling: Settling) -> Result<Reached, ApiError> {
+    let stored = target.master.commit(&target.mv.actor, |_, txn| {
+        let now = txn.read::<Move>(&target.mv.key()).filter(|now| **now == *target.mv);
+        if let Some(mut mv) = now.as_deref().cloned() {
+            mv.extra.set_part(&settling);
+            txn.put(mv);
+        }
+        Ok(())
+    });
+    stored.await?;
+    std::future::pending().await
+}
+
+async fn prove(target: Target<'_>) -> Result<Reached, ApiError> {
     let (replicas, to) = (target.replicas(), target.addr());
     let all: Vec<String> = target.from.iter().cloned().chain([to.to_owned()]).collect();
     let markers = replicas.pass_markers(&all).await?;
+    // It has replayed the log now. Later overwrites are as safe as on any replica.
+    target.remember(|it| *it.written_at.get_or_insert(target.master.env.now()));
     // The moves of version 2 had no verification.
     let as_before = [
         mutant!("a replica gets its snapshot after the copy"),
@@ -32,6 +81,7 @@ pub(super) async fn verify(target: Target<'_>) -> Result<Reached, ApiError> {
     let (_, applied) = replicas.applied_range(&all).await?;
     let lists = target.lists().await?;
     let mut wanted = target.wanted_of(&lists)?;
+    target.remember(|it| it.is_empty = wanted.is_empty());
     if let Some(why) = wrong_extents(target, &wanted).await? {
         return Ok(Reached::Flawed(ApiError::internal(why)));
     }
@@ -39,8 +89,10 @@ pub(super) async fn verify(target: Target<'_>) -> Result<Reached, ApiError> {
     // and the replica has missed nothing that it would have to replay.
     let is_proof = |baseline: &Baseline| {
         let is_unchanged = applied == baseline.applied + markers && target.has_all_hosts();
-        let is_doubted =
-            target.mv.verifies_bytes || target.master.state().damage.contains_key(&replicas.id);
+        let (state, overdue) = (target.master.state(), Overdue::of(&target.master.state()));
+        let is_doubted = target.mv.verifies_bytes
+            || state.damage.contains_key(&replicas.id)
+            || target.from.iter().any(|host| overdue.has_restarted(replicas.id, host));
         (is_unchanged && !is_doubted) || mutant!("applied indexes prove every copy")
     };
     let baseline = match target.mv.transfer.baseline.filter(is_proof) {
@@ -49,7 +101,7 @@ pub(super) async fn verify(target: Target<'_>) -> Result<Reached, ApiError> {
     };
     if let Some(baseline) = baseline {
         // Old overwrites that it replays bring back pages of small files that were deleted since.
-        let may_have_more = baseline.replays && has_holes(target).await?;
+        let may_have_more = baseline.replays;
         // The first host's timer orders copies too, always of its own version.
         let contested = contested(&lists);
         wanted.retain(|it| {
@@ -57,8 +109,9 @@ pub(super) async fn verify(target: Target<'_>) -> Result<Reached, ApiError> {
                 || (contested.contains(&it.id) && !mutant!("each extent comes from its source"))
         });
     }
-    let (differences, bytes_read) = compare_with_sources(target, &wanted).await?;
-    if let Some((source, Difference { extent, offset, .. })) = differences.first() {
+    if let Some((source, Difference { extent, offset, .. })) =
+        first_difference(target, &wanted).await?
+    {
         let why =
             format!("the copy on {to} differs from {source} in extent {extent} at offset {offset}");
         return Ok(Reached::Flawed(ApiError::internal(why)));
@@ -71,15 +124,22 @@ pub(super) async fn verify(target: Target<'_>) -> Result<Reached, ApiError> {
         }
     }
     let evidence = if baseline.is_some() { Evidence::AppliedIndex } else { Evidence::Bytes };
-    Ok(Reached::Verified { evidence, bytes_read })
+    Ok(Reached::Verified { evidence, bytes_read: target.remember(|it| it.bytes_read) })
 }
 
-/// A machine that lost power may have lost copied bytes. Its last report can be older than that.
+/// A machine that lost power may have lost copied bytes.
 async fn may_have_restarted(target: Target<'_>, baseline: &Baseline) -> bool {
-    let node = (PartitionKind::Data, target.addr().to_owned());
-    let is_silent = !report_now(target.master, [node].into()).await.is_empty();
-    (is_silent || target.started() != baseline.target_started)
+    !started_now(target).await.is_ok_and(|started| started == baseline.target_started)
         && !mutant!("a target survives a power loss")
+}
+
+/// When its node's process started. The last report can be older than a restart.
+async fn started_now(target: Target<'_>) -> Result<i64, ApiError> {
+    let node = (PartitionKind::Data, target.addr().to_owned());
+    match report_now(target.master, [node].into()).await.pop_first() {
+        Some(((_, addr), why)) => Err(ApiError::internal(format!("{addr} does not report: {why}"))),
+        None => Ok(target.started()),
+    }
 }
 
 /// What is wrong with the sizes of its extents.
@@ -99,60 +159,4 @@ async fn wrong_extents(target: Target<'_>, wanted: &[Extent]) -> Result<Option<S
         target.bytes(1, u64::MAX).await?.saturating_sub(sum(wanted.iter().map(Extent::bytes)));
     Ok((is_exact && surplus > 0)
         .then(|| format!("{to} has {surplus} bytes that the other replicas have deleted")))
-}
-
-async fn has_holes(target: Target<'_>) -> Result<bool, ApiError> {
-    let Some(first) = target.from.first() else { return Ok(false) };
-    let (length, used) =
-        disk_use(target.master, first, target.mv.partition).await.map_err(on(first))?;
-    Ok(used < length)
-}
-
-/// Compares each extent with the replica that it is to be a copy of. Returns the differences, each with
-/// that source, and the bytes that were read.
-async fn compare_with_sources(
-    target: Target<'_>,
-    wanted: &[Extent],
-) -> Result<(Vec<(String, Difference)>, u64), ApiError> {
-    let (all, done) = (sum(wanted.iter().map(Extent::bytes)), AtomicU64::new(0));
-    let progress = |bytes| {
-        target.note_progress(
-            "is being verified",
-            all.min(done.fetch_add(bytes, Ordering::Relaxed) + bytes),
-            all,
-        )
-    };
-    let (mut differences, mut bytes_read) = (Vec::new(), 0);
-    for source in target.from {
-        let hosts = [source.clone(), target.addr().to_owned()];
-        let own = wanted.iter().filter(|extent| extent.source == *source);
-        let mut spans: Vec<Span> =
-            own.flat_map(|it| it.ranges().map(|range| Span { extent: it.id, range })).collect();
-        let mut punched = Vec::new();
-        loop {
-            let compared = compare(target.replicas(), &hosts, &spans, Use::Move, &progress).await?;
-            bytes_read += compared.bytes_read;
-            let is_deleted = |it: &Difference| {
-                it.kind == FindingKind::Differs
-                    && it.holes == hosts[..1]
-                    && Extent::SHARED.contains(&it.extent)
-                    && !punched.contains(&(it.extent, it.offset))
-            };
-            let (deleted, real): (Vec<_>, Vec<_>) =
-                compared.differences.into_iter().partition(is_deleted);
-            if deleted.is_empty() || !real.is_empty() {
-                differences.extend(real.into_iter().map(|it| (source.clone(), it)));
-                break;
-            }
-            // The source has deleted these pages. The new replica does so too, and is compared again
-            // from there on: a comparison returns only so many differences.
-            spans.retain(|span| span.extent >= deleted[0].extent);
-            for Difference { extent, offset, .. } in deleted {
-                let page = json!({"ExtentId": extent, "ExtentOffset": offset - offset % PAGE as u64, "Size": PAGE});
-                target.send(Opcode::MARK_DELETE, extent, &page).await?;
-                punched.push((extent, offset));
-            }
-        }
-    }
-    Ok((differences, bytes_read))
 }

@@ -1,5 +1,5 @@
 //! Proves that a new meta replica is complete. Its raft snapshot has all contents, so it is once it
-//! has applied as much as the others had. At equal applied indexes its counts must be theirs too.
+//! has stored and applied as much as the others had. At equal applied indexes its counts must be theirs too.
 
 use crate::master::replica::on;
 use crate::master::Master;
@@ -32,10 +32,20 @@ pub(super) async fn verify(
     let wanted = old().await?.iter().map(|it| it.apply_id).fold(1, u64::max);
     let mut waits = 0;
     while !mutant!("an empty meta replica counts as complete") {
-        let applied = load(master, mv, to).await?.apply_id;
+        let Loaded { apply_id, raft_info, .. } = load(master, mv, to).await?;
+        // A node shows a snapshot's index and counts before it has stored them. Its raft status does not.
+        let (raft, is_trusted) =
+            (raft_info.raft_status, mutant!("a meta snapshot is stored at once"));
+        let is_storing = raft.restoring_snapshot && !is_trusted;
+        let applied = if is_trusted { apply_id } else { apply_id.min(raft.applied) };
         waits += 1;
-        if applied >= wanted {
+        if applied >= wanted && !is_storing {
             break;
+        } else if waits == WAITS_MAX && is_storing {
+            let why = format!(
+                "{to} has not stored its snapshot yet: if this persists, check its metadataDir"
+            );
+            return Err(ApiError::internal(why));
         } else if waits == WAITS_MAX {
             return Err(ApiError::internal(format!(
                 "{to} has applied index {applied} of {wanted}"

@@ -1,6 +1,7 @@
 //! Storage nodes: registration, heartbeats and task queues.
 
 pub mod admission;
+pub(crate) mod contacts;
 pub mod fault_domains;
 pub mod fresh;
 pub mod heartbeat;

@@ -7,7 +7,7 @@ use crate::master::moves::members::ask_each;
 use crate::master::moves::repairing::setting_flag;
 use crate::master::Master;
 use crate::nodes::CallError;
-use crate::plan::copies::{gained_replica_at, gains_replica, VIEWS_RENEWED_SECS};
+use crate::plan::copies::{gained_replica_at, gains_replica, hides_replica, VIEWS_RENEWED_SECS};
 use crate::plan::moves::Answer;
 use crate::wire::opcode::Opcode;
 use crate::wire::packet::Packet;
@@ -21,9 +21,20 @@ use futures::FutureExt;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// When this leader last saw each data partition gain a replica.
+/// When this leader last saw each data partition have a host that clients do not know.
 #[derive(Default)]
-pub(crate) struct Gains(BTreeMap<PartitionId, Mono>);
+pub(crate) struct Gains {
+    added: BTreeMap<PartitionId, Mono>,
+    hidden: BTreeMap<PartitionId, Mono>,
+}
+
+impl Gains {
+    /// The partitions that have had a hidden replica lately.
+    pub fn hidden_within(&mut self, time: Duration, now: Mono) -> Vec<PartitionId> {
+        self.hidden.retain(|_, seen| now.since(*seen) <= time);
+        self.hidden.keys().copied().collect()
+    }
+}
 
 /// The first pause between two looks at applied indexes. It doubles up to the second one.
 const LOOK_AGAIN: [Duration; 2] = [Duration::from_millis(20), Duration::from_millis(500)];
@@ -147,26 +158,36 @@ impl Replicas<'_> {
         .await
     }
 
-    /// What their repairing flag has to be now: set while a replica is added, and until all clients
-    /// know it. Every change of members sets the flag. A wall clock that jumps must neither cut that
+    /// What their repairing flag has to be now: set while a replica is added or hidden, and until all
+    /// clients know it. Every change of members sets the flag. A wall clock that jumps must neither cut that
     /// time short nor stretch it for long.
     pub(crate) fn refuse_appends(&self) -> bool {
         let (Self { master, id }, state) = (*self, self.master.state());
         let (now, renewal) =
             (master.env.now(), Duration::from_secs(VIEWS_RENEWED_SECS.unsigned_abs()));
+        if state.data_partitions.get(&id).is_some_and(|dp| hides_replica(&state, dp)) {
+            master.live().gains.hidden.insert(id, now);
+        }
         if gains_replica(&state, id) {
-            let gaining = &mut master.live().gains.0;
+            let gaining = &mut master.live().gains.added;
             gaining.retain(|_, seen| now.since(*seen) <= renewal);
             gaining.insert(id, now);
             return true;
         }
-        let Some(gained_at) = gained_replica_at(&state, id) else { return false };
+        if master.live().gains.hidden.get(&id).is_some_and(|seen| now.since(*seen) <= renewal) {
+            return true;
+        }
         let live = master.live();
-        let reported = live.reports.data_partition(id);
-        let may_be_flagged =
-            live.reports.presumes(now.0) || reported.is_some_and(|it| it.is_repairing());
+        let is_flagged = live.reports.data_partition(id).is_some_and(|it| it.is_repairing());
+        let Some(gained_at) = gained_replica_at(&state, id) else {
+            // An earlier leader may have hidden a replica until just now.
+            return is_flagged
+                && live.reports.age(now.0) <= renewal
+                && !live.gains.added.contains_key(&id);
+        };
+        let may_be_flagged = live.reports.presumes(now.0) || is_flagged;
         gained_at.abs_diff(master.env.wall().secs()) <= renewal.as_secs()
-            || live.gains.0.get(&id).is_some_and(|seen| now.since(*seen) <= renewal)
+            || live.gains.added.get(&id).is_some_and(|seen| now.since(*seen) <= renewal)
             || (may_be_flagged && live.reports.age(now.0) <= renewal)
     }
 }

@@ -62,7 +62,7 @@ pub async fn create_volume(master: &Master, new: NewVolume) -> Result<usize, Api
         );
         let refused = wrapped(&format!("{inner} "), &e);
         // By this code the object node knows that the bucket exists.
-        if e == errors::DUPLICATE_VOL && !mutant!("a name that is taken is an internal error") {
+        if e == errors::DUPLICATE_VOL {
             refused.with_code(e.code)
         } else {
             refused

@@ -2,6 +2,7 @@
 //!
 //! A partition is examined when its records or one of its nodes change, and in a slow scan of all.
 
+use super::kept::Lowered;
 use super::layout::{Layout, Node};
 use super::part::{keys_from, Part, FIRST};
 use super::status::{Cause, Obstacle, Progress};
@@ -125,8 +126,15 @@ impl Backlog {
                 .meta_partitions_of_volume(volume)
                 .for_each(|it| self.touch((PartitionKind::Meta, it.partition_id)));
         }
-        let demands =
-            |it: &Volume| (it.zone_name.clone(), it.cross_zone, it.dp_replica_num, it.is_deleted());
+        let demands = |it: &Volume| {
+            (
+                it.zone_name.clone(),
+                it.cross_zone,
+                it.dp_replica_num,
+                it.is_deleted(),
+                Lowered::holds_for(it),
+            )
+        };
         let has_new_demands = old.volumes.diff(&state.volumes).any(
             |it| matches!(it, DiffItem::Update { old, new } if !new.1.is_deleted() && demands(old.1) != demands(new.1)),
         );
@@ -199,9 +207,7 @@ impl Backlog {
 
     pub fn examine(&mut self, layout: &Layout<'_>, key: PartitionKey) {
         let old = self.remove(key);
-        let Some(part) =
-            layout.part(key).filter(|_| !layout.cluster.state.moves.contains_key(&key))
-        else {
+        let Some(part) = layout.part(key).filter(|_| !layout.is_occupied(key)) else {
             return;
         };
         let Some(cause) = layout.need(&part) else { return };

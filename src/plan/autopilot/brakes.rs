@@ -35,16 +35,12 @@ pub(super) fn is_supported(state: &State) -> bool {
 
 pub(super) fn is_new_leader(cluster: &Cluster<'_>) -> bool {
     cluster.reports.age(cluster.now) < cluster.reports.last_asked() + NEW_LEADER_WAITS
+        || cluster.reports.presumes(cluster.now)
 }
 
 /// Nodes may hold replicas that the records lack since a restore.
 pub(super) fn has_gaps(state: &State) -> bool {
     state.restored.is_some() || state.survey.as_ref().is_some_and(|it| it.has_gaps)
-}
-
-pub(super) fn is_in_maintenance(cluster: &Cluster<'_>, addr: &str, zone: &str) -> bool {
-    quiet(cluster)
-        .any(|it| [(QuietKind::Node, addr), (QuietKind::Zone, zone)].contains(&(it.kind, &it.name)))
 }
 
 pub(super) struct Conditions {

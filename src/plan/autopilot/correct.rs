@@ -1,10 +1,12 @@
 //! Works off the backlog: repairs, further replicas, and replicas in the wrong place.
 
 use super::backlog::{Backlog, Entry};
+use super::kept::Kept;
 use super::outages::{OF_ALL, TOGETHER_MIN};
 use super::part::{Flaws, Part, Replica};
 use super::planner::{Place, Planner};
 use super::status::{Cause, Obstacle};
+use crate::copies::may_hold_only_version;
 use crate::model::{Duty, PartitionKind};
 use crate::moves::meta::allowed::is_time;
 use crate::partition::may_be_loading;
@@ -29,7 +31,8 @@ impl Planner<'_> {
                 return;
             }
             self.looks -= 1;
-            if self.is_moving(key) || (duty != Duty::Heal && self.following.contains(&key)) {
+            let is_taken = self.taken.contains_key(&key) || self.layout.is_occupied(key);
+            if is_taken || (duty != Duty::Heal && self.following.contains(&key)) {
                 continue;
             }
             match self.layout.part(key).zip(backlog.get(key).copied()) {
@@ -50,6 +53,10 @@ impl Planner<'_> {
         let duty = entry.cause.duty();
         let leaving = self.leaving(part, entry)?;
         self.check_pauses(part, duty)?;
+        if entry.cause == Cause::MoreReplicas && part.count > part.volume.dp_replica_num.into() {
+            self.lower(part);
+            return Ok(());
+        }
         let Some(source) = self.source(duty, part) else { return Ok(()) };
         if part.replicas.len() > part.count {
             self.start(entry.cause, part, source, leaving[0], None);
@@ -65,12 +72,56 @@ impl Planner<'_> {
         Ok(())
     }
 
+    /// Removes the replica without which the rest is placed best; among equals a follower on the fullest node.
+    fn lower(&mut self, part: &Part<'_>) {
+        let (layout, rule) = (&self.layout, self.layout.rule(part));
+        let cost =
+            |it: &Replica| (layout.flaws(&rule, layout.staying(part, Some(it.node))), it.leads);
+        let fill = |it: &Replica| layout.nodes[it.node].load.fill();
+        let from = part
+            .replicas
+            .iter()
+            .copied()
+            .min_by(|a, b| cost(a).cmp(&cost(b)).then(fill(b).total_cmp(&fill(a))));
+        let from = from.filter(|_| part.replicas.len() > part.volume.dp_replica_num.into());
+        if let Some(source) = self.source(Duty::Replicas, part) {
+            self.start(Cause::MoreReplicas, part, source, from, None);
+        }
+    }
+
+    /// An operator allows healing two replicas from their survivor. Every acknowledged write needed both,
+    /// and the lost one cannot commit alone.
+    fn may_force(&self, part: &Part<'_>, lost: Replica) -> bool {
+        (part.key.0, part.count, part.replicas.len(), part.healthy())
+            == (PartitionKind::Data, 2, 2, 1)
+            && !lost.is_live
+            && Kept::of(&self.record).heals_pairs
+    }
+
+    /// Whether the replica may have the only right version: by a finding, and by the others' restarts.
+    fn may_be_only_right(&self, part: &Part<'_>, replica: Replica) -> (bool, bool) {
+        let (state, addr) = (self.layout.cluster.state, self.layout.nodes[replica.node].addr);
+        let dp =
+            state.data_partitions.get(&part.key.1).filter(|_| part.key.0 == PartitionKind::Data);
+        dp.map_or((false, false), |dp| {
+            (
+                may_hold_only_version(state, dp, addr),
+                self.layout.overdue.may_be_only_right(dp, addr, ""),
+            )
+        })
+    }
+
     /// The replicas of which one may leave.
     fn leaving(&self, part: &Part<'_>, entry: &Entry) -> Result<Vec<Option<Replica>>, Obstacle> {
         let Some(faulty) = self.layout.faulty(part) else {
             return match entry.cause {
                 Cause::MoreReplicas if part.is_whole() => Ok(vec![None]),
-                Cause::TooFewReplicas if part.is_sound() => Ok(vec![None]),
+                Cause::MoreReplicas
+                    if part.is_sound() && part.count > part.volume.dp_replica_num.into() =>
+                {
+                    Ok(vec![None])
+                }
+                Cause::TooFewReplicas if part.may_grow && part.works() => Ok(vec![None]),
                 _ if part.may_move() => Ok(part.replicas.iter().copied().map(Some).collect()),
                 _ if part.is_whole() && part.count == 1 => Err(Obstacle::SingleReplica),
                 _ => Err(Obstacle::NotWhole),
@@ -78,15 +129,19 @@ impl Planner<'_> {
         };
         let (live, hosts) =
             (part.replicas.iter().filter(|it| it.is_live).count(), part.replicas.len());
-        if live * 2 <= hosts || (part.leader().is_none() && !self.is_preview) {
+        let (is_disputed, is_unchecked) = self.may_be_only_right(part, faulty);
+        let is_forced = self.may_force(part, faulty) && !is_unchecked;
+        if (live * 2 <= hosts || (part.leader().is_none() && !self.is_preview)) && !is_forced {
             Err(Obstacle::NoQuorum)
-        } else if !part.replicas.iter().any(Replica::is_readable) {
+        } else if is_disputed || !part.replicas.iter().any(Replica::is_readable) {
             Err(Obstacle::NoHealthyCopy)
         } else if (faulty.is_live && live < hosts)
             || (hosts > part.count && part.healthy() < part.count)
         {
             // A new member is silent at first, and the others must be a quorum without it.
             Err(Obstacle::NotWhole)
+        } else if is_unchecked && faulty.fault == Some(Cause::Damaged) {
+            Err(Obstacle::BackingOff)
         } else {
             Ok(vec![Some(faulty)])
         }
@@ -110,7 +165,8 @@ impl Planner<'_> {
             PartitionKind::Meta => cluster.state.meta_nodes.len(),
         };
         if cluster.now < entry.since + Duration::from_secs(self.record.settings.wait_secs)
-            || dead_on.is_some_and(|it| may_be_loading(cluster, it.kind, it.addr))
+            || (entry.cause != Cause::DiskBroken
+                && dead_on.is_some_and(|it| may_be_loading(cluster, it.kind, it.addr)))
         {
             Err(Obstacle::MayReturn)
         } else if failing >= TOGETHER_MIN
@@ -127,6 +183,7 @@ impl Planner<'_> {
         let (cluster, (kind, id)) = (&self.layout.cluster, part.key);
         let meta = cluster.state.meta_partitions.get(&id).filter(|_| kind == PartitionKind::Meta);
         let is_early = self.history.backs_off(part.key, duty)
+            || (part.awaits_scrub && duty != Duty::Heal)
             || meta.is_some_and(|it| is_time(it, cluster.wall_secs).is_err());
         match meta {
             Some(_) if cluster.state.settings.forbid_mp_decommission => Err(Obstacle::Forbidden),

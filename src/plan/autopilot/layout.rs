@@ -1,13 +1,16 @@
 //! Nodes and disks as they will be when the moves in flight have ended.
 
-use super::brakes::{has_gaps, is_in_maintenance};
+use super::brakes::has_gaps;
 use super::history::History;
 use super::part::Replica;
 use crate::cluster::Cluster;
 use crate::ids::{NodeId, NodeSetId};
+use crate::maintenance::is_in_maintenance;
 use crate::model::{
     Autopilot, DataNode, MediaType, MetaNode, PartitionKey, PartitionKind, PartitionStatus,
 };
+use crate::moves::meta::size::MetaSizes;
+use crate::overdue::Overdue;
 use crate::placement::{Fit, ZoneMap};
 use crate::racks::{Rack, RackLevel};
 use crate::unrecorded::may_have_other_id;
@@ -114,6 +117,8 @@ pub(super) struct Layout<'a> {
     pub zones: ZoneMap<'a>,
     /// The replicas of the partitions that a preview has moved.
     pub imagined: BTreeMap<PartitionKey, Vec<Replica>>,
+    pub overdue: Overdue,
+    pub memory: MetaSizes,
     positions: BTreeMap<(PartitionKind, &'a str), usize>,
 }
 
@@ -122,7 +127,18 @@ impl<'a> Layout<'a> {
     pub fn of(cluster: Cluster<'a>, record: &Autopilot, history: &History) -> Self {
         let (state, zones) = (cluster.state, ZoneMap::of(&cluster));
         let (nodes, sets, racks, imagined, positions) = Default::default();
-        let mut layout = Self { cluster, nodes, sets, racks, zones, imagined, positions };
+        let overdue = Overdue::of(state);
+        let mut layout = Self {
+            cluster,
+            nodes,
+            sets,
+            racks,
+            zones,
+            imagined,
+            overdue,
+            memory: MetaSizes::default(),
+            positions,
+        };
         let data = state.data_nodes.values().map(|it| data_node(&cluster, it));
         for mut node in data.chain(state.meta_nodes.values().map(|it| meta_node(&cluster, it))) {
             let is_maintained = is_in_maintenance(&cluster, node.addr, node.zone);

@@ -9,13 +9,14 @@
 //! * `planner.rs`: budgets. `correct.rs` works off the backlog, `level.rs` evens out bytes, `leaders.rs` leaders.
 //! * `status.rs`, `preview.rs`: what operators are shown.
 //!
-//! Invariant: no move forces a raft group, and no node is removed. A round examines a bounded number of
+//! Invariant: no move forces a raft group unless [`Kept::heals_pairs`], and no node is removed. A round examines a bounded number of
 //! partitions.
 
 mod backlog;
 mod brakes;
 mod correct;
 mod history;
+mod kept;
 mod layout;
 mod leaders;
 mod level;
@@ -28,6 +29,8 @@ mod status;
 mod tests;
 
 pub use brakes::explain;
+#[doc(hidden)]
+pub use kept::{Kept, Lowered};
 pub use preview::{Preview, Snapshot, WhatIf};
 pub use status::{Cause, Obstacle, Progress, Proposal, Spread, Status};
 
@@ -196,11 +199,17 @@ impl Pilot {
                 self.turn += usize::from(is_exhausted);
             }
             if duty == Duty::Heal {
-                if is_active || planner.record.outages.values().any(|it| !it.is_lost) {
+                let is_inherited =
+                    self.troubled_at.is_none() && Kept::of(&planner.record).is_healing;
+                if is_active
+                    || is_inherited
+                    || planner.record.outages.values().any(|it| !it.is_lost)
+                {
                     self.troubled_at = Some(cluster.now);
                 }
                 let rest = Duration::from_secs(planner.record.settings.wait_secs);
                 conditions.is_healing = self.troubled_at.is_some_and(|at| cluster.now < at + rest);
+                planner.record.extra.edit(|it: &mut Kept| it.is_healing = conditions.is_healing);
             }
             let is_waiting = progress.waiting > progress.stuck();
             if !is_active

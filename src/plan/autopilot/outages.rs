@@ -2,10 +2,11 @@
 //!
 //! Brakes count machines, and data nodes apart from meta nodes.
 
-use super::brakes::{has_gaps, is_in_maintenance, is_new_leader};
+use super::brakes::{has_gaps, is_new_leader};
 use crate::cluster::Cluster;
 use crate::ids::NodeSetId;
 use crate::liveness::Liveness;
+use crate::maintenance::is_in_maintenance;
 use crate::model::nodes::DEFAULT_RACK;
 use crate::model::{Autopilot, Brake, Outage, PartitionKind};
 use crate::mutants::mutant;
@@ -184,14 +185,17 @@ fn with_common_cause<'a>(
 fn still_leads(cluster: &Cluster<'_>, addr: &str) -> bool {
     fn among<'a, P: Partition>(
         cluster: &Cluster<'_>,
+        addr: &str,
         partitions: impl Iterator<Item = &'a Arc<P>>,
     ) -> bool {
         let can_elect = |it: &&P| live_hosts(cluster, *it).len() * 2 > it.hosts().len();
         let witnesses: Vec<&P> =
             partitions.take(WITNESSES_MAX).map(|it| &**it).filter(can_elect).collect();
-        witnesses.iter().filter(|it| leader(cluster, **it).is_none()).count() * OF_ALL
-            > witnesses.len()
+        let mut silent = witnesses.iter().filter(|it| leader(cluster, **it).is_none());
+        // A new master leader does not know which groups it led.
+        silent.clone().count() * OF_ALL > witnesses.len()
+            || silent.any(|it| it.replica(cluster.reports, addr).is_some_and(|it| it.is_leader))
     }
-    among(cluster, cluster.state.data_partitions_on(addr))
-        || among(cluster, cluster.state.meta_partitions_on(addr))
+    among(cluster, addr, cluster.state.data_partitions_on(addr))
+        || among(cluster, addr, cluster.state.meta_partitions_on(addr))
 }

@@ -1,14 +1,17 @@
 //! A data or meta partition as the autopilot sees it, and what it needs.
 
 use super::brakes::has_gaps;
+use super::kept::Lowered;
 use super::layout::{Layout, Node};
 use super::status::Cause;
 use crate::copies::is_condemned;
 use crate::ids::PartitionId;
 use crate::life::Life;
 use crate::model::{
-    DecommissionStatus, Freeze, MediaType, PartitionKey, PartitionKind, RestoreReplica, Volume,
+    DecommissionStatus, Freeze, MediaType, PartitionKey, PartitionKind, Phase, RestoreReplica,
+    Volume,
 };
+use crate::moves::precedence::{yields, Rank};
 use crate::moves::room::size_of;
 use crate::partition::{is_lost, life_of, Partition};
 use crate::placement::{distinct, machine, ZoneRule};
@@ -49,6 +52,10 @@ pub(super) struct Part<'a> {
     pub count: usize,
     /// Nothing of an operation or a scrub is left on it.
     pub is_plain: bool,
+    /// It may gain a replica: at most a queued move or a scrub's findings are on it.
+    pub may_grow: bool,
+    /// A host has restarted since its last scrub.
+    pub awaits_scrub: bool,
 }
 
 impl Part<'_> {
@@ -65,8 +72,12 @@ impl Part<'_> {
     }
 
     /// The replicas that it has all work.
+    pub fn works(&self) -> bool {
+        self.healthy() == self.replicas.len() && self.leader().is_some()
+    }
+
     pub fn is_sound(&self) -> bool {
-        self.is_plain && self.healthy() == self.replicas.len() && self.leader().is_some()
+        self.is_plain && self.works()
     }
 
     /// It can afford a move that is no repair.
@@ -105,6 +116,9 @@ impl<'a> Layout<'a> {
                     .data_partitions
                     .get(&id)
                     .filter(|it| !it.is_discard && it.partition_type == 0)?;
+                let is_unmarked = dp.decommission_status == DecommissionStatus::INITIAL
+                    && dp.restore_replica == RestoreReplica::STOP
+                    && !dp.is_recover;
                 Part {
                     key,
                     volume: state.volumes.get(&dp.vol_id)?,
@@ -112,32 +126,25 @@ impl<'a> Layout<'a> {
                     size: size_of(cluster, id),
                     replicas: self.replicas(&**dp, |host| dp.disk_on(host).unwrap_or_default())?,
                     count: dp.replica_num.into(),
-                    is_plain: dp.decommission_status == DecommissionStatus::INITIAL
-                        && dp.restore_replica == RestoreReplica::STOP
-                        && !dp.is_recover
-                        && !state.damage.contains_key(&id),
+                    is_plain: is_unmarked && !state.damage.contains_key(&id),
+                    may_grow: is_unmarked
+                        || state.moves.get(&key).is_some_and(|mv| mv.phase == Phase::Waiting),
+                    awaits_scrub: self.overdue.has_restarted_host(dp),
                 }
             }
             PartitionKind::Meta => {
                 let mp = state.meta_partitions.get(&id)?;
-                let average = |host: &String| {
-                    let report = cluster.meta_node(host);
-                    report.used / u64::from(report.partition_count.max(1))
-                };
+                let is_plain = mp.freeze == Freeze::NONE && !mp.is_recover;
                 Part {
                     key,
                     volume: state.volumes.get(&mp.vol_id)?,
                     media: MediaType::UNSPECIFIED,
-                    size: mp
-                        .hosts
-                        .iter()
-                        .map(average)
-                        .filter(|it| *it > 0)
-                        .min()
-                        .unwrap_or_default(),
+                    size: self.memory.of(cluster, mp),
                     replicas: self.replicas(&**mp, |_| "")?,
                     count: mp.replica_num.into(),
-                    is_plain: mp.freeze == Freeze::NONE && !mp.is_recover,
+                    is_plain,
+                    may_grow: is_plain,
+                    awaits_scrub: false,
                 }
             }
         };
@@ -192,6 +199,18 @@ impl<'a> Layout<'a> {
             .filter(|it| it.is_up)
     }
 
+    /// The partition has a move, and that does not make way for a repair that it needs.
+    pub fn is_occupied(&self, key: PartitionKey) -> bool {
+        let state = self.cluster.state;
+        let Some(mv) = state.moves.get(&key) else { return false };
+        let part = (mv.phase == Phase::Waiting).then(|| self.part(key)).flatten();
+        !part.is_some_and(|part| {
+            let replaced = self.faulty(&part).map_or("", |it| self.nodes[it.node].addr);
+            self.need(&part)
+                .is_some_and(|cause| yields(state, mv, Rank::of("", Some(cause.duty())), replaced))
+        })
+    }
+
     /// The most urgent reason for a move.
     pub fn need(&self, part: &Part<'_>) -> Option<Cause> {
         if let Some(replica) = self.faulty(part) {
@@ -206,7 +225,7 @@ impl<'a> Layout<'a> {
             None
         } else if part.replicas.len() < part.count.min(wanted) {
             (!has_gaps(self.cluster.state)).then_some(Cause::TooFewReplicas)
-        } else if part.count < wanted {
+        } else if part.count < wanted || (part.count > wanted && Lowered::holds_for(part.volume)) {
             Some(Cause::MoreReplicas)
         } else if flaws.zones > 0 {
             Some(Cause::WrongZones)

@@ -14,6 +14,7 @@ use crate::model::{
     Autopilot, Brake, Duty, DutyMode, Move, PartitionKey, PartitionKind, PendingMove, Phase,
 };
 use crate::moves::queue::is_paused;
+use crate::moves::settling::is_settling;
 use crate::mutants::mutant;
 use crate::placement::machine;
 use crate::racks::RackLevel;
@@ -134,7 +135,10 @@ impl<'a> Planner<'a> {
         from.and_then(|at| part.on(at)).into_iter().for_each(|from| self.release(from, part.size));
         let Some(to) = to.filter(|_| !is_paused(cluster.state, mv)) else { return };
         let disk = part.on(to).and_then(|it| it.disk).or(self.layout.nodes[to].disk(&mv.to_disk));
-        if self.has_quorum(&part, to) {
+        if is_settling(mv) {
+            self.take_room(&part, (to, disk), left);
+            self.disturb(&part);
+        } else if self.has_quorum(&part, to) {
             self.count_copy(&part, self.sources(&part, false).next(), (to, disk), left);
         } else {
             // It waits for replicas that may never return, so it keeps its room but holds up no other move.
@@ -179,6 +183,11 @@ impl<'a> Planner<'a> {
         source
             .into_iter()
             .for_each(|source| nodes[source.node].change(source.disk, |it| it.reads += 1));
+        self.disturb(part);
+    }
+
+    /// The partition takes no appends.
+    fn disturb(&mut self, part: &Part<'_>) {
         if part.key.0 == PartitionKind::Data {
             *self.volumes.entry(part.volume.id).or_default() += 1;
             self.disturbed.entry(part.volume.id).or_default().insert(part.key.1);
@@ -274,7 +283,9 @@ impl<'a> Planner<'a> {
             (_, Duty::Heal) => self.volumes.get(&id).copied().unwrap_or_default(),
             _ => self.disturbed.get(&id).map_or(0, others),
         };
-        if moving > 0 && (moving + 1) * 2 > state.data_partition_count_of(id) {
+        if (moving > 0 && (moving + 1) * 2 > state.data_partition_count_of(id))
+            || (part.awaits_scrub && duty != Duty::Heal && !self.is_preview)
+        {
             return None;
         }
         // Appends need all hosts, so beside a lost node nothing depends on which one is first. But the

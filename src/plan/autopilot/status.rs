@@ -47,7 +47,7 @@ impl Cause {
             Self::ReplicaLost => "a node has lost or stopped its replica",
             Self::Damaged => "a replica is damaged",
             Self::TooFewReplicas => "the partition has too few hosts",
-            Self::MoreReplicas => "the volume's replica count was raised",
+            Self::MoreReplicas => "the volume's replica count was changed",
             Self::DiskFull => "a disk is nearly full",
             Self::WrongZones => "the replicas are in the wrong zones or in too few",
             Self::SameMachine => "two replicas share a machine",
@@ -84,14 +84,14 @@ impl Obstacle {
     pub fn text(self) -> &'static str {
         match self {
             Self::NoQuorum => "no raft quorum or leader; start the nodes, or run: cfs-master ctl recover ADDR",
-            Self::NoHealthyCopy => "no healthy replica to copy from; choose one, and decommission the others",
+            Self::NoHealthyCopy => "no healthy replica to copy from, or the faulty one may have the only correct version; choose one, remove the others and add new ones",
             Self::NoTarget => "no eligible node has room; add nodes or free space",
             Self::CommonCause => "many running nodes have lost replicas; check their disks, or replace the replicas: cfs-master ctl autopilot run heal",
             Self::Forbidden => "moves of meta partitions are disabled by /cluster/forbidMetaPartitionDecommission",
             Self::SingleReplica => "a single replica moves only on request, because that blocks writes",
             Self::NotWhole => "a replica is unhealthy, missing or surplus, or a failed operation has not been reset",
-            Self::MayReturn => "waiting for the replica to return",
-            Self::BackingOff => "waiting after the previous move",
+            Self::MayReturn => "waiting for the replica to return; a node that has just started gets 10 minutes to load it",
+            Self::BackingOff => "waiting after the previous move, or for a scrub after a node's restart",
         }
     }
 }

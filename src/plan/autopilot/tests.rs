@@ -2,8 +2,8 @@ use super::*;
 use crate::ids::{NodeId, NodeSetId, PartitionId};
 use crate::limits::GIB;
 use crate::model::{
-    Brake, ClusterValue, DataNode, DataPartition, GroupVersion, MediaType, Move, PartitionKind,
-    PastMove, Phase, ReplicaDisk, Restored, Task, Volume,
+    Brake, ClusterValue, Damage, DataNode, DataPartition, Finding, GroupVersion, MediaType, Move,
+    PartitionKind, PastMove, Phase, ReplicaDisk, Restored, Task, Volume,
 };
 use crate::reports::Reports;
 use crate::wire::report::DiskStat;
@@ -128,6 +128,53 @@ fn the_wait_survives_a_change_of_leader_and_ignores_the_wall_clock() {
     assert_eq!(lab.run(3), []);
     let sources: Vec<String> = lab.run(2).into_iter().map(|it| it.source).collect();
     assert_eq!(sources, [2, 3, 2, 3].map(node), "two copies from each disk");
+}
+
+#[test]
+fn the_rest_after_healing_survives_a_change_of_leader() {
+    let mut lab = uneven();
+    lab.down.insert(node(6));
+    lab.place(1, &[1, 2, 6].map(node));
+    assert_eq!(lab.run(3), []);
+    lab.down.clear();
+    assert_eq!(lab.run(1), []);
+    lab.world.new_leader();
+    lab.pilot = Pilot::default();
+    assert_eq!(lab.run(8), []);
+    assert_eq!(lab.progress(Duty::Balance).brake, Some(Brake::HealFirst));
+    assert_ne!(lab.run(5), []);
+}
+
+#[test]
+fn a_replica_that_may_have_the_only_right_version_is_not_healed_away() {
+    for (doubted, is_healed) in [(1, false), (2, true)] {
+        let mut lab = Lab::new(6, Duty::Heal);
+        let finding = |extent, n, certain| Finding {
+            extent,
+            nodes: vec![node(n)],
+            certain,
+            ..Finding::default()
+        };
+        let findings = vec![finding(1025, 1, true), finding(1026, doubted, false)];
+        lab.world.put(Damage { partition: PartitionId(1), findings, ..Damage::default() });
+        assert_eq!(lab.run(3).len(), usize::from(is_healed));
+    }
+}
+
+#[test]
+fn only_a_count_that_an_operator_has_lowered_removes_replicas() {
+    let mut lab = Lab::new(3, Duty::Heal);
+    let mut volume = Volume { dp_replica_num: 2, ..lab.volume.clone() };
+    lab.world.put(volume.clone());
+    assert_eq!(lab.run(3), []);
+    volume.extra.set_part(&Lowered(true));
+    lab.world.put(volume);
+    let removals = lab.run(3);
+    assert!(!removals.is_empty());
+    assert!(
+        removals.iter().all(|it| it.to.is_empty() && !["", &node(1)].contains(&&*it.from)),
+        "no leader leaves"
+    );
 }
 
 #[test]

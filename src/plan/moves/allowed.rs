@@ -280,8 +280,14 @@ pub fn may_lose(
             "action[canOffLine],partitionID:{id}  RocksDBHost:[{hosts}]  offLine:{addr}  err:{} {why}",
             errors::CANNOT_BE_OFF_LINE.msg
         );
-        Err(ApiError::internal(text)
-            .more("too few other replicas are live: start their nodes first"))
+        let down = dp.hosts.iter().filter(|host| !live.contains(&host.as_str()) && *host != addr);
+        let down = down.map(String::as_str).collect::<Vec<_>>().join(" and ");
+        let advice = format!("too few other replicas are live: start the node or replace the replica on {down} first");
+        Err(ApiError::internal(text).more(if down.is_empty() {
+            "too few other replicas are live".into()
+        } else {
+            advice
+        }))
     };
     let quorum = usize::from(dp.replica_num) / 2 + 1;
     if dp.replica_num >= 3 && others.len() < quorum {

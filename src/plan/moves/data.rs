@@ -7,6 +7,7 @@ mod filling;
 mod records;
 
 use super::movable::{is_relieved, Effect, Movable, MoveOf, Stamp};
+use super::precedence::is_automatic;
 use super::{
     allowed, finish, source, wait, wait_until, AfterAnswer, Answer, Ask, MoveChange, Next, Reached,
 };
@@ -14,7 +15,8 @@ use super::{
     BACK_WITHIN, BEGIN_AFTER_SECS, ELECTED_WITHIN, ELECTIONS_MAX, ELECTION_INTERVAL, FAILURES_MAX,
     JOIN_TRIES, LATE_MAX, PATIENCE_SECS, RETRY_AFTER_SECS, RETRY_LACKING_AFTER, UPGRADE_FIRST,
 };
-use crate::copies::{is_complete, VIEWS_RENEWED_SECS};
+use crate::autopilot::Cause;
+use crate::copies::{is_complete, may_hold_only_version, VIEWS_RENEWED_SECS};
 use crate::life::Life;
 use crate::model::{
     DataPartition, DecommissionStatus, Duty, Ending, Move, PartitionKind, Phase, Task,
@@ -80,6 +82,9 @@ impl Movable for DataPartition {
             (_, Answer::Reached(Reached::Copied { bytes, baseline })) => {
                 MoveChange::Copied { bytes, baseline }
             }
+            (Ask::Create { .. }, Answer::No(why)) if filling::awaits_room(view, &why) => {
+                return AfterAnswer::Again(why);
+            }
             (Ask::Create { .. } | Ask::Restore { .. }, Answer::No(why)) => {
                 MoveChange::Retract { why, doubtful: doubt }
             }
@@ -112,6 +117,16 @@ fn waiting(view: &View<'_>, dp: &DataPartition) -> Next {
     if let Some(end) = withdrawn(view, dp) {
         return end;
     }
+    if is_automatic(dp, mv) && may_hold_only_version(cluster.state, dp, &mv.from) {
+        let why = format!(
+            "{} may have the only correct version of an extent: see cfs-master ctl scrub --status",
+            mv.from
+        );
+        return match mv.duty {
+            Some(_) => finish(Ending::Cancelled, Some(ApiError::internal(why))),
+            None => wait(why),
+        };
+    }
     if begin > 0 && mv.duty.is_none() {
         return wait_until(
             "the move starts within 5 s: moves requested together are sorted by weight",
@@ -122,7 +137,10 @@ fn waiting(view: &View<'_>, dp: &DataPartition) -> Next {
         if from_is_gone { RETRY_LACKING_AFTER.as_secs() as i64 } else { RETRY_AFTER_SECS };
     let again = secs_left(dp.decommission_retry_time, between, cluster.wall_secs);
     if again > 0 {
-        return wait_until(format!("retrying the move in {again} s: {}", mv.error), in_secs(again));
+        let blocker =
+            allowed::may_be_replaced(cluster, dp, &mv.from, true).err().filter(|_| !mv.raft_force);
+        let why = blocker.as_ref().map_or(mv.error.as_str(), ApiError::explanation);
+        return wait_until(format!("retrying the move in {again} s: {why}"), in_secs(again));
     }
     if allowed::has_unheard_hosts(cluster, dp) {
         return wait("the master leader has just changed: waiting for all hosts to report");
@@ -131,7 +149,7 @@ fn waiting(view: &View<'_>, dp: &DataPartition) -> Next {
     // A restart does not wait for a node that is down: the log might be cut meanwhile.
     let is_up = |addr: &str| cluster.heard_data_node(addr).1.is_active();
     let is_wanted =
-        |addr: &&String| **addr == mv.to.addr || (mv.transfer.skips_priming && is_up(addr));
+        |addr: &&String| (**addr == mv.to.addr || mv.transfer.skips_priming) && is_up(addr);
     if let Some(addr) = left.find(is_wanted) {
         if (mv.failures > 0 || mv.transfer.skips_priming) && view.lasted() < LATE_MAX + BACK_WITHIN
         {
@@ -179,13 +197,17 @@ fn withdrawn(view: &View<'_>, dp: &DataPartition) -> Option<Next> {
                 && **host == mv.from
                 && (is_lost()
                     || (cluster.heard_data_node(host).1.is_active()
-                        && !may_be_loading(cluster, PartitionKind::Data, host)))
+                        && (mv.why == Cause::DiskBroken.text()
+                            || !may_be_loading(cluster, PartitionKind::Data, host))))
         };
         life(cluster, dp, host) == Life::Dead && !is_replaced()
     };
+    let is_needless = (mv.raft_force && life(cluster, dp, &mv.from) == Life::Live)
+        || (mv.why == Cause::Damaged.text()
+            && is_complete(cluster.state, (mv.kind, mv.partition), &mv.from));
     if mv.failures > 0 {
         Some(finish(Ending::Failed, None))
-    } else if cluster.state.autopilot.as_ref().is_some_and(|it| !it.allows(duty)) {
+    } else if is_needless || cluster.state.autopilot.as_ref().is_some_and(|it| !it.allows(duty)) {
         Some(finish(Ending::Cancelled, None))
     } else {
         let host = dp.hosts.iter().find(is_down)?;

@@ -2,14 +2,16 @@
 //!
 //! Invariant: progress is counted from the partitions' records, never kept.
 
+use super::precedence::{is_stalled, Displaced, Rank};
 use crate::ids::PartitionId;
 use crate::liveness::Liveness;
 use crate::model::{
-    DataNode, DataPartition, DecommissionDisk, DecommissionStatus, DecommissionType, PartitionKind,
+    DataNode, DataPartition, DecommissionDisk, DecommissionStatus, DecommissionType,
+    IgnoredPartition, PartitionKind,
 };
 use crate::reports::Reports;
 use crate::state::State;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// An emptied data node that is silent for this long is removed, although it has not confirmed the
@@ -21,7 +23,11 @@ pub type DiskKey = (String, String);
 
 /// Partitions that are leaving disks, by disk and term.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Tally(BTreeMap<(String, String, u64), Count>);
+pub struct Tally {
+    counts: BTreeMap<(String, String, u64), Count>,
+    /// Partitions that a drain has skipped, and that no other operator's move occupies.
+    retried: BTreeSet<PartitionId>,
+}
 
 /// Partitions that have not left yet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -42,17 +48,30 @@ impl Tally {
                 dp.decommission_src_disk_path.to_string(),
                 dp.decommission_term,
             );
-            let count = tally.0.entry(key).or_default();
+            let count = tally.counts.entry(key).or_default();
             count.left += 1;
             count.paused += usize::from(dp.decommission_status == DecommissionStatus::PAUSE);
             count.failed += usize::from(has_failed(state, dp));
         }
+        for (_, it) in Displaced::all(state) {
+            let count =
+                tally.counts.entry((it.queued().from.clone(), it.disk, it.term)).or_default();
+            count.left += 1;
+            count.paused += usize::from(it.is_paused);
+        }
+        let skipped =
+            state.decommission_disks.values().flat_map(|it| it.ignore_decommission_dps.iter());
+        let is_retried = |id: &PartitionId| {
+            let mv = state.moves.get(&(PartitionKind::Data, *id));
+            mv.is_none_or(|mv| Rank::of_move(mv) != Rank::Operator)
+        };
+        tally.retried = skipped.map(|it| it.partition_id).filter(is_retried).collect();
         tally
     }
 
     pub fn count(&self, disk: &DecommissionDisk) -> Count {
         let key = (disk.src_addr.clone(), disk.disk_path.clone(), disk.decommission_term);
-        self.0.get(&key).copied().unwrap_or_default()
+        self.counts.get(&key).copied().unwrap_or_default()
     }
 }
 
@@ -72,7 +91,9 @@ pub fn standing(tally: &Tally, disk: &DecommissionDisk) -> DecommissionStatus {
     }
     let count = tally.count(disk);
     let aside = disk.ignore_decommission_dps.len() + disk.residual_decommission_dps.len();
-    let (left, failed) = (count.left + aside, count.failed + aside);
+    let is_retried = |it: &&IgnoredPartition| tally.retried.contains(&it.partition_id);
+    let retried = disk.ignore_decommission_dps.iter().filter(is_retried).count();
+    let (left, failed) = (count.left + aside, count.failed + aside - retried);
     match left {
         0 => DecommissionStatus::SUCCESS,
         _ if failed > 0 && failed >= left - count.paused => DecommissionStatus::FAIL,
@@ -96,6 +117,10 @@ pub fn leavers(state: &State, disk: &DecommissionDisk) -> Vec<PartitionId> {
     let of_disk = |dp: &&std::sync::Arc<DataPartition>| dp.decommission_src_disk_path == *path;
     let mut ids: Vec<PartitionId> =
         state.data_partitions_leaving(addr).filter(of_disk).map(|dp| dp.partition_id).collect();
+    let displaced = Displaced::all(state).filter(|(_, it)| it.is_of(disk));
+    ids.extend(displaced.map(|(first, _)| first.partition));
+    ids.sort_unstable();
+    ids.dedup();
     if disk.decommission_dp_total >= 0 {
         return ids;
     }
@@ -112,6 +137,16 @@ pub fn leavers(state: &State, disk: &DecommissionDisk) -> Vec<PartitionId> {
 
 /// Disks whose decommission may start now, highest weight first. `limit`: per node set, 0 for none.
 pub fn to_start(state: &State, limit: u32) -> Vec<DiskKey> {
+    to_start_beside(state, limit, |_| true)
+}
+
+/// The same where only some running drains hold a slot.
+#[doc(hidden)]
+pub fn to_start_beside(
+    state: &State,
+    limit: u32,
+    holds_slot: impl Fn(&DecommissionDisk) -> bool,
+) -> Vec<DiskKey> {
     let set_of = |disk: &DecommissionDisk| {
         state.data_node_by_addr(&disk.src_addr).map(|node| node.node_set_id)
     };
@@ -119,7 +154,7 @@ pub fn to_start(state: &State, limit: u32) -> Vec<DiskKey> {
     for disk in state
         .decommission_disks
         .values()
-        .filter(|disk| disk.decommission_status == DecommissionStatus::RUNNING)
+        .filter(|disk| disk.decommission_status == DecommissionStatus::RUNNING && holds_slot(disk))
     {
         *running.entry(set_of(disk)).or_insert(0u32) += 1;
     }
@@ -139,6 +174,15 @@ pub fn to_start(state: &State, limit: u32) -> Vec<DiskKey> {
         }
     }
     starting
+}
+
+/// The drain has moves, and none of them can progress. It holds no slot then.
+#[doc(hidden)]
+pub fn is_stuck(state: &State, disk: &DecommissionDisk) -> bool {
+    let skipped = disk.ignore_decommission_dps.iter().map(|it| it.partition_id);
+    let ids = leavers(state, disk).into_iter().chain(skipped);
+    let mut moves = ids.filter_map(|id| state.moves.get(&(PartitionKind::Data, id))).peekable();
+    moves.peek().is_some() && moves.all(|mv| mv.from != disk.src_addr || is_stalled(state, mv))
 }
 
 /// Does the node hold partitions that are not discarded?

@@ -269,27 +269,10 @@ pub fn mark(
 ) -> Move {
     let node = cluster.state.data_node_by_addr(from);
     let disk = dp.disk_on(from).unwrap_or_default().to_owned();
-    dp.reset_decommission();
-    dp.restore_replica = RestoreReplica::FORBIDDEN;
-    dp.decommission_type = request.kind;
-    dp.decommission_status = DecommissionStatus::MARKED;
-    dp.decommission_status_update_records.push(DecommissionStatusRecord {
-        condition: request.condition.clone(),
-        status: DecommissionStatus::MARKED.text(),
-        time: stamp.text.clone(),
-        ..DecommissionStatusRecord::default()
-    });
-    dp.decommission_src_addr = from.into();
-    dp.decommission_src_disk_path = disk.into();
-    dp.decommission_dst_addr = request.to.as_str().into();
-    dp.decommission_dst_addr_specify = !request.to.is_empty();
-    dp.decommission_dst_node_set = request.to_set;
-    dp.decommission_raft_force = raft_force;
-    dp.decommission_term = request.term;
-    dp.decommission_weight = weight;
+
     let peer = dp.peers.iter().find(|peer| peer.addr == from);
     let relay = dp.has_special_replica_num() && !raft_force;
-    Move {
+    let mv = Move {
         kind: PartitionKind::Data,
         partition: dp.partition_id,
         volume: dp.vol_id,
@@ -313,7 +296,37 @@ pub fn mark(
         term: stamp.term,
         steps: vec![StepTaken { step: "requested".into(), at: stamp.secs, error: String::new() }],
         ..Move::default()
-    }
+    };
+    set_marks(dp, &mv, &disk, (request.kind, request.term));
+    dp.decommission_dst_addr = request.to.as_str().into();
+    dp.decommission_status_update_records.push(DecommissionStatusRecord {
+        condition: request.condition.clone(),
+        status: DecommissionStatus::MARKED.text(),
+        time: stamp.text.clone(),
+        ..DecommissionStatusRecord::default()
+    });
+    mv
+}
+
+/// Writes a queued decommission into the partition's record, as v3.5.3 has it.
+pub(super) fn set_marks(
+    dp: &mut DataPartition,
+    mv: &Move,
+    disk: &str,
+    (kind, term): (DecommissionType, u64),
+) {
+    dp.reset_decommission();
+    dp.restore_replica = RestoreReplica::FORBIDDEN;
+    dp.decommission_type = kind;
+    dp.decommission_status = DecommissionStatus::MARKED;
+    dp.decommission_src_addr = mv.from.as_str().into();
+    dp.decommission_src_disk_path = disk.into();
+    dp.decommission_dst_addr = mv.to.addr.as_str().into();
+    dp.decommission_dst_addr_specify = mv.to_given;
+    dp.decommission_dst_node_set = mv.to_set;
+    dp.decommission_raft_force = mv.raft_force;
+    dp.decommission_term = term;
+    dp.decommission_weight = mv.weight;
 }
 
 #[cfg(test)]

@@ -9,6 +9,8 @@
 //! * The partition's record shows nothing of the move but that the partition recovers.
 
 pub mod allowed;
+#[doc(hidden)]
+pub mod size;
 pub mod target;
 #[cfg(test)]
 mod tests;
@@ -331,6 +333,9 @@ fn repairing(view: &View<'_>, mp: &MetaPartition) -> Next {
         Next::Change(view.give_up(ApiError::internal(format!("New replica {to} is unavailable"))))
     };
     let timeout = cluster.rules.meta_replica_timeout;
+    if life(cluster, mp, to) == Life::Unknown {
+        return wait(format!("waiting for a report from {to}"));
+    }
     if life(cluster, mp, to) != Life::Live {
         let heard = view.replica(to).map(|replica| replica.heard_at()).max(view.memory.since);
         return match cluster.now.saturating_sub(heard.unwrap_or(cluster.now)) > timeout {

@@ -22,9 +22,13 @@ pub mod leftover;
 pub mod mark;
 pub mod meta;
 pub mod movable;
+#[doc(hidden)]
+pub mod precedence;
 pub mod queue;
 pub mod replica_meta;
 pub mod room;
+#[doc(hidden)]
+pub mod settling;
 #[cfg(test)]
 mod stage;
 #[cfg(test)]
@@ -394,4 +398,5 @@ fn source(peers: &InternedList<Peer>, mv: &Move) -> Peer {
 pub(crate) fn advance(mv: &mut Move, phase: Phase) {
     assert!(LEGAL.contains(&(mv.phase, phase)), "a move goes from {:?} to {phase:?}", mv.phase);
     mv.phase = phase;
+    mv.extra.set_part(&settling::Settling::default());
 }

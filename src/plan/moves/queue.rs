@@ -2,8 +2,11 @@
 //!
 //! The use of each limit is counted from the moves themselves, so there are no tokens to release.
 
-use super::room::{size_of, Incoming};
+use super::precedence::{is_automatic, is_stalled};
+use super::room::{has_free_space, may_be_reserved, size_of, Incoming};
+use super::settling::is_settling;
 use super::{allowed, mark, MoveChange, BACK_WITHIN, LATE_MAX};
+use crate::autopilot::Cause;
 use crate::cluster::Cluster;
 use crate::ids::{NodeSetId, VolumeId};
 use crate::limits::DATA_NODE_RESERVED;
@@ -11,6 +14,8 @@ use crate::model::{
     DataPartition, DecommissionStatus, DecommissionType, Move, PartitionKind, Phase, Task,
 };
 use crate::mutants::mutant;
+use crate::overdue::Overdue;
+use crate::partition::live_hosts;
 use crate::placement::{self, data_target, refuse_same_machine, Random, Selectors};
 use crate::racks;
 use crate::state::State;
@@ -24,6 +29,8 @@ pub const SET_LIMIT_DEFAULT: usize = 10;
 
 /// After so many failed attempts a move no longer waits for a target in its zone.
 const ZONE_TRIES: u32 = 4;
+/// How long an operator's move waits for a scrub, seconds.
+const SCRUB_AWAITED_SECS: u64 = 3_600;
 
 /// How much of each limit is in use.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -37,18 +44,29 @@ pub struct Loads {
     pub volumes: BTreeMap<VolumeId, (usize, usize)>,
     /// Bytes on their way to each disk; counted when a move first needs it.
     incoming: Option<Incoming>,
+    /// As `volumes`, of the partitions that are not full.
+    unfilled: BTreeMap<VolumeId, (usize, usize)>,
+    overdue: Option<Overdue>,
 }
 
 impl Loads {
-    /// Counts the decommissions under way. Paused ones do not count: they may stay so for any time.
+    /// Counts the decommissions under way. Stalled ones do not count: they may stay so for any time.
     pub fn of(state: &State) -> Self {
         let mut loads = Self::default();
         let under_way = state
             .moves
             .values()
             .filter(|mv| mv.kind == PartitionKind::Data && mv.task.is_decommission());
-        for mv in under_way.filter(|mv| mv.phase != Phase::Waiting && !is_paused(state, mv)) {
-            loads.add(state, mv.volume, &mv.to.addr, (&mv.repaired_from, &mv.repaired_from_disk));
+        for mv in under_way.filter(|mv| mv.phase != Phase::Waiting && !is_stalled(state, mv)) {
+            match is_settling(mv) {
+                true => loads.of_volume(state, mv.volume).0 += 1,
+                false => loads.add(
+                    state,
+                    mv.volume,
+                    &mv.to.addr,
+                    (&mv.repaired_from, &mv.repaired_from_disk),
+                ),
+            }
         }
         loads
     }
@@ -69,14 +87,62 @@ impl Loads {
             .or_insert_with(|| (0, state.data_partitions_of_volume(volume).count()))
     }
 
-    /// At most half of a volume's partitions are repaired at a time. v3.5.3 has no such limit, and
-    /// its clients fail to write when most are.
-    fn leaves_enough(&mut self, state: &State, volume: VolumeId) -> Result<(), String> {
-        let (repaired, all) = *self.of_volume(state, volume);
-        match repaired > 0 && (repaired + 1) * 2 > all {
-            true => Err(format!("{repaired} of the volume's {all} data partitions are being repaired, which is the limit")),
-            false => Ok(()),
+    /// At most half of a volume's partitions are repaired at a time, and half of those that are not full.
+    /// v3.5.3 has no such limit, and its clients fail to write when most are.
+    fn leaves_enough(&mut self, cluster: &Cluster<'_>, dp: &DataPartition) -> Result<(), String> {
+        let all = (*self.of_volume(cluster.state, dp.vol_id), "data partitions");
+        let unfilled =
+            self.unfilled(cluster, dp).map(|it| (*it, "data partitions with free space"));
+        match [all]
+            .into_iter()
+            .chain(unfilled)
+            .find(|((some, all), _)| *some > 0 && (some + 1) * 2 > *all)
+        {
+            Some(((repaired, all), what)) => Err(format!(
+                "{repaired} of the volume's {all} {what} are being repaired, which is the limit"
+            )),
+            None => Ok(()),
         }
+    }
+
+    /// `None` if this partition is full.
+    fn unfilled(
+        &mut self,
+        cluster: &Cluster<'_>,
+        dp: &DataPartition,
+    ) -> Option<&mut (usize, usize)> {
+        let state = cluster.state;
+        let count = || {
+            let ids = state.data_partitions_of_volume(dp.vol_id).map(|it| it.partition_id);
+            ids.filter(|id| has_free_space(cluster, *id)).fold((0, 0), |(repaired, all), id| {
+                let mv = state.moves.get(&(PartitionKind::Data, id));
+                let runs = mv.is_some_and(|mv| {
+                    mv.task.is_decommission()
+                        && mv.phase != Phase::Waiting
+                        && !is_stalled(state, mv)
+                });
+                (repaired + usize::from(runs), all + 1)
+            })
+        };
+        has_free_space(cluster, dp.partition_id)
+            .then(|| self.unfilled.entry(dp.vol_id).or_insert_with(count))
+    }
+
+    /// The replica may have overwrites that all others lost with their power, and a scrub can still find
+    /// that out. An operator's move waits for a limited time.
+    fn awaits_scrub(&mut self, cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move) -> bool {
+        let overdue = self.overdue.get_or_insert_with(|| Overdue::of(cluster.state));
+        overdue.may_be_only_right(dp, &mv.from, "")
+            && live_hosts(cluster, dp).len() == dp.hosts.len()
+            && mark::bad_hosts(cluster.reports, dp).is_empty()
+            && !mv.raft_force
+            && match is_automatic(dp, mv) {
+                true => mv.why != Cause::DiskBroken.text(),
+                false => {
+                    mv.asked.abs_diff(cluster.wall_secs) < SCRUB_AWAITED_SECS
+                        && !cluster.state.damage.contains_key(&dp.partition_id)
+                }
+            }
     }
 }
 
@@ -142,6 +208,9 @@ pub fn start(
             ),
         );
     }
+    if dp.has_host(&mv.from) && loads.awaits_scrub(cluster, dp, mv) {
+        return Start::Wait("the other hosts have restarted, and may have lost overwrites: the partition is scrubbed first".into());
+    }
     if !mv.to_given && dp.has_host(&mv.from) && dp.hosts.len() > usize::from(dp.replica_num) {
         // There is one replica too many: it needs no replacement.
         return Start::Change(MoveChange::Begin {
@@ -153,7 +222,7 @@ pub fn start(
     if let Some(why) = source_is_busy(cluster, loads, &first, &disk) {
         return Start::Wait(why);
     }
-    if let Err(why) = loads.leaves_enough(cluster.state, dp.vol_id) {
+    if let Err(why) = loads.leaves_enough(cluster, dp) {
         return Start::Wait(why);
     }
     let incoming = loads.incoming.get_or_insert_with(|| Incoming::of(cluster, None));
@@ -186,6 +255,11 @@ pub fn start(
         {
             return Start::Wait(why.to_string())
         }
+        Err(why) if why.msg != placement::NO_SPARE_NODE && may_be_reserved(cluster, dp, None) => {
+            return Start::Wait(format!(
+                "other new replicas reserve disk space for a moment: {why}"
+            ))
+        }
         // Nodes report to a new leader within seconds, but the next attempt is minutes away.
         Err(why) if cluster.reports.presumes(cluster.now) => return Start::Wait(why.to_string()),
         Err(why) if !mv.to_given && frees_a_node_soon(cluster, dp, |_| true) => {
@@ -214,6 +288,7 @@ pub fn start(
         ));
     }
     loads.add(cluster.state, dp.vol_id, &to, (&first, &disk));
+    loads.unfilled(cluster, dp).into_iter().for_each(|it| it.0 += 1);
     loads.incoming.iter_mut().for_each(|incoming| incoming.add(&to, None, size_of(cluster, id)));
     Start::Change(MoveChange::Begin { to: node.peer(), repaired_from: (first, disk), old_first })
 }
@@ -415,7 +490,8 @@ mod tests {
             }
             let mut loads = Loads::default();
             let mut begun = 0;
-            while loads.leaves_enough(&world.state, volume.id).is_ok() && begun < all {
+            let dp = &world.state.data_partitions[&crate::ids::PartitionId(1)];
+            while loads.leaves_enough(&world.view(), dp).is_ok() && begun < all {
                 loads.add(&world.state, volume.id, "", ("", ""));
                 begun += 1;
             }

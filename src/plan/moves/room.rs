@@ -1,11 +1,14 @@
 //! Whether a disk has room for a new data replica, beside those on their way to it.
 
 use crate::cluster::Cluster;
+use crate::copies::ended_within;
 use crate::ids::PartitionId;
 use crate::limits::DATA_NODE_RESERVED;
-use crate::model::{PartitionKind, PartitionStatus};
+use crate::model::{DataPartition, Move, PartitionKind, PartitionStatus, Phase};
 use crate::wire::reply::ApiError;
+use crate::wire::report::DiskStat;
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 /// Bytes that moves have still to bring, by node and disk. Until its node has chosen the disk, a
 /// replica counts for each one.
@@ -15,6 +18,41 @@ pub struct Incoming(BTreeMap<(String, Option<String>), u64>);
 /// The bytes of a data partition, as last reported.
 pub fn size_of(cluster: &Cluster<'_>, id: PartitionId) -> u64 {
     cluster.reports.data_partition(id).map_or(0, |reported| reported.used())
+}
+
+/// A reservation has ended, and the node has reported that, this long after a step of its move.
+pub(crate) const RESERVED_WITHIN: Duration = Duration::from_secs(120);
+
+/// The node's refusal, or that of [`Incoming::full_disks`].
+pub(crate) fn lacks_room(why: &ApiError) -> bool {
+    why.msg.contains("No disk space to create a data partition")
+        || why.msg.contains("has room for the replica")
+}
+
+/// A small disk of this node, or of any, may look full because of another partition's move: while a new
+/// replica is paused, its node reserves the whole size of a partition for it.
+#[doc(hidden)]
+pub fn may_be_reserved(cluster: &Cluster<'_>, dp: &DataPartition, node: Option<&str>) -> bool {
+    let (state, wall) = (cluster.state, cluster.wall_secs);
+    let is_recent = |mv: &&Move| match mv.phase {
+        Phase::Waiting => false,
+        Phase::Creating | Phase::Priming => true,
+        _ => mv.since.abs_diff(wall) < RESERVED_WITHIN.as_secs(),
+    };
+    let ended = ended_within(state, RESERVED_WITHIN.as_secs() as i64, wall).map(|past| &past.last);
+    state.moves.values().map(|mv| &**mv).filter(is_recent).chain(ended).any(|mv| {
+        let size = state.volumes.get(&mv.volume).map_or(0, |it| it.data_partition_size);
+        let is_small = |disk: &DiskStat| disk.available <= size.saturating_add(DATA_NODE_RESERVED);
+        (mv.kind == PartitionKind::Data && mv.partition != dp.partition_id)
+            && node.is_none_or(|node| node == mv.to.addr)
+            && cluster.data_node(&mv.to.addr).disk_stats.iter().any(is_small)
+    })
+}
+
+/// The partition is not full.
+pub(super) fn has_free_space(cluster: &Cluster<'_>, id: PartitionId) -> bool {
+    let total = cluster.reports.data_partition(id).and_then(|it| it.total());
+    total.is_none_or(|total| total.saturating_sub(size_of(cluster, id)) > DATA_NODE_RESERVED)
 }
 
 impl Incoming {

@@ -6,6 +6,7 @@ use super::node_set_selector::Set;
 use crate::cluster::Cluster;
 use crate::ids::{NodeId, NodeSetId};
 use crate::liveness::Liveness;
+use crate::maintenance::is_in_maintenance;
 use crate::model::{MediaType, PartitionKind, Zone};
 use crate::racks::{Rack, RackLevel};
 use crate::reports::sum;
@@ -44,8 +45,13 @@ impl<'a> Census<'a> {
                     let liveness = reports.data_liveness(&record.addr, self.cluster.now);
                     let fit = data_node_fit(record, report, liveness, self.cluster.rules);
                     let sizes = report.map_or((0, 0, 0), |r| (r.total, r.used, r.available));
-                    let node =
-                        self.node(record.id, &record.addr, sizes, fit, data_node_offline(record));
+                    let node = self.node(
+                        record.id,
+                        (&record.addr, record.effective_zone_name()),
+                        sizes,
+                        fit,
+                        data_node_offline(record),
+                    );
                     Counted { node, to_be_offline: record.to_be_offline, liveness }
                 })
                 .collect(),
@@ -62,7 +68,13 @@ impl<'a> Census<'a> {
                     };
                     let sizes = report.map_or((0, 0, 0), |r| (r.total, r.used, r.available()));
                     Counted {
-                        node: self.node(record.id, &record.addr, sizes, fit, leaving),
+                        node: self.node(
+                            record.id,
+                            (&record.addr, record.effective_zone_name()),
+                            sizes,
+                            fit,
+                            leaving,
+                        ),
                         to_be_offline: leaving,
                         liveness,
                     }
@@ -76,7 +88,7 @@ impl<'a> Census<'a> {
     fn node(
         &self,
         id: NodeId,
-        addr: &'a str,
+        (addr, zone): (&'a str, &str),
         (total, used, available): (u64, u64, u64),
         fit: Fit,
         offline: bool,
@@ -84,8 +96,10 @@ impl<'a> Census<'a> {
         let is_uncertain = (fit == Fit::Presumed && !self.presume)
             || may_have_other_id(self.cluster, self.kind, id, addr);
         let fit = if is_uncertain { Fit::No } else { fit };
-        // A node that did not answer a creation is taken only if the others do not suffice.
-        let fit = if self.cluster.reports.leaves_creations_unanswered(addr, self.cluster.now) {
+        // These are taken only if the others do not suffice.
+        let fit = if self.cluster.reports.leaves_creations_unanswered(addr, self.cluster.now)
+            || is_in_maintenance(self.cluster, addr, zone)
+        {
             fit.min(Fit::Presumed)
         } else {
             fit

@@ -38,6 +38,7 @@ use crate::limits::{silent_node_avoided_for, NODE_TIMEOUT};
 use crate::model::{MediaType, PartitionKind};
 use crate::state::ByText;
 use imbl::{OrdMap, OrdSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -67,6 +68,19 @@ pub struct Reports {
     /// Disk paths, each kept once.
     texts: OrdSet<Arc<str>>,
     pub newcomers: Newcomers,
+    silent: Arc<Silent>,
+}
+
+/// What is known of nodes whose reports are late, by address.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Silent {
+    /// They accept heartbeats, and their reports may hang on a silent master.
+    pub awaited: BTreeSet<String>,
+    /// One of these has never reported to this leader.
+    pub is_first_report_due: bool,
+    /// They accept connections, and do not respond.
+    pub frozen: BTreeSet<String>,
 }
 
 impl Reports {
@@ -87,7 +101,17 @@ impl Reports {
 
     /// This leader is new, and trusts the records about nodes that have not reported yet.
     pub fn presumes(&self, now: Duration) -> bool {
-        self.age(now) < self.last_asked + NODE_TIMEOUT
+        self.age(now) < self.last_asked + NODE_TIMEOUT || self.silent.is_first_report_due
+    }
+
+    #[doc(hidden)]
+    pub fn silent(&self) -> &Silent {
+        &self.silent
+    }
+
+    #[doc(hidden)]
+    pub fn set_silent(&mut self, silent: Silent) {
+        self.silent = Arc::new(silent);
     }
 
     /// When this master became leader.
@@ -200,7 +224,10 @@ impl Reports {
             }
         };
         let (heard, lived, fresh) = node.unwrap_or_default();
-        (heard, Liveness::of(heard.max(lived), fresh, self.since + self.last_asked, now))
+        match Liveness::of(heard.max(lived), fresh, self.since + self.last_asked, now) {
+            Liveness::Inactive if self.silent.awaited.contains(addr) => (heard, Liveness::Unknown),
+            liveness => (heard, liveness),
+        }
     }
 
     /// Reserves `bytes` on a data node. Its heartbeats replace the value after 18 s.

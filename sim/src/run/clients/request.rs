@@ -124,7 +124,7 @@ pub fn outcome(op: &Op, answer: Result<Answer, CallError>) -> Outcome {
         return Outcome::Unknown(format!("no envelope: {}", text()));
     };
     let msg = reply["msg"].as_str().unwrap_or_default().to_owned();
-    match (reply["code"].as_i64(), op) {
+    match (envelope::sdk_code(&reply), op) {
         (Some(0), Op::Get { volume }) => Outcome::Done(vec![seen(volume.clone(), &reply["data"])]),
         (Some(0), Op::List) => {
             let volumes = reply["data"].as_array().map(Vec::as_slice).unwrap_or_default();

@@ -2,7 +2,7 @@
 
 use crate::checks::ids::{Ids, Space};
 use crate::checks::transitions::{self, Shape};
-use crate::checks::{autopilot, first_host, placement, replies, Violation};
+use crate::checks::{autopilot, blame, first_host, placement, replies, Violation};
 use crate::nodes::{Fleet, Kind};
 use crate::run::routes;
 use crate::tally;
@@ -13,7 +13,7 @@ use imbl::OrdMap;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// G10, G12 and P1 to P6, and tells the nodes of new first hosts. For each change once, whichever master shows it.
+/// G10, G12, T10 and P1 to P6, and tells the nodes of new first hosts. For each change once, whichever master shows it.
 pub fn look_at_hosts(fleet: &Fleet, last: &State, state: &State) -> Result<(), Violation> {
     for (id, old, new) in changes(&last.data_partitions, &state.data_partitions) {
         if let Some(first) = new.and_then(|new| new.hosts.first()) {
@@ -22,6 +22,9 @@ pub fn look_at_hosts(fleet: &Fleet, last: &State, state: &State) -> Result<(), V
         if let Some((old, new)) = old.zip(new) {
             first_host::check(old, new, |host| fleet.is_complete(host, id.0))?;
         }
+    }
+    for (id, damage) in written(&last.damage, &state.damage) {
+        blame::check(damage, |host| fleet.is_intact(host, id.0))?;
     }
     for (_, old, new) in changes(&last.moves, &state.moves) {
         tally::count(tally::MOVE_STEPS);

@@ -10,7 +10,7 @@ use crate::run::holdings;
 use ::http::Method;
 use bytes::Bytes;
 use cfs_master::env::Env;
-use cfs_master::model::PartitionKind;
+use cfs_master::model::{PartitionKind, Phase};
 use cfs_master::plan::partition::Partition;
 use cfs_master::state::State;
 use serde_json::Value;
@@ -139,7 +139,7 @@ fn look<P: Partition>(
     if copies::counted(state, (P::KIND, id)).iter().filter(lives).count() < wanted {
         truth.short.insert(name.clone());
     }
-    if state.moves.contains_key(&(P::KIND, id)) {
+    if state.moves.get(&(P::KIND, id)).is_some_and(|mv| mv.phase != Phase::Waiting) {
         return;
     }
     if hosts.len() != wanted {

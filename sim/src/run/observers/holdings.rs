@@ -160,7 +160,19 @@ fn has_spare_node(state: &State, mv: &Move, lost: &[String]) -> bool {
     })
 }
 
+/// P10: the partitions of lost nodes that could be healed now, while `heal` has no move at all.
+pub fn held_up(state: &State, fleet: &Fleet) -> Vec<PartitionKey> {
+    let is_healing = state.moves.values().any(|mv| mv.duty == Some(Duty::Heal));
+    let outages = state.autopilot.iter().flat_map(|it| &it.outages);
+    let lost: Vec<String> = outages.filter(|it| it.1.is_lost).map(|it| it.0.clone()).collect();
+    match is_healing || lost.is_empty() || state.restored.is_some() {
+        true => Vec::new(),
+        false => unhealed(state, fleet, &lost),
+    }
+}
+
 /// P9: the partitions that the autopilot has still to heal. They have a quorum and a spare node, and no brake is shown.
+/// A queued move of another replica is no excuse.
 pub fn unhealed(state: &State, fleet: &Fleet, lost: &[String]) -> Vec<PartitionKey> {
     let (record, mut found) = (record_of(state), Vec::new());
     let is_due = |addr: &&String| {
@@ -178,9 +190,11 @@ pub fn unhealed(state: &State, fleet: &Fleet, lost: &[String]) -> Vec<PartitionK
             let repair = Move { kind, partition, from: addr.clone(), ..Move::default() };
             let can =
                 fleet.leader_of(of, partition.0).is_some() && !misses(state, fleet, &repair, lost);
-            found.extend(
-                (can && !state.moves.contains_key(&(kind, partition))).then_some((kind, partition)),
-            );
+            let is_free = state.moves.get(&(kind, partition)).is_none_or(|mv| {
+                let has_source = copies::counted(state, (kind, partition)).contains(&mv.from);
+                mv.phase == Phase::Waiting && mv.from != *addr && has_source
+            });
+            found.extend((can && is_free).then_some((kind, partition)));
         }
     }
     found

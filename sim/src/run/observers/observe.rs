@@ -5,6 +5,7 @@ use crate::checks::cluster_state::TakenOff;
 use crate::checks::delays::Delays;
 use crate::checks::digests::Digests;
 use crate::checks::exemptions::Exemption;
+use crate::checks::healing::Healing;
 use crate::checks::ids::Ids;
 use crate::checks::lag::Lag;
 use crate::checks::leaders::Leaders;
@@ -17,6 +18,7 @@ use crate::run::changes::{
 use crate::run::cluster::Cluster;
 use crate::run::crash_point::STATE_DIR;
 use crate::run::glimpse::{Glimpse, Glimpses, Row};
+use crate::run::holdings::held_up;
 use crate::run::log_view;
 use crate::run::operator::Distrusted;
 use crate::run::takeovers::Takeovers;
@@ -58,6 +60,7 @@ pub struct Observer {
     promises: Promises,
     delays: Delays,
     claims: Claims,
+    healing: Healing,
     /// By master and term.
     lag: Option<((usize, u64), Lag)>,
     /// A client has made the inode ranges so short that nodes outrun any master.
@@ -93,6 +96,7 @@ impl Observer {
             promises: Promises::default(),
             delays: Delays::default(),
             claims: Claims::default(),
+            healing: Healing::default(),
             lag: None,
             has_short_ranges: false,
             watch,
@@ -236,6 +240,9 @@ impl Observer {
         let last = std::mem::replace(&mut self.newest, newest);
         look_at_hosts(cluster.fleet(), &last, state)?;
         look_at_zones(cluster.fleet(), &last, state)?;
+        if let Some(record) = &state.autopilot {
+            self.healing.observe(record.clock, held_up(state, cluster.fleet()))?;
+        }
         self.has_short_ranges |=
             state.settings.meta_partition_inode_id_step < Rules::default().inode_step;
         for (_, record) in written(&last.audited, &state.audited) {

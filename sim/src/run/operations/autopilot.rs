@@ -202,7 +202,7 @@ impl Desk {
         self.expect(lost.is_none(), format!("every replica is complete: {lost:?}"))
     }
 
-    /// A volume is moved to another zone, or gains replicas.
+    /// A volume is moved to another zone, or gains and loses replicas.
     pub(super) async fn reshape(&mut self) -> Judged {
         self.pilot("set?wait=1m").await?;
         let update = format!("/vol/update?name={OWN}&authKey={AUTH_KEY}");
@@ -210,13 +210,13 @@ impl Desk {
             self.create(OWN, &format!("dpCount=3&replicaNum=1&{}", self.zones(false))).await?;
             self.is_refused(&format!("{update}&replicaNum=3")).await?;
             self.fails_over = self.stream.chance(300);
-            for count in [2, 3] {
+            for count in [2, 3, 2, 1] {
                 self.order(&format!("{update}&replicaNum={count}")).await?;
                 let has_all = |it: &Self| {
                     it.holders(Kind::Data, OWN).values().all(|it| it.len() == count)
                         && it.state().moves.is_empty()
                 };
-                self.until(MOVED_WITHIN, "each partition gains a replica", has_all).await?;
+                self.until(MOVED_WITHIN, "each partition has the new count", has_all).await?;
             }
         } else if self.is_set("faultDomain") {
             return Ok(());

@@ -9,7 +9,7 @@ use serde_json::{json, Value};
 use std::collections::BTreeSet;
 
 /// An extent of two pages that every partition has.
-const EXTENT: u64 = 1_025;
+pub(super) const EXTENT: u64 = 1_025;
 const SCRUBBED: &str = "scrubbed";
 
 impl Desk {
@@ -71,7 +71,7 @@ impl Desk {
     }
 
     /// Runs a scrub. Returns the extent, the sorted nodes and the certainty of each finding.
-    async fn scrub_with(&mut self, params: &str) -> Judged<Value> {
+    pub(super) async fn scrub_with(&mut self, params: &str) -> Judged<Value> {
         const STATUS: &str = "/scrub/status?format=json";
         self.order(&format!("/scrub/start?{params}&format=json")).await?;
         self.shows(STATUS, MOVED_WITHIN, "no running scrub", |it| it["Running"] == json!([]))

@@ -46,11 +46,20 @@ pub enum Chore {
     CleanUp,
     Explain,
     KeepBudgets,
+    LosePower,
+    HalfDelete,
+    HideDamage,
+    StoreMeta,
+    DrainBesideDead,
+    SilenceLeader,
+    ReturnReplica,
+    CopySlowly,
+    HealPair,
 }
 
 impl Chore {
     /// Those that any cluster can have. One with many variants is listed several times.
-    const DRAWN: [Self; 37] = {
+    const DRAWN: [Self; 46] = {
         use Chore::*;
         [
             DrainNode,
@@ -90,6 +99,15 @@ impl Chore {
             Explain,
             KeepBudgets,
             KeepBudgets,
+            LosePower,
+            HalfDelete,
+            HideDamage,
+            StoreMeta,
+            DrainBesideDead,
+            SilenceLeader,
+            ReturnReplica,
+            CopySlowly,
+            HealPair,
         ]
     };
 
@@ -104,15 +122,16 @@ impl Chore {
         use Chore::*;
         match self {
             DrainNode | DrainDisk | BreakDisk | DrainMetaNode | Balance => "O1",
-            Scrub | RepairReplicas => "O2",
-            Restart => "O3",
+            Scrub | RepairReplicas | LosePower | HalfDelete | HideDamage => "O2",
+            Restart | SilenceLeader => "O3",
             Place | PlaceUnheard | PlaceByKeys | Tier | UseRacks | SelectSets => "O4",
             Fill | Split => "O5",
             Protect | Encrypt | Authenticate => "O6",
             Cache => "O7",
             Race => "O9",
-            HealNode | HealReplica | Reshape | EvenOut | KeepBudgets => "O10",
-            WatchMove => "O11",
+            HealNode | HealReplica | Reshape | EvenOut | KeepBudgets | DrainBesideDead
+            | HealPair => "O10",
+            WatchMove | StoreMeta | ReturnReplica | CopySlowly => "O11",
             SetQuotas => "O12",
             CleanUp => "O13",
             Explain => "O14",

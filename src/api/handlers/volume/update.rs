@@ -8,10 +8,12 @@ use crate::api::params::Params;
 use crate::go::number::parse_int;
 use crate::limits::GIB;
 use crate::model::{ClassQuota, StorageClass, Volume, VolumeType};
+use crate::plan::autopilot::Lowered;
 use crate::plan::storage_class::{class_name, class_names, CLASS_NUMBERS};
 use crate::state::State;
 use crate::wire::reply::{errors, ApiError};
 use md5::{Digest, Md5};
+use std::collections::BTreeSet;
 
 /// Data partitions that a refusal names at most.
 const NAMED_PARTITIONS_MAX: usize = 21;
@@ -183,6 +185,14 @@ fn replicas(p: &Params, state: &State, present: &Volume, v: &mut Volume) -> Resu
             ))
             .more(format!("wait until each data partition has {now} replicas")));
         }
+        let nodes = possible_hosts(state, v);
+        if is_raised && nodes < count as usize {
+            return Err(ApiError::param(format!(
+                "{count} replicas need {count} data nodes, and the volume can use {nodes}"
+            ))
+            .more("add data nodes first"));
+        }
+        v.extra.set_part(&Lowered(!is_raised));
     }
     let wrong = if v.vol_type == VolumeType::HOT {
         count == 0 || (count < 3 && !v.follower_read)
@@ -200,6 +210,23 @@ fn replicas(p: &Params, state: &State, present: &Volume, v: &mut Volume) -> Resu
     }
     v.dp_replica_num = u8::try_from(count).map_err(|_| ApiError::bad_key("replicaNum"))?;
     Ok(())
+}
+
+/// The data nodes that may ever hold replicas of one partition, by the volume's zones and media. Those
+/// that are down count: they may return.
+fn possible_hosts(state: &State, volume: &Volume) -> usize {
+    let legacy = state.settings.legacy_data_media_type;
+    let zones: Vec<&str> = volume.zone_name.split(',').filter(|it| !it.is_empty()).collect();
+    let partitions = state.data_partitions_of_volume(volume.id);
+    let media: BTreeSet<_> = partitions.map(|it| it.effective_media_type(legacy)).collect();
+    let usable = state.data_nodes.values().filter(|it| {
+        !it.to_be_offline
+            && (volume.cross_zone || zones.is_empty() || zones.contains(&it.effective_zone_name()))
+    });
+    let usable: Vec<_> = usable.collect();
+    let of_media =
+        |media| usable.iter().filter(|it| it.effective_media_type(legacy) == media).count();
+    media.into_iter().map(of_media).min().unwrap_or(usable.len())
 }
 
 /// The paths of a comma list, shortest first, without those inside another one.

@@ -37,6 +37,7 @@ pub async fn prepare_restart(ctx: Ctx) -> Result<Reply, ApiError> {
     }
     let mut view = RestartView { ok: false, led: 0, leads: 0, stop: may_stop(&ctx, &addrs).await? };
     if view.stop.ok {
+        run::note_restart(&ctx.master).await?;
         let relieved = nodes.into_iter().map(|addr| run::relieve_of_leaders(&ctx.master, addr));
         for (led, leads) in futures::future::join_all(relieved).await {
             (view.led, view.leads) = (view.led + led, view.leads + leads);

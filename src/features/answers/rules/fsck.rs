@@ -1,12 +1,13 @@
 //! Compares what the records, the raft groups and the nodes say of each partition.
 
-use crate::ids::PartitionId;
-use crate::model::{DataPartition, InternedList, PartitionKind, Volume};
+use crate::ids::{PartitionId, VolumeId};
+use crate::model::{DataPartition, InternedList, Move, PartitionKind, Phase, Volume};
 use crate::plan::cluster::Cluster;
 use crate::plan::copies::describe;
 use crate::plan::life::Life;
 use crate::plan::partition::{leader, lives, Findings, Found, Partition};
 use crate::plan::strays::{self, Stray};
+use crate::state::State;
 use crate::wire::peer::Peer;
 use crate::wire::reply::quoted;
 use std::collections::BTreeSet;
@@ -90,9 +91,19 @@ fn look_at<'a, P: Partition>(
     }
 }
 
+/// While such a move is in progress, records and raft group differ on purpose.
+fn has_begun(mv: &Move) -> bool {
+    mv.phase != Phase::Waiting
+}
+
+/// The partitions that are not checked, in all volumes or in one.
+pub(crate) fn skipped(state: &State, volume: Option<VolumeId>) -> usize {
+    let asked = state.moves.values().filter(|mv| volume.is_none_or(|it| it == mv.volume));
+    asked.filter(|mv| has_begun(mv)).count()
+}
+
 fn look<P: Partition>(cluster: &Cluster<'_>, partition: &P, found: &mut Vec<Mismatch>) {
-    // While a move is in progress they differ on purpose.
-    if cluster.state.moves.contains_key(&(P::KIND, partition.id())) {
+    if cluster.state.moves.get(&(P::KIND, partition.id())).is_some_and(|mv| has_begun(mv)) {
         return;
     }
     let mut say = |what: String| {

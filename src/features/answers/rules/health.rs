@@ -4,6 +4,7 @@ mod advice;
 mod autopilot;
 mod masters;
 mod nodes;
+mod scrub;
 mod services;
 mod volumes;
 
@@ -15,10 +16,11 @@ use crate::model::PartitionKey;
 use crate::model::{PartitionKind, Phase, QuietKind, Silence};
 use crate::plan::autopilot::{record_of, Status};
 use crate::plan::cluster::Cluster;
-use crate::plan::copies::describe;
+
 use crate::plan::liveness::Liveness;
 use crate::plan::maintenance::{maintained, quiet};
 use crate::plan::margin::Margins;
+use crate::plan::moves::precedence::is_stalled;
 use crate::plan::partition::{Found, Trouble, Troubled};
 use crate::plan::safeguards::Safeguards;
 use crate::wire::reply::printable;
@@ -62,6 +64,11 @@ pub struct Problem {
 }
 
 /// Every code, for requests that mute one.
+pub(crate) fn codes() -> Vec<&'static str> {
+    CODES.into_iter().chain(["NODE_FROZEN", "SCRUB_OVERDUE", "EXTENTS_ABSENT"]).collect()
+}
+
+/// The codes of release 857264c.
 pub const CODES: [&str; 34] = [
     "PARTITION_NO_MAJORITY",
     "PARTITION_NO_LEADER",
@@ -212,12 +219,12 @@ pub fn with(cluster: &Cluster<'_>, found: &Found, others: &Masters, known: &Know
         .chain(volumes::problems(cluster, found, known))
         .chain(nodes::problems(cluster, &maintained))
         .chain(nodes::replicas(cluster, found, known))
-        .chain(damage(cluster))
+        .chain(scrub::problems(cluster))
         .chain(autopilot::problems(&record, &known.autopilot))
         .chain(masters::problems(others))
         .chain(masters::safeguards(cluster, known))
         .chain(services::problems(&known.outages))
-        .chain([moves(cluster), new_leader(cluster), restored(cluster)])
+        .chain([nodes::frozen(cluster), moves(cluster), new_leader(cluster), restored(cluster)])
         .flatten()
         .collect();
     let is_muted =
@@ -269,7 +276,8 @@ fn partitions(
                 Trouble::Short if is_on_purpose(cluster, *kind, troubled, maintained) => {}
                 Trouble::Short => {
                     let key = (*kind, troubled.id);
-                    under_way += usize::from(cluster.state.moves.contains_key(&key));
+                    let mv = cluster.state.moves.get(&key);
+                    under_way += usize::from(mv.is_some_and(|mv| !is_stalled(cluster.state, mv)));
                     short.add(name, age);
                 }
             }
@@ -337,35 +345,6 @@ fn volume_name<'a>(cluster: &Cluster<'a>, id: VolumeId) -> &'a str {
     cluster.state.volumes.get(&id).map_or("", |volume| &volume.name)
 }
 
-/// The findings of the scrubber.
-fn damage(cluster: &Cluster<'_>) -> [Option<Problem>; 2] {
-    let (mut certain, mut unclear) = (Cases::default(), Cases::default());
-    for (id, damage) in &cluster.state.damage {
-        let age = u64::try_from(cluster.wall_secs.saturating_sub(damage.since)).unwrap_or_default();
-        for finding in &damage.findings {
-            let cases = if finding.certain { &mut certain } else { &mut unclear };
-            cases.add(
-                format!("partition {id}: {}", describe(finding)),
-                Some(Duration::from_secs(age)),
-            );
-        }
-    }
-    [
-        certain.problem(
-            "REPLICA_DAMAGED",
-            Severity::Error,
-            "extents with a damaged replica",
-            "replace the replicas: cfs-master ctl scrub --repair",
-        ),
-        unclear.problem(
-            "REPLICAS_DIFFER",
-            Severity::Error,
-            "extents whose replicas differ, with no way to tell which is correct",
-            "they are not repaired automatically: identify the correct replica and decommission the others (docs/operating/scrub.md)",
-        ),
-    ]
-}
-
 fn moves(cluster: &Cluster<'_>) -> Option<Problem> {
     let mut stuck = Cases::default();
     for mv in cluster.state.moves.values() {
@@ -393,7 +372,7 @@ fn new_leader(cluster: &Cluster<'_>) -> Option<Problem> {
         "NEW_LEADER",
         Severity::Warning,
         "new leader still waiting for node heartbeats",
-        "check again in 20 s",
+        "check again in 20 s; after a silent leader, reports can take 100 s",
     )
 }
 
@@ -501,6 +480,7 @@ mod tests {
             include_str!("health.rs").split("mod tests").next().unwrap(),
             include_str!("health/masters.rs"),
             include_str!("health/nodes.rs"),
+            include_str!("health/scrub.rs"),
             include_str!("health/services.rs"),
             include_str!("health/volumes.rs"),
         ]
@@ -509,7 +489,7 @@ mod tests {
         let is_code = |word: &&str| {
             word.contains('_') && word.chars().all(|c| c == '_' || c.is_ascii_uppercase())
         };
-        assert!(quoted.filter(is_code).all(|code| CODES.contains(&code)));
+        assert!(quoted.filter(is_code).all(|code| super::codes().contains(&code)));
     }
 
     #[test]

@@ -42,10 +42,6 @@ impl Relieved {
         relief.led.extend(led.iter().map(|one| (one.kind, one.id)));
     }
 
-    pub(crate) fn has_prepared(&self, now: Duration) -> bool {
-        self.prepared.values().any(|at| now < *at + 2 * BACK_AFTER)
-    }
-
     pub(crate) fn is_prepared(&self, addr: &str) -> bool {
         self.prepared.contains_key(addr)
     }

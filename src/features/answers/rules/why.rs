@@ -205,8 +205,10 @@ fn of_move(mv: &Move, waits: WaitsFor<'_>) -> String {
     let waits = waits(mv);
     let rest = [
         (!waits.is_empty()).then(|| format!("waiting: {waits}")),
-        (!mv.error.is_empty())
-            .then(|| format!("{} attempts failed, last error: {}", mv.failures, mv.error)),
+        (!mv.error.is_empty()).then(|| match waits.contains(&mv.error) {
+            true => format!("{} attempts failed", mv.failures),
+            false => format!("{} attempts failed, last error: {}", mv.failures, mv.error),
+        }),
     ];
     rest.into_iter().flatten().fold(phase, |text, more| format!("{text}; {more}"))
 }

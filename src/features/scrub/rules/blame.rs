@@ -1,12 +1,14 @@
 //! Which replica is wrong, and whether that is certain.
 //!
-//! A majority alone proves nothing: a damaged replica may have been the source of a move, and then
-//! two agree on the damage.
+//! A majority alone proves nothing: a damaged replica may have been the source of a move, and nodes that
+//! lose power together lose the same overwrites. Nor does a replica's mismatch with its own CRC: a node
+//! stores wrong ones for what it copies with a `dpRepairBlockSize` above 128 KiB.
 
 use crate::limits;
-use crate::model::{DataPartition, Ending, PartitionKind};
+use crate::model::{DataPartition, PartitionKind};
 use crate::mutants::mutant;
-use crate::plan::copies::is_inherited;
+use crate::plan::copies::{is_condemned, is_inherited};
+use crate::plan::overdue::{has_copied, Restart};
 use crate::state::State;
 
 /// The hosts that deviate, and whether they are surely the damaged ones.
@@ -16,77 +18,135 @@ pub struct Blame {
     pub certain: bool,
 }
 
-/// Whether the bytes of a replica give the CRC that it stored when they were written.
-pub type CrcCheck = (String, bool);
-
-/// Of an extent that these hosts lack and the others have.
-pub(crate) fn of_missing(lacking: Vec<String>, having: usize) -> Blame {
-    Blame { certain: having > lacking.len(), nodes: lacking }
+/// The CRCs of an extent on one host.
+pub struct Crcs {
+    pub host: String,
+    /// As listed before the extent was read, which clears it. 0: none.
+    pub stored: u32,
+    /// Of the bytes that it has now.
+    pub computed: u32,
 }
 
-/// Of a page that differs. `groups`: the hosts by what they have.
-pub(crate) fn of_difference(
-    state: &State,
-    dp: &DataPartition,
-    groups: &[Vec<String>],
-    crcs: &[CrcCheck],
-) -> Blame {
-    let says = |host: &String, matches| crcs.contains(&(host.clone(), matches));
-    let all = groups.concat();
-    let mut intact = groups.iter().filter(|group| group.iter().any(|host| says(host, true)));
+impl Crcs {
+    fn differ(&self) -> bool {
+        ![0, self.computed].contains(&self.stored)
+    }
+}
+
+/// What is known of a page that differs.
+#[derive(Clone, Copy, Default)]
+pub struct Evidence<'a> {
+    /// The hosts by what they have.
+    pub groups: &'a [Vec<String>],
+    pub crcs: &'a [Crcs],
+    /// Those of several hosts since the partition's last scrub.
+    pub restarts: &'a [Restart],
+    /// A replica was copied since then.
+    pub has_copy: bool,
+    /// The hosts that are already known to be wrong in this page.
+    pub known: &'a [String],
+}
+
+impl Evidence<'_> {
+    fn restarts_of<'a>(&'a self, hosts: [&'a String; 2]) -> impl Iterator<Item = &'a Restart> {
+        let has_both = move |it: &&Restart| hosts.iter().all(|host| it.nodes.contains(*host));
+        self.restarts.iter().filter(has_both).filter(|_| !mutant!("nodes lose power one by one"))
+    }
+
+    /// The suspect once had exactly what one of the `right` hosts has now. After a power loss of both,
+    /// it may instead have kept an overwrite that its CRC and the other host have lost.
+    fn has_rotted(&self, suspect: &String, right: &[String]) -> bool {
+        let own = self.crcs.iter().find(|it| it.host == *suspect && it.differ());
+        own.is_some_and(|own| {
+            self.crcs.iter().any(|other| {
+                right.contains(&other.host)
+                    && other.computed == own.stored
+                    && !self.restarts_of([suspect, &other.host]).any(|it| it.is_observed)
+            })
+        })
+    }
+}
+
+pub(crate) fn of_difference(state: &State, dp: &DataPartition, evidence: &Evidence<'_>) -> Blame {
+    let (groups, all) = (evidence.groups, evidence.groups.concat());
     let deviating = |right: &[String]| {
         all.iter().filter(|host| !right.contains(host)).cloned().collect::<Vec<_>>()
     };
-    // A replica that contradicts its own CRC has rotted, however many copies were made of it.
-    if let (Some(right), None) = (intact.next(), intact.next()) {
-        let nodes = deviating(right);
-        if nodes.iter().all(|host| says(host, false)) && !mutant!("a rotten majority is right") {
-            return Blame { nodes, certain: true };
+    let is_proven = |right: &&Vec<String>| {
+        let is_wrong = |host| evidence.known.contains(host) || evidence.has_rotted(host, right);
+        all.iter().filter(|host| !right.contains(host)).all(is_wrong)
+    };
+    let mut proven = groups.iter().filter(is_proven);
+    if let (Some(right), None) = (proven.next(), proven.next()) {
+        if !mutant!("a rotten majority is right") {
+            return Blame { nodes: deviating(right), certain: true };
         }
     }
     let Some(most) = groups.iter().find(|group| group.len() * 2 > all.len()) else {
         return Blame { nodes: all, certain: false };
     };
     let nodes = deviating(most);
-    let has_rotted = most.iter().any(|host| says(host, false));
-    Blame { certain: !has_rotted && are_independent(state, dp, most, &nodes), nodes }
+    let is_doubtful = evidence.crcs.iter().any(|it| most.contains(&it.host) && it.differ());
+    let key = (PartitionKind::Data, dp.partition_id);
+    let mut voters =
+        if evidence.has_copy { originals(state, dp, most, &nodes) } else { most.iter().collect() };
+    voters.retain(|host| !is_condemned(state, key, host));
+    let are_independent = voters.iter().any(|one| {
+        voters
+            .iter()
+            .any(|other| one != other && evidence.restarts_of([one, other]).next().is_none())
+    });
+    Blame { certain: !is_doubtful && are_independent, nodes }
 }
 
-/// The replicas of the majority cannot have got the same damage from one source.
-fn are_independent(state: &State, dp: &DataPartition, most: &[String], others: &[String]) -> bool {
-    let copies = state.past_moves.values().filter(|past| {
-        // A move that failed after its verification has kept the copy.
-        (past.kind, past.partition) == (PartitionKind::Data, dp.partition_id)
-            && (past.ending == Ending::Done || past.last.transfer.evidence.is_some())
-            && most.contains(&past.last.to.addr)
-    });
-    // A copy can have each extent from another host.
-    if copies.count() + 1 >= most.len() {
-        return false;
-    }
+/// The replicas of the majority that cannot have got their bytes from each other.
+fn originals<'a>(
+    state: &State,
+    dp: &DataPartition,
+    most: &'a [String],
+    others: &[String],
+) -> Vec<&'a String> {
+    let is_copy = |host: &String| {
+        let mut copies = state.past_moves.values().filter(|past| has_copied(past));
+        copies.any(|past| past.partition == dp.partition_id && past.last.to.addr == *host)
+    };
     let knows_all_moves = state.past_moves.len() < limits::moves_remembered()
         && !is_inherited(state, dp.partition_id);
     // Peers are in the order of their age. Had the older ones been damaged, the youngest would be too.
-    knows_all_moves || dp.peers.iter().next_back().is_some_and(|peer| others.contains(&peer.addr))
+    let are_known = knows_all_moves
+        || dp.peers.iter().next_back().is_some_and(|peer| others.contains(&peer.addr));
+    most.iter().filter(|it| are_known && !is_copy(it)).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{Evidence, GroupVersion, Move, PastMove};
+    use crate::model::{self, Ending, GroupVersion, Move, PastMove};
     use crate::plan::world::{data_addr, World};
     use crate::wire::peer::Peer;
 
-    fn blame(
-        world: &World,
-        dp: &DataPartition,
+    /// `crcs`: host, stored, computed.
+    fn blame_after(
+        (world, dp): (&World, &DataPartition),
+        restarted: &[u64],
         groups: &[&[u64]],
-        crcs: &[(u64, bool)],
+        crcs: &[(u64, u32, u32)],
     ) -> (Vec<String>, bool) {
-        let groups: Vec<_> = groups.iter().map(|group| nodes(group)).collect();
-        let crcs: Vec<_> = crcs.iter().map(|(n, matches)| (data_addr(1, *n), *matches)).collect();
-        let Blame { nodes, certain } = of_difference(&world.state, dp, &groups, &crcs);
+        let groups: &[_] = &groups.iter().map(|group| nodes(group)).collect::<Vec<_>>();
+        let of = |&(n, stored, computed)| Crcs { host: data_addr(1, n), stored, computed };
+        let crcs: &[_] = &crcs.iter().map(of).collect::<Vec<_>>();
+        let restarts =
+            &[Restart { nodes: nodes(restarted).into_iter().collect(), is_observed: true }];
+        let Blame { nodes, certain } = of_difference(
+            &world.state,
+            dp,
+            &Evidence { groups, crcs, restarts, has_copy: true, known: &[] },
+        );
         (nodes, certain)
+    }
+
+    fn vote(world: &World, dp: &DataPartition, groups: &[&[u64]]) -> (Vec<String>, bool) {
+        blame_after((world, dp), &[], groups, &[])
     }
 
     fn nodes(list: &[u64]) -> Vec<String> {
@@ -98,43 +158,55 @@ mod tests {
         let mut world = World::one_zone(3);
         let volume = world.volume(1);
         let dp = world.data_partition(&volume, 7);
-        assert_eq!(blame(&world, &dp, &[&[1, 3], &[2]], &[]), (nodes(&[2]), true));
-        assert_eq!(blame(&world, &dp, &[&[1], &[2], &[3]], &[]), (nodes(&[1, 2, 3]), false));
+        assert_eq!(vote(&world, &dp, &[&[1, 3], &[2]]), (nodes(&[2]), true));
+        assert_eq!(vote(&world, &dp, &[&[1], &[2], &[3]]), (nodes(&[1, 2, 3]), false));
         // Another master may have moved it.
         world.put(GroupVersion { version: 3, last_data_partition: 7, ..GroupVersion::default() });
-        assert_eq!(blame(&world, &dp, &[&[1, 3], &[2]], &[]), (nodes(&[2]), false));
-        assert_eq!(blame(&world, &dp, &[&[1], &[2, 3]], &[]), (nodes(&[1]), false));
-        assert_eq!(blame(&world, &dp, &[&[1, 2], &[3]], &[]), (nodes(&[3]), true));
+        assert_eq!(vote(&world, &dp, &[&[1, 3], &[2]]), (nodes(&[2]), false));
+        assert_eq!(vote(&world, &dp, &[&[1], &[2, 3]]), (nodes(&[1]), false));
+        assert_eq!(vote(&world, &dp, &[&[1, 2], &[3]]), (nodes(&[3]), true));
         // The second is a copy of ours: mostly of the first, perhaps in part of the third.
         let to = Peer { addr: data_addr(1, 2), ..Peer::default() };
         let last = Move { to, repaired_from: data_addr(1, 1), ..Move::default() };
         world.put(PastMove { number: 1, partition: dp.partition_id, last, ..PastMove::default() });
-        assert_eq!(blame(&world, &dp, &[&[1, 2], &[3]], &[]), (nodes(&[3]), false));
-        assert_eq!(blame(&world, &dp, &[&[1], &[2, 3]], &[]), (nodes(&[1]), false));
+        assert_eq!(vote(&world, &dp, &[&[1, 2], &[3]]), (nodes(&[3]), false));
+        assert_eq!(vote(&world, &dp, &[&[1], &[2, 3]]), (nodes(&[1]), false));
+        // A clean scrub since the move has made it a witness of its own.
+        let compared = Evidence { groups: &[nodes(&[1, 2]), nodes(&[3])], ..Evidence::default() };
+        assert!(of_difference(&world.state, &dp, &compared).certain);
         let mut failed =
             PastMove { ending: Ending::Failed, ..(*world.state.past_moves[&1]).clone() };
         world.put(failed.clone());
-        assert_eq!(blame(&world, &dp, &[&[1, 2], &[3]], &[]), (nodes(&[3]), true));
-        failed.last.transfer.evidence = Some(Evidence::Bytes);
+        assert_eq!(vote(&world, &dp, &[&[1, 2], &[3]]), (nodes(&[3]), true));
+        failed.last.transfer.evidence = Some(model::Evidence::Bytes);
         world.put(failed);
-        assert_eq!(blame(&world, &dp, &[&[1, 2], &[3]], &[]), (nodes(&[3]), false));
+        assert_eq!(vote(&world, &dp, &[&[1, 2], &[3]]), (nodes(&[3]), false));
     }
 
     #[test]
-    fn a_replica_that_contradicts_its_crc_is_wrong_without_a_vote() {
+    fn hosts_that_were_down_together_outvote_nobody() {
         let mut world = World::one_zone(3);
         let volume = world.volume(1);
         let dp = world.data_partition(&volume, 7);
-        assert_eq!(
-            blame(&world, &dp, &[&[1], &[2]], &[(1, true), (2, false)]),
-            (nodes(&[2]), true)
-        );
-        assert_eq!(
-            blame(&world, &dp, &[&[1], &[2]], &[(1, true), (2, true)]),
-            (nodes(&[1, 2]), false)
-        );
+        let after = |restarted| blame_after((&world, &dp), restarted, &[&[1, 2], &[3]], &[]);
+        assert_eq!(after(&[1, 2]), (nodes(&[3]), false));
+        assert_eq!(after(&[1, 2, 3]), (nodes(&[3]), false));
+        assert_eq!(after(&[2, 3]), (nodes(&[3]), true));
+    }
+
+    #[test]
+    fn a_replica_has_rotted_if_another_one_has_what_its_crc_says() {
+        let mut world = World::one_zone(3);
+        let volume = world.volume(1);
+        let dp = world.data_partition(&volume, 7);
+        let pair = |restarted, crcs| blame_after((&world, &dp), restarted, &[&[1], &[2]], crcs);
+        assert_eq!(pair(&[], &[(1, 0, 5), (2, 5, 6)]), (nodes(&[2]), true));
+        assert_eq!(pair(&[], &[(1, 5, 5), (2, 6, 6)]), (nodes(&[1, 2]), false));
+        // The second was copied in large blocks, and the first has lost an overwrite.
+        assert_eq!(pair(&[], &[(1, 5, 5), (2, 9, 6)]), (nodes(&[1, 2]), false));
+        assert_eq!(pair(&[1, 2], &[(1, 5, 5), (2, 5, 6)]), (nodes(&[1, 2]), false));
         // The third is a faithful copy of the first, which has rotted.
-        let crcs = [(1, false), (2, true), (3, true)];
-        assert_eq!(blame(&world, &dp, &[&[1, 3], &[2]], &crcs), (nodes(&[2]), false));
+        let crcs = [(1, 5, 6), (2, 5, 5), (3, 6, 6)];
+        assert_eq!(blame_after((&world, &dp), &[], &[&[1, 3], &[2]], &crcs), (nodes(&[2]), false));
     }
 }

@@ -42,6 +42,10 @@ impl Listed {
         self.0.iter().find(|extent| extent.source == host).map_or(0, Extent::bytes)
     }
 
+    pub(crate) fn lacks_crc(&self) -> bool {
+        self.0.iter().any(|extent| extent.crc == 0)
+    }
+
     /// Two have the same size and different CRCs. An extent has one only ten minutes after its last
     /// append, and a tiny one never.
     pub(crate) fn crcs_differ(&self) -> bool {

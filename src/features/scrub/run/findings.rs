@@ -1,38 +1,60 @@
-//! Stores findings, keeps them true, and acts on those that are certain.
+//! Stores findings, and keeps them true.
 
-use super::comparable;
-use super::examine::Examiner;
+pub use super::condemned::act;
+use super::examine::{is_same_page, lacking, Absence, Examiner};
 use crate::features::scrub::rules::FINDINGS_MAX;
-use crate::ids::{PartitionId, Term};
-use crate::master::cleanup::still_leads;
-use crate::master::leaders::ask_to_lead;
-use crate::master::moves::decommission::{mark_in, Marked};
+use crate::ids::PartitionId;
+use crate::master::moves::repairing::protect_hidden;
 use crate::master::replica::Replicas;
 use crate::master::Master;
-use crate::model::{
-    Damage, DataPartition, DecommissionType, Finding, FindingKind, Key, PartitionKind, Phase,
-};
-use crate::plan::copies::is_complete;
-use crate::plan::moves::mark::DecommissionRequest;
-use crate::plan::partition::{leader, live_hosts};
+use crate::model::record::Extension;
+use crate::model::{Damage, DataPartition, Finding, FindingKind, Key, PartitionKind, Phase};
 use crate::wire::reply::ApiError;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// Findings are confirmed this often: an overwrite, a deletion or the nodes' repair may end them.
 const CONFIRM_EVERY: Duration = Duration::from_secs(60);
-/// Nodes have evened out the length of an extent by then.
-const EVENED_OUT_WITHIN: Duration = Duration::from_secs(300);
-/// Partitions with short extents that a leader keeps in mind.
-const SHORT_MAX: usize = 4_096;
-/// A repair goes before the decommissions that operators ask for.
-const REPAIR_WEIGHT: i64 = 6;
+/// By then meta nodes have retried a deletion many times, and nodes have evened out a failed append.
+const ABSENCES_END_WITHIN: Duration = Duration::from_secs(3_600);
+/// Partitions with absences that a leader keeps in mind.
+const SUSPECTS_MAX: usize = 4_096;
+
+/// Marks a [`Damage`] whose certain findings have a proof. Release 857264c condemned by votes and
+/// absences without one.
+#[derive(Default, PartialEq, Serialize, Deserialize)]
+struct Proven(bool);
+
+impl Extension for Proven {
+    const NAME: &'static str = "proven";
+}
+
+pub(super) fn is_proven(damage: &Damage) -> bool {
+    damage.extra.part::<Proven>().0
+}
+
+/// The hosts and stored CRCs by which each uncertain finding of a partition was last judged.
+pub(crate) type Judged = BTreeMap<u64, Vec<(String, u32)>>;
+
+/// Keeps [`FINDINGS_MAX`]: first one of each sort, because those decide what may be removed.
+fn limit(findings: &mut Vec<Finding>) {
+    let (mut sorts, order) = (BTreeSet::new(), |it: &Finding| (!it.certain, it.extent));
+    findings.sort_by_key(order);
+    let (first, rest): (Vec<_>, Vec<_>) = findings.drain(..).partition(|it| {
+        sorts.insert((it.certain, it.kind == FindingKind::Missing, it.nodes.clone()))
+    });
+    let room = FINDINGS_MAX.saturating_sub(first.len());
+    findings.extend(first.into_iter().chain(rest.into_iter().take(room)));
+    findings.sort_by_key(order);
+}
 
 /// Replaces the findings for which `is_outdated` holds. `repair`: the condemned replicas are to be
 /// replaced. None of them stays the first host.
 pub(super) async fn record(
     master: &Master,
     examined: &DataPartition,
-    found: Vec<Finding>,
+    found: &[Finding],
     is_outdated: impl Fn(&Finding) -> bool + Send + Sync,
     repair: bool,
 ) -> Result<(), ApiError> {
@@ -51,12 +73,19 @@ pub(super) async fn record(
         let before = txn.read::<Damage>(&key);
         let new = || Damage { partition: id, since: wall, ..Damage::default() };
         let mut damage = before.as_deref().cloned().unwrap_or_else(new);
-        let is_found_again =
-            |old: &Finding| found.iter().any(|it| (it.extent, it.kind) == (old.extent, old.kind));
-        damage.findings.retain(|old| !is_outdated(old) && !is_found_again(old));
+        let was_proven = is_proven(&damage);
+        damage.findings.iter_mut().for_each(|it| it.certain &= was_proven);
+        damage.extra.set_part(&Proven(true));
+        // A proof is not undone by a later look that has less evidence.
+        let is_replaced = |old: &Finding| {
+            found.iter().filter(|it| (it.extent, it.kind) == (old.extent, old.kind)).any(|it| {
+                (it.certain == old.certain && it.nodes == old.nodes)
+                    || (is_same_page(it, old) && (it.certain || !old.certain))
+            })
+        };
+        damage.findings.retain(|old| !is_outdated(old) && !is_replaced(old));
         damage.findings.extend(found.iter().cloned());
-        damage.findings.sort_by_key(|it| (!it.certain, it.extent));
-        damage.findings.truncate(FINDINGS_MAX);
+        limit(&mut damage.findings);
         let is_wanted =
             |host: &&String| damage.condemns(host) && (repair || damage.repairs.contains(host));
         damage.repairs = dp.hosts.iter().filter(is_wanted).cloned().collect();
@@ -76,7 +105,7 @@ pub(super) async fn record(
         Ok(())
     });
     committed.await?;
-    for Finding { extent, offset, kind, nodes, certain } in &found {
+    for Finding { extent, offset, kind, nodes, certain } in found {
         tracing::warn!(
             partition = id.0,
             extent,
@@ -87,24 +116,30 @@ pub(super) async fn record(
             "replicas of a data partition differ"
         );
     }
+    if found.iter().any(|it| it.certain) {
+        protect_hidden(master, id).await;
+    }
     // New findings do not postpone the next look at older ones.
     master.live().features.scrub.confirmed.entry(id).or_insert(master.env.now().0);
     Ok(())
 }
 
-/// Notes extents of which a replica has too little, to report them if that lasts.
-pub(super) fn suspect_short(master: &Master, id: PartitionId, extents: Vec<(u64, u64)>) {
+/// Notes absences, to report them if they last.
+pub(super) fn suspect(master: &Master, id: PartitionId, mut absences: Vec<Absence>) {
+    absences.truncate(FINDINGS_MAX);
     let short = &mut master.live().features.scrub.short;
-    if !extents.is_empty() && short.len() < SHORT_MAX {
-        short.entry(id).or_insert((master.env.now().0, extents));
+    if !absences.is_empty() && short.len() < SUSPECTS_MAX {
+        short.entry(id).or_insert((master.env.now().0, absences));
     }
 }
 
-/// Looks again at one partition with short extents, and at one with findings, if their time has come.
+/// Looks again at one partition with absences, and at one with findings, if their time has come.
 pub(super) async fn confirm_due(master: &Master) {
     let (state, now) = (master.state(), master.env.now().0);
     let (short, known) = {
-        let memory = &mut master.live().features.scrub;
+        let features = &mut master.live().features;
+        features.scrubber.judged.retain(|id, _| state.damage.contains_key(id));
+        let memory = &mut features.scrub;
         memory.confirmed.retain(|id, _| state.damage.contains_key(id));
         let is_due = |id: &&PartitionId| {
             memory.confirmed.get(id).is_none_or(|at| now >= *at + CONFIRM_EVERY)
@@ -115,7 +150,7 @@ pub(super) async fn confirm_due(master: &Master) {
         let short = memory
             .short
             .iter()
-            .find(|(_, (since, _))| now >= *since + EVENED_OUT_WITHIN)
+            .find(|(_, (since, _))| now >= *since + ABSENCES_END_WITHIN)
             .map(|(id, _)| *id);
         (short.and_then(|id| memory.short.remove_entry(&id)), known)
     };
@@ -128,9 +163,9 @@ pub(super) async fn confirm_due(master: &Master) {
     }
 }
 
-/// Drops the partition's findings that no longer hold, and reports those of `uneven` that still lack bytes.
-pub(super) async fn try_to_confirm(master: &Master, id: PartitionId, uneven: Vec<(u64, u64)>) {
-    if let Err(why) = confirm(master, id, uneven).await {
+/// Drops the partition's findings that no longer hold, and reports the `absences` that still do.
+pub(super) async fn try_to_confirm(master: &Master, id: PartitionId, absences: Vec<Absence>) {
+    if let Err(why) = confirm(master, id, absences).await {
         tracing::debug!(partition = id.0, %why, "could not confirm scrub findings: will retry");
     }
 }
@@ -138,7 +173,7 @@ pub(super) async fn try_to_confirm(master: &Master, id: PartitionId, uneven: Vec
 async fn confirm(
     master: &Master,
     id: PartitionId,
-    mut uneven: Vec<(u64, u64)>,
+    mut absences: Vec<Absence>,
 ) -> Result<(), ApiError> {
     let state = master.state();
     if state.data_partitions.get(&id).is_none_or(|dp| dp.is_discard) {
@@ -152,91 +187,73 @@ async fn confirm(
             })
             .await;
     }
-    let dp = comparable(master, id)?;
-    let examiner = Examiner { replicas: Replicas { master, id }, dp: &dp };
+    // Deletions cannot finish meanwhile.
+    if (Replicas { master, id }).refuse_appends() {
+        suspect(master, id, std::mem::take(&mut absences));
+    }
+    let mut examiner = Examiner::of(master, id)?;
     let lists = examiner.lists().await?;
     let known = state.damage.get(&id).map_or(&[][..], |damage| &damage.findings);
-    let (mut changed, mut to_read) = (Vec::new(), Vec::new());
-    for finding @ Finding { extent, offset, kind, .. } in known {
+    let before = master.live().features.scrubber.judged.get(&id).cloned().unwrap_or_default();
+    let (mut ended, mut to_read) = (Vec::new(), BTreeMap::new());
+    let (mut judged, mut to_judge) = (Judged::new(), Vec::new());
+    for finding @ Finding { extent, offset, kind, nodes, certain } in known {
         let Some(listed) = lists.get(extent) else {
-            changed.push(finding);
+            ended.push(finding);
             continue;
         };
-        let end = listed.common().ranges().map(|range| range.end).find(|end| end > offset);
-        let page = match end {
-            Some(end) => examiner.page(&listed.hosts(), *extent, *offset, end, &mut 0).await?,
-            None => None,
-        };
-        if page.is_none_or(|page| page.kind != *kind) {
-            changed.push(finding);
-            let lacks = examiner
-                .uneven([(extent, listed)].into_iter())
-                .pop()
-                .filter(|_| *kind == FindingKind::Missing);
-            // Another page of it may still differ.
-            to_read.extend(lacks.is_none().then_some((*extent, listed)));
-            uneven.extend(lacks);
-        }
-    }
-    let mut found = examiner.read(&to_read, &mut 0).await?;
-    found.extend(examiner.still_missing(&uneven).await?);
-    record(master, &dp, found, |old| changed.contains(&old), false).await
-}
-
-/// Takes the lead from condemned replicas, and starts the repairs that operators have asked for.
-pub async fn act(master: &Master, term: Term) {
-    let moment = master.moment();
-    for (id, damage) in &moment.state.damage {
-        let (key, Some(dp)) = ((PartitionKind::Data, *id), moment.state.data_partitions.get(id))
-        else {
-            continue;
-        };
-        let heir = {
-            let live = master.live();
-            let cluster = moment.view(&live.reports);
-            let leads = leader(&cluster, &**dp).is_some_and(|leader| damage.condemns(&leader));
-            live_hosts(&cluster, &**dp)
-                .into_iter()
-                .find(|host| leads && is_complete(&moment.state, key, host))
-        };
-        if let Some(heir) = heir {
-            if still_leads(master, term).await {
-                ask_to_lead(master, key, heir).await;
+        let (is_absence, most) = (*kind == FindingKind::Missing, listed.expected(1));
+        let shorter = examiner.shorter(listed, if *certain { most } else { offset + 1 });
+        if is_absence && most > *offset && nodes.iter().all(|it| shorter.contains(it)) {
+            if !certain && shorter.len() * 2 > examiner.dp.hosts.len() {
+                ended.push(finding);
             }
+            continue;
         }
-        if !damage.repairs.is_empty() && !moment.state.moves.contains_key(&key) {
-            match replace_one(master, *id, term).await {
-                Ok(()) => master.moves.wake(),
-                Err(why) => {
-                    tracing::info!(partition = id.0, %why, "could not start repairing a damaged replica: will retry")
-                }
+        match examiner.page(listed, *extent, *offset).await? {
+            Some(page) if is_absence && lacking(&page) == nodes => {}
+            Some(page) if !is_absence && lacking(&page).is_empty() => {
+                // Reading an extent clears its CRCs for a while.
+                let crcs: Vec<_> = listed.0.iter().map(|it| (it.source.clone(), it.crc)).collect();
+                to_judge.extend(
+                    (!certain && before.get(extent) != Some(&crcs)).then_some((listed, page)),
+                );
+                judged.insert(*extent, crcs);
+            }
+            _ => {
+                ended.push(finding);
+                // Another page of it may still differ.
+                to_read.insert(*extent, listed);
             }
         }
     }
+    let mut seen = examiner.read(&to_read).await?;
+    suspect(master, id, seen.absences);
+    seen.findings.extend(examiner.blame(to_judge).await?);
+    for absence in absences {
+        if let Some(listed) = lists.get(&absence.0) {
+            seen.findings.extend(examiner.still_absent(listed, absence).await?);
+        }
+    }
+    record(master, &examiner.dp, &seen.findings, |old| ended.contains(&old), false).await?;
+    master.live().features.scrubber.judged.insert(id, judged);
+    Ok(())
 }
 
-async fn replace_one(master: &Master, id: PartitionId, term: Term) -> Result<(), ApiError> {
-    let wall = master.env.wall().secs();
-    let started = master.commit("scrub repair", |state, txn| {
-        let damage = txn.read::<Damage>(&Key::Damage(id).to_string());
-        let Some(mut damage) = damage.as_deref().cloned().filter(|it| !it.repairs.is_empty()) else { return Ok(()) };
-        let request = DecommissionRequest {
-            from: damage.repairs.remove(0),
-            weight: REPAIR_WEIGHT,
-            kind: DecommissionType::MANUAL,
-            term: wall.max(0).unsigned_abs(),
-            condition: format!("scrubRepair_dp({id})"),
-            verifies_bytes: true,
-            actor: "scrub repair".into(),
-            ..DecommissionRequest::default()
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn many_certain_findings_do_not_displace_an_uncertain_one() {
+        let finding = |extent, certain| Finding {
+            extent,
+            certain,
+            nodes: vec!["a".into()],
+            ..Finding::default()
         };
-        match mark_in(master, state, txn, id, &request, term) {
-            Marked::Performing { why, .. } => return Err(why),
-            Marked::Refused(why) => tracing::warn!(partition = id.0, node = request.from, %why, "damaged replica cannot be replaced"),
-            Marked::Queued(_) | Marked::Resumed { .. } => {}
-        }
-        txn.put(damage);
-        Ok(())
-    });
-    started.await
+        let mut all: Vec<_> = (0..40).map(|extent| finding(extent, extent < 39)).collect();
+        limit(&mut all);
+        assert_eq!((all.len(), all.last()), (FINDINGS_MAX, Some(&finding(39, false))));
+    }
 }

@@ -1,29 +1,38 @@
 //! Starts scrubs, and works on them.
 
+mod condemned;
 mod examine;
 pub mod findings;
+mod overdue;
+pub(crate) mod restarts;
+mod step;
 
+use super::rules::restarts::Watch;
 use super::rules::{self, Order};
 use crate::ids::PartitionId;
-use crate::master::replica::Replicas;
 use crate::master::version::require_verification;
 use crate::master::Master;
-use crate::model::{DataPartition, FindingKind, Key, PartitionKind, Scrub, ScrubRun};
-use crate::plan::life::Life;
-use crate::plan::partition::lives;
+use crate::model::{Key, Scrub, ScrubRun};
+use crate::plan::overdue::Overdue;
 use crate::state::Txn;
 use crate::wire::reply::ApiError;
-use crate::wire::request::Extent;
-use examine::Examiner;
-use std::sync::Arc;
+use std::collections::BTreeMap;
 use std::time::Duration;
+use step::{step, Depth};
 
 /// A run stores its position this often, and lets a more urgent one go first.
 const TURN: Duration = Duration::from_secs(5);
-/// A deep run reads whole extents up to this much of each replica in one step, bytes.
-const STEP_BYTES: u64 = 256 << 20;
+
 /// Pause of a scheduled run after each partition.
 const BETWEEN_PARTITIONS: Duration = Duration::from_millis(50);
+
+/// What this leader knows besides [`rules::Memory`].
+#[derive(Default)]
+pub(crate) struct Scrubber {
+    restarts: Watch,
+    passes: overdue::Passes,
+    judged: BTreeMap<PartitionId, findings::Judged>,
+}
 
 /// Changes the scrubber's record.
 ///
@@ -64,19 +73,23 @@ pub async fn start(master: &Master, actor: &str, order: Order) -> Result<u64, Ap
     .await
 }
 
-/// One turn of the most urgent run.
+/// One turn of the most urgent run, and one of the overdue scrubs. Either can take days.
 pub async fn work(master: &Master) {
-    // A new leader takes a node that it has not heard for one that is down.
-    if master.reports().presumes(master.env.now().0) && has_unheard_nodes(master) {
+    if awaits_reports(master) {
         return;
     }
     if let Some(order) = rules::due(&master.state(), master.env.wall().secs()) {
         let _ = start(master, "scrub schedule", order).await;
     }
     findings::confirm_due(master).await;
-    let Some(mut run) = master.state().scrub.as_deref().and_then(rules::current).cloned() else {
-        return;
-    };
+    if let Some(run) = master.state().scrub.as_deref().and_then(rules::current).cloned() {
+        work_on(master, run).await;
+    }
+    overdue::work(master).await;
+}
+
+async fn work_on(master: &Master, mut run: ScrubRun) {
+    let (depth, mut skipped) = (if run.deep { Depth::Bytes } else { Depth::Crcs }, Vec::new());
     let until = master.env.now() + TURN;
     while run.ended.is_none() && master.env.now() < until {
         let Some(id) = rules::next_partition(&master.state(), &run) else {
@@ -84,7 +97,7 @@ pub async fn work(master: &Master) {
             break;
         };
         let from = if run.next.0 == id { run.next.1 } else { 0 };
-        let outcome = step(master, &mut run, id, from).await;
+        let outcome = step(master, (id, from), depth, run.repair, &mut run.bytes_read).await;
         run.next = outcome
             .clone()
             .ok()
@@ -93,6 +106,7 @@ pub async fn work(master: &Master) {
         match outcome {
             Ok(next) => run.compared += u64::from(next.is_none()),
             Err(why) => {
+                skipped.push(id);
                 (run.skipped, run.last_skip) = (run.skipped + 1, format!("partition {id}: {why}"))
             }
         }
@@ -102,7 +116,16 @@ pub async fn work(master: &Master) {
     }
     let stored = change(master, "scrub", |_, scrub| {
         let same = scrub.runs.iter_mut().find(|it| it.number == run.number && it.ended.is_none());
-        same.into_iter().for_each(|stored| stored.clone_from(&run));
+        let Some(same) = same else { return Ok(()) };
+        same.clone_from(&run);
+        scrub.extra.edit(|overdue: &mut Overdue| {
+            skipped
+                .iter()
+                .for_each(|id| overdue.add_skipped(*id, run.deep, master.env.wall().secs()));
+            if run.ended.is_some() && run.volume.is_none() && run.partition.is_none() {
+                overdue.covered = overdue.covered.max(run.started);
+            }
+        });
         Ok(())
     });
     if let Err(why) = stored.await {
@@ -110,75 +133,10 @@ pub async fn work(master: &Master) {
     }
 }
 
-fn has_unheard_nodes(master: &Master) -> bool {
+/// A new leader would take a node that it has not heard for one that is down.
+fn awaits_reports(master: &Master) -> bool {
     let reports = master.reports();
-    master
-        .state()
-        .data_nodes
-        .values()
-        .any(|node| reports.data_node(&node.addr).is_none_or(|it| it.heard_at.is_none()))
-}
-
-/// The record of a partition whose replicas can be compared now.
-fn comparable(master: &Master, id: PartitionId) -> Result<Arc<DataPartition>, ApiError> {
-    let (moment, refuse) = (master.moment(), |why: &str| ApiError::internal(why.to_owned()));
-    let dp =
-        moment.state.data_partitions.get(&id).filter(|dp| !dp.is_discard && !dp.hosts.is_empty());
-    let dp = dp.ok_or_else(|| refuse("it is deleted or discarded"))?;
-    if moment
-        .state
-        .moves
-        .get(&(PartitionKind::Data, id))
-        .is_some_and(|mv| mv.phase != crate::model::Phase::Waiting)
-    {
-        return Err(refuse("a replica is being moved"));
-    }
-    let live = master.live();
-    let down = lives(&moment.view(&live.reports), &**dp).find(|(_, life)| *life != Life::Live);
-    down.map_or(Ok(dp.clone()), |(host, _)| Err(refuse(&format!("the replica on {host} is down"))))
-}
-
-/// Compares a partition from an extent on. Returns the extent to go on with, if any is left.
-async fn step(
-    master: &Master,
-    run: &mut ScrubRun,
-    id: PartitionId,
-    from: u64,
-) -> Result<Option<u64>, ApiError> {
-    if from == 0 && master.state().damage.contains_key(&id) {
-        findings::try_to_confirm(master, id, Vec::new()).await;
-    }
-    let dp = comparable(master, id)?;
-    let examiner = Examiner { replicas: Replicas { master, id }, dp: &dp };
-    let lists = examiner.lists().await?;
-    let (mut to_read, mut bytes, mut next) = (Vec::new(), 0, None);
-    for (extent, listed) in
-        lists.range(from..).filter(|(_, listed)| run.deep || listed.crcs_differ())
-    {
-        if bytes >= STEP_BYTES {
-            next = Some(*extent);
-            break;
-        }
-        bytes += listed.common().bytes();
-        to_read.push((*extent, listed));
-    }
-    let mut found = examiner.read(&to_read, &mut run.bytes_read).await?;
-    if from == 0 {
-        let uneven = examiner.uneven(lists.iter());
-        let is_absent =
-            |it: &crate::model::Finding| it.offset == 0 && !Extent::SHARED.contains(&it.extent);
-        let (absent, short): (Vec<_>, Vec<_>) =
-            examiner.still_missing(&uneven).await?.into_iter().partition(is_absent);
-        found.extend(absent);
-        findings::suspect_short(
-            master,
-            id,
-            uneven.into_iter().filter(|(id, _)| short.iter().any(|it| it.extent == *id)).collect(),
-        );
-    }
-    let was_read = |extent: u64, kind| {
-        kind == FindingKind::Differs && to_read.iter().any(|(id, _)| *id == extent)
-    };
-    findings::record(master, &dp, found, |old| was_read(old.extent, old.kind), run.repair).await?;
-    Ok(next)
+    let is_unheard = |addr| reports.data_node(addr).is_none_or(|it| it.heard_at.is_none());
+    reports.presumes(master.env.now().0)
+        && master.state().data_nodes.values().any(|node| is_unheard(&node.addr))
 }

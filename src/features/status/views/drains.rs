@@ -4,12 +4,15 @@ use super::work::{bytes_moved, copied_and_left, Work, WorkState};
 use crate::ids::PartitionId;
 use crate::model::{DataNode, DecommissionDisk, DecommissionStatus, Ending, PartitionKind};
 use crate::plan::cluster::Cluster;
-use crate::plan::moves::disks::{has_failed, leavers};
+use crate::plan::moves::disks::{has_failed, is_stuck, leavers};
 use crate::plan::moves::drain::disk;
+use crate::plan::moves::precedence::is_stalled;
 use crate::plan::reports::sum;
 use crate::state::State;
 use crate::view::deletion::encoded;
 use crate::view::units::count;
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
 /// The drains that run or need an operator. A disk that is part of its node's drain is not listed.
 pub(super) fn unfinished(cluster: &Cluster<'_>) -> Vec<Work> {
@@ -105,7 +108,41 @@ pub(super) fn of_disk(cluster: &Cluster<'_>, disk: &DecommissionDisk) -> Work {
 fn left_on(state: &State, disk: &DecommissionDisk) -> Vec<PartitionId> {
     match disk.decommission_status {
         DecommissionStatus::SUCCESS | DecommissionStatus::CANCEL => Vec::new(),
-        _ => [leavers(state, disk), disk::skipped(state, disk)].concat(),
+        _ => {
+            let all = leavers(state, disk).into_iter().chain(disk::skipped(state, disk));
+            all.collect::<BTreeSet<_>>().into_iter().collect()
+        }
+    }
+}
+
+/// Why the drain, or a part of it, does not progress.
+fn waits_for(state: &State, work: &Work, left: &[PartitionId]) -> Option<String> {
+    let moves = left.iter().filter_map(|id| state.moves.get(&(PartitionKind::Data, *id)));
+    let held: Vec<_> =
+        moves.clone().filter(|mv| mv.from != work.node || is_stalled(state, mv)).collect();
+    let has_queued_disk = || {
+        let mut disks = state.decommission_disks_of(&work.node);
+        disks.any(|it| it.decommission_status == DecommissionStatus::MARKED)
+    };
+    let is_running = |it: &&Arc<DecommissionDisk>| {
+        it.decommission_status == DecommissionStatus::RUNNING && !is_stuck(state, it)
+    };
+    let set = |addr: &str| state.data_node_by_addr(addr).map(|it| it.node_set_id);
+    match held.first().filter(|_| work.state == WorkState::Running) {
+        Some(mv) => Some(format!(
+            "{} waiting; for the cause: cfs-master ctl why move {}",
+            count(held.len(), "move"),
+            mv.number
+        )),
+        None if moves.count() == 0 && has_queued_disk() => {
+            let mut others = state.decommission_disks.values().filter(is_running);
+            let first = others.find(|it| set(&it.src_addr) == set(&work.node))?;
+            Some(format!(
+                "waiting for the drain of {} on {}: see /admin/updateDecommissionDiskLimit",
+                first.disk_path, first.src_addr
+            ))
+        }
+        None => None,
     }
 }
 
@@ -139,6 +176,9 @@ fn counted(
             it.partition_id,
             it.decommission_error_message
         );
+    }
+    if work.note.is_empty() {
+        work.note = waits_for(state, &work, &left).unwrap_or_default();
     }
     (work.done, work.left) = (moved.len(), left.len());
     (work.bytes_done, work.bytes_left) = (sum(moved.into_iter().chain(copied)), sum(rest));

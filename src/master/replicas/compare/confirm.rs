@@ -5,8 +5,9 @@ use super::Span;
 use crate::master::replica::Replicas;
 use crate::model::FindingKind;
 use crate::nodes::read::Contents;
-use crate::plan::compare::Suspects;
+use crate::plan::compare::{Suspects, PAGE};
 use crate::wire::reply::ApiError;
+use crate::wire::request::Extent;
 use std::time::Duration;
 
 /// Rounds in which a byte must differ in the same way while the partition is being overwritten.
@@ -34,6 +35,7 @@ pub(super) async fn confirm(
     let env = &replicas.master.env;
     let mut readers = Readers::new(env, replicas.id, hosts);
     let (mut suspects, mut holes, mut applied) = (None::<Suspects>, Vec::new(), None);
+    let mut last: Vec<Vec<u8>> = Vec::new();
     for _ in 0..ROUNDS {
         replicas.catch_up(hosts).await?;
         let read = readers.read(*extent, range.clone(), bytes_read).await?;
@@ -51,12 +53,11 @@ pub(super) async fn confirm(
             // What none has was deleted.
             return Ok(Vec::from_iter(Some(found).filter(|it| !it.groups[0].is_empty())));
         }
-        let bytes: Vec<Vec<u8>>;
-        (bytes, holes) =
+        (last, holes) =
             read.into_iter().flatten().map(|Contents { bytes, holes, .. }| (bytes, holes)).unzip();
         match &mut suspects {
-            Some(suspects) => suspects.narrow(&bytes),
-            None => suspects = Some(Suspects::of(bytes)),
+            Some(suspects) => suspects.narrow(&last),
+            None => suspects = Some(Suspects::of(last.clone())),
         }
         if suspects.as_ref().is_some_and(Suspects::are_settled) {
             break;
@@ -68,11 +69,17 @@ pub(super) async fn confirm(
         }
         env.sleep(BETWEEN_ROUNDS).await;
     }
+    // With snapshots a deletion also punches normal extents, whose holes are read as plain zeros.
+    let may_be_punched = replicas.master.config.enable_snapshot && !Extent::SHARED.contains(extent);
     let difference = |(at, groups): (usize, Vec<Vec<usize>>)| {
         let offset = range.start + at as u64;
         let named = |group: Vec<usize>| group.into_iter().map(|n| hosts[n].clone()).collect();
-        let with_hole =
-            (0..hosts.len()).filter(|n| holes[*n].iter().any(|hole| hole.contains(&offset)));
+        let is_zeroed = |n: usize| {
+            last[n].chunks(PAGE).nth(at / PAGE).is_some_and(|page| page.iter().all(|it| *it == 0))
+        };
+        let with_hole = (0..hosts.len()).filter(|n| {
+            holes[*n].iter().any(|hole| hole.contains(&offset)) || (may_be_punched && is_zeroed(*n))
+        });
         let groups = groups.into_iter().map(named).collect();
         Difference {
             extent: *extent,

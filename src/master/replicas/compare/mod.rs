@@ -11,6 +11,7 @@ mod scan;
 pub use confirm::Difference;
 pub use pace::Use;
 
+use crate::env::Mono;
 use crate::limits;
 use crate::master::replica::Replicas;
 use crate::master::Master;
@@ -57,8 +58,31 @@ pub struct Compared {
     pub differences: Vec<Difference>,
 }
 
-/// Compares these spans of the replicas on `hosts`. `progress` is told the length of the spans that
-/// are done.
+/// Extents whose files are gone from these hosts, which have not deleted them.
+pub(crate) type Vanished = BTreeSet<(u64, String)>;
+
+impl Replicas<'_> {
+    /// Waits until the limits allow reading these replicas. Returns the time.
+    pub(crate) async fn await_turn(&self, hosts: &[String], of: Use) -> Mono {
+        let (master, disks) = (self.master, disks(*self, hosts));
+        loop {
+            let free_at = master.comparisons.pace.lock().free_at(of, &disks);
+            if free_at <= master.env.now() {
+                return master.env.now();
+            }
+            master.env.clock.sleep_until(free_at).await;
+        }
+    }
+
+    /// Counts bytes that were read from these replicas against the limits.
+    pub(crate) fn charge(&self, hosts: &[String], of: Use, bytes: u64, began: Mono) {
+        let settings = self.master.state().scrub.as_ref().map(|it| it.settings).unwrap_or_default();
+        let disks = disks(*self, hosts);
+        self.master.comparisons.pace.lock().charge(&settings, of, &disks, bytes, began);
+    }
+}
+
+/// Compares these spans of the replicas on `hosts`.
 ///
 /// # Errors
 /// A replica cannot be read, or does not follow the raft log.
@@ -67,26 +91,17 @@ pub(crate) async fn compare(
     hosts: &[String],
     spans: &[Span],
     of: Use,
-    progress: &(dyn Fn(u64) + Sync),
-) -> Result<Compared, ApiError> {
+) -> Result<(Compared, Vanished), ApiError> {
     let Replicas { master, id } = replicas;
     let (mut compared, mut decided) = (Compared::default(), BTreeSet::new());
+    let (mut vanished, mut with_hole) = (Vanished::new(), BTreeSet::new());
     for mut spans in scans(spans) {
-        let len = spans.iter().map(|span| span.range.end - span.range.start).sum();
         spans.retain(|span| !decided.contains(&span.extent));
-        let disks = disks(replicas, hosts);
-        loop {
-            let free_at = master.comparisons.pace.lock().free_at(of, &disks);
-            if free_at <= master.env.now() {
-                break;
-            }
-            master.env.clock.sleep_until(free_at).await;
-        }
-        let began = master.env.now();
+        let began = replicas.await_turn(hosts, of).await;
         let scanned =
             hand_out(master, Scan { partition: id, hosts: hosts.to_vec(), spans }).await?;
-        let settings = master.state().scrub.as_ref().map(|it| it.settings).unwrap_or_default();
-        master.comparisons.pace.lock().charge(&settings, of, &disks, scanned.bytes_read, began);
+        replicas.charge(hosts, of, scanned.bytes_read, began);
+        vanished.extend(scanned.vanished);
         compared.bytes_read += scanned.bytes_read;
         for suspect in &scanned.suspects {
             if decided.contains(&suspect.extent) || compared.differences.len() >= DIFFERENCES_MAX {
@@ -96,16 +111,21 @@ pub(crate) async fn compare(
                 confirm::confirm(replicas, hosts, suspect, &mut compared.bytes_read).await?
             {
                 let is_last = found.kind == FindingKind::Missing || found.holes.is_empty();
-                compared.differences.push(found);
+                // Deleted pages must not use up the limit, and hide damage from a scrub.
+                if is_last
+                    || of == Use::Move
+                    || with_hole.insert((found.extent, found.holes.clone()))
+                {
+                    compared.differences.push(found);
+                }
                 if is_last {
                     decided.insert(suspect.extent);
                     break;
                 }
             }
         }
-        progress(len);
     }
-    Ok(compared)
+    Ok((compared, vanished))
 }
 
 /// The CRC of a normal extent as its node stores it, from the bytes that it has now.
@@ -119,12 +139,10 @@ pub(crate) async fn crc_of(
     size: u64,
 ) -> Result<u32, ApiError> {
     let (env, hosts) = (replicas.master.env.clone(), [host.to_owned()]);
-    let id = replicas.id;
-    replicas
-        .master
-        .env
-        .apart("scan", async move { scan::crc_of(&env, id, &hosts, extent, size).await })
-        .await
+    let (id, began) = (replicas.id, replicas.await_turn(&hosts, Use::Scrub).await);
+    replicas.charge(&hosts, Use::Scrub, size, began);
+    let crc = async move { scan::crc_of(&env, id, &hosts, extent, size).await };
+    replicas.master.env.apart("scan", crc).await
 }
 
 /// Cuts spans into those of single scans.

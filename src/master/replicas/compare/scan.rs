@@ -1,6 +1,6 @@
 //! Reads spans of several replicas side by side, and names the blocks that differ.
 
-use super::Span;
+use super::{Span, Vanished};
 use crate::env::Env;
 use crate::ids::PartitionId;
 use crate::limits;
@@ -27,6 +27,8 @@ pub(super) struct Scanned {
     pub bytes_read: u64,
     /// Blocks that differed, or that a replica lacked.
     pub suspects: Vec<Span>,
+    #[serde(default)]
+    pub vanished: Vanished,
 }
 
 /// One reader for each host.
@@ -83,6 +85,10 @@ impl Scan {
                 let read = readers.read(*extent, start..end, &mut scanned.bytes_read).await?;
                 let Some(read) = read.into_iter().collect::<Option<Vec<Contents>>>() else {
                     scanned.suspects.push(Span { extent: *extent, range: start..end });
+                    let vanished = readers.0.iter().filter(|(_, reader)| reader.has_vanished());
+                    scanned
+                        .vanished
+                        .extend(vanished.map(|(host, _)| (*extent, (*host).to_owned())));
                     break;
                 };
                 for offset in (0..(end - start) as usize).step_by(BLOCK) {

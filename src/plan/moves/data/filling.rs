@@ -9,6 +9,7 @@ use crate::life::Life;
 use crate::model::{
     DataPartition, DecommissionStatus, Ending, PartitionKind, PartitionStatus, Phase,
 };
+use crate::moves::room::{lacks_room, may_be_reserved, RESERVED_WITHIN};
 use crate::moves::{allowed, finish, wait, Ask, MoveChange, Next, UPGRADE_FIRST};
 use crate::mutants::mutant;
 use crate::partition::{is_lost, life};
@@ -28,6 +29,15 @@ pub(super) fn creating(view: &View<'_>, dp: &DataPartition) -> Next {
         return Next::Change(MoveChange::Retract { why, doubtful: true });
     }
     view.not_yet().or_else(|| other_source(view, dp)).unwrap_or(Next::Ask(Ask::Create { on }))
+}
+
+/// The node lacks room only because of what it reserves for other new replicas, which ends soon.
+pub(super) fn awaits_room(view: &View<'_>, why: &ApiError) -> bool {
+    let is_reserved = |dp| may_be_reserved(&view.cluster, dp, Some(&view.mv.to.addr));
+    lacks_room(why)
+        && view.lasted() < RESERVED_WITHIN
+        && !view.needs_target()
+        && view.partition.is_some_and(is_reserved)
 }
 
 pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Next {
@@ -58,6 +68,9 @@ pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Next {
     if dp.disk_on(to).is_none() && view.replica(to).is_none() && is_lost(cluster, dp, to) {
         return give_up(format!("New replica {to} was never created"));
     }
+    if life(cluster, dp, to) == Life::Unknown {
+        return wait(format!("waiting for a report from {to}"));
+    }
     if life(cluster, dp, to) != Life::Live {
         // Priming and copy reopen the replica. Meanwhile its node reports it as unavailable, or not at all.
         let reopens = mv.phase != Phase::Verifying;
@@ -67,13 +80,20 @@ pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Next {
         let silence = cluster.now.saturating_sub(heard.unwrap_or(cluster.now));
         if silence > cluster.rules.data_replica_timeout {
             return give_up(format!("New replica {to} is unavailable"));
-        } else if !reopens || !cluster.reports.data_liveness(to, cluster.now).is_active() {
+        } else if !cluster.reports.data_liveness(to, cluster.now).is_active() {
             return wait(format!(
                 "{to} is down: start it, or it will be abandoned after a timeout"
             ));
+        } else if !reopens {
+            return wait(format!("waiting for {to} to report its replica as available"));
         }
     }
     if dp.decommission_status == DecommissionStatus::PAUSE {
+        if from.len() < all && from.len() * 2 > all {
+            return give_up(
+                "a replica is down, and the paused copy would hold up its repair".into(),
+            );
+        }
         return wait("paused: request the decommission again to resume it");
     }
     if !cluster.state.verifies() {

@@ -1,7 +1,7 @@
 //! What each step of a move changes in its record and in that of the data partition.
 
 use crate::model::{
-    DataPartition, DecommissionStatus, DecommissionStatusRecord, DecommissionType, Ending,
+    DataPartition, DecommissionStatus, DecommissionStatusRecord, DecommissionType, Duty, Ending,
     Leftover, Move, PartitionStatus, Phase, ReplicaDisk, RestoreReplica, Task, Transfer, NEVER,
 };
 use crate::moves::movable::{is_relieved, leftover, Effect, Stamp};
@@ -29,7 +29,7 @@ pub(super) fn change(
             // Removed by a master of version 2, without verification: its node keeps a backup.
             left.force |= is_relieved(mv) && mv.unverified().is_some();
             // Nobody watches the autopilot's repair, and the other replicas may fail during it.
-            left.force |= mv.duty.is_some() && !is_relieved(mv);
+            left.force |= mv.duty.is_some_and(|it| it != Duty::Replicas) && !is_relieved(mv);
             effect.left = Some(left);
             match mv.task {
                 Task::Replace if !mv.to.addr.is_empty() => {
@@ -46,6 +46,9 @@ pub(super) fn change(
                         && dp.hosts.len() == 2
                     {
                         dp.replica_num = 2;
+                    }
+                    if mv.duty == Some(Duty::Replicas) {
+                        dp.replica_num = u8::try_from(dp.hosts.len()).unwrap_or(dp.replica_num);
                     }
                     advance(mv, Phase::Deleting);
                 }
@@ -142,7 +145,12 @@ fn status(
     error: &str,
     stamp: &Stamp,
 ) {
-    dp.decommission_status = status;
+    // A pause outlasts the rollback of a copy.
+    if dp.decommission_status != DecommissionStatus::PAUSE
+        || !["rollback", "retry"].contains(&condition)
+    {
+        dp.decommission_status = status;
+    }
     dp.decommission_status_update_records.push(DecommissionStatusRecord {
         condition: condition.to_owned(),
         status: status.text(),

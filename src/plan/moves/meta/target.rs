@@ -1,6 +1,7 @@
 //! Chooses the meta node that takes a replica.
 
 use super::allowed;
+use super::size::MetaSizes;
 use crate::cluster::Cluster;
 use crate::model::{MetaPartition, PartitionKind};
 use crate::placement::{self, meta_target, refuse_same_machine, Random, Selectors};
@@ -21,8 +22,10 @@ pub fn choose(
     random: &mut Random<'_>,
 ) -> Result<Peer, ApiError> {
     let state = cluster.state;
+    let sizes = MetaSizes::default();
     let to = match given {
         Some(to) => {
+            sizes.check_room(cluster, mp, to)?;
             allowed::may_gain(cluster, mp, to)?;
             allowed::stays(cluster, to)?;
             to.to_owned()
@@ -30,11 +33,19 @@ pub fn choose(
         None => {
             let left = state.leftovers_of(PartitionKind::Meta, mp.partition_id).cloned();
             // Not back to the source either.
-            let avoid: Vec<String> =
+            let mut avoid: Vec<String> =
                 left.chain(state.empty_nodes.keys().cloned()).chain([from.to_owned()]).collect();
-            let step = placement::Move { from, to_set: None, avoid: &avoid };
-            let volume = state.volumes.get(&mp.vol_id).map(|volume| &**volume);
-            meta_target(cluster, selectors, mp, volume, step, random)?
+            let (volume, mut no_room) = (state.volumes.get(&mp.vol_id).map(|it| &**it), None);
+            loop {
+                let step = placement::Move { from, to_set: None, avoid: &avoid };
+                let to = meta_target(cluster, selectors, mp, volume, step, random);
+                let to = to.map_err(|why| no_room.take().unwrap_or(why))?;
+                match sizes.check_room(cluster, mp, &to) {
+                    Ok(()) => break to,
+                    Err(why) => no_room = Some(why),
+                }
+                avoid.push(to);
+            }
         }
     };
     state.peer(PartitionKind::Meta, &to).ok_or_else(|| allowed::unknown(&to))

@@ -22,7 +22,7 @@ impl Problem {
         let [first, second] = [(); 2].map(|()| words.next().unwrap_or_default());
         let (kind, name) = match self.code.split_once('_').unwrap_or_default() {
             ("PARTITION", _) if first == "mp" => ("meta-partition", second),
-            ("PARTITION" | "REPLICAS", _) | ("REPLICA", "DAMAGED") => {
+            ("PARTITION" | "REPLICAS" | "SCRUB" | "EXTENTS", _) | ("REPLICA", "DAMAGED") => {
                 ("data-partition", second.trim_end_matches(':'))
             }
             ("VOLUME" | "LC", _) => ("volume", first),
@@ -49,7 +49,7 @@ impl Problem {
             ("DISK", _) => &["disk", "list", &name],
             ("REPLICA", "LOST") => &["recover", &name],
             ("RESTORED", _) | ("REPLICA", "UNRECORDED") => &["adopt"],
-            ("REPLICA" | "REPLICAS", _) => &["scrub", "--status"],
+            ("REPLICA" | "REPLICAS" | "SCRUB" | "EXTENTS", _) => &["scrub", "--status"],
             ("NODE", "HELD") => &["admit"],
             ("AUTOPILOT", "ADVICE") => &["autopilot", "plan"],
             ("AUTOPILOT", _) => &["autopilot"],
@@ -64,7 +64,7 @@ impl Problem {
 
 #[cfg(test)]
 mod tests {
-    use super::super::{Cases, Severity, CODES};
+    use super::super::{codes, Cases, Severity};
 
     fn command(code: &'static str, name: &str) -> Vec<String> {
         let problem = Cases::of([name].iter()).problem(code, Severity::Error, "", "").unwrap();
@@ -73,7 +73,7 @@ mod tests {
 
     #[test]
     fn every_code_has_a_command_and_a_name_stays_one_word() {
-        assert!(CODES.iter().all(|code| !command(code, "a b").contains(&String::new())));
+        assert!(codes().iter().all(|code| !command(code, "a b").contains(&String::new())));
         assert_eq!(command("PARTITION_NO_LEADER", "mp 7 of v"), ["why", "meta-partition", "7"]);
         let disk = "/a b'; $(reboot)";
         assert_eq!(

@@ -28,7 +28,7 @@ pub(super) fn problems(others: &Masters) -> [Option<Problem>; 3] {
         old.problem(
             "MASTER_VERSION",
             Severity::Warning,
-            "masters that block the group version upgrade, which leaves replica moves or raft port authentication disabled",
+            "masters that are older than the group or block its upgrade, which can disable verified moves and raft port authentication",
             "upgrade and start them, or remove them",
         ),
     ]

@@ -1,12 +1,13 @@
 //! What is wrong with storage nodes, their disks and what they hold.
 
 use super::{Cases, Known, Maintained, Problem, Severity, NEARLY_FULL_PERCENT};
-use crate::limits::IDS_LEFT_OUT;
+use crate::limits::{IDS_LEFT_OUT, NODE_TIMEOUT};
 use crate::model::{DataNode, DecommissionStatus, Duty, PartitionKind};
 use crate::plan::adoption::with_wrong_id;
 use crate::plan::autopilot::record_of;
 use crate::plan::cluster::Cluster;
 use crate::plan::liveness::Liveness;
+use crate::plan::moves::disks::on_disk;
 use crate::plan::partition::{is_lost, Found, Partition};
 use crate::plan::strays::Stray;
 use crate::plan::unrecorded::{counter_of, unrecorded};
@@ -19,7 +20,9 @@ const CLOCK_AHEAD_MAX: i64 = 5;
 
 /// Nodes that are unreachable, full or have clock skew, and broken disks.
 pub(super) fn problems(cluster: &Cluster<'_>, maintained: &Maintained<'_>) -> [Option<Problem>; 5] {
-    let is_on_purpose = |kind, addr: &str| maintained.contains(&(kind, addr));
+    let is_on_purpose =
+        |kind, addr: &str| maintained.contains(&(kind, addr)) || is_new(cluster, kind, addr);
+    let mut has_broken_replicas = false;
     let (mut silent, mut full, mut ahead, mut disks) =
         (Cases::default(), Cases::default(), Cases::default(), Cases::default());
     let (mut filling, mut leaving, mut empty) = (Cases::default(), 0, 0);
@@ -58,7 +61,10 @@ pub(super) fn problems(cluster: &Cluster<'_>, maintained: &Maintained<'_>) -> [O
             }
         }
         let broken = node.bad_disks.iter().chain(report.lost_disks.iter());
-        broken.for_each(|disk| disks.add(format!("{} {disk}", node.addr), None));
+        for disk in broken {
+            has_broken_replicas |= on_disk(cluster.state, &node.addr, disk).next().is_some();
+            disks.add(format!("{} {disk}", node.addr), None);
+        }
     }
     for node in cluster.state.meta_nodes.values() {
         let (report, liveness) = cluster.heard_meta_node(&node.addr);
@@ -85,7 +91,10 @@ pub(super) fn problems(cluster: &Cluster<'_>, maintained: &Maintained<'_>) -> [O
             "DISK_BROKEN",
             Severity::Warning,
             "broken or lost disks",
-            "drain them (cfs-master ctl disk drain ADDR DISK), then replace them",
+            match has_broken_replicas {
+                true => "drain them (cfs-master ctl disk drain ADDR DISK), then replace them",
+                false => "they hold no replicas: replace them",
+            },
         ),
         full.problem(
             "NODE_FULL",
@@ -106,6 +115,31 @@ pub(super) fn problems(cluster: &Cluster<'_>, maintained: &Maintained<'_>) -> [O
             "synchronize their clocks, for example with NTP",
         ),
     ]
+}
+
+/// The node has just joined, and has not been asked for its first report.
+fn is_new(cluster: &Cluster<'_>, kind: PartitionKind, addr: &str) -> bool {
+    let (state, start) =
+        (cluster.state, cluster.reports.newcomers.starts.get(&(kind, addr.to_owned())));
+    start.is_some_and(|it| cluster.now < it.at + NODE_TIMEOUT)
+        && cluster.reports.heard(kind, addr, cluster.now).0.is_none()
+        && state.data_partition_count_on(addr) + state.meta_partition_count_on(addr) == 0
+}
+
+/// A meta node that resumes forwards the requests that waited in its sockets, however old they are.
+/// Neither nodes nor clients let a master prevent that.
+pub(super) fn frozen(cluster: &Cluster<'_>) -> Option<Problem> {
+    let frozen = &cluster.reports.silent().frozen;
+    let nodes = cluster.nodes().take_while(|_| !frozen.is_empty()).filter(|(kind, addr, _)| {
+        frozen.contains(*addr)
+            && cluster.reports.liveness(*kind, addr, cluster.now) == Liveness::Inactive
+    });
+    Cases::of(nodes.map(|(_, addr, _)| addr)).problem(
+"NODE_FROZEN",
+Severity::Warning,
+"storage nodes that accept connections but do not respond",
+"kill them (kill -9) and start them again. Do not resume them: a meta node would replay old requests, which can damage files",
+)
 }
 
 /// The node is being drained, or is empty and about to be removed.

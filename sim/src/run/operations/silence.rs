@@ -1,0 +1,67 @@
+//! O3: a leader that goes silent, and a frozen node, are not mistaken for dead nodes.
+
+use super::desk::{Desk, REPORTED_WITHIN};
+use super::truth::{problems, HEALTH};
+use super::{Judged, VOLUME};
+use crate::nodes::Kind;
+use serde_json::Value;
+
+/// Longer than the two timeouts of a report that is posted to the silent master.
+const SILENT_FOR: u64 = 100;
+const POLL_EVERY: u64 = 2;
+
+impl Desk {
+    pub(super) async fn silence_leader(&mut self) -> Judged {
+        let Some(old) = self.cluster.leader().filter(|_| self.options.masters > 1) else {
+            return self.freeze_meta_node().await;
+        };
+        let (host, other) = (self.cluster.masters()[old], (old + 1) % self.options.masters);
+        let (env, view) = (self.env.clone(), format!("/client/partitions?name={VOLUME}"));
+        let before = writable(&self.ask(&view).await);
+        self.cluster.world().pause(host);
+        self.pass(REPORTED_WITHIN).await?;
+        for _ in 0..SILENT_FOR / POLL_EVERY {
+            let health = self.send_to(other, &env, &[], HEALTH, String::new()).await;
+            let mut codes = problems(&health["data"]).into_keys();
+            let is_true = codes.all(|code| ["MASTER_DOWN", "NEW_LEADER"].contains(&code));
+            self.expect(is_true, format!("only the silent master is reported: {health}"))?;
+            let now = writable(&self.send_to(other, &env, &[], &view, String::new()).await);
+            self.expect(now >= before, format!("{before} partitions stay writable, not {now}"))?;
+            self.pass(POLL_EVERY).await?;
+        }
+        // The old leader wakes up alone, and is asked for what its records say already.
+        let set = |mib: u64| format!("/scrub/set?format=json&scrubMiB={mib}");
+        let mib = self.state().scrub.as_ref().map(|it| it.settings).unwrap_or_default().scrub_mib;
+        self.send_to(other, &env, &[], &set(mib + 1), String::new()).await;
+        let others: Vec<_> =
+            self.cluster.masters().iter().copied().filter(|it| *it != host).collect();
+        others.iter().for_each(|it| self.cluster.world().pause(*it));
+        self.cluster.world().resume(host);
+        let reply = self.send_to(old, &env, &[], &set(mib), String::new()).await;
+        others.iter().for_each(|it| self.cluster.world().resume(*it));
+        self.expect(reply["code"] != 0, format!("a deposed leader acknowledges nothing: {reply}"))?;
+        self.until(REPORTED_WITHIN, "all masters have one leader", |it| {
+            it.cluster.has_all_in_office()
+        })
+        .await
+    }
+
+    /// The node accepts connections, and never responds.
+    async fn freeze_meta_node(&mut self) -> Judged {
+        let addr = self.any_host(Kind::Meta).addr;
+        let host =
+            self.cluster.nodes().iter().find(|it| it.1 == addr).expect("a node of the run").0;
+        self.cluster.world().pause(host);
+        self.health_has("NODE_FROZEN", 1).await?;
+        self.stop(&addr);
+        self.health_has("NODE_FROZEN", 0).await?;
+        self.health_has("NODE_DOWN", 1).await?;
+        self.start(&addr);
+        Ok(())
+    }
+}
+
+fn writable(reply: &Value) -> usize {
+    let all = reply["data"]["DataPartitions"].as_array().into_iter().flatten();
+    all.filter(|it| it["Status"] == 2).count()
+}

@@ -1,0 +1,62 @@
+//! What the scrubber has found, and what it has not looked at.
+
+use super::{Cases, Problem, Severity};
+use crate::model::FindingKind;
+use crate::plan::cluster::Cluster;
+use crate::plan::copies::describe;
+use crate::plan::overdue::{Cause, Overdue};
+use std::time::Duration;
+
+/// A scrub that has been due for longer is named.
+const OVERDUE_AFTER: Duration = Duration::from_secs(3_600);
+
+pub(super) fn problems(cluster: &Cluster<'_>) -> [Option<Problem>; 4] {
+    let age = |since: i64| {
+        Duration::from_secs(
+            u64::try_from(cluster.wall_secs.saturating_sub(since)).unwrap_or_default(),
+        )
+    };
+    let [mut certain, mut unclear, mut absent, mut overdue] = [(); 4].map(|()| Cases::default());
+    for (id, damage) in &cluster.state.damage {
+        for finding in &damage.findings {
+            let cases = match (finding.certain, finding.kind) {
+                (true, _) => &mut certain,
+                (_, FindingKind::Differs) => &mut unclear,
+                (_, FindingKind::Missing) => &mut absent,
+            };
+            cases.add(format!("partition {id}: {}", describe(finding)), Some(age(damage.since)));
+        }
+    }
+    for (id, due) in Overdue::of(cluster.state).waiting(cluster.state) {
+        if age(due.since) > OVERDUE_AFTER && due.cause != Cause::Copied {
+            let why = if due.cause == Cause::Skipped { "skipped" } else { "a host has restarted" };
+            overdue.add(format!("partition {id}: {why}"), Some(age(due.since)));
+        }
+    }
+    [
+        certain.problem(
+            "REPLICA_DAMAGED",
+            Severity::Error,
+            "extents with a damaged replica",
+            "replace the replicas: cfs-master ctl scrub --repair. Until then their partitions take no appends or deletions",
+        ),
+        unclear.problem(
+            "REPLICAS_DIFFER",
+            Severity::Error,
+            "extents whose replicas differ, with no way to tell which is correct",
+            "they are not repaired automatically: identify the correct replica, remove the others and add new ones (docs/operating/scrub.md)",
+        ),
+        absent.problem(
+            "EXTENTS_ABSENT",
+            Severity::Warning,
+            "extents of which a replica has lacked bytes for over an hour",
+            "either a deletion is stuck or the replica has lost them; see docs/operating/scrub.md",
+        ),
+        overdue.problem(
+            "SCRUB_OVERDUE",
+            Severity::Warning,
+            "data partitions whose scrub is overdue",
+            "the master keeps retrying. A scrub needs all replicas up; after a large outage, raise its rate: cfs-master ctl scrub --scrub-mib N",
+        ),
+    ]
+}

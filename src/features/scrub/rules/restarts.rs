@@ -1,0 +1,152 @@
+//! Notices restarts of data nodes, and which nodes were down together.
+
+use crate::ids::PartitionId;
+use crate::model::record::Extension;
+use crate::plan::cluster::Cluster;
+use crate::plan::overdue::{Overdue, Restart};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+/// A node that fails this soon after another one has restarted may have lost the same overwrites: Linux
+/// keeps pages dirty for 35 s, and a failure shows after 18 s.
+const TOGETHER: Duration = Duration::from_secs(90);
+
+/// Part of the scrubber's record.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
+pub(crate) struct Starts {
+    /// When the process of each data node started, by its own clock. 0: it has not reported yet.
+    times: BTreeMap<String, i64>,
+    /// The nodes that have restarted within [`TOGETHER`], and those that were down meanwhile.
+    recent: BTreeSet<String>,
+    down: BTreeSet<String>,
+}
+
+impl Extension for Starts {
+    const NAME: &'static str = "starts";
+}
+
+/// What a leader knows besides.
+#[derive(Clone, Default)]
+pub(crate) struct Watch {
+    /// When it noticed each recent restart.
+    noticed: BTreeMap<String, Duration>,
+    /// The last partition that earlier leaders have created.
+    inherited: Option<Option<PartitionId>>,
+}
+
+impl Watch {
+    /// To be called when the term begins.
+    pub fn begin(&mut self, cluster: &Cluster<'_>) {
+        self.inherited.get_or_insert(last_partition(cluster));
+    }
+
+    /// Brings both parts of the record up to date.
+    pub fn follow(&mut self, cluster: &Cluster<'_>, starts: &mut Starts, overdue: &mut Overdue) {
+        let (state, now) = (cluster.state, cluster.now);
+        let holds = |addr: &str| state.data_partition_count_on(addr) > 0;
+        let addrs = || state.data_nodes.values().map(|node| &node.addr);
+        if let Some(last) = self.inherited.flatten().filter(|_| starts.times.is_empty()) {
+            let nodes: BTreeSet<String> = addrs().filter(|it| holds(it)).cloned().collect();
+            starts.times.extend(nodes.iter().map(|addr| (addr.clone(), 0)));
+            if !nodes.is_empty() {
+                overdue.add_restart(Restart { nodes, is_observed: false }, last, cluster.wall_secs);
+            }
+        }
+        starts.times.retain(|addr, _| state.data_node_by_addr(addr).is_some());
+        self.noticed.retain(|addr, _| starts.recent.contains(addr));
+        starts
+            .recent
+            .retain(|addr| now < *self.noticed.entry(addr.clone()).or_insert(now) + TOGETHER);
+        let (mut has_restart, mut down) = (false, BTreeSet::new());
+        for addr in addrs() {
+            let (report, liveness) = cluster.heard_data_node(addr);
+            if !liveness.is_active() {
+                down.extend(holds(addr).then(|| addr.clone()));
+            } else if starts.times.get(addr) != Some(&report.start_time) {
+                let before = starts.times.insert(addr.clone(), report.start_time);
+                if before.is_some_and(|it| it != 0) && holds(addr) {
+                    has_restart = true;
+                    starts.recent.insert(addr.clone());
+                    self.noticed.insert(addr.clone(), now);
+                }
+            }
+        }
+        if starts.recent.is_empty() {
+            return starts.down.clear();
+        }
+        let is_news = has_restart || !down.is_subset(&starts.down);
+        if let Some(last) = last_partition(cluster).filter(|_| is_news) {
+            let nodes = starts.recent.union(&down).cloned().collect();
+            overdue.add_restart(Restart { nodes, is_observed: true }, last, cluster.wall_secs);
+            starts.down = down;
+        }
+    }
+}
+
+fn last_partition(cluster: &Cluster<'_>) -> Option<PartitionId> {
+    cluster.state.data_partitions.get_max().map(|(id, _)| *id)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::DataPartition;
+    use crate::plan::world::{data_addr, World};
+
+    struct Stage(World, DataPartition, Watch, Starts, Overdue);
+
+    impl Stage {
+        fn new(is_inherited: bool) -> Self {
+            let (mut world, mut watch) = (World::one_zone(3), Watch::default());
+            if !is_inherited {
+                watch.begin(&world.view());
+            }
+            let volume = world.volume(1);
+            let dp = DataPartition::clone(&world.data_partition(&volume, 7));
+            watch.begin(&world.view());
+            let mut stage = Self(world, dp, watch, Starts::default(), Overdue::default());
+            stage.after(0, &[1, 1, 1]);
+            stage
+        }
+
+        /// The nodes report these start times; 0: nothing.
+        fn after(&mut self, secs: u64, starts: &[i64; 3]) -> bool {
+            let Self(world, dp, watch, known, overdue) = self;
+            world.now += Duration::from_secs(secs);
+            for (n, start) in (1..).zip(starts).filter(|it| *it.1 > 0) {
+                let report = world.reports.data_node_mut(&data_addr(1, n));
+                (report.heard_at, report.start_time) = (Some(world.now), *start);
+            }
+            watch.follow(&world.view(), known, overdue);
+            overdue.may_share_loss(dp)
+        }
+    }
+
+    #[test]
+    fn restarts_are_joint_if_they_are_close_or_the_other_node_is_down() {
+        let mut apart = Stage::new(false);
+        assert_eq!(apart.4.due(&apart.1), None);
+        assert!(!apart.after(10, &[2, 1, 1]) && apart.4.due(&apart.1).is_some());
+        assert!(!apart.after(100, &[2, 2, 1]));
+        assert!(apart.after(80, &[2, 2, 2]));
+        assert!(Stage::new(false).after(30, &[2, 0, 1]));
+        let mut later = Stage::new(false);
+        assert!(!later.after(10, &[2, 1, 1]) && later.after(40, &[2, 0, 1]));
+    }
+
+    #[test]
+    fn a_new_leader_continues_the_window() {
+        let mut stage = Stage::new(false);
+        stage.after(10, &[2, 1, 1]);
+        stage.2 = Watch::default();
+        assert!(stage.after(100, &[2, 2, 1]));
+    }
+
+    #[test]
+    fn nodes_with_an_unknown_past_may_have_restarted_together() {
+        let Stage(_, dp, .., overdue) = Stage::new(true);
+        assert!(overdue.joint_restarts(&dp).next().is_some() && !overdue.may_share_loss(&dp));
+    }
+}

@@ -1,0 +1,83 @@
+//! Acts on findings that are certain.
+
+use super::findings::{is_proven, record};
+use crate::ids::{PartitionId, Term};
+use crate::master::cleanup::still_leads;
+use crate::master::leaders::ask_to_lead;
+use crate::master::moves::decommission::{mark_in, Marked};
+use crate::master::moves::replicas::makes_way;
+use crate::master::Master;
+use crate::model::{Damage, DecommissionType, Key, PartitionKind};
+use crate::plan::copies::{is_complete, may_hold_only_version};
+use crate::plan::moves::mark::DecommissionRequest;
+use crate::plan::moves::precedence::SCRUB_REPAIR;
+use crate::plan::partition::{leader, live_hosts};
+use crate::wire::reply::ApiError;
+
+/// A repair goes before the decommissions that operators ask for.
+const REPAIR_WEIGHT: i64 = 6;
+
+/// Takes the lead from condemned replicas, and starts the repairs that operators have asked for.
+pub async fn act(master: &Master, term: Term) {
+    let moment = master.moment();
+    for (id, damage) in &moment.state.damage {
+        let (key, Some(dp)) = ((PartitionKind::Data, *id), moment.state.data_partitions.get(id))
+        else {
+            continue;
+        };
+        if !is_proven(damage) {
+            let _ = record(master, dp, &[], |_| false, false).await;
+            continue;
+        }
+        let heir = {
+            let live = master.live();
+            let cluster = moment.view(&live.reports);
+            let leads = leader(&cluster, &**dp).is_some_and(|leader| damage.condemns(&leader));
+            live_hosts(&cluster, &**dp)
+                .into_iter()
+                .find(|host| leads && is_complete(&moment.state, key, host))
+        };
+        if let Some(heir) = heir {
+            if still_leads(master, term).await {
+                ask_to_lead(master, key, heir).await;
+            }
+        }
+        let is_free =
+            !moment.state.moves.contains_key(&key) || makes_way(&moment.state, *id, SCRUB_REPAIR);
+        let is_safe = |host: &String| !may_hold_only_version(&moment.state, dp, host);
+        if damage.repairs.first().is_some_and(is_safe) && is_free {
+            match replace_one(master, *id, term).await {
+                Ok(()) => master.moves.wake(),
+                Err(why) => {
+                    tracing::info!(partition = id.0, %why, "could not start repairing a damaged replica: will retry")
+                }
+            }
+        }
+    }
+}
+
+async fn replace_one(master: &Master, id: PartitionId, term: Term) -> Result<(), ApiError> {
+    let wall = master.env.wall().secs();
+    let started = master.commit(SCRUB_REPAIR, |state, txn| {
+        let damage = txn.read::<Damage>(&Key::Damage(id).to_string());
+        let Some(mut damage) = damage.as_deref().cloned().filter(|it| !it.repairs.is_empty()) else { return Ok(()) };
+        let request = DecommissionRequest {
+            from: damage.repairs.remove(0),
+            weight: REPAIR_WEIGHT,
+            kind: DecommissionType::MANUAL,
+            term: wall.max(0).unsigned_abs(),
+            condition: format!("scrubRepair_dp({id})"),
+            verifies_bytes: true,
+            actor: SCRUB_REPAIR.into(),
+            ..DecommissionRequest::default()
+        };
+        match mark_in(master, state, txn, id, &request, term) {
+            Marked::Performing { why, .. } => return Err(why),
+            Marked::Refused(why) => tracing::warn!(partition = id.0, node = request.from, %why, "damaged replica cannot be replaced"),
+            Marked::Queued(_) | Marked::Resumed { .. } => {}
+        }
+        txn.put(damage);
+        Ok(())
+    });
+    started.await
+}

@@ -1,0 +1,44 @@
+//! Records restarts of data nodes and finished copies, which make partitions due for a scrub.
+
+use super::{awaits_reports, change};
+use crate::features::scrub::rules::restarts::{Starts, Watch};
+use crate::master::Master;
+use crate::model::Scrub;
+use crate::plan::overdue::Overdue;
+use crate::state::State;
+use crate::wire::reply::ApiError;
+
+pub(crate) async fn round(master: &Master) {
+    {
+        let (moment, live) = (master.moment(), &mut *master.live());
+        live.features.scrubber.restarts.begin(&moment.view(&live.reports));
+    }
+    if !awaits_reports(master) && master.state().verifies() {
+        if let Err(why) = record(master).await {
+            tracing::info!(%why, "could not record the starts of data nodes: will retry");
+        }
+    }
+}
+
+/// Commits what the last reports say.
+pub(super) async fn record(master: &Master) -> Result<(), ApiError> {
+    let follow = |state: &State, scrub: &mut Scrub| -> Watch {
+        let (mut starts, mut overdue): (Starts, Overdue) = (scrub.extra.part(), scrub.extra.part());
+        let (moment, reports) = (master.moment_of(state), master.reports());
+        let mut watch = master.live().features.scrubber.restarts.clone();
+        watch.follow(&moment.view(&reports), &mut starts, &mut overdue);
+        overdue.add_copies(state, moment.wall_secs);
+        scrub.extra.set_part(&starts);
+        scrub.extra.set_part(&overdue);
+        watch
+    };
+    let state = master.state();
+    let stored = state.scrub.clone().unwrap_or_default();
+    let mut scrub = Scrub::clone(&stored);
+    let mut watch = follow(&state, &mut scrub);
+    if scrub != *stored {
+        watch = change(master, "scrub", |state, scrub| Ok(follow(state, scrub))).await?;
+    }
+    master.live().features.scrubber.restarts = watch;
+    Ok(())
+}

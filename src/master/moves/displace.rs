@@ -1,0 +1,88 @@
+//! Lets a request take the place of a queued move (`plan::moves::precedence`), within a transaction.
+
+use super::changes::remember;
+use crate::ids::PartitionId;
+use crate::model::{DataPartition, Ending, Key, Move, PartitionKind};
+use crate::plan::moves::precedence::{yields, Displaced, Rank};
+use crate::state::{State, Txn};
+
+/// A request that may start a move of a data partition.
+pub(super) struct Claim<'a> {
+    pub partition: PartitionId,
+    pub rank: Rank,
+    /// The host whose replica it removes; empty: none.
+    pub replaced: &'a str,
+    pub wall_secs: i64,
+}
+
+fn key(id: PartitionId) -> String {
+    Key::Move(PartitionKind::Data, id).to_string()
+}
+
+/// Runs `request` as if a move that yields to it were not there. That stays if the request starts none.
+pub(super) fn displacing<T>(
+    state: &State,
+    txn: &mut Txn,
+    claim: &Claim<'_>,
+    request: impl FnOnce(&mut Txn) -> T,
+) -> T {
+    let id = claim.partition;
+    let queued =
+        txn.read::<Move>(&key(id)).filter(|mv| yields(state, mv, claim.rank, claim.replaced));
+    let Some((queued, before)) = queued.zip(txn.data_partition(id)) else { return request(txn) };
+    let mut dp = DataPartition::clone(&before);
+    let mut displaced = Displaced::take(&mut dp, &queued);
+    txn.delete::<Move>(&key(id));
+    txn.put(dp);
+    let outcome = request(txn);
+    let Some(new) = txn.read::<Move>(&key(id)) else {
+        txn.put(Move::clone(&queued));
+        txn.put(DataPartition::clone(&before));
+        return outcome;
+    };
+    // The autopilot plans again.
+    if queued.duty.is_some() {
+        displaced = Displaced::behind(&queued).unwrap_or_default();
+        remember(state, txn, Move::clone(&queued), Ending::Cancelled, claim.wall_secs);
+    }
+    let mut new = Move::clone(&new);
+    new.extra.set_part(&displaced);
+    txn.put(new);
+    outcome
+}
+
+/// Queues the move again that waited behind one that has just ended.
+pub(super) fn restore(state: &State, txn: &mut Txn, ended: &Move, wall_secs: i64) {
+    let Some(displaced) = Displaced::behind(ended) else { return };
+    match txn.data_partition(ended.partition).as_deref().cloned() {
+        Some(mut dp) => {
+            txn.put(displaced.restore(state, &mut dp, wall_secs));
+            txn.put(dp);
+        }
+        None => {
+            remember(state, txn, displaced.queued().clone(), Ending::PartitionGone, wall_secs);
+            restore(state, txn, displaced.queued(), wall_secs);
+        }
+    }
+}
+
+/// Cancels the displaced moves that are `meant`. False: there is none.
+pub(crate) fn cancel(
+    state: &State,
+    txn: &mut Txn,
+    meant: impl Fn(&Displaced) -> bool,
+    wall_secs: i64,
+) -> bool {
+    let mut has_any = false;
+    for (first, displaced) in Displaced::all(state).filter(|(_, it)| meant(it)) {
+        let Some(mut first) = txn.read::<Move>(&key(first.partition)).as_deref().cloned() else {
+            continue;
+        };
+        if let Some(removed) = Displaced::remove(&mut first, displaced.queued().number) {
+            txn.put(first);
+            remember(state, txn, removed, Ending::Cancelled, wall_secs);
+            has_any = true;
+        }
+    }
+    has_any
+}

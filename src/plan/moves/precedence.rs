@@ -1,0 +1,194 @@
+//! Who may move a data partition: `recover`, then `heal`, then operators, then the other duties.
+//!
+//! A partition has one move at a time. A queued one makes way for a more urgent request. It is kept in
+//! the record of the move that has displaced it, and is queued again when that ends.
+
+use super::mark::set_marks;
+use super::queue::is_paused;
+use crate::model::record::Extension;
+use crate::model::{
+    DataPartition, DecommissionDisk, DecommissionStatus, DecommissionType, Duty, Move,
+    PartitionKind, Phase, RestoreReplica, Task,
+};
+use crate::mutants::mutant;
+use crate::state::State;
+use serde::{Deserialize, Serialize};
+
+/// The actors whose moves have a rank of their own.
+pub const RECOVER: &str = "/recover";
+pub const SCRUB_REPAIR: &str = "scrub repair";
+
+/// The most urgent one is the highest.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Rank {
+    Duty,
+    Operator,
+    Heal,
+    Recover,
+}
+
+impl Rank {
+    pub fn of(actor: &str, duty: Option<Duty>) -> Self {
+        match (actor, duty) {
+            (RECOVER, _) => Self::Recover,
+            (SCRUB_REPAIR, _) | (_, Some(Duty::Heal)) => Self::Heal,
+            (_, Some(_)) => Self::Duty,
+            (_, None) => Self::Operator,
+        }
+    }
+
+    pub fn of_move(mv: &Move) -> Self {
+        Self::of(&mv.actor, mv.duty)
+    }
+}
+
+/// The master has chosen the replica that this move removes.
+pub fn is_automatic(dp: &DataPartition, mv: &Move) -> bool {
+    mv.duty.is_some() || mv.actor == SCRUB_REPAIR || dp.decommission_type == DecommissionType::AUTO
+}
+
+/// Whether the move makes way for a request of this rank that replaces the replica on `replaced`, if any.
+/// One that can do the same work keeps its place.
+pub fn yields(state: &State, mv: &Move, rank: Rank, replaced: &str) -> bool {
+    let dp = state.data_partitions.get(&mv.partition).filter(|_| mv.kind == PartitionKind::Data);
+    let Some(dp) = dp.filter(|_| mv.phase == Phase::Waiting && rank > Rank::of_move(mv)) else {
+        return false;
+    };
+    let is_beside = dp.has_host(&mv.from) && mv.from != replaced;
+    (is_beside || mv.failures > 0 || is_paused(state, mv) || Rank::of_move(mv) == Rank::Duty)
+        && !mutant!("a queued move holds up healing")
+}
+
+/// The move cannot progress now, so it holds no slot.
+pub fn is_stalled(state: &State, mv: &Move) -> bool {
+    let dp = state.data_partitions.get(&mv.partition).filter(|_| mv.kind == PartitionKind::Data);
+    let Some(dp) = dp else { return false };
+    let is_down =
+        |host: &&String| state.autopilot.as_ref().is_some_and(|it| it.outages.contains_key(*host));
+    let mut down = dp.hosts.iter().filter(is_down);
+    is_paused(state, mv)
+        || match mv.phase {
+            _ if mv.raft_force => mv.phase == Phase::Waiting && mv.failures > 0,
+            Phase::Waiting => mv.failures > 0 || down.any(|host| *host != mv.from),
+            _ => down.count() * 2 >= dp.hosts.len(),
+        }
+}
+
+/// A queued move, and what its partition's record said of it.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
+pub struct Displaced {
+    mv: Move,
+    pub disk: String,
+    /// The generation of its drain.
+    pub term: u64,
+    kind: DecommissionType,
+    pub is_paused: bool,
+}
+
+impl Extension for Displaced {
+    const NAME: &'static str = "displaced";
+}
+
+impl Displaced {
+    /// Takes the move's marks off its partition.
+    pub fn take(dp: &mut DataPartition, mv: &Move) -> Self {
+        let displaced = Self {
+            mv: mv.clone(),
+            disk: dp.decommission_src_disk_path.to_string(),
+            term: dp.decommission_term,
+            kind: dp.decommission_type,
+            is_paused: dp.decommission_status == DecommissionStatus::PAUSE,
+        };
+        dp.reset_decommission();
+        dp.restore_replica = RestoreReplica::STOP;
+        displaced
+    }
+
+    /// The move that waits behind this one.
+    pub fn behind(mv: &Move) -> Option<Self> {
+        let mut it: Self = mv.extra.part();
+        (it.mv.kind, it.mv.partition) = (mv.kind, mv.partition);
+        (it.mv.number > 0).then_some(it)
+    }
+
+    /// All that will be queued again, each with the move that it waits for.
+    pub fn all(state: &State) -> impl Iterator<Item = (&Move, Self)> {
+        state.moves.values().flat_map(|mv| {
+            let chain = std::iter::successors(Self::behind(mv), |it| Self::behind(&it.mv));
+            chain.map(move |it| (&**mv, it))
+        })
+    }
+
+    /// Takes the move with this number out of the queue behind `first`.
+    pub fn remove(first: &mut Move, number: u64) -> Option<Move> {
+        let mut next = Self::behind(first)?;
+        if next.mv.number == number {
+            first.extra.set_part(&Self::behind(&next.mv).unwrap_or_default());
+            return Some(next.mv);
+        }
+        let removed = Self::remove(&mut next.mv, number);
+        first.extra.set_part(&next);
+        removed
+    }
+
+    pub fn queued(&self) -> &Move {
+        &self.mv
+    }
+
+    pub fn is_of(&self, drain: &DecommissionDisk) -> bool {
+        (&self.mv.from, &self.disk) == (&drain.src_addr, &drain.disk_path)
+    }
+
+    /// Marks the partition again, and returns the move. Its attempts and waits begin anew.
+    pub fn restore(self, state: &State, dp: &mut DataPartition, wall_secs: i64) -> Move {
+        let drain = state.decommission_disks_of(&self.mv.from).find(|it| self.is_of(it));
+        let is_paused = self.is_paused
+            || drain.is_some_and(|it| it.decommission_status == DecommissionStatus::PAUSE);
+        let mv = Move {
+            failures: 0,
+            error: String::new(),
+            asked: wall_secs,
+            since: wall_secs,
+            ..self.mv
+        };
+        dp.restore_replica = RestoreReplica::FORBIDDEN;
+        if mv.task != Task::Add {
+            set_marks(dp, &mv, &self.disk, (self.kind, self.term));
+        }
+        if is_paused {
+            (dp.decommission_status, dp.restore_replica) =
+                (DecommissionStatus::PAUSE, RestoreReplica::STOP);
+        }
+        mv
+    }
+}
+
+/// What a displaced move waits for.
+pub fn waits_behind(first: &Move) -> String {
+    format!("move {} ({}) goes first; then this move is queued again", first.number, first.actor)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::world::{data_addr, World};
+
+    #[test]
+    fn a_queued_move_yields_to_a_higher_rank_unless_it_does_that_work() {
+        let mut world = World::one_zone(3);
+        let volume = world.volume(1);
+        let partition = world.data_partition(&volume, 7).partition_id;
+        let [dead, healthy] = [1, 2].map(|n| data_addr(1, n));
+        let drain = Move { partition, task: Task::Replace, from: healthy, ..Move::default() };
+        let yields = |mv: &Move, rank| yields(&world.state, mv, rank, &dead);
+        assert!(yields(&drain, Rank::Heal) && yields(&drain, Rank::Recover));
+        assert!(!yields(&drain, Rank::Operator) && !yields(&drain, Rank::Duty));
+        assert!(!yields(&Move { phase: Phase::Repairing, ..drain.clone() }, Rank::Recover));
+        let same = Move { from: dead.clone(), ..drain.clone() };
+        assert!(!yields(&same, Rank::Heal) && yields(&Move { failures: 1, ..same }, Rank::Heal));
+        assert!(yields(&Move { duty: Some(Duty::Balance), ..drain.clone() }, Rank::Operator));
+        let heal = Move { duty: Some(Duty::Heal), ..drain };
+        assert!(!yields(&heal, Rank::Operator) && yields(&heal, Rank::Recover));
+    }
+}

@@ -1,0 +1,356 @@
+//! Scrubs that are still owed: partitions that a run has skipped, those of restarted nodes, and those
+//! with a new replica. That may share damage with its source, so the two are not two votes.
+//!
+//! A data node syncs its applied index but not its overwrites, so a power loss can undo acknowledged
+//! writes for good. No report tells a power loss from any other restart. Nodes that go down together
+//! can lose the same overwrites, and then agree on stale bytes.
+
+use crate::ids::PartitionId;
+use crate::model::record::Extension;
+use crate::model::{DataPartition, Ending, PartitionKind, PastMove};
+use crate::state::State;
+use rangemap::RangeSet;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+/// Beyond these limits entries are merged. That only makes more partitions due.
+const SCRUBS_MAX: usize = 64;
+const RANGES_MAX: usize = 1_024;
+const RESTARTS_MAX: usize = 256;
+/// Partitions that [`Overdue::waiting`] examines.
+const LOOKS_MAX: usize = 20_000;
+
+/// Data nodes that were down at about the same time.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
+pub struct Restart {
+    pub nodes: BTreeSet<String>,
+    /// False: nothing is known of their past, because no master has recorded their starts.
+    pub is_observed: bool,
+}
+
+impl Restart {
+    fn count(&self, dp: &DataPartition) -> usize {
+        dp.hosts.iter().filter(|host| self.nodes.contains(*host)).count()
+    }
+}
+
+/// Why a scrub is owed, the most demanding cause last.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Cause {
+    Skipped,
+    Copied,
+    #[default]
+    Restart,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
+struct Owed {
+    cause: Cause,
+    /// Counts restarts; 0 for the other causes.
+    number: u64,
+    /// Of these, only the ones with a restarted host are due.
+    partitions: RangeSet<u64>,
+    restarts: Vec<Restart>,
+    deep: bool,
+    /// Unix seconds: since when they are due, and when they were last scrubbed.
+    since: i64,
+    scrubbed: i64,
+}
+
+impl Owed {
+    fn includes(&self, dp: &DataPartition) -> bool {
+        self.partitions.contains(&dp.partition_id.0)
+            && (self.number == 0 || self.restarts.iter().any(|it| it.count(dp) > 0))
+    }
+
+    /// Closes the narrowest gaps.
+    fn limit_ranges(&mut self) {
+        let over = self.partitions.len().saturating_sub(RANGES_MAX);
+        if over > 0 {
+            let (ranges, next) = (self.partitions.iter(), self.partitions.iter().skip(1));
+            let mut gaps: Vec<Range<u64>> = ranges.zip(next).map(|(a, b)| a.end..b.start).collect();
+            gaps.sort_by_key(|gap| gap.end - gap.start);
+            self.partitions.extend(gaps.into_iter().take(over));
+        }
+    }
+
+    fn merge(&mut self, other: Self) {
+        self.partitions.extend(other.partitions);
+        self.restarts.extend(other.restarts);
+        (self.number, self.since) = (self.number.max(other.number), self.since.min(other.since));
+        while self.restarts.len() > RESTARTS_MAX {
+            let oldest = self.restarts.remove(0);
+            self.restarts[0].nodes.extend(oldest.nodes);
+            self.restarts[0].is_observed |= oldest.is_observed;
+        }
+        self.limit_ranges();
+    }
+}
+
+/// The scrub that a partition is owed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Due {
+    pub cause: Cause,
+    /// The newest restart that it is for; 0: none.
+    pub restart: u64,
+    pub deep: bool,
+    /// Unix seconds.
+    pub since: i64,
+}
+
+/// Part of the scrubber's record.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
+pub struct Overdue {
+    scrubs: Vec<Owed>,
+    last_restart: u64,
+    /// The numbers of the past moves that have been looked at.
+    moves: RangeSet<u64>,
+    /// When the last finished run over the whole cluster started, unix seconds.
+    pub covered: i64,
+}
+
+impl Extension for Overdue {
+    const NAME: &'static str = "overdue";
+}
+
+impl Overdue {
+    pub fn of(state: &State) -> Self {
+        state.scrub.as_ref().map(|it| it.extra.part()).unwrap_or_default()
+    }
+
+    pub fn last_restart(&self) -> u64 {
+        self.last_restart
+    }
+
+    /// The nodes' partitions with ids up to `last` become due.
+    pub fn add_restart(&mut self, restart: Restart, last: PartitionId, wall_secs: i64) {
+        let is_included = |old: &Restart| {
+            old.is_observed == restart.is_observed && old.nodes.is_subset(&restart.nodes)
+        };
+        let (included, others): (Vec<_>, _) = std::mem::take(&mut self.scrubs)
+            .into_iter()
+            .partition(|it| it.number > 0 && it.restarts.iter().all(is_included));
+        self.scrubs = others;
+        self.last_restart += 1;
+        let new = Owed {
+            number: self.last_restart,
+            partitions: std::iter::once(0..last.0 + 1).collect(),
+            restarts: vec![restart],
+            since: included.iter().map(|it| it.since).fold(wall_secs, i64::min),
+            ..Owed::default()
+        };
+        let is_full = self.scrubs.len() >= SCRUBS_MAX;
+        match self.scrubs.iter_mut().rfind(|it| is_full && it.number > 0) {
+            Some(newest) => newest.merge(new),
+            None => self.scrubs.push(new),
+        }
+    }
+
+    /// A run has left this partition out.
+    pub fn add_skipped(&mut self, id: PartitionId, deep: bool, wall_secs: i64) {
+        self.add(id, (Cause::Skipped, deep), wall_secs);
+    }
+
+    /// Adds the partitions whose moves have left a new replica since the last call.
+    pub fn add_copies(&mut self, state: &State, wall_secs: i64) {
+        let all = state.past_moves.keys().map(|number| *number..number + 1).collect();
+        let known = std::mem::replace(&mut self.moves, all);
+        for past in
+            state.past_moves.values().filter(|it| !known.contains(&it.number) && has_copied(it))
+        {
+            self.add(past.partition, (Cause::Copied, false), wall_secs);
+        }
+    }
+
+    /// The partition has a copy that has not been compared with all other replicas.
+    pub fn has_copy(&self, id: PartitionId) -> bool {
+        self.scrubs.iter().any(|it| it.cause == Cause::Copied && it.partitions.contains(&id.0))
+    }
+
+    fn add(&mut self, id: PartitionId, (cause, deep): (Cause, bool), wall_secs: i64) {
+        let known = self.scrubs.iter().position(|it| (it.cause, it.deep) == (cause, deep));
+        let at = known.unwrap_or_else(|| {
+            let (since, scrubbed) = (wall_secs, self.covered);
+            self.scrubs.push(Owed { cause, deep, since, scrubbed, ..Owed::default() });
+            self.scrubs.len() - 1
+        });
+        self.scrubs[at].partitions.insert(id.0..id.0 + 1);
+        self.scrubs[at].limit_ranges();
+    }
+
+    /// These partitions no longer owe what they did in `seen`.
+    pub fn settle(&mut self, done: &RangeSet<u64>, seen: &Self) {
+        for mut owed in std::mem::take(&mut self.scrubs) {
+            let same = seen
+                .scrubs
+                .iter()
+                .find(|it| (it.cause, it.deep, it.number) == (owed.cause, owed.deep, owed.number));
+            for range in same.into_iter().flat_map(|it| it.partitions.intersection(done)) {
+                owed.partitions.remove(range);
+            }
+            owed.limit_ranges();
+            let is_alike = |it: &&mut Owed| {
+                it.number > 0 && owed.number > 0 && it.partitions == owed.partitions
+            };
+            match self.scrubs.iter_mut().find(is_alike) {
+                Some(alike) => alike.merge(owed),
+                None if owed.partitions.is_empty() => {}
+                None => self.scrubs.push(owed),
+            }
+        }
+    }
+
+    /// The ids of all partitions that may be due.
+    pub fn candidates(&self) -> RangeSet<u64> {
+        self.scrubs.iter().flat_map(|it| it.partitions.iter().cloned()).collect()
+    }
+
+    pub fn due(&self, dp: &DataPartition) -> Option<Due> {
+        let all = self.scrubs.iter().filter(|it| !dp.is_discard && it.includes(dp));
+        Some(Due {
+            cause: all.clone().map(|it| it.cause).max()?,
+            restart: all.clone().map(|it| it.number).max()?,
+            // Equal CRCs can be stored beside stale bytes. With one restart, a later vote finds those.
+            deep: all.clone().any(|it| it.deep) || self.may_share_loss(dp),
+            since: all.map(|it| it.since).min()?,
+        })
+    }
+
+    /// The restarts that no scrub of the partition has followed yet.
+    fn restarts(&self, id: PartitionId) -> impl Iterator<Item = &Restart> {
+        let open = self.scrubs.iter().filter(move |it| it.partitions.contains(&id.0));
+        open.flat_map(|it| &it.restarts)
+    }
+
+    /// Those of several of its hosts.
+    pub fn joint_restarts<'a>(
+        &'a self,
+        dp: &'a DataPartition,
+    ) -> impl Iterator<Item = &'a Restart> + 'a {
+        self.restarts(dp.partition_id).filter(|it| it.count(dp) > 1)
+    }
+
+    /// Several hosts were seen to go down together.
+    pub fn may_share_loss(&self, dp: &DataPartition) -> bool {
+        self.joint_restarts(dp).any(|it| it.is_observed)
+    }
+
+    /// The host may have lost overwrites of the partition.
+    pub fn has_restarted(&self, id: PartitionId, host: &str) -> bool {
+        self.restarts(id).any(|it| it.is_observed && it.nodes.contains(host))
+    }
+
+    pub fn has_restarted_host(&self, dp: &DataPartition) -> bool {
+        dp.hosts.iter().any(|host| self.has_restarted(dp.partition_id, host))
+    }
+
+    /// All hosts but this one and `new` were seen to go down together, so it alone may have an overwrite.
+    pub fn may_be_only_right(&self, dp: &DataPartition, addr: &str, new: &str) -> bool {
+        let others = || dp.hosts.iter().filter(|host| *host != addr && *host != new);
+        let has_all = |it: &Restart| it.is_observed && others().all(|host| it.nodes.contains(host));
+        others().next().is_some() && self.restarts(dp.partition_id).any(has_all)
+    }
+
+    /// The first partitions that are due and have no findings.
+    pub fn waiting(&self, state: &State) -> Vec<(PartitionId, Due)> {
+        let ids = self.candidates().into_iter();
+        let all = ids
+            .flat_map(|it| state.data_partitions.range(PartitionId(it.start)..PartitionId(it.end)));
+        let plain = all.take(LOOKS_MAX).filter(|(id, _)| !state.damage.contains_key(*id));
+        plain.filter_map(|(id, dp)| Some((*id, self.due(dp)?))).collect()
+    }
+
+    pub fn has_skipped(&self) -> bool {
+        self.scrubs.iter().any(|it| it.cause == Cause::Skipped)
+    }
+
+    /// Every data partition has been scrubbed, or created, within so many seconds. Before the first
+    /// scrub this counts from when the masters could start one.
+    pub fn oldest_scrub_secs(&self, state: &State, wall_secs: i64) -> u64 {
+        let skipped = self.scrubs.iter().filter(|it| it.cause == Cause::Skipped);
+        let oldest = skipped.map(|it| it.scrubbed).fold(self.covered, i64::min);
+        let first = state.version.as_ref().map(|it| it.since).filter(|_| oldest == 0);
+        let since = first.unwrap_or(if oldest == 0 { wall_secs } else { oldest });
+        let age = u64::try_from(wall_secs.saturating_sub(since)).unwrap_or_default();
+        age * u64::from(!state.data_partitions.is_empty())
+    }
+}
+
+/// The move has left a new data replica. One that failed after its verification has kept it.
+pub fn has_copied(past: &PastMove) -> bool {
+    past.kind == PartitionKind::Data
+        && !past.last.to.addr.is_empty()
+        && (past.ending == Ending::Done || past.last.transfer.evidence.is_some())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::world::{data_addr, World};
+
+    fn restart(nodes: &[u64]) -> Restart {
+        Restart { nodes: nodes.iter().map(|n| data_addr(1, *n)).collect(), is_observed: true }
+    }
+
+    fn partition() -> (World, DataPartition) {
+        let mut world = World::one_zone(3);
+        let volume = world.volume(1);
+        let dp = world.data_partition(&volume, 7);
+        (world, DataPartition::clone(&dp))
+    }
+
+    #[test]
+    fn only_hosts_that_restart_together_may_share_a_loss() {
+        let ((_, dp), mut overdue) = (partition(), Overdue::default());
+        overdue.add_restart(restart(&[9]), PartitionId(7), 0);
+        assert_eq!(overdue.due(&dp), None);
+        overdue.add_restart(restart(&[1]), PartitionId(7), 10);
+        overdue.add_restart(restart(&[2]), PartitionId(7), 20);
+        assert_eq!(
+            overdue.due(&dp),
+            Some(Due { cause: Cause::Restart, restart: 3, deep: false, since: 10 })
+        );
+        let before = overdue.clone();
+        overdue.add_restart(restart(&[2, 3]), PartitionId(7), 30);
+        assert!(overdue.may_share_loss(&dp) && overdue.due(&dp).is_some_and(|it| it.deep));
+        // A scrub that began before a restart does not count for it.
+        let all = std::iter::once(0..8).collect();
+        overdue.add_skipped(dp.partition_id, false, 40);
+        overdue.settle(&all, &before);
+        assert!(overdue.has_skipped());
+        assert!(overdue.may_share_loss(&dp));
+        overdue.settle(&all, &overdue.clone());
+        assert_eq!(overdue.scrubs, []);
+    }
+
+    #[test]
+    fn the_record_is_bounded_and_forgets_nothing() {
+        let ((_, dp), mut overdue) = (partition(), Overdue::default());
+        overdue.add_restart(restart(&[1, 2]), PartitionId(7), 0);
+        (10..1_000).for_each(|n| overdue.add_restart(restart(&[n]), PartitionId(7), 0));
+        (0..3_000).for_each(|n| overdue.add_skipped(PartitionId(10 + 2 * n), false, 0));
+        assert!(overdue.scrubs.len() <= SCRUBS_MAX + 1);
+        assert!(overdue.scrubs.iter().all(|it| it.partitions.len() <= RANGES_MAX));
+        let candidates = overdue.candidates();
+        assert!((0..3_000).all(|n| candidates.contains(&(10 + 2 * n))));
+        overdue.settle(&RangeSet::new(), &Overdue::default());
+        assert!(overdue.scrubs.iter().all(|it| it.restarts.len() <= RESTARTS_MAX));
+        assert!(overdue.may_share_loss(&dp));
+    }
+
+    #[test]
+    fn a_skipped_partition_keeps_the_age_of_its_last_scrub() {
+        let ((world, dp), mut overdue) =
+            (partition(), Overdue { covered: 100, ..Overdue::default() });
+        overdue.add_skipped(dp.partition_id, false, 500);
+        overdue.covered = 500;
+        assert_eq!(overdue.oldest_scrub_secs(&world.state, 600), 500);
+        overdue.settle(&overdue.candidates(), &overdue.clone());
+        assert_eq!(overdue.oldest_scrub_secs(&world.state, 600), 100);
+    }
+}
