@@ -255,6 +255,39 @@ def silent_fourth_member(s: Scratch) -> Observations:
     yield "equal", len({replica.read(NORMAL, 0, PAGE) for replica in s.old}), 1
 
 
+def partial_deletion(s: Scratch) -> Observations:
+    s.old[1].delete_range(NORMAL)
+    s.old[1].delete_range(TINY, 2 * PAGE, PAGE)
+    sizes = [replica.size_up_to(NORMAL) - SIZES[TINY] for replica in s.old]
+    yield "bytes of the extent", sizes, [SIZES[NORMAL], 0, SIZES[NORMAL]]
+    reply = s.old[1].stream(Op.EXTENT_REPAIR_READ, NORMAL, 0, PAGE)[-1]
+    yield "a deleted extent reads as a lost file", b"does not exist" in reply.body, False
+    reads = [r.stream(Op.TINY_EXTENT_REPAIR_READ, TINY, 0, SIZES[TINY]) for r in s.old]
+    yield "holes", [sum(part.hole_size for part in parts) for parts in reads], [0, PAGE, 0]
+    yield "the retry", [replica.delete_range(NORMAL) for replica in s.old], ["ok"] * 3
+
+
+def follower_reads(s: Scratch) -> Observations:
+    s.create_new(as_first_host=False)
+    yield "an empty replica serves bytes", isinstance(s.new.read(NORMAL, 0, PAGE), bytes), False
+    s.new.copy(s.first, SIZES)
+    s.new.stop_repair(True)
+    before = s.first.read(NORMAL, 5 * PAGE, PAGE)
+    s.overwrite(NORMAL, 5)
+    yield "an unverified one serves stale bytes", s.new.read(NORMAL, 5 * PAGE, PAGE) == before, True
+
+
+def cleared_crcs(s: Scratch) -> Observations:
+    def has_crc() -> bool:
+        return s.first.stored_crc(NORMAL) != 0
+
+    yield "a CRC at first", has_crc(), False
+    yield "a CRC after ten minutes", comes_true(has_crc, FIRST_CUT_S + 150, 5), True
+    s.first.reload(s.old)
+    s.first.stream(Op.EXTENT_REPAIR_READ, NORMAL, 0, PAGE)
+    yield "a CRC after the extent was opened", has_crc(), False
+
+
 # Each script, and whether the fourth replica is a founding member.
 SCRIPTS: dict[Callable[[Scratch], Observations], bool] = {
     repairing_flag: False,
@@ -273,4 +306,7 @@ SCRIPTS: dict[Callable[[Scratch], Observations], bool] = {
     election: False,
     repair_reads: False,
     silent_fourth_member: False,
+    partial_deletion: False,
+    follower_reads: True,
+    cleared_crcs: False,
 }

@@ -61,7 +61,7 @@ def start_stand_ins(cluster: Cluster) -> dict[str, int]:
 
 
 class Comparison:
-    """Begins with the script that waits for a cut log, so that other cases can run meanwhile."""
+    """Begins with the scripts that wait for ten minutes, so that other cases can run meanwhile."""
 
     def __init__(self, cluster: Cluster) -> None:
         self.nodes = {"real": cluster.masters.data_node_ids()}
@@ -70,6 +70,7 @@ class Comparison:
         self.plays: dict[Script, dict[str, Play]] = {}
         self.threads: list[threading.Thread] = []
         self._start(behaviours.cut_log)
+        self._start(behaviours.cleared_crcs)
 
     def finish(self) -> None:
         for script in SCRIPTS:

@@ -38,9 +38,9 @@ def has_holes(replica: Path) -> bool:
 def compare(replicas: list[Path]) -> Difference:
     found = Difference()
     for extent in {extent for replica in replicas for extent in extent_sizes(replica)}:
-        first, *others = (_read(replica, extent) for replica in replicas)
+        first, *others = (read_extent(replica, extent) for replica in replicas)
         if any(other != first for other in others):  # A deletion may have come between the reads.
-            first, *others = (_read(replica, extent) for replica in replicas)
+            first, *others = (read_extent(replica, extent) for replica in replicas)
         for other in others:
             if other != first:
                 common = min(len(first), len(other))
@@ -53,7 +53,7 @@ def compare(replicas: list[Path]) -> Difference:
     return found
 
 
-def _read(replica: Path, extent: int) -> bytes:
+def read_extent(replica: Path, extent: int) -> bytes:
     """A missing extent equals an empty one: a refused append leaves such files."""
     try:
         data = (replica / str(extent)).read_bytes()

@@ -137,6 +137,11 @@ class Replica:
         listed = json.loads(self.query(Op.GET_ALL_WATERMARKS, int(tiny), body)) or []
         return {extent["fileId"]: extent["size"] for extent in listed if extent["size"]}
 
+    def stored_crc(self, extent: int) -> int:
+        """0 if the extent has none, or is not listed."""
+        listed = json.loads(self.query(Op.GET_ALL_WATERMARKS)) or []
+        return next((it["Crc"] for it in listed if it["fileId"] == extent), 0)
+
     def largest_extent_and_size(self) -> tuple[int, ...]:
         return struct.unpack(">QQ", self.query(Op.GET_MAX_EXTENT_ID_AND_PARTITION_SIZE))
 

@@ -1,0 +1,182 @@
+"""Injects random overlapping faults into real nodes under load, with every duty on.
+
+It waits for truncated raft logs, injects faults, and then gives the cluster time to become whole.
+The seed fixes the order of the faults and the workload's choices, not their timing. The last line
+is the verdict. Besides what `ci/cluster` needs: loop devices, nft, mkfs.ext4 and 4 GB of memory.
+"""
+
+import argparse
+import json
+import os
+import random
+import sys
+import time
+import traceback
+from functools import partial
+from pathlib import Path
+
+from ..processes import Programs
+from ..verdict import require, say
+from .faults import Faults
+from .journal import count, fail, figures, is_news, spawn, until, violations
+from .lab import FOLLOWERS, PAIRS, VOLUMES, Lab
+from .truth import Truth
+from .watch import Watch
+from .worker import PAUSES, Worker
+
+# The nodes' own repair and the retried deletions get at least this long at the end.
+QUIET_WITHIN_S = 180
+
+
+class Soak:
+    def __init__(self, root: Path, options: argparse.Namespace) -> None:
+        programs = Programs(Path(os.environ["CUBEFS_BIN"]), Path(os.environ["CFS_MASTER"]))
+        self.options, self.lab = options, Lab(root, programs)
+        self.workers: list[Worker] = []
+        self.truth = Truth(self.lab, self.workers)
+        self.watch = Watch(self.lab, self.truth)
+        self.faults = Faults(self.lab, self.watch)
+
+    def run(self) -> None:
+        options, faults = self.options, self.faults
+        self.lab.boot()
+        spawn(self.watch.run)
+        spawn(self.watch.scrub)
+        for volume in VOLUMES:
+            point = self.lab.mount(volume, f"client-{volume}")
+            for role in PAUSES:
+                may_lag = partial(self._may_lag, volume)
+                self.workers.append(Worker(volume, role, len(self.workers), options.seed, may_lag))
+                self.workers[-1].point = point
+        threads = [spawn(worker.run) for worker in self.workers]
+        require(
+            until(lambda: all(it.is_ready for it in self.workers), 300), "no files were written"
+        )
+        are_cut = until(self._are_logs_truncated, options.warm * 60, 10)
+        say(f"the faults begin; most raft logs are truncated: {bool(are_cut)}")
+        long, brief = (random.Random(f"{options.seed} {lane}") for lane in ("long", "brief"))
+        lanes = [
+            spawn(lambda: faults.deal(faults.long(), long, (5, 15), 75)),
+            spawn(lambda: faults.deal(faults.brief(), brief, (20, 60), 45)),
+        ]
+        time.sleep(options.minutes * 60)
+        faults.calm.set()
+        for lane in lanes:
+            lane.join()
+        say("the faults end")
+        began = time.monotonic()
+        if until(self._is_whole, options.settle * 60, 10):
+            count("whole after, s", "the last fault", round(time.monotonic() - began))
+        Worker.stop.set()
+        if not until(lambda: not any(it.is_alive() for it in threads), 90):
+            fail("hang", "a client operation does not end")
+        for volume in VOLUMES:
+            self.lab.unmount(f"client-{volume}")
+        until(
+            self._is_quiet, max(QUIET_WITHIN_S, began + options.settle * 60 - time.monotonic()), 10
+        )
+        self._read_back()
+        self._judge()
+
+    def _may_lag(self, volume: str) -> bool:
+        """A follower serves reads without asking its leader, and so does a stale replica."""
+        return volume in (FOLLOWERS, PAIRS) or time.monotonic() < self.faults.stale_until
+
+    def _are_logs_truncated(self) -> bool:
+        replicas = [it for node in self.lab.nodes for it in node.replicas()]
+        cut = [json.loads((it / "META").read_text())["LastTruncateID"] > 10 for it in replicas]
+        return sum(cut) * 3 >= len(cut)
+
+    def _is_whole(self) -> bool:
+        defects = self.truth.defects()
+        if is_news("defects", defects):
+            say(f"not whole: {defects[:8]}" if defects else "whole")
+        return not defects and not any(it.fault for it in self.lab.nodes if not it.is_gone)
+
+    def _is_quiet(self) -> bool:
+        if self.lab.moves() or self.truth.defects() or self._unexpected_problems():
+            return False
+        return not any(it.is_used for it in self.truth.disk_differences())
+
+    def _unexpected_problems(self) -> dict[str, list[str]]:
+        """Those of `health`, without the dead nodes and disks that only an operator can remove."""
+        dead = {
+            "NODE_DOWN": [it.addr for it in self.lab.nodes if it.is_gone],
+            "DISK_BROKEN": [it.addr for it in self.lab.nodes if it.has_lost_disk],
+        }
+        return {
+            code: names
+            for code, names in self.watch.health().items()
+            if not all(name.split()[0] in dead.get(code, []) for name in names)
+        }
+
+    def _read_back(self) -> None:
+        def verify(volume: str, point: Path) -> None:
+            for worker in (it for it in self.workers if it.volume == volume):
+                worker.verify(point)
+
+        points = {volume: self.lab.mount(volume, f"fresh-{volume}") for volume in VOLUMES}
+        for thread in [spawn(partial(verify, *it)) for it in points.items()]:
+            thread.join(300)
+            if thread.is_alive():
+                fail("unreadable", "reading a volume takes more than 300 s")
+
+    def _judge(self) -> None:
+        self.lab.ctl("scrub", "--deep", "--wait", timeout_s=240)
+        defects = self.truth.defects()
+        differences = [it.text for it in self.truth.disk_differences() if it.is_used]
+        found = {
+            "not-whole": defects,
+            "replicas-differ": differences,
+            "stuck-drain": [it.addr for it in self.lab.nodes if it.fault and not it.is_gone],
+        }
+        if not defects and not until(lambda: not self.truth.meta_differences(), 30, 5):
+            found["meta-differs"] = self.truth.meta_differences()
+        for kind, texts in found.items():
+            for text in texts:
+                fail(kind, text)
+        is_sound, problems = not defects and not differences, self._unexpected_problems()
+        if is_sound == bool(problems):
+            fail("health", f"sound: {is_sound}, but health reports {problems or 'nothing'}")
+        if (self.lab.ctl("fsck") == 0) != is_sound and not self.lab.moves():
+            fail("fsck", f"sound: {is_sound}, but fsck says otherwise")
+        for words in (["health"], ["status"], ["autopilot"], ["move", "list"]):
+            self.lab.ctl(*words)
+
+
+def parse(words: list[str]) -> argparse.Namespace:
+    parser = argparse.ArgumentParser("ci/cluster soak", description=__doc__)
+    parser.add_argument("--seed", type=int, default=random.randrange(1_000_000))
+    parser.add_argument("--minutes", type=float, default=20, help="of faults (20)")
+    parser.add_argument("--warm", type=float, default=12, help="minutes before them, at most (12)")
+    parser.add_argument("--settle", type=float, default=15, help="minutes after them, at most (15)")
+    options = parser.parse_args(words)
+    if not all(0 <= it <= 10_000 for it in (options.minutes, options.warm, options.settle)):
+        parser.error("times must be from 0 to 10,000 minutes")
+    return options
+
+
+def main(command: str, *words: str) -> int:
+    """`ci/cluster` passes `check soak OPTION...`, and then `run ROOT soak OPTION...`."""
+    if command != "run":
+        parse(list(words[1:]) if command == "check" else [command])
+        return 0
+    options = parse(list(words[2:]))
+    say(f"seed {options.seed}")
+    soak = Soak(Path(words[0]), options)
+    try:
+        soak.run()
+    except Exception:  # noqa: BLE001 - The figures are still shown.
+        fail("harness", traceback.format_exc())
+    soak.watch.finished.set()
+    soak.watch.judge_moves()
+    for figure, counts in sorted(figures.items()):
+        print(f"{figure}: {dict(sorted(counts.items()))}")
+    print(f"seed {options.seed}: {f'FAILED {dict(violations)}' if violations else 'passed'}")
+    return int(bool(violations))
+
+
+if __name__ == "__main__":
+    status = main(*sys.argv[1:])
+    sys.stdout.flush()
+    os._exit(status)  # A thread may hang in a write. The PID namespace ends with this process.
