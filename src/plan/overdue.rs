@@ -2,7 +2,7 @@
 //! with a new replica. That may share damage with its source, so the two are not two votes.
 //!
 //! A data node syncs its applied index but not its overwrites, so a power loss can undo acknowledged
-//! writes for good. No report tells a power loss from any other restart. Nodes that go down together
+//! writes permanently. No report tells a power loss from any other restart. Nodes that go down together
 //! can lose the same overwrites, and then agree on stale bytes.
 
 use crate::ids::PartitionId;

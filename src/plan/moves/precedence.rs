@@ -140,7 +140,7 @@ impl Displaced {
         (&self.mv.from, &self.disk) == (&drain.src_addr, &drain.disk_path)
     }
 
-    /// Marks the partition again, and returns the move. Its attempts and waits begin anew.
+    /// Marks the partition again, and returns the move. Its attempts and waits are reset.
     pub fn restore(self, state: &State, dp: &mut DataPartition, wall_secs: i64) -> Move {
         let drain = state.decommission_disks_of(&self.mv.from).find(|it| self.is_of(it));
         let is_paused = self.is_paused
