@@ -34,7 +34,7 @@ def no_false_alarm(run: Run, volume: Volume) -> None:
 
 def flipped_bytes(run: Run, volume: Volume) -> None:
     victim = volume.hosts()[1]
-    extent = _largest_extent(volume, victim)
+    extent = _extents_by_size(volume, victim)[0]
     with (volume.replica(victim) / str(extent)).open("r+b") as file:
         file.seek(FLIPPED_OFFSET)
         flipped = bytes(byte ^ 0xFF for byte in file.read(FLIPPED_SIZE))
@@ -45,16 +45,21 @@ def flipped_bytes(run: Run, volume: Volume) -> None:
 
 
 def removed_file(run: Run, volume: Volume) -> None:
-    """The node serves a removed file while it has it open, so it is restarted."""
+    """One extent file goes while the node is down, which looks like a deletion and proves nothing.
+
+    Another goes after its start, before it is opened: the node then lists an extent that it lacks.
+    """
     victim = volume.hosts()[2]
-    extent = _largest_extent(volume, victim)
-    path = volume.replica(victim) / str(extent)
+    listed, unlisted, *_ = _extents_by_size(volume, victim)
+    directory = volume.replica(victim)
     run.cluster.kill(victim)
-    path.unlink()
+    (directory / str(unlisted)).unlink()
+    run.cluster.start(victim)
+    wait_for(f"{victim} to load its replica", lambda: volume.raft_status(victim), 120)
+    (directory / str(listed)).unlink()
     run.cluster.restore()
-    wait_for(f"{victim} to load its replica", lambda: volume.raft_status(victim)["Leader"], 120)
-    require(not path.exists(), "the first host restored the extent before the scrub; run it again")
-    _find_and_repair(run, volume, victim, extent, "missing", [])
+    wait_for(f"{victim} to know its leader", lambda: volume.raft_status(victim)["Leader"], 120)
+    _find_and_repair(run, volume, victim, listed, "missing", ["--deep"])
 
 
 def _find_and_repair(
@@ -96,6 +101,7 @@ def _findings(volume: Volume) -> list[Json]:
     return [finding for finding in findings if finding["VolName"] == volume.name]
 
 
-def _largest_extent(volume: Volume, host: str) -> int:
+def _extents_by_size(volume: Volume, host: str) -> list[int]:
+    """The normal extents, largest first."""
     sizes = disks.extent_sizes(volume.replica(host))
-    return max((extent for extent in sizes if extent not in TINY_EXTENTS), key=sizes.__getitem__)
+    return sorted(sizes.keys() - set(TINY_EXTENTS), key=lambda extent: -sizes[extent])
