@@ -14,6 +14,8 @@ from .restarts import check_bytes
 
 def work(run: Run, volume: Volume) -> None:
     cluster, problems = run.cluster, Problems()
+    # Meta nodes report the memory of the whole machine, and a drain takes no target above this share.
+    cluster.masters.get("/admin/setConfig", metaNodeMemoryLowPer=0.7)
     with volume.workload.running():
         cluster.start(NEW_DATA_NODE)
         wait_for("the new node", lambda: NEW_DATA_NODE in _up(cluster), 120)
