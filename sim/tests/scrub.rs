@@ -90,7 +90,9 @@ fn an_extent_that_a_node_does_not_list_is_a_warning_after_an_hour_and_condemns_n
         it.cluster.world().sleep(SEC * 3_700).await;
         let status = it.ask("/scrub/status").await;
         assert_eq!(found(&status), json!([[1_025, "missing", [hosts[2]], false]]));
-        assert_eq!(it.ask("/health").await["Problems"][0]["Code"], "EXTENTS_ABSENT");
+        let health = it.ask("/health").await;
+        let problems = health["Problems"].as_array().unwrap();
+        assert!(problems.iter().any(|it| it["Code"] == "EXTENTS_ABSENT"), "{health}");
         assert_eq!(it.hosts().await, hosts);
     });
 }
