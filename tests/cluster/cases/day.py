@@ -14,7 +14,7 @@ from .restarts import check_bytes
 
 def work(run: Run, volume: Volume) -> None:
     cluster, problems = run.cluster, Problems()
-    # Meta nodes report the memory of the whole machine, and a drain takes no target above this share.
+    # Meta nodes report the whole machine's memory, and a drain takes no target above this share.
     cluster.masters.get("/admin/setConfig", metaNodeMemoryLowPer=0.7)
     with volume.workload.running():
         cluster.start(NEW_DATA_NODE)

@@ -32,6 +32,7 @@ class Faults:
     def __init__(self, lab: Lab, watch: Watch) -> None:
         self.lab, self.watch = lab, watch
         self.calm = threading.Event()  # The faults are to end.
+        self.cancelled_from: set[str] = set()  # Nodes from which a move was cancelled.
         self.stale_until = 0.0
         self._deciding = threading.Lock()
 
@@ -183,7 +184,8 @@ class Faults:
     def cancel(self, dice: Dice) -> None:
         if move := self._moving(COPYING, dice):
             count("faults", "cancel")
-            self.lab.ctl("move", "cancel", str(move["Number"]))
+            if self.lab.ctl("move", "cancel", str(move["Number"])) == 0:
+                self.cancelled_from.add(move["From"])
 
     def _heal(self, node: Node, is_healed: Callable[[], object]) -> None:
         """Waits, and approves where the fuse asks for that."""
@@ -320,11 +322,19 @@ class Faults:
                 known = self.lab.get("/admin/getCluster")[f"{kind.title()}Nodes"]
                 return all(it["Addr"] != node.addr for it in known)
 
+            def is_over() -> bool:
+                """A drain fails if one of its moves was cancelled, so it is requested again."""
+                is_idle = all(it["From"] != node.addr for it in self.lab.moves())
+                is_due = style == "finish" and is_idle and node.addr in self.cancelled_from
+                if is_due and self.lab.ctl(noun, "drain", *names, *limit) == 0:
+                    self.cancelled_from.discard(node.addr)
+                return is_removed()
+
             if style != "finish":
                 self.calm.wait(dice.randint(8, 30))
                 undo = noun, "undrain", *names, *([] if disk else ["--yes"])
                 until(lambda: is_removed() or self.lab.ctl(*undo) == 0, 60, 10)
-            if until(is_removed, 3600 if style == "finish" else 0, 5, self.watch.finished):
+            if until(is_over, 3600 if style == "finish" else 0, 5, self.watch.finished):
                 node.is_gone = True
                 node.kill()
 

@@ -1,6 +1,7 @@
 """The state of the cluster by its nodes and disks, not by the masters' records."""
 
 import json
+import re
 import urllib.request
 from dataclasses import dataclass
 
@@ -68,7 +69,7 @@ class Truth:
         return [it for it in found if it]
 
     def meta_differences(self) -> list[str]:
-        def contents(addr: str, partition: int) -> object:
+        def contents(addr: str, partition: int) -> set[str]:
             node = self.lab.node(addr)
             assert node is not None
             opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
@@ -78,13 +79,16 @@ class Truth:
             )
             keys = "Inode", "Size", "NLink", "Generation"
             rows = (json.loads(line) for line in inodes.splitlines())
-            return dentries, tuple(tuple(row[key] for key in keys) for row in rows)
+            shown = {str({key: row[key] for key in keys}) for row in rows}
+            return shown | set(re.findall(r"\{[^{}]*\}", dentries.decode()))
 
-        return [
-            f"mp {partition} on {hosts}"
-            for partition, hosts in self.lab.meta_partitions().items()
-            if len({contents(host, partition) for host in hosts}) > 1
-        ]
+        found = []
+        for partition, hosts in self.lab.meta_partitions().items():
+            held = {host: contents(host, partition) for host in hosts}
+            common = set.intersection(*held.values())
+            if own := {host: sorted(it - common)[:5] for host, it in held.items() if it != common}:
+                found.append(f"mp {partition} on {hosts}, not on all hosts: {own}")
+        return found
 
     def defects(self) -> list[str]:
         """What keeps the cluster from being whole."""
