@@ -29,8 +29,8 @@ pub(crate) fn lacks_room(why: &ApiError) -> bool {
         || why.msg.contains("has room for the replica")
 }
 
-/// A small disk of this node, or of any, may look full because of another partition's move: while a new
-/// replica is paused, its node reserves the whole size of a partition for it.
+/// A small disk of this node, or of any that is not a host, may look full because of another partition's
+/// move: while a new replica is paused, its node reserves the whole size of a partition for it.
 #[doc(hidden)]
 pub fn may_be_reserved(cluster: &Cluster<'_>, dp: &DataPartition, node: Option<&str>) -> bool {
     let (state, wall) = (cluster.state, cluster.wall_secs);
@@ -44,7 +44,7 @@ pub fn may_be_reserved(cluster: &Cluster<'_>, dp: &DataPartition, node: Option<&
         let size = state.volumes.get(&mv.volume).map_or(0, |it| it.data_partition_size);
         let is_small = |disk: &DiskStat| disk.available <= size.saturating_add(DATA_NODE_RESERVED);
         (mv.kind == PartitionKind::Data && mv.partition != dp.partition_id)
-            && node.is_none_or(|node| node == mv.to.addr)
+            && node.map_or(!dp.has_host(&mv.to.addr), |node| node == mv.to.addr)
             && cluster.data_node(&mv.to.addr).disk_stats.iter().any(is_small)
     })
 }
