@@ -88,8 +88,8 @@ pub fn check_host(certificate: &Path, host: &str) -> Result<(), TlsError> {
     match pem::is_for(&pem::certificates(certificate)?[0], host) {
         true => Ok(()),
         false => Err(files::wrong(certificate)(format!(
-"the certificate has no subject alternative name for {host}, this master's host in peers"
-))),
+            "the certificate has no subject alternative name for {host}, this master's host in peers"
+        ))),
     }
 }
 

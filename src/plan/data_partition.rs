@@ -46,7 +46,7 @@ pub fn assess(cluster: &Cluster<'_>, partition: &DataPartition, volume: &Facts) 
         && !volume.is_full(partition.effective_media_type(cluster.rules.legacy_media_type))
         && !volume.forbidden
         && !partition.is_recover
-&& !hides_replica(cluster.state, partition)
+        && !hides_replica(cluster.state, partition)
         && !reported.is_repairing();
     let moving =
         partition.has_special_replica_num() && partition.special_replica_decommission_step > 0;

@@ -63,7 +63,7 @@ impl SettingsView {
         };
         let pairs = if self.heal_pairs { "; also from the survivor of two replicas" } else { "" };
         format!(
-"heal: waits {}; at most {node_copies} copies per node and {disk_copies} per disk{pairs}\nbalance: {budget} in 24 hours; window (UTC): {window}\n",
+            "heal: waits {}; at most {node_copies} copies per node and {disk_copies} per disk{pairs}\nbalance: {budget} in 24 hours; window (UTC): {window}\n",
             age(self.wait_secs)
         )
     }

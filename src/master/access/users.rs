@@ -440,16 +440,20 @@ pub async fn update_user_policy(
             txn.volume_by_name(volume).ok_or(errors::VOL_NOT_EXISTS)?;
             let mut user = not_owner(txn, id, volume)?;
             let before = user.policy.authorized_vols.insert(volume.to_owned(), kept.clone());
-let loses = kept.is_empty() || before.iter().flatten().any(|it| !kept.contains(it));
-if let Some(text) = unknown.first().filter(|_| loses) {
-return Err(ApiError::param(format!("unknown permission {}", crate::wire::reply::quoted(text)))
-.more("nothing was changed; permissions are case-sensitive, such as perm:builtin:ReadOnly"));
-}
+            let loses = kept.is_empty() || before.iter().flatten().any(|it| !kept.contains(it));
+            if let Some(text) = unknown.first().filter(|_| loses) {
+                return Err(unknown_permission(text));
+            }
             txn.put(user.clone());
             list_user(txn, volume, id);
             Ok(user)
         })
         .await
+}
+
+fn unknown_permission(text: &str) -> ApiError {
+    ApiError::param(format!("unknown permission {}", crate::wire::reply::quoted(text)))
+        .more("nothing was changed; permissions are case-sensitive, such as perm:builtin:ReadOnly")
 }
 
 /// Removes a user's permissions on a volume.

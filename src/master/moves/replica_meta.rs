@@ -190,10 +190,13 @@ async fn repair_one(
             };
             if is_busy || dp.restore_replica == RestoreReplica::RUNNING {
                 return Err(busy());
-}
-if matches!(repair, Repair::TakeOff(addr) | Repair::Forget(addr) if may_hold_only_version(state, &dp, addr)) {
-return Err(ApiError::internal("the replica may have the only correct version of an extent"));
-}
+            }
+            if let Repair::TakeOff(addr) | Repair::Forget(addr) = repair {
+                if may_hold_only_version(state, &dp, addr) {
+                    let why = "the replica may have the only correct version of an extent";
+                    return Err(ApiError::internal(why));
+                }
+            }
             let mut changed = DataPartition::clone(&dp);
             let left = |addr: &str| unwanted_member(&dp, addr, wall, term);
             match repair {
@@ -214,9 +217,9 @@ return Err(ApiError::internal("the replica may have the only correct version of 
                         phase: Phase::Leaving,
                         from,
                         from_id: peer.id,
-..asked(&dp, ACTOR, wall, term)
-};
-start(txn, mv).map_err(|()| busy())?;
+                        ..asked(&dp, ACTOR, wall, term)
+                    };
+                    start(txn, mv).map_err(|()| busy())?;
                 }
                 Repair::Expel(addr) => {
                     txn.expect_absent(
@@ -238,7 +241,9 @@ start(txn, mv).map_err(|()| busy())?;
                 }
                 Repair::AddOne => {
                     let to = target.as_deref().unwrap_or_default();
-return Requests::now(master, state, ACTOR, term, |it| start_adding(it, txn, id, to));
+                    return Requests::now(master, state, ACTOR, term, |it| {
+                        start_adding(it, txn, id, to)
+                    });
                 }
             }
             txn.put(changed);

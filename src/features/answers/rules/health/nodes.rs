@@ -135,11 +135,11 @@ pub(super) fn frozen(cluster: &Cluster<'_>) -> Option<Problem> {
             && cluster.reports.liveness(*kind, addr, cluster.now) == Liveness::Inactive
     });
     Cases::of(nodes.map(|(_, addr, _)| addr)).problem(
-"NODE_FROZEN",
-Severity::Warning,
-"storage nodes that accept connections but do not respond",
-"kill them (kill -9) and start them again. Do not resume them: a meta node would replay old requests, which can damage files",
-)
+        "NODE_FROZEN",
+        Severity::Warning,
+        "storage nodes that accept connections but do not respond",
+        "kill them (kill -9) and start them again. Do not resume them: a meta node would replay old requests, which can damage files",
+    )
 }
 
 /// The node is being drained, or is empty and about to be removed.
