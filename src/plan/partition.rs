@@ -265,7 +265,8 @@ pub fn spread<P: Partition>(
 
 /// A new leader has no heartbeat from some host yet, which does not mean that it is down.
 pub fn has_unheard_hosts<P: Partition>(cluster: &Cluster<'_>, partition: &P) -> bool {
-    lives(cluster, partition).any(|(_, life)| life == Life::Unknown)
+    cluster.reports.may_await_nodes(cluster.now)
+        && lives(cluster, partition).any(|(_, life)| life == Life::Unknown)
 }
 
 /// How many hosts have a replica that lives, and how many a new leader has not heard of yet.

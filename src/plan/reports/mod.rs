@@ -104,6 +104,11 @@ impl Reports {
         self.age(now) < self.last_asked + NODE_TIMEOUT || self.silent.is_first_report_due
     }
 
+    /// If this is false, no node's liveness is [`Liveness::Unknown`].
+    pub(crate) fn may_await_nodes(&self, now: Duration) -> bool {
+        self.presumes(now) || !self.silent.awaited.is_empty()
+    }
+
     #[doc(hidden)]
     pub fn silent(&self) -> &Silent {
         &self.silent
