@@ -88,3 +88,18 @@ fn a_replica_that_leads_when_its_move_is_aborted_is_expelled() {
         assert!(led(&it.cluster).await.1.leftovers.is_empty());
     });
 }
+
+#[test]
+fn status_counts_the_replica_that_a_cancelled_move_leaves_on_a_drained_node() {
+    on_partition(AGED, |it| async move {
+        let old = it.hosts().await.pop().unwrap();
+        it.ask(&format!("/dataNode/decommission?addr={old}")).await;
+        let number = it.until(Phase::Verifying, false).await.number;
+        it.ask(&format!("/moves/cancel?number={number}")).await;
+        it.cluster.world().sleep(SEC * 600).await;
+        let status = it.ask("/status?format=json").await;
+        let drain = &status["Work"][0];
+        assert!(drain["State"] == "failed" && drain["Left"] == 1, "{status}");
+        assert_eq!(drain["Note"], "1 replica left: repeat the drain");
+    });
+}

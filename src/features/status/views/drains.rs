@@ -6,6 +6,7 @@ use crate::model::{DataNode, DecommissionDisk, DecommissionStatus, Ending, Parti
 use crate::plan::cluster::Cluster;
 use crate::plan::moves::disks::{has_failed, is_stuck, leavers};
 use crate::plan::moves::drain::disk;
+use crate::plan::moves::drain::node::has_rest;
 use crate::plan::moves::precedence::is_stalled;
 use crate::plan::reports::sum;
 use crate::state::State;
@@ -68,8 +69,17 @@ pub(super) fn of_data_node(cluster: &Cluster<'_>, node: &DataNode) -> Option<Wor
     }
     let disks = state.decommission_disks_of(&node.addr);
     let disks = disks.filter(|it| node.decommission_disk_list.contains(&it.disk_path));
-    let left = disks.flat_map(|it| left_on(state, it)).collect();
-    Some(counted(cluster, work, left, node.decommission_dp_total, since))
+    // The drain's records forget a replica whose move was cancelled.
+    let stays = work.state == WorkState::Failed && has_rest(state, node);
+    let left = match stays {
+        true => state.data_partitions_on(&node.addr).map(|it| it.partition_id).collect(),
+        false => disks.flat_map(|it| left_on(state, it)).collect(),
+    };
+    let mut work = counted(cluster, work, left, node.decommission_dp_total, since);
+    if stays && work.note.is_empty() {
+        work.note = format!("{} left: repeat the drain", count(work.left, "replica"));
+    }
+    Some(work)
 }
 
 fn resumption(node: &DataNode) -> String {
