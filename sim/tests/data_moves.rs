@@ -7,6 +7,7 @@ use cfs_master::ids::PartitionId;
 use cfs_master::model::{Ending, Evidence, Phase};
 use cfs_sim::nodes::{Damage, Kind, Write};
 use cfs_sim::world::Crash;
+use serde_json::json;
 use std::time::Duration;
 use support::led;
 use support::partition::{on_partition, AGED, TICK, YOUNG};
@@ -224,4 +225,25 @@ fn appends_wait_while_an_abandoned_replica_is_on_a_recent_host() {
         it.cluster.world().sleep(TICK * 1500).await;
         assert!(it.write(Write::Append).await);
     });
+}
+
+#[test]
+fn a_copy_whose_disk_breaks_is_abandoned_at_once() {
+    for phase in [Phase::Priming, Phase::Repairing, Phase::Verifying] {
+        on_partition(AGED, move |it| async move {
+            let before = it.hosts().await;
+            it.decommission("").await;
+            let new = it.until(phase, false).await.to.addr;
+            let state = led(&it.cluster).await.1;
+            let disk = state.data_partitions[&PartitionId(it.id)].disk_on(&new).unwrap();
+            let unavailable = json!({"PartitionStatus": -1}).as_object().unwrap().clone();
+            it.cluster.fleet().bad_disk(&new, disk);
+            it.cluster.fleet().report(&new, Default::default(), unavailable, it.id);
+            it.cluster.world().sleep(SEC * 30).await;
+            assert_eq!(it.hosts().await, before, "{phase:?}");
+            let moved = it.until_moved(false).await;
+            assert!(moved.last.attempts[0].error.contains("broken disk"), "{moved:?}");
+            assert_eq!(moved.ending, Ending::Done);
+        });
+    }
 }

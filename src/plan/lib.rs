@@ -24,6 +24,7 @@
 
 pub mod adoption;
 pub mod autopilot;
+mod broken;
 pub mod changed;
 pub mod cluster;
 pub mod compare;

@@ -3,6 +3,7 @@
 use super::brakes::has_gaps;
 use super::history::History;
 use super::part::Replica;
+use crate::broken;
 use crate::cluster::Cluster;
 use crate::ids::{NodeId, NodeSetId};
 use crate::maintenance::is_in_maintenance;
@@ -178,16 +179,6 @@ fn data_node<'a>(cluster: &Cluster<'a>, record: &'a DataNode) -> Node<'a> {
     let is_fit = data_node_fit(record, Some(report), liveness, cluster.rules) == Fit::Yes;
     let limit = if is_fit { data_partition_limit(record, cluster.rules) } else { 0 };
     let has = |disk: &DiskStat, status: PartitionStatus| disk.status == i64::from(status.0);
-    // A node lists a disk as bad from its first I/O error on.
-    let threshold = cluster.state.settings.mark_disk_broken_threshold;
-    let bad = report.bad_disk_stats.iter().filter(|it| {
-        it.disk_err_partition_list.len() as f64 >= threshold * it.total_partition_cnt as f64
-    });
-    let dead = report.disk_stats.iter().filter(|it| has(it, PartitionStatus::UNAVAILABLE));
-    let broken = bad
-        .map(|it| &it.disk_path)
-        .chain(dead.map(|it| &it.disk_path))
-        .chain(report.lost_disks.iter());
     let closed = [&record.decommissioned_disks, &record.bad_disks, &report.lost_disks];
     let disk = |it: &'a DiskStat| Disk {
         path: &it.disk_path,
@@ -205,12 +196,8 @@ fn data_node<'a>(cluster: &Cluster<'a>, record: &'a DataNode) -> Node<'a> {
         media: record.effective_media_type(cluster.rules.legacy_media_type),
         load: Load::new(report.total, report.used),
         disks: report.disk_stats.iter().map(disk).collect(),
-        broken_disks: broken.map(String::as_str).collect(),
-        failing: report
-            .bad_disk_stats
-            .iter()
-            .flat_map(|it| it.disk_err_partition_list.iter().copied())
-            .collect(),
+        broken_disks: broken::disks(cluster.state, report).collect(),
+        failing: broken::partitions(report).collect(),
         vacancies: limit.saturating_sub(cluster.state.data_partition_count_on(&record.addr) as u64),
         is_up: liveness.is_active(),
         is_withdrawn: data_node_offline(record) || record.rd_only,

@@ -4,6 +4,7 @@
 //! group its majority. Then the attempt is given up at once, which gives the majority back.
 
 use super::View;
+use crate::broken::is_broken;
 use crate::copies::is_complete;
 use crate::life::Life;
 use crate::model::{
@@ -72,6 +73,10 @@ pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Next {
         return wait(format!("waiting for a report from {to}"));
     }
     if life(cluster, dp, to) != Life::Live {
+        // It will not come back, and meanwhile a group of two has no quorum.
+        if is_broken(cluster, dp, to) && from.len() * 2 > all {
+            return give_up(format!("New replica {to} is on a broken disk"));
+        }
         // Priming and copy reopen the replica. Meanwhile its node reports it as unavailable, or not at all.
         let reopens = mv.phase != Phase::Verifying;
         let replica =
