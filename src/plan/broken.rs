@@ -12,12 +12,13 @@ pub fn disks<'a>(state: &State, report: &'a DataNodeReport) -> impl Iterator<Ite
     let bad = report.bad_disk_stats.iter().filter(move |it| {
         it.disk_err_partition_list.len() as f64 >= threshold * it.total_partition_cnt as f64
     });
+    bad.map(|it| it.disk_path.as_str()).chain(dead_disks(report))
+}
+
+fn dead_disks(report: &DataNodeReport) -> impl Iterator<Item = &str> {
     let unavailable = i64::from(PartitionStatus::UNAVAILABLE.0);
     let dead = report.disk_stats.iter().filter(move |it| it.status == unavailable);
-    bad.map(|it| &it.disk_path)
-        .chain(dead.map(|it| &it.disk_path))
-        .chain(report.lost_disks.iter())
-        .map(String::as_str)
+    dead.map(|it| &it.disk_path).chain(report.lost_disks.iter()).map(String::as_str)
 }
 
 /// The partitions whose replica has I/O errors.
@@ -25,11 +26,12 @@ pub fn partitions(report: &DataNodeReport) -> impl Iterator<Item = u64> + '_ {
     report.bad_disk_stats.iter().flat_map(|it| it.disk_err_partition_list.iter().copied())
 }
 
-/// The replica on `addr` has I/O errors, or its disk is broken.
+/// The node is up, and says that this replica has I/O errors or that its disk is dead. Errors of other
+/// replicas do not count: their disk may still work.
 pub fn is_broken(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> bool {
-    let (report, disk) = (cluster.data_node(addr), dp.disk_on(addr));
+    let ((report, liveness), disk) = (cluster.heard_data_node(addr), dp.disk_on(addr));
     // Another disk of the node may still list an earlier replica.
     let mut errors = report.bad_disk_stats.iter().filter(|it| Some(it.disk_path.as_str()) == disk);
-    errors.any(|it| it.disk_err_partition_list.contains(&dp.partition_id.0))
-        || disks(cluster.state, report).any(|path| Some(path) == disk)
+    let has_errors = errors.any(|it| it.disk_err_partition_list.contains(&dp.partition_id.0));
+    liveness.is_active() && (has_errors || dead_disks(report).any(|path| Some(path) == disk))
 }

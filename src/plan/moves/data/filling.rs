@@ -72,9 +72,11 @@ pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Next {
     if life(cluster, dp, to) == Life::Unknown {
         return wait(format!("waiting for a report from {to}"));
     }
+    let is_damaged =
+        |host: &String| !is_complete(cluster.state, (PartitionKind::Data, dp.partition_id), host);
     if life(cluster, dp, to) != Life::Live {
         // It will not come back, and meanwhile a group of two has no quorum.
-        if is_broken(cluster, dp, to) && from.len() * 2 > all {
+        if is_broken(cluster, dp, to) && from.len() * 2 > all && !from.iter().all(is_damaged) {
             return give_up(format!("New replica {to} is on a broken disk"));
         }
         // Priming and copy reopen the replica. Meanwhile its node reports it as unavailable, or not at all.
@@ -113,8 +115,6 @@ pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Next {
     if let Some(why) = view.failing_for(patience).filter(|_| is_spare) {
         return give_up(format!("Decommission target node {to} repair timeout: {why}"));
     }
-    let is_damaged =
-        |host: &String| !is_complete(cluster.state, (PartitionKind::Data, dp.partition_id), host);
     from.sort_by_key(is_damaged);
     let Some(first) = from.first().filter(|host| !is_damaged(host) || from.len() == all) else {
         return wait("no complete old replica is up: start their nodes");
