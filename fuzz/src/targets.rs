@@ -5,14 +5,14 @@
 //! functions.
 
 use bytes::Bytes;
-use cfs_master::wire::gojson;
-use cfs_master::wire::opcode::Opcode;
-use cfs_master::wire::packet::{Packet, PROTO_VERSION};
-use cfs_master::wire::report::{Incoming, MetaPartitionLoadResponse, Response};
-use cfs_master::wire::request::{
+use cfs_master_wire::gojson;
+use cfs_master_wire::opcode::Opcode;
+use cfs_master_wire::packet::{Packet, PROTO_VERSION};
+use cfs_master_wire::report::{Incoming, MetaPartitionLoadResponse, Response};
+use cfs_master_wire::request::{
     CreateDataPartitionRequest, HeartBeatRequest, LcNodeRuleTaskRequest,
 };
-use cfs_master::wire::task::AdminTask;
+use cfs_master_wire::task::AdminTask;
 use serde_json::value::RawValue;
 
 /// Bytes as a packet.
