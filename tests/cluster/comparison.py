@@ -4,8 +4,9 @@ import subprocess
 import threading
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from functools import partial
 
-from . import behaviours
+from . import behaviours, machines
 from .api import Masters
 from .behaviours import ANY, SCRIPTS, Observations
 from .processes import Cluster
@@ -67,29 +68,39 @@ class Comparison:
         self.nodes = {"real": cluster.masters.data_node_ids()}
         if not cluster.is_go:
             self.nodes["stand-in"] = start_stand_ins(cluster)
-        self.plays: dict[Script, dict[str, Play]] = {}
-        self.threads: list[threading.Thread] = []
+        self.cluster = cluster
+        self.plays: dict[str, dict[str, Play]] = {}
+        self.threads = [machines.cut_meta_log(cluster)]
         self._start(behaviours.cut_log)
         self._start(behaviours.cleared_crcs)
 
     def finish(self) -> None:
         for script in SCRIPTS:
-            if script not in self.plays:
+            if script.__name__ not in self.plays:
                 self._start(script)
         for thread in self.threads:
             thread.join(behaviours.FIRST_CUT_S + 300)
+        self._play_on_machines()
         problems = Problems()
-        for script in SCRIPTS:
-            deviations = self._deviations(self.plays[script])
-            for line in deviations or [f"as expected on {' and '.join(self.nodes)} nodes"]:
-                say(f"fake: {script.__name__}: {line}")
-            problems.check(not deviations, f"{script.__name__} deviates")
+        for name, plays in self.plays.items():
+            deviations = self._deviations(plays)
+            for line in deviations or [f"as expected on {' and '.join(plays)} nodes"]:
+                say(f"fake: {name}: {line}")
+            problems.check(not deviations, f"{name} deviates")
         problems.conclude()
+
+    def _play_on_machines(self) -> None:
+        """One at a time: each disturbs the whole cluster."""
+        for script in machines.SCRIPTS:
+            scratch = Scratch(self.nodes["real"], PARTITION_ID_MIN + len(self.plays), founding=True)
+            play = Play()
+            self.plays[script.__name__] = {"real": play}
+            play.start(partial(script, self.cluster), scratch).join(300)
 
     def _start(self, script: Script) -> None:
         partition = PARTITION_ID_MIN + len(self.plays)
-        self.plays[script] = {kind: Play() for kind in self.nodes}
-        for kind, play in self.plays[script].items():
+        self.plays[script.__name__] = {kind: Play() for kind in self.nodes}
+        for kind, play in self.plays[script.__name__].items():
             scratch = Scratch(self.nodes[kind], partition, founding=SCRIPTS[script])
             self.threads.append(play.start(script, scratch))
 

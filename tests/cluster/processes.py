@@ -199,6 +199,7 @@ class Cluster:
                 "raftReplicaPort": "17240",
                 "warnLogDir": f"{home}/log",
                 "metadataDir": f"{home}/meta",
+                "retainLogs": "10",  # So that a new replica gets a snapshot.
                 "totalMem": str(4 * GIB),
             }
         (home / "disk").mkdir(parents=True, exist_ok=True)

@@ -38,8 +38,8 @@ class Replica:
         request = Request(op, self.partition, extent, offset, body)
         return exchange(self.address, request, timeout_s)[0]
 
-    def query(self, op: Op, extent: int = 0, body: bytes = b"") -> bytes:
-        reply = self.send(op, extent, body=body)
+    def query(self, op: Op, extent: int = 0, body: bytes = b"", timeout_s: float = 60) -> bytes:
+        reply = self.send(op, extent, body=body, timeout_s=timeout_s)
         if reply.code != OK:
             raise Unavailable(f"{op.name} to {self.address}: {reply.code:#x} {reply.body!r}")
         return reply.body
@@ -148,7 +148,7 @@ class Replica:
     def size_up_to(self, extent: int) -> int:
         return int.from_bytes(self.query(Op.GET_PARTITION_SIZE, extent)[:8])
 
-    def copy(self, source: "Replica", sizes: dict[int, int]) -> None:
+    def copy(self, source: "Replica", sizes: dict[int, int], timeout_s: float = 60) -> None:
         for tiny in (False, True):
             # With another value a normal extent is read as one with snapshots. That leaves an
             # unread reply on a pooled connection, of which the node dies later.
@@ -164,7 +164,7 @@ class Replica:
                 "ExtentsToBeRepaired": extents,
                 "LeaderAddr": source.address,
             }
-            self.query(Op.NOTIFY_REPLICAS_TO_REPAIR, body=encode(task))
+            self.query(Op.NOTIFY_REPLICAS_TO_REPAIR, body=encode(task), timeout_s=timeout_s)
 
 
 class Scratch:

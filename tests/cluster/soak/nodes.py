@@ -149,6 +149,7 @@ class Node:
                 "raftReplicaPort": "17240",
                 "warnLogDir": f"{home}/log",
                 "metadataDir": f"{home}/meta",
+                "retainLogs": "100",  # So that a new replica gets a snapshot.
                 "totalMem": str(8 * GIB),
             }
         return common | {
