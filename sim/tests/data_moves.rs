@@ -241,9 +241,10 @@ fn a_copy_whose_disk_breaks_is_abandoned_at_once() {
             it.cluster.fleet().report(&new, Default::default(), unavailable, it.id);
             it.cluster.world().sleep(SEC * 30).await;
             assert_eq!(it.hosts().await, before, "{phase:?}");
+            it.cluster.fleet().truth(&new);
             let moved = it.until_moved(false).await;
             assert!(moved.last.attempts[0].error.contains("broken disk"), "{moved:?}");
-            assert_eq!(moved.ending, Ending::Done);
+            assert_eq!(moved.ending, Ending::Done, "{phase:?}: {moved:?}");
         });
     }
 }
