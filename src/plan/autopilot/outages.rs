@@ -9,6 +9,7 @@ use crate::liveness::Liveness;
 use crate::maintenance::is_in_maintenance;
 use crate::model::nodes::DEFAULT_RACK;
 use crate::model::{Autopilot, Brake, Outage, PartitionKind};
+use crate::moves::allowed::members;
 use crate::mutants::mutant;
 use crate::partition::{leader, live_hosts, Partition};
 use crate::placement::machine;
@@ -143,7 +144,11 @@ fn judge(
             _ if !is_due(cluster, outage, wait_secs, clock) => None,
             _ if given_up.len() >= fuse && !given_up.contains(machine(addr)) => Some(Brake::Fuse),
             None => outage.brake.filter(|it| *it == Brake::SecondOpinion),
-            Some(connects) if *connects || still_leads(cluster, addr) => Some(Brake::SecondOpinion),
+            Some(connects)
+                if *connects || still_leads(cluster, addr) || still_votes(cluster, addr) =>
+            {
+                Some(Brake::SecondOpinion)
+            }
             // It has gone down only now, perhaps for the restart that cures it.
             Some(_) if outage.brake == Some(Brake::SecondOpinion) => {
                 outage.not_before = clock + wait_secs;
@@ -179,6 +184,17 @@ fn with_common_cause<'a>(
     };
     let found = failed.iter().filter(|it| is_widespread || has_company(it));
     found.filter(|_| !mutant!("nodes that fail together are given up")).map(|it| it.addr).collect()
+}
+
+/// A raft group of two has a leader, which would step down if it did not hear this node.
+fn still_votes(cluster: &Cluster<'_>, addr: &str) -> bool {
+    let pairs = cluster.state.data_partitions_on(addr).filter(|it| it.hosts.len() == 2);
+    pairs.take(WITNESSES_MAX).any(|dp| {
+        leader(cluster, &**dp).is_some_and(|it| {
+            members(cluster.reports, dp, &it)
+                .is_some_and(|all| all.len() == 2 && all.iter().any(|peer| peer.addr == addr))
+        })
+    })
 }
 
 /// Raft groups that could elect another leader have not: their members still hear this node.

@@ -20,6 +20,8 @@ struct Lab {
     down: BTreeSet<String>,
     /// Nodes that run, and report no replica.
     emptied: BTreeSet<String>,
+    /// Nodes of `down` that their raft groups still hear.
+    cut_off: BTreeSet<String>,
 }
 
 fn node(n: u64) -> String {
@@ -32,8 +34,8 @@ impl Lab {
         let mut world = World::new();
         world.put(ClusterValue::new("test", 0));
         world.zone("default", MediaType::SSD, 1, nodes, 0);
-        let (volume, (pilot, used, down, emptied)) = (world.volume(8), Default::default());
-        let mut lab = Self { world, volume, pilot, used, down, emptied };
+        let (volume, (pilot, used, down, emptied, cut_off)) = (world.volume(8), Default::default());
+        let mut lab = Self { world, volume, pilot, used, down, emptied, cut_off };
         (1..=40).for_each(|id| lab.place(id, &[1, 2, 3].map(node)));
         lab.set(|it| it.settings.set_mode(&[duty], DutyMode::On));
         lab
@@ -70,12 +72,15 @@ impl Lab {
     fn hear(&mut self) {
         let state = self.world.state.clone();
         let works = |host: &&String| !self.down.contains(*host) && !self.emptied.contains(*host);
+        let leads = |dp: &DataPartition, addr: &String| {
+            let votes = dp.hosts.iter().filter(|it| works(it) || self.cut_off.contains(*it));
+            votes.count() * 2 > dp.hosts.len() && dp.hosts.iter().find(works) == Some(addr)
+        };
         for addr in
             state.data_nodes.values().map(|it| &it.addr).filter(|it| !self.down.contains(*it))
         {
             let held = state.data_partitions_on(addr).filter(|_| works(&addr));
-            let reports: Vec<_> =
-                held.map(|it| data_report(it, it.hosts.iter().find(works) == Some(addr))).collect();
+            let reports: Vec<_> = held.map(|it| data_report(it, leads(it, addr))).collect();
             let used = self.used.get(addr).copied().unwrap_or_default();
             let disk = |(path, used): (&str, u64)| DiskStat {
                 status: 2,
@@ -128,6 +133,19 @@ fn the_wait_survives_a_change_of_leader_and_ignores_the_wall_clock() {
     assert_eq!(lab.run(3), []);
     let sources: Vec<String> = lab.run(2).into_iter().map(|it| it.source).collect();
     assert_eq!(sources, [2, 3, 2, 3].map(node), "two copies from each disk");
+}
+
+#[test]
+fn a_node_that_keeps_a_group_of_two_led_is_not_lost() {
+    let mut lab = Lab::new(6, Duty::Heal);
+    lab.place(1, &[1, 3].map(node));
+    lab.down.insert(node(3));
+    lab.cut_off.insert(node(3));
+    assert_eq!(lab.run(30), []);
+    let brake = record_of(&lab.world.state).outages[&node(3)].brake;
+    assert_eq!(brake, Some(Brake::SecondOpinion));
+    lab.cut_off.clear();
+    assert_ne!(lab.run(15), []);
 }
 
 #[test]

@@ -53,7 +53,7 @@ pub(crate) fn leaves_first(cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move)
 }
 
 /// The raft members that the replica on `host` reported; `None`: none, or the record has changed.
-fn members<'a>(
+pub(crate) fn members<'a>(
     reports: &'a Reports,
     dp: &'a DataPartition,
     host: &str,
