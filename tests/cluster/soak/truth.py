@@ -3,6 +3,7 @@
 import json
 import re
 import urllib.request
+from collections.abc import Iterator
 from dataclasses import dataclass
 
 from .. import api
@@ -60,13 +61,31 @@ class Truth:
         return Difference(text, bool(used), wrong)
 
     def disk_differences(self) -> list[Difference]:
-        live, found = self.live_blocks(), []
+        """A client repeats a failed append elsewhere, and a file uses the copy that is whole."""
+        live = self.live_blocks()
+        found = [self.difference(*place, live) for place in self._extents()]
+        if any(it and it.is_used for it in found):
+            live -= self._whole_blocks()
+            found = [self.difference(*place, live) for place in self._extents()]
+        return [it for it in found if it]
+
+    def _extents(self) -> Iterator[tuple[int, list[str], int]]:
         for partition in self.lab.data_partitions():
             hosts = self.lab.data_hosts(partition)
             paths = [path for host in hosts if (path := self.lab.replica(host, partition))]
             for extent in sorted({it for path in paths for it in extent_sizes(path)}):
-                found.append(self.difference(partition, hosts, extent, live))
-        return [it for it in found if it]
+                yield partition, hosts, extent
+
+    def _whole_blocks(self) -> set[bytes]:
+        """The heads of the blocks that are equal on all hosts of their partition."""
+        whole = set()
+        for partition, hosts, extent in self._extents():
+            paths = [self.lab.replica(host, partition) for host in hosts]
+            first, *others = (read_extent(path, extent) if path else b"" for path in paths)
+            for at in range(0, len(first), BLOCK):
+                if all(it[at : at + BLOCK] == first[at : at + BLOCK] for it in others):
+                    whole.add(first[at : at + HEAD.size])
+        return whole
 
     def meta_differences(self) -> list[str]:
         def contents(addr: str, partition: int) -> set[str]:
@@ -77,7 +96,9 @@ class Truth:
                 opener.open(f"http://{node.status}/{path}?pid={partition}", timeout=10).read()
                 for path in ("getAllDentry", "getAllInodes")
             )
-            keys = "Inode", "Size", "NLink", "Generation"
+            # Not `Generation`: a node truncates an inode in place, also in a snapshot that it is
+            # storing or sending, and whoever loads that snapshot counts the truncation twice.
+            keys = "Inode", "Size", "NLink"
             rows = (json.loads(line) for line in inodes.splitlines())
             shown = {str({key: row[key] for key in keys}) for row in rows}
             return shown | set(re.findall(r"\{[^{}]*\}", dentries.decode()))
