@@ -107,9 +107,6 @@ scenarios! {
     scenario_0011_asked_of_two_hosts_and_deleted,
     scenario_0012_the_members_are_lost_from_the_state,
     scenario_0013_a_member_joins_late_after_a_panic,
-    scenario_0015_a_deletion_is_under_way_when_a_task_panics,
-    scenario_0016_requests_keep_a_thread_busy,
-    scenario_0017_a_node_restarts_while_a_discard_is_taken_back,
     scenario_0018_migrated_to_a_node_that_shares_partitions,
     scenario_0019_a_failing_replica_has_left_its_disk,
     scenario_0020_adopted_again_after_its_record_was_dropped,
@@ -123,7 +120,12 @@ scenarios! {
 }
 
 /// Too slow without optimisation; `cargo sim --profile sim` runs all scenarios.
-const TOO_SLOW: [&str; 1] = ["0014-a-volume-of-100000-partitions.txt"];
+const TOO_SLOW: [&str; 4] = [
+    "0014-a-volume-of-100000-partitions.txt",
+    "0015-a-deletion-is-under-way-when-a-task-panics.txt",
+    "0016-requests-keep-a-thread-busy.txt",
+    "0017-a-node-restarts-while-a-discard-is-taken-back.txt",
+];
 
 #[test]
 fn every_scenario_is_listed() {
