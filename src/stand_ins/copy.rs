@@ -51,8 +51,11 @@ impl State {
         Some(())
     }
 
-    /// The repair that the first host orders by its timer.
+    /// The repair that the first host orders by its timer. It takes no time, so a slow node is left out.
     pub(crate) fn copy_all(&mut self, from: &str, to: &str, pid: u64) {
+        if self.node(to).is_some_and(|node| node.page_takes.is_some()) {
+            return;
+        }
         let is_up = self.node(from).is_some_and(|node| node.view.up);
         let Some((source, _)) = self.replica(from, pid).filter(|_| is_up) else { return };
         let sizes: Vec<(u64, u64)> = source.extents.iter().map(|(id, it)| (*id, it.size)).collect();

@@ -6,7 +6,7 @@ use super::truth::MOVED_WITHIN;
 use super::Judged;
 use crate::nodes::{Damage, Kind, Write};
 use cfs_master::ids::PartitionId;
-use cfs_master::model::Counter;
+use cfs_master::model::{Counter, PartitionKind};
 use serde_json::{json, Value};
 
 const OWN: &str = "proven";
@@ -71,6 +71,19 @@ impl Desk {
             self.pass(OUTAGE_ENDS_AFTER).await?;
             self.scrub_with(&format!("id={id}&deep=true&repair=true")).await?;
             self.nothing_starts("while the only right replica is outvoted").await?;
+            self.stop(&hosts[2]);
+            self.pass(CHECKED_WITHIN).await?;
+            self.pilot(&format!("approve?node={}", hosts[2])).await?;
+            self.pass(OUTAGE_ENDS_AFTER).await?;
+            let stays = self.hosts_of(id).contains(&hosts[2])
+                && self
+                    .state()
+                    .moves
+                    .keys()
+                    .all(|it| *it != (PartitionKind::Data, PartitionId(id)));
+            self.expect(stays, "the only right replica stays although its node is lost")?;
+            self.start(&hosts[2]);
+            self.moves_end().await?;
             self.health_has("REPLICAS_DIFFER", 1).await?;
         }
         self.pilot("set?duty=heal&mode=advise").await?;

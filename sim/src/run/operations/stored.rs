@@ -58,10 +58,10 @@ impl Desk {
         self.until(MOVED_WITHIN, "the old replica leaves", has_left).await?;
         all.iter().for_each(|it| self.fleet().copy_slowly(&it.addr, None));
         let new = self.hosts_of(id).into_iter().find(|it| !hosts.contains(it)).unwrap_or_default();
-        // The first host's timer may copy everything once more.
+
         let (copied, held) =
             (self.fleet().bytes_copied(&new, id), self.fleet().bytes_on_disk(&new, id));
-        self.expect(copied <= 2 * held, format!("{held} bytes are not copied as {copied}"))?;
+        self.expect(copied <= held, format!("{held} bytes are not copied as {copied}"))?;
         self.stop(&new);
         self.fleet().lose_power(&new, self.env.wall().0);
         self.start(&new);
