@@ -67,7 +67,7 @@ use crate::ids::{PartitionId, Term};
 use crate::limits;
 use crate::marks::Mark;
 use crate::model::{Move, PartitionKey, PartitionKind};
-use crate::plan::moves::{leftover, AfterAnswer, Ask, Next};
+use crate::plan::moves::{leftover, Action, AfterAnswer, Ask};
 use decisions::{Decisions, Job};
 use futures::stream::{FuturesUnordered, StreamExt};
 use std::collections::BTreeSet;
@@ -157,15 +157,15 @@ async fn work(master: &Master, job: Job, term: Term) -> Job {
 /// Takes steps of a move until it has to wait.
 async fn work_on_move(master: &Master, key: PartitionKey, term: Term) {
     while master.ready_term() == Some(term) {
-        let Some((mv, next)) = decide(master, term, |it| it.next(key)) else { return };
-        master.live().moves.progress(&mv).wait = match &next {
-            Next::Wait(wait) => Some(wait.clone()),
+        let Some((mv, next)) = decide(master, term, |it| it.action(key)) else { return };
+        master.live().moves.progress(&mv).set_wait(match &next {
+            Action::Wait(reason, until) => Some((reason.clone(), *until)),
             _ => None,
-        };
+        });
         let went_on = match next {
-            Next::Wait(_) | Next::Begin => return,
-            Next::Change(change) => change_move(master, &mv, change, term).await,
-            Next::Ask(ask) => ask_and_change(master, &mv, ask, term).await,
+            Action::Wait(..) | Action::Begin => return,
+            Action::Change(change) => change_move(master, &mv, change, term).await,
+            Action::Ask(ask) => ask_and_change(master, &mv, ask, term).await,
         };
         master.moves.tell();
         if !went_on {
@@ -178,8 +178,8 @@ async fn work_on_move(master: &Master, key: PartitionKey, term: Term) {
 async fn overtaken(master: &Master, mv: &Move, ask: &Ask, term: Term) {
     loop {
         master.env.sleep(limits::MOVES_LOOK_INTERVAL).await;
-        match decide(master, term, |it| it.next((mv.kind, mv.partition))) {
-            Some((now, Next::Ask(next))) if *now == *mv && next == *ask => {}
+        match decide(master, term, |it| it.action((mv.kind, mv.partition))) {
+            Some((now, Action::Ask(next))) if *now == *mv && next == *ask => {}
             _ => return,
         }
     }

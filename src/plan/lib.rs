@@ -9,6 +9,7 @@
 //! * `meta_contents`: whether the replicas of a meta partition have the same contents.
 //! * `empty_partitions`: which meta partitions may be frozen and cleaned.
 //! * `moves`: moving replicas between nodes, one step at a time.
+//! * `waits`: what work waits for, and the text of that.
 //! * `autopilot`: which moves start without an operator.
 //! * `adoption`: what records from a backup lack of what the nodes hold.
 //! * `strays`: replicas that no record names. `unrecorded`: which of them must be kept.
@@ -56,6 +57,8 @@ pub mod unrecorded;
 pub mod usable;
 pub mod usage_limits;
 pub mod volume;
+#[doc(hidden)]
+pub mod waits;
 #[cfg(any(test, feature = "testing"))]
 #[doc(hidden)]
 pub mod world;

@@ -41,7 +41,7 @@ pub async fn list(ctx: Ctx) -> Result<Reply, ApiError> {
     let cluster = moment.view(&live.reports);
     let state = &moment.state;
     let displaced = Displaced::all(state).map(|(first, it)| {
-        MoveView::of(&cluster, it.queued(), Some(&Wait { why: waits_behind(first), until: None }))
+        MoveView::of(&cluster, it.queued(), Some(&Wait::of(&waits_behind(first), None)))
     });
     let mut displaced = displaced.collect::<Vec<_>>().into_iter();
     if let Some(number) = number {

@@ -255,7 +255,7 @@ pub async fn why(ctx: Ctx) -> Result<Reply, ApiError> {
                 .or_else(|| {
                     let (first, it) =
                         Displaced::all(state).find(|it| it.1.queued().number == number)?;
-                    Some(why::a_move(&cluster, it.queued(), &|_| waits_behind(first)))
+                    Some(why::a_move(&cluster, it.queued(), &|_| waits_behind(first).to_string()))
                 })
                 .or_else(|| Some(why::past_move(&cluster, state.past_moves.get(&number)?))),
         }

@@ -7,6 +7,7 @@ use crate::model::Baseline;
 use crate::mutants::mutant;
 use crate::plan::moves::{Answer, Reached};
 use crate::plan::reports::sum;
+use crate::plan::waits::Reason;
 use crate::wire::opcode::Opcode;
 use crate::wire::reply::ApiError;
 use crate::wire::request::{Extent, RepairExtentsRequest};
@@ -74,7 +75,11 @@ pub(super) async fn copy(target: Target<'_>) -> Result<Reached, ApiError> {
                 break;
             }
             left -= bytes;
-            target.note_progress("copies", all - left, all);
+            target.note_progress(Reason::Copying {
+                to: target.addr().to_owned(),
+                done: all - left,
+                all,
+            });
         }
     };
     Ok(Reached::Copied { bytes, baseline: start_raft(target).await? })
@@ -94,7 +99,7 @@ async fn outwait(
         let has = target.bytes(1, u64::MAX).await?;
         if has > had && !mutant!("a slow copy is ordered again") {
             (had, grown_at) = (has, Some(env.now()));
-            target.note_progress("copies", has, all);
+            target.note_progress(Reason::Copying { to: target.addr().to_owned(), done: has, all });
         }
         let Some(at) = grown_at else { return Ok(false) };
         if env.now().since(at) > STOPPED_AFTER || target.lacking(&extents).await?.is_empty() {

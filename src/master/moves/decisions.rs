@@ -12,9 +12,9 @@ use crate::plan::cluster::{Cluster, Moment};
 use crate::plan::moves::meta::{self, target};
 use crate::plan::moves::movable::{Effect, Stamp};
 use crate::plan::moves::precedence::Rank;
-use crate::plan::moves::queue::{self, Loads, Start};
+use crate::plan::moves::queue::{self, Loads};
 use crate::plan::moves::{allowed, leftover};
-use crate::plan::moves::{AfterAnswer, Answer, Ask, MoveChange, MoveView, Next, Wait};
+use crate::plan::moves::{Action, AfterAnswer, Answer, Ask, MoveChange, MoveView, Next};
 use crate::plan::placement::Random;
 use crate::wire::peer::Peer;
 use crate::wire::reply::ApiError;
@@ -54,9 +54,9 @@ impl Decisions<'_> {
         })
     }
 
-    fn step_of(&mut self, mv: &Move) -> Next {
+    fn step_of(&mut self, mv: &Move) -> Action {
         self.live.moves.progress(mv).memory.since.get_or_insert(self.moment.now);
-        self.view(mv, |view| view.next())
+        self.view(mv, |view| view.action())
     }
 
     /// What can be done now besides the `busy` jobs, and when to look again if nothing happens.
@@ -71,10 +71,10 @@ impl Decisions<'_> {
         self.live.moves.reopenings.retain(|(_, until)| now < *until);
         for (key, mv) in state.moves.iter().filter(|(key, _)| !busy.contains(&Job::Move(**key))) {
             match self.step_of(mv) {
-                Next::Begin => may_begin = true,
-                Next::Wait(wait) => {
-                    waits(wait.until);
-                    self.live.moves.progress(mv).wait = Some(wait);
+                Action::Begin => may_begin = true,
+                Action::Wait(reason, until) => {
+                    waits(until);
+                    self.live.moves.progress(mv).set_wait(Some((reason, until)));
                 }
                 _ => due.push(Job::Move(*key)),
             }
@@ -98,6 +98,10 @@ impl Decisions<'_> {
 
     /// The partition's move, and its next step.
     pub fn next(&mut self, key: PartitionKey) -> Option<(Arc<Move>, Next)> {
+        self.action(key).map(|(mv, action)| (mv, action.into()))
+    }
+
+    pub(super) fn action(&mut self, key: PartitionKey) -> Option<(Arc<Move>, Action)> {
         let mv = self.moment.state.moves.get(&key)?.clone();
         let next = self.step_of(&mv);
         Some((mv, next))
@@ -183,8 +187,9 @@ impl Decisions<'_> {
         let mut waiting: Vec<&Arc<Move>> = Vec::new();
         for mv in state.moves.values() {
             let memory = live.moves.progress(mv).memory.clone();
-            if (MoveView { cluster: moment.view(&live.reports), mv, memory: &memory, term }).next()
-                == Next::Begin
+            if (MoveView { cluster: moment.view(&live.reports), mv, memory: &memory, term })
+                .action()
+                == Action::Begin
             {
                 waiting.push(mv);
             }
@@ -218,7 +223,7 @@ impl Decisions<'_> {
                 continue;
             }
             let Some(dp) = state.data_partitions.get(&mv.partition) else { continue };
-            match queue::start(
+            match queue::admit(
                 &moment.view(&live.reports),
                 &mut live.selectors,
                 &mut loads,
@@ -226,8 +231,8 @@ impl Decisions<'_> {
                 mv,
                 random,
             ) {
-                Start::Wait(why) => live.moves.progress(mv).wait = Some(Wait { why, until: None }),
-                Start::Change(change) => {
+                Err(reason) => live.moves.progress(mv).set_wait(Some((reason, None))),
+                Ok(change) => {
                     if let Some(to) = newcomer(&change) {
                         let used =
                             live.reports.data_partition(mv.partition).map_or(0, |p| p.used());

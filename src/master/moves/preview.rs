@@ -9,7 +9,7 @@ use crate::plan::moves::allowed;
 use crate::plan::moves::disks;
 use crate::plan::moves::mark::{self, DecommissionRequest, Verdict};
 use crate::plan::moves::movable::Stamp;
-use crate::plan::moves::queue::{self, Loads, Start};
+use crate::plan::moves::queue::{self, Loads};
 use crate::plan::moves::MoveChange;
 use crate::view::moves::PlannedMove;
 
@@ -95,16 +95,16 @@ pub fn preview_decommission(
         }
         let mut marked = dp.clone();
         let mv = mark::mark(&cluster, &mut marked, request, &from, force, weight, &stamp);
-        match queue::start(&cluster, &mut selectors, &mut loads, &marked, &mv, &mut random) {
-            Start::Wait(why) => planned(&from, "", format!("waiting: {why}")),
-            Start::Change(MoveChange::Begin { to, .. }) if to.addr.is_empty() => {
+        match queue::admit(&cluster, &mut selectors, &mut loads, &marked, &mv, &mut random) {
+            Err(why) => planned(&from, "", format!("waiting: {why}")),
+            Ok(MoveChange::Begin { to, .. }) if to.addr.is_empty() => {
                 planned(&from, "", "remove: the partition has one replica too many".into())
             }
-            Start::Change(MoveChange::Begin { to, .. }) => planned(&from, &to.addr, "move".into()),
-            Start::Change(MoveChange::Later { why } | MoveChange::Fail { why, .. }) => {
+            Ok(MoveChange::Begin { to, .. }) => planned(&from, &to.addr, "move".into()),
+            Ok(MoveChange::Later { why } | MoveChange::Fail { why, .. }) => {
                 planned(&from, "", why.to_string())
             }
-            Start::Change(_) => planned(&from, "", "nothing".into()),
+            Ok(_) => planned(&from, "", "nothing".into()),
         }
     };
     ids.iter().filter_map(|id| state.data_partitions.get(id)).map(|dp| one(dp)).collect()

@@ -10,6 +10,7 @@ use crate::mutants::mutant;
 use crate::nodes::CallError;
 use crate::plan::copies::known_for_secs;
 use crate::plan::moves::Reached;
+use crate::plan::waits::Reason;
 use crate::wire::opcode::Opcode;
 use crate::wire::reply::ApiError;
 use crate::wire::request::Extent;
@@ -97,9 +98,7 @@ async fn outwait_old_views(target: Target<'_>) -> Result<(), ApiError> {
     let (env, to) = (&target.master.env, target.addr());
     let secs = known_for_secs(&target.master.state(), target.mv, env.wall().secs());
     if secs > 0 && !target.wanted().await?.is_empty() {
-        target.note_wait(format!(
-            "{to} had a replica a moment ago: waiting {secs} s until no client reads from it"
-        ));
+        target.note_wait(Reason::ViewsHaveTarget { to: to.to_owned(), secs });
         env.sleep(Duration::from_secs(secs)).await;
         target.pause(true).await?;
     }

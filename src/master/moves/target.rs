@@ -11,9 +11,9 @@ use crate::model::Move;
 use crate::nodes::CallError;
 use crate::plan::compare::wanted;
 use crate::plan::copies::is_condemned;
-use crate::plan::moves::Wait;
 use crate::plan::overdue::Overdue;
 use crate::plan::reports::sum;
+use crate::plan::waits::Reason;
 use crate::wire::opcode::Opcode;
 use crate::wire::packet::Packet;
 use crate::wire::reply::{errors, ApiError};
@@ -59,14 +59,13 @@ impl<'a> Target<'a> {
     }
 
     /// Tells operators how far the step is, and the plan that it is not stuck.
-    pub(crate) fn note_progress(&self, verb: &str, done: u64, all: u64) {
-        let text = format!("{} {verb}: {} of {} MiB", self.addr(), done >> 20, all >> 20);
-        self.master.live().moves.progressed(self.mv, text);
+    pub(crate) fn note_progress(&self, how_far: Reason) {
+        self.master.live().moves.progressed(self.mv, how_far);
     }
 
     /// Tells operators what the step waits for.
-    pub fn note_wait(&self, why: String) {
-        self.master.live().moves.progress(self.mv).wait = Some(Wait { why, until: None });
+    pub fn note_wait(&self, reason: Reason) {
+        self.master.live().moves.progress(self.mv).set_wait(Some((reason, None)));
     }
 
     pub fn remember<T>(&self, change: impl FnOnce(&mut Attempt) -> T) -> T {

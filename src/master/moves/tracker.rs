@@ -6,6 +6,7 @@ use crate::ids::Term;
 use crate::model::{Move, PartitionKey, Phase};
 use crate::plan::moves::leftover::Known;
 use crate::plan::moves::{Memory, Wait};
+use crate::plan::waits::Reason;
 use crate::state::State;
 use crate::wire::reply::ApiError;
 use rangemap::RangeSet;
@@ -34,7 +35,17 @@ pub(super) struct MoveProgress {
     phase: (Phase, u32),
     pub(super) memory: Memory,
     pub(super) attempt: Attempt,
-    pub(super) wait: Option<Wait>,
+    /// With its text, which the released [`MoveTracker::waits_for`] lends.
+    wait: Option<(Reason, Wait)>,
+}
+
+impl MoveProgress {
+    pub(super) fn set_wait(&mut self, wait: Option<(Reason, Option<Duration>)>) {
+        self.wait = wait.map(|(reason, until)| {
+            let text = Wait::of(&reason, until);
+            (reason, text)
+        });
+    }
 }
 
 /// What the long steps of one phase remember across their retries.
@@ -89,10 +100,10 @@ impl MoveTracker {
     }
 
     /// A long step has got further.
-    pub(super) fn progressed(&mut self, mv: &Move, how_far: String) {
+    pub(super) fn progressed(&mut self, mv: &Move, how_far: Reason) {
         let progress = self.progress(mv);
         progress.memory.failing_since = None;
-        progress.wait = Some(Wait { why: how_far, until: None });
+        progress.set_wait(Some((how_far, None)));
     }
 
     /// What this leader knows of a leftover, from now on if it is new.
@@ -113,6 +124,16 @@ impl MoveTracker {
 
     /// What the move waits for, as far as this leader knows.
     pub fn waits_for(&self, mv: &Move) -> Option<&Wait> {
+        self.wait(mv).map(|(_, text)| text)
+    }
+
+    /// The same as a type.
+    #[doc(hidden)]
+    pub fn reason(&self, mv: &Move) -> Option<&Reason> {
+        self.wait(mv).map(|(reason, _)| reason)
+    }
+
+    fn wait(&self, mv: &Move) -> Option<&(Reason, Wait)> {
         self.moves
             .get(&(mv.kind, mv.partition))
             .filter(|progress| progress.number == mv.number)?

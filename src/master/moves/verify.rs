@@ -12,6 +12,7 @@ use crate::plan::moves::settling::{Settling, ON_DISK_AFTER};
 use crate::plan::moves::Reached;
 use crate::plan::overdue::Overdue;
 use crate::plan::reports::sum;
+use crate::plan::waits::Reason;
 use crate::wire::reply::ApiError;
 use crate::wire::request::Extent;
 
@@ -31,8 +32,7 @@ pub(super) async fn verify(target: Target<'_>) -> Result<Reached, ApiError> {
     };
     let written_at = target.remember(|it| *it.written_at.get_or_insert(env.now()));
     if env.now() < written_at + ON_DISK_AFTER {
-        let secs = ON_DISK_AFTER.as_secs();
-        target.note_wait(format!("the copy is correct; {to} gets {secs} s to write it to disk"));
+        target.note_wait(Reason::Flush { to: to.to_owned() });
         env.clock.sleep_until(written_at + ON_DISK_AFTER).await;
     }
     let all: Vec<String> = target.from.iter().cloned().chain([to.to_owned()]).collect();

@@ -5,6 +5,7 @@ use crate::master::compare::{compare, Difference, Span, Use};
 use crate::model::FindingKind;
 use crate::plan::compare::PAGE;
 use crate::plan::reports::sum;
+use crate::plan::waits::Reason;
 use crate::wire::opcode::Opcode;
 use crate::wire::reply::ApiError;
 use crate::wire::request::Extent;
@@ -34,7 +35,8 @@ pub(super) async fn first_difference(
                     it.compared.entry((source.clone(), extent)).or_default().insert(range);
                 }
             });
-            target.note_progress("is being verified", all.saturating_sub(left), all);
+            let (to, done) = (target.addr().to_owned(), all.saturating_sub(left));
+            target.note_progress(Reason::Verifying { to, done, all });
         }
     }
     Ok(None)

@@ -9,7 +9,8 @@ mod records;
 use super::movable::{is_relieved, Effect, Movable, MoveOf, Stamp};
 use super::precedence::is_automatic;
 use super::{
-    allowed, finish, source, wait, wait_until, AfterAnswer, Answer, Ask, MoveChange, Next, Reached,
+    allowed, finish, source, wait, wait_to_remove, wait_until, Action, AfterAnswer, Answer, Ask,
+    MoveChange, Reached,
 };
 use super::{
     BACK_WITHIN, BEGIN_AFTER_SECS, ELECTED_WITHIN, ELECTIONS_MAX, ELECTION_INTERVAL, FAILURES_MAX,
@@ -23,23 +24,29 @@ use crate::model::{
 };
 use crate::partition::{is_lost, life, may_be_loading};
 use crate::volume::may_be_removed;
+use crate::waits::Reason;
 use crate::wire::reply::{errors, ApiError};
 use std::time::Duration;
 
 type View<'a> = MoveOf<'a, DataPartition>;
 
+/// The next step of a move that is not cancelled.
+pub(super) fn action(view: &View<'_>, dp: &DataPartition) -> Action {
+    match view.mv.phase {
+        Phase::Waiting => waiting(view, dp),
+        Phase::Leaving => leaving(view, dp),
+        Phase::Joining => joining(view, dp),
+        Phase::Creating => filling::creating(view, dp),
+        Phase::Priming | Phase::Repairing | Phase::Verifying => filling::next(view, dp),
+        Phase::Electing => electing(view, dp),
+        Phase::Retracting => retracting(view, dp),
+        Phase::Deleting => view.deleting(),
+    }
+}
+
 impl Movable for DataPartition {
-    fn next(&self, view: &View<'_>) -> Next {
-        match view.mv.phase {
-            Phase::Waiting => waiting(view, self),
-            Phase::Leaving => leaving(view, self),
-            Phase::Joining => joining(view, self),
-            Phase::Creating => filling::creating(view, self),
-            Phase::Priming | Phase::Repairing | Phase::Verifying => filling::next(view, self),
-            Phase::Electing => electing(view, self),
-            Phase::Retracting => retracting(view, self),
-            Phase::Deleting => view.deleting(),
-        }
+    fn next(&self, view: &View<'_>) -> super::Next {
+        action(view, self).into()
     }
 
     fn after_answer(view: &View<'_>, ask: &Ask, answer: Answer) -> AfterAnswer {
@@ -97,7 +104,7 @@ impl Movable for DataPartition {
     }
 }
 
-fn waiting(view: &View<'_>, dp: &DataPartition) -> Next {
+fn waiting(view: &View<'_>, dp: &DataPartition) -> Action {
     let (mv, cluster) = (view.mv, &view.cluster);
     let from_is_gone = !dp.has_host(&mv.from);
     let in_secs = |secs: i64| cluster.now + Duration::from_secs(secs.max(0).unsigned_abs());
@@ -108,30 +115,24 @@ fn waiting(view: &View<'_>, dp: &DataPartition) -> Next {
         return finish(Ending::Done, None);
     }
     if dp.decommission_status == DecommissionStatus::PAUSE {
-        return wait("paused: request the decommission again to resume it");
+        return wait(Reason::Paused);
     }
     if !cluster.state.verifies() {
-        return wait(UPGRADE_FIRST);
+        return wait(Reason::Upgrade);
     }
     let begin = secs_left(mv.asked, BEGIN_AFTER_SECS, cluster.wall_secs);
     if let Some(end) = withdrawn(view, dp) {
         return end;
     }
     if is_automatic(dp, mv) && may_hold_only_version(cluster.state, dp, &mv.from) {
-        let why = format!(
-            "{} may have the only correct version of an extent: see cfs-master ctl scrub --status",
-            mv.from
-        );
+        let reason = Reason::OnlyVersion { from: mv.from.clone() };
         return match mv.duty {
-            Some(_) => finish(Ending::Cancelled, Some(ApiError::internal(why))),
-            None => wait(why),
+            Some(_) => finish(Ending::Cancelled, Some(ApiError::internal(reason.to_string()))),
+            None => wait(reason),
         };
     }
     if begin > 0 && mv.duty.is_none() {
-        return wait_until(
-            "the move starts within 5 s: moves requested together are sorted by weight",
-            in_secs(begin),
-        );
+        return wait_until(Reason::SortedByWeight, in_secs(begin));
     }
     let between =
         if from_is_gone { RETRY_LACKING_AFTER.as_secs() as i64 } else { RETRY_AFTER_SECS };
@@ -140,10 +141,11 @@ fn waiting(view: &View<'_>, dp: &DataPartition) -> Next {
         let blocker =
             allowed::may_be_replaced(cluster, dp, &mv.from, true).err().filter(|_| !mv.raft_force);
         let why = blocker.as_ref().map_or(mv.error.as_str(), ApiError::explanation);
-        return wait_until(format!("retrying the move in {again} s: {why}"), in_secs(again));
+        let reason = Reason::NextAttempt { secs: again.unsigned_abs(), why: why.to_owned() };
+        return wait_until(reason, in_secs(again));
     }
     if allowed::has_unheard_hosts(cluster, dp) {
-        return wait("the master leader has just changed: waiting for all hosts to report");
+        return wait(Reason::NewMasterLeader);
     }
     let mut left = cluster.state.leftovers_of(PartitionKind::Data, dp.partition_id);
     // A restart does not wait for a node that is down: the log might be cut meanwhile.
@@ -153,16 +155,11 @@ fn waiting(view: &View<'_>, dp: &DataPartition) -> Next {
     if let Some(addr) = left.find(is_wanted) {
         if (mv.failures > 0 || mv.transfer.skips_priming) && view.lasted() < LATE_MAX + BACK_WITHIN
         {
-            return wait(format!(
-                "the replica from the previous attempt is being deleted on {addr}"
-            ));
+            return wait(Reason::LeftoverOn { node: addr.clone() });
         }
     }
     if !from_is_gone && allowed::may_come_back(cluster, dp, &mv.from) && !mv.raft_force {
-        return wait(format!(
-            "{} is down: it will be removed first unless it is back within 60 s",
-            mv.from
-        ));
+        return wait(Reason::SourceDown { from: mv.from.clone() });
     }
     if !mv.raft_force && !from_is_gone {
         if let Err(why) =
@@ -171,17 +168,17 @@ fn waiting(view: &View<'_>, dp: &DataPartition) -> Next {
             let due =
                 if mv.failures == 0 { mv.asked } else { dp.decommission_retry_time + between };
             return match secs_left(due, PATIENCE_SECS, cluster.wall_secs) {
-                0 => Next::Change(failed(view, why)),
-                _ => wait(format!("{} cannot be removed yet: {}", mv.from, why.explanation())),
+                0 => Action::Change(failed(view, why)),
+                _ => wait_to_remove(&mv.from, &why),
             };
         }
     }
-    Next::Begin
+    Action::Begin
 }
 
 /// The autopilot plans again instead of waiting for a retry, and its move must not replace a replica that has
 /// only just gone down. Once the old replica has left, the move goes on like any other.
-fn withdrawn(view: &View<'_>, dp: &DataPartition) -> Option<Next> {
+fn withdrawn(view: &View<'_>, dp: &DataPartition) -> Option<Action> {
     let (mv, cluster) = (view.mv, &view.cluster);
     let duty = mv.duty.filter(|_| view.has_source())?;
     let is_down = |host: &&String| {
@@ -228,7 +225,7 @@ fn secs_left(began: i64, pause: i64, wall_secs: i64) -> i64 {
     }
 }
 
-fn leaving(view: &View<'_>, dp: &DataPartition) -> Next {
+fn leaving(view: &View<'_>, dp: &DataPartition) -> Action {
     let (mv, cluster) = (view.mv, &view.cluster);
     if let Some(wait) = view.not_yet() {
         return wait;
@@ -243,17 +240,10 @@ fn leaving(view: &View<'_>, dp: &DataPartition) -> Next {
             Some(true) if view.is_settled() && is_lost => return lost(view),
             Some(true) if view.is_settled() => return doubted(view),
             _ if is_lost => {
-                return wait(format!(
-                    "target {} is down: {} is kept unless the target comes back",
-                    mv.to.addr, mv.from
-                ))
+                let (from, to) = (mv.from.clone(), mv.to.addr.clone());
+                return wait(Reason::VerifiedTargetDown { from, to });
             }
-            _ => {
-                return wait(format!(
-                    "a previous leader may have requested the removal of {}",
-                    mv.from
-                ))
-            }
+            _ => return wait(Reason::LateRemoval { node: mv.from.clone() }),
         }
     } else if mv.task == Task::Replace
         && !view.in_doubt()
@@ -261,7 +251,7 @@ fn leaving(view: &View<'_>, dp: &DataPartition) -> Next {
         && !allowed::leaves_first(cluster, dp, mv)
     {
         let why = ApiError::internal(format!("{} is up: the new replica is added first", mv.from));
-        return Next::Change(failed(view, why));
+        return Action::Change(failed(view, why));
     }
     let doubt = view.in_doubt();
     let is_early =
@@ -269,8 +259,8 @@ fn leaving(view: &View<'_>, dp: &DataPartition) -> Next {
     let give_up = |why: ApiError| match doubt || is_relieved(mv) || is_early {
         // The move cannot be given up: the replica may have left already, or its replacement is
         // there. In the first minute a missing host may return.
-        true => wait(format!("{} cannot be removed now: {why}", mv.from)),
-        false => Next::Change(failed(view, why)),
+        true => wait_to_remove(&mv.from, &why),
+        false => Action::Change(failed(view, why)),
     };
     if let Err(why) = allowed::healthy_replica_is_left(cluster, dp, &mv.from) {
         return give_up(why);
@@ -278,7 +268,7 @@ fn leaving(view: &View<'_>, dp: &DataPartition) -> Next {
     // Beside a dead member the nodes may refuse to remove any other one.
     let must_go_first = mv.raft_force && life(cluster, dp, &mv.from) == Life::Dead;
     if let (Err(why), false) = (allowed::majority_is_left(cluster, dp, &mv.from), must_go_first) {
-        return wait(format!("{} cannot be removed yet: {}", mv.from, why.explanation()));
+        return wait_to_remove(&mv.from, &why);
     }
     let via = match view.leader() {
         // By force each host acts alone, so those that stay must be asked.
@@ -289,7 +279,7 @@ fn leaving(view: &View<'_>, dp: &DataPartition) -> Next {
     if via.is_empty() {
         return give_up(ApiError::internal(format!("no host but {} has a replica", mv.from)));
     }
-    Next::Ask(Ask::RemoveMember { via, peer: source(&dp.peers, mv), force: mv.raft_force })
+    Action::Ask(Ask::RemoveMember { via, peer: source(&dp.peers, mv), force: mv.raft_force })
 }
 
 /// The hosts that stay, live ones first. A node without the replica would confirm any removal.
@@ -300,53 +290,50 @@ fn staying_holders(view: &View<'_>, dp: &DataPartition) -> Vec<String> {
     hosts
 }
 
-fn joining(view: &View<'_>, dp: &DataPartition) -> Next {
+fn joining(view: &View<'_>, dp: &DataPartition) -> Action {
     let mv = view.mv;
     if dp.has_host(&mv.to.addr) {
-        return Next::Change(MoveChange::Joined);
+        return Action::Change(MoveChange::Joined);
     }
     if let Some(wait) = view.resting() {
-        return Next::Wait(wait);
+        return wait;
     }
     if !view.cluster.state.verifies() && !mv.restores() {
-        return Next::Change(not_joined(view, ApiError::internal(UPGRADE_FIRST)));
+        return Action::Change(not_joined(view, ApiError::internal(UPGRADE_FIRST)));
     }
     if let Err(why) = allowed::may_gain(&view.cluster, dp, &mv.to.addr) {
-        return Next::Change(not_joined(view, why));
+        return Action::Change(not_joined(view, why));
     }
     if allowed::keeps_majority(&view.cluster, dp).is_none() {
-        return wait("the master leader has just changed: waiting for the other hosts to report");
+        return wait(Reason::NewMasterLeader);
     }
     // Joining sets the repairing flag. Once that is cleared, appends would bypass the new replica.
     if let Some(until) = view.memory.may_reopen_until.filter(|until| view.cluster.now < *until) {
-        let why = "an earlier request to allow appends again may still be in flight";
-        return wait_until(why, until);
+        return wait_until(Reason::LateReopening, until);
     }
     // A leader that has missed a forced removal would agree to add that node, and tell nobody.
     if let Some((peer, via)) = allowed::forgotten_by(&view.cluster, dp) {
         // The target may have joined already. Adding it again would not undo a forced removal.
         if peer.addr == mv.to.addr && view.in_doubt() {
             let why = ApiError::internal("the replicas disagree about the new member");
-            return Next::Change(not_joined(view, why));
+            return Action::Change(not_joined(view, why));
         }
-        return Next::Ask(Ask::Forget { via, peer });
+        return Action::Ask(Ask::Forget { via, peer });
     }
     let via = match view.leader() {
         Some(leader) => vec![leader],
-        None if view.is_young() => return wait(
-            "the master leader has just changed: waiting for the partition's raft leader to report",
-        ),
+        None if view.is_young() => return wait(Reason::NewMasterLeader),
         None => match view
             .memory
             .since
             .map(|since| since + ELECTED_WITHIN)
             .filter(|elected| view.cluster.now < *elected)
         {
-            Some(elected) => return wait_until("the raft group is electing a leader", elected),
+            Some(elected) => return wait_until(Reason::Election, elected),
             None => dp.hosts.to_vec(),
         },
     };
-    Next::Ask(Ask::AddMember { via, peer: mv.to.clone() })
+    Action::Ask(Ask::AddMember { via, peer: mv.to.clone() })
 }
 
 fn not_joined(view: &View<'_>, why: ApiError) -> MoveChange {
@@ -357,9 +344,9 @@ fn not_joined(view: &View<'_>, why: ApiError) -> MoveChange {
 }
 
 /// Gives up a verified replica that has died before the old one has left.
-fn lost(view: &View<'_>) -> Next {
+fn lost(view: &View<'_>) -> Action {
     let why = ApiError::internal(format!("New replica {} is unavailable", view.mv.to.addr));
-    Next::Change(view.give_up(why))
+    Action::Change(view.give_up(why))
 }
 
 /// Nodes let no member leave a group of three while another one is down. After some time the move ends
@@ -375,16 +362,16 @@ fn is_blocked(view: &View<'_>) -> bool {
 }
 
 /// Verifies a replica that a master of version 2 took for complete.
-fn doubted(view: &View<'_>) -> Next {
+fn doubted(view: &View<'_>) -> Action {
     match view.cluster.state.verifies() {
-        true => Next::Change(MoveChange::Doubted),
-        false => wait(UPGRADE_FIRST),
+        true => Action::Change(MoveChange::Doubted),
+        false => wait(Reason::Upgrade),
     }
 }
 
 /// Clients find a leader only among the hosts that they know. So an old host that stays takes the
 /// lead from the one that leaves. If none stays, clients get the time to learn of the new one.
-fn electing(view: &View<'_>, dp: &DataPartition) -> Next {
+fn electing(view: &View<'_>, dp: &DataPartition) -> Action {
     let (mv, cluster, memory) = (view.mv, &view.cluster, view.memory);
     if mv.unverified().is_some() {
         return doubted(view);
@@ -397,51 +384,48 @@ fn electing(view: &View<'_>, dp: &DataPartition) -> Next {
     let is_spare = live.len() * 2 > all;
     let left = secs_left(mv.since, VIEWS_RENEWED_SECS, cluster.wall_secs);
     if all == 1 && !live.is_empty() && left > 0 {
-        return wait(format!(
-            "{} will be removed in {left} s, once all clients know about {}",
-            mv.from, mv.to.addr
-        ));
+        let (from, to) = (mv.from.clone(), mv.to.addr.clone());
+        return wait(Reason::ViewsLackTarget { from, to, secs: left.unsigned_abs() });
     }
     let key = (PartitionKind::Data, dp.partition_id);
     let heir =
         live.into_iter().find(|host| *host != mv.from && is_complete(cluster.state, key, host));
     match (view.leader(), heir, memory.asked_at) {
-        (Some(leader), Some(on), None) if leader == mv.from => Next::Ask(Ask::Lead { on }),
-        (Some(_), ..) => Next::Change(MoveChange::Elected),
-        _ if memory.asked >= ELECTIONS_MAX && is_spare => Next::Change(MoveChange::Retract {
+        (Some(leader), Some(on), None) if leader == mv.from => Action::Ask(Ask::Lead { on }),
+        (Some(_), ..) => Action::Change(MoveChange::Elected),
+        _ if memory.asked >= ELECTIONS_MAX && is_spare => Action::Change(MoveChange::Retract {
             why: ApiError::internal(format!(
                 "wait leader selection  new addr {}  timeout",
                 mv.to.addr
             )),
             doubtful: false,
         }),
-        (.., Some(at)) if cluster.now < at + ELECTION_INTERVAL => wait_until(
-            "the raft group has no leader: start its other nodes",
-            at + ELECTION_INTERVAL,
-        ),
-        (_, heir, _) => Next::Ask(Ask::Lead { on: heir.unwrap_or_else(|| mv.to.addr.clone()) }),
+        (.., Some(at)) if cluster.now < at + ELECTION_INTERVAL => {
+            wait_until(Reason::NoLeader, at + ELECTION_INTERVAL)
+        }
+        (_, heir, _) => Action::Ask(Ask::Lead { on: heir.unwrap_or_else(|| mv.to.addr.clone()) }),
     }
 }
 
 /// Removes the new member again. Where the group has no majority without it, each old host drops it
 /// by itself. It may have voted, and may hold the only live copy of acknowledged writes: it
 /// stays until a majority of the old hosts is live.
-fn retracting(view: &View<'_>, dp: &DataPartition) -> Next {
+fn retracting(view: &View<'_>, dp: &DataPartition) -> Action {
     let (mv, cluster) = (view.mv, &view.cluster);
     if let Some(wait) = view.not_yet() {
         return wait;
     }
     if dp.has_host(&mv.to.addr) {
         if let Err(why) = allowed::healthy_replica_is_left(cluster, dp, &mv.to.addr) {
-            return wait(format!("{} cannot be removed again: {why}", mv.to.addr));
+            return wait_to_remove(&mv.to.addr, &why);
         }
     }
     let ((live, all), peer) = (view.old_hosts(), mv.to.clone());
     match view.leader().filter(|_| all > 1 && !view.needs_target()) {
-        Some(leader) => Next::Ask(Ask::RemoveMember { via: vec![leader], peer, force: false }),
+        Some(leader) => Action::Ask(Ask::RemoveMember { via: vec![leader], peer, force: false }),
         // Force would restore no quorum, and the target may have overwrites that the live hosts lack.
         None if live.len() * 2 <= all => view.needed(),
-        None => Next::Ask(Ask::Forget { via: live, peer }),
+        None => Action::Ask(Ask::Forget { via: live, peer }),
     }
 }
 

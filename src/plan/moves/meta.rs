@@ -17,13 +17,15 @@ mod tests;
 
 use super::movable::{is_relieved, leftover, Effect, Movable, MoveOf, Stamp};
 use super::{
-    advance, finish, source, wait, wait_until, AfterAnswer, Answer, Ask, MoveChange, Next,
+    advance, finish, source, wait, wait_to_remove, wait_until, Action, AfterAnswer, Answer, Ask,
+    MoveChange,
 };
 use super::{BACK_WITHIN, JOIN_TRIES, LATE_MAX, RETRY_LACKING_AFTER};
 use crate::life::Life;
 use crate::model::{Ending, MetaPartition, Move, PartitionKind, Phase, Task};
 use crate::partition::{life, Partition};
 use crate::volume::may_be_removed;
+use crate::waits::Reason;
 use crate::wire::peer::Peer;
 use crate::wire::reply::{errors, ApiError};
 use std::time::Duration;
@@ -37,19 +39,24 @@ pub const FOUND_WITHIN: Duration = Duration::from_secs(10);
 
 type View<'a> = MoveOf<'a, MetaPartition>;
 
-impl Movable for MetaPartition {
-    fn next(&self, view: &View<'_>) -> Next {
-        match view.mv.phase {
-            Phase::Waiting => waiting(view, self),
-            Phase::Leaving => leaving(view, self),
-            Phase::Joining => joining(view, self),
-            Phase::Creating => creating(view),
-            Phase::Priming | Phase::Repairing | Phase::Verifying | Phase::Electing => {
-                repairing(view, self)
-            }
-            Phase::Retracting => retracting(view, self),
-            Phase::Deleting => view.deleting(),
+/// The next step of a move that is not cancelled.
+pub(super) fn action(view: &View<'_>, mp: &MetaPartition) -> Action {
+    match view.mv.phase {
+        Phase::Waiting => waiting(view, mp),
+        Phase::Leaving => leaving(view, mp),
+        Phase::Joining => joining(view, mp),
+        Phase::Creating => creating(view),
+        Phase::Priming | Phase::Repairing | Phase::Verifying | Phase::Electing => {
+            repairing(view, mp)
         }
+        Phase::Retracting => retracting(view, mp),
+        Phase::Deleting => view.deleting(),
+    }
+}
+
+impl Movable for MetaPartition {
+    fn next(&self, view: &View<'_>) -> super::Next {
+        action(view, self).into()
     }
 
     fn after_answer(view: &View<'_>, ask: &Ask, answer: Answer) -> AfterAnswer {
@@ -165,7 +172,7 @@ impl Movable for MetaPartition {
 }
 
 /// The next target is to be chosen.
-fn waiting(view: &View<'_>, mp: &MetaPartition) -> Next {
+fn waiting(view: &View<'_>, mp: &MetaPartition) -> Action {
     let cluster = &view.cluster;
     let unwanted =
         cluster.state.volumes.get(&mp.vol_id).is_none_or(|volume| may_be_removed(volume));
@@ -180,34 +187,27 @@ fn waiting(view: &View<'_>, mp: &MetaPartition) -> Next {
         && view.has_source()
         && view.lasted() < LATE_MAX + BACK_WITHIN
     {
-        return wait(format!(
-            "the replica from the previous attempt is being deleted on {}",
-            view.mv.to.addr
-        ));
+        return wait(Reason::LeftoverOn { node: view.mv.to.addr.clone() });
     }
     if view.lasted() < RETRY_LACKING_AFTER {
         let left = RETRY_LACKING_AFTER - view.lasted();
-        return wait_until(
-            format!("retrying on another node in {} s: {}", left.as_secs(), view.mv.error),
-            cluster.now + left,
-        );
+        let reason = Reason::NextTarget { secs: left.as_secs(), why: view.mv.error.clone() };
+        return wait_until(reason, cluster.now + left);
     }
     if allowed::has_unheard_hosts(cluster, mp) {
-        return wait("the master leader has just changed: waiting for all hosts to report");
+        return wait(Reason::NewMasterLeader);
     }
     // By now the last attempt's requests are over, and a member that they added would be reported.
     let heard =
         view.leader().and_then(|addr| view.replica(&addr)).map(|replica| replica.heard_at());
     match heard {
-        None => wait("the raft group has no leader: start its other nodes"),
-        Some(at) if at + RETRY_LACKING_AFTER / 2 < cluster.now => {
-            wait("the partition's raft leader is unresponsive: it must report before another node is tried")
-        }
-        Some(_) => Next::Begin,
+        None => wait(Reason::NoLeader),
+        Some(at) if at + RETRY_LACKING_AFTER / 2 < cluster.now => wait(Reason::SilentLeader),
+        Some(_) => Action::Begin,
     }
 }
 
-fn leaving(view: &View<'_>, mp: &MetaPartition) -> Next {
+fn leaving(view: &View<'_>, mp: &MetaPartition) -> Action {
     let (mv, cluster) = (view.mv, &view.cluster);
     if let Some(wait) = view.not_yet() {
         return wait;
@@ -220,20 +220,15 @@ fn leaving(view: &View<'_>, mp: &MetaPartition) -> Next {
             Some(false) => {}
             Some(true) if view.is_settled() => {
                 let why = ApiError::internal(format!("New replica {to} is unavailable"));
-                return Next::Change(view.give_up(why));
+                return Action::Change(view.give_up(why));
             }
-            _ => {
-                return wait(format!(
-                    "target {to} is down: {} is kept unless the target comes back",
-                    mv.from
-                ))
-            }
+            _ => return wait(Reason::VerifiedTargetDown { from: mv.from.clone(), to: to.clone() }),
         }
     }
     let give_up = |why: ApiError| match view.in_doubt() || is_relieved(mv) {
         // It may have left already, or its replacement is there.
-        true => wait(format!("{} cannot be removed now: {why}", mv.from)),
-        false => Next::Change(failed(view, why)),
+        true => wait_to_remove(&mv.from, &why),
+        false => Action::Change(failed(view, why)),
     };
     if let Err(why) = allowed::majority_is_left(cluster, mp, &mv.from) {
         return give_up(why);
@@ -246,37 +241,35 @@ fn leaving(view: &View<'_>, mp: &MetaPartition) -> Next {
         // Each attempt is an election, which clients notice.
         let pause = Duration::from_secs(10 << view.memory.asked.min(5));
         return match view.memory.asked_at.map(|at| at + pause).filter(|at| cluster.now < *at) {
-            Some(at) => {
-                wait_until(format!("{leader} still leads: start the dead replica's node"), at)
-            }
-            None => Next::Ask(Ask::Lead { on: mv.to.addr.clone() }),
+            Some(at) => wait_until(Reason::SourceLeads { from: leader }, at),
+            None => Action::Ask(Ask::Lead { on: mv.to.addr.clone() }),
         };
     }
-    Next::Ask(Ask::RemoveMember { via: vec![leader], peer: source(&mp.peers, mv), force: false })
+    Action::Ask(Ask::RemoveMember { via: vec![leader], peer: source(&mp.peers, mv), force: false })
 }
 
-fn joining(view: &View<'_>, mp: &MetaPartition) -> Next {
+fn joining(view: &View<'_>, mp: &MetaPartition) -> Action {
     let mv = view.mv;
     if mp.has_host(&mv.to.addr) {
-        return Next::Change(MoveChange::Joined);
+        return Action::Change(MoveChange::Joined);
     }
     if let Some(wait) = view.resting() {
-        return Next::Wait(wait);
+        return wait;
     }
     if let Err(why) = allowed::may_gain(&view.cluster, mp, &mv.to.addr) {
-        return Next::Change(not_joined(view, why));
+        return Action::Change(not_joined(view, why));
     }
     if allowed::has_unheard_hosts(&view.cluster, mp) {
-        return wait("the master leader has just changed: waiting for all hosts to report");
+        return wait(Reason::NewMasterLeader);
     }
     if let Err(why) = allowed::may_join(&view.cluster, mp, &mv.from, &mv.to.addr) {
         return match view.has_source() {
-            true => Next::Change(not_joined(view, why)),
-            false => wait(why.to_string()),
+            true => Action::Change(not_joined(view, why)),
+            false => wait(Reason::MayNotJoin { why: why.to_string() }),
         };
     }
     if let Some(late) = allowed::late_member(&view.cluster, mp, &mv.from) {
-        return wait(format!("an earlier request to add {late} may still be in flight"));
+        return wait(Reason::LateAddition { node: late.to_string() });
     }
     // The leader first. If it refuses, the others are asked as well.
     let via = match view.leader() {
@@ -284,20 +277,18 @@ fn joining(view: &View<'_>, mp: &MetaPartition) -> Next {
             let others = mp.hosts.iter().filter(|host| **host != leader).cloned();
             [leader.clone()].into_iter().chain(others).collect()
         }
-        None if view.is_young() => return wait(
-            "the master leader has just changed: waiting for the partition's raft leader to report",
-        ),
+        None if view.is_young() => return wait(Reason::NewMasterLeader),
         // The replica that left may have been the leader.
         None if view.memory.asked == 0 && !view.has_source() => return lead(mp),
         None => mp.hosts.to_vec(),
     };
-    Next::Ask(Ask::AddMember { via, peer: mv.to.clone() })
+    Action::Ask(Ask::AddMember { via, peer: mv.to.clone() })
 }
 
-fn lead(mp: &MetaPartition) -> Next {
+fn lead(mp: &MetaPartition) -> Action {
     match mp.hosts.first() {
-        Some(first) => Next::Ask(Ask::Lead { on: first.clone() }),
-        None => wait("the partition has no replica that can become leader"),
+        Some(first) => Action::Ask(Ask::Lead { on: first.clone() }),
+        None => wait(Reason::NoCandidate),
     }
 }
 
@@ -308,73 +299,73 @@ fn not_joined(view: &View<'_>, why: ApiError) -> MoveChange {
     }
 }
 
-fn creating(view: &View<'_>) -> Next {
+fn creating(view: &View<'_>) -> Action {
     let mv = view.mv;
     if !view.in_doubt() && view.memory.asked == 0 {
-        return Next::Ask(Ask::Create { on: mv.to.addr.clone() });
+        return Action::Ask(Ask::Create { on: mv.to.addr.clone() });
     }
     if let Some(wait) = view.resting() {
-        return Next::Wait(wait);
+        return wait;
     }
     // Heartbeats do not count: one may have been sent when the node had an earlier replica.
     if view.lasted() < FOUND_WITHIN {
-        return Next::Ask(Ask::Find { on: mv.to.addr.clone() });
+        return Action::Ask(Ask::Find { on: mv.to.addr.clone() });
     }
     let why =
         ApiError::internal(format!("{} has not confirmed its new replica within 10 s", mv.to.addr));
-    Next::Change(MoveChange::Retract { why, doubtful: true })
+    Action::Change(MoveChange::Retract { why, doubtful: true })
 }
 
 /// Waits until the new replica has applied all that the others have.
-fn repairing(view: &View<'_>, mp: &MetaPartition) -> Next {
+fn repairing(view: &View<'_>, mp: &MetaPartition) -> Action {
     let (mv, cluster) = (view.mv, &view.cluster);
     let to = mv.to.addr.as_str();
     let retract = || {
-        Next::Change(view.give_up(ApiError::internal(format!("New replica {to} is unavailable"))))
+        Action::Change(view.give_up(ApiError::internal(format!("New replica {to} is unavailable"))))
     };
     let timeout = cluster.rules.meta_replica_timeout;
     if life(cluster, mp, to) == Life::Unknown {
-        return wait(format!("waiting for a report from {to}"));
+        return wait(Reason::NoReport { to: to.to_owned() });
     }
     if life(cluster, mp, to) != Life::Live {
         let heard = view.replica(to).map(|replica| replica.heard_at()).max(view.memory.since);
         return match cluster.now.saturating_sub(heard.unwrap_or(cluster.now)) > timeout {
             true => retract(),
-            false => {
-                wait(format!("{to} is down: start it, or it will be abandoned after a timeout"))
-            }
+            false => wait(Reason::TargetDown { to: to.to_owned() }),
         };
     }
     if let Some(why) = view.failing_for(cluster.state.settings.effective_dp_repair_time_out()) {
-        return Next::Change(view.give_up(why));
+        return Action::Change(view.give_up(why));
     }
     if let Some(wait) = view.not_yet() {
         return wait;
     }
     // What is acknowledged is on a majority, and so on one of these.
     match view.old_hosts() {
-        (from, all) if from.len() * 2 >= all && !from.is_empty() => Next::Ask(Ask::Verify { from }),
-        _ => wait("too few old replicas are up to verify the new one: start their nodes"),
+        (from, all) if from.len() * 2 >= all && !from.is_empty() => {
+            Action::Ask(Ask::Verify { from })
+        }
+        _ => wait(Reason::TooFewSources),
     }
 }
 
-fn retracting(view: &View<'_>, mp: &MetaPartition) -> Next {
+fn retracting(view: &View<'_>, mp: &MetaPartition) -> Action {
     let (mv, cluster) = (view.mv, &view.cluster);
     if let Some(wait) = view.not_yet() {
         return wait;
     }
     if mp.has_host(&mv.to.addr) {
         if let Err(why) = allowed::majority_is_left(cluster, mp, &mv.to.addr) {
-            return wait(format!("{} cannot be removed again: {why}", mv.to.addr));
+            return wait_to_remove(&mv.to.addr, &why);
         }
     }
     let is_member = is_member(view, mp);
     if view.keeps_target() && is_member == Some(true) {
-        return Next::Change(MoveChange::Created { disk: String::new() });
+        return Action::Change(MoveChange::Created { disk: String::new() });
     }
     match view.leader().filter(|_| !view.needs_target() || is_member == Some(false)) {
         Some(leader) => {
-            Next::Ask(Ask::RemoveMember { via: vec![leader], peer: mv.to.clone(), force: false })
+            Action::Ask(Ask::RemoveMember { via: vec![leader], peer: mv.to.clone(), force: false })
         }
         None => view.needed(),
     }

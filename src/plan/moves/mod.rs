@@ -1,6 +1,6 @@
 //! Moves of replicas: the next step of each, from the records, the reports and the time.
 //!
-//! A move is a record ([`Move`]). [`MoveView::next`] gives its next step,
+//! A move is a record ([`Move`]). [`MoveView::action`] gives its next step,
 //! [`MoveView::after_answer`] what follows from a node's answer, and [`movable::apply_change`]
 //! changes the records. Requests may be repeated, so the next leader continues from the stored
 //! phase.
@@ -25,6 +25,7 @@ pub mod movable;
 #[doc(hidden)]
 pub mod precedence;
 pub mod queue;
+mod released;
 pub mod replica_meta;
 pub mod room;
 #[doc(hidden)]
@@ -40,30 +41,29 @@ use crate::model::{
     Baseline, DataPartition, Ending, Evidence, InternedList, MetaPartition, Move, PartitionKind,
     Phase,
 };
+use crate::waits::Reason;
 use crate::wire::peer::Peer;
 use crate::wire::reply::ApiError;
 use movable::{Movable, MoveOf};
 use std::sync::Arc;
 use std::time::Duration;
 
+#[allow(deprecated)]
+pub use released::{
+    Next, Wait, JOINED_AFTER, JOINS_FIRST_BYTES_MAX, SOURCE_BACK_WITHIN, SOURCE_SILENT_MAX,
+};
+
 /// What a move does next.
+#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq)]
-pub enum Next {
-    Wait(Wait),
+pub enum Action {
+    /// With the monotonic time at which to check again, even if nothing happens.
+    Wait(Reason, Option<Duration>),
     /// It may begin once it has a target and a place under the limits.
     Begin,
     /// Ask nodes; [`MoveView::after_answer`] says what follows.
     Ask(Ask),
     Change(MoveChange),
-}
-
-/// What a move waits for.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Wait {
-    /// Shown to operators.
-    pub why: String,
-    /// Monotonic time at which to check again, even if nothing happens.
-    pub until: Option<Duration>,
 }
 
 /// A request to nodes. Each may be repeated, except for creating a meta partition on a node.
@@ -227,11 +227,10 @@ impl Memory {
     }
 
     /// The pause after a failed request, if it is not over.
-    fn resting(&self, now: Duration) -> Option<Wait> {
+    fn resting(&self, now: Duration) -> Option<Action> {
         let at = self.failed_at? + ASK_AGAIN_AFTER;
         let why = self.fault.as_ref().map(ApiError::to_string).unwrap_or_default();
-        let why = format!("retrying within 3 s: {why}");
-        (now < at).then_some(Wait { why, until: Some(at) })
+        (now < at).then(|| wait_until(Reason::Retry { why }, at))
     }
 
     /// Notes why a request failed, if it did.
@@ -275,10 +274,11 @@ impl<'a> MoveView<'a> {
         self.of(self.cluster.state.meta_partitions.get(&self.mv.partition))
     }
 
-    pub fn next(&self) -> Next {
+    #[doc(hidden)]
+    pub fn action(&self) -> Action {
         match self.mv.kind {
-            PartitionKind::Data => self.data().next(),
-            PartitionKind::Meta => self.meta().next(),
+            PartitionKind::Data => self.data().step(Action::Change, data::action),
+            PartitionKind::Meta => self.meta().step(Action::Change, meta::action),
         }
     }
 
@@ -366,26 +366,20 @@ pub const LATE_MAX: Duration = Duration::from_secs(120);
 /// A request whose answer was lost is surely over after this long.
 pub const IN_DOUBT_FOR: Duration = Duration::from_secs(60);
 
-// Released names.
-#[deprecated = "every replica is primed, whatever its size"]
-pub const JOINS_FIRST_BYTES_MAX: u64 = 1 << 30;
-#[deprecated = "the master starts the raft of a new replica itself"]
-pub const JOINED_AFTER: Duration = Duration::from_secs(6);
-#[deprecated = "a copy goes on from another host as soon as its source is down"]
-pub const SOURCE_SILENT_MAX: Duration = Duration::from_secs(600);
-#[deprecated = "use BACK_WITHIN"]
-pub const SOURCE_BACK_WITHIN: Duration = BACK_WITHIN;
-
-fn wait(why: impl Into<String>) -> Next {
-    Next::Wait(Wait { why: why.into(), until: None })
+fn wait(reason: Reason) -> Action {
+    Action::Wait(reason, None)
 }
 
-fn wait_until(why: impl Into<String>, until: Duration) -> Next {
-    Next::Wait(Wait { why: why.into(), until: Some(until) })
+fn wait_until(reason: Reason, until: Duration) -> Action {
+    Action::Wait(reason, Some(until))
 }
 
-fn finish(ending: Ending, why: Option<ApiError>) -> Next {
-    Next::Change(MoveChange::Finish { ending, why, confirmed: false })
+fn wait_to_remove(node: &str, why: &ApiError) -> Action {
+    wait(Reason::MayNotLeave { node: node.to_owned(), why: why.explanation().to_owned() })
+}
+
+fn finish(ending: Ending, why: Option<ApiError>) -> Action {
+    Action::Change(MoveChange::Finish { ending, why, confirmed: false })
 }
 
 /// The raft identity of the source: that of the record's peers, else that of its node.

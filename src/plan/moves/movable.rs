@@ -1,8 +1,8 @@
 //! What moves of data replicas and of meta replicas have in common.
 
 use super::{
-    finish, wait, AfterAnswer, Answer, Ask, Memory, MoveChange, Next, Reached, Wait, IN_DOUBT_FOR,
-    LATE_MAX,
+    finish, wait, Action, AfterAnswer, Answer, Ask, Memory, MoveChange, Next, Reached,
+    IN_DOUBT_FOR, LATE_MAX,
 };
 use crate::cluster::Cluster;
 use crate::ids::Term;
@@ -13,6 +13,7 @@ use crate::model::{
 use crate::mutants::mutant;
 use crate::partition::{has_unheard_hosts, leader, life, Partition};
 use crate::reports::Replica;
+use crate::waits::Reason;
 use crate::wire::reply::ApiError;
 use std::time::Duration;
 
@@ -47,13 +48,17 @@ pub struct MoveOf<'a, P> {
 impl<'a, P: Movable> MoveOf<'a, P> {
     /// The next step.
     pub fn next(&self) -> Next {
+        self.step(Next::Change, |view, partition| partition.next(view))
+    }
+
+    /// `ends` a move that is cancelled or has lost its partition. Any other one `goes_on`.
+    pub(super) fn step<T>(&self, ends: fn(MoveChange) -> T, goes_on: fn(&Self, &P) -> T) -> T {
         let Some(partition) = self.partition else {
-            return finish(Ending::PartitionGone, None);
+            let ending = Ending::PartitionGone;
+            return ends(MoveChange::Finish { ending, why: None, confirmed: false });
         };
-        match self.mv.cancelled.then(|| self.stop()).flatten() {
-            Some(change) => Next::Change(change),
-            None => partition.next(self),
-        }
+        let stop = self.mv.cancelled.then(|| self.stop()).flatten();
+        stop.map_or_else(|| goes_on(self, partition), ends)
     }
 
     /// How a cancelled move ends. While the source has its replica, the new one is removed again.
@@ -132,17 +137,16 @@ impl<'a, P: Movable> MoveOf<'a, P> {
     }
 
     /// The pause after a failed request, if it is not over.
-    pub(super) fn resting(&self) -> Option<Wait> {
+    pub(super) fn resting(&self) -> Option<Action> {
         self.memory.resting(self.cluster.now)
     }
 
     /// The same, or the wait for hosts that a new leader has not heard of.
-    pub(super) fn not_yet(&self) -> Option<Next> {
+    pub(super) fn not_yet(&self) -> Option<Action> {
         if let Some(wait) = self.resting() {
-            return Some(Next::Wait(wait));
+            return Some(wait);
         }
-        has_unheard_hosts(&self.cluster, self.partition?)
-            .then(|| wait("the master leader has just changed: waiting for all hosts to report"))
+        has_unheard_hosts(&self.cluster, self.partition?).then(|| wait(Reason::NewMasterLeader))
     }
 
     /// The hosts but the new one: those whose replicas live, and how many there are in all.
@@ -167,9 +171,8 @@ impl<'a, P: Movable> MoveOf<'a, P> {
     }
 
     /// The wait until the new member can be removed again.
-    pub(super) fn needed(&self) -> Next {
-        let to = &self.mv.to.addr;
-        wait(format!("the raft group cannot remove {to} without a quorum: start the other nodes"))
+    pub(super) fn needed(&self) -> Action {
+        wait(Reason::NoQuorumToRollBack { to: self.mv.to.addr.clone() })
     }
 
     /// No request of this phase can be executed any more.
@@ -194,7 +197,7 @@ impl<'a, P: Movable> MoveOf<'a, P> {
     }
 
     /// Has the node delete the replica that has left.
-    pub(super) fn deleting(&self) -> Next {
+    pub(super) fn deleting(&self) -> Action {
         let (mv, Cluster { state, reports, now, .. }) = (self.mv, self.cluster);
         let liveness = reports.liveness(P::KIND, &mv.from, now);
         // A node that is down deletes its replica when it is back.
@@ -204,7 +207,7 @@ impl<'a, P: Movable> MoveOf<'a, P> {
         let has_leader = self.leader().is_some_and(|leader| leader != mv.from);
         let first = self.partition.and_then(|partition| partition.hosts().first());
         let lead = first.filter(|_| !has_leader).cloned();
-        Next::Ask(Ask::Delete { on: mv.from.clone(), force: mv.raft_force, lead })
+        Action::Ask(Ask::Delete { on: mv.from.clone(), force: mv.raft_force, lead })
     }
 
     /// Gives up a replica that was created. A master of version 2 would misread an `Add` that waits

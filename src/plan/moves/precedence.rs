@@ -12,6 +12,7 @@ use crate::model::{
 };
 use crate::mutants::mutant;
 use crate::state::State;
+use crate::waits::Reason;
 use serde::{Deserialize, Serialize};
 
 /// The actors whose moves have a rank of their own.
@@ -165,8 +166,8 @@ impl Displaced {
 }
 
 /// What a displaced move waits for.
-pub fn waits_behind(first: &Move) -> String {
-    format!("move {} ({}) goes first; then this move is queued again", first.number, first.actor)
+pub fn waits_behind(first: &Move) -> Reason {
+    Reason::Displaced { by: first.number, actor: first.actor.clone() }
 }
 
 #[cfg(test)]

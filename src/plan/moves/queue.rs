@@ -20,9 +20,12 @@ use crate::placement::{self, data_target, refuse_same_machine, Random, Selectors
 use crate::racks;
 use crate::state::State;
 use crate::usable::data_node_has_room;
+use crate::waits::Reason;
 use crate::wire::peer::Peer;
 use crate::wire::reply::ApiError;
 use std::collections::BTreeMap;
+
+pub use super::released::{start, Start};
 
 /// Concurrent moves into a node set. The autopilot has its own budgets, and obeys only another value.
 pub const SET_LIMIT_DEFAULT: usize = 10;
@@ -89,18 +92,17 @@ impl Loads {
 
     /// At most half of a volume's partitions are repaired at a time, and half of those that are not full.
     /// v3.5.3 has no such limit, and its clients fail to write when most are.
-    fn leaves_enough(&mut self, cluster: &Cluster<'_>, dp: &DataPartition) -> Result<(), String> {
-        let all = (*self.of_volume(cluster.state, dp.vol_id), "data partitions");
-        let unfilled =
-            self.unfilled(cluster, dp).map(|it| (*it, "data partitions with free space"));
+    fn leaves_enough(&mut self, cluster: &Cluster<'_>, dp: &DataPartition) -> Result<(), Reason> {
+        let all = (*self.of_volume(cluster.state, dp.vol_id), false);
+        let unfilled = self.unfilled(cluster, dp).map(|it| (*it, true));
         match [all]
             .into_iter()
             .chain(unfilled)
             .find(|((some, all), _)| *some > 0 && (some + 1) * 2 > *all)
         {
-            Some(((repaired, all), what)) => Err(format!(
-                "{repaired} of the volume's {all} {what} are being repaired, which is the limit"
-            )),
+            Some(((repaired, all), has_room)) => {
+                Err(Reason::VolumeLimit { repaired, all, has_room })
+            }
             None => Ok(()),
         }
     }
@@ -152,28 +154,21 @@ pub fn is_paused(state: &State, mv: &Move) -> bool {
     dp.is_some_and(|dp| dp.decommission_status == DecommissionStatus::PAUSE)
 }
 
-/// The decision about a decommission that may begin.
-#[derive(Clone, Debug, PartialEq)]
-pub enum Start {
-    Change(MoveChange),
-    Wait(String),
-}
-
-/// Decides whether a decommission begins. What it takes of the limits is added to `loads`.
-#[allow(clippy::too_many_arguments)] // a decision over everything
-pub fn start(
+/// The first change of a decommission that may begin. What it takes of the limits is added to `loads`.
+///
+/// # Errors
+/// It stays in the queue.
+#[doc(hidden)]
+pub fn admit(
     cluster: &Cluster<'_>,
     selectors: &mut Selectors,
     loads: &mut Loads,
     dp: &DataPartition,
     mv: &Move,
     random: &mut Random<'_>,
-) -> Start {
+) -> Result<MoveChange, Reason> {
     let fail = |condition: &str, why: String| {
-        Start::Change(MoveChange::Fail {
-            condition: condition.to_owned(),
-            why: ApiError::internal(why),
-        })
+        Ok(MoveChange::Fail { condition: condition.to_owned(), why: ApiError::internal(why) })
     };
     let id = dp.partition_id;
     let old_first = removes_first(cluster, dp, mv);
@@ -209,22 +204,18 @@ pub fn start(
         );
     }
     if dp.has_host(&mv.from) && loads.awaits_scrub(cluster, dp, mv) {
-        return Start::Wait("the other hosts have restarted, and may have lost overwrites: the partition is scrubbed first".into());
+        return Err(Reason::Scrub);
     }
     if !mv.to_given && dp.has_host(&mv.from) && dp.hosts.len() > usize::from(dp.replica_num) {
         // There is one replica too many: it needs no replacement.
-        return Start::Change(MoveChange::Begin {
+        return Ok(MoveChange::Begin {
             to: Peer::default(),
             repaired_from: Default::default(),
             old_first: true,
         });
     }
-    if let Some(why) = source_is_busy(cluster, loads, &first, &disk) {
-        return Start::Wait(why);
-    }
-    if let Err(why) = loads.leaves_enough(cluster, dp) {
-        return Start::Wait(why);
-    }
+    source_is_free(cluster, loads, &first, &disk)?;
+    loads.leaves_enough(cluster, dp)?;
     let incoming = loads.incoming.get_or_insert_with(|| Incoming::of(cluster, None));
     let zone =
         |addr: &str| cluster.state.data_node_by_addr(addr).map(|it| it.effective_zone_name());
@@ -237,7 +228,7 @@ pub fn start(
                 && !is_in_zone(&to)
                 && frees_a_node_soon(cluster, dp, is_in_zone) =>
         {
-            return Start::Wait("an earlier replica in the same zone is still being deleted".into())
+            return Err(Reason::LeftoverInZone)
         }
         Ok(to) => to,
         // Those on their way may go to other disks, or be given up.
@@ -253,17 +244,15 @@ pub fn start(
                 )
                 .is_ok() =>
         {
-            return Start::Wait(why.to_string())
+            return Err(Reason::NoTarget { why: why.to_string() })
         }
         Err(why) if why.msg != placement::NO_SPARE_NODE && may_be_reserved(cluster, dp, None) => {
-            return Start::Wait(format!(
-                "other new replicas reserve disk space for a moment: {why}"
-            ))
+            return Err(Reason::Reserved { why: why.to_string() })
         }
         // Nodes report to a new leader within seconds, but the next attempt is minutes away.
-        Err(why) if cluster.reports.presumes(cluster.now) => return Start::Wait(why.to_string()),
+        Err(_) if cluster.reports.presumes(cluster.now) => return Err(Reason::NewMasterLeader),
         Err(why) if !mv.to_given && frees_a_node_soon(cluster, dp, |_| true) => {
-            return Start::Wait(format!("an earlier replica is still being deleted: {why}"))
+            return Err(Reason::Leftover { why: why.to_string() })
         }
         Err(why)
             if (dp.decommission_retry + 1 >= super::FAILURES_MAX
@@ -272,25 +261,22 @@ pub fn start(
         {
             return fail("acquireNsDecommissionToken", why.to_string());
         }
-        Err(why) => return Start::Change(MoveChange::Later { why }),
+        Err(why) => return Ok(MoveChange::Later { why }),
     };
     let Some(node) = cluster.state.data_node_by_addr(&to) else {
-        return Start::Change(MoveChange::Later {
+        return Ok(MoveChange::Later {
             why: ApiError::internal(format!("{to} not found :: data node[{to}] not found")),
         });
     };
     let limit = usize::try_from(cluster.state.settings.decommission_limit).unwrap_or(usize::MAX);
     let used = loads.sets.get(&node.node_set_id).copied().unwrap_or(0);
     if limit != 0 && used >= limit && (mv.duty.is_none() || limit != SET_LIMIT_DEFAULT) {
-        return Start::Wait(format!(
-            "node set {} is at its limit with {used} concurrent moves: see /admin/updateDecommissionLimit",
-            node.node_set_id
-        ));
+        return Err(Reason::SetLimit { set: node.node_set_id, used });
     }
     loads.add(cluster.state, dp.vol_id, &to, (&first, &disk));
     loads.unfilled(cluster, dp).into_iter().for_each(|it| it.0 += 1);
     loads.incoming.iter_mut().for_each(|incoming| incoming.add(&to, None, size_of(cluster, id)));
-    Start::Change(MoveChange::Begin { to: node.peer(), repaired_from: (first, disk), old_first })
+    Ok(MoveChange::Begin { to: node.peer(), repaired_from: (first, disk), old_first })
 }
 
 fn removes_first(cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move) -> bool {
@@ -311,20 +297,28 @@ fn frees_a_node_soon(
     })
 }
 
-fn source_is_busy(cluster: &Cluster<'_>, loads: &Loads, first: &str, disk: &str) -> Option<String> {
+fn source_is_free(
+    cluster: &Cluster<'_>,
+    loads: &Loads,
+    first: &str,
+    disk: &str,
+) -> Result<(), Reason> {
     let node_limit = cluster
         .state
         .data_node_by_addr(first)
         .map_or(0, |node| node.decommission_first_host_parallel_limit);
     let node_used = loads.nodes.get(first).copied().unwrap_or(0) as u64;
     if node_limit != 0 && node_used >= node_limit {
-        return Some(format!("{first} is at its limit as the source of {node_used} concurrent copies: see /admin/updateDecommissionFirstHostParallelLimit"));
+        return Err(Reason::NodeLimit { node: first.to_owned(), used: node_used });
     }
     let disk_limit = cluster.state.settings.effective().decommission_first_host_disk_parallel_limit;
     let disk_used =
         loads.disks.get(&(first.to_owned(), disk.to_owned())).copied().unwrap_or(0) as u64;
-    (disk_used >= disk_limit)
-        .then(|| format!("{disk} on {first} is at its limit as the source of {disk_used} concurrent copies: see /admin/updateDecommissionFirstHostDiskParallelLimit"))
+    if disk_used >= disk_limit {
+        let (node, disk) = (first.to_owned(), disk.to_owned());
+        return Err(Reason::DiskLimit { node, disk, used: disk_used });
+    }
+    Ok(())
 }
 
 /// The node that takes the replica: the requested one, or the best.

@@ -14,6 +14,7 @@ use crate::plan::liveness::Liveness;
 use crate::plan::partition::{life, Assessment, Partition};
 use crate::plan::placement::{choose, Demand, Selectors};
 use crate::plan::volume::Facts;
+use crate::plan::waits::Reason;
 use crate::plan::{data_partition, meta_partition, usable};
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -69,8 +70,8 @@ pub fn data_partition(cluster: &Cluster<'_>, dp: &DataPartition, waits: WaitsFor
     let reported = cluster.reports.data_partition(dp.partition_id);
     let is_settling = (dp.is_recover || reported.is_some_and(|it| it.is_repairing()))
         && !cluster.state.moves.contains_key(&(PartitionKind::Data, dp.partition_id));
+    because.extend(is_settling.then(|| Reason::AppendsPaused.to_string()));
     let reasons = [
-        (is_settling, "it takes no appends for about two minutes after a move, until all clients know its hosts"),
         (dp.is_discard, "it is discarded"),
         (facts.forbidden, "its volume is forbidden"),
         (is_full, "its volume is read-only because it is full"),

@@ -9,6 +9,7 @@ use crate::plan::moves::drain::disk;
 use crate::plan::moves::drain::node::has_rest;
 use crate::plan::moves::precedence::is_stalled;
 use crate::plan::reports::sum;
+use crate::plan::waits::Reason;
 use crate::state::State;
 use crate::view::deletion::encoded;
 use crate::view::units::count;
@@ -126,7 +127,7 @@ fn left_on(state: &State, disk: &DecommissionDisk) -> Vec<PartitionId> {
 }
 
 /// Why the drain, or a part of it, does not progress.
-fn waits_for(state: &State, work: &Work, left: &[PartitionId]) -> Option<String> {
+fn waits_for(state: &State, work: &Work, left: &[PartitionId]) -> Option<Reason> {
     let moves = left.iter().filter_map(|id| state.moves.get(&(PartitionKind::Data, *id)));
     let held: Vec<_> =
         moves.clone().filter(|mv| mv.from != work.node || is_stalled(state, mv)).collect();
@@ -139,18 +140,11 @@ fn waits_for(state: &State, work: &Work, left: &[PartitionId]) -> Option<String>
     };
     let set = |addr: &str| state.data_node_by_addr(addr).map(|it| it.node_set_id);
     match held.first().filter(|_| work.state == WorkState::Running) {
-        Some(mv) => Some(format!(
-            "{} waiting; for the cause: cfs-master ctl why move {}",
-            count(held.len(), "move"),
-            mv.number
-        )),
+        Some(mv) => Some(Reason::Moves { count: held.len(), first: mv.number }),
         None if moves.count() == 0 && has_queued_disk() => {
             let mut others = state.decommission_disks.values().filter(is_running);
             let first = others.find(|it| set(&it.src_addr) == set(&work.node))?;
-            Some(format!(
-                "waiting for the drain of {} on {}: see /admin/updateDecommissionDiskLimit",
-                first.disk_path, first.src_addr
-            ))
+            Some(Reason::Drain { node: first.src_addr.clone(), disk: first.disk_path.clone() })
         }
         None => None,
     }
@@ -188,7 +182,7 @@ fn counted(
         );
     }
     if work.note.is_empty() {
-        work.note = waits_for(state, &work, &left).unwrap_or_default();
+        work.note = waits_for(state, &work, &left).map(|it| it.to_string()).unwrap_or_default();
     }
     (work.done, work.left) = (moved.len(), left.len());
     (work.bytes_done, work.bytes_left) = (sum(moved.into_iter().chain(copied)), sum(rest));

@@ -11,25 +11,26 @@ use crate::model::{
     DataPartition, DecommissionStatus, Ending, PartitionKind, PartitionStatus, Phase,
 };
 use crate::moves::room::{lacks_room, may_be_reserved, RESERVED_WITHIN};
-use crate::moves::{allowed, finish, wait, Ask, MoveChange, Next, UPGRADE_FIRST};
+use crate::moves::{allowed, finish, wait, Action, Ask, MoveChange, UPGRADE_FIRST};
 use crate::mutants::mutant;
 use crate::partition::{is_lost, life};
+use crate::waits::Reason;
 use crate::wire::reply::ApiError;
 
-pub(super) fn creating(view: &View<'_>, dp: &DataPartition) -> Next {
+pub(super) fn creating(view: &View<'_>, dp: &DataPartition) -> Action {
     let mv = view.mv;
     let on = mv.to.addr.clone();
     if let Some(wait) = view.resting() {
-        return Next::Wait(wait);
+        return wait;
     }
     if mv.restores() {
-        return Next::Ask(Ask::Restore { on, disk: mv.backup_disk.clone() });
+        return Action::Ask(Ask::Restore { on, disk: mv.backup_disk.clone() });
     }
     if !view.cluster.state.verifies() {
         let why = ApiError::internal(UPGRADE_FIRST);
-        return Next::Change(MoveChange::Retract { why, doubtful: true });
+        return Action::Change(MoveChange::Retract { why, doubtful: true });
     }
-    view.not_yet().or_else(|| other_source(view, dp)).unwrap_or(Next::Ask(Ask::Create { on }))
+    view.not_yet().or_else(|| other_source(view, dp)).unwrap_or(Action::Ask(Ask::Create { on }))
 }
 
 /// The node lacks room only because of what it reserves for other new replicas, which ends soon.
@@ -41,17 +42,17 @@ pub(super) fn awaits_room(view: &View<'_>, why: &ApiError) -> bool {
         && view.partition.is_some_and(is_reserved)
 }
 
-pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Next {
+pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Action {
     let (mv, cluster) = (view.mv, &view.cluster);
     let to = mv.to.addr.as_str();
-    let give_up = |why: String| Next::Change(view.give_up(ApiError::internal(why)));
+    let give_up = |why: String| Action::Change(view.give_up(ApiError::internal(why)));
     let (mut from, all) = view.old_hosts();
     if all == 0 {
         // A v3.5.3 master has removed the old replica. Nothing is left to compare this one with.
         return finish(Ending::Done, None);
     }
     if allowed::has_unheard_hosts(cluster, dp) && from.len() < all {
-        return wait("the master leader has just changed: waiting for all hosts to report");
+        return wait(Reason::NewMasterLeader);
     }
     let is_silent = mv.phase != Phase::Verifying || view.leader().is_none();
     if is_silent
@@ -70,7 +71,7 @@ pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Next {
         return give_up(format!("New replica {to} was never created"));
     }
     if life(cluster, dp, to) == Life::Unknown {
-        return wait(format!("waiting for a report from {to}"));
+        return wait(Reason::NoReport { to: to.to_owned() });
     }
     let is_damaged =
         |host: &String| !is_complete(cluster.state, (PartitionKind::Data, dp.partition_id), host);
@@ -88,11 +89,9 @@ pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Next {
         if silence > cluster.rules.data_replica_timeout {
             return give_up(format!("New replica {to} is unavailable"));
         } else if !cluster.reports.data_liveness(to, cluster.now).is_active() {
-            return wait(format!(
-                "{to} is down: start it, or it will be abandoned after a timeout"
-            ));
+            return wait(Reason::TargetDown { to: to.to_owned() });
         } else if !reopens {
-            return wait(format!("waiting for {to} to report its replica as available"));
+            return wait(Reason::NotAvailable { to: to.to_owned() });
         }
     }
     if dp.decommission_status == DecommissionStatus::PAUSE {
@@ -101,10 +100,10 @@ pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Next {
                 "a replica is down, and the paused copy would hold up its repair".into(),
             );
         }
-        return wait("paused: request the decommission again to resume it");
+        return wait(Reason::Paused);
     }
     if !cluster.state.verifies() {
-        return wait(UPGRADE_FIRST);
+        return wait(Reason::Upgrade);
     }
     let patience = match mv.phase {
         Phase::Repairing => cluster.state.settings.effective_dp_repair_time_out(),
@@ -117,17 +116,17 @@ pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Next {
     }
     from.sort_by_key(is_damaged);
     let Some(first) = from.first().filter(|host| !is_damaged(host) || from.len() == all) else {
-        return wait("no complete old replica is up: start their nodes");
+        return wait(Reason::NoCompleteSource);
     };
-    if let Some(next) = view.resting().map(Next::Wait).or_else(|| other_source(view, dp)) {
+    if let Some(next) = view.resting().or_else(|| other_source(view, dp)) {
         return next;
     }
     // Reports are seconds old, so each one is acted on once.
     let is_news = view.replica(to).map(|replica| replica.heard_at()) > view.memory.asked_at;
     if view.leader().as_deref() == Some(to) && is_news {
-        return Next::Ask(Ask::Lead { on: first.clone() });
+        return Action::Ask(Ask::Lead { on: first.clone() });
     }
-    Next::Ask(match mv.phase {
+    Action::Ask(match mv.phase {
         Phase::Priming => Ask::Prime { from },
         Phase::Repairing => Ask::Copy { from },
         _ => Ask::Verify { from },
@@ -135,12 +134,12 @@ pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Next {
 }
 
 /// Nodes copy from the first host by their own timers, so that must be a good one.
-fn other_source(view: &View<'_>, dp: &DataPartition) -> Option<Next> {
+fn other_source(view: &View<'_>, dp: &DataPartition) -> Option<Action> {
     let (cluster, key) = (&view.cluster, (PartitionKind::Data, dp.partition_id));
     let is_good = |host: &&String| {
         is_complete(cluster.state, key, host) && life(cluster, dp, host) == Life::Live
     };
     let host = dp.hosts.iter().find(is_good).filter(|host| Some(*host) != dp.hosts.first())?;
     (!mutant!("a dead host stays the source of repairs"))
-        .then(|| Next::Change(MoveChange::RepairedFrom { host: host.clone() }))
+        .then(|| Action::Change(MoveChange::RepairedFrom { host: host.clone() }))
 }

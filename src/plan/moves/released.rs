@@ -1,0 +1,82 @@
+//! Released items that the product no longer decides with, and their conversions.
+
+use super::queue::{self, Loads};
+use super::{Action, Ask, MoveChange, MoveView, BACK_WITHIN};
+use crate::cluster::Cluster;
+use crate::model::{DataPartition, Move};
+use crate::placement::{Random, Selectors};
+use crate::waits::Reason;
+use std::time::Duration;
+
+/// What a move does next.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Next {
+    Wait(Wait),
+    /// It may begin once it has a target and a place under the limits.
+    Begin,
+    /// Ask nodes; [`MoveView::after_answer`] says what follows.
+    Ask(Ask),
+    Change(MoveChange),
+}
+
+/// What a move waits for.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Wait {
+    /// Shown to operators.
+    pub why: String,
+    /// Monotonic time at which to check again, even if nothing happens.
+    pub until: Option<Duration>,
+}
+
+impl Wait {
+    #[doc(hidden)]
+    pub fn of(reason: &Reason, until: Option<Duration>) -> Self {
+        Self { why: reason.to_string(), until }
+    }
+}
+
+impl From<Action> for Next {
+    fn from(action: Action) -> Self {
+        match action {
+            Action::Wait(reason, until) => Self::Wait(Wait::of(&reason, until)),
+            Action::Begin => Self::Begin,
+            Action::Ask(ask) => Self::Ask(ask),
+            Action::Change(change) => Self::Change(change),
+        }
+    }
+}
+
+impl MoveView<'_> {
+    pub fn next(&self) -> Next {
+        self.action().into()
+    }
+}
+
+/// The decision about a decommission that may begin.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Start {
+    Change(MoveChange),
+    Wait(String),
+}
+
+/// Decides whether a decommission begins. What it takes of the limits is added to `loads`.
+pub fn start(
+    cluster: &Cluster<'_>,
+    selectors: &mut Selectors,
+    loads: &mut Loads,
+    dp: &DataPartition,
+    mv: &Move,
+    random: &mut Random<'_>,
+) -> Start {
+    queue::admit(cluster, selectors, loads, dp, mv, random)
+        .map_or_else(|reason| Start::Wait(reason.to_string()), Start::Change)
+}
+
+#[deprecated = "every replica is primed, whatever its size"]
+pub const JOINS_FIRST_BYTES_MAX: u64 = 1 << 30;
+#[deprecated = "the master starts the raft of a new replica itself"]
+pub const JOINED_AFTER: Duration = Duration::from_secs(6);
+#[deprecated = "a copy goes on from another host as soon as its source is down"]
+pub const SOURCE_SILENT_MAX: Duration = Duration::from_secs(600);
+#[deprecated = "use BACK_WITHIN"]
+pub const SOURCE_BACK_WITHIN: Duration = BACK_WITHIN;

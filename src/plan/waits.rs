@@ -1,0 +1,275 @@
+//! What work waits for, and how that is put to operators.
+
+use crate::ids::NodeSetId;
+use crate::moves::settling::ON_DISK_AFTER;
+use crate::moves::{ASK_AGAIN_AFTER, BACK_WITHIN, BEGIN_AFTER_SECS, UPGRADE_FIRST};
+use std::fmt;
+
+/// What ends a wait.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Awaits {
+    Time,
+    /// A node has to start, report or elect a leader.
+    Node,
+    Room,
+    Operator,
+    /// Other work, or a long step of its own.
+    Work,
+}
+
+/// Why work does not take its next step. `why` is the text of an error, and decides nothing.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Reason {
+    // Time.
+    Retry {
+        why: String,
+    },
+    SortedByWeight,
+    NextAttempt {
+        secs: u64,
+        why: String,
+    },
+    NextTarget {
+        secs: u64,
+        why: String,
+    },
+    NewMasterLeader,
+    Election,
+    LateReopening,
+    LateAddition {
+        node: String,
+    },
+    LateRemoval {
+        node: String,
+    },
+    /// Clients do not know the only replica that will be left.
+    ViewsLackTarget {
+        from: String,
+        to: String,
+        secs: u64,
+    },
+    /// Clients still know an earlier replica on the target.
+    ViewsHaveTarget {
+        to: String,
+        secs: u64,
+    },
+    Flush {
+        to: String,
+    },
+    AppendsPaused,
+
+    // Nodes.
+    SourceDown {
+        from: String,
+    },
+    TargetDown {
+        to: String,
+    },
+    VerifiedTargetDown {
+        from: String,
+        to: String,
+    },
+    NoReport {
+        to: String,
+    },
+    NotAvailable {
+        to: String,
+    },
+    NoLeader,
+    SilentLeader,
+    NoCandidate,
+    SourceLeads {
+        from: String,
+    },
+    NoCompleteSource,
+    TooFewSources,
+    NoQuorumToRollBack {
+        to: String,
+    },
+    MayNotLeave {
+        node: String,
+        why: String,
+    },
+    MayNotJoin {
+        why: String,
+    },
+
+    // Room.
+    NoTarget {
+        why: String,
+    },
+    Reserved {
+        why: String,
+    },
+
+    // Operators.
+    Paused,
+    Upgrade,
+    OnlyVersion {
+        from: String,
+    },
+
+    // Work.
+    Copying {
+        to: String,
+        done: u64,
+        all: u64,
+    },
+    Verifying {
+        to: String,
+        done: u64,
+        all: u64,
+    },
+    Scrub,
+    LeftoverOn {
+        node: String,
+    },
+    LeftoverInZone,
+    Leftover {
+        why: String,
+    },
+    NodeLimit {
+        node: String,
+        used: u64,
+    },
+    DiskLimit {
+        node: String,
+        disk: String,
+        used: u64,
+    },
+    /// `has_room`: only the partitions with free space are counted.
+    VolumeLimit {
+        repaired: usize,
+        all: usize,
+        has_room: bool,
+    },
+    SetLimit {
+        set: NodeSetId,
+        used: usize,
+    },
+    Displaced {
+        by: u64,
+        actor: String,
+    },
+    Moves {
+        count: usize,
+        first: u64,
+    },
+    Drain {
+        node: String,
+        disk: String,
+    },
+}
+
+impl Reason {
+    pub fn awaits(&self) -> Awaits {
+        use Reason::*;
+        match self {
+            Retry { .. }
+            | SortedByWeight
+            | NextAttempt { .. }
+            | NextTarget { .. }
+            | NewMasterLeader
+            | Election
+            | LateReopening
+            | LateAddition { .. }
+            | LateRemoval { .. }
+            | ViewsLackTarget { .. }
+            | ViewsHaveTarget { .. }
+            | Flush { .. }
+            | AppendsPaused => Awaits::Time,
+            SourceDown { .. }
+            | TargetDown { .. }
+            | VerifiedTargetDown { .. }
+            | NoReport { .. }
+            | NotAvailable { .. }
+            | NoLeader
+            | SilentLeader
+            | NoCandidate
+            | SourceLeads { .. }
+            | NoCompleteSource
+            | TooFewSources
+            | NoQuorumToRollBack { .. }
+            | MayNotLeave { .. }
+            | MayNotJoin { .. } => Awaits::Node,
+            NoTarget { .. } | Reserved { .. } => Awaits::Room,
+            Paused | Upgrade | OnlyVersion { .. } => Awaits::Operator,
+            Copying { .. }
+            | Verifying { .. }
+            | Scrub
+            | LeftoverOn { .. }
+            | LeftoverInZone
+            | Leftover { .. }
+            | NodeLimit { .. }
+            | DiskLimit { .. }
+            | VolumeLimit { .. }
+            | SetLimit { .. }
+            | Displaced { .. }
+            | Moves { .. }
+            | Drain { .. } => Awaits::Work,
+        }
+    }
+}
+
+impl fmt::Display for Reason {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        use Reason::*;
+        match self {
+            Retry { why } => write!(f, "retrying within {} s: {why}", ASK_AGAIN_AFTER.as_secs()),
+            SortedByWeight => write!(f, "the move starts within {BEGIN_AFTER_SECS} s: moves requested together are sorted by weight"),
+            NextAttempt { secs, why } => write!(f, "retrying the move in {secs} s: {why}"),
+            NextTarget { secs, why } => write!(f, "retrying on another node in {secs} s: {why}"),
+            NewMasterLeader => write!(f, "the master leader has just changed: waiting for all hosts to report"),
+            Election => write!(f, "the raft group is electing a leader"),
+            LateReopening => write!(f, "an earlier request to allow appends again may still be in flight"),
+            LateAddition { node } => write!(f, "an earlier request to add {node} may still be in flight"),
+            LateRemoval { node } => write!(f, "a previous leader may have requested the removal of {node}"),
+            ViewsLackTarget { from, to, secs } => write!(f, "{from} will be removed in {secs} s, once all clients know about {to}"),
+            ViewsHaveTarget { to, secs } => write!(f, "{to} had a replica a moment ago: waiting {secs} s until no client reads from it"),
+            Flush { to } => write!(f, "the copy is correct; {to} gets {} s to write it to disk", ON_DISK_AFTER.as_secs()),
+            AppendsPaused => write!(f, "it takes no appends for about two minutes after a move, until all clients know its hosts"),
+
+            SourceDown { from } => write!(f, "{from} is down: it will be removed first unless it is back within {} s", BACK_WITHIN.as_secs()),
+            TargetDown { to } => write!(f, "{to} is down: start it, or it will be abandoned after a timeout"),
+            VerifiedTargetDown { from, to } => write!(f, "target {to} is down: {from} is kept unless the target comes back"),
+            NoReport { to } => write!(f, "waiting for a report from {to}"),
+            NotAvailable { to } => write!(f, "waiting for {to} to report its replica as available"),
+            NoLeader => write!(f, "the raft group has no leader: start its other nodes"),
+            SilentLeader => write!(f, "the partition's raft leader is unresponsive: it must report before another node is tried"),
+            NoCandidate => write!(f, "the partition has no replica that can become leader"),
+            SourceLeads { from } => write!(f, "{from} still leads: start the dead replica's node"),
+            NoCompleteSource => write!(f, "no complete old replica is up: start their nodes"),
+            TooFewSources => write!(f, "too few old replicas are up to verify the new one: start their nodes"),
+            NoQuorumToRollBack { to } => write!(f, "the raft group cannot remove {to} without a quorum: start the other nodes"),
+            MayNotLeave { node, why } => write!(f, "{node} cannot be removed yet: {why}"),
+            MayNotJoin { why } | NoTarget { why } => f.write_str(why),
+
+            Reserved { why } => write!(f, "other new replicas reserve disk space for a moment: {why}"),
+
+            Paused => write!(f, "paused: request the decommission again to resume it"),
+            Upgrade => f.write_str(UPGRADE_FIRST),
+            OnlyVersion { from } => write!(f, "{from} may have the only correct version of an extent: see cfs-master ctl scrub --status"),
+
+            Copying { to, done, all } => write!(f, "{to} copies: {} of {} MiB", done >> 20, all >> 20),
+            Verifying { to, done, all } => write!(f, "{to} is being verified: {} of {} MiB", done >> 20, all >> 20),
+            Scrub => write!(f, "the other hosts have restarted, and may have lost overwrites: the partition is scrubbed first"),
+            LeftoverOn { node } => write!(f, "the replica from the previous attempt is being deleted on {node}"),
+            LeftoverInZone => write!(f, "an earlier replica in the same zone is still being deleted"),
+            Leftover { why } => write!(f, "an earlier replica is still being deleted: {why}"),
+            NodeLimit { node, used } => write!(f, "{node} is at its limit as the source of {used} concurrent copies: see /admin/updateDecommissionFirstHostParallelLimit"),
+            DiskLimit { node, disk, used } => write!(f, "{disk} on {node} is at its limit as the source of {used} concurrent copies: see /admin/updateDecommissionFirstHostDiskParallelLimit"),
+            VolumeLimit { repaired, all, has_room } => {
+                let which = if *has_room { " with free space" } else { "" };
+                write!(f, "{repaired} of the volume's {all} data partitions{which} are being repaired, which is the limit")
+            }
+            SetLimit { set, used } => write!(f, "node set {set} is at its limit with {used} concurrent moves: see /admin/updateDecommissionLimit"),
+            Displaced { by, actor } => write!(f, "move {by} ({actor}) goes first; then this move is queued again"),
+            Moves { count, first } => {
+                let plural = if *count == 1 { "" } else { "s" };
+                write!(f, "{count} move{plural} waiting; for the cause: cfs-master ctl why move {first}")
+            }
+            Drain { node, disk } => write!(f, "waiting for the drain of {disk} on {node}: see /admin/updateDecommissionDiskLimit"),
+        }
+    }
+}
