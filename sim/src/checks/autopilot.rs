@@ -4,6 +4,7 @@ use super::{copies, Violation};
 use crate::nodes::{Fleet, Kind};
 use cfs_master::model::{Duty, Move, PartitionKind, Phase, Task};
 use cfs_master::plan::autopilot::{record_of, Cause, Kept};
+use cfs_master::plan::moves::origin::Origin;
 use cfs_master::plan::moves::settling::is_settling;
 use cfs_master::state::State;
 use std::collections::BTreeSet;
@@ -48,7 +49,7 @@ pub fn check(
     )?;
     let is_approved =
         records.iter().any(|it| it.outages.get(&mv.from).is_some_and(|it| it.is_approved));
-    if mv.why == Cause::NodeLost.text() && !is_approved {
+    if Origin::of(mv).cause == Some(Cause::NodeLost) && !is_approved {
         let (away, wait) = (fleet.longest_silence(&mv.from), records[0].settings.wait_secs);
         require(away >= wait, "P3", mv, &format!("starts after {away} s instead of {wait} s"))?;
     }

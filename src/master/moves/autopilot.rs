@@ -11,6 +11,7 @@ use crate::model::{
 use crate::plan::autopilot::{record_of, Cause, Decision, Kept, Proposal};
 use crate::plan::life::Life;
 use crate::plan::moves::mark::DecommissionRequest;
+use crate::plan::moves::origin::Origin;
 use crate::plan::moves::precedence::Rank;
 use crate::plan::partition::{life, live_hosts};
 use crate::state::{State, Txn};
@@ -64,13 +65,15 @@ impl Requests<'_> {
             }
         }
         if let Some(mv) = txn.read::<Move>(&key) {
-            txn.put(Move {
+            let mut mv = Move {
                 duty: Some(duty),
                 actor: format!("autopilot: {}", duty.text()),
                 why: it.cause.text().to_owned(),
                 to_disk: it.to_disk.clone(),
                 ..Move::clone(&mv)
-            });
+            };
+            mv.extra.edit(|origin: &mut Origin| origin.cause = Some(it.cause));
+            txn.put(mv);
         }
         Ok(())
     }

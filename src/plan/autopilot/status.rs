@@ -1,11 +1,11 @@
 //! What the autopilot does, would do, or cannot do, and why.
 
 use crate::model::{Brake, Duty, MediaType, PartitionKey};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// Why a replica or a leader moves.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Cause {
     NodeLost,

@@ -7,6 +7,7 @@ mod filling;
 mod records;
 
 use super::movable::{is_relieved, Effect, Movable, MoveOf, Stamp};
+use super::origin::Origin;
 use super::precedence::is_automatic;
 use super::{
     allowed, finish, source, wait, wait_to_remove, wait_until, Action, AfterAnswer, Answer, Ask,
@@ -181,6 +182,7 @@ fn waiting(view: &View<'_>, dp: &DataPartition) -> Action {
 fn withdrawn(view: &View<'_>, dp: &DataPartition) -> Option<Action> {
     let (mv, cluster) = (view.mv, &view.cluster);
     let duty = mv.duty.filter(|_| view.has_source())?;
+    let cause = Origin::of(mv).cause;
     let is_down = |host: &&String| {
         let is_lost = || {
             cluster
@@ -194,13 +196,13 @@ fn withdrawn(view: &View<'_>, dp: &DataPartition) -> Option<Action> {
                 && **host == mv.from
                 && (is_lost()
                     || (cluster.heard_data_node(host).1.is_active()
-                        && (mv.why == Cause::DiskBroken.text()
+                        && (cause == Some(Cause::DiskBroken)
                             || !may_be_loading(cluster, PartitionKind::Data, host))))
         };
         life(cluster, dp, host) == Life::Dead && !is_replaced()
     };
     let is_needless = (mv.raft_force && life(cluster, dp, &mv.from) == Life::Live)
-        || (mv.why == Cause::Damaged.text()
+        || (cause == Some(Cause::Damaged)
             && is_complete(cluster.state, (mv.kind, mv.partition), &mv.from));
     if mv.failures > 0 {
         Some(finish(Ending::Failed, None))

@@ -1,6 +1,7 @@
 //! Marks a replica for decommission.
 
 use super::movable::Stamp;
+use super::origin::Origin;
 use crate::cluster::Cluster;
 use crate::data_partition::lost_its_leader;
 use crate::ids::NodeSetId;
@@ -272,7 +273,7 @@ pub fn mark(
 
     let peer = dp.peers.iter().find(|peer| peer.addr == from);
     let relay = dp.has_special_replica_num() && !raft_force;
-    let mv = Move {
+    let mut mv = Move {
         kind: PartitionKind::Data,
         partition: dp.partition_id,
         volume: dp.vol_id,
@@ -298,6 +299,7 @@ pub fn mark(
         ..Move::default()
     };
     set_marks(dp, &mv, &disk, (request.kind, request.term));
+    mv.extra.set_part(&Origin { cause: None, from_disk: disk });
     dp.decommission_dst_addr = request.to.as_str().into();
     dp.decommission_status_update_records.push(DecommissionStatusRecord {
         condition: request.condition.clone(),

@@ -23,6 +23,8 @@ pub mod mark;
 pub mod meta;
 pub mod movable;
 #[doc(hidden)]
+pub mod origin;
+#[doc(hidden)]
 pub mod precedence;
 pub mod queue;
 mod released;

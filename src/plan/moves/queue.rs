@@ -2,6 +2,7 @@
 //!
 //! The use of each limit is counted from the moves themselves, so there are no tokens to release.
 
+use super::origin::Origin;
 use super::precedence::{is_automatic, is_stalled};
 use super::room::{has_free_space, may_be_reserved, size_of, Incoming};
 use super::settling::is_settling;
@@ -139,7 +140,7 @@ impl Loads {
             && mark::bad_hosts(cluster.reports, dp).is_empty()
             && !mv.raft_force
             && match is_automatic(dp, mv) {
-                true => mv.why != Cause::DiskBroken.text(),
+                true => Origin::of(mv).cause != Some(Cause::DiskBroken),
                 false => {
                     mv.asked.abs_diff(cluster.wall_secs) < SCRUB_AWAITED_SECS
                         && !cluster.state.damage.contains_key(&dp.partition_id)

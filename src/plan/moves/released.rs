@@ -2,6 +2,7 @@
 
 use super::queue::{self, Loads};
 use super::{Action, Ask, MoveChange, MoveView, BACK_WITHIN};
+use crate::autopilot::Cause;
 use crate::cluster::Cluster;
 use crate::model::{DataPartition, Move};
 use crate::placement::{Random, Selectors};
@@ -70,6 +71,21 @@ pub fn start(
 ) -> Start {
     queue::admit(cluster, selectors, loads, dp, mv, random)
         .map_or_else(|reason| Start::Wait(reason.to_string()), Start::Change)
+}
+
+/// A move that 857264c has stored has its cause only in these words. No other one steers a move.
+pub(super) fn cause_in(why: &str) -> Option<Cause> {
+    match why {
+        "a replica's disk is broken" => Some(Cause::DiskBroken),
+        "a replica is damaged" => Some(Cause::Damaged),
+        _ => None,
+    }
+}
+
+/// The same for the disk that a drain's move empties, from v3.5.3's text `disk(NODE_PATH)_KIND_dp(ID)`.
+pub(super) fn disk_in(mv: &Move) -> Option<&str> {
+    let rest = mv.why.strip_prefix("disk(")?.strip_prefix(&mv.from)?.strip_prefix('_')?;
+    rest.rsplit_once(")_").map(|(disk, _)| disk)
 }
 
 #[deprecated = "every replica is primed, whatever its size"]

@@ -23,10 +23,11 @@ pub fn size_of(cluster: &Cluster<'_>, id: PartitionId) -> u64 {
 /// A reservation has ended, and the node has reported that, this long after a step of its move.
 pub(crate) const RESERVED_WITHIN: Duration = Duration::from_secs(120);
 
+const NO_ROOM: &str = "no disk has room for the replica";
+
 /// The node's refusal, or that of [`Incoming::full_disks`].
 pub(crate) fn lacks_room(why: &ApiError) -> bool {
-    why.msg.contains("No disk space to create a data partition")
-        || why.msg.contains("has room for the replica")
+    why.msg.contains("No disk space to create a data partition") || why.msg.contains(NO_ROOM)
 }
 
 /// A small disk of this node, or of any that is not a host, may look full because of another partition's
@@ -110,7 +111,7 @@ impl Incoming {
         // A new leader knows nothing of a node yet.
         if most <= needed && report.heard_at.is_some() {
             return Err(ApiError::internal(format!(
-                "no disk on {node} has room for the replica: it needs {} GiB including the reserve, and {} GiB are free after counting incoming replicas",
+                "{NO_ROOM} on {node}: it needs {} GiB including the reserve, and {} GiB are free after counting incoming replicas",
                 needed.div_ceil(1 << 30),
                 most >> 30
             )));

@@ -7,6 +7,7 @@ use crate::plan::cluster::Cluster;
 use crate::plan::moves::disks::{has_failed, is_stuck, leavers};
 use crate::plan::moves::drain::disk;
 use crate::plan::moves::drain::node::has_rest;
+use crate::plan::moves::origin::Origin;
 use crate::plan::moves::precedence::is_stalled;
 use crate::plan::reports::sum;
 use crate::plan::waits::Reason;
@@ -159,13 +160,12 @@ fn counted(
     since: i64,
 ) -> Work {
     let state = cluster.state;
-    // A move's reason is the only record of its source disk.
-    let disk = format!("{}_{})", work.node, work.disk);
+
     let moved = state.past_moves.values().filter(|it| {
         it.ended >= since
             && it.ending == Ending::Done
             && it.last.from == work.node
-            && (work.disk.is_empty() || it.last.why.contains(&disk))
+            && (work.disk.is_empty() || Origin::of(&it.last).from_disk == work.disk)
     });
     let moved: Vec<u64> = moved.map(|it| bytes_moved(cluster, it)).collect();
     let (copied, rest): (Vec<u64>, Vec<u64>) =
