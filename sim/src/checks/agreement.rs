@@ -52,7 +52,7 @@ pub fn check(metadata: &Replicas, held: &Replicas) -> Result<(), Violation> {
     let found = differences(metadata, held);
     match found.first() {
         None => Ok(()),
-        Some(first) => Err(Violation::new("T4", format!("{first} ({} differences)", found.len()))),
+        Some(first) => Err(Violation::late("T4", format!("{first} ({} differences)", found.len()))),
     }
 }
 

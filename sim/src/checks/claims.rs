@@ -20,7 +20,7 @@ impl Claims {
         if now <= self.0 + KNOWN_WITHIN {
             return Ok(());
         }
-        Err(Violation::new(
+        Err(Violation::late(
             "L3",
             format!("masters {leaders:?} say since {:?} that they lead", self.0),
         ))

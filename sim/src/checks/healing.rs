@@ -20,7 +20,7 @@ impl Healing {
         late.map_or(Ok(()), |((kind, id), since)| {
             let text =
                 format!("{kind:?} partition {id} could have been healed for {} s", clock - since);
-            Err(Violation::new("P10", text))
+            Err(Violation::late("P10", text))
         })
     }
 }

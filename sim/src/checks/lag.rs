@@ -18,7 +18,7 @@ impl Lag {
         match self.0 {
             Some((index, since)) if applied < index && now > since + APPLIED_WITHIN => {
                 let text = format!("the leader has not applied entry {index} since {since:?}");
-                Err(Violation::new("L4", text))
+                Err(Violation::late("L4", text))
             }
             _ => Ok(()),
         }

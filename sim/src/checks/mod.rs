@@ -61,12 +61,19 @@ pub struct Violation {
     /// Its number in the list (docs/internals/simulation.md).
     pub invariant: &'static str,
     pub text: String,
+    /// Something did not happen in time. Otherwise something happened that never may.
+    pub is_liveness: bool,
 }
 
 impl Violation {
     pub fn new(invariant: &'static str, text: impl Into<String>) -> Self {
         // A verdict is one line, whatever a reply says.
-        Self { invariant, text: text.into().replace('\n', " ") }
+        Self { invariant, text: text.into().replace('\n', " "), is_liveness: false }
+    }
+
+    /// A failure of liveness.
+    pub fn late(invariant: &'static str, text: impl Into<String>) -> Self {
+        Self { is_liveness: true, ..Self::new(invariant, text) }
     }
 }
 

@@ -13,7 +13,7 @@ pub fn unanswered(target: &str) -> Result<(), Violation> {
     if find(path).is_none_or(|route| route.is_awaited || route.effect != Effect::Change) {
         return Ok(());
     }
-    Err(Violation::new("A7", format!("{target} is not answered before its client repeats it")))
+    Err(Violation::late("A7", format!("{target} is not answered before its client repeats it")))
 }
 
 /// Judges a request that was repeated at one leader as it was told, and carried out so many times.

@@ -40,11 +40,11 @@ pub fn check(
     super::ran("progress");
     match took {
         Some(took) if took <= within => Ok(()),
-        Some(took) => Err(Violation::new(
+        Some(took) => Err(Violation::late(
             "L1",
             format!("{what} took {:.1} s, at most {} s", took.as_secs_f64(), within.as_secs()),
         )),
-        None => Err(Violation::new(
+        None => Err(Violation::late(
             "L1",
             format!("no {what} within {} s: {}", within.as_secs(), pending()),
         )),

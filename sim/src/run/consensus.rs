@@ -84,9 +84,10 @@ impl Run {
         let healed = cluster.world().now();
         let is_back = self.look_until(healed + progress::AGREEMENT_WITHIN, Run::is_whole).await?;
         let took = is_back.then(|| cluster.world().now() - healed);
-        progress::check("group of all masters", progress::AGREEMENT_WITHIN, took, String::new)
-            .map_err(Verdict::Progress)?;
-        self.stores_are_equal().map_err(Verdict::Safety)?;
+        progress::check("group of all masters", progress::AGREEMENT_WITHIN, took, || {
+            cluster.roles()
+        })?;
+        self.stores_are_equal()?;
         // The leader's log may be held back by a snapshot in flight.
         let entries = |host: &_| {
             let log = cluster.world().disk(*host).read(Path::new(LOG_DIR)).unwrap_or_default();
@@ -97,14 +98,11 @@ impl Run {
             "entries in the shortest log",
             shortest,
             2 * options.retain_logs + UNCOMPACTED_MAX,
-        )
-        .map_err(Verdict::Safety)?;
+        )?;
         let (mut ledger, leader) =
             (self.clients.ledger(), cluster.ready_leader().expect("it is whole").1);
         let floor = ledger.floor();
-        ledger
-            .read(&floor, &all(|name| leader.zones.get(name).cloned()))
-            .map_err(Verdict::Safety)?;
+        ledger.read(&floor, &all(|name| leader.zones.get(name).cloned()))?;
         (ledger.acknowledged() >= options.writes_min).then_some(()).ok_or(Verdict::Quiet)
     }
 
@@ -118,16 +116,16 @@ impl Run {
         let world = cluster.world();
         while world.now() < until {
             world.sleep(LOOK_EVERY).await;
-            self.observer.look(&cluster, self.operator.distrusted()).map_err(Verdict::Safety)?;
+            self.observer.look(&cluster, self.operator.distrusted())?;
             if world.now().as_millis() % SEC.as_millis() < LOOK_EVERY.as_millis() {
-                self.observer.look_at_bounds(&cluster).map_err(Verdict::Safety)?;
+                self.observer.look_at_bounds(&cluster)?;
                 // A read of its own: the schedule may have none.
                 self.clients.perform(
                     0,
                     &Step { at: world.now(), client: 0, master: 0, op: Op::ReadCounters },
                 );
                 let answered = *self.clients.answered.lock().expect("lock");
-                self.injector.judge_leader(answered, ANSWERS_EVERY).map_err(Verdict::Progress)?;
+                self.injector.judge_leader(answered, ANSWERS_EVERY)?;
                 world.tidy();
                 if is_done(self) {
                     return Ok(true);

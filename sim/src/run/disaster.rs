@@ -126,7 +126,7 @@ impl Scene {
             .found
             .clone()
             .or(breach)
-            .map_or(Ok(()), |it| Err(Verdict::Safety(it)))
+            .map_or(Ok(()), |it| Err(it.into()))
     }
 
     /// Fails when something has lasted too long.
@@ -134,7 +134,7 @@ impl Scene {
         self.judge()?;
         match self.now() < since + DONE_WITHIN {
             true => Ok(()),
-            false => Err(Verdict::Progress(Violation::new("B2", what()))),
+            false => Err(Verdict::from(Violation::late("B2", what()))),
         }
     }
 
@@ -208,7 +208,7 @@ impl Scene {
                     if why.text.contains("has the members")
                         && self.now() < since + MEMBERS_CHECKED_WITHIN => {}
                 Err(why) if state.moves.is_empty() && state.leftovers.is_empty() => {
-                    return Err(Verdict::Safety(why))
+                    return Err(why.into())
                 }
                 Err(why) => self.is_in_time(since, || why.text)?,
             }

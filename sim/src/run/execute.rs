@@ -350,15 +350,13 @@ impl Run {
     async fn look_until(&mut self, until: Duration) -> Result<(), Verdict> {
         while self.world().now() < until {
             self.world().sleep(LOOK_EVERY).await;
-            self.observer
-                .look(&self.cluster, self.operator.distrusted())
-                .map_err(Verdict::Safety)?;
+            self.observer.look(&self.cluster, self.operator.distrusted())?;
             if self.world().now().as_millis() % WRITE_EVERY.as_millis() < LOOK_EVERY.as_millis() {
-                self.write().map_err(Verdict::Safety)?;
+                self.write()?;
             }
             if self.world().now().as_millis() % 1_000 < LOOK_EVERY.as_millis() {
-                self.each_second().map_err(Verdict::Safety)?;
-                self.judge_service().map_err(Verdict::Progress)?;
+                self.each_second()?;
+                self.judge_service()?;
                 self.world().tidy();
             }
         }

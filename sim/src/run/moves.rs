@@ -210,7 +210,7 @@ impl Run<'_> {
     async fn judge(&mut self) -> Result<(), Verdict> {
         let scene = self.scene.clone();
         while scene.world.now() < self.options.length {
-            self.look().await.map_err(Verdict::Safety)?;
+            self.look().await?;
         }
         scene.world.note(None, What::Fault("heal".into()));
         scene.fleet.heal();
@@ -221,7 +221,7 @@ impl Run<'_> {
             scene.note(format!("permanently lost: {lost:?}"));
             lost.iter().for_each(|addr| scene.fleet.down(addr));
         }
-        self.comes_to_rest(&lost).await.map_err(Verdict::Safety)?;
+        self.comes_to_rest(&lost).await?;
         (scene.state().past_moves.len() >= self.options.writes_min)
             .then_some(())
             .ok_or(Verdict::Quiet)
@@ -252,7 +252,7 @@ impl Run<'_> {
                 {
                     agreement.differences.push(format!("next step: {next:?}"));
                 }
-                return Err(Violation::new("T4", agreement.differences.join("; ")));
+                return Err(Violation::late("T4", agreement.differences.join("; ")));
             }
         }
     }

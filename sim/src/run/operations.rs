@@ -54,7 +54,7 @@ type Judged<T = ()> = Result<T, Violation>;
 /// Plays a run to its verdict.
 pub async fn play(world: World, options: &Options, observer: Observer) -> Ended {
     let mut desk = Desk::open(world, options, observer).await;
-    let verdict = desk.work().await.map_or_else(Verdict::Safety, |()| Verdict::Passed);
+    let verdict = desk.work().await.map_or_else(Verdict::from, |()| Verdict::Passed);
     desk.say(verdict.to_string());
     Ended {
         verdict,

@@ -25,6 +25,15 @@ pub enum Verdict {
     Panic(String),
 }
 
+impl From<Violation> for Verdict {
+    fn from(violation: Violation) -> Self {
+        match violation.is_liveness {
+            true => Self::Progress(violation),
+            false => Self::Safety(violation),
+        }
+    }
+}
+
 impl Verdict {
     /// The exit code of `ci/sim`.
     pub fn exit_code(&self) -> u8 {

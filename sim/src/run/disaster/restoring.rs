@@ -316,7 +316,7 @@ impl Scene {
         let mut new = data
             .chain(state.meta_partitions_of_volume(id).map(|it| (Kind::Meta, it.partition_id.0)));
         match new.find(|it| held.contains(it)) {
-            Some(twice) => Err(Verdict::Safety(Violation::new(
+            Some(twice) => Err(Verdict::from(Violation::new(
                 "B2",
                 format!("the id of {twice:?} is given twice"),
             ))),

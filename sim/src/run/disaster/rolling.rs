@@ -37,8 +37,7 @@ impl Scene {
             let (state, working) = (self.state().await, self.cluster.fleet().working());
             for of in self.estate().0.keys() {
                 let lacks = |host: &str| !working[host].1.contains(&of.1 .0);
-                stops::judge(&format!("{of:?}"), &copies::counted(&state, *of), &[&addr], lacks)
-                    .map_err(Verdict::Safety)?;
+                stops::judge(&format!("{of:?}"), &copies::counted(&state, *of), &[&addr], lacks)?;
             }
             let after = self.stream.millis(Duration::ZERO, SEC * 3);
             self.restart(node, after);

@@ -59,19 +59,16 @@ impl Run {
         let leader = self
             .wait(healed, progress::LEADER_WITHIN, |run| run.cluster.ready_leader().is_some())
             .await?;
-        progress::check("ready leader", progress::LEADER_WITHIN, leader, || self.roles())
-            .map_err(Verdict::Progress)?;
+        progress::check("ready leader", progress::LEADER_WITHIN, leader, || self.cluster.roles())?;
 
         let user = |tries| Op::CreateUser { user: format!("after{tries}") };
         let written = self.first_done(healed, progress::WRITE_WITHIN, &env, user).await?;
         progress::check("acknowledged write", progress::WRITE_WITHIN, written, || {
             self.last_answer()
-        })
-        .map_err(Verdict::Progress)?;
+        })?;
 
         let (active, view) = self.nodes_active(healed, &env).await?;
-        progress::check("heartbeat of every node", progress::NODES_WITHIN, active, || view)
-            .map_err(Verdict::Progress)?;
+        progress::check("heartbeat of every node", progress::NODES_WITHIN, active, || view)?;
 
         // A master that asks a dead node to create a replica waits for it a while.
         if !Exemption::VolumeAfterLoss
@@ -79,8 +76,7 @@ impl Run {
         {
             let volume = |tries| Op::Create { volume: format!("after-{tries}") };
             let made = self.first_done(healed, progress::VOLUME_WITHIN, &env, volume).await?;
-            progress::check("new volume", progress::VOLUME_WITHIN, made, || self.last_answer())
-                .map_err(Verdict::Progress)?;
+            progress::check("new volume", progress::VOLUME_WITHIN, made, || self.last_answer())?;
         }
 
         self.all_back(healed).await?;
@@ -105,8 +101,7 @@ impl Run {
             "commits a second while no client asks for anything",
             rate,
             COMMITS_A_SECOND_MAX,
-        )
-        .map_err(Verdict::Safety)?;
+        )?;
 
         if Stream::new(self.options.seed, &["rest"]).chance(RESTS_PER_MILLE) {
             self.rest().await?;
@@ -114,21 +109,21 @@ impl Run {
         self.stores_are_equal().await?;
         self.register_again(&env).await?;
         if let Some(violation) = self.villain.found().or(self.history.found()) {
-            return Err(Verdict::Safety(violation));
+            return Err(violation.into());
         }
         let (_, state) = self
             .cluster
             .ready_leader()
-            .ok_or_else(|| Verdict::Progress(Violation::new("L1", "the leader is gone again")))?;
+            .ok_or_else(|| Verdict::from(Violation::late("L1", "the leader is gone again")))?;
         let judged = state.volumes.values().filter(|volume| is_in_history(&volume.name));
         let present =
             judged.map(|volume| (volume.name.clone(), u64::from(volume.status.0))).collect();
         let history = self.history.as_judged();
-        acknowledged::check(&history, &present).map_err(Verdict::Safety)?;
-        reads::check(&history).map_err(Verdict::Safety)?;
-        self.judged = linear::check(&history).map_err(Verdict::Safety)? as u64;
+        acknowledged::check(&history, &present)?;
+        reads::check(&history)?;
+        self.judged = linear::check(&history)? as u64;
         match self.cluster.fleet().breaches().first() {
-            Some(breach) => Err(Verdict::Safety(Violation::new(
+            Some(breach) => Err(Verdict::from(Violation::new(
                 "T3",
                 format!("{}: {}", breach.node, breach.what),
             ))),
@@ -176,7 +171,7 @@ impl Run {
             progress::check("agreement of nodes and metadata", within, agreed, || {
                 differences(self).unwrap_or_default().join("; ")
             })
-            .map_err(|late| Verdict::Safety(Violation { invariant: "T4", ..late }))?;
+            .map_err(|late| Violation { invariant: "T4", ..late })?;
         }
         Ok(())
     }
@@ -192,10 +187,7 @@ impl Run {
         } else {
             "holds nothing and may not write"
         };
-        Err(Verdict::Progress(Violation::new(
-            "T5",
-            format!("the tenant of {LIMITED_VOLUME} {what}"),
-        )))
+        Err(Verdict::from(Violation::late("T5", format!("the tenant of {LIMITED_VOLUME} {what}"))))
     }
 
     /// A6, A11, T8: operators, clients and nodes are told what is so.
@@ -212,7 +204,7 @@ impl Run {
             }
             match diagnosis::judge(env, &self.cluster, &self.lost_nodes()).await {
                 Err(_) if self.world().now() <= until => {}
-                judged => return judged.map_err(Verdict::Safety),
+                judged => return judged.map_err(Verdict::from),
             }
             self.look_until(self.world().now() + Duration::from_secs(1)).await?;
         }
@@ -236,7 +228,7 @@ impl Run {
         for ((what, before, more), (_, after, _)) in before.into_iter().zip(lowest) {
             bounds::at_rest(what, before, after, more).map_err(|grown| {
                 let new = &self.stored_keys() - &keys;
-                Verdict::Safety(Violation::new("L2", format!("{}; new keys: {new:?}", grown.text)))
+                Verdict::from(Violation::new("L2", format!("{}; new keys: {new:?}", grown.text)))
             })?;
         }
         Ok(())
@@ -293,8 +285,10 @@ impl Run {
                     .all(|(applied, role)| *applied == samples[0].0 && matches!(role, 'L' | 'F'))
         };
         let back = self.wait(healed, progress::AGREEMENT_WITHIN, together).await?;
-        progress::check("group of all masters", progress::AGREEMENT_WITHIN, back, || self.roles())
-            .map_err(Verdict::Progress)
+        progress::check("group of all masters", progress::AGREEMENT_WITHIN, back, || {
+            self.cluster.roles()
+        })
+        .map_err(Verdict::from)
     }
 
     /// Every master answers, whatever has failed in it.
@@ -306,7 +300,7 @@ impl Run {
                 http::call(env, &server, Method::GET, path, Bytes::new(), by, by).await
             {
                 let text = format!("master {} does not answer: {error}", n + 1);
-                return Err(Verdict::Progress(Violation::new("L1", text)));
+                return Err(Verdict::from(Violation::late("L1", text)));
             }
         }
         Ok(())
@@ -341,14 +335,13 @@ impl Run {
                         ("master 1", &format!("master {}", n + 1)),
                         &first,
                         &store(disk),
-                    )
-                    .map_err(Verdict::Safety)?;
+                    )?;
                 }
                 return Ok(());
             }
             self.look_until(self.world().now() + LOOK_EVERY).await?;
         }
-        Err(Verdict::Progress(Violation::new("L1", "the masters never hold the same")))
+        Err(Verdict::from(Violation::late("L1", "the masters never hold the same")))
     }
 
     /// A3: every node registers once more.
@@ -362,14 +355,14 @@ impl Run {
             }
             self.look_until(self.world().now() + ASK_EVERY).await?;
             let (Some(before), Some(after)) = (before, self.registered()) else {
-                let gone = Violation::new("L1", "the leader is gone again");
-                return Err(Verdict::Progress(gone));
+                let gone = Violation::late("L1", "the leader is gone again");
+                return Err(gone.into());
             };
             // The last requests of clients make volumes, which take ids too.
             let newest =
                 self.cluster.ready_leader().and_then(|(_, state)| Some(state.volumes.get_max()?.0));
             if newest.is_none_or(|volume| volume.0 <= before.last_id) {
-                return repeat::check(&before, &after).map_err(Verdict::Safety);
+                return repeat::check(&before, &after).map_err(Verdict::from);
             }
         }
     }
@@ -484,15 +477,6 @@ impl Run {
             .filter(|(host, _)| self.cluster.is_lost(*host))
             .map(|(_, addr)| addr.clone())
             .collect()
-    }
-
-    /// The role of each master, for the report of a run without a leader.
-    fn roles(&self) -> String {
-        let role = |n: usize| match self.cluster.master(n) {
-            Some(master) => format!("master {}: {:?}", n + 1, master.raft().role()),
-            None => format!("master {} does not run", n + 1),
-        };
-        (0..self.options.masters).map(role).collect::<Vec<_>>().join(", ")
     }
 
     fn last_answer(&self) -> String {

@@ -55,16 +55,16 @@ impl Calm {
         };
         if now > answered.max(since + SETTLED_AFTER) + every {
             let text = format!("the leader answers nothing since {answered:?}, without a fault");
-            return Err(Violation::new("L1", text));
+            return Err(Violation::late("L1", text));
         }
         let Some(leader) = leader else {
-            return Err(Violation::new("L1", "no master leads, without a fault"));
+            return Err(Violation::late("L1", "no master leads, without a fault"));
         };
         match *self.leader.get_or_insert(leader) {
             before if before == leader => Ok(()),
             before => {
                 let text = format!("master {} leads after master {}", leader + 1, before + 1);
-                Err(Violation::new("L1", text + ", without a fault"))
+                Err(Violation::late("L1", text + ", without a fault"))
             }
         }
     }

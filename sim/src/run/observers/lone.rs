@@ -51,7 +51,7 @@ impl Lone {
             false => Ok(()),
             true => {
                 let text = format!("no leader for {} s beside one fault", LEADER_WITHIN.as_secs());
-                Err(Violation::new("L1", text))
+                Err(Violation::late("L1", text))
             }
         }
     }

@@ -88,6 +88,10 @@ impl Desk {
             .ok_or_else(|| Violation::new(self.invariant, format!("expected that {what}")))
     }
 
+    fn late(&self, what: String) -> Violation {
+        Violation::late(self.invariant, format!("expected that {what}"))
+    }
+
     /// Lets time pass, under the checks of every run.
     pub async fn pass(&mut self, secs: u64) -> Judged {
         let cluster = self.cluster.clone();
@@ -126,7 +130,7 @@ impl Desk {
             }
         }
         let moves = self.ask("/moves").await;
-        self.expect(false, format!("{what} within {within} s; moves: {}", moves["data"]))
+        Err(self.late(format!("{what} within {within} s; moves: {}", moves["data"])))
     }
 
     pub fn fail_over(&mut self) {
@@ -170,7 +174,11 @@ impl Desk {
             self.pass(EVERY).await?;
             reply = self.ask(target).await;
         }
-        self.expect(holds(&reply["data"]), format!("{target} shows {what}: {reply}"))
+        let what = format!("{target} shows {what}: {reply}");
+        match holds(&reply["data"]) {
+            false if within > 0 => Err(self.late(what)),
+            holds => self.expect(holds, what),
+        }
     }
 
     pub fn any_master(&mut self) -> usize {

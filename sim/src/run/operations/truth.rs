@@ -115,7 +115,7 @@ impl Desk {
         let differences = |it: &Self| Agreement::of(it.state(), it.fleet(), &[]).differences;
         let agreed = self.until(CHECKED_WITHIN, "", |it| differences(it).is_empty()).await;
         match differences(self).first() {
-            Some(difference) => Err(Violation::new("T4", difference)),
+            Some(difference) => Err(Violation::late("T4", difference)),
             None => agreed.and_then(|()| at_rest::check(self.state(), &self.fleet().dump())),
         }
     }

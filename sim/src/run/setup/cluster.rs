@@ -442,6 +442,15 @@ impl Cluster {
         master.raft().role().ready.then(|| (n, master.state()))
     }
 
+    /// The role of each master, for the report of a run without a leader.
+    pub fn roles(&self) -> String {
+        let role = |n: usize| match self.master(n) {
+            Some(master) => format!("master {}: {:?}", n + 1, master.raft().role()),
+            None => format!("master {} does not run", n + 1),
+        };
+        (0..self.masters().len()).map(role).collect::<Vec<_>>().join(", ")
+    }
+
     /// All masters run, and follow one leader that is ready.
     pub fn has_all_in_office(&self) -> bool {
         let Some((leader, _)) = self.ready_leader() else { return false };
