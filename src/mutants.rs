@@ -206,5 +206,6 @@ const AUTOPILOT: &[Mutant] = &[
     Mutant { name: "a copy is on disk at once", caught_by: "T6 or O11" },
     Mutant { name: "a replica returns to its node at once", caught_by: "O11" },
     Mutant { name: "a slow copy is ordered again", caught_by: "O11" },
+    Mutant { name: "a move waits longer than it says", caught_by: "L5" },
     Mutant { name: "a late report means a dead node", caught_by: "O3" },
 ];

@@ -50,6 +50,7 @@ pub mod times;
 pub mod transitions;
 pub mod usage;
 pub mod views;
+pub mod waits;
 
 use crate::tally::ran;
 use std::fmt;

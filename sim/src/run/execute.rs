@@ -384,6 +384,8 @@ impl Run {
         }
         if self.world().now() < self.options.length {
             self.observer.look_at_inodes(self.cluster.fleet().make_files())?;
+        } else {
+            self.observer.look_at_waits(&self.cluster)?;
         }
         let now = self.world().now();
         self.tenant.look(self.cluster.fleet(), now)

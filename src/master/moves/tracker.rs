@@ -3,6 +3,7 @@
 use super::LeftoverKey;
 use crate::env::Mono;
 use crate::ids::Term;
+use crate::master::live::Live;
 use crate::model::{Move, PartitionKey, Phase};
 use crate::plan::moves::leftover::Known;
 use crate::plan::moves::{Memory, Wait};
@@ -71,6 +72,14 @@ impl Attempt {
     }
 }
 
+impl Live {
+    /// What the move waits for, as far as this leader knows.
+    #[doc(hidden)]
+    pub fn reason_of(&self, mv: &Move) -> Option<&Reason> {
+        self.moves.wait(mv).map(|(reason, _)| reason)
+    }
+}
+
 impl MoveTracker {
     /// Work on the moves begins, maybe not for the first time in this term: what was asked before the
     /// panic of a task may still be done.
@@ -125,12 +134,6 @@ impl MoveTracker {
     /// What the move waits for, as far as this leader knows.
     pub fn waits_for(&self, mv: &Move) -> Option<&Wait> {
         self.wait(mv).map(|(_, text)| text)
-    }
-
-    /// The same as a type.
-    #[doc(hidden)]
-    pub fn reason(&self, mv: &Move) -> Option<&Reason> {
-        self.wait(mv).map(|(reason, _)| reason)
     }
 
     fn wait(&self, mv: &Move) -> Option<&(Reason, Wait)> {

@@ -33,7 +33,8 @@ pub(super) async fn verify(target: Target<'_>) -> Result<Reached, ApiError> {
     let written_at = target.remember(|it| *it.written_at.get_or_insert(env.now()));
     if env.now() < written_at + ON_DISK_AFTER {
         target.note_wait(Reason::Flush { to: to.to_owned() });
-        env.clock.sleep_until(written_at + ON_DISK_AFTER).await;
+        let times = if mutant!("a move waits longer than it says") { 3 } else { 1 };
+        env.clock.sleep_until(written_at + ON_DISK_AFTER * times).await;
     }
     let all: Vec<String> = target.from.iter().cloned().chain([to.to_owned()]).collect();
     target.replicas().pass_markers(&all).await?;

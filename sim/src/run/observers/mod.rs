@@ -18,4 +18,6 @@ pub(super) mod observe;
 #[cfg(madsim)]
 pub(super) mod stopping;
 #[cfg(madsim)]
+mod waiting;
+#[cfg(madsim)]
 pub(super) mod watch;

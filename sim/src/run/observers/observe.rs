@@ -11,6 +11,7 @@ use crate::checks::lag::Lag;
 use crate::checks::leaders::Leaders;
 use crate::checks::log::Logs;
 use crate::checks::promises::Promises;
+use crate::checks::waits::Waits;
 use crate::checks::{bounds, cluster_state, inodes, intrusion, Violation};
 use crate::run::changes::{
     changes, look_at_changes, look_at_hosts, look_at_ids, look_at_replies, look_at_zones, written,
@@ -61,6 +62,7 @@ pub struct Observer {
     delays: Delays,
     claims: Claims,
     healing: Healing,
+    waits: Waits,
     /// By master and term.
     lag: Option<((usize, u64), Lag)>,
     /// A client has made the inode ranges so short that nodes outrun any master.
@@ -97,6 +99,7 @@ impl Observer {
             delays: Delays::default(),
             claims: Claims::default(),
             healing: Healing::default(),
+            waits: Waits::default(),
             lag: None,
             has_short_ranges: false,
             watch,
@@ -301,6 +304,12 @@ impl Observer {
             |id: &usize| cluster.master(id - 1).is_some_and(|it| it.ready_term().is_some());
         let leaders: Vec<usize> = (1..=cluster.masters().len()).filter(says_so).collect();
         self.claims.observe(cluster.world().now(), &leaders)
+    }
+
+    /// Judges what moves wait for. Faults delay a leader, so none may be in effect.
+    pub fn look_at_waits(&mut self, cluster: &Cluster) -> Result<(), Violation> {
+        let (term, stated) = super::waiting::stated(cluster).unwrap_or_default();
+        self.waits.observe(cluster.world().now(), term, &stated)
     }
 
     /// Checks the sizes of queues and maps from time to time.

@@ -100,6 +100,7 @@ impl Desk {
             cluster.world().tidy();
             self.observer.look(&cluster, None)?;
             self.observer.look_at_bounds(&cluster)?;
+            self.observer.look_at_waits(&cluster)?;
             if let Some(breach) = cluster.fleet().breaches().first() {
                 return Err(Violation::new("T3", format!("{}: {}", breach.node, breach.what)));
             }
