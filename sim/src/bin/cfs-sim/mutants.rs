@@ -28,6 +28,17 @@ fn verdict(line: &Line) -> String {
     verdict.chars().take(VERDICT_SHOWN).collect()
 }
 
+/// The run has failed with the bug, and passes without it.
+fn is_kill(line: &Line, args: &[&str]) -> bool {
+    line.code != 0 && {
+        let without = worker::apart(args, line.seed, line.profile, &[]);
+        if without.code != 0 {
+            println!("not counted, since it fails without a planted bug too: {}", without.text);
+        }
+        without.code == 0
+    }
+}
+
 /// A seed that finds the bug, and what it says. Those in which its direction is open are tried first:
 /// a sweep from seed 1 finds the bug with that seed at the latest.
 fn hunt(direction: &str, mutant: &Mutant, all: &[Seed]) -> Option<(u64, String)> {
@@ -36,7 +47,7 @@ fn hunt(direction: &str, mutant: &Mutant, all: &[Seed]) -> Option<(u64, String)>
     let seeds: Vec<u64> = seeds.into_iter().map(|(seed, _)| *seed).collect();
     let mut found = None;
     spread(&seeds, "mixed", &[("MUTANT", mutant.name)], |line| {
-        if line.code != 0 {
+        if is_kill(&line, &["one", line.profile.word(), &line.seed.to_string()]) {
             let again = again(line.seed, line.profile);
             let how = format!("{} (MUTANT={:?} {again})", verdict(&line), mutant.name);
             found = Some((line.seed, how));
@@ -60,7 +71,7 @@ fn hunt_by_scenario(mutant: &Mutant) -> Option<String> {
             Profile::Survivable,
             &[("MUTANT", mutant.name)],
         );
-        (line.code != 0).then(|| {
+        is_kill(&line, &["one-scenario", &file]).then(|| {
             format!("{} (MUTANT={:?} ci/sim scenario {file})", verdict(&line), mutant.name)
         })
     })
