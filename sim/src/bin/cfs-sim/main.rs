@@ -12,6 +12,8 @@ mod scale;
 #[cfg(madsim)]
 mod shrink;
 #[cfg(madsim)]
+mod stored;
+#[cfg(madsim)]
 mod sweep;
 #[cfg(madsim)]
 mod worker;
@@ -41,6 +43,9 @@ use cfs_sim::run::{
 };
 
 #[cfg(madsim)]
+const RENEWED_FROM: u64 = 1_000;
+
+#[cfg(madsim)]
 const USAGE: &str = "\
 ci/sim SEED [KIND]         replay one seed and print its options, timeline and verdict; exit codes: 101 panic, 110 safety, 111 progress, 113 too few writes, 114 CPU limit
 ci/sim shrink SEED [KIND]  minimize a failing seed and write the result as a scenario
@@ -49,7 +54,9 @@ ci/sim scenario FILE       replay a scenario
 ci/sim show SEED [KIND]    print a seed as a scenario
 ci/sim sweep N [FROM]      run N seeds on all cores, starting at FROM or chosen at random; one in 20 is replayed in a new process (exit code 112 if the trace differs)
 ci/sim sweep N KIND        the same with N random seeds of one kind
-ci/sim check N             run the seeds 1 to N, as CI does; SIM_MINUTES=M stops after M minutes
+ci/sim check N             run the seeds 1 to N; SIM_MINUTES=M stops after M minutes
+ci/sim stored              run the seeds in sim/seeds.txt, as CI does
+ci/sim renew [N]           sweep N random seeds (default 1,000), and store a few that have the same coverage
 ci/sim mutants [N [NAME]]  measure how soon each planted bug is found, within N seeds (default 2,000); NAME is one bug, one direction, or `directions` for all directions
 ci/sim autopilot N [NAME]  run the autopilot's benchmarks with N seeds; exit code 1 if a goal is missed
 ci/sim replay …            run any of these from an incremental build, which compiles faster but runs slower
@@ -71,14 +78,20 @@ fn run(args: &[String]) -> u8 {
         ["scenario", file] => replay::scenario(file),
         ["show", run @ ..] => with_seed(run, replay::show),
         ["sweep", count, word] if Profile::of_word(word).is_some() => {
-            sweep::run(&sweep::fresh_seeds(number(count)), word)
+            sweep::run(&sweep::fresh_seeds(number(count)), word).code
         }
-        ["sweep", count] => sweep::run(&sweep::fresh_seeds(number(count)), "mixed"),
-        ["sweep", count, from] => sweep::run(
-            &(0..number(count)).map(|n| seed::parse(from).wrapping_add(n)).collect::<Vec<_>>(),
-            "mixed",
-        ),
-        ["check", count, ..] => sweep::run(&Vec::from_iter(1..=number(count)), "mixed"),
+        ["sweep", count] => sweep::run(&sweep::fresh_seeds(number(count)), "mixed").code,
+        ["sweep", count, from] => {
+            sweep::run(
+                &(0..number(count)).map(|n| seed::parse(from).wrapping_add(n)).collect::<Vec<_>>(),
+                "mixed",
+            )
+            .code
+        }
+        ["check", count, ..] => sweep::run(&Vec::from_iter(1..=number(count)), "mixed").code,
+        ["stored"] => stored::run(),
+        ["renew"] => stored::renew(RENEWED_FROM),
+        ["renew", count] => stored::renew(number(count)),
         ["costs"] => {
             cfs_sim::costs::run(count_as);
             0

@@ -60,9 +60,14 @@ pub fn spread(
     });
 }
 
+pub struct Swept {
+    pub code: u8,
+    pub lines: Vec<Line>,
+}
+
 /// Runs seeds and prints their results. After SIM_MINUTES, if that is set, it begins no further
 /// seed.
-pub fn run(seeds: &[u64], profile: &str) -> u8 {
+pub fn run(seeds: &[u64], profile: &str) -> Swept {
     let start = Instant::now();
     let minutes: Option<u64> = std::env::var("SIM_MINUTES").ok().and_then(|text| text.parse().ok());
     let is_over = || minutes.is_some_and(|minutes| start.elapsed().as_secs() >= 60 * minutes);
@@ -90,12 +95,13 @@ pub fn run(seeds: &[u64], profile: &str) -> u8 {
     if left_out > 0 {
         println!("{left_out} of these seeds were skipped: the time limit was reached");
     }
-    match (worst, different, missing) {
+    let code = match (worst, different, missing) {
         (0, 0, 0) => 0,
         (0, 0, _) => 101,
         (0, _, _) => NOT_DETERMINISTIC,
         (worst, _, _) => worst,
-    }
+    };
+    Swept { code, lines }
 }
 
 /// Runs every failed seed and some of the others again, and further ones with wall clocks ahead.
