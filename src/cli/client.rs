@@ -9,7 +9,7 @@ use cfs_master::env::tokio::production;
 use cfs_master::env::{saved, tls, Env};
 use clap::Args;
 use http::header::{AUTHORIZATION, HOST};
-use http::{Request, StatusCode};
+use http::{Request, Response, StatusCode};
 use parking_lot::Mutex;
 use percent_encoding::{utf8_percent_encode, NON_ALPHANUMERIC};
 use std::path::{Path, PathBuf};
@@ -49,7 +49,7 @@ pub struct ClientOptions {
 }
 
 impl ClientOptions {
-    /// Status and body of an answer with at most `bytes_max`, which must come `within` a time.
+    /// A response with at most `bytes_max`, which must come `within` a time.
     ///
     /// # Errors
     /// The token cannot be read, or no master answers.
@@ -58,7 +58,7 @@ impl ClientOptions {
         target: &str,
         bytes_max: usize,
         within: Duration,
-    ) -> Result<(StatusCode, Bytes), String> {
+    ) -> Result<Response<Bytes>, String> {
         let (client, mut failures) = (Client::new(self.env()?, 0), Vec::new());
         let (all, target) = (self.masters()?, self.with_ticket(target)?);
         for (at, addr) in all.iter().enumerate() {
@@ -73,11 +73,13 @@ impl ClientOptions {
                 request = request.header(AUTHORIZATION, format!("Bearer {token}"));
             }
             let request = request.body(Default::default()).map_err(|why| why.to_string())?;
-            match client.ask(addr, request, bytes_max, client.env().now() + within).await {
+            match client.fetch(addr, request, bytes_max, client.env().now() + within).await {
                 // In both cases nothing was done, so it is safe to try the next master.
                 Err(why @ ClientError::Connect { .. }) => failures.push(why.to_string()),
-                Ok((StatusCode::BAD_REQUEST, text))
-                    if !is_last && text.starts_with(b"no leader") =>
+                Ok(it)
+                    if !is_last
+                        && it.status() == StatusCode::BAD_REQUEST
+                        && it.body().starts_with(b"no leader") =>
                 {
                     failures.push(format!("{addr} has no leader"))
                 }

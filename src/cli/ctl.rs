@@ -23,6 +23,7 @@ mod node;
 mod output;
 mod partition;
 mod progress;
+mod released;
 mod request;
 mod restart;
 mod scrub;

@@ -15,6 +15,8 @@ pub mod report;
 pub mod request;
 pub mod result_code;
 pub mod task;
+#[doc(hidden)]
+pub mod verdict;
 
 // The lower layers, under the names that they have in every crate.
 use cfs_master_base::ids;

@@ -4,7 +4,8 @@ use crate::ask::{leader, started};
 use crate::masters::Masters;
 use crate::signal::signal;
 use serde_json::{json, Map, Value};
-use std::io::{BufRead, BufReader};
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::TcpStream;
 use std::process::{Child, Command, Stdio};
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_cfs-master");
@@ -73,6 +74,16 @@ impl Dev {
         serde_json::from_str(&self.ok(&format!("{line} --json")).out).expect(line)
     }
 
+    /// The header that `ctl` takes its exit code from, as this master sends or forwards it.
+    fn verdict(&self, master: u8, target: &str) -> String {
+        let mut stream = TcpStream::connect(format!("127.0.{}.{master}:17010", self.net)).unwrap();
+        write!(stream, "GET {target} HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n").unwrap();
+        let mut response = String::new();
+        stream.read_to_string(&mut response).unwrap();
+        let header = response.lines().find_map(|it| it.strip_prefix("X-Cfs-Verdict: "));
+        header.expect(&response).to_owned()
+    }
+
     /// A host of data partition 1, its disk there, and the node that is no host.
     fn places(&self) -> [String; 3] {
         let replicas = self.json("partition show 1")["Replicas"].take();
@@ -88,6 +99,12 @@ impl Dev {
 fn a_dry_run_changes_nothing_and_bad_input_is_refused() {
     let dev = Dev::start(111);
     let [host, disk, spare] = dev.places();
+    let masters = "/okToStop?addr=127.0.111.1,127.0.111.2";
+    for master in 1..=3 {
+        assert_eq!(dev.verdict(master, "/okToStop?addr=127.0.111.101"), "yes");
+        assert_eq!(dev.verdict(master, masters), "no");
+        assert_eq!(dev.verdict(master, &format!("/recover?addr={host}")), "no");
+    }
     for line in
         ["token create old --role reader", "settings set DecommissionLimit 5", "scrub --wait"]
     {

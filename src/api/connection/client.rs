@@ -100,11 +100,23 @@ impl Client {
         bytes_max: usize,
         deadline: Mono,
     ) -> Result<(http::StatusCode, Bytes), ClientError> {
+        let response = self.fetch(addr, request, bytes_max, deadline).await?;
+        Ok((response.status(), response.into_body()))
+    }
+
+    /// The same with the headers.
+    #[doc(hidden)]
+    pub async fn fetch(
+        &self,
+        addr: &str,
+        request: Request<Body>,
+        bytes_max: usize,
+        deadline: Mono,
+    ) -> Result<Response<Bytes>, ClientError> {
         let failed = |reason: String| ClientError::Exchange { addr: addr.to_owned(), reason };
-        let response = self.send(addr, request, deadline).await?;
-        let status = response.status();
-        match self.env.until(deadline, body::read(response.into_body(), bytes_max)).await {
-            Ok(Ok(body)) => Ok((status, body)),
+        let (head, body) = self.send(addr, request, deadline).await?.into_parts();
+        match self.env.until(deadline, body::read(body, bytes_max)).await {
+            Ok(Ok(body)) => Ok(Response::from_parts(head, body)),
             Ok(Err(error)) => Err(failed(error.to_string())),
             Err(elapsed) => Err(failed(elapsed.to_string())),
         }

@@ -121,7 +121,7 @@ pub async fn adoption(ctx: Ctx) -> Result<Reply, ApiError> {
     let plan =
         if yes { catch_up(master, &orders, &hdd).await? } else { missing_with(master, &orders) };
     let view = AdoptionView::of(master.state().restored.as_deref(), &plan);
-    ctx.answer(&view, view.text(yes))
+    ctx.verdict(&view, view.text(yes))
 }
 
 /// `/admit`.

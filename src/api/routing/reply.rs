@@ -4,6 +4,7 @@ use crate::go;
 use crate::mutants::mutant;
 use crate::wire::gzip::Ready;
 use crate::wire::reply::{code, ApiError};
+use crate::wire::verdict::{self, Verdict};
 use axum::body::Body;
 use axum::response::Response;
 use bytes::Bytes;
@@ -164,6 +165,11 @@ impl Reply {
             Kind::Ready { .. } => {}
         }
         self
+    }
+
+    pub(crate) fn with_verdict(self, verdict: Verdict) -> Self {
+        let name = HeaderName::from_static(verdict::HEADER);
+        self.with_header(name, HeaderValue::from_static(verdict.word()))
     }
 
     /// The same with one more header.

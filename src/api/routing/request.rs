@@ -13,6 +13,7 @@ use crate::master::masters::masters;
 use crate::master::Master;
 use crate::model::{Mode, Role};
 use crate::wire::reply::{inert, ApiError};
+use crate::wire::verdict::Verdict;
 use bytes::Bytes;
 use http::request::Parts;
 use serde::Serialize;
@@ -91,6 +92,17 @@ impl Ctx {
             Reply::ok(view)
         } else {
             Reply::raw("text/plain; charset=utf-8", inert(&text).into_owned())
+        })
+    }
+
+    /// The same for a route that answers yes or no. Its text gets the verdict as a header.
+    pub(crate) fn verdict(&self, view: &impl Serialize, text: String) -> Result<Reply, ApiError> {
+        let reply = self.answer(view, text)?;
+        Ok(match self.wants_json()? {
+            true => reply,
+            false => {
+                reply.with_verdict(Verdict::of(&serde_json::to_value(view).unwrap_or_default()))
+            }
         })
     }
 

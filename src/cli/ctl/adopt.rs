@@ -1,6 +1,6 @@
 //! Recovery from disasters: `adopt`, `admit` and `recover`.
 
-use super::answer::{ask, is_good, show_verdict};
+use super::answer::{ask, show_verdict};
 use super::request::{listed, to, Request};
 use super::waiting::Patience;
 use super::{Ctl, Outcome};
@@ -84,7 +84,7 @@ impl Adopt {
         let request = previewed(ctl, self.request()).await;
         let mut answer = Patience::ADOPTION.ask(&ctl.client, &request).await?;
         // Force only after the nodes have had time to report.
-        if self.force && !is_good(&answer) {
+        if self.force && !answer.verdict.is_good() {
             answer = Patience::ADOPTION.ask(&ctl.client, &request.with("force", true)).await?;
         }
         show_verdict(&answer)

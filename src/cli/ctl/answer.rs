@@ -2,9 +2,10 @@
 
 use super::output::print;
 use super::request::Request;
-use super::{Ctl, Outcome};
+use super::{released, Ctl, Outcome};
 use crate::cli::client::ClientOptions;
 use cfs_master::wire::reply::{code, inert};
+use cfs_master::wire::verdict::{self, Verdict};
 use http::StatusCode;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -20,9 +21,22 @@ pub struct Failure {
     pub text: String,
     /// That of the master's reply; an internal error where there is none.
     pub code: i32,
+    /// The request is refused only because of what the master knows so far.
+    pub may_pass: bool,
+}
+
+/// The response of a route that answers yes or no.
+pub struct Judged {
+    /// The text, or the data as JSON.
+    pub text: String,
+    pub verdict: Verdict,
 }
 
 impl Failure {
+    fn new(code: i32, text: String) -> Self {
+        Self { text, code, may_pass: false }
+    }
+
     /// The request is invalid or not permitted, so a retry cannot succeed.
     pub fn is_final(&self) -> bool {
         ![code::INTERNAL_ERROR, code::NO_LEADER, code::PERSISTENCE_BY_RAFT].contains(&self.code)
@@ -37,36 +51,48 @@ impl From<Failure> for String {
 
 /// The text of the answer, or its data as JSON.
 pub async fn ask(client: &ClientOptions, request: &Request) -> Result<String, Failure> {
-    let passing = |text: String| Failure { text, code: code::INTERNAL_ERROR };
-    let (status, body) =
+    ask_verdict(client, request).await.map(|it| it.text)
+}
+
+pub async fn ask_verdict(client: &ClientOptions, request: &Request) -> Result<Judged, Failure> {
+    let passing = |text: String| Failure::new(code::INTERNAL_ERROR, text);
+    let response =
         client.get(request.target(), ANSWER_BYTES_MAX, ANSWERS_WITHIN).await.map_err(passing)?;
-    let text = String::from_utf8_lossy(&body).into_owned();
+    let (status, text) = (response.status(), String::from_utf8_lossy(response.body()).into_owned());
+    let stated =
+        response.headers().get(verdict::HEADER).and_then(|it| Verdict::parse(it.as_bytes()));
     if status == StatusCode::NOT_FOUND {
         let text = format!(
             "{} has no route {}: check the port, or upgrade the masters",
             client.addr(),
             request.path()
         );
-        return Err(Failure { text, code: code::PARAM_ERROR });
+        return Err(Failure::new(code::PARAM_ERROR, text));
     } else if !status.is_success() {
         return Err(passing(format!("{} returned {status}: {}", client.addr(), text.trim_end())));
     }
     // A refusal is JSON, whatever was asked for. The side ports report success as 200.
     match serde_json::from_str::<Value>(&text) {
-        Ok(reply) if reply["code"] != 0 && reply["code"] != 200 => Err(Failure {
-            text: reply["msg"].as_str().unwrap_or("the master rejected the request").to_owned(),
-            code: reply["code"].as_i64().map_or(code::PARAM_ERROR, |it| it as i32),
-        }),
-        Ok(reply) => Ok(reply["data"].to_string()),
-        Err(_) => Ok(text),
+        Ok(reply) if reply["code"] != 0 && reply["code"] != 200 => {
+            let text = reply["msg"].as_str().unwrap_or("the master rejected the request");
+            Err(Failure {
+                may_pass: stated.map_or_else(|| released::may_pass(text), |it| !it.is_final()),
+                text: text.to_owned(),
+                code: reply["code"].as_i64().map_or(code::PARAM_ERROR, |it| it as i32),
+            })
+        }
+        Ok(reply) => {
+            Ok(Judged { text: reply["data"].to_string(), verdict: Verdict::of(&reply["data"]) })
+        }
+        Err(_) => {
+            Ok(Judged { verdict: stated.unwrap_or_else(|| released::verdict_in(&text)), text })
+        }
     }
 }
 
 pub fn parse<T: DeserializeOwned>(json: &str) -> Result<T, Failure> {
-    serde_json::from_str(json).map_err(|why| Failure {
-        text: format!("unexpected response: {why}"),
-        code: code::PARAM_ERROR,
-    })
+    serde_json::from_str(json)
+        .map_err(|why| Failure::new(code::PARAM_ERROR, format!("unexpected response: {why}")))
 }
 
 impl Ctl {
@@ -96,7 +122,7 @@ impl Ctl {
 
     /// The same for a question for yes or no.
     pub(super) async fn show_verdict(&self, request: Request) -> Outcome {
-        show_verdict(&ask(&self.client, &self.formatted(request)).await?)
+        show_verdict(&ask_verdict(&self.client, &self.formatted(request)).await?)
     }
 }
 
@@ -108,14 +134,6 @@ pub fn show(answer: &str) -> Outcome {
     }
 }
 
-pub fn show_verdict(answer: &str) -> Outcome {
-    show(answer).map(|_| ExitCode::from(u8::from(!is_good(answer))))
-}
-
-/// The answer to a question for yes or no, as text or as JSON.
-pub fn is_good(answer: &str) -> bool {
-    match serde_json::from_str::<Value>(answer) {
-        Ok(data) => data["Ok"] == true || data["Status"] == "ok",
-        Err(_) => answer.starts_with("yes") || answer.starts_with("OK"),
-    }
+pub fn show_verdict(answer: &Judged) -> Outcome {
+    show(&answer.text).map(|_| ExitCode::from(u8::from(!answer.verdict.is_good())))
 }

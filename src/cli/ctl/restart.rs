@@ -1,6 +1,6 @@
 //! Planned restarts and downtime: `ok-to-stop`, `prepare-restart`, `maintenance` and `mute`.
 
-use super::answer::{ask, is_good, show_verdict};
+use super::answer::{ask_verdict, show_verdict, Judged};
 use super::request::{listed, to, Request};
 use super::waiting::Patience;
 use super::{Ctl, Outcome};
@@ -140,10 +140,10 @@ async fn prepare(ctl: &Ctl, node: &str, keep_writable: bool) -> Outcome {
     let request = |path| to(path).with("addr", node).with("keepWritable", keep_writable);
     let preview = format!("Move the raft leaders off {node}, if it is safe to stop.");
     if ctl.dry_run {
-        let verdict = ask(&ctl.client, &request("/okToStop")).await?;
-        let change = ctl.preview(format!("{preview}\n{verdict}"));
-        return change.ended(if is_good(&verdict) { Ok(verdict) } else { Err(verdict) });
+        let Judged { text, verdict } = ask_verdict(&ctl.client, &request("/okToStop")).await?;
+        let change = ctl.preview(format!("{preview}\n{text}"));
+        return change.ended(if verdict.is_good() { Ok(text) } else { Err(text) });
     }
-    let answer = ctl.preview(preview).send(ctl.formatted(request("/prepareRestart"))).await?;
-    show_verdict(&answer.unwrap_or_default())
+    ctl.preview(preview);
+    ctl.show_verdict(request("/prepareRestart")).await
 }

@@ -1,12 +1,12 @@
 //! Polls until the response is positive, and shows the progress on standard error.
 
-use super::answer::{ask, is_good};
+use super::answer::{ask_verdict, Judged};
 use super::progress::NO_ANSWER_FOR;
 use super::request::Request;
 use crate::cli::client::ClientOptions;
 use cfs_master::env::tokio::production;
 use cfs_master::wire::reply::printable;
-use serde_json::Value;
+
 use std::time::Duration;
 
 const ASKS_AGAIN_AFTER: Duration = Duration::from_secs(2);
@@ -35,23 +35,22 @@ impl Patience {
     };
 
     /// The first good answer, or the last one.
-    pub async fn ask(self, client: &ClientOptions, request: &Request) -> Result<String, String> {
+    pub async fn ask(self, client: &ClientOptions, request: &Request) -> Result<Judged, String> {
         let env = production();
         let began = env.now();
         let (mut shown, mut changed, mut answered) = (String::new(), began, began);
         loop {
-            let answer = ask(client, request).await;
+            let answer = ask_verdict(client, request).await;
             let now = env.now();
             let progress = match &answer {
-                Ok(answer) if is_over(answer) => return Ok(answer.clone()),
+                Ok(it) if it.verdict.is_final() => return answer.map_err(String::from),
                 Ok(answer) => {
                     answered = now;
-                    summary(answer)
+                    summary(&answer.text)
                 }
                 Err(it)
                     if it.is_final()
-                        && (now.since(began) >= self.refusals_pass_within
-                            || !it.text.contains("to be unreachable")) =>
+                        && (now.since(began) >= self.refusals_pass_within || !it.may_pass) =>
                 {
                     return Err(it.text.clone())
                 }
@@ -67,18 +66,6 @@ impl Patience {
             env.sleep(ASKS_AGAIN_AFTER).await;
         }
     }
-}
-
-/// The answer is good and no node is starting, or only an operator can change it.
-fn is_over(answer: &str) -> bool {
-    let (is_starting, needs_operator) = match serde_json::from_str::<Value>(answer) {
-        Ok(data) => (
-            data["Starting"].as_array().is_some_and(|all| !all.is_empty()),
-            data["NeedsOperator"] == true,
-        ),
-        Err(_) => (answer.contains("\nnot ready: "), answer.starts_with("action needed")),
-    };
-    needs_operator || (is_good(answer) && !is_starting)
 }
 
 /// One line that changes when the answer does.

@@ -30,7 +30,8 @@ pub struct BackUp {
 impl BackUp {
     /// `cfs-master backup`.
     pub async fn run(&self) -> Result<(), String> {
-        let (status, file) = self.client.get("/backup", SNAPSHOT_BYTES_MAX, BACKUP_WITHIN).await?;
+        let response = self.client.get("/backup", SNAPSHOT_BYTES_MAX, BACKUP_WITHIN).await?;
+        let (status, file) = (response.status(), response.into_body());
         let backup = Backup::read(&file).map_err(|_| {
             let said = String::from_utf8_lossy(&file[..file.len().min(500)]).into_owned();
             format!(

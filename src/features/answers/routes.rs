@@ -104,7 +104,7 @@ pub async fn health(ctx: Ctx) -> Result<Reply, ApiError> {
     let mut view = look(&ctx, |cluster| HealthView::of(cluster, health, &masters));
     view.node_versions = ctx.master.node_releases.counts(ctx.master.env.wall().secs());
     view.client_versions = ctx.master.client_releases.counts(ctx.master.env.wall().secs());
-    ctx.answer(&view, view.text())
+    ctx.verdict(&view, view.text())
 }
 
 /// A storage node has this address.
@@ -199,7 +199,7 @@ pub async fn fsck(ctx: Ctx) -> Result<Reply, ApiError> {
     let checked =
         FsckView::of(partitions.saturating_sub(skipped), found).with_volumes(&moment.state);
     let view = FsckReply { checked, skipped };
-    ctx.answer(&view, view.text())
+    ctx.verdict(&view, view.text())
 }
 
 /// `/overview`.

@@ -10,6 +10,7 @@ use crate::master::fresh::{report_now, STARTING};
 use crate::model::PartitionKind;
 use crate::plan::liveness::Liveness;
 use crate::wire::reply::ApiError;
+use crate::wire::verdict::Verdict;
 use std::collections::BTreeMap;
 
 pub const ROUTES: &[Route] = &[route(
@@ -54,15 +55,23 @@ pub async fn recover(ctx: Ctx) -> Result<Reply, ApiError> {
         return Err(ApiError::param(format!("{addr} is not lost: {STARTING}"))
             .more("wait until it has loaded its partitions"));
     }
-    let mut work = look(&ctx, &nodes)?;
+    // A node that has just died counts as live for some seconds.
+    let not_yet = |why| Ok(Reply::refused(&why, &()).with_verdict(Verdict::No));
+    let mut work = match look(&ctx, &nodes) {
+        Ok(work) => work,
+        Err(why) => return not_yet(why),
+    };
     let mut failed = BTreeMap::new();
     if yes {
         failed = run::carry_out(master, ctx.route.path, &work).await;
-        work = look(&ctx, &nodes)?;
+        work = match look(&ctx, &nodes) {
+            Ok(work) => work,
+            Err(why) => return not_yet(why),
+        };
     }
     let mut view = RecoveryView::of(&master.state(), &work.broken, work.incomplete.len());
     view.add(&master.state(), &work.missing, work.incomplete_meta.len(), &failed);
-    ctx.answer(&view, view.text())
+    ctx.verdict(&view, view.text())
 }
 
 fn look(ctx: &Ctx, nodes: &[(PartitionKind, String)]) -> Result<Work, ApiError> {

@@ -25,7 +25,7 @@ pub async fn ok_to_stop(ctx: Ctx) -> Result<Reply, ApiError> {
         );
     }
     let view = may_stop(&ctx, &named(&ctx, asked).await?).await?;
-    ctx.answer(&view, view.text())
+    ctx.verdict(&view, view.text())
 }
 
 /// `/prepareRestart`: if the nodes may stop, moves raft leaders off them.
@@ -45,7 +45,7 @@ pub async fn prepare_restart(ctx: Ctx) -> Result<Reply, ApiError> {
         view.stop = may_stop(&ctx, &addrs).await?;
         view.ok = view.stop.ok && view.leads == 0;
     }
-    ctx.answer(&view, view.text())
+    ctx.verdict(&view, view.text())
 }
 
 /// The storage nodes and masters in `addrs`. A host without a port stands for all on that machine.
