@@ -80,7 +80,9 @@ impl<'a> Txn<'a> {
 
     /// A counter will be at least `to`. This cannot conflict.
     pub fn raise(&mut self, counter: Counter, to: u64) {
-        let last = self.raises.entry(counter).or_default();
+        let floor =
+            if mutant!("an id follows a lower raise") { 0 } else { self.base.counter(counter) };
+        let last = self.raises.entry(counter).or_insert(floor);
         *last = to.max(*last);
     }
 

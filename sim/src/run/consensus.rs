@@ -1,5 +1,5 @@
 //! Runs of raft, the state machine and the commit path alone: no HTTP, no storage nodes, no tasks of a leader.
-//! Faults and invariants are those of whole clusters. Clients run transactions on counters.
+//! Faults and invariants are those of whole clusters.
 
 use super::caller::History;
 use super::calm::ANSWERS_EVERY;
@@ -11,21 +11,18 @@ use super::inject::Injector;
 use super::observe::Observer;
 use super::operator::Operator;
 use super::options::Options;
-use super::parts::COUNTERS;
+
 use super::report::Verdict;
-use super::request::is_in_doubt;
-use super::watch::Watch;
+use super::transactions::Clients;
 use super::workload::Step;
-use crate::checks::ledger::{Counters, Ledger};
+
 use crate::checks::{bounds, contents, progress, Violation};
 use crate::run::crash_point::{LOG_DIR, STATE_DIR};
 use crate::world::trace::What;
 use crate::world::World;
-use cfs_master::limits::PROPOSAL_DEADLINE;
-use cfs_master::master::Master;
-use cfs_master::model::{Counter, MediaType, Zone};
+
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 use std::time::Duration;
 
 const SEC: Duration = Duration::from_secs(1);
@@ -38,10 +35,8 @@ pub async fn play(world: World, options: &Options, observer: Observer) -> Ended 
     world.set_buffer(options.buffer);
     let (operator, watch) = (Operator::new(cluster.clone()), observer.watch().clone());
     let villain = Villain::new(world.clone(), History::default());
-    let injector =
-        Injector::new(cluster.clone(), operator.clone(), villain, watch.clone(), options);
-    let clients =
-        Arc::new(Clients { cluster, watch, ledger: Mutex::default(), answered: Mutex::default() });
+    let injector = Injector::new(cluster.clone(), operator.clone(), villain, watch, options);
+    let clients = Clients::new(cluster);
     let mut run = Run { clients, operator, injector, observer };
     let verdict = run.judge(options).await.err().unwrap_or_default();
     world.note(None, What::Mark(verdict.to_string()));
@@ -74,9 +69,9 @@ impl Run {
         cluster.start_all();
         let (injector, schedule) = (self.injector.clone(), options.faults.clone());
         drop(madsim::task::spawn(async move { injector.carry_out(&schedule).await }));
-        for (number, step) in (1..).zip(options.steps.clone()) {
+        for step in options.steps.clone() {
             let clients = self.clients.clone();
-            cluster.world().call(step.at, move || clients.perform(number, &step));
+            cluster.world().call(step.at, move || clients.perform(&step));
         }
         self.look_until(options.length, |_| false).await?;
         self.injector.heal();
@@ -99,11 +94,10 @@ impl Run {
             shortest,
             2 * options.retain_logs + UNCOMPACTED_MAX,
         )?;
-        let (mut ledger, leader) =
-            (self.clients.ledger(), cluster.ready_leader().expect("it is whole").1);
-        let floor = ledger.floor();
-        ledger.read(&floor, &all(|name| leader.zones.get(name).cloned()))?;
-        (ledger.acknowledged() >= options.writes_min).then_some(()).ok_or(Verdict::Quiet)
+        self.clients.judge(&cluster.ready_leader().expect("it is whole").1)?;
+        (self.clients.ledger().acknowledged() >= options.writes_min)
+            .then_some(())
+            .ok_or(Verdict::Quiet)
     }
 
     /// Checks the masters until this time, or until `is_done`. Returns whether it is.
@@ -120,10 +114,12 @@ impl Run {
             if world.now().as_millis() % SEC.as_millis() < LOOK_EVERY.as_millis() {
                 self.observer.look_at_bounds(&cluster)?;
                 // A read of its own: the schedule may have none.
-                self.clients.perform(
-                    0,
-                    &Step { at: world.now(), client: 0, master: 0, op: Op::ReadCounters },
-                );
+                self.clients.perform(&Step {
+                    at: world.now(),
+                    client: 0,
+                    master: 0,
+                    op: Op::ReadRecords,
+                });
                 let answered = *self.clients.answered.lock().expect("lock");
                 self.injector.judge_leader(answered, ANSWERS_EVERY)?;
                 world.tidy();
@@ -163,83 +159,4 @@ impl Run {
             contents::check(("master 1", &format!("master {}", n + 1)), &store(0), &store(n))
         })
     }
-}
-
-struct Clients {
-    cluster: Cluster,
-    watch: Watch,
-    ledger: Mutex<Ledger>,
-    /// When a master last confirmed a read.
-    answered: Mutex<Duration>,
-}
-
-impl Clients {
-    fn ledger(&self) -> MutexGuard<'_, Ledger> {
-        self.ledger.lock().expect("lock")
-    }
-
-    /// Runs an operation within a master that believes to lead, the step's own if it does.
-    fn perform(self: &Arc<Self>, number: u64, step: &Step) {
-        let count = self.cluster.masters().len();
-        let mut masters = (0..count).filter_map(|k| self.cluster.master((step.master + k) % count));
-        let Some(master) = masters.find(|it| it.raft().role().leads()) else { return };
-        let (clients, op, env) = (self.clone(), step.op.clone(), master.env.clone());
-        drop(env.spawn("client", async move {
-            let judged = match op {
-                Op::Increment { counters } => clients.increment(&master, number, counters).await,
-                _ => clients.read(&master).await,
-            };
-            clients.watch.judge(judged);
-        }));
-    }
-
-    async fn increment(
-        &self,
-        master: &Master,
-        number: u64,
-        counters: [u64; 2],
-    ) -> Result<(), Violation> {
-        let floor = self.ledger().begin();
-        let committed = master.commit("increment", |_, txn| {
-            let increment = |counter: u64| {
-                let name = counter.to_string();
-                let (value, writer) = of_record(txn.zone(&name));
-                txn.put(Zone {
-                    qos_iops_r_limit: value + 1,
-                    qos_iops_w_limit: number,
-                    ..Zone::new(name, MediaType::SSD)
-                });
-                (counter, (value, writer))
-            };
-            let before = Counters::from(counters.map(increment));
-            Ok((before, txn.alloc(Counter::Common)))
-        });
-        let outcome = committed.await;
-        let told = outcome.as_ref().map_err(|why| why.text());
-        self.cluster.world().note(None, What::Client(format!("operation {number}: {told:?}")));
-        match outcome {
-            Ok((before, id)) => self.ledger().incremented(number, &floor, &before, id),
-            Err(why) if is_in_doubt(&why.text()) => Ok(()),
-            Err(_) => self.ledger().refused(number),
-        }
-    }
-
-    async fn read(&self, master: &Master) -> Result<(), Violation> {
-        let floor = self.ledger().floor();
-        if master.confirm_read(master.env.now() + PROPOSAL_DEADLINE).await.is_err() {
-            return Ok(());
-        }
-        *self.answered.lock().expect("lock") = self.cluster.world().now();
-        let state = master.state();
-        self.ledger().read(&floor, &all(|name| state.zones.get(name).cloned()))
-    }
-}
-
-/// A counter is the record of a zone: one limit holds the value, another one its writer.
-fn of_record(zone: Option<Arc<Zone>>) -> (u64, u64) {
-    zone.map_or((0, 0), |it| (it.qos_iops_r_limit, it.qos_iops_w_limit))
-}
-
-fn all(record: impl Fn(&str) -> Option<Arc<Zone>>) -> Counters {
-    (0..COUNTERS).map(|counter| (counter, of_record(record(&counter.to_string())))).collect()
 }

@@ -23,7 +23,8 @@ mod setup;
 pub use clients::{caller, history, moving, routes};
 #[cfg(madsim)]
 use clients::{
-    client, hostile, intruder, modeller, operator, owner, prober, reader, tenant, writer,
+    client, hostile, intruder, modeller, operator, owner, prober, reader, tenant, transactions,
+    writer,
 };
 use clients::{graphql, request};
 pub use faults::{crash_point, fault, together};

@@ -82,12 +82,12 @@ pub enum Op {
     },
     /// A request to any route; only the form of the answer is judged.
     Any(Request),
-    /// One transaction adds one to two counters.
-    Increment {
-        counters: [u64; 2],
+    /// A random transaction; the number chooses its accesses.
+    Transact {
+        number: u64,
     },
-    /// A linearizable read of all counters.
-    ReadCounters,
+    /// A linearizable read of the records of transactions.
+    ReadRecords,
     /// A procedure of the manual; the number chooses its nodes and its variant.
     Chore {
         chore: Chore,
@@ -101,7 +101,7 @@ impl Op {
         use Op::*;
         !matches!(
             self,
-            Get { .. } | List | View { .. } | GetUser { .. } | Other { .. } | Any(_) | ReadCounters
+            Get { .. } | List | View { .. } | GetUser { .. } | Other { .. } | Any(_) | ReadRecords
         )
     }
 

@@ -25,4 +25,6 @@ pub mod routes;
 #[cfg(madsim)]
 pub(super) mod tenant;
 #[cfg(madsim)]
+pub(super) mod transactions;
+#[cfg(madsim)]
 pub(super) mod writer;

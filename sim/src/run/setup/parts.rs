@@ -13,8 +13,7 @@ use std::time::Duration;
 const SEC: Duration = Duration::from_secs(1);
 /// The volumes of a run of moves. By their names they have 1, 2, 3 and 3 data replicas.
 pub const VOLUMES: [&str; 4] = ["kept-7", "kept-0", "kept-1", "kept-2"];
-/// The counters of a run of raft.
-pub const COUNTERS: u64 = 6;
+
 /// The planner's promises hold for requests that are executed at most this late.
 const LATE_MAX: Duration = Duration::from_secs(85);
 
@@ -133,12 +132,9 @@ pub fn of_raft(seed: u64) -> Options {
     while at < length {
         // Those of one moment are prepared on each other.
         for _ in 0..*stream.pick(&[1, 1, 2, 6]) {
-            let first = stream.below(COUNTERS);
             let op = match stream.chance(700) {
-                true => Op::Increment {
-                    counters: [first, (first + stream.range(1, COUNTERS - 1)) % COUNTERS],
-                },
-                false => Op::ReadCounters,
+                true => Op::Transact { number: stream.below(u32::MAX.into()) },
+                false => Op::ReadRecords,
             };
             steps.push(Step { at, client: 0, master: stream.below(masters) as usize, op });
         }
