@@ -27,10 +27,10 @@ use clients::{
     writer,
 };
 use clients::{graphql, request};
+use faults::{aims, draw, worst};
 pub use faults::{crash_point, fault, together};
 #[cfg(madsim)]
 use faults::{disks, inject, misconduct, steps, takeovers, timeline};
-use faults::{draw, worst};
 pub use observers::{active, glimpse, holdings};
 #[cfg(madsim)]
 use observers::{calm, changes, diagnosis, log_view, lone, observe, stopping, watch};

@@ -1,5 +1,6 @@
 //! Faults: their kinds, schedule and injection.
 
+pub(super) mod aims;
 pub mod crash_point;
 #[cfg(madsim)]
 pub(super) mod disks;

@@ -142,6 +142,10 @@ const LONG_STRETCH: u32 = 8;
 impl Options {
     /// What the seed says.
     pub fn draw(seed: u64, profile: Profile) -> Self {
+        crate::run::aims::correct(Self::of_kind(seed, profile))
+    }
+
+    fn of_kind(seed: u64, profile: Profile) -> Self {
         let mut options = match profile {
             Profile::Moves => return variants::with_autopilot(parts::of_moves(seed)),
             Profile::Raft => return parts::of_raft(seed),

@@ -1,0 +1,51 @@
+//! Faults wait only for marks that their run can reach.
+
+use crate::run::options::{Options, Profile};
+use crate::world::entropy::Stream;
+use cfs_master::marks::Mark;
+
+/// Gives every fault that waits for an unreachable mark another one.
+pub fn correct(mut options: Options) -> Options {
+    let mut stream = Stream::new(options.seed, &["options", "aims"]);
+    let reachable: Vec<Mark> =
+        Mark::ALL.iter().copied().filter(|it| can_reach(&options, *it)).collect();
+    let marks = options.faults.iter_mut().filter_map(|it| it.aim.as_mut()?.mark.as_mut());
+    marks
+        .filter(|mark| !reachable.contains(mark))
+        .for_each(|mark| *mark = *stream.pick(&reachable));
+    options
+}
+
+fn can_reach(options: &Options, mark: Mark) -> bool {
+    use Mark::*;
+    let (has_masters, has_nodes) =
+        (options.profile != Profile::Moves, options.profile != Profile::Raft);
+    match mark {
+        SnapshotSending | SnapshotFailed | SnapshotInstalled | InstallInterrupted
+        | MembershipChanged | StateDistrusted | ReadRoundFailed => {
+            has_masters && options.masters > 1
+        }
+        ProposalDisplaced | CommitConflicts | CommitMerged | CommitUnsure | CommitUnknown => {
+            has_masters
+        }
+        ForwardFailed => has_masters && has_nodes && options.masters > 1,
+        TermBegins | TermEnds | TaskPanicked | CreationFailed | CreationAbandoned
+        | VolumeAbandoned | VolumeRemoved | RangeSplits | ReplicaReloads | StepNotCommitted
+        | ForcedRemoval | MemberForgotten => has_masters && has_nodes,
+        MemberJoined | ReplicaCreated | ReplicaPrimed | ReplicaCopied | ReplicaVerified
+        | MemberLeft | SourceChanged | MoveRestarted | RollbackBegun | RollbackDone
+        | AnswerLost | LeftoverExpelled => has_nodes,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn raft_runs_aim_at_snapshots_and_never_at_moves() {
+        let faults = (1..50).flat_map(|seed| Options::draw(seed, Profile::Raft).faults);
+        let marks: Vec<Mark> = faults.filter_map(|it| it.aim?.mark).collect();
+        assert!(marks.contains(&Mark::SnapshotSending) && !marks.contains(&Mark::MemberJoined));
+    }
+}
