@@ -25,10 +25,11 @@ pub enum Exemption {
     RaisedWeight,
     LaterMove,
     SparePartition,
+    Adoption,
 }
 
 /// Each exemption with its invariant and its case, in the order of their declaration.
-pub const ALL: [(Exemption, &str); 16] = [
+pub const ALL: [(Exemption, &str); 17] = [
     (Exemption::LostQuorum, "T4: a partition without quorum after a loss"),
     (Exemption::BlockedMove, "T4: a move that waits for a lost node or replica"),
     (Exemption::PausedMove, "T4: a paused move"),
@@ -48,6 +49,7 @@ pub const ALL: [(Exemption, &str); 16] = [
         "T4: a second deadline for a move queued after healing, or in its last attempts",
     ),
     (Exemption::SparePartition, "L2: a new partition after a recent move of the autopilot"),
+    (Exemption::Adoption, "G2 to G5, G7: restored records that adoption has not completed"),
 ];
 
 /// How often a check met its subject, and how often it was excused then.

@@ -7,6 +7,7 @@ mod restoring;
 mod rolling;
 
 use super::cluster::{master_addr, Cluster};
+use super::observe::Observer;
 use super::options::{Disaster, Options};
 use super::report::Verdict;
 use crate::checks::survival::Estate;
@@ -40,6 +41,7 @@ pub async fn play(
     world: World,
     options: &Options,
     kind: Disaster,
+    observer: Observer,
 ) -> (Verdict, BTreeMap<&'static str, u64>) {
     let cluster = Cluster::new(world.clone(), options);
     let env = world.enter(world.add_host("operator", IpAddr::from([10, 0, 9, 200]))).await;
@@ -50,7 +52,9 @@ pub async fn play(
         watch.found = watch.found.take().or(watch.estate.may_lose(deletion).err());
     }));
     let stream = world.stream(&["disaster"]);
-    let mut scene = Scene { cluster, env, stream, watch, marks: BTreeMap::new() };
+    observer.begin(&cluster);
+    let observer = Mutex::new(observer);
+    let mut scene = Scene { cluster, env, stream, watch, observer, marks: BTreeMap::new() };
     let played = match kind {
         Disaster::Recover => scene.recover().await,
         _ => scene.restore(kind).await,
@@ -72,6 +76,7 @@ struct Scene {
     env: Env,
     stream: Stream,
     watch: Arc<Mutex<Watch>>,
+    observer: Mutex<Observer>,
     marks: BTreeMap<&'static str, u64>,
 }
 
@@ -89,8 +94,18 @@ impl Scene {
         self.cluster.world().now()
     }
 
+    /// Lets time pass, under the checks of every run.
     async fn sleep(&self, time: Duration) {
-        self.cluster.world().sleep(time).await;
+        let until = self.now() + time;
+        while self.now() < until {
+            self.cluster.world().sleep_until(until.min(self.now() + SEC)).await;
+            let (observer, cluster) = (&mut *self.observer.lock().expect("lock"), &self.cluster);
+            let judged =
+                observer.look(cluster, None).and_then(|()| observer.look_at_bounds(cluster));
+            let judged = judged.and_then(|()| observer.look_at_waits(cluster));
+            let found = &mut self.watch.lock().expect("lock").found;
+            *found = found.take().or(judged.err());
+        }
     }
 
     /// Up to `most`, and often just a moment.

@@ -79,7 +79,8 @@ pub fn execute(options: &Options) -> Finished {
             cfs_master::limits::chosen::set([&drawn.limits[..], &always].concat());
             let ended = match (drawn.profile, drawn.disaster) {
                 (_, Some(kind)) => {
-                    let (verdict, marks) = super::disaster::play(world, &drawn, kind).await;
+                    let (verdict, marks) =
+                        super::disaster::play(world, &drawn, kind, observer).await;
                     Ended { verdict, marks, ..Ended::default() }
                 }
                 (Profile::Moves, _) => super::moves::play(world, &drawn).await,

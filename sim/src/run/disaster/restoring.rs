@@ -146,6 +146,7 @@ impl Scene {
         import::copy(&records, &*target, "a backup").await.expect("an empty store");
         drop((target, env));
         world.kill(host, Crash::Process);
+        self.observer.lock().expect("lock").begin_again(&self.cluster);
         (0..self.cluster.masters().len()).for_each(|n| self.cluster.start_master(n));
     }
 

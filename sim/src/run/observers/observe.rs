@@ -124,6 +124,12 @@ impl Observer {
         self.watch.begin(cluster);
     }
 
+    /// The same for masters that begin with other stores and logs. Their history is forgotten.
+    pub fn begin_again(&mut self, cluster: &Cluster) {
+        *self = Self::new(self.glimpses.clone(), Watch::default());
+        self.begin(cluster);
+    }
+
     /// Checks every running master once. The disk of `distrusted` has lost its promises.
     pub fn look(
         &mut self,
@@ -204,14 +210,16 @@ impl Observer {
             self.look_at_newest(cluster, n, &state)?;
             // A restarted master goes back to an earlier state first.
             if last.applied.0 > 0 && state.applied > last.applied {
-                look_at_changes(&last, &state)?;
+                Exemption::Adoption
+                    .excuses(look_at_changes(&last, &state), is_incomplete(&last))?;
                 look_at_replies(cluster.fleet(), &last, &state)?;
             }
             let now = cluster.world().now();
             let is_newest = state.applied == self.newest.applied;
             if is_newest && now >= self.walked.0 + WALK_EVERY && self.walked.1 != state.digest {
                 self.walked = (now, state.digest);
-                cluster_state::check(&state, &mut self.taken_off)?;
+                let judged = cluster_state::check(&state, &mut self.taken_off);
+                Exemption::Adoption.excuses(judged, is_incomplete(&state))?;
             }
         }
         let recount = changes >= RECOUNT_EVERY;
@@ -255,7 +263,8 @@ impl Observer {
         for (id, _, volume) in changes(&last.volumes, &state.volumes) {
             // What is left of a volume whose creation fails is deleted at once.
             if !last.volume_intents.contains_key(id) {
-                self.delays.observe(now, *id, volume.map(|volume| &**volume))?;
+                let judged = self.delays.observe(now, *id, volume.map(|volume| &**volume));
+                Exemption::Adoption.excuses(judged, is_incomplete(&last))?;
             }
         }
         Ok(())
@@ -342,6 +351,11 @@ impl Observer {
         }
         Ok(())
     }
+}
+
+/// Adoption adds what it finds in any order, and ends delayed deletions as the operator decides.
+fn is_incomplete(state: &State) -> bool {
+    state.restored.is_some() || state.survey.as_ref().is_some_and(|it| it.has_gaps)
 }
 
 /// The master's store has the seal of this state. That covers the members too, unlike the digest.
