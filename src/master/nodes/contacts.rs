@@ -15,7 +15,8 @@ const LATE_AFTER: Duration = Duration::from_secs(10);
 pub(crate) async fn note_contacts(master: &Master) {
     let (moment, reports) = (master.moment(), master.reports());
     let (now, has_silent_master) = (moment.now, !master.silent_masters().is_empty());
-    let mut silent = Silent::default();
+    let master_until = silent_until(reports.silent().master_until, has_silent_master, now);
+    let mut silent = Silent { master_until, ..Silent::default() };
     for (kind, addr, _) in moment.view(&reports).nodes() {
         let heard = reports.heard(kind, addr, now).0;
         let silence = now.saturating_sub(heard.unwrap_or(reports.since() + reports.last_asked()));
@@ -26,7 +27,7 @@ pub(crate) async fn note_contacts(master: &Master) {
         let is_unheard =
             heard.is_none() && !reports.newcomers.starts.contains_key(&(kind, addr.to_owned()));
         let may_hang = silence < REPORT_HANGS_MAX
-            && (is_unheard || (heard.is_some() && has_silent_master))
+            && (is_unheard || (heard.is_some() && heard < master_until))
             && !mutant!("a late report means a dead node");
         match master.senders.known(addr).map(|it| it.contact()) {
             Some(Contact::Responds) if may_hang => {
@@ -39,5 +40,30 @@ pub(crate) async fn note_contacts(master: &Master) {
     }
     if silent != *reports.silent() {
         master.live().reports.set_silent(silent);
+    }
+}
+
+/// A report that hangs on a master does not arrive at the moment at which that master is back.
+fn silent_until(before: Option<Duration>, is_silent: bool, now: Duration) -> Option<Duration> {
+    match is_silent {
+        true => Some(Duration::MAX),
+        false => before.map(|until| until.min(now)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_moment_of_a_masters_return_is_kept() {
+        let (mut until, at) = (None, |secs| Some(Duration::from_secs(secs)));
+        let mut look = |secs, is_silent| {
+            until = silent_until(until, is_silent, Duration::from_secs(secs));
+            until
+        };
+        assert_eq!(look(1, false), None);
+        assert!(look(2, true) > at(1_000));
+        assert_eq!((look(3, false), look(4, false)), (at(3), at(3)));
     }
 }

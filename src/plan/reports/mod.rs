@@ -75,6 +75,8 @@ pub struct Reports {
 #[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Silent {
+    /// Until when a master was silent, monotonic; the maximum while one still is.
+    pub master_until: Option<Duration>,
     /// They accept heartbeats, and their reports may hang on a silent master.
     pub awaited: BTreeSet<String>,
     /// One of these has never reported to this leader.

@@ -4,6 +4,7 @@ use super::desk::{Desk, REPORTED_WITHIN};
 use super::truth::{problems, HEALTH};
 use super::{Judged, VOLUME};
 use crate::nodes::Kind;
+use crate::world::Crash;
 use serde_json::Value;
 
 /// Longer than the two timeouts of a report that is posted to the silent master.
@@ -20,7 +21,14 @@ impl Desk {
         let before = writable(&self.ask(&view).await);
         self.cluster.world().pause(host);
         self.pass(REPORTED_WITHIN).await?;
-        for _ in 0..SILENT_FOR / POLL_EVERY {
+        // It may restart while reports still hang on it.
+        let back_at =
+            self.stream.chance(500).then(|| self.stream.below(SILENT_FOR / POLL_EVERY / 2));
+        for poll in 0..SILENT_FOR / POLL_EVERY {
+            if back_at == Some(poll) {
+                self.cluster.kill_master(old, Crash::Power);
+                self.cluster.start_master(old);
+            }
             let health = self.send_to(other, &env, &[], HEALTH, String::new()).await;
             let mut codes = problems(&health["data"]).into_keys();
             let is_true = codes.all(|code| ["MASTER_DOWN", "NEW_LEADER"].contains(&code));
@@ -28,6 +36,9 @@ impl Desk {
             let now = writable(&self.send_to(other, &env, &[], &view, String::new()).await);
             self.expect(now >= before, format!("{before} partitions stay writable, not {now}"))?;
             self.pass(POLL_EVERY).await?;
+        }
+        if back_at.is_some() {
+            return Ok(());
         }
         // The old leader wakes up alone, and is asked for what its records say already.
         let set = |mib: u64| format!("/scrub/set?format=json&scrubMiB={mib}");
