@@ -26,6 +26,9 @@ from .worker import PAUSES, Worker
 
 # The nodes' own repair and the retried deletions get at least this long at the end.
 QUIET_WITHIN_S = 180
+# A v3.5.3 client retries an overwrite for 600 s. Each pause is up to twice the previous one, without
+# a limit, so its last one can take twice that time.
+CLIENT_GIVES_UP_WITHIN_S = 1800
 
 
 class Soak:
@@ -68,7 +71,7 @@ class Soak:
         if until(self._is_whole, options.settle * 60, 10):
             count("whole after, s", "the last fault", round(time.monotonic() - began))
         Worker.stop.set()
-        if not until(lambda: not any(it.is_alive() for it in threads), 90):
+        if not until(lambda: not any(it.is_alive() for it in threads), CLIENT_GIVES_UP_WITHIN_S):
             fail("hang", "a client operation does not end")
         for volume in VOLUMES:
             self.lab.unmount(f"client-{volume}")
