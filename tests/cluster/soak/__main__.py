@@ -26,8 +26,8 @@ from .worker import PAUSES, Worker
 
 # The nodes' own repair and the retried deletions get at least this long at the end.
 QUIET_WITHIN_S = 180
-# A v3.5.3 client retries an overwrite for 600 s. Each pause is up to twice the previous one, without
-# a limit, so its last one can take twice that time.
+# A v3.5.3 client retries an overwrite for 600 s. Each pause is up to twice the previous one,
+# without a limit, so its last one can take twice that time.
 CLIENT_GIVES_UP_WITHIN_S = 1800
 
 

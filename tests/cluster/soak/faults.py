@@ -322,13 +322,20 @@ class Faults:
                 known = self.lab.get("/admin/getCluster")[f"{kind.title()}Nodes"]
                 return all(it["Addr"] != node.addr for it in known)
 
+            def has_failed() -> bool:
+                if kind == "meta":
+                    return all(it["From"] != node.addr for it in self.lab.moves())
+                progress = self.lab.get("/dataNode/queryDecommissionProgress", addr=node.addr)
+                return bool(progress["StatusMessage"] == "Failed")
+
             def is_over() -> bool:
                 """A drain fails if one of its moves was cancelled, so it is requested again."""
-                is_idle = all(it["From"] != node.addr for it in self.lab.moves())
-                is_due = style == "finish" and is_idle and node.addr in self.cancelled_from
-                if is_due and self.lab.ctl(noun, "drain", *names, *limit) == 0:
+                if is_removed():
+                    return True
+                is_due = style == "finish" and node.addr in self.cancelled_from
+                if is_due and has_failed() and self.lab.ctl(noun, "drain", *names, *limit) == 0:
                     self.cancelled_from.discard(node.addr)
-                return is_removed()
+                return False
 
             if style != "finish":
                 self.calm.wait(dice.randint(8, 30))
