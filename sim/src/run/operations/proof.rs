@@ -76,11 +76,7 @@ impl Desk {
             self.pilot(&format!("approve?node={}", hosts[2])).await?;
             self.pass(OUTAGE_ENDS_AFTER).await?;
             let stays = self.hosts_of(id).contains(&hosts[2])
-                && self
-                    .state()
-                    .moves
-                    .keys()
-                    .all(|it| *it != (PartitionKind::Data, PartitionId(id)));
+                && !self.state().moves.contains_key(&(PartitionKind::Data, PartitionId(id)));
             self.expect(stays, "the only right replica stays although its node is lost")?;
             self.start(&hosts[2]);
             self.moves_end().await?;
