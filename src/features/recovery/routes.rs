@@ -55,20 +55,17 @@ pub async fn recover(ctx: Ctx) -> Result<Reply, ApiError> {
         return Err(ApiError::param(format!("{addr} is not lost: {STARTING}"))
             .more("wait until it has loaded its partitions"));
     }
-    // A node that has just died counts as live for some seconds.
-    let not_yet = |why| Ok(Reply::refused(&why, &()).with_verdict(Verdict::No));
-    let mut work = match look(&ctx, &nodes) {
-        Ok(work) => work,
-        Err(why) => return not_yet(why),
-    };
     let mut failed = BTreeMap::new();
-    if yes {
-        failed = run::carry_out(master, ctx.route.path, &work).await;
-        work = match look(&ctx, &nodes) {
-            Ok(work) => work,
-            Err(why) => return not_yet(why),
-        };
+    let mut work = look(&ctx, &nodes);
+    if let (true, Ok(due)) = (yes, &work) {
+        failed = run::carry_out(master, ctx.route.path, due).await;
+        work = look(&ctx, &nodes);
     }
+    let work = match work {
+        Ok(work) => work,
+        // A node that has just died counts as live for some seconds.
+        Err(why) => return Ok(Reply::refused(&why, &()).with_verdict(Verdict::No)),
+    };
     let mut view = RecoveryView::of(&master.state(), &work.broken, work.incomplete.len());
     view.add(&master.state(), &work.missing, work.incomplete_meta.len(), &failed);
     ctx.verdict(&view, view.text())
