@@ -16,6 +16,17 @@ pub struct ApiError {
     pub msg: Cow<'static, str>,
     /// Text added behind it: the cause, and what can be done.
     more: Cow<'static, str>,
+    lack: Option<Lack>,
+}
+
+/// What a move lacks, where the master acts on that. It is not sent.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Lack {
+    /// No retry helps.
+    SpareNode,
+    DiskSpace,
 }
 
 /// The released name of [`ApiError`].
@@ -45,7 +56,7 @@ impl ApiError {
 
     /// A refusal with a code of the caller's choice.
     pub fn new(code: i32, msg: impl Into<Cow<'static, str>>) -> Self {
-        Self { code, msg: msg.into(), more: Cow::Borrowed("") }
+        Self { code, msg: msg.into(), more: Cow::Borrowed(""), lack: None }
     }
 
     /// Code 1: an error with a text of its own.
@@ -70,7 +81,17 @@ impl ApiError {
 
     /// A predefined error with its own code.
     pub const fn predefined(code: i32, msg: &'static str) -> Self {
-        Self { code, msg: Cow::Borrowed(msg), more: Cow::Borrowed("") }
+        Self { code, msg: Cow::Borrowed(msg), more: Cow::Borrowed(""), lack: None }
+    }
+
+    #[doc(hidden)]
+    pub fn for_lack_of(self, lack: Lack) -> Self {
+        Self { lack: Some(lack), ..self }
+    }
+
+    #[doc(hidden)]
+    pub fn lacks(&self, lack: Lack) -> bool {
+        self.lack == Some(lack)
     }
 
     /// The same text under another code.

@@ -23,7 +23,7 @@ use crate::state::State;
 use crate::usable::data_node_has_room;
 use crate::waits::Reason;
 use crate::wire::peer::Peer;
-use crate::wire::reply::ApiError;
+use crate::wire::reply::{ApiError, Lack};
 use std::collections::BTreeMap;
 
 pub use super::released::{start, Start};
@@ -247,7 +247,7 @@ pub fn admit(
         {
             return Err(Reason::NoTarget { why: why.to_string() })
         }
-        Err(why) if why.msg != placement::NO_SPARE_NODE && may_be_reserved(cluster, dp, None) => {
+        Err(why) if !why.lacks(Lack::SpareNode) && may_be_reserved(cluster, dp, None) => {
             return Err(Reason::Reserved { why: why.to_string() })
         }
         // Nodes report to a new leader within seconds, but the next attempt is minutes away.
@@ -256,8 +256,7 @@ pub fn admit(
             return Err(Reason::Leftover { why: why.to_string() })
         }
         Err(why)
-            if (dp.decommission_retry + 1 >= super::FAILURES_MAX
-                || why.msg == placement::NO_SPARE_NODE)
+            if (dp.decommission_retry + 1 >= super::FAILURES_MAX || why.lacks(Lack::SpareNode))
                 && may_end =>
         {
             return fail("acquireNsDecommissionToken", why.to_string());

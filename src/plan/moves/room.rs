@@ -5,7 +5,7 @@ use crate::copies::ended_within;
 use crate::ids::PartitionId;
 use crate::limits::DATA_NODE_RESERVED;
 use crate::model::{DataPartition, Move, PartitionKind, PartitionStatus, Phase};
-use crate::wire::reply::ApiError;
+use crate::wire::reply::{ApiError, Lack};
 use crate::wire::report::DiskStat;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -23,11 +23,9 @@ pub fn size_of(cluster: &Cluster<'_>, id: PartitionId) -> u64 {
 /// A reservation has ended, and the node has reported that, this long after a step of its move.
 pub(crate) const RESERVED_WITHIN: Duration = Duration::from_secs(120);
 
-const NO_ROOM: &str = "no disk has room for the replica";
-
 /// The node's refusal, or that of [`Incoming::full_disks`].
 pub(crate) fn lacks_room(why: &ApiError) -> bool {
-    why.msg.contains("No disk space to create a data partition") || why.msg.contains(NO_ROOM)
+    why.msg.contains("No disk space to create a data partition") || why.lacks(Lack::DiskSpace)
 }
 
 /// A small disk of this node, or of any that is not a host, may look full because of another partition's
@@ -111,10 +109,10 @@ impl Incoming {
         // A new leader knows nothing of a node yet.
         if most <= needed && report.heard_at.is_some() {
             return Err(ApiError::internal(format!(
-                "{NO_ROOM} on {node}: it needs {} GiB including the reserve, and {} GiB are free after counting incoming replicas",
+                "no disk has room for the replica on {node}: it needs {} GiB including the reserve, and {} GiB are free after counting incoming replicas",
                 needed.div_ceil(1 << 30),
                 most >> 30
-            )));
+)).for_lack_of(Lack::DiskSpace));
         }
         let full = free.into_iter().filter(|(path, free)| *free <= needed && !path.is_empty());
         Ok(full.map(|(path, _)| path.to_owned()).collect())

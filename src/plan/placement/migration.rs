@@ -16,6 +16,7 @@ use crate::model::{DataNode, DataPartition, MediaType, MetaPartition, Volume};
 use crate::partition::{life, Partition};
 use crate::racks::{self, RackLevel};
 use crate::wire::peer::Peer;
+use crate::wire::reply::Lack;
 use crate::wire::reply::{errors, ApiError};
 use crate::{data_partition, meta_partition};
 
@@ -260,6 +261,7 @@ impl Search<'_> {
                 Err(in_zone)
             }
             None => Err(ApiError::internal(NO_SPARE_NODE)
+                .for_lack_of(Lack::SpareNode)
                 .more("add a node, or change the volume's zoneName")),
         }
     }

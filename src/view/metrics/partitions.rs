@@ -18,6 +18,7 @@ pub(super) fn data(page: &mut Page, cluster: &Cluster<'_>) {
         state.data_partitions.values().filter(|partition| partition.is_recover).count();
     page.gauge("bad_dp_count", &[("type", "bad_dp")], recovering as f64);
 
+    // The text is v3.5.3's, and imported records have nothing else.
     let stuck = |dp: &&Arc<DataPartition>| {
         let failed = dp.decommission_status == DecommissionStatus::FAIL
             && dp.decommission_error_message.contains(ALL_UNAVAILABLE);
