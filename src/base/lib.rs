@@ -5,3 +5,5 @@ pub mod limits;
 pub mod log_targets;
 pub mod marks;
 pub mod mutants;
+#[doc(hidden)]
+pub mod spans;

@@ -8,6 +8,7 @@ use crate::limits::{self, work};
 use crate::master::probe;
 use crate::model::topology::zone_or_default;
 use crate::model::PartitionKind;
+use crate::plan::autopilot::Pilot;
 use crate::plan::changed::Changed;
 use crate::plan::liveness::Liveness;
 use crate::plan::moves::replica_meta::Watch;
@@ -17,6 +18,7 @@ use crate::state::State;
 use parking_lot::{Mutex, MutexGuard};
 use std::ops::{Deref, DerefMut};
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::Arc;
 
 /// A new leader asks for the reports of so many data partitions in one round of heartbeats.
 pub const FIRST_REPORTS_A_ROUND: usize = 150_000;
@@ -102,6 +104,11 @@ impl Live {
             reports.meta_node_mut(&node.addr).partition_limit = node.partition_limit;
         }
         Self { reports, features: Memory::new(now.0), ..Self::default() }
+    }
+
+    #[doc(hidden)]
+    pub fn pilot(&self) -> Arc<Mutex<Pilot>> {
+        self.features.autopilot.pilot.clone()
     }
 
     /// Is the host known to be down? Unknown is not down.

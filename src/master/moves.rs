@@ -157,11 +157,7 @@ async fn work(master: &Master, job: Job, term: Term) -> Job {
 /// Takes steps of a move until it has to wait.
 async fn work_on_move(master: &Master, key: PartitionKey, term: Term) {
     while master.ready_term() == Some(term) {
-        let Some((mv, next)) = decide(master, term, |it| it.action(key)) else { return };
-        master.live().moves.progress(&mv).set_wait(match &next {
-            Action::Wait(reason, until) => Some((reason.clone(), *until)),
-            _ => None,
-        });
+        let Some((mv, next)) = decide(master, term, |it| it.take_action(key)) else { return };
         let went_on = match next {
             Action::Wait(..) | Action::Begin => return,
             Action::Change(change) => change_move(master, &mv, change, term).await,

@@ -1,8 +1,11 @@
 //! What work waits for, and how that is put to operators.
 
+use crate::autopilot::{explain, Obstacle};
 use crate::ids::NodeSetId;
+use crate::model::{Brake, Duty, DutyMode};
 use crate::moves::settling::ON_DISK_AFTER;
-use crate::moves::{ASK_AGAIN_AFTER, BACK_WITHIN, BEGIN_AFTER_SECS, UPGRADE_FIRST};
+use crate::moves::{BACK_WITHIN, BEGIN_AFTER_SECS, UPGRADE_FIRST};
+use cfs_master_base::spans::age;
 use std::fmt;
 
 /// What ends a wait.
@@ -23,6 +26,7 @@ pub enum Awaits {
 pub enum Reason {
     // Time.
     Retry {
+        secs: u64,
         why: String,
     },
     SortedByWeight,
@@ -58,6 +62,17 @@ pub enum Reason {
         to: String,
     },
     AppendsPaused,
+    /// The autopilot skips the partition after a move that has failed or was cancelled.
+    Backoff {
+        secs: u64,
+    },
+    /// The autopilot has not declared an unreachable node lost yet.
+    NodeMayReturn {
+        secs: u64,
+    },
+    /// A request about a leftover may still be executed.
+    LatePacket,
+    LateCopy,
 
     // Nodes.
     SourceDown {
@@ -94,8 +109,15 @@ pub enum Reason {
     MayNotJoin {
         why: String,
     },
+    LeftoverNodeDown,
+    MembersUnknown,
 
     // Room.
+    /// The last attempt has found no target.
+    NextSearch {
+        secs: u64,
+        why: String,
+    },
     NoTarget {
         why: String,
     },
@@ -109,6 +131,21 @@ pub enum Reason {
     OnlyVersion {
         from: String,
     },
+    DutyNotOn {
+        duty: Duty,
+        mode: DutyMode,
+    },
+
+    // Any of these.
+    DutyHeld {
+        duty: Duty,
+        brake: Brake,
+    },
+    NodeHeld {
+        node: String,
+        brake: Brake,
+    },
+    Obstacle(Obstacle),
 
     // Work.
     Copying {
@@ -160,6 +197,11 @@ pub enum Reason {
         node: String,
         disk: String,
     },
+    /// The autopilot has no free slot, or has not come to it yet.
+    Queued,
+    NodeLost,
+    /// The node of a leftover is a host, or its move deletes the replica.
+    LeftoverInUse,
 }
 
 impl Reason {
@@ -178,7 +220,11 @@ impl Reason {
             | ViewsLackTarget { .. }
             | ViewsHaveTarget { .. }
             | Flush { .. }
-            | AppendsPaused => Awaits::Time,
+            | AppendsPaused
+            | Backoff { .. }
+            | NodeMayReturn { .. }
+            | LatePacket
+            | LateCopy => Awaits::Time,
             SourceDown { .. }
             | TargetDown { .. }
             | VerifiedTargetDown { .. }
@@ -192,9 +238,13 @@ impl Reason {
             | TooFewSources
             | NoQuorumToRollBack { .. }
             | MayNotLeave { .. }
-            | MayNotJoin { .. } => Awaits::Node,
-            NoTarget { .. } | Reserved { .. } => Awaits::Room,
-            Paused | Upgrade | OnlyVersion { .. } => Awaits::Operator,
+            | MayNotJoin { .. }
+            | LeftoverNodeDown
+            | MembersUnknown => Awaits::Node,
+            NextSearch { .. } | NoTarget { .. } | Reserved { .. } => Awaits::Room,
+            Paused | Upgrade | OnlyVersion { .. } | DutyNotOn { .. } => Awaits::Operator,
+            DutyHeld { brake, .. } | NodeHeld { brake, .. } => end_of_brake(*brake),
+            Obstacle(obstacle) => end_of_obstacle(*obstacle),
             Copying { .. }
             | Verifying { .. }
             | Scrub
@@ -207,8 +257,41 @@ impl Reason {
             | SetLimit { .. }
             | Displaced { .. }
             | Moves { .. }
-            | Drain { .. } => Awaits::Work,
+            | Drain { .. }
+            | Queued
+            | NodeLost
+            | LeftoverInUse => Awaits::Work,
         }
+    }
+
+    /// The same wait after an attempt that has found no target.
+    pub fn for_room(self) -> Self {
+        match self {
+            Self::NextAttempt { secs, why } | Self::NextTarget { secs, why } => {
+                Self::NextSearch { secs, why }
+            }
+            other => other,
+        }
+    }
+}
+
+fn end_of_brake(brake: Brake) -> Awaits {
+    use Brake::*;
+    match brake {
+        NewLeader | Maintenance | Window | Budget => Awaits::Time,
+        CommonCause | SecondOpinion => Awaits::Node,
+        Hold | Upgrade | Restore | Fuse => Awaits::Operator,
+        HealFirst => Awaits::Work,
+    }
+}
+
+fn end_of_obstacle(obstacle: Obstacle) -> Awaits {
+    use Obstacle::*;
+    match obstacle {
+        MayReturn | BackingOff => Awaits::Time,
+        NoQuorum | NotWhole => Awaits::Node,
+        NoTarget => Awaits::Room,
+        NoHealthyCopy | CommonCause | Forbidden | SingleReplica => Awaits::Operator,
     }
 }
 
@@ -216,9 +299,9 @@ impl fmt::Display for Reason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         use Reason::*;
         match self {
-            Retry { why } => write!(f, "retrying within {} s: {why}", ASK_AGAIN_AFTER.as_secs()),
+            Retry { secs, why } => write!(f, "retrying within {secs} s: {why}"),
             SortedByWeight => write!(f, "the move starts within {BEGIN_AFTER_SECS} s: moves requested together are sorted by weight"),
-            NextAttempt { secs, why } => write!(f, "retrying the move in {secs} s: {why}"),
+            NextAttempt { secs, why } | NextSearch { secs, why } => write!(f, "retrying the move in {secs} s: {why}"),
             NextTarget { secs, why } => write!(f, "retrying on another node in {secs} s: {why}"),
             NewMasterLeader => write!(f, "the master leader has just changed: waiting for all hosts to report"),
             Election => write!(f, "the raft group is electing a leader"),
@@ -229,6 +312,10 @@ impl fmt::Display for Reason {
             ViewsHaveTarget { to, secs } => write!(f, "{to} had a replica a moment ago: waiting {secs} s until no client reads from it"),
             Flush { to } => write!(f, "the copy is correct; {to} gets {} s to write it to disk", ON_DISK_AFTER.as_secs()),
             AppendsPaused => write!(f, "it takes no appends for about two minutes after a move, until all clients know its hosts"),
+            Backoff { secs } => write!(f, "waiting {} after the previous move", age(*secs)),
+            NodeMayReturn { secs } => write!(f, "the autopilot rebuilds its replicas unless it is back within {}", age(*secs)),
+            LatePacket => write!(f, "a packet from an earlier request may still be in flight"),
+            LateCopy => write!(f, "the last copy request may still be running"),
 
             SourceDown { from } => write!(f, "{from} is down: it will be removed first unless it is back within {} s", BACK_WITHIN.as_secs()),
             TargetDown { to } => write!(f, "{to} is down: start it, or it will be abandoned after a timeout"),
@@ -244,12 +331,19 @@ impl fmt::Display for Reason {
             NoQuorumToRollBack { to } => write!(f, "the raft group cannot remove {to} without a quorum: start the other nodes"),
             MayNotLeave { node, why } => write!(f, "{node} cannot be removed yet: {why}"),
             MayNotJoin { why } | NoTarget { why } => f.write_str(why),
+            LeftoverNodeDown => write!(f, "the node is down"),
+            MembersUnknown => write!(f, "no host has reported the raft members yet"),
 
             Reserved { why } => write!(f, "other new replicas reserve disk space for a moment: {why}"),
 
             Paused => write!(f, "paused: request the decommission again to resume it"),
             Upgrade => f.write_str(UPGRADE_FIRST),
             OnlyVersion { from } => write!(f, "{from} may have the only correct version of an extent: see cfs-master ctl scrub --status"),
+            DutyNotOn { duty, mode } => write!(f, "{0} is set to {1}; to enable it: cfs-master ctl autopilot set {0} on", duty.text(), mode.text()),
+
+            DutyHeld { duty, brake } => write!(f, "{} is held: {}", duty.text(), explain(*brake)),
+            NodeHeld { node, brake } => write!(f, "{}; if it is lost: cfs-master ctl autopilot approve {node}", explain(*brake)),
+            Obstacle(obstacle) => f.write_str(obstacle.text()),
 
             Copying { to, done, all } => write!(f, "{to} copies: {} of {} MiB", done >> 20, all >> 20),
             Verifying { to, done, all } => write!(f, "{to} is being verified: {} of {} MiB", done >> 20, all >> 20),
@@ -270,6 +364,9 @@ impl fmt::Display for Reason {
                 write!(f, "{count} move{plural} waiting; for the cause: cfs-master ctl why move {first}")
             }
             Drain { node, disk } => write!(f, "waiting for the drain of {disk} on {node}: see /admin/updateDecommissionDiskLimit"),
+            Queued => write!(f, "it is queued"),
+            NodeLost => write!(f, "the autopilot has given it up, and rebuilds the replicas that it can"),
+            LeftoverInUse => write!(f, "the node is a host of the partition, or its move deletes the replica"),
         }
     }
 }

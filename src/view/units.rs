@@ -1,5 +1,7 @@
 //! Sizes and time spans for people.
 
+pub use cfs_master_base::spans::age;
+
 /// A size for people.
 pub fn size(bytes: u64) -> String {
     const UNITS: [&str; 5] = ["KiB", "MiB", "GiB", "TiB", "PiB"];
@@ -13,16 +15,6 @@ pub fn size(bytes: u64) -> String {
     }
     let digits = usize::from(unit != "bytes" && size < 10.0);
     format!("{size:.digits$} {unit}")
-}
-
-/// A time span in its largest unit.
-pub fn age(secs: u64) -> String {
-    match secs {
-        0..120 => format!("{secs} s"),
-        120..7_200 => format!("{} min", secs / 60),
-        7_200..172_800 => format!("{} h", secs / 3_600),
-        _ => format!("{} days", secs / 86_400),
-    }
 }
 
 /// `1 move`, `2 moves`.

@@ -21,7 +21,7 @@ use crate::model::{InternedList, Move, PartitionKind, QuietKind, Silence};
 use crate::plan::autopilot::record_of;
 use crate::plan::moves::precedence::{waits_behind, Displaced};
 use crate::state::State;
-use crate::view::autopilot::{need_text, outage_text};
+use crate::view::autopilot::{outage_text, wait_text};
 use crate::wire::reply::{errors, ApiError};
 
 const FORMAT: Input = may("format", Text);
@@ -268,11 +268,11 @@ pub async fn why(ctx: Ctx) -> Result<Reply, ApiError> {
         let need = shared
             .pilot
             .lock()
-            .need_of((kind, id))
+            .reason_of(&record, (kind, id))
             .filter(|_| !moment.state.moves.contains_key(&(kind, id)));
         let awaited =
             hosts.iter().find(|host| record.outages.get(*host).is_some_and(|it| !it.is_lost));
-        need.map(|it| need_text(&record, &status, it))
+        need.map(|(cause, reason)| wait_text(cause, &reason))
             .or(awaited.map(|it| format!("{it}: {}", outage_text(&record, &status, it))))
     };
     answer.because.extend(match key {

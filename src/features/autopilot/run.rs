@@ -14,7 +14,7 @@ use std::sync::Arc;
 const ACTOR: &str = "autopilot";
 
 pub(crate) async fn round(master: &Master, term: Term) {
-    let pilot = master.live().features.autopilot.pilot.clone();
+    let pilot = master.live().pilot();
     let silent = {
         let (moment, reports) = (master.moment(), master.reports());
         pilot.lock().to_probe(&moment.view(&reports))

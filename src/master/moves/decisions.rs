@@ -56,7 +56,11 @@ impl Decisions<'_> {
 
     fn step_of(&mut self, mv: &Move) -> Action {
         self.live.moves.progress(mv).memory.since.get_or_insert(self.moment.now);
-        self.view(mv, |view| view.action())
+        let lacks_target = self.live.moves.progress(mv).lacked_target == Some(mv.failures);
+        match self.view(mv, |view| view.action()) {
+            Action::Wait(reason, until) if lacks_target => Action::Wait(reason.for_room(), until),
+            action => action,
+        }
     }
 
     /// What can be done now besides the `busy` jobs, and when to look again if nothing happens.
@@ -68,6 +72,7 @@ impl Decisions<'_> {
         let (mut due, mut may_begin) = (Vec::new(), false);
         self.live.moves.moves.retain(|key, _| state.moves.contains_key(key));
         self.live.moves.leftovers.retain(|key, _| state.leftovers.contains_key(key));
+        self.live.moves.leftover_waits.retain(|key, _| state.leftovers.contains_key(key));
         self.live.moves.reopenings.retain(|(_, until)| now < *until);
         for (key, mv) in state.moves.iter().filter(|(key, _)| !busy.contains(&Job::Move(**key))) {
             match self.step_of(mv) {
@@ -85,12 +90,18 @@ impl Decisions<'_> {
                 until => waits(until),
             }
         }
-        for key in state.leftovers.keys() {
+        for (key, left) in &state.leftovers {
             let job = Job::Leftover(key.clone());
-            match (!busy.contains(&job)).then(|| self.leftover(key)).flatten() {
-                Some((_, leftover::Step::Wait(wait))) => waits(wait.until),
-                Some(_) => due.push(job),
-                None => {}
+            if busy.contains(&job) {
+                continue;
+            }
+            let known = *self.live.moves.known(key, now);
+            match leftover::step(left, &known, &self.situation(left, known.since)) {
+                Ok(_) => due.push(job),
+                Err((reason, until)) => {
+                    waits(until);
+                    self.live.moves.leftover_waits.insert(key.clone(), reason);
+                }
             }
         }
         (due, look_at)
@@ -98,7 +109,17 @@ impl Decisions<'_> {
 
     /// The partition's move, and its next step.
     pub fn next(&mut self, key: PartitionKey) -> Option<(Arc<Move>, Next)> {
-        self.action(key).map(|(mv, action)| (mv, action.into()))
+        self.take_action(key).map(|(mv, action)| (mv, action.into()))
+    }
+
+    /// [`Self::action`] for the executor: operators are shown its wait, or none.
+    pub(super) fn take_action(&mut self, key: PartitionKey) -> Option<(Arc<Move>, Action)> {
+        let (mv, action) = self.action(key)?;
+        self.live.moves.progress(&mv).set_wait(match &action {
+            Action::Wait(reason, until) => Some((reason.clone(), *until)),
+            _ => None,
+        });
+        Some((mv, action))
     }
 
     pub(super) fn action(&mut self, key: PartitionKey) -> Option<(Arc<Move>, Action)> {
@@ -241,6 +262,9 @@ impl Decisions<'_> {
                     changes.push((mv.clone(), change));
                 }
             }
+        }
+        for (mv, _) in changes.iter().filter(|it| matches!(it.1, MoveChange::Later { .. })) {
+            live.moves.progress(mv).lacked_target = Some(mv.failures + 1);
         }
         if changes.is_empty() {
             live.moves.full_until = Some(moment.now + limits::MOVES_LOOK_INTERVAL);

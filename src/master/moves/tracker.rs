@@ -19,6 +19,7 @@ use std::time::Duration;
 pub struct MoveTracker {
     pub(super) moves: BTreeMap<PartitionKey, MoveProgress>,
     pub(super) leftovers: BTreeMap<LeftoverKey, Known>,
+    pub(super) leftover_waits: BTreeMap<LeftoverKey, Reason>,
     /// No waiting decommission found room: try again at this time, or when a move has changed.
     pub(super) full_until: Option<Duration>,
     /// Meta nodes that are being emptied by a request.
@@ -36,6 +37,8 @@ pub(super) struct MoveProgress {
     phase: (Phase, u32),
     pub(super) memory: Memory,
     pub(super) attempt: Attempt,
+    /// The failures of the move after its last search for a target in vain.
+    pub(super) lacked_target: Option<u32>,
     /// With its text, which the released [`MoveTracker::waits_for`] lends.
     wait: Option<(Reason, Wait)>,
 }
@@ -77,6 +80,12 @@ impl Live {
     #[doc(hidden)]
     pub fn reason_of(&self, mv: &Move) -> Option<&Reason> {
         self.moves.wait(mv).map(|(reason, _)| reason)
+    }
+
+    /// The same for a leftover. It stays while a request is in flight.
+    #[doc(hidden)]
+    pub fn reason_of_leftover(&self, key: &LeftoverKey) -> Option<&Reason> {
+        self.moves.leftover_waits.get(key)
     }
 }
 

@@ -78,7 +78,12 @@ impl History {
 
     /// The partition's last move has failed or was cancelled too recently.
     pub fn backs_off(&self, key: PartitionKey, duty: Duty) -> bool {
-        self.partitions.get(&key).is_some_and(|(at, ending)| {
+        self.backoff_secs(key, duty) > 0
+    }
+
+    /// What is left of that pause.
+    pub fn backoff_secs(&self, key: PartitionKey, duty: Duty) -> u64 {
+        self.partitions.get(&key).map_or(0, |(at, ending)| {
             let pause = match ending {
                 Some(Ending::Done) => 0,
                 None => RETRY_SECS,
@@ -86,7 +91,7 @@ impl History {
                 Some(_) if duty <= Duty::Replicas => PAUSE_SECS,
                 Some(_) => HOUR_SECS,
             };
-            self.now.abs_diff(*at) < pause
+            pause.saturating_sub(self.now.abs_diff(*at))
         })
     }
 

@@ -7,7 +7,7 @@
 //! * `layout.rs`, `part.rs`: nodes, disks and partitions as they will be after the moves in flight.
 //! * `backlog.rs`: the partitions that need a move. `history.rs`: what recent moves rule out.
 //! * `planner.rs`: budgets. `correct.rs` works off the backlog, `level.rs` evens out bytes, `leaders.rs` leaders.
-//! * `status.rs`, `preview.rs`: what operators are shown.
+//! * `status.rs`, `reasons.rs`, `preview.rs`: what operators are shown.
 //!
 //! Invariant: no move forces a raft group unless [`Kept::heals_pairs`], and no node is removed. A round examines a bounded number of
 //! partitions.
@@ -24,6 +24,7 @@ mod outages;
 mod part;
 mod planner;
 mod preview;
+mod reasons;
 mod status;
 #[cfg(test)]
 mod tests;

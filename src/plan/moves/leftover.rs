@@ -7,6 +7,7 @@
 use super::{Wait, LATE_MAX};
 use crate::ids::Term;
 use crate::model::{Leftover, Move, PartitionKind, Phase};
+use crate::waits::Reason;
 use std::time::Duration;
 
 /// Pause after a failed request.
@@ -76,55 +77,57 @@ pub fn in_move(mv: Option<&Move>, addr: &str) -> bool {
 /// The next step. A leftover of this term without lost requests is settled by the first
 /// confirmation. Any other needs one after [`LATE_MAX`], and a report that the raft group lacks it.
 pub fn next(leftover: &Leftover, known: &Known, at: &Now) -> Step {
-    let wait = |why: &str, until| Step::Wait(Wait { why: why.to_owned(), until });
+    step(leftover, known, at).unwrap_or_else(|(reason, until)| Step::Wait(Wait::of(&reason, until)))
+}
+
+/// The same. The step is no wait.
+///
+/// # Errors
+/// It has to wait, at most until this time before it is looked at again.
+#[doc(hidden)]
+pub fn step(
+    leftover: &Leftover,
+    known: &Known,
+    at: &Now,
+) -> Result<Step, (Reason, Option<Duration>)> {
     if !at.registered {
-        return Step::End;
+        return Ok(Step::End);
     }
-    if at.is_host {
-        return wait("the node is a host of the partition again", None);
-    }
-    if at.in_move {
-        return wait("the partition's move will delete the replica", None);
+    if at.is_host || at.in_move {
+        return Err((Reason::LeftoverInUse, None));
     }
     let rests =
         known.failed_at.map(|failed| failed + ASK_AGAIN_AFTER).filter(|again| *again > at.now);
+    let retry = |why: &str| {
+        Err((Reason::Retry { secs: ASK_AGAIN_AFTER.as_secs(), why: why.to_owned() }, rests))
+    };
     if at.is_member == Some(true) {
         return match rests {
-            Some(again) => wait("the raft group has not removed the node yet", Some(again)),
-            None if at.can_expel => Step::Expel,
-            None => wait("the raft group has no leader to remove the node", None),
+            Some(_) => retry("the raft group has not removed the node yet"),
+            None if at.can_expel => Ok(Step::Expel),
+            None => Err((Reason::NoLeader, None)),
         };
     }
     let certain = leftover.term == at.term && !leftover.doubtful && known.lost.is_none();
     let over = known.lost.unwrap_or(known.since) + LATE_MAX;
     match known.confirmed {
-        Some(_) if certain => return Step::End,
-        Some(when) if when >= over && at.is_member.is_some() => return Step::End,
-        Some(when) if when >= over => {
-            return wait("no host has reported the raft members yet", None)
-        }
-        Some(_) if at.now < over => {
-            return wait("a packet from an earlier request may still be in flight", Some(over))
-        }
+        Some(_) if certain => return Ok(Step::End),
+        Some(when) if when >= over && at.is_member.is_some() => return Ok(Step::End),
+        Some(when) if when >= over => return Err((Reason::MembersUnknown, None)),
+        Some(_) if at.now < over => return Err((Reason::LatePacket, Some(over))),
         _ => {}
     }
     if leftover.may_copy && at.now < known.since + COPY_ENDS_WITHIN {
-        return wait(
-            "the last copy request may still be running",
-            Some(known.since + COPY_ENDS_WITHIN),
-        );
+        return Err((Reason::LateCopy, Some(known.since + COPY_ENDS_WITHIN)));
     }
     // Without a leader nobody knows whether it votes, and no command forces a meta group.
     if leftover.kind == PartitionKind::Meta && leftover.doubtful && at.is_member.is_none() {
-        return wait("no host has reported the raft members yet", None);
+        return Err((Reason::MembersUnknown, None));
     }
     if at.down {
-        return wait("the node is down", None);
+        return Err((Reason::LeftoverNodeDown, None));
     }
-    match rests {
-        Some(again) => wait("the node failed to delete the replica", Some(again)),
-        None => Step::Ask,
-    }
+    rests.map_or(Ok(Step::Ask), |_| retry("the node failed to delete the replica"))
 }
 
 #[cfg(test)]

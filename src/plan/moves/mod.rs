@@ -232,7 +232,7 @@ impl Memory {
     fn resting(&self, now: Duration) -> Option<Action> {
         let at = self.failed_at? + ASK_AGAIN_AFTER;
         let why = self.fault.as_ref().map(ApiError::to_string).unwrap_or_default();
-        (now < at).then(|| wait_until(Reason::Retry { why }, at))
+        (now < at).then(|| wait_until(Reason::Retry { secs: ASK_AGAIN_AFTER.as_secs(), why }, at))
     }
 
     /// Notes why a request failed, if it did.

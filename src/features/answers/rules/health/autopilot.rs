@@ -3,6 +3,7 @@
 use super::{Cases, Problem, Severity};
 use crate::model::{Autopilot, Brake, Duty, DutyMode};
 use crate::plan::autopilot::{explain, Progress, Status};
+use crate::plan::waits::Reason;
 use crate::view::units::count;
 
 pub(super) fn problems(record: &Autopilot, status: &Status) -> [Option<Problem>; 3] {
@@ -61,7 +62,7 @@ pub(super) fn notes(record: &Autopilot, status: &Status) -> Vec<String> {
                 count(it.next.len(), "move"),
                 it.next.first()?.cause.text()
             )),
-            (DutyMode::On, Some(brake)) if has_work && brake != Brake::Hold => Some(format!("{name} is held: {}", explain(brake))),
+            (DutyMode::On, Some(brake)) if has_work && brake != Brake::Hold => Some(Reason::DutyHeld { duty: *duty, brake }.to_string()),
             _ => (it.running > 0).then(|| format!("{name} has {} in flight", count(it.running, "move"))),
         }
     };
