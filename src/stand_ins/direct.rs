@@ -3,9 +3,10 @@
 
 use super::fleet::{Fleet, Kind, Mishap, Node, Part, State};
 use super::replica::Entry;
-use super::report::{leads, DISKS};
+use super::report::{heartbeat, leads, memory, DISKS};
+use crate::go::json;
 use crate::ids::PartitionId;
-use crate::limits::GIB;
+
 use crate::wire::peer::Peer;
 use crate::wire::report::{
     DataNodeHeartbeatResponse, DataPartitionReport, MetaNodeHeartbeatResponse, MetaPartitionReport,
@@ -118,6 +119,15 @@ impl Fleet {
         state.now = now;
         state.pass_time(addr);
         let node = state.nodes.iter().find(|node| node.view.addr == addr)?;
+        if !node.over.is_empty() || !node.over_part.is_empty() {
+            // False members are JSON.
+            let kind = node.view.kind;
+            let text = String::from_utf8(heartbeat(&mut state, addr)?).ok()?;
+            return Some(match kind {
+                Kind::Data => Heartbeat::Data(json::from_str(&text).ok()?),
+                Kind::Meta => Heartbeat::Meta(json::from_str(&text).ok()?),
+            });
+        }
         Some(match node.view.kind {
             Kind::Data => Heartbeat::Data(Box::new(of_data_node(&state, node))),
             Kind::Meta => Heartbeat::Meta(Box::new(of_meta_node(&state, node))),
@@ -168,8 +178,8 @@ fn of_meta_node(state: &State, node: &Node) -> MetaNodeHeartbeatResponse {
     };
     MetaNodeHeartbeatResponse {
         zone_name: node.view.zone.clone(),
-        total: 64 * GIB,
-        used: GIB,
+        total: memory(node).0,
+        used: memory(node).1,
         meta_partition_reports: node.view.parts.iter().map(replica).collect(),
         status: 1,
         ..Default::default()

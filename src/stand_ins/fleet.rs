@@ -195,6 +195,8 @@ pub(super) struct Node {
     silence: i64,
     /// See [`Fleet::resize`].
     pub capacity: Option<u64>,
+    /// See [`Fleet::occupy`].
+    pub occupied: [u64; 2],
     /// What it said.
     pub orders: Arc<Value>,
     /// How many a meta node has had.
@@ -231,6 +233,10 @@ pub(super) struct State {
     pub repairs: bool,
     /// See [`Fleet::vary`].
     pub varies: bool,
+    /// See [`Fleet::weigh`].
+    pub weights: Option<(u64, u64)>,
+    /// See [`Fleet::rot`].
+    pub rotted: BTreeSet<u64>,
     /// See [`Fleet::use_large_repair_blocks`].
     pub has_large_repair_blocks: bool,
     /// The leaders that partitions were told to have.
@@ -732,6 +738,7 @@ impl Node {
             heard: 0,
             silence: 0,
             capacity: None,
+            occupied: [0; 2],
             orders: Arc::default(),
             down_since: 0,
             is_cut_off: false,

@@ -25,6 +25,7 @@ mod power;
 mod replica;
 mod report;
 mod serve;
+mod sites;
 mod task;
 mod v3_6;
 mod writes;

@@ -169,8 +169,9 @@ pub(super) fn leads(state: &State, node: &Node, pid: u64, part: &Part) -> bool {
 impl State {
     /// The bytes in a data partition, and whether it takes no more files.
     pub(super) fn usage(&self, pid: u64) -> (u64, bool) {
+        let factor = self.weights.map_or(1, |(factor, last)| if pid <= last { factor } else { 0 });
         match self.varies {
-            true => ((pid * 211 % 900) << 20, pid % 11 == 0),
+            true => ((pid * 211 % 900 * factor) << 20, pid % 11 == 0),
             false => (GIB, false),
         }
     }
@@ -179,16 +180,17 @@ impl State {
     pub(super) fn space(&self, node: &Node) -> (u64, u64) {
         let size = if self.varies { 1 + node.view.id % 3 } else { 1 };
         let total = DATA_NODE_BYTES * (size + node.view.parts.len() as u64 / REPLICAS_OF_A_NODE);
-        let used = node.view.parts.keys().map(|pid| self.usage(*pid).0).sum();
+        let used = node.view.parts.keys().map(|pid| self.usage(*pid).0).chain(node.occupied).sum();
         (node.capacity.unwrap_or(total).max(used), used)
     }
 
     pub(super) fn disks(&self, node: &Node) -> [DiskStat; 2] {
         let total = self.space(node).0 / 2;
-        DISKS.map(|path| {
+        [0, 1].map(|n| {
+            let path = DISKS[n];
             let here =
                 node.view.parts.iter().filter(|(_, it)| node.capacity.is_some() && it.disk == path);
-            let used: u64 = here.map(|(pid, _)| self.usage(*pid).0).sum();
+            let used = here.map(|(pid, _)| self.usage(*pid).0).sum::<u64>() + node.occupied[n];
             DiskStat {
                 status: 2,
                 disk_path: path.to_owned(),
@@ -247,9 +249,15 @@ fn data_partition<'a>(
     }
 }
 
+/// The memory of a meta node, and what it uses of it.
+pub(super) fn memory(node: &Node) -> (u64, u64) {
+    (64 * GIB, GIB + node.occupied.iter().sum::<u64>().min(63 * GIB))
+}
+
 fn meta(node: &Node) -> Value {
+    let (total, used) = memory(node);
     json!({
-        "ZoneName": node.view.zone, "Total": 64 * GIB, "Used": GIB, "NodeMemTotal": 64 * GIB, "NodeMemUsed": 2 * GIB, "Status": 1,
+        "ZoneName": node.view.zone, "Total": total, "Used": used, "NodeMemTotal": 64 * GIB, "NodeMemUsed": 2 * GIB, "Status": 1,
         "Result": "", "cpuUtil": 1.5, "ReceivedForbidWriteOpOfProtoVer0": false,
     })
 }

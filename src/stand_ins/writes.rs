@@ -114,6 +114,38 @@ impl Fleet {
         }
     }
 
+    /// The disk inverts a byte of an intact replica. Copies spread it, until [`Self::mend`].
+    #[doc(hidden)]
+    pub fn rot(&self, addr: &str, pid: u64) {
+        if self.is_intact(addr, pid) && self.lock().rotted.insert(pid) {
+            self.damage(addr, pid, FIRST_EXTENT, Damage::Rot(0));
+        }
+    }
+
+    #[doc(hidden)]
+    pub fn has_rotted(&self, pid: u64) -> bool {
+        self.lock().rotted.contains(&pid)
+    }
+
+    /// Gives the bytes that [`Self::rot`] has inverted their acknowledged values, on every replica.
+    #[doc(hidden)]
+    pub fn mend(&self) {
+        let state = &mut *self.lock();
+        for pid in &state.rotted {
+            let right =
+                state.groups.get(pid).and_then(|it| it.acknowledged.get(&FIRST_EXTENT)?.read(0..1));
+            for replica in state.nodes.iter_mut().filter_map(|node| node.replicas.get_mut(pid)) {
+                let file = replica.extents.get_mut(&FIRST_EXTENT).zip(right);
+                if let Some((file, right)) =
+                    file.filter(|(it, right)| it.read(0..1).is_some_and(|it| it != *right))
+                {
+                    file.overwrite(0, right);
+                    replica.was_damaged = true;
+                }
+            }
+        }
+    }
+
     /// The nodes' own repair: a replica gets an extent that it lacks from another one.
     pub fn copy_extent(&self, [from, to]: [&str; 2], pid: u64, extent: u64) {
         let mut state = self.lock();

@@ -1,0 +1,63 @@
+//! Where nodes stand and how full they are, for the simulation's random worlds.
+
+use super::fleet::{Fleet, Kind};
+use super::report;
+use crate::wire::report::DiskStat;
+
+#[doc(hidden)]
+impl Fleet {
+    /// Gives a node that has not started yet another address.
+    pub fn relocate(&self, addr: &str, to: &str) {
+        self.lock().node(addr).into_iter().for_each(|node| to.clone_into(&mut node.view.addr));
+    }
+
+    /// The data partitions up to `last` are `factor` times as large. Later ones are empty.
+    pub fn weigh(&self, factor: u64, last: u64) {
+        self.lock().weights = Some((factor, last));
+    }
+
+    /// Something else takes these bytes of a data node's disks, or their sum of a meta node's memory.
+    pub fn occupy(&self, addr: &str, bytes: [u64; 2]) {
+        self.lock().node(addr).into_iter().for_each(|node| node.occupied = bytes);
+    }
+
+    /// The true figures of a data node's disks. A meta node has one entry, for its memory.
+    pub fn disks(&self, addr: &str) -> Vec<DiskStat> {
+        let state = self.lock();
+        let Some(node) = state.nodes.iter().find(|it| it.view.addr == addr) else {
+            return Vec::new();
+        };
+        let (total, used) = report::memory(node);
+        match node.view.kind {
+            Kind::Data => state.disks(node).into(),
+            Kind::Meta => {
+                vec![DiskStat { total, used, available: total - used, ..DiskStat::default() }]
+            }
+        }
+    }
+
+    /// Changes when the node restarts, or its space changes other than by replicas. `None` while it cannot
+    /// report the truth.
+    pub fn epoch(&self, addr: &str) -> Option<(i64, Option<u64>, [u64; 2])> {
+        let mut state = self.lock();
+        let node = state.node(addr)?;
+        let is_true = node.over.is_empty() && node.over_part.values().all(|it| it.is_empty());
+        (is_true && node.view.up && !node.is_cut_off && !node.is_loading).then_some((
+            node.started,
+            node.capacity,
+            node.occupied,
+        ))
+    }
+
+    /// Whether the node runs and has this replica.
+    pub fn serves(&self, addr: &str, pid: u64) -> bool {
+        self.lock()
+            .node(addr)
+            .is_some_and(|node| node.view.up && node.view.parts.contains_key(&pid))
+    }
+
+    /// What the node would respond to a heartbeat, as JSON.
+    pub fn report_of(&self, addr: &str) -> Option<Vec<u8>> {
+        report::heartbeat(&mut self.lock(), addr)
+    }
+}
