@@ -155,6 +155,7 @@ const MACHINES: &[Mutant] = &[
 const CLOCKS: &[Mutant] = &[
     Mutant { name: "a jump of the clock ends a delay", caught_by: "G7" },
     Mutant { name: "rounds go by the wall clock", caught_by: "L1" },
+    Mutant { name: "recent moves go by the wall clock", caught_by: "T4" },
 ];
 
 const DAMAGE: &[Mutant] = &[
@@ -193,7 +194,7 @@ const AUTOPILOT: &[Mutant] = &[
     Mutant { name: "a node is given up at once", caught_by: "P3" },
     Mutant { name: "moves in flight take no budget", caught_by: "P5" },
     Mutant { name: "nodes that fail together are given up", caught_by: "O10" },
-    Mutant { name: "new partitions ignore racks", caught_by: "O4" },
+    Mutant { name: "new partitions ignore racks", caught_by: "G11" },
     Mutant { name: "a drain succeeds with replicas left", caught_by: "O1" },
     Mutant { name: "a rotten majority is right", caught_by: "O2" },
     Mutant { name: "ok-to-stop counts an unverified replica", caught_by: "O11" },
@@ -203,7 +204,7 @@ const AUTOPILOT: &[Mutant] = &[
     Mutant { name: "an absence is damage", caught_by: "T10" },
     Mutant { name: "an uncertain version is removed", caught_by: "O2" },
     Mutant { name: "clients read a condemned replica", caught_by: "O2" },
-    Mutant { name: "a queued move holds up healing", caught_by: "P10 or O10" },
+    Mutant { name: "a queued move holds up healing", caught_by: "L5 or O10" },
     Mutant { name: "a copy is on disk at once", caught_by: "T6 or O11" },
     Mutant { name: "a replica returns to its node at once", caught_by: "O11" },
     Mutant { name: "a slow copy is ordered again", caught_by: "O11" },

@@ -8,6 +8,7 @@ use crate::master::moves::members::ask_each;
 use crate::master::replica::Replicas;
 use crate::master::Master;
 use crate::model::{DataPartition, PartitionKind};
+use crate::mutants::mutant;
 use crate::plan::copies::{ended_within, hides_replica, VIEWS_RENEWED_SECS};
 use crate::plan::data_partition::leader;
 use crate::plan::moves::{Answer, LATE_MAX};
@@ -20,6 +21,9 @@ use futures::FutureExt;
 use std::collections::BTreeSet;
 use std::future::Future;
 use std::time::Duration;
+
+/// So many moves count as recent whenever they have ended: the wall clock may have jumped.
+const NEWEST_MOVES: usize = 64;
 
 /// Clears the flag, unless it is still needed.
 pub(crate) async fn end_repairing(master: &Master, id: PartitionId) {
@@ -109,7 +113,12 @@ pub(crate) async fn setting_flag(
 /// Also removes the members that such a move left with a replica that was down.
 pub(crate) async fn settle_moved_partitions(master: &Master, term: Term) {
     let (state, wall) = (master.state(), master.env.wall().secs());
-    let ended = ended_within(&state, 3 * VIEWS_RENEWED_SECS, wall).map(|past| past.partition);
+    let newest = state.past_moves.values().rev().take(NEWEST_MOVES).map(|past| &**past);
+    let newest = newest.filter(|past| {
+        past.kind == PartitionKind::Data && !mutant!("recent moves go by the wall clock")
+    });
+    let ended =
+        ended_within(&state, 3 * VIEWS_RENEWED_SECS, wall).chain(newest).map(|past| past.partition);
     let moving =
         state.moves.keys().filter(|(kind, _)| *kind == PartitionKind::Data).map(|(_, id)| *id);
     let ids: BTreeSet<PartitionId> = ended.chain(moving).collect();
