@@ -2,14 +2,34 @@
 //! `simulation`, which no release has, reaching one does nothing.
 
 macro_rules! marks {
-    ($($(#[$doc:meta])* $name:ident,)*) => {
+    ($($(#[$doc:meta])* $name:ident,)* ; $($(#[$later_doc:meta])* $later:ident,)*) => {
         /// A rare branch.
+        #[doc(hidden)]
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         #[cfg_attr(feature = "simulation", derive(serde::Serialize, serde::Deserialize))]
-        pub enum Mark { $($(#[$doc])* $name,)* }
+        pub enum Branch {
+            $($(#[$doc])* $name,)*
+            $($(#[$later_doc])* $later,)*
+        }
+
+        impl Branch {
+            pub const ALL: &[Self] = &[$(Self::$name,)* $(Self::$later,)*];
+        }
+
+        /// The branches of release 857264c. It cannot grow, so the master no longer uses it.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+        #[cfg_attr(feature = "simulation", derive(serde::Serialize, serde::Deserialize))]
+        pub enum Mark {
+            $($(#[$doc])* $name,)*
+        }
 
         impl Mark {
             pub const ALL: &[Mark] = &[$(Mark::$name),*];
+
+            /// The program has taken this branch.
+            pub fn reach(self) {
+                Branch::ALL[self as usize].reach();
+            }
         }
     };
 }
@@ -89,15 +109,32 @@ marks! {
     MemberForgotten,
     /// A raft group was asked to remove a member that is no host.
     LeftoverExpelled,
+    ;
+    /// The autopilot is about to commit that a node is lost.
+    NodeLost,
+    /// It is about to commit new moves.
+    MovesProposed,
+    /// The scrubber is about to store findings.
+    DamageFound,
+    /// It is about to start the repair of a replica.
+    RepairOrdered,
+    /// A drain has queued its moves, and is not recorded as running yet.
+    DrainQueued,
+    /// A drained node is about to be removed.
+    NodeDrained,
+    /// Adoption has stored nodes and volumes, but not yet their partitions.
+    AdoptionHalfway,
+    /// It is about to end.
+    AdoptionEnds,
 }
 
 #[cfg(feature = "simulation")]
-type Listener = Option<Box<dyn Fn(Mark)>>;
+type Listener = Option<Box<dyn Fn(Branch)>>;
 
 #[cfg(feature = "simulation")]
 thread_local!(static LISTENER: std::cell::RefCell<Listener> = const { std::cell::RefCell::new(None) });
 
-impl Mark {
+impl Branch {
     /// The program has taken this branch.
     #[inline(always)]
     pub fn reach(self) {
@@ -106,8 +143,15 @@ impl Mark {
     }
 }
 
-/// Calls `listener` for each mark that this thread reaches. The program may hold its locks then.
+/// Calls `listener` for each branch that this thread reaches. The program may hold its locks then.
+#[cfg(feature = "simulation")]
+#[doc(hidden)]
+pub fn follow(listener: impl Fn(Branch) + 'static) {
+    LISTENER.set(Some(Box::new(listener)));
+}
+
+/// The same for those that are a [`Mark`].
 #[cfg(feature = "simulation")]
 pub fn listen(listener: impl Fn(Mark) + 'static) {
-    LISTENER.set(Some(Box::new(listener)));
+    follow(move |branch| Mark::ALL.get(branch as usize).copied().into_iter().for_each(&listener));
 }

@@ -9,6 +9,7 @@ pub use search::{has_asked_for, has_called, search};
 
 use super::Master;
 use crate::limits;
+use crate::marks::Branch;
 use crate::master::heartbeat::send_heartbeat_now;
 use crate::master::leaders::ask_to_lead;
 use crate::master::register::adopt_node;
@@ -84,6 +85,7 @@ async fn take(master: &Master, steps: &[Step], hdd: &BTreeSet<String>) -> Result
             Step::Change { .. } | Step::New { .. } | Step::TakeBack { .. } => {}
         }
     }
+    Branch::AdoptionHalfway.reach();
     partitions::take(master, steps).await
 }
 
@@ -97,6 +99,7 @@ pub async fn end(master: &Master) -> Result<(), ApiError> {
 
 async fn finish(master: &Master, has_gaps: bool) -> Result<(), ApiError> {
     survey::raise_counters(master).await?;
+    Branch::AdoptionEnds.reach();
     let ended = master.commit("end restore", |_, txn| {
         txn.delete::<Restored>(&Key::Restored.to_string());
         txn.put(Survey { has_gaps, ..Survey::default() });

@@ -10,7 +10,7 @@ use crate::env::{Mono, TaskHandle};
 use crate::features::hooks;
 use crate::ids::Term;
 use crate::limits;
-use crate::marks::Mark;
+use crate::marks::Branch;
 use crate::master::adoption::survey::survey_nodes;
 use crate::master::checks::{
     change_inode_ranges, check_data_partitions, check_meta_partitions,
@@ -122,7 +122,7 @@ impl Master {
             };
             // A task panicked: another master takes over, or this one restarts its tasks.
             if let Some(task) = lost.filter(|_| !mutant!("a task that panics is not missed")) {
-                Mark::TaskPanicked.reach();
+                Branch::TaskPanicked.reach();
                 tracing::error!(task, "leader task panicked: handing over leadership");
                 let now = self.env.now();
                 if handed_over.is_none_or(|at| now.since(at) > HANDOVER_AFTER_PANIC_INTERVAL) {
@@ -248,7 +248,7 @@ impl Drop for Lasting {
 
 impl LeaderTasks {
     async fn begin(master: &Arc<Master>, role: &Role) -> Option<Self> {
-        Mark::TermBegins.reach();
+        Branch::TermBegins.reach();
         tracing::info!(term = role.term.0, "this master is now the leader");
         let before =
             std::mem::replace(&mut *master.live(), Live::new(&master.state(), master.env.now()));
@@ -294,7 +294,7 @@ impl LeaderTasks {
     }
 
     async fn end(self, master: &Master) {
-        Mark::TermEnds.reach();
+        Branch::TermEnds.reach();
         tracing::info!(term = self.term.0, "this master is no longer the leader");
         for task in &self.tasks {
             task.abort();

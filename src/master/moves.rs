@@ -65,7 +65,7 @@ use super::Master;
 use crate::env::Mono;
 use crate::ids::{PartitionId, Term};
 use crate::limits;
-use crate::marks::Mark;
+use crate::marks::Branch;
 use crate::model::{Move, PartitionKey, PartitionKind};
 use crate::plan::moves::{leftover, Action, AfterAnswer, Ask};
 use decisions::{Decisions, Job};
@@ -196,7 +196,7 @@ async fn ask_and_change(master: &Master, mv: &Move, ask: Ask, term: Term) -> boo
             let recorded = change_move(master, mv, change, term).await;
             if !recorded {
                 // The node may have done it, but the records do not say so.
-                Mark::StepNotCommitted.reach();
+                Branch::StepNotCommitted.reach();
                 decide(master, term, |it| it.doubt(mv));
             }
             recorded

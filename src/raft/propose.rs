@@ -8,7 +8,7 @@ use super::handle::Request;
 use super::{Change, Refusal};
 use crate::env::Mono;
 use crate::limits;
-use crate::marks::Mark;
+use crate::marks::Branch;
 use prost::Message as _;
 use raft::eraftpb::{self, EntryType, MessageType};
 use tokio::sync::OwnedSemaphorePermit;
@@ -114,7 +114,7 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
         for Proposal { command, guess, reply, room } in std::mem::take(&mut self.proposals) {
             if guess.as_ref().is_some_and(|guess| !guess.admits(term, next + entries.len() as u64))
             {
-                Mark::ProposalDisplaced.reach();
+                Branch::ProposalDisplaced.reach();
                 reply.fail(Refusal::Displaced.into());
                 continue;
             }

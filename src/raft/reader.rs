@@ -13,7 +13,7 @@ use super::{Member, Membership, Raft, Refusal};
 use crate::env::{Env, Mono, Stream};
 use crate::ids::{Index, MasterId};
 use crate::limits;
-use crate::marks::Mark;
+use crate::marks::Branch;
 use crate::mutants::mutant;
 use futures::stream::{FuturesUnordered, StreamExt};
 use std::future::Future;
@@ -90,7 +90,7 @@ async fn run<O>(shared: &Shared<O>, mut reads: gathering::Receiver<Read>) {
             if quorum.serve(shared, &mut reads).await.is_some() {
                 continue;
             }
-            Mark::ReadRoundFailed.reach();
+            Branch::ReadRoundFailed.reach();
         }
         declining(&mut reads, shared.env.sleep(RECONNECT_AFTER)).await;
         reads.wait_for(1).await;

@@ -11,7 +11,7 @@ use crate::env::storage::Pair;
 use crate::env::{Batch, Durability, StoreError};
 use crate::ids::{Index, MasterId, Term};
 use crate::limits;
-use crate::marks::Mark;
+use crate::marks::Branch;
 use crate::mutants::mutant;
 use raft::eraftpb::{self, EntryType, Message, MessageType, SnapshotMetadata};
 use raft::{SnapshotStatus, StateRole, Storage};
@@ -210,7 +210,7 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
                 )));
             }
         }
-        Mark::MembershipChanged.reach();
+        Branch::MembershipChanged.reach();
         tracing::info!("master membership changed: {change:?}");
         let gone = !membership.members.contains_key(&self.options.id);
         self.set_membership(membership);
@@ -255,7 +255,7 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
         for waiter in self.waiters.drain(..) {
             waiter.reply.fail(ProposeError::Unknown);
         }
-        Mark::SnapshotInstalled.reach();
+        Branch::SnapshotInstalled.reach();
         tracing::info!(index = point.index, term = point.term, "this master installed a snapshot");
         self.set_membership(membership);
         Ok(())
@@ -316,7 +316,7 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
             self.outgoing.failed.push(to);
             return;
         };
-        Mark::SnapshotSending.reach();
+        Branch::SnapshotSending.reach();
         tracing::info!(to = to.0, index, pairs = pairs.len(), "sending a snapshot to a master");
         let (env, port) = (self.env.clone(), self.options.replica_port);
         let sending = Sending { to, arrived: false, events: self.events.clone() };
@@ -324,7 +324,7 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
             let mut sending = sending;
             let sent = super::snapshot::send(&env, &addr, port, envelope, &pairs).await;
             if let Err(e) = &sent {
-                Mark::SnapshotFailed.reach();
+                Branch::SnapshotFailed.reach();
                 tracing::warn!(to = to.0, index, "failed to send a snapshot to a master: {e}");
             }
             sending.arrived = sent.is_ok();

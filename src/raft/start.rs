@@ -12,7 +12,7 @@ use super::{Entry, Member, Membership, Options, Payload, Role, StateMachine, Sta
 use crate::env::{Batch, Durability, Env, Purpose, Store, StoreError};
 use crate::ids::{Index, Term};
 use crate::limits;
-use crate::marks::Mark;
+use crate::marks::Branch;
 use crate::mutants::mutant;
 use parking_lot::Mutex;
 use raft::eraftpb::HardState;
@@ -169,7 +169,7 @@ async fn examine<M: StateMachine>(
     let membership = members(log, machine);
     let mut batch = Batch::default();
     if let Some(point) = log.installing() {
-        Mark::InstallInterrupted.reach();
+        Branch::InstallInterrupted.reach();
         match membership {
             Some(_) if point.index == applied => log.stage_base(&mut batch, point),
             _ => log.stage_not_installed(&mut batch),

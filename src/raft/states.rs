@@ -5,7 +5,7 @@ use super::driver::Driver;
 use super::message::Envelope;
 use crate::env::Mono;
 use crate::ids::MasterId;
-use crate::marks::Mark;
+use crate::marks::Branch;
 use std::collections::BTreeMap;
 
 /// What is known of the masters' states.
@@ -67,7 +67,7 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
 
     fn distrust(&mut self, index: u64) {
         self.states.distrusted.get_or_insert_with(|| {
-            Mark::StateDistrusted.reach();
+            Branch::StateDistrusted.reach();
             format!("this master's state has diverged from the majority at index {index}")
         });
     }

@@ -9,7 +9,7 @@ use crate::api::client::{Client, ClientError};
 use crate::api::reply::Reply;
 use crate::env::Env;
 use crate::limits;
-use crate::marks::Mark;
+use crate::marks::Branch;
 use axum::body::Body;
 use axum::response::Response;
 use http::header::{CONNECTION, TE, TRAILER, TRANSFER_ENCODING, UPGRADE};
@@ -115,7 +115,7 @@ pub async fn pass_on(
             Ok(response)
         }
         Err(error) => {
-            Mark::ForwardFailed.reach();
+            Branch::ForwardFailed.reach();
             tracing::warn!(leader, %error, "failed to forward a request to the leader");
             Err(match error {
                 ClientError::Connect { .. } => Unanswered::NothingDone,

@@ -6,7 +6,7 @@
 //! it.
 
 use crate::limits;
-use crate::marks::Mark;
+use crate::marks::Branch;
 use crate::master::speculative::Prepared;
 use crate::master::Master;
 use crate::master::{audit, caller, setting_history};
@@ -107,7 +107,7 @@ impl Master {
                 Prepared::Sent(sent, under_way) => (sent.outcome(&self.env, deadline), under_way),
                 Prepared::NotSent(why) => return self.not_committed(actor, &why),
                 Prepared::Unsure(number) => {
-                    Mark::CommitUnsure.reach();
+                    Branch::CommitUnsure.reach();
                     drop(turn);
                     if self.env.until(deadline, self.speculative.decided(number)).await.is_err() {
                         break;
@@ -142,7 +142,7 @@ impl Master {
                     return Ok(())
                 }
                 Ok((_, Outcome::Conflict { key })) => {
-                    Mark::CommitConflicts.reach();
+                    Branch::CommitConflicts.reach();
                     tracing::debug!(actor, key, "retrying transaction after a conflict");
                     conflicts += 1;
                 }
@@ -172,7 +172,7 @@ impl Master {
             }
             ProposeError::Unknown if mutant!("unknown outcome answered as done") => Ok(()),
             ProposeError::Unknown => {
-                Mark::CommitUnknown.reach();
+                Branch::CommitUnknown.reach();
                 tracing::warn!(actor, "transaction outcome unknown: it may have been committed");
                 Err(errors::PERSISTENCE_BY_RAFT
                     .more("the change may have been applied: check the outcome before retrying"))

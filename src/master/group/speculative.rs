@@ -7,7 +7,7 @@
 
 use super::open_entry::OpenEntry;
 use crate::ids::Index;
-use crate::marks::Mark;
+use crate::marks::Branch;
 use crate::raft::{Course, Draft, Guess, ProposeError};
 use crate::state::{Command, Expect, State};
 use crate::wire::reply::ApiError;
@@ -172,7 +172,7 @@ impl<P: Clone> Line<P> {
             self.state = self.state.take().and_then(amend);
             self.state.is_some()
         })?;
-        Mark::CommitMerged.reach();
+        Branch::CommitMerged.reach();
         Ok(proposed.clone())
     }
 

@@ -5,7 +5,7 @@ use super::{LeftoverKey, MetaMove};
 use crate::env::Mono;
 use crate::ids::{NodeId, PartitionId, Term};
 use crate::limits;
-use crate::marks::Mark;
+use crate::marks::Branch;
 use crate::master::live::Live;
 use crate::model::{InternedList, Leftover, Move, PartitionKey, PartitionKind, PartitionStatus};
 use crate::plan::cluster::{Cluster, Moment};
@@ -131,7 +131,7 @@ impl Decisions<'_> {
     /// What follows from the answer to a request.
     pub fn answered(&mut self, mv: &Move, ask: &Ask, answer: Answer) -> AfterAnswer {
         if matches!(answer, Answer::Unknown(_)) {
-            Mark::AnswerLost.reach();
+            Branch::AnswerLost.reach();
         }
         let (memory, now) = (&mut self.live.moves.progress(mv).memory, self.moment.now);
         (memory.asked_at, memory.asked) = (Some(now), memory.asked + 1);
@@ -161,7 +161,7 @@ impl Decisions<'_> {
         effect: &Effect,
         peers_before: &InternedList<Peer>,
     ) {
-        mark_of(change).into_iter().for_each(Mark::reach);
+        mark_of(change).into_iter().for_each(Branch::reach);
         let (live, now) = (&mut *self.live, self.moment.now);
         live.moves.full_until = None;
         if mv.kind == PartitionKind::Meta {
@@ -358,7 +358,7 @@ impl Decisions<'_> {
     /// Notes the answer to an expulsion. The next reports say whether the member was removed. By force,
     /// one host may agree and another one do it late.
     pub fn expelled(&mut self, left: &Leftover, force: bool, answer: &Answer) {
-        Mark::LeftoverExpelled.reach();
+        Branch::LeftoverExpelled.reach();
         let now = Some(self.moment.now);
         let known = self.known(left);
         known.failed_at = now;
@@ -392,18 +392,18 @@ fn newcomer(change: &MoveChange) -> Option<&Peer> {
     }
 }
 
-fn mark_of(change: &MoveChange) -> Option<Mark> {
+fn mark_of(change: &MoveChange) -> Option<Branch> {
     Some(match change {
-        MoveChange::Joined => Mark::MemberJoined,
-        MoveChange::Created { .. } => Mark::ReplicaCreated,
-        MoveChange::Primed { .. } => Mark::ReplicaPrimed,
-        MoveChange::Copied { .. } => Mark::ReplicaCopied,
-        MoveChange::Verified { .. } => Mark::ReplicaVerified,
-        MoveChange::Left => Mark::MemberLeft,
-        MoveChange::RepairedFrom { .. } => Mark::SourceChanged,
-        MoveChange::Retract { .. } | MoveChange::Reject { .. } => Mark::RollbackBegun,
-        MoveChange::Retracted => Mark::RollbackDone,
-        MoveChange::Restart => Mark::MoveRestarted,
+        MoveChange::Joined => Branch::MemberJoined,
+        MoveChange::Created { .. } => Branch::ReplicaCreated,
+        MoveChange::Primed { .. } => Branch::ReplicaPrimed,
+        MoveChange::Copied { .. } => Branch::ReplicaCopied,
+        MoveChange::Verified { .. } => Branch::ReplicaVerified,
+        MoveChange::Left => Branch::MemberLeft,
+        MoveChange::RepairedFrom { .. } => Branch::SourceChanged,
+        MoveChange::Retract { .. } | MoveChange::Reject { .. } => Branch::RollbackBegun,
+        MoveChange::Retracted => Branch::RollbackDone,
+        MoveChange::Restart => Branch::MoveRestarted,
         _ => return None,
     })
 }

@@ -10,6 +10,7 @@ use super::nodes::poll_nodes;
 use super::replicas::is_moving;
 use crate::ids::{PartitionId, Term};
 use crate::limits;
+use crate::marks::Branch;
 use crate::master::Master;
 use crate::model::{DecommissionDisk, DecommissionStatus, IgnoredPartition, PartitionKind};
 use crate::plan::maintenance::maintained;
@@ -103,6 +104,7 @@ async fn start(master: &Master, key: &DiskKey, term: Term) -> Result<(), ApiErro
     for batch in ids.chunks(limits::records_per_commit_max() / 2) {
         skipped.extend(queue_moves(master, disk, batch, term).await?);
     }
+    Branch::DrainQueued.reach();
     let wall = master.env.wall().secs();
     let done =
         record(master, "disk runs", |txn| disk::start(txn, disk, ids.len(), &skipped, wall)).await;

@@ -1,7 +1,7 @@
 //! Changes the members of a partition's raft group: which hosts are asked in which order, and what their
 //! answers mean together. The daemon and the simulation of moves each supply a [`Group`].
 
-use crate::marks::Mark;
+use crate::marks::Branch;
 use crate::plan::moves::Answer;
 use crate::wire::peer::Peer;
 use crate::wire::reply::ApiError;
@@ -59,7 +59,7 @@ pub async fn forget(group: &impl Group, via: &[String], peer: &Peer) -> Answer {
 }
 
 async fn force_each(group: &impl Group, via: &[String], peer: &Peer) -> Vec<Answer> {
-    Mark::ForcedRemoval.reach();
+    Branch::ForcedRemoval.reach();
     let alone = |host| ask_each(group, host, |host| group.remove(host, peer, true));
     join_all(via.chunks(1).map(alone)).await
 }

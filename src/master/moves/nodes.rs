@@ -2,6 +2,7 @@
 
 use super::disks::{cancel_disk, pause_disk};
 use crate::ids::{PartitionId, Term};
+use crate::marks::Branch;
 use crate::master::Master;
 use crate::model::{DataNode, DecommissionStatus, PartitionKind};
 use crate::plan::moves::disks::{is_given_up, Tally};
@@ -75,6 +76,7 @@ async fn finish(
 }
 
 async fn remove(master: &Master, node: &DataNode, given_up: bool) -> Result<(), ApiError> {
+    Branch::NodeDrained.reach();
     if master.commit("remove data node", |_, txn| Ok(node::remove(txn, node, given_up))).await? {
         tracing::info!(node = node.addr.as_str(), "empty data node removed from the cluster");
         let mut live = master.live();

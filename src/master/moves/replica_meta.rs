@@ -5,7 +5,7 @@ use super::requests::Requests;
 use crate::env::Purpose;
 use crate::ids::{PartitionId, Term};
 use crate::limits;
-use crate::marks::Mark;
+use crate::marks::Branch;
 use crate::master::cleanup::still_leads;
 use crate::master::version::require_verification;
 use crate::master::Master;
@@ -89,7 +89,7 @@ pub fn forgotten_members(
             !cluster.state.leftovers.contains_key(&(PartitionKind::Data, *id, addr.clone()))
         })
         .take(limits::moves_at_a_time())
-        .inspect(|_| Mark::MemberForgotten.reach())
+        .inspect(|_| Branch::MemberForgotten.reach())
         .collect()
 }
 

@@ -3,7 +3,7 @@
 use super::extents::{bytes_up_to, extents};
 use super::tracker::Attempt;
 use crate::go;
-use crate::marks::Mark;
+use crate::marks::Branch;
 use crate::master::cleanup::still_leads;
 use crate::master::replica::{on, Replicas};
 use crate::master::Master;
@@ -113,7 +113,7 @@ impl<'a> Target<'a> {
     /// replica then waits with raft stopped, for five seconds only if it is told to be `first` host.
     /// An ordinary one starts raft at once.
     pub async fn reload(&self, first: bool) -> Result<(), ApiError> {
-        Mark::ReplicaReloads.reach();
+        Branch::ReplicaReloads.reach();
         let state = self.master.state();
         let dp = state
             .data_partitions

@@ -5,7 +5,7 @@
 use crate::env::Purpose;
 use crate::ids::{PartitionId, Term, VolumeId};
 use crate::limits;
-use crate::marks::Mark;
+use crate::marks::Branch;
 use crate::master::heartbeat::tell_end;
 use crate::master::partitions::{
     build_meta_partition, commit_meta_partitions, create_data_partitions,
@@ -248,7 +248,7 @@ pub(crate) async fn change_inode_ranges(master: &Master, term: Term) {
             return;
         }
         if let Some(full) = full {
-            Mark::RangeSplits.reach();
+            Branch::RangeSplits.reach();
             split(master, id, full).await.unwrap_or_else(
                 |why| tracing::warn!(volume = volume_name(master, id), %why, "failed to split a meta partition: will retry"),
             );

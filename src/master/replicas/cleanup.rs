@@ -7,7 +7,7 @@
 use crate::env::Mono;
 use crate::ids::{PartitionId, Term, VolumeId};
 use crate::limits;
-use crate::marks::Mark;
+use crate::marks::Branch;
 use crate::master::live::Live;
 use crate::master::volume::remove_unborn_volume;
 use crate::master::Master;
@@ -43,7 +43,7 @@ pub(crate) async fn cleanup_round(master: &Master, term: Term) {
         if intent.term != term
             || !master.live().in_flight.new_partitions.contains((intent.kind, intent.id))
         {
-            Mark::CreationAbandoned.reach();
+            Branch::CreationAbandoned.reach();
             tracing::info!(partition = intent.id.0, kind = ?intent.kind, "partition creation aborted: its hosts will delete their replicas");
             abandon(master, intent.kind, intent.id).await;
         }
@@ -52,7 +52,7 @@ pub(crate) async fn cleanup_round(master: &Master, term: Term) {
         let unseen =
             intent.term != term || !master.live().in_flight.new_volumes.contains(intent.volume);
         if unseen && !mutant!("unfinished volume stays") {
-            Mark::VolumeAbandoned.reach();
+            Branch::VolumeAbandoned.reach();
             tracing::info!(volume = intent.name.as_str(), "volume creation aborted");
             remove_unborn_volume(master, intent.volume).await;
         }

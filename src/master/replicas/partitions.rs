@@ -6,7 +6,7 @@
 
 use crate::env::Purpose;
 use crate::ids::{PartitionId, Term, VolumeId};
-use crate::marks::Mark;
+use crate::marks::Branch;
 use crate::master::adoption::survey::make_room;
 use crate::master::cleanup::abandon;
 use crate::master::fault_domains::prepare_groups;
@@ -136,7 +136,7 @@ async fn build_data_partition(
                 disks.push((host.clone(), String::new()))
             }
             Err(why) => {
-                Mark::CreationFailed.reach();
+                Branch::CreationFailed.reach();
                 tracing::warn!(partition = id.0, host, %why, "data node failed to create its replica of a new partition");
                 remember_silence(master, host, &why);
                 failed.get_or_insert(why);

@@ -4,7 +4,7 @@
 
 use crate::ids::{Term, VolumeId};
 use crate::limits;
-use crate::marks::Mark;
+use crate::marks::Branch;
 use crate::master::cleanup::{delete_replica, put_tombstone, still_leads};
 use crate::master::marking::release_due_deletions;
 use crate::master::moves::changes::may_come_back;
@@ -129,7 +129,7 @@ async fn delete_volume_record(master: &Master, id: VolumeId) {
         .await;
     match removed {
         Ok(()) => {
-            Mark::VolumeRemoved.reach();
+            Branch::VolumeRemoved.reach();
             tracing::info!(volume = name.as_str(), "volume deleted");
             master.cached.forget_volume(id);
         }

@@ -41,6 +41,7 @@ use crate::mutants::mutant;
 use crate::state::State;
 use backlog::Backlog;
 use brakes::Conditions;
+use cfs_master_base::marks::Branch;
 use history::History;
 use layout::Layout;
 use leaders::Leaders;
@@ -150,6 +151,9 @@ impl Pilot {
             record = self.plan(cluster, senses, record, &mut decision);
         }
         Arc::make_mut(&mut self.status).clock = record.clock;
+        if !decision.moves.is_empty() {
+            Branch::MovesProposed.reach();
+        }
         let is_due =
             clock_interval(&record).is_some_and(|secs| record.clock >= stored.clock + secs);
         let has_news = is_due || !is_same(&record) || !decision.moves.is_empty();

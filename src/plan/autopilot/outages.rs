@@ -14,6 +14,7 @@ use crate::mutants::mutant;
 use crate::partition::{leader, live_hosts, Partition};
 use crate::placement::machine;
 use crate::racks::name_or_default;
+use cfs_master_base::marks::Branch;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -155,6 +156,7 @@ fn judge(
                 None
             }
             Some(_) => {
+                Branch::NodeLost.reach();
                 outage.is_lost = true;
                 given_up.insert(machine(addr));
                 None

@@ -2,6 +2,7 @@
 
 use super::findings::{is_proven, record};
 use crate::ids::{PartitionId, Term};
+use crate::marks::Branch;
 use crate::master::cleanup::still_leads;
 use crate::master::leaders::ask_to_lead;
 use crate::master::moves::decommission::{mark_in, Marked};
@@ -57,6 +58,7 @@ pub async fn act(master: &Master, term: Term) {
 }
 
 async fn replace_one(master: &Master, id: PartitionId, term: Term) -> Result<(), ApiError> {
+    Branch::RepairOrdered.reach();
     let wall = master.env.wall().secs();
     let started = master.commit(SCRUB_REPAIR, |state, txn| {
         let damage = txn.read::<Damage>(&Key::Damage(id).to_string());

@@ -4,6 +4,7 @@ pub use super::condemned::act;
 use super::examine::{is_same_page, lacking, Absence, Examiner};
 use crate::features::scrub::rules::FINDINGS_MAX;
 use crate::ids::PartitionId;
+use crate::marks::Branch;
 use crate::master::moves::repairing::protect_hidden;
 use crate::master::replica::Replicas;
 use crate::master::Master;
@@ -61,6 +62,9 @@ pub(super) async fn record(
     let (id, wall) = (examined.partition_id, master.env.wall().secs());
     if found.is_empty() && !master.state().damage.contains_key(&id) {
         return Ok(());
+    }
+    if !found.is_empty() {
+        Branch::DamageFound.reach();
     }
     let key = Key::Damage(id).to_string();
     let committed = master.commit("scrub", |state, txn| {
