@@ -17,7 +17,7 @@ use crate::model::{
 use crate::mutants::mutant;
 use crate::overdue::Overdue;
 use crate::partition::live_hosts;
-use crate::placement::{self, data_target, refuse_same_machine, Random, Selectors};
+use crate::placement::{self, data_target, refuse_beside, Random, Selectors};
 use crate::racks;
 use crate::state::State;
 use crate::usable::data_node_has_room;
@@ -346,8 +346,7 @@ fn target(
         }
     };
     if !cluster.rules.several_replicas_per_machine {
-        let stay = dp.hosts.iter().filter(|host| **host != mv.from).cloned();
-        refuse_same_machine(&stay.chain([to.clone()]).collect::<Vec<_>>())?;
+        refuse_beside(dp.hosts.iter().filter(|host| **host != mv.from), &to)?;
     }
     Ok(to)
 }

@@ -215,3 +215,11 @@ pub fn refuse_same_machine(hosts: &[String]) -> Result<(), ApiError> {
     }
     Ok(())
 }
+
+/// The same for a new host alone. Those that stay may share a machine from before the setting.
+pub(crate) fn refuse_beside<'a>(
+    mut stay: impl Iterator<Item = &'a String>,
+    to: &str,
+) -> Result<(), ApiError> {
+    stay.try_for_each(|host| refuse_same_machine(&[host.clone(), to.to_owned()]))
+}

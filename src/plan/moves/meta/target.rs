@@ -4,7 +4,7 @@ use super::allowed;
 use super::size::MetaSizes;
 use crate::cluster::Cluster;
 use crate::model::{MetaPartition, PartitionKind};
-use crate::placement::{self, meta_target, refuse_same_machine, Random, Selectors};
+use crate::placement::{self, meta_target, refuse_beside, Random, Selectors};
 use crate::racks;
 use crate::wire::peer::Peer;
 use crate::wire::reply::ApiError;
@@ -65,6 +65,5 @@ pub fn fits(
     if cluster.rules.several_replicas_per_machine {
         return Ok(());
     }
-    let stay = mp.hosts.iter().filter(|host| *host != from).cloned();
-    refuse_same_machine(&stay.chain([to.to_owned()]).collect::<Vec<_>>())
+    refuse_beside(mp.hosts.iter().filter(|host| *host != from), to)
 }
