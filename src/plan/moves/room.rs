@@ -39,6 +39,7 @@ pub fn may_be_reserved(cluster: &Cluster<'_>, dp: &DataPartition, node: Option<&
         _ => mv.since.abs_diff(wall) < RESERVED_WITHIN.as_secs(),
     };
     let ended = ended_within(state, RESERVED_WITHIN.as_secs() as i64, wall).map(|past| &past.last);
+    let ended = ended.filter(|mv| mv.phase != Phase::Waiting);
     state.moves.values().map(|mv| &**mv).filter(is_recent).chain(ended).any(|mv| {
         let size = state.volumes.get(&mv.volume).map_or(0, |it| it.data_partition_size);
         let is_small = |disk: &DiskStat| disk.available <= size.saturating_add(DATA_NODE_RESERVED);
