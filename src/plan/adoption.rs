@@ -4,12 +4,16 @@
 //! Invariant: no step deletes data that an operator has not named.
 
 mod ranges;
+mod running_id;
 mod sightings;
 #[cfg(test)]
 mod tests;
 mod volumes;
 
 pub use super::unrecorded::former_id;
+pub use running_id::with_wrong_id;
+#[doc(hidden)]
+pub use running_id::RunningId;
 pub use sightings::{Group, Sighting};
 pub use volumes::{Decision, Doubt};
 
@@ -221,16 +225,6 @@ fn awaited_nodes<'a>(
             && !mutant!("adoption forgets the replicas of a restarting node")
     };
     replicas.filter(is_awaited).map(|it| it.on.to_owned()).collect()
-}
-
-/// Nodes whose record has got another id since they started.
-pub fn with_wrong_id<'a>(cluster: &Cluster<'a>) -> impl Iterator<Item = &'a str> {
-    let (state, starts) = (cluster.state, cluster.reports.newcomers.starts.iter());
-    starts
-        .filter(move |((kind, addr), start)| {
-            was_restored(state) && state.peer(*kind, addr).is_some_and(|it| it.id != start.id)
-        })
-        .map(|((_, addr), _)| addr.as_str())
 }
 
 fn to_restart(cluster: &Cluster<'_>) -> Option<Open> {

@@ -12,9 +12,11 @@ use crate::model::topology::zone_or_default;
 use crate::model::{Counter, DataNode, MediaType, MetaNode, NodeSet, PartitionKind, Zone};
 use crate::mutants::mutant;
 use crate::plan::adoption::may_take_id;
+use crate::plan::adoption::RunningId;
 use crate::plan::node_set::{set_with_most_room, sets_to_make};
 use crate::plan::racks::{self, Rack, RackLevel};
 use crate::plan::reports::Start;
+use crate::plan::unrecorded::was_restored;
 use crate::state::{State, Txn};
 use crate::wire::peer::Peer;
 use crate::wire::reply::ApiError;
@@ -105,7 +107,7 @@ pub async fn register_data_node(master: &Master, mut r: Registration) -> Result<
             Ok(id)
         })
         .await?;
-    started(master, PartitionKind::Data, &r.addr, id);
+    started(master, PartitionKind::Data, &r.addr, id).await?;
     Ok(id)
 }
 
@@ -163,7 +165,7 @@ pub async fn register_meta_node(master: &Master, mut r: Registration) -> Result<
             Ok(id)
         })
         .await?;
-    started(master, PartitionKind::Meta, &r.addr, id);
+    started(master, PartitionKind::Meta, &r.addr, id).await?;
     Ok(id)
 }
 
@@ -255,10 +257,53 @@ pub(crate) async fn adopt_node(
 }
 
 /// The process of a node has started, and runs with this id.
-fn started(master: &Master, kind: PartitionKind, addr: &str, id: NodeId) {
+async fn started(
+    master: &Master,
+    kind: PartitionKind,
+    addr: &str,
+    id: NodeId,
+) -> Result<(), ApiError> {
+    if was_restored(&master.state()) {
+        store_running_id(master, kind, addr, id).await?;
+    }
     let start = Start { at: master.env.now().0, id };
     master.live().reports.newcomers.started((kind, addr.to_owned()), start);
     greet(master, kind, addr);
+    Ok(())
+}
+
+/// A later leader needs it to say which nodes have to restart.
+async fn store_running_id(
+    master: &Master,
+    kind: PartitionKind,
+    addr: &str,
+    id: NodeId,
+) -> Result<(), ApiError> {
+    let running = RunningId(Some(id));
+    let stored = master.commit("node runs with an id", |_, txn| {
+        match kind {
+            PartitionKind::Data => {
+                if let Some(node) =
+                    txn.data_node_by_addr(addr).filter(|it| running != it.extra.part())
+                {
+                    let mut node = DataNode::clone(&node);
+                    node.extra.set_part(&running);
+                    txn.put(node);
+                }
+            }
+            PartitionKind::Meta => {
+                if let Some(node) =
+                    txn.meta_node_by_addr(addr).filter(|it| running != it.extra.part())
+                {
+                    let mut node = MetaNode::clone(&node);
+                    node.extra.set_part(&running);
+                    txn.put(node);
+                }
+            }
+        }
+        Ok(())
+    });
+    stored.await
 }
 
 /// A node that was just recorded gets its first heartbeat at once.
