@@ -38,8 +38,10 @@ pub fn may_be_reserved(cluster: &Cluster<'_>, dp: &DataPartition, node: Option<&
         Phase::Creating | Phase::Priming => true,
         _ => mv.since.abs_diff(wall) < RESERVED_WITHIN.as_secs(),
     };
-    let ended = ended_within(state, RESERVED_WITHIN.as_secs() as i64, wall).map(|past| &past.last);
-    let ended = ended.filter(|mv| mv.phase != Phase::Waiting);
+    // An end in the future was dated by a wrong clock.
+    let ended = ended_within(state, RESERVED_WITHIN.as_secs() as i64, wall)
+        .filter(|past| past.ended <= wall && past.last.phase != Phase::Waiting)
+        .map(|past| &past.last);
     state.moves.values().map(|mv| &**mv).filter(is_recent).chain(ended).any(|mv| {
         let size = state.volumes.get(&mv.volume).map_or(0, |it| it.data_partition_size);
         let is_small = |disk: &DiskStat| disk.available <= size.saturating_add(DATA_NODE_RESERVED);
@@ -127,6 +129,38 @@ mod tests {
     use crate::world::{data_addr, data_heartbeat, World};
 
     const GIB: u64 = 1 << 30;
+
+    #[test]
+    fn only_a_move_that_began_and_has_just_ended_may_still_reserve_space() {
+        let cases = [
+            (Phase::Deleting, 10, true),
+            (Phase::Deleting, 121, false),
+            (Phase::Deleting, -10, false),
+            (Phase::Waiting, 10, false),
+        ];
+        for (phase, ended_before, is_reserved) in cases {
+            let (mut world, node) = (World::one_zone(1), data_addr(1, 1));
+            let mut heartbeat = data_heartbeat(1000, 0, &[]);
+            heartbeat.disk_stats = vec![DiskStat::default()].into();
+            world.hear_data(&node, heartbeat);
+            let mut last = Move {
+                kind: PartitionKind::Data,
+                partition: PartitionId(7),
+                phase,
+                ..Move::default()
+            };
+            last.to.addr = node;
+            let ended = world.wall() - ended_before;
+            world.put(crate::model::PastMove {
+                kind: last.kind,
+                ended,
+                last,
+                ..Default::default()
+            });
+            let said = may_be_reserved(&world.view(), &DataPartition::default(), None);
+            assert_eq!(said, is_reserved, "{phase:?}, {ended_before} s ago");
+        }
+    }
 
     #[test]
     fn a_disk_needs_room_for_the_partition_and_for_all_on_its_way() {
