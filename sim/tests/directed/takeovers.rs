@@ -1,9 +1,7 @@
 //! The next leader finishes the work of the last one: delayed deletions, replicas that it asked
 //! for, clients that wait for it.
-#![cfg(madsim)]
 
-mod support;
-
+use crate::support::{done, led, visitor};
 use ::http::Method;
 use bytes::Bytes;
 use cfs_master::master::marking::delete_volume_later;
@@ -16,7 +14,6 @@ use cfs_sim::run::options::Options;
 use cfs_sim::run::{master_addr, Cluster};
 use cfs_sim::world::{self, Crash};
 use std::time::Duration;
-use support::{done, led, visitor};
 
 const SEC: Duration = Duration::from_secs(1);
 

@@ -1,8 +1,6 @@
 //! Changes that were prepared on each other stay whole when other entries get between them in the log.
-#![cfg(madsim)]
 
-mod support;
-
+use crate::support::{done, led, visitor};
 use ::http::Method;
 use cfs_master::state::State;
 use cfs_sim::http;
@@ -11,7 +9,6 @@ use cfs_sim::run::{master_addr, Cluster};
 use cfs_sim::world;
 use serde_json::json;
 use std::time::Duration;
-use support::{done, led, visitor};
 
 const SEC: Duration = Duration::from_secs(1);
 /// Each goes back and forth between the same two users, so all transfers build on each other.

@@ -4,7 +4,6 @@
 //!
 //! Each seed draws the request, when the leader dies after it, and what goes wrong on nodes.
 //! `META_MOVE_SEEDS=1-200 cargo sim --test meta_moves` runs others than CI does.
-#![cfg(madsim)]
 
 use ::http::Method;
 use bytes::Bytes;

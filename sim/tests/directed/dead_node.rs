@@ -1,15 +1,12 @@
 //! A data node that does not come back.
-#![cfg(madsim)]
 
-mod support;
-
+use crate::support::partition::{on_partition, AGED};
+use crate::support::{done, led, visitor};
 use cfs_master::limits::NODE_GIVEN_UP_AFTER;
 use cfs_sim::run::options::Options;
 use cfs_sim::run::Cluster;
 use cfs_sim::world::{self, Crash};
 use std::time::Duration;
-use support::partition::{on_partition, AGED};
-use support::{done, led, visitor};
 
 const MINUTE: Duration = Duration::from_secs(60);
 
@@ -49,7 +46,7 @@ fn a_node_keeps_its_replicas_while_it_retries_a_refused_registration() {
         it.kill(&hosts[2]);
         for _ in 0..100 {
             let register = format!("/dataNode/add?addr={}&poolId=20", hosts[2]);
-            assert_eq!(support::reply(&it.cluster, &it.env, &register).await["code"], 1);
+            assert_eq!(crate::support::reply(&it.cluster, &it.env, &register).await["code"], 1);
             it.cluster.world().sleep(MINUTE / 20).await;
         }
         assert_eq!(it.hosts().await, hosts);

@@ -1,16 +1,13 @@
 //! Moves of data replicas under overwrites: what proves them, and what a failure in their midst costs.
-#![cfg(madsim)]
 
-mod support;
-
+use crate::support::led;
+use crate::support::partition::{on_partition, AGED, TICK, YOUNG};
 use cfs_master::ids::PartitionId;
 use cfs_master::model::{Ending, Evidence, Phase};
 use cfs_sim::nodes::{Damage, Kind, Write};
 use cfs_sim::world::Crash;
 use serde_json::json;
 use std::time::Duration;
-use support::led;
-use support::partition::{on_partition, AGED, TICK, YOUNG};
 
 const SEC: Duration = Duration::from_secs(1);
 

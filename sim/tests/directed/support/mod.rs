@@ -1,7 +1,5 @@
 //! What tests of a whole simulated cluster ask of it.
 
-#![allow(dead_code)] // each test file uses a part
-
 pub mod partition;
 
 use ::http::Method;

@@ -1,8 +1,6 @@
 //! Storage nodes that answer late keep no client waiting until it repeats its request.
-#![cfg(madsim)]
 
-mod support;
-
+use crate::support::{done, led, visitor};
 use ::http::Method;
 use bytes::Bytes;
 use cfs_master::env::Env;
@@ -14,7 +12,6 @@ use cfs_sim::run::{master_addr, Cluster};
 use cfs_sim::world::{self, Crash, World};
 use futures::future::{join, join_all};
 use std::time::Duration;
-use support::{done, led, visitor};
 
 const SEC: Duration = Duration::from_secs(1);
 

@@ -1,13 +1,10 @@
 //! The scrubber finds damage, blames only whom it can, and raises no false alarm.
-#![cfg(madsim)]
 
-mod support;
-
+use crate::support::partition::{on_partition, OnPartition, AGED, TICK};
 use cfs_sim::nodes::{Damage, Kind, Write};
 use cfs_sim::world::Crash;
 use serde_json::{json, Value};
 use std::time::Duration;
-use support::partition::{on_partition, OnPartition, AGED, TICK};
 
 const SEC: Duration = Duration::from_secs(1);
 

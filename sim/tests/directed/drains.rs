@@ -1,14 +1,11 @@
 //! Drains and moves that an operator interrupts, or that meet each other.
-#![cfg(madsim)]
 
-mod support;
-
+use crate::support::led;
+use crate::support::partition::{on_partition, AGED};
 use cfs_master::model::Phase;
 use cfs_master::wire::opcode::Opcode;
 use cfs_sim::nodes::{Kind, Mishap, Write};
 use std::time::Duration;
-use support::led;
-use support::partition::{on_partition, AGED};
 
 const SEC: Duration = Duration::from_secs(1);
 
@@ -39,7 +36,7 @@ fn a_paused_repair_completes_whether_its_drain_is_cancelled_or_resumed() {
             it.cluster.world().sleep(SEC * 90).await;
             it.ask(&format!("/dataNode/decommission?addr={dead}")).await;
             let mv = it.until(Phase::Repairing, false).await;
-            support::reply(
+            crate::support::reply(
                 &it.cluster,
                 &it.env,
                 &format!("/dataNode/pauseDecommission?addr={dead}"),

@@ -1,5 +1,4 @@
 //! The first seeds of each kind of disaster.
-#![cfg(madsim)]
 
 use cfs_sim::run::execute;
 use cfs_sim::run::options::{Disaster, Options, Profile};

@@ -1,17 +1,14 @@
 //! Requests that take effect later than they seem to: after an error, after a timeout, or after their
 //! volume was marked deleted.
-#![cfg(madsim)]
 
-mod support;
-
+use crate::support::led;
+use crate::support::partition::{on_partition, AGED};
 use cfs_master::ids::PartitionId;
 use cfs_master::master::users::update_user_policy;
 use cfs_master::model::Phase;
 use cfs_master::wire::opcode::Opcode;
 use cfs_sim::nodes::{Kind, Mishap, Write};
 use std::time::Duration;
-use support::led;
-use support::partition::{on_partition, AGED};
 
 const SEC: Duration = Duration::from_secs(1);
 

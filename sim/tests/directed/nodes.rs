@@ -1,6 +1,5 @@
 //! To a master the stand-in nodes behave like v3.5.3 nodes, and they have the faults that a test
 //! plans.
-#![cfg(madsim)]
 
 use cfs_master::env::{Env, Stream};
 use cfs_master::ids::PartitionId;

@@ -1,6 +1,5 @@
 //! The masters remember a partition that was given up for as long as a delayed packet can still
 //! create it, even if wall clocks jump.
-#![cfg(madsim)]
 
 use ::http::Method;
 use bytes::Bytes;

@@ -1,15 +1,12 @@
 //! Data nodes that report rarely.
-#![cfg(madsim)]
 
-mod support;
-
+use crate::support::{done, led, visitor};
 use cfs_master::wire::opcode::Opcode;
 use cfs_sim::run::options::Options;
 use cfs_sim::run::Cluster;
 use cfs_sim::world::{self, Crash};
 use serde_json::Map;
 use std::time::Duration;
-use support::{done, led, visitor};
 
 const SEC: Duration = Duration::from_secs(1);
 

@@ -1,5 +1,4 @@
 //! The simulated world has the faults that it promises, and two runs of a seed are equal.
-#![cfg(madsim)]
 
 use cfs_master::env::{Batch, Durability, Env, Listener, Mono, Stream};
 use cfs_sim::world::probe::{Point, Verdict};

@@ -1,6 +1,5 @@
 //! The simulated side of the seams keeps the contract (`cargo sim`); `tests/seams.rs` runs the same
 //! cases on tokio and RocksDB.
-#![cfg(madsim)]
 
 use cfs_master::env::BoxFuture;
 use cfs_sim::contract::Bench;

@@ -1,0 +1,20 @@
+//! Directed tests in the simulated world. They are one program, since each further one takes long to build.
+#![cfg(madsim)]
+
+mod autopilot;
+mod contract;
+mod data_moves;
+mod dead_node;
+mod disasters;
+mod drains;
+mod late_effects;
+mod meta_moves;
+mod nodes;
+mod reports;
+mod scrub;
+mod slow_nodes;
+mod support;
+mod takeovers;
+mod tombstones;
+mod torn;
+mod world;
