@@ -102,12 +102,13 @@ const MOVES: &[Mutant] = &[
     Mutant { name: "a meta snapshot is stored at once", caught_by: "T6" },
 ];
 
-/// Those that only a test of `sim/tests` finds, which `caught_by` names. Sweeps leave them out.
+/// Those that only a test of `sim/tests` finds, whose file `caught_by` names. Sweeps leave them out.
 pub const OF_TESTS: &[Mutant] = &[
     Mutant { name: "a guessed index is trusted", caught_by: "torn" },
     Mutant { name: "a silent member stays when a host dies", caught_by: "data_moves" },
     Mutant { name: "each extent comes from its source", caught_by: "data_moves" },
     Mutant { name: "applied indexes prove every copy", caught_by: "data_moves" },
+    Mutant { name: "recent moves go by the wall clock", caught_by: "scenarios" },
 ];
 
 const NODES: &[Mutant] = &[
@@ -155,7 +156,6 @@ const MACHINES: &[Mutant] = &[
 const CLOCKS: &[Mutant] = &[
     Mutant { name: "a jump of the clock ends a delay", caught_by: "G7" },
     Mutant { name: "rounds go by the wall clock", caught_by: "L1" },
-    Mutant { name: "recent moves go by the wall clock", caught_by: "T4" },
 ];
 
 const DAMAGE: &[Mutant] = &[

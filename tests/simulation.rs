@@ -117,6 +117,7 @@ scenarios! {
     scenario_0025_clients_read_from_a_damaged_follower,
     scenario_0026_a_drain_is_queued_beside_a_dead_replica,
     scenario_0027_the_leader_goes_silent,
+    scenario_0028_a_move_ends_while_the_clock_is_wrong,
 }
 
 /// Too slow without optimisation; `cargo sim --profile sim` runs all scenarios.

@@ -7,6 +7,13 @@ use std::collections::BTreeMap;
 thread_local!(static COUNTS: RefCell<BTreeMap<String, u64>> = RefCell::default());
 thread_local!(static CHECKS: RefCell<BTreeMap<&'static str, u64>> = RefCell::default());
 
+// The hash of each field's only value; `None` once it has had two.
+thread_local!(static VALUES: RefCell<BTreeMap<String, Option<u32>>> = RefCell::default());
+
+/// Prefixes of the counts of fields: one that has had several values, and the hash of another one's value.
+pub const VARIED: &str = "varied/";
+pub const CONSTANT: &str = "constant/";
+
 /// Changes of the record of a move that were committed.
 pub const MOVE_STEPS: &str = "move-steps";
 
@@ -25,6 +32,15 @@ pub fn ran(check: &'static str) {
     CHECKS.with_borrow_mut(|counts| *counts.entry(check).or_default() += 1);
 }
 
+/// A field has this value.
+pub fn value(field: String, value: &str) {
+    let hash = Some(crate::world::trace::hash_bytes(0, value.as_bytes()) as u32);
+    VALUES.with_borrow_mut(|all| {
+        let first = all.entry(field).or_insert(hash);
+        *first = first.filter(|_| *first == hash);
+    });
+}
+
 /// A request to this path and query was answered, with success or not.
 pub fn request(target: &str, is_done: bool) {
     let path = target.split('?').next().unwrap_or_default();
@@ -35,5 +51,11 @@ pub fn request(target: &str, is_done: bool) {
 /// The counts since the last call.
 pub fn take() -> BTreeMap<String, u64> {
     CHECKS.take().into_iter().for_each(|(check, times)| add(format!("ran/{check}"), times));
+    for (field, hash) in VALUES.take() {
+        add(
+            format!("{}{field}", if hash.is_some() { CONSTANT } else { VARIED }),
+            hash.map_or(1, u64::from),
+        );
+    }
     COUNTS.take()
 }

@@ -181,6 +181,8 @@ pub(super) struct Node {
     pub bad_disks: Vec<Value>,
     pub over: Map<String, Value>,
     pub over_part: BTreeMap<u64, Map<String, Value>>,
+    /// How often these two were set.
+    pub lies: u64,
     pub said: BTreeMap<u64, Said>,
     /// The contents of data replicas that somebody has asked for.
     pub replicas: BTreeMap<u64, Replica>,
@@ -640,6 +642,7 @@ impl Fleet {
     /// partition `pid` (0: of all).
     pub fn report(&self, addr: &str, set: Map<String, Value>, part: Map<String, Value>, pid: u64) {
         if let Some(node) = self.lock().node(addr) {
+            node.lies += 1;
             node.over.extend(set);
             node.over_part.entry(pid).or_default().extend(part);
         }
@@ -728,6 +731,7 @@ impl Node {
             bad_disks: Vec::new(),
             over: Map::new(),
             over_part: BTreeMap::new(),
+            lies: 0,
             said: BTreeMap::new(),
             replicas: BTreeMap::new(),
             heartbeats: 0,

@@ -4,6 +4,8 @@ use super::fleet::{Fleet, Kind};
 use super::report;
 use crate::wire::report::DiskStat;
 
+type Epoch = (i64, u64, Option<u64>, [u64; 2]);
+
 #[doc(hidden)]
 impl Fleet {
     /// Gives a node that has not started yet another address.
@@ -36,14 +38,15 @@ impl Fleet {
         }
     }
 
-    /// Changes when the node restarts, or its space changes other than by replicas. `None` while it cannot
-    /// report the truth.
-    pub fn epoch(&self, addr: &str) -> Option<(i64, Option<u64>, [u64; 2])> {
+    /// Changes when the node restarts or lies, or its space changes other than by replicas. `None` while it
+    /// cannot report the truth.
+    pub fn epoch(&self, addr: &str) -> Option<Epoch> {
         let mut state = self.lock();
         let node = state.node(addr)?;
         let is_true = node.over.is_empty() && node.over_part.values().all(|it| it.is_empty());
         (is_true && node.view.up && !node.is_cut_off && !node.is_loading).then_some((
             node.started,
+            node.lies,
             node.capacity,
             node.occupied,
         ))

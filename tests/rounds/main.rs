@@ -28,6 +28,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+/// Until the nodes hold what the metadata says: tasks run out after 100 s.
+const AGREEMENT_WITHIN: Duration = Duration::from_secs(180);
 const NET: u8 = 59;
 const ROUNDS_DEFAULT: usize = 6;
 /// The clients have work for so long a round; they stop with the last one.
@@ -138,7 +140,7 @@ async fn register_again(cluster: &Cluster, seen: &mut Sightings) -> Result<(), V
 
 /// Lets the masters finish what they have begun, and stops them.
 async fn settled(cluster: &mut Cluster) -> Result<End, String> {
-    let end = Instant::now() + progress::AGREEMENT_WITHIN;
+    let end = Instant::now() + AGREEMENT_WITHIN;
     loop {
         while Instant::now() < end && is_deleting(cluster).await {
             cluster.env.sleep(ASK_EVERY).await;
@@ -180,7 +182,7 @@ fn judge(
     if let Some(what) = end.pending(&cluster.fleet).first() {
         return Err(Violation::new(
             "T4",
-            format!("not settled within {} s: {what}", progress::AGREEMENT_WITHIN.as_secs()),
+            format!("not settled within {} s: {what}", AGREEMENT_WITHIN.as_secs()),
         ));
     }
     end.judge(&cluster.fleet, history)?;

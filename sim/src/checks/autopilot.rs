@@ -1,13 +1,14 @@
-//! P1 to P6: what must hold for each move that the autopilot starts.
+//! P1 to P7: what must hold for each move that the autopilot starts.
 
-use super::{copies, Violation};
-use crate::nodes::{Fleet, Kind};
+use super::ground::{distinct, machine, Ground};
+use super::placement::first;
+use super::Violation;
+use cfs_master::limits::GIB;
 use cfs_master::model::{Duty, Move, PartitionKind, Phase, Task};
 use cfs_master::plan::autopilot::{record_of, Cause, Kept};
 use cfs_master::plan::moves::origin::Origin;
 use cfs_master::plan::moves::settling::is_settling;
 use cfs_master::state::State;
-use std::collections::BTreeSet;
 
 fn require(holds: bool, invariant: &'static str, mv: &Move, what: &str) -> Result<(), Violation> {
     let text = || {
@@ -19,13 +20,9 @@ fn require(holds: bool, invariant: &'static str, mv: &Move, what: &str) -> Resul
     holds.then_some(()).ok_or_else(|| Violation::new(invariant, text()))
 }
 
-/// Judges a move that has changed between two states. `is_new`: it has started.
-pub fn check(
-    fleet: &Fleet,
-    states @ [_, state]: [&State; 2],
-    mv: &Move,
-    is_new: bool,
-) -> Result<(), Violation> {
+/// Judges a move that has changed since the state `last`. `is_new`: it has started.
+pub fn check(ground: &Ground<'_>, last: &State, mv: &Move, is_new: bool) -> Result<(), Violation> {
+    let (state, fleet, states) = (ground.state, ground.fleet, [last, ground.state]);
     let Some(duty) = mv.duty else { return Ok(()) };
     super::ran("autopilot");
     let is_pair = state.data_partitions.get(&mv.partition).is_some_and(|it| it.replica_num == 2);
@@ -53,17 +50,82 @@ pub fn check(
         let (away, wait) = (fleet.longest_silence(&mv.from), records[0].settings.wait_secs);
         require(away >= wait, "P3", mv, &format!("starts after {away} s instead of {wait} s"))?;
     }
-    if records[0].settings == records[1].settings {
-        let has_leader = |it: &Move| {
-            let kind = if it.kind == PartitionKind::Data { Kind::Data } else { Kind::Meta };
-            fleet.leader_of(kind, it.partition.0).is_some()
-        };
-        budgets(state, mv, has_leader)?;
-    }
-    match duty != Duty::Heal && states[0].volumes.get(&mv.volume) == state.volumes.get(&mv.volume) {
-        true => keeps_zones(fleet, states[0], mv),
+    match records[0].settings == records[1].settings {
+        true => budgets(state, mv, |it| ground.has_leader((it.kind, it.partition))),
         false => Ok(()),
     }
+}
+
+/// P6, by the real use of its target's disk and source.
+pub fn limits(ground: &Ground<'_>, mv: &Move) -> Result<(), Violation> {
+    let (state, heals) = (ground.state, mv.duty == Some(Duty::Heal));
+    let Some(to) = ground.site(mv.kind, &mv.to.addr).filter(|it| ground.known.contains(it.addr))
+    else {
+        return Ok(());
+    };
+    let key = |it: &Move| (it.kind, it.partition);
+    let copies = |it: &&Move| {
+        let is_filled = matches!(it.phase, Phase::Electing | Phase::Leaving | Phase::Retracting)
+            || is_settling(it);
+        it.duty.is_some()
+            && it.to_given
+            && it.number <= mv.number
+            && it.kind == PartitionKind::Data
+            && !is_filled
+            && is_whole(ground, it)
+    };
+    let copies: Vec<&Move> = state.moves.values().map(|it| &**it).filter(copies).collect();
+    let incoming =
+        copies.iter().filter(|it| (&it.to.addr, &it.to_disk) == (&mv.to.addr, &mv.to_disk));
+    let incoming: u64 = incoming.map(|it| ground.size(key(it))).sum();
+    let overfills = |(path, total, used): &(String, u64, u64)| {
+        mv.kind == PartitionKind::Data
+            && *path == mv.to_disk
+            && (used + incoming) * 10 > total * if heals { 9 } else { 8 }
+    };
+    let source = |it: &Move| ground.hosts(key(it), &[]).first().map(|it| it.addr);
+    let reads = copies
+        .iter()
+        .filter(|it| mv.kind == PartitionKind::Data && source(it) == source(mv))
+        .count();
+    let held = state.data_partition_count_on(to.addr) + state.meta_partition_count_on(to.addr);
+    let flaw = first([
+        (ground.is_avoided(&to), "goes to a node in maintenance, or to a disabled zone"),
+        (to.closed_disks.contains(&mv.to_disk), "goes to a drained disk"),
+        (held as u64 >= to.partitions_max, "exceeds the partition limit of its target"),
+        (ground.settled_disks(&to).iter().any(overfills), "exceeds the fill limit of its target"),
+        (
+            is_whole(ground, mv)
+                && reads > if heals { record_of(state).settings.node_copies as usize } else { 1 },
+            "exceeds the copies out of its source",
+        ),
+    ]);
+    require(flaw.is_none(), "P6", mv, flaw.unwrap_or_default())
+}
+
+/// The leader knows that the replicas which stay are well.
+fn is_whole(ground: &Ground<'_>, mv: &Move) -> bool {
+    let hosts = ground.hosts((mv.kind, mv.partition), &[&mv.to.addr]);
+    let is_well =
+        |addr: &str| ground.known.contains(addr) && ground.fleet.serves(addr, mv.partition.0);
+    let mut others =
+        hosts.iter().enumerate().filter(|(n, it)| *n == 0 || hosts.len() < 3 || it.addr != mv.from);
+    others.all(|(_, it)| is_well(it.addr)) && !ground.state.damage.contains_key(&mv.partition)
+}
+
+/// P7. `bytes`: what `balance` has started in this run, which is shorter than a day.
+pub fn allowance(ground: &Ground<'_>, mv: &Move, bytes: u64) -> Result<(), Violation> {
+    let settings = &record_of(ground.state).settings;
+    let since = |minute: u32| (ground.wall / 60 - i64::from(minute)).rem_euclid(24 * 60);
+    // The commit may come in the minute after the decision.
+    let is_open = |(from, to)| since(from) < since(to) || since(to) == 0;
+    require(settings.window.is_none_or(is_open), "P7", mv, "starts outside the window")?;
+    require(
+        settings.balance_gib == 0 || bytes <= settings.balance_gib * GIB,
+        "P7",
+        mv,
+        "exceeds the daily budget",
+    )
 }
 
 /// P5: the copies into the target and its disk, and the fuse.
@@ -106,51 +168,27 @@ pub fn budgets(
     } else {
         state.meta_nodes.len()
     };
-    let given_up =
-        record.given_up.keys().filter(|addr| state.peer(mv.kind, addr).is_some()).count();
-    require(given_up <= (nodes / 10).max(1), "P5", mv, "exceeds the fuse")
-}
-
-/// P6, by where the nodes really are.
-fn keeps_zones(fleet: &Fleet, before: &State, mv: &Move) -> Result<(), Violation> {
-    let Some(volume) = before.volumes.get(&mv.volume).filter(|_| !mv.to.addr.is_empty()) else {
-        return Ok(());
-    };
-    let hosts = copies::counted(before, (mv.kind, mv.partition));
-    let is_named = |zone: &String| {
-        volume.zone_name.is_empty() || volume.zone_name.split(',').any(|it| it == zone)
-    };
-    let named = |hosts: &mut dyn Iterator<Item = &String>| -> Vec<String> {
-        hosts.map(|it| fleet.zone_of(it)).filter(is_named).collect()
-    };
-    let (old, new) = (
-        named(&mut hosts.iter()),
-        named(&mut hosts.iter().filter(|it| **it != mv.from).chain([&mv.to.addr])),
+    let given_up = distinct(
+        record
+            .given_up
+            .keys()
+            .filter(|addr| state.peer(mv.kind, addr).is_some())
+            .map(|it| machine(it)),
     );
-    let span = |zones: &[String]| zones.iter().collect::<BTreeSet<_>>().len();
-    require(
-        new.len() >= old.len() && (!volume.cross_zone || span(&new) >= span(&old)),
-        "P6",
-        mv,
-        "breaks the volume's zones",
-    )
+    require(given_up <= (nodes / 10).max(1), "P5", mv, "exceeds the fuse")
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::nodes::{FleetOptions, Shape};
+    use crate::checks::ground::tests::{addr, move_to, Stage};
+    use cfs_master::model::{Autopilot, AutopilotSettings};
 
     #[test]
     fn force_a_removal_first_and_a_start_under_advise_are_seen() {
-        let fleet = Fleet::new(
-            Vec::new(),
-            &Shape { data: 3, meta: 0, zones: 1, hdd: 0, net: 7 },
-            FleetOptions::default(),
-        );
-        let (state, mv) = (State::new(), Move { duty: Some(Duty::Balance), ..Move::default() });
+        let (stage, mv) = (Stage::new(), Move { duty: Some(Duty::Balance), ..move_to(6) });
         let broken = |mv: &Move, is_new| {
-            check(&fleet, [&state, &state], mv, is_new).err().map(|it| it.invariant)
+            check(&stage.ground(), &stage.state, mv, is_new).err().map(|it| it.invariant)
         };
         assert_eq!((broken(&mv, false), broken(&mv, true)), (None, Some("P1")));
         assert_eq!(broken(&Move { raft_force: true, ..mv.clone() }, false), Some("P2"));
@@ -158,5 +196,33 @@ mod tests {
             broken(&Move { task: Task::Replace, phase: Phase::Leaving, ..mv }, false),
             Some("P4")
         );
+    }
+
+    #[test]
+    fn only_heal_fills_a_disk_beyond_four_fifths() {
+        let stage = Stage::new();
+        stage.fleet.resize(&addr(6), Some(200 * GIB));
+        stage.fleet.occupy(&addr(6), [85 * GIB, 0]);
+        let passes = |duty| {
+            limits(
+                &stage.ground(),
+                &Move { duty: Some(duty), to_disk: "/disk1".into(), ..move_to(6) },
+            )
+            .is_ok()
+        };
+        assert!(passes(Duty::Heal) && !passes(Duty::Space));
+    }
+
+    #[test]
+    fn a_move_outside_the_window_or_budget_is_seen() {
+        let passes = |window, bytes| {
+            let (mut stage, settings) = (
+                Stage::new(),
+                AutopilotSettings { window: Some(window), balance_gib: 1, ..Default::default() },
+            );
+            stage.change(|txn| txn.put(Autopilot { settings, ..Default::default() }));
+            allowance(&stage.ground(), &move_to(6), bytes).is_ok()
+        };
+        assert!(passes((1_400, 60), GIB) && !passes((60, 1_400), GIB) && !passes((0, 60), GIB + 1));
     }
 }

@@ -10,8 +10,7 @@ use std::cell::RefCell;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Exemption {
     LostQuorum,
-    BlockedMove,
-    PausedMove,
+    Standing,
     Discarded,
     QuotaAfterLoss,
     VolumeAfterLoss,
@@ -23,16 +22,16 @@ pub enum Exemption {
     ReplacedDisk,
     DeposedLeader,
     RaisedWeight,
-    LaterMove,
-    SparePartition,
+    FreshChange,
+
     Adoption,
+    Rot,
 }
 
 /// Each exemption with its invariant and its case, in the order of their declaration.
-pub const ALL: [(Exemption, &str); 17] = [
+pub const ALL: [(Exemption, &str); 16] = [
     (Exemption::LostQuorum, "T4: a partition without quorum after a loss"),
-    (Exemption::BlockedMove, "T4: a move that waits for a lost node or replica"),
-    (Exemption::PausedMove, "T4: a paused move"),
+    (Exemption::Standing, "T4: work that truly waits for a lost node, room or an operator"),
     (Exemption::Discarded, "T4: a discarded partition"),
     (Exemption::QuotaAfterLoss, "T5: quotas after a lost node"),
     (Exemption::VolumeAfterLoss, "L1: a new volume after a lost node"),
@@ -45,11 +44,11 @@ pub const ALL: [(Exemption, &str); 17] = [
     (Exemption::DeposedLeader, "A12: a deposed leader that does not know it yet"),
     (Exemption::RaisedWeight, "A10: an error that says that it has raised a weight"),
     (
-        Exemption::LaterMove,
-        "T4: a second deadline for a move queued after healing, or in its last attempts",
+        Exemption::FreshChange,
+        "G11 to G13, P6, P7: a choice just after a change of nodes or settings",
     ),
-    (Exemption::SparePartition, "L2: a new partition after a recent move of the autopilot"),
     (Exemption::Adoption, "G2 to G5, G7: restored records that adoption has not completed"),
+    (Exemption::Rot, "T6, T7: a partition that has had a rotten replica"),
 ];
 
 /// How often a check met its subject, and how often it was excused then.

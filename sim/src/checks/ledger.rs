@@ -62,6 +62,8 @@ pub struct Ledger {
     ended: Vec<(usize, Outcome)>,
     /// A transaction is built again after a conflict. With its operation.
     attempts: Vec<(usize, Vec<Access>)>,
+    /// All records after so many applied attempts.
+    states: BTreeMap<usize, Vec<Access>>,
 }
 
 impl Ledger {
@@ -93,17 +95,21 @@ impl Ledger {
         self.end(op, Outcome::Saw(accesses));
     }
 
+    pub fn saw(&mut self, applied: usize, records: impl FnOnce() -> Vec<Access>) {
+        self.states.entry(applied).or_insert_with(records);
+    }
+
     pub fn acknowledged(&self) -> usize {
         self.ended.iter().filter(|(_, it)| matches!(it, Outcome::Committed(_))).count()
     }
 
-    /// Judges the history by the attempts that were applied, in their order, and by the final state.
-    pub fn check(&self, applied: &[usize], last: &[Access]) -> Result<(), Violation> {
+    /// Judges the history by the attempts that were applied, in their order.
+    pub fn check(&self, applied: &[usize]) -> Result<(), Violation> {
         super::ran("ledger");
-        self.replay(applied, last).map_err(|text| Violation::new("C1", text))
+        self.replay(applied).map_err(|text| Violation::new("C1", text))
     }
 
-    fn replay(&self, applied: &[usize], last: &[Access]) -> Result<(), String> {
+    fn replay(&self, applied: &[usize]) -> Result<(), String> {
         // A position is the number of attempts that have been applied.
         let (mut states, mut positions) = (vec![Model::default()], BTreeMap::new());
         for (before, attempt) in applied.iter().enumerate() {
@@ -114,8 +120,11 @@ impl Ledger {
                 return Err(format!("operation {op} was applied twice"));
             }
         }
-        let end = states[applied.len()].after(UNSENT, last);
-        end.map_err(|it| format!("no transaction explains {it:?} at the end"))?;
+        for (position, records) in &self.states {
+            let seen =
+                states.get(*position).ok_or("a transaction has vanished")?.after(UNSENT, records);
+            seen.map_err(|it| format!("{position} transactions do not explain {it:?}"))?;
+        }
         // The least position after so many operations have ended.
         let mut floors = vec![0];
         for (op, outcome) in &self.ended {
@@ -165,7 +174,8 @@ mod tests {
         let second = ledger.begin();
         ledger.attempt(second, |_| accesses.to_vec());
         end(&mut ledger, second);
-        ledger.check(applied, &[Read(0, Some(0))]).is_ok()
+        ledger.saw(applied.len(), || vec![Read(0, Some(0))]);
+        ledger.check(applied).is_ok()
     }
 
     #[test]
@@ -181,6 +191,14 @@ mod tests {
         assert!(!commits(&[Put(1)], &[0]), "lost");
         assert!(!commits(&[Put(1)], &[0, 1, 1]), "applied twice");
         assert!(!commits(&[Put(1)], &[1, 0]), "out of order");
+    }
+
+    #[test]
+    fn a_lost_write_is_seen_although_a_later_one_replaces_it() {
+        let shows =
+            |writer| passes(&[Put(0)], |it, _| it.saw(2, || vec![Read(0, Some(writer))]), &[0, 1]);
+        assert!(shows(1) && !shows(0));
+        assert!(!passes(&[Put(1)], |it, _| it.saw(1, || vec![Read(0, None)]), &[0, 1]));
     }
 
     #[test]

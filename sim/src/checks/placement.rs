@@ -1,66 +1,204 @@
-//! G11: a new partition of a volume that uses neither several zones nor fault domains
-//! lies in the volume's zone. G12: the masters
-//! never choose a read-only node or a host as the target of a move.
+//! G11: the hosts of a new partition keep every rule of placement. G12: so does each target that the master
+//! chooses for a move. Only a repair may break a rule of zones or racks, and only for lack of a spare node.
 
+use super::ground::{distinct, machine, Ground, Site, RESERVE};
 use super::Violation;
-use cfs_master::model::{Move, PartitionKind, Volume};
-use cfs_master::state::State;
+use cfs_master::model::{Duty, MediaType, Move, PartitionKind, Volume};
 
-/// G11. `zones`: where the hosts of the partition really are.
-pub fn zones(id: u64, volume: &Volume, zones: &[String]) -> Result<(), Violation> {
-    super::ran("placement");
-    let Some(first) = zones.first().filter(|_| !volume.cross_zone && !volume.domain_on) else {
-        return Ok(());
-    };
-    let wanted = if volume.zone_name.is_empty() { first } else { &volume.zone_name };
-    if zones.iter().all(|zone| zone == wanted) {
-        return Ok(());
-    }
-    let text =
-        format!("partition {id} of {} lies in {zones:?}, and belongs in {wanted}", volume.name);
-    Err(Violation::new("G11", text))
+/// The first flaw that is there.
+pub(super) fn first<const N: usize>(flaws: [(bool, &'static str); N]) -> Option<&'static str> {
+    flaws.into_iter().find_map(|(is, text)| is.then_some(text))
 }
 
-/// G12, by the states before and after the choice.
-pub fn target(mv: &Move, states: [&State; 2]) -> Result<(), Violation> {
-    let to = &mv.to.addr;
-    let is_read_only = |state: &&State| match mv.kind {
-        PartitionKind::Data => state.data_node_by_addr(to).is_some_and(|node| node.rd_only),
-        PartitionKind::Meta => state.meta_node_by_addr(to).is_some_and(|node| node.rd_only),
+/// Why a node may take no replica of this size, whoever asks.
+fn bar(ground: &Ground<'_>, site: &Site<'_>, size: u64) -> Option<&'static str> {
+    let is_full = |(_, total, used): &(String, u64, u64)| match site.kind {
+        PartitionKind::Data => used + size + RESERVE > *total,
+        PartitionKind::Meta => *used as f32 > *total as f32 * ground.rules.meta_threshold,
     };
-    let is_host = super::copies::counted(states[0], (mv.kind, mv.partition)).contains(to);
-    match is_host || states.iter().all(is_read_only) {
-        true => Err(Violation::new(
-            "G12",
-            format!("{to} was chosen for {:?} partition {}", mv.kind, mv.partition),
+    first([
+        (site.is_closed, "is read-only or being drained"),
+        (
+            ground.known.contains(site.addr) && ground.settled_disks(site).iter().all(is_full),
+            "is full",
+        ),
+    ])
+}
+
+/// G11.
+pub fn hosts(
+    ground: &Ground<'_>,
+    kind: PartitionKind,
+    volume: &Volume,
+    addrs: &[String],
+) -> Result<(), Violation> {
+    super::ran("placement");
+    let hosts: Vec<Site<'_>> = addrs.iter().filter_map(|it| ground.site(kind, it)).collect();
+    let is_local = !volume.cross_zone && !volume.domain_on && !ground.rules.fault_domain;
+    let is_named = |it: &Site<'_>| {
+        volume.zone_name.is_empty()
+            || ground.rules.fault_domain
+            || volume.zone_name.split(',').any(|zone| zone == it.zone)
+    };
+    let flaw = hosts.iter().find_map(|it| bar(ground, it, 0)).or(first([
+        (!hosts.iter().all(is_named), "is outside the volume's zones"),
+        (is_local && distinct(hosts.iter().map(|it| it.set)) > 1, "is in another node set"),
+        (distinct(hosts.iter().map(|it| it.media)) > 1, "has another medium"),
+        (
+            !ground.rules.several_replicas_per_machine
+                && distinct(hosts.iter().map(|it| machine(it.addr))) < hosts.len(),
+            "shares a machine",
+        ),
+        (
+            ground.rack_level() > 1 && distinct(hosts.iter().map(|it| it.rack)) < hosts.len(),
+            "shares a rack",
+        ),
+    ]));
+    flaw.map_or(Ok(()), |flaw| {
+        Err(Violation::new(
+            "G11",
+            format!(
+                "a new {kind:?} partition of {} gets {addrs:?}, of which one {flaw}",
+                volume.name
+            ),
+        ))
+    })
+}
+
+/// G11 for a partition of a single-zone volume that got no hosts.
+pub fn refusal(
+    ground: &Ground<'_>,
+    kind: PartitionKind,
+    volume: &Volume,
+    replicas: usize,
+) -> Result<(), Violation> {
+    let mut free = ground.sites(kind);
+    free.retain(|it| !volume.cross_zone && it.zone == volume.zone_name && ground.is_free(it, 0));
+    let suffices = |of: &Site<'_>| {
+        let near = free.iter().filter(|it| it.set == of.set);
+        distinct(near.map(|it| if ground.rack_level() > 1 { it.rack.1 } else { it.addr }))
+            >= replicas
+    };
+    // As in v3.5.3, hosts that share a machine are refused, and not chosen again.
+    match free.iter().find(|it| ground.rules.several_replicas_per_machine && suffices(it)) {
+        Some(it) => Err(Violation::new(
+            "G11",
+            format!(
+                "{} gets no {kind:?} partition, although node set {} has room",
+                volume.name, it.set
+            ),
         )),
-        false => Ok(()),
+        None => Ok(()),
     }
+}
+
+/// G12, in the state in which the move has just got its target.
+pub fn target(ground: &Ground<'_>, mv: &Move) -> Result<(), Violation> {
+    super::ran("target");
+    target_flaw(ground, mv).map_or(Ok(()), |flaw| {
+        let Move { kind, partition, from, to, actor, .. } = mv;
+let spares = Vec::from_iter(ground.spares((*kind, *partition), from).iter().map(|it| it.addr));
+        Err(Violation::new(
+            "G12",
+            format!(
+                "{} replaces {from:?} in {kind:?} partition {partition} for {actor:?}, and {flaw}; spare: {spares:?}",
+                to.addr
+            ),
+        ))
+    })
+}
+
+fn target_flaw(ground: &Ground<'_>, mv: &Move) -> Option<&'static str> {
+    let (state, key, from) = (ground.state, (mv.kind, mv.partition), mv.from.as_str());
+    let (to, volume) = ground.site(mv.kind, &mv.to.addr).zip(state.volumes.get(&mv.volume))?;
+    let (all, staying) = (ground.hosts(key, &[]), ground.hosts(key, &[from]));
+    let (old, duty) = (all.iter().find(|it| it.addr == from), mv.duty.filter(|_| mv.to_given));
+    let is_well = |it: &Site<'_>| {
+        ground.known.contains(it.addr) && ground.fleet.serves(it.addr, mv.partition.0)
+    };
+    let is_repair = duty
+        .map_or(!old.is_some_and(is_well) || state.damage.contains_key(&mv.partition), |it| {
+            it == Duty::Heal
+        });
+    let flaws =
+        |new: &Site<'_>| ground.zone_flaws(volume, &Vec::from_iter(staying.iter().chain([new])));
+    let shares_rack = |new: &Site<'_>| staying.iter().any(|it| it.rack == new.rack);
+    let keeps_racks = match duty {
+        Some(Duty::Space | Duty::Balance) => ground.rack_level() > 0,
+        _ => ground.rack_level() > 1 && !is_repair,
+    };
+    // The size of a meta replica is estimated from the reports of all hosts.
+    let is_measured = mv.kind == PartitionKind::Data || all.iter().all(is_well);
+    let spare = ground.spares(key, from).pop().filter(|_| is_measured && mv.to_set.0 == 0);
+    let is_ordered = |holds: fn(&Site<'_>, &Site<'_>) -> bool| {
+        duty.is_none() && spare.as_ref().is_some_and(|it| holds(it, &to))
+    };
+    let is_other = |it: &Site<'_>| {
+        it.media != to.media && ![it.media, to.media].contains(&MediaType::UNSPECIFIED)
+    };
+    bar(ground, &to, ground.size(key)).or(first([
+        (all.iter().any(|it| it.addr == to.addr), "is a host"),
+        (state.leftovers.contains_key(&(key.0, key.1, mv.to.addr.clone())), "has a leftover"),
+        (all.iter().any(is_other), "has another medium"),
+        (
+            !ground.rules.several_replicas_per_machine
+                && staying.iter().any(|it| machine(it.addr) == machine(to.addr)),
+            "shares a machine",
+        ),
+        (keeps_racks && shares_rack(&to) && !old.is_some_and(shares_rack), "shares a rack"),
+        (
+            !is_repair
+                && mv.to_set.0 == 0
+                && flaws(&to) > ground.zone_flaws(volume, &Vec::from_iter(&all)),
+            "breaks the volume's zones",
+        ),
+        (
+            duty == Some(Duty::Heal) && spare.as_ref().is_some_and(|it| flaws(&to) > flaws(it)),
+            "breaks the volume's zones despite a spare node",
+        ),
+        (is_ordered(|spare, to| spare.set != to.set), "leaves a node set that has a spare node"),
+        (
+            is_ordered(|_, _| true) && ground.rack_level() > 0 && shares_rack(&to),
+            "shares a rack despite a spare node",
+        ),
+    ]))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use cfs_master::ids::{NodeId, NodeSetId};
-    use cfs_master::model::{DataNode, MediaType, Record};
+    use crate::checks::ground::tests::{addr, move_to, Stage};
+    use cfs_master::ids::VolumeId;
 
     #[test]
-    fn a_replica_in_another_zone_is_seen() {
-        let volume = Volume { zone_name: "z1".into(), ..Volume::default() };
-        let in_zones = |names: [&str; 2]| names.map(str::to_owned);
-        assert!(zones(1, &volume, &in_zones(["z1", "z1"])).is_ok());
-        assert!(zones(1, &volume, &in_zones(["z1", "z2"])).is_err());
-        assert!(zones(1, &Volume { cross_zone: true, ..volume }, &in_zones(["z1", "z2"])).is_ok());
+    fn a_new_replica_in_another_zone_or_on_a_closed_node_is_seen() {
+        let mut stage = Stage::new();
+        stage.close(6);
+        let (ground, volume) = (stage.ground(), &stage.state.volumes[&VolumeId(1)]);
+        let passes = |nodes: [usize; 2]| {
+            hosts(&ground, PartitionKind::Data, volume, &nodes.map(addr)).is_ok()
+        };
+        assert!(passes([0, 2]) && !passes([0, 1]) && !passes([0, 6]));
+        let may_refuse = |replicas| refusal(&ground, PartitionKind::Data, volume, replicas).is_ok();
+        assert!(may_refuse(4) && !may_refuse(3));
     }
 
     #[test]
-    fn a_read_only_target_is_seen() {
-        let node = DataNode::new(NodeId(1), "a:1", "z", NodeSetId(1), MediaType::SSD);
-        let mv = Move { to: node.peer(), kind: PartitionKind::Data, ..Move::default() };
-        let with =
-            |node: DataNode| State::from_pairs([(node.key().into_bytes(), node.encode())]).unwrap();
-        let (open, closed) = (with(node.clone()), with(DataNode { rd_only: true, ..node }));
-        assert!(target(&mv, [&open, &closed]).is_ok());
-        assert!(target(&mv, [&closed, &closed]).is_err());
+    fn only_a_repair_without_a_spare_node_may_leave_the_zone() {
+        let mut stage = Stage::new();
+        let passes = |stage: &Stage, to, duty: Option<Duty>| {
+            target(&stage.ground(), &Move { duty, to_given: duty.is_some(), ..move_to(to) }).is_ok()
+        };
+        assert!(
+            passes(&stage, 6, None)
+                && !passes(&stage, 2, None)
+                && !passes(&stage, 1, Some(Duty::Heal))
+        );
+        stage.close(6);
+        assert!(
+            !passes(&stage, 6, None)
+                && !passes(&stage, 1, None)
+                && passes(&stage, 1, Some(Duty::Heal))
+        );
     }
 }

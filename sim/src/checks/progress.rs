@@ -1,4 +1,4 @@
-//! L1: the deadlines after healing.
+//! L1: the deadlines after healing. They are promises to clients; all else is left to `convergence.rs`.
 
 use super::Violation;
 use std::time::Duration;
@@ -13,23 +13,6 @@ pub const VOLUME_WITHIN: Duration = Duration::from_secs(60);
 pub const NODES_WITHIN: Duration = Duration::from_secs(30);
 /// At most so much more for a node that is still starting: it waits 33 s for a master that has lost power.
 pub const NODE_STARTS_LATER: Duration = Duration::from_secs(35);
-/// Delayed operations of nodes are done after this time.
-pub const STRAGGLERS_WITHIN: Duration = Duration::from_secs(60);
-/// Healing to the nodes holding what the metadata says: tasks run out after 100 s.
-pub const AGREEMENT_WITHIN: Duration = Duration::from_secs(180);
-
-/// The same where replicas are being moved: an attempt that failed is repeated after five minutes.
-pub const MOVES_WITHIN: Duration = Duration::from_secs(900);
-/// A partition takes no appends for so long after a move.
-pub const APPENDS_AFTER: Duration = Duration::from_secs(130);
-/// A move without a target fails after five attempts, five minutes apart.
-pub const MOVE_FAILS_WITHIN: Duration = Duration::from_secs(1_260);
-/// Until meta nodes know of a limit: a heartbeat names it, the next reports its use, the third stops.
-pub const LIMITS_WITHIN: Duration = Duration::from_secs(30);
-/// Agreement, or the end of a later move, to `/fsck` and `/health` saying what is so: a volume at
-/// rest is checked once a minute.
-pub const DIAGNOSIS_WITHIN: Duration = Duration::from_secs(90);
-
 /// Judges how long after healing something happened; `None`: it did not.
 pub fn check(
     what: &str,

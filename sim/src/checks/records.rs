@@ -3,6 +3,8 @@
 
 use super::Violation;
 use cfs_master::env::{Batch, Op};
+use cfs_master::ids::PartitionId;
+use cfs_master::model::Damage;
 use cfs_master::model::{key, Key, Move, PartitionKind};
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
@@ -99,8 +101,8 @@ pub struct Records {
     versions: BTreeMap<(Kind, String), Vec<Version>>,
     /// The names of what is there, by key.
     names: BTreeMap<Vec<u8>, (Kind, String)>,
-    /// By data partition: the host that a move has not verified, from each time on.
-    unverified: BTreeMap<String, Vec<(Duration, Option<String>)>>,
+    /// By the key of a move or of findings: the hosts that it hides from clients, from each time on.
+    hidden: BTreeMap<String, Vec<(Duration, Vec<String>)>>,
 }
 
 /// Records that a reply shows, and the time in which they must have been so.
@@ -135,11 +137,11 @@ impl Records {
         for op in &batch.ops {
             match op {
                 Op::Put { key, value } => {
-                    self.follow_move(now, key, value);
+                    self.follow_hidden(now, key, value);
                     self.put(now, key, value);
                 }
                 Op::Delete { key } => {
-                    self.follow_move(now, key, b"");
+                    self.follow_hidden(now, key, b"");
                     self.end(now, key);
                 }
                 Op::DeleteRange { .. } => {}
@@ -152,20 +154,32 @@ impl Records {
         pairs.iter().for_each(|(key, value)| self.put(Duration::ZERO, key, value));
     }
 
-    fn follow_move(&mut self, now: Duration, key: &[u8], value: &[u8]) {
-        let key = std::str::from_utf8(key).ok().and_then(Key::parse);
-        let Some(Key::Move(PartitionKind::Data, id)) = key else { return };
-        let mv = serde_json::from_slice::<Move>(value).ok();
-        let host = mv.as_ref().and_then(Move::unverified).map(str::to_owned);
-        self.unverified.entry(id.to_string()).or_default().push((now, host));
+    fn follow_hidden(&mut self, now: Duration, key: &[u8], value: &[u8]) {
+        let key = std::str::from_utf8(key).unwrap_or_default();
+        let hosts = match Key::parse(key) {
+            Some(Key::Move(PartitionKind::Data, _)) => {
+                let mv = serde_json::from_slice::<Move>(value).ok();
+                Vec::from_iter(mv.as_ref().and_then(Move::unverified).map(str::to_owned))
+            }
+            Some(Key::Damage(_)) => {
+                let findings = serde_json::from_slice::<Damage>(value).unwrap_or_default().findings;
+                findings.into_iter().filter(|it| it.certain).flat_map(|it| it.nodes).collect()
+            }
+            _ => return,
+        };
+        self.hidden.entry(key.to_owned()).or_default().push((now, hosts));
     }
 
-    /// The hosts of a data partition that were unverified at some time between the two.
-    fn unverified(&self, partition: &str, from: Duration, to: Duration) -> Vec<&str> {
-        let all = self.unverified.get(partition).map_or(&[][..], Vec::as_slice);
-        let first = all.partition_point(|(since, _)| *since < from).saturating_sub(1);
-        let meanwhile = all[first..].iter().take_while(|(since, _)| *since <= to);
-        meanwhile.filter_map(|(_, host)| host.as_deref()).collect()
+    /// The hosts of a data partition that were unverified or condemned at some time between the two.
+    fn hidden(&self, partition: &str, from: Duration, to: Duration) -> Vec<&str> {
+        let id = PartitionId(partition.parse().unwrap_or_default());
+        let keys = [Key::Move(PartitionKind::Data, id), Key::Damage(id)];
+        let meanwhile =
+            keys.iter().filter_map(|key| self.hidden.get(&key.to_string())).flat_map(|all| {
+                let first = all.partition_point(|(since, _)| *since < from).saturating_sub(1);
+                all[first..].iter().take_while(|(since, _)| *since <= to)
+            });
+        meanwhile.flat_map(|(_, hosts)| hosts).map(String::as_str).collect()
     }
 
     fn put(&mut self, now: Duration, key: &[u8], value: &[u8]) {
@@ -251,9 +265,9 @@ impl Records {
             let versions = self.versions.get(&(*kind, name.clone()));
             let alive = versions.into_iter().flatten().filter(|it| it.is_alive(*from, *to));
             let mut unlike = vec!["it was not there".to_owned()];
-            // Clients are not told of a host before it is verified.
+            // Clients are not told of a host that is unverified or condemned.
             let is_for_clients = *kind == Kind::DataPartition && record.get("Epoch").is_some();
-            let hidden = if is_for_clients { self.unverified(&name, *from, *to) } else { vec![] };
+            let hidden = if is_for_clients { self.hidden(&name, *from, *to) } else { vec![] };
             for version in alive {
                 unlike = differences(*kind, &version.record, record, &hidden);
                 if unlike.is_empty() {
@@ -309,7 +323,7 @@ pub fn names_it(text: &str, name: &str) -> bool {
 }
 
 /// The fields of a reply that say something else than those of the same name in the record. It may
-/// leave out one of the `hidden` hosts.
+/// leave out `hidden` hosts.
 fn differences(
     kind: Kind,
     record: &Map<String, Value>,
@@ -324,8 +338,9 @@ fn differences(
             // Stored as one text.
             (Value::String(hosts), Value::Array(shown)) => {
                 let shown: Vec<String> = shown.iter().map(text).collect();
-                let lacks = |host: &&str| hosts.split('_').filter(|it| it != host).eq(&shown);
-                shown.join("_") == *hosts || hidden.iter().any(lacks)
+                let is_shown =
+                    |host: &&str| shown.iter().any(|it| it == host) || !hidden.contains(host);
+                hosts.split('_').filter(is_shown).collect::<Vec<_>>().join("_") == shown.join("_")
             }
             _ => stored == said,
         };

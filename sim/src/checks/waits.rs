@@ -1,95 +1,314 @@
-//! L5: what a move says that it waits for is true, and lasts no longer than the manual says.
+//! L5: what work says that it waits for is true, and lasts no longer than the manual says.
+//!
+//! Work that truly waits for something that does not end by itself *stands*. A run does not wait for it.
 
+use super::ground::Ground;
 use super::Violation;
+use cfs_master::limits::GROUP_VERSION;
+use cfs_master::master::moves::LeftoverKey;
+use cfs_master::model::{Brake, Duty, Move, PartitionKey, PartitionKind, Phase, QuietKind};
+use cfs_master::plan::autopilot::{record_of, Obstacle};
+use cfs_master::plan::moves::queue::is_paused;
 use cfs_master::plan::waits::{Awaits, Reason};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::mem::{discriminant, Discriminant};
 use std::time::Duration;
 
 /// For the requests that follow a wait before the next one is shown, seconds.
 const SLACK: u64 = 45;
-/// Nodes that run have reported and elected by then, and late requests to them are over.
-const NODES_SETTLE_WITHIN: u64 = 180;
+/// A reason that has stopped being true is shown no longer than this: nodes have reported and elected by
+/// then, and late requests to them are over.
+const OUTDATED_FOR: u64 = 180;
 
-/// The wait of one attempt of a move, as one leader shows it.
-pub struct Stated {
-    pub number: u64,
-    pub failures: u32,
-    pub reason: Reason,
-    /// The partition's hosts and the move's target really run, and every host has its replica.
-    pub nodes_are_up: bool,
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Work {
+    Move(PartitionKey),
+    Leftover(LeftoverKey),
+    /// The replicas of a node that is down, until the autopilot has declared it lost.
+    Outage(String),
+    /// One of them afterwards, until it has a move.
+    Repair(PartitionKey, String),
+    Duty(Duty),
 }
 
-impl Stated {
-    /// Seconds, from docs/internals/moves.md and not from the product. `None`: any time.
-    fn lasts_at_most(&self) -> Option<u64> {
-        match self.reason {
-            Reason::Election => Some(3),
-            Reason::SortedByWeight => Some(5),
-            Reason::NextTarget { .. } => Some(30),
-            Reason::NewMasterLeader | Reason::Flush { .. } | Reason::SourceDown { .. } => Some(60),
-            Reason::LateReopening => Some(120),
-            Reason::ViewsLackTarget { .. } | Reason::ViewsHaveTarget { .. } => Some(130),
-            // A wall clock that was set back can double it.
-            Reason::NextAttempt { .. } => Some(2 * 300),
-            // One retry follows the other.
-            Reason::Retry { .. } => None,
-            _ => {
-                let ends = matches!(self.reason.awaits(), Awaits::Time | Awaits::Node);
-                (ends && self.nodes_are_up).then_some(NODES_SETTLE_WITHIN)
+/// What a leader says of some work. Without a reason it claims to be busy with it.
+pub type Stated = (Work, Option<Reason>);
+
+/// What the ground truth makes of a reason.
+#[derive(Clone, Copy, PartialEq)]
+enum Truth {
+    /// It ends by itself after so many seconds, by the manual.
+    Timer(u64),
+    /// Requests are being sent.
+    Busy,
+    /// It is true while other moves run.
+    Behind,
+    Stands,
+}
+
+fn truth(ground: &Ground<'_>, work: &Work, reason: &Reason) -> Truth {
+    use Reason::*;
+    let (state, record) = (ground.state, record_of(ground.state));
+    let key = match work {
+        Work::Move(key) | Work::Repair(key, _) => *key,
+        Work::Leftover((kind, id, _)) => (*kind, *id),
+        Work::Outage(_) | Work::Duty(_) => PartitionKey::default(),
+    };
+    let (mv, wait) = (state.moves.get(&key), record.settings.wait_secs);
+    let node = match work {
+        Work::Leftover((.., addr)) | Work::Outage(addr) | Work::Repair(_, addr) => addr.as_str(),
+        _ => mv.map_or("", |it| &it.from),
+    };
+    let unless = |is_true: bool, secs| if is_true { Truth::Stands } else { Truth::Timer(secs) };
+    let given = |is_true| unless(is_true, OUTDATED_FOR);
+    let is_down = |addr: &str| ground.fleet.down_for(addr).is_some();
+    let lacks_another =
+        || ground.hosts(key, &[node]).iter().any(|it| !ground.fleet.serves(it.addr, key.1 .0));
+    let is_damaged = key.0 == PartitionKind::Data && state.damage.contains_key(&key.1);
+    let has_no_spare = || {
+        let named = mv.filter(|it| it.to_given && matches!(work, Work::Move(_)));
+        let is_wanted = |addr: &str| named.is_none_or(|it| it.to.addr == addr);
+        mv.is_some_and(|it| it.to_set.0 > 0)
+            || !ground.spares(key, node).iter().any(|it| is_wanted(it.addr))
+    };
+    let is_leaderless = |kind, id| !ground.has_leader((kind, id));
+    match reason {
+        Election => Truth::Timer(3),
+        SortedByWeight => Truth::Timer(5),
+        NextTarget { .. } | LateCopy => Truth::Timer(30),
+        NewMasterLeader | Flush { .. } | SourceDown { .. } => Truth::Timer(60),
+        LateReopening | LatePacket => Truth::Timer(120),
+        ViewsLackTarget { .. } | ViewsHaveTarget { .. } => Truth::Timer(130),
+        Backoff { .. } => Truth::Timer(300),
+        NodeMayReturn { .. } => Truth::Timer(wait + 60),
+        // A wall clock that was set back can double these.
+        NextAttempt { .. } => Truth::Timer(2 * 300),
+        NextSearch { .. } => unless(has_no_spare(), 2 * 300),
+        LeftoverOn { .. } | LeftoverInZone | Leftover { .. } => Truth::Timer(2 * 180),
+
+        Retry { .. } | Copying { .. } | Verifying { .. } | Scrub | LeftoverInUse => Truth::Busy,
+        NoTarget { .. } | Obstacle(self::Obstacle::NoTarget) => given(has_no_spare()),
+        Paused => given(mv.is_some_and(|it| is_paused(state, it))),
+        Upgrade => given(!state.verifies()),
+        OnlyVersion { .. } => given(is_damaged),
+        DutyNotOn { duty, mode } => given(record.mode(*duty) == *mode),
+        LeftoverNodeDown => given(is_down(node)),
+        DutyHeld { brake, .. } | NodeHeld { brake, .. } => match brake {
+            Brake::Hold => given(record.hold.is_some()),
+            Brake::Upgrade => given(state.group_version() < GROUP_VERSION),
+            Brake::Restore => given(state.restored.is_some() || state.survey.is_some()),
+            Brake::NewLeader => Truth::Timer(OUTDATED_FOR),
+            // A planned restart holds for ten minutes.
+            Brake::Maintenance => unless(
+                state
+                    .quiets
+                    .values()
+                    .any(|it| it.kind != QuietKind::Code && it.until > ground.wall),
+                600,
+            ),
+            Brake::CommonCause => {
+                given(record.outages.keys().filter(|it| !ground.known.contains(*it)).count() > 1)
             }
+            Brake::SecondOpinion => given(
+                state
+                    .data_partitions_on(node)
+                    .any(|it| is_leaderless(PartitionKind::Data, it.partition_id))
+                    || state
+                        .meta_partitions_on(node)
+                        .any(|it| is_leaderless(PartitionKind::Meta, it.partition_id)),
+            ),
+            Brake::Fuse => {
+                given(!record.given_up.is_empty() || record.outages.values().any(|it| it.is_lost))
+            }
+            Brake::HealFirst => unless(!record.outages.is_empty(), wait + 60),
+            Brake::Window => given(record.settings.window.is_some()),
+            Brake::Budget => given(record.settings.balance_gib > 0),
+        },
+        Obstacle(obstacle) => match obstacle {
+            self::Obstacle::NoQuorum => given(
+                lacks_another() || ground.hosts(key, &[node]).len() < 2 || !ground.has_leader(key),
+            ),
+            self::Obstacle::NotWhole => given(
+                lacks_another() || ground.hosts(key, &[node]).len() > 1 && has_surplus(ground, key),
+            ),
+            self::Obstacle::Forbidden => given(state.settings.forbid_mp_decommission),
+            self::Obstacle::MayReturn => Truth::Timer(wait.max(600)),
+            self::Obstacle::BackingOff => unless(is_damaged, 2 * 300),
+            _ => given(is_damaged || lacks_another()),
+        },
+        // A target that is down is given up after five minutes.
+        TargetDown { to } | NotAvailable { to } if !ground.fleet.serves(to, key.1 .0) => {
+            Truth::Timer(300)
         }
+        _ if reason.awaits() == Awaits::Node => given(
+            matches!(work, Work::Leftover(_)) && (lacks_another() || !ground.has_leader(key))
+                || is_blocked(ground, work),
+        ),
+        _ if reason.awaits() == Awaits::Time => unless(is_blocked(ground, work), OUTDATED_FOR),
+        _ => Truth::Behind,
     }
 }
 
-/// Since when each wait that has a limit has been shown without a break, by term, move and attempt.
+fn has_surplus(ground: &Ground<'_>, key @ (kind, id): PartitionKey) -> bool {
+    let wanted = match kind {
+        PartitionKind::Data => ground.state.data_partitions.get(&id).map(|it| it.replica_num),
+        PartitionKind::Meta => ground.state.meta_partitions.get(&id).map(|it| it.replica_num),
+    };
+    ground.hosts(key, &[]).len() > wanted.unwrap_or_default().into()
+}
+
+/// No master can finish this work before nodes return.
+fn is_blocked(ground: &Ground<'_>, work: &Work) -> bool {
+    let (key, mv) = match work {
+        Work::Move(key) => (*key, ground.state.moves.get(key).map(|it| &**it)),
+        Work::Leftover((kind, id, _)) => ((*kind, *id), None),
+        _ => return false,
+    };
+    let to = mv.map_or("", |it| &it.to.addr);
+    let (live, out): (Vec<_>, Vec<_>) =
+        ground.hosts(key, &[to]).into_iter().partition(|it| ground.fleet.serves(it.addr, key.1 .0));
+    // The hosts of a data partition can drop a new member by force.
+    let is_meta = key.0 == PartitionKind::Meta;
+    let members = live.len() + out.len() + usize::from(is_meta && !to.is_empty());
+    // No replica leaves beside a dead one.
+    let is_beside = |mv: &Move| {
+        matches!(mv.phase, Phase::Waiting | Phase::Leaving)
+            && out.iter().any(|it| it.addr != mv.from)
+    };
+    (!out.is_empty() && (live.len() * 2 <= members || mv.is_none_or(is_beside)))
+        || (is_meta && !ground.has_leader(key))
+}
+
+/// The waits of one leader.
 #[derive(Default)]
-pub struct Waits(BTreeMap<(u64, u64, u32), (Discriminant<Reason>, Duration)>);
+pub struct Waits {
+    /// Since when each timer runs, and its limit. An operator may shorten that afterwards.
+    timers: BTreeMap<Work, (Shown, Duration, u64)>,
+    pub standing: BTreeSet<Work>,
+    /// The other work, but for duties.
+    pub open: Vec<Stated>,
+}
+
+type Shown = (Option<(u64, i64)>, Option<Discriminant<Reason>>, Option<Brake>);
 
 impl Waits {
-    /// Judges what the leader of `term` shows while no fault delays it.
-    pub fn observe(&mut self, now: Duration, term: u64, all: &[Stated]) -> Result<(), Violation> {
+    /// Judges what the leader shows while no fault delays it. Returns when the last timer ends.
+    pub fn observe(
+        &mut self,
+        now: Duration,
+        ground: &Ground<'_>,
+        all: Vec<Stated>,
+    ) -> Result<Duration, Violation> {
         super::ran("waits");
-        let before = std::mem::take(&mut self.0);
-        for wait in all {
-            let Some(limit) = wait.lasts_at_most() else { continue };
-            let (key, kind) = ((term, wait.number, wait.failures), discriminant(&wait.reason));
-            let since = before.get(&key).filter(|it| it.0 == kind).map_or(now, |it| it.1);
-            let secs = (now - since).as_secs();
-            if secs > limit + SLACK {
-                let (number, reason) = (wait.number, &wait.reason);
-                let text = format!("move {number} has said for {secs} s, not {limit}: {reason}");
-                return Err(Violation::late("L5", text));
+        let (before, mut ends, mut behind) =
+            (std::mem::take(self).timers, Duration::ZERO, Vec::new());
+        let runs = |key: &PartitionKey| {
+            ground
+                .state
+                .moves
+                .get(key)
+                .is_some_and(|it| it.phase != Phase::Waiting || it.duty.is_some())
+        };
+        let running = ground.state.moves.keys().filter(|it| runs(it)).count();
+
+        for (work, reason) in all {
+            let truth = match reason.as_ref().map(|it| truth(ground, &work, it)) {
+                None if matches!(work, Work::Repair(..)) => Truth::Timer(OUTDATED_FOR),
+                Some(Truth::Behind) if running == 0 => Truth::Timer(OUTDATED_FOR),
+                truth => truth.unwrap_or(Truth::Busy),
+            };
+            if let Truth::Timer(limit) = truth {
+                let shown = shown(ground, &work, reason.as_ref());
+                let (since, limit) = before
+                    .get(&work)
+                    .filter(|it| it.0 == shown)
+                    .map_or((now, limit), |it| (it.1, it.2.max(limit)));
+                let secs = (now - since).as_secs();
+                if secs > limit + SLACK {
+                    let reason = reason.map_or("nothing".to_owned(), |it| it.to_string());
+                    return Err(Violation::late(
+                        "L5",
+                        format!("{work:?} has said for {secs} s, not {limit}: {reason}"),
+                    ));
+                }
+                // Duties come last, and do not hold up other work.
+                if !matches!(work, Work::Duty(_)) || self.open.is_empty() {
+                    ends = ends.max(since + Duration::from_secs(limit));
+                }
+                self.timers.insert(work.clone(), (shown, since, limit));
             }
-            self.0.insert(key, (kind, since));
+            match truth {
+                _ if matches!(work, Work::Duty(_)) => {}
+                _ if truth == Truth::Stands || is_blocked(ground, &work) => {
+                    _ = self.standing.insert(work)
+                }
+                Truth::Behind => behind.push((work, reason)),
+                _ => self.open.push((work, reason)),
+            }
         }
-        Ok(())
+        match self.standing.iter().any(|it| matches!(it, Work::Move(key) if runs(key))) {
+            true => self.standing.extend(behind.into_iter().map(|it| it.0)),
+            false => self.open.append(&mut behind),
+        }
+        Ok(ends)
     }
+}
+
+/// A wait begins again when this changes. A search for a target goes on over its attempts.
+fn shown(ground: &Ground<'_>, work: &Work, reason: Option<&Reason>) -> Shown {
+    let mv = if let Work::Move(key) = work { ground.state.moves.get(key) } else { None };
+
+    let brake = match reason {
+        Some(Reason::DutyHeld { brake, .. } | Reason::NodeHeld { brake, .. }) => Some(*brake),
+        _ => None,
+    };
+    // Each move renews a reservation at the date of its end, which a wrong clock may have put in the future.
+    let ended = ground
+        .state
+        .past_moves
+        .values()
+        .filter(|it| it.ended <= ground.wall && it.last.phase != Phase::Waiting);
+    let round = |mv: &Move| match reason {
+        Some(Reason::NextSearch { .. }) => 0,
+        Some(Reason::Reserved { .. }) => ended.map(|it| it.ended).max().unwrap_or_default(),
+        _ => mv.failures.into(),
+    };
+    (mv.map(|it| (it.number, round(it))), reason.map(discriminant), brake)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::checks::ground::tests::{addr, move_to, Stage, KEY};
 
-    /// Whether these waits pass, each shown at a time in seconds.
-    fn pass(nodes_are_up: bool, shown: &[(u64, Reason)]) -> bool {
-        let mut waits = Waits::default();
-        shown.iter().cloned().all(|(at, reason)| {
-            let stated = Stated { number: 1, failures: 0, reason, nodes_are_up };
-            waits.observe(Duration::from_secs(at), 1, &[stated]).is_ok()
-        })
+    /// Whether a move may show this reason for so many seconds, and whether it stands then.
+    fn judged(stage: &mut Stage, reason: Reason, secs: u64) -> Option<bool> {
+        stage.change(|txn| txn.put(Move { to: Default::default(), ..move_to(0) }));
+        let (mut waits, all) = (Waits::default(), vec![(Work::Move(KEY), Some(reason))]);
+        for at in [0, secs] {
+            waits.observe(Duration::from_secs(at), &stage.ground(), all.clone()).ok()?;
+        }
+        Some(!waits.standing.is_empty())
     }
 
     #[test]
     fn a_timer_ends_whatever_the_nodes_do() {
-        assert!(pass(false, &[(0, Reason::Election), (48, Reason::Election)]));
-        assert!(!pass(false, &[(0, Reason::Election), (49, Reason::Election)]));
-        assert!(pass(false, &[(0, Reason::Election), (9, Reason::Paused), (49, Reason::Election)]));
+        let mut stage = Stage::new();
+        stage.fleet.down(&addr(2));
+        assert!(
+            judged(&mut stage, Reason::Election, 48).is_some()
+                && judged(&mut stage, Reason::Election, 49).is_none()
+        );
     }
 
     #[test]
-    fn a_wait_for_nodes_is_false_if_they_are_up() {
-        let shown = [(0, Reason::NoLeader), (1_000, Reason::NoLeader)];
-        assert!(pass(false, &shown) && !pass(true, &shown));
+    fn a_wait_for_nodes_or_room_stands_only_if_they_are_lacking() {
+        let (mut stage, no_room) = (Stage::new(), || Reason::NoTarget { why: String::new() });
+        assert_eq!(judged(&mut stage, no_room(), 1_000), None);
+        assert_eq!(judged(&mut stage, Reason::NoLeader, 1_000), None);
+        stage.close(6);
+        assert_eq!(judged(&mut stage, no_room(), 1_000), Some(true));
+        stage.fleet.down(&addr(2));
+        assert_eq!(judged(&mut stage, Reason::NoLeader, 1_000), Some(true));
     }
 }

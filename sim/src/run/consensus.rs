@@ -16,7 +16,7 @@ use super::report::Verdict;
 use super::transactions::Clients;
 use super::workload::Step;
 
-use crate::checks::{bounds, contents, progress, Violation};
+use crate::checks::{bounds, contents, Violation};
 use crate::run::crash_point::{LOG_DIR, STATE_DIR};
 use crate::world::trace::What;
 use crate::world::World;
@@ -38,7 +38,13 @@ pub async fn play(world: World, options: &Options, observer: Observer) -> Ended 
     let injector = Injector::new(cluster.clone(), operator.clone(), villain, watch, options);
     let clients = Clients::new(cluster);
     let mut run = Run { clients, operator, injector, observer };
-    let verdict = run.judge(options).await.err().unwrap_or_default();
+    // A wrong transaction explains more than what follows from it.
+    let played = run.judge(options).await;
+    let judged = match played {
+        Err(Verdict::Safety(_)) => played,
+        _ => run.clients.judge(run.observer.newest()).map_err(Verdict::from).and(played),
+    };
+    let verdict = judged.err().unwrap_or_default();
     world.note(None, What::Mark(verdict.to_string()));
     let (steps, crashes) = run.injector.steps();
     let acknowledged = run.clients.ledger().acknowledged() as u64;
@@ -73,15 +79,13 @@ impl Run {
             let clients = self.clients.clone();
             cluster.world().call(step.at, move || clients.perform(&step));
         }
-        self.look_until(options.length, |_| false).await?;
+        self.look_until(options.length).await?;
         self.injector.heal();
-
-        let healed = cluster.world().now();
-        let is_back = self.look_until(healed + progress::AGREEMENT_WITHIN, Run::is_whole).await?;
-        let took = is_back.then(|| cluster.world().now() - healed);
-        progress::check("group of all masters", progress::AGREEMENT_WITHIN, took, || {
-            cluster.roles()
-        })?;
+        while !self.is_whole() {
+            let (now, missed) = (cluster.world().now(), Violation::late("L1", cluster.roles()));
+            self.observer.planning.convergence.judge(options.length, now, &missed)?;
+            self.look_until(now + SEC).await?;
+        }
         self.stores_are_equal()?;
         // The leader's log may be held back by a snapshot in flight.
         let entries = |host: &_| {
@@ -94,23 +98,20 @@ impl Run {
             shortest,
             2 * options.retain_logs + UNCOMPACTED_MAX,
         )?;
-        self.clients.judge(&cluster.ready_leader().expect("it is whole").1)?;
+
         (self.clients.ledger().acknowledged() >= options.writes_min)
             .then_some(())
             .ok_or(Verdict::Quiet)
     }
 
-    /// Checks the masters until this time, or until `is_done`. Returns whether it is.
-    async fn look_until(
-        &mut self,
-        until: Duration,
-        is_done: fn(&Run) -> bool,
-    ) -> Result<bool, Verdict> {
+    /// Checks the masters until this time.
+    async fn look_until(&mut self, until: Duration) -> Result<(), Verdict> {
         let cluster = self.clients.cluster.clone();
         let world = cluster.world();
         while world.now() < until {
             world.sleep(LOOK_EVERY).await;
             self.observer.look(&cluster, self.operator.distrusted())?;
+            self.clients.saw(self.observer.newest());
             if world.now().as_millis() % SEC.as_millis() < LOOK_EVERY.as_millis() {
                 self.observer.look_at_bounds(&cluster)?;
                 // A read of its own: the schedule may have none.
@@ -123,26 +124,18 @@ impl Run {
                 let answered = *self.clients.answered.lock().expect("lock");
                 self.injector.judge_leader(answered, ANSWERS_EVERY)?;
                 world.tidy();
-                if is_done(self) {
-                    return Ok(true);
-                }
             }
         }
-        Ok(false)
+        Ok(())
     }
 
     /// All masters vote, and have applied the same entries.
     fn is_whole(&self) -> bool {
         let cluster = &self.clients.cluster;
-        let Some((_, leader)) = cluster.ready_leader() else { return false };
-        let follows = |n| {
-            cluster
-                .sample(n)
-                .is_some_and(|(it, _)| it.applied == leader.applied.0 && "LF".contains(it.role))
-        };
-        self.operator.busy_with().is_none()
+        cluster.ready_leader().is_some()
+            && self.operator.busy_with().is_none()
             && cluster.damaged().is_none()
-            && (0..cluster.masters().len()).all(follows)
+            && cluster.is_together()
     }
 
     /// D2.

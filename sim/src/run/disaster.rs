@@ -6,6 +6,7 @@ mod recovery;
 mod restoring;
 mod rolling;
 
+use super::ambush::Ambush;
 use super::cluster::{master_addr, Cluster};
 use super::observe::Observer;
 use super::options::{Disaster, Options};
@@ -29,8 +30,6 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 const SEC: Duration = Duration::from_secs(1);
-/// Whatever the operator waits for is done within this time.
-const DONE_WITHIN: Duration = Duration::from_secs(900);
 /// A node opens its replicas within this time.
 const LOADS_WITHIN: Duration = Duration::from_secs(40);
 /// A leader has compared the raft members of all replicas by then.
@@ -54,7 +53,15 @@ pub async fn play(
     let stream = world.stream(&["disaster"]);
     observer.begin(&cluster);
     let observer = Mutex::new(observer);
-    let mut scene = Scene { cluster, env, stream, watch, observer, marks: BTreeMap::new() };
+    let mut scene = Scene {
+        ambush: Ambush::new(&cluster),
+        cluster,
+        env,
+        stream,
+        watch,
+        observer,
+        marks: BTreeMap::new(),
+    };
     let played = match kind {
         Disaster::Recover => scene.recover().await,
         _ => scene.restore(kind).await,
@@ -73,6 +80,7 @@ struct Watch {
 /// A cluster and its operator.
 struct Scene {
     cluster: Cluster,
+    ambush: Ambush,
     env: Env,
     stream: Stream,
     watch: Arc<Mutex<Watch>>,
@@ -144,13 +152,11 @@ impl Scene {
             .map_or(Ok(()), |it| Err(it.into()))
     }
 
-    /// Fails when something has lasted too long.
-    fn is_in_time(&self, since: Duration, what: impl FnOnce() -> String) -> Result<(), Verdict> {
+    /// Fails unless the cluster converges on what the operator has waited for `since` then.
+    fn converges(&self, since: Duration, what: impl Into<String>) -> Result<(), Verdict> {
         self.judge()?;
-        match self.now() < since + DONE_WITHIN {
-            true => Ok(()),
-            false => Err(Verdict::from(Violation::late("B2", what()))),
-        }
+        let convergence = &mut self.observer.lock().expect("lock").planning.convergence;
+        Ok(convergence.judge(since, self.now(), &Violation::late("B2", what))?)
     }
 
     async fn state(&self) -> Arc<State> {
@@ -206,6 +212,12 @@ impl Scene {
             .fleet()
             .load_slowly(&self.addr(node), self.stream.millis(Duration::ZERO, most));
         self.cluster.kill_node(node, Crash::Process);
+        self.observer
+            .lock()
+            .expect("lock")
+            .planning
+            .convergence
+            .is_busy_until(self.now() + after + most);
         let cluster = self.cluster.clone();
         self.cluster.world().call(self.now() + after, move || cluster.start_node(node));
     }
@@ -225,7 +237,7 @@ impl Scene {
                 Err(why) if state.moves.is_empty() && state.leftovers.is_empty() => {
                     return Err(why.into())
                 }
-                Err(why) => self.is_in_time(since, || why.text)?,
+                Err(why) => self.converges(since, why.text)?,
             }
             self.sleep(SEC * 5).await;
         }

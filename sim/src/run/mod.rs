@@ -28,12 +28,14 @@ use clients::{
 };
 use clients::{graphql, request};
 use faults::{aims, draw, worst};
-pub use faults::{crash_point, fault, together};
 #[cfg(madsim)]
-use faults::{disks, inject, misconduct, steps, takeovers, timeline};
+use faults::{ambush, disks, inject, misconduct, steps, takeovers, timeline};
+pub use faults::{crash_point, fault, together};
 pub use observers::{active, glimpse, holdings};
 #[cfg(madsim)]
-use observers::{calm, changes, diagnosis, log_view, lone, observe, stopping, watch};
+use observers::{
+    calm, changes, diagnosis, log_view, lone, observe, planning, stopping, variety, watch,
+};
 #[cfg(madsim)]
 pub use setup::start;
 pub use setup::{chores, options, scenario, seed, shrink, variants, workload};

@@ -5,8 +5,10 @@
 //!
 //! * `store.rs`: the records, and the memory of the leader. `founding.rs`: the first records.
 //! * `leader.rs`: one term of a leader. `wire.rs`: its requests to nodes, with their faults.
-//! * `operator.rs`: requests for moves.
+//! * `operator.rs`: requests for moves. `creation.rs`: new partitions. `alterations.rs`: changes of the world.
 
+mod alterations;
+mod creation;
 mod founding;
 mod leader;
 mod operator;
@@ -16,17 +18,22 @@ mod wire;
 use super::execute::{Ended, LOOKS_DEAD_FOR};
 use super::fault::{Fault, Loss, Planned};
 use super::holdings::Agreement;
+use super::misconduct;
 use super::options::Options;
+use super::parts::LATE_MAX;
 use super::report::Verdict;
 use super::timeline::{near_a_move, Due, Timeline};
+use super::variety;
 use super::writer::Writer;
 use crate::checks::cluster_state::{self, TakenOff};
-use crate::checks::{at_rest, deletions, progress, Violation};
+use crate::checks::waits::Work;
+use crate::checks::{at_rest, deletions, Violation};
 use crate::nodes::{Fleet, FleetOptions, Shape};
 use crate::world::clock::WALL_AT_START;
 use crate::world::entropy::Stream;
 use crate::world::trace::What;
 use crate::world::World;
+use cfs_master::plan::placement::Selectors;
 use cfs_master::state::State;
 use madsim::task::JoinHandle;
 use std::collections::BTreeMap;
@@ -37,6 +44,8 @@ use store::Store;
 /// Between two writes to a partition that moves, and between two checks of its replicas.
 const LOOK_EVERY: Duration = Duration::from_secs(2);
 const WALK_EVERY: u32 = 5;
+/// Longer than its pauses between two moves.
+const AUTOPILOT_RESTS_FOR: Duration = Duration::from_secs(250);
 
 /// What the tasks of a run share. Cheap to clone.
 #[derive(Clone)]
@@ -44,6 +53,8 @@ struct Scene {
     world: World,
     fleet: Arc<Fleet>,
     store: Arc<Mutex<Store>>,
+    /// Those of new partitions.
+    selectors: Arc<Mutex<Selectors>>,
     stream: Arc<Mutex<Stream>>,
     leader: Arc<Mutex<Option<JoinHandle<()>>>>,
     /// The first violation.
@@ -56,7 +67,7 @@ pub async fn play(world: World, options: &Options) -> Ended {
         data: options.data_nodes,
         meta: options.meta_nodes,
         zones: options.zones,
-        hdd: 0,
+        hdd: options.hdd_nodes,
         net: 7,
     };
     let fleet = Fleet::new(
@@ -65,11 +76,13 @@ pub async fn play(world: World, options: &Options) -> Ended {
         FleetOptions { meta_calls_back: false, dir: None, repairs: true },
     );
     fleet.vary();
+    founding::share_machines(&fleet, &mut world.stream(&["machines"]));
     let stream = Arc::new(Mutex::new(world.stream(&["moves"])));
     let scene = Scene {
         world,
         fleet,
         store: Arc::default(),
+        selectors: Arc::default(),
         stream,
         leader: Arc::default(),
         found: Arc::default(),
@@ -181,6 +194,10 @@ impl Scene {
                 (Fault::IsolateNode { node: number }, _) => {
                     self.fleet.cut_off(node(number), begins)
                 }
+                (Fault::WrongReport { node: number, what }, true) => {
+                    misconduct::report(&self.fleet, node(number), what)
+                }
+                (Fault::WrongReport { node: number, .. }, false) => self.fleet.truth(node(number)),
                 (Fault::Kill { .. }, true) => {
                     self.leader.lock().expect("lock").take().iter().for_each(JoinHandle::abort)
                 }
@@ -227,32 +244,27 @@ impl Run<'_> {
             .ok_or(Verdict::Quiet)
     }
 
-    /// T4, leftovers included. Moves wait for each other, so the time counts from the end of the last one.
+    /// T4, leftovers included. In some runs the autopilot has to come to an end too.
     async fn comes_to_rest(&mut self, lost: &[String]) -> Result<(), Violation> {
-        let (mut ended, mut since) = (0, self.scene.world.now());
+        let scene = self.scene.clone();
+        let rests_for = if scene.draw(5) == 0 { AUTOPILOT_RESTS_FOR } else { Duration::ZERO };
+        let (since, mut busy_until) = (scene.world.now(), scene.world.now() + LATE_MAX);
         loop {
-            for _ in 0..WALK_EVERY {
-                self.look().await?;
-            }
-            let (state, now) = (self.scene.state(), self.scene.world.now());
-            if std::mem::replace(&mut ended, state.past_moves.len()) != ended {
-                since = now;
-            }
-            let mut agreement = Agreement::of(&state, &self.scene.fleet, lost);
-            let left = state.leftovers.keys().filter(|_| lost.is_empty());
-            agreement.differences.extend(left.map(|key| format!("the leftover {key:?} stays")));
-            if agreement.differences.is_empty()
-                && now > self.options.length + progress::AGREEMENT_WITHIN
-            {
-                agreement.count();
-                return at_rest::check(&state, &self.scene.fleet.dump());
-            } else if now > since + progress::MOVES_WITHIN {
-                for (_, next) in
-                    state.moves.keys().filter_map(|key| self.scene.decide(|it| it.next(*key)))
-                {
-                    agreement.differences.push(format!("next step: {next:?}"));
-                }
-                return Err(Violation::late("T4", agreement.differences.join("; ")));
+            self.look().await?;
+            scene.look_at_waits()?;
+            let (state, now) = (scene.state(), scene.world.now());
+            let planning = &mut scene.store().planning;
+            let mut agreement = Agreement::of(&state, &scene.fleet, lost, &planning.waits);
+            let left = planning.waits.open.iter().filter(|it| matches!(it.0, Work::Leftover(_)));
+            agreement.differences.extend(left.map(|it| format!("{it:?} stays")));
+            if !agreement.differences.is_empty() {
+                busy_until = busy_until.max(now + rests_for);
+                agreement
+                    .verdict()
+                    .or_else(|missed| planning.convergence.judge(since, now, &missed))?;
+            } else if now > busy_until {
+                agreement.verdict()?;
+                return at_rest::check(&state, &scene.fleet.dump());
             }
         }
     }
@@ -269,6 +281,8 @@ impl Run<'_> {
         let is_calm = now < self.options.length && self.options.faults.iter().all(is_over);
         self.writer.write(&scene.fleet, &state, (now, scene.wall()), is_calm)?;
         self.looks += 1;
+        scene.follow_leader();
+        variety::sample(now, &scene.fleet, &state);
         match self.looks % WALK_EVERY {
             0 => cluster_state::check(&state, &mut self.taken_off),
             _ => Ok(()),

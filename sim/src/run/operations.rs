@@ -6,7 +6,7 @@
 
 mod access;
 mod autopilot;
-mod budgets;
+
 mod cache;
 mod certificates;
 mod cleanup;
@@ -127,7 +127,7 @@ impl Desk {
             Chore::SetQuotas => self.set_quotas().await,
             Chore::CleanUp => self.clean_up().await,
             Chore::Explain => self.explain().await,
-            Chore::KeepBudgets => self.keep_budgets().await,
+
             Chore::Cache => self.cache().await,
             Chore::LosePower => self.lose_power().await,
             Chore::HalfDelete => self.half_delete().await,

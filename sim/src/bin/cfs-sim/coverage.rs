@@ -4,15 +4,15 @@
 use crate::worker::{Line, CPU_MILLIS};
 use cfs_master::api::route::Effect;
 use cfs_master::api::table;
-use cfs_master::marks::Mark;
+use cfs_master::marks::Branch;
 use cfs_sim::checks::exemptions;
 use cfs_sim::checks::model::Verb;
 use cfs_sim::run::fault::CLASSES;
 use cfs_sim::run::options::Profile;
 use cfs_sim::run::routes;
 use cfs_sim::run::together::{all_pairs, Pair};
-use cfs_sim::tally::MOVE_STEPS;
-use std::collections::BTreeMap;
+use cfs_sim::tally::{CONSTANT, MOVE_STEPS, VARIED};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The rarest pairs of classes are named.
 const PAIRS_SHOWN: usize = 8;
@@ -71,6 +71,7 @@ pub fn print(lines: &[Line]) {
     );
     print_marks(&sums);
     print_model(&sums);
+    print_constants(lines);
     print_rates(lines);
 }
 
@@ -84,7 +85,7 @@ fn print_counts(title: &str, prefix: &str, sums: &BTreeMap<String, u64>) {
 /// Prints the marks that were never reached, and those at which no fault began.
 fn print_marks(sums: &BTreeMap<String, u64>) {
     let without = |what: &str| {
-        let names = Mark::ALL.iter().map(|mark| format!("{mark:?}"));
+        let names = Branch::ALL.iter().map(|mark| format!("{mark:?}"));
         let names: Vec<String> =
             names.filter(|name| !sums.contains_key(&format!("{what}/{name}"))).collect();
         if names.is_empty() {
@@ -97,10 +98,34 @@ fn print_marks(sums: &BTreeMap<String, u64>) {
         sums.iter().filter(|(name, _)| name.starts_with("aimed/")).map(|(_, sum)| sum).sum();
     println!(
         "{} marks, {aimed} faults begun at them; never reached: {}; never hit: {}",
-        Mark::ALL.len(),
+        Branch::ALL.len(),
         without("reached"),
         without("aimed")
     );
+}
+
+/// Prints the fields of reports and records that had one value in all runs.
+fn print_constants(lines: &[Line]) {
+    let mut values: BTreeMap<&str, BTreeSet<Option<u64>>> = BTreeMap::new();
+    for (name, hash) in lines.iter().flat_map(|line| &line.counts) {
+        let seen = name
+            .strip_prefix(CONSTANT)
+            .map(|it| (it, Some(*hash)))
+            .or(name.strip_prefix(VARIED).map(|it| (it, None)));
+        seen.into_iter()
+            .for_each(|(field, value)| _ = values.entry(field).or_default().insert(value));
+    }
+    let constant = values.iter().filter(|(_, it)| it.len() == 1 && !it.contains(&None));
+    let constant: Vec<(&str, &str)> =
+        constant.filter_map(|(field, _)| field.rsplit_once('.')).collect();
+    println!(
+        "{} of {} sampled fields of reports and records never varied:",
+        constant.len(),
+        values.len()
+    );
+    for of in constant.chunk_by(|a, b| a.0 == b.0) {
+        println!("  {}: {}", of[0].0, Vec::from_iter(of.iter().map(|it| it.1)).join(" "));
+    }
 }
 
 /// Prints in which stages of a thing's life each command of the model was judged.

@@ -2,6 +2,7 @@
 
 use crate::sweep;
 use crate::worker::{Line, CPU_MILLIS};
+use cfs_sim::tally::CONSTANT;
 use std::collections::BTreeSet;
 
 const FILE: &str = "sim/seeds.txt";
@@ -55,7 +56,10 @@ fn parse(text: &str) -> Result<Vec<u64>, String> {
 
 /// The counters of a run that are not zero.
 fn reached(line: &Line) -> impl Iterator<Item = &str> {
-    let counts = line.counts.iter().filter(|(name, count)| *count > 0 && name != CPU_MILLIS);
+    let counts = line
+        .counts
+        .iter()
+        .filter(|(name, count)| *count > 0 && name != CPU_MILLIS && !name.starts_with(CONSTANT));
     counts.map(|(name, _)| name.as_str())
 }
 

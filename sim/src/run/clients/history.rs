@@ -86,6 +86,10 @@ pub enum Op {
     Transact {
         number: u64,
     },
+    /// A change of a node, a volume or a setting in a run of moves; the number chooses.
+    Alter {
+        number: u64,
+    },
     /// A linearizable read of the records of transactions.
     ReadRecords,
     /// A procedure of the manual; the number chooses its nodes and its variant.

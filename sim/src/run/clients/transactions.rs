@@ -54,7 +54,13 @@ impl Clients {
         }));
     }
 
-    /// C1, by the final state.
+    /// Notes a committed state, in which every write must show before the next one replaces it.
+    pub fn saw(&self, state: &State) {
+        let records = (0..RECORDS).filter(|at| state.zones.contains_key(&at.to_string())).count();
+        self.ledger().saw(state.zones.len() - records, || read_all(state));
+    }
+
+    /// C1, by the newest state.
     pub fn judge(&self, state: &State) -> Result<(), Violation> {
         let traces = state.zones.values().filter(|it| it.name.starts_with(TRACE));
         let mut applied: Vec<_> =
@@ -62,7 +68,8 @@ impl Clients {
         // Those that share an entry of the log were built in their order.
         applied.sort();
         let applied: Vec<usize> = applied.into_iter().map(|(_, attempt)| attempt).collect();
-        self.ledger().check(&applied, &read_all(state))
+        self.saw(state);
+        self.ledger().check(&applied)
     }
 
     async fn transact(&self, master: &Master, number: u64) {

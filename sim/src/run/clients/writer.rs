@@ -1,6 +1,7 @@
 //! Clients that write to the data partitions whose replicas move, and the checks of what the replicas
 //! hold. A client keeps its list of hosts for a while, as those of v3.5.3 do.
 
+use crate::checks::exemptions::Exemption;
 use crate::checks::{copies, Violation};
 use crate::nodes::{Fleet, Write};
 use crate::world::entropy::Stream;
@@ -68,8 +69,9 @@ impl Writer {
         }
         for (key @ (kind, id), it) in &mut self.followed {
             let (counted, mv) = (copies::counted(state, *key), state.moves.get(key));
+            let has_rotted = *kind == PartitionKind::Data && fleet.has_rotted(id.0);
             if let Some(mv) = mv.filter(|mv| is_calm && it.counted.contains(&mv.from)) {
-                copies::old_one_stays(mv, &counted)?;
+                Exemption::Rot.excuses(copies::old_one_stays(mv, &counted), has_rotted)?;
             }
             if now >= it.view.1 + VIEW_KEPT_FOR {
                 it.view = (counted.clone(), now);
@@ -85,7 +87,10 @@ impl Writer {
                 let is_written = !is_idle && fleet.write(wall, id.0, &it.view.0, write, draw);
                 self.written += u64::from(is_written && mv.is_some());
             }
-            copies::are_complete(*key, &counted, |kind, host| fleet.lost_write(kind, host, id.0))?;
+            let judged = copies::are_complete(*key, &counted, |kind, host| {
+                fleet.lost_write(kind, host, id.0)
+            });
+            Exemption::Rot.excuses(judged, has_rotted)?;
             it.counted = counted;
         }
         Ok(())

@@ -76,7 +76,7 @@ impl Scene {
             if reply["data"]["Ok"] == true {
                 break;
             }
-            self.is_in_time(since, || format!("the recovery does not end: {reply}"))?;
+            self.converges(since, format!("the recovery does not end: {reply}"))?;
             self.sleep(SEC * 3).await;
         }
         self.mark("recovers");

@@ -186,11 +186,17 @@ impl Scene {
                 listed("drop"),
                 listed("delete")
             );
+            self.ambush.arm();
             let reply = self.ask(&target).await;
+            if self.ambush.disarm() {
+                self.mark("failovers during adoption");
+                self.sleep(SEC * 3).await;
+                continue;
+            }
             if reply["data"]["Ok"] == true {
                 return Ok(());
             }
-            self.is_in_time(began, || format!("the adoption does not end: {reply}"))?;
+            self.converges(began, format!("the adoption does not end: {reply}"))?;
             let lines = |key: &str| -> Vec<&str> {
                 reply["data"][key]
                     .as_array()
@@ -306,7 +312,7 @@ impl Scene {
             if self.estate().0.is_empty() {
                 return Ok(());
             }
-            self.is_in_time(since, || format!("{volume} cannot be created"))?;
+            self.converges(since, format!("{volume} cannot be created"))?;
             self.gather_meta_nodes().await;
             self.sleep(SEC * 10).await;
         }

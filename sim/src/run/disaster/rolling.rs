@@ -31,7 +31,7 @@ impl Scene {
                 }) {
                     break;
                 }
-                self.is_in_time(since, || format!("{addr} may never stop: {reply}"))?;
+                self.converges(since, format!("{addr} may never stop: {reply}"))?;
                 self.sleep(SEC * 3).await;
             }
             let (state, working) = (self.state().await, self.cluster.fleet().working());

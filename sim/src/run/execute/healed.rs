@@ -14,7 +14,8 @@ use crate::run::cluster::master_addr;
 use crate::run::crash_point::{LOG_DIR, STATE_DIR};
 use crate::run::diagnosis;
 use crate::run::history::{Event, Op};
-use crate::run::holdings::{unhealed, Agreement};
+use crate::run::holdings::Agreement;
+
 use crate::run::report::Verdict;
 use crate::run::request::is_in_history;
 use crate::world::disk::{Contents, Disk};
@@ -23,11 +24,10 @@ use crate::world::HostId;
 use ::http::Method;
 use bytes::Bytes;
 use cfs_master::env::Env;
-use cfs_master::ids::VolumeId;
-use cfs_master::limits;
-use cfs_master::model::{key, Counter, Move, Phase};
-use cfs_master::state::State;
-use std::collections::{BTreeMap, BTreeSet};
+
+use cfs_master::model::{key, Counter};
+
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -54,7 +54,7 @@ impl Run {
     pub(super) async fn after_healing(&mut self) -> Result<(), Verdict> {
         let healed = self.world().now();
         let committed = self.observer.logs.commit();
-        let moved_before = cleaned_up_moves(self.observer.newest());
+
         let env = self.world().enter(self.visitor).await;
         let leader = self
             .wait(healed, progress::LEADER_WITHIN, |run| run.cluster.ready_leader().is_some())
@@ -79,21 +79,15 @@ impl Run {
             progress::check("new volume", progress::VOLUME_WITHIN, made, || self.last_answer())?;
         }
 
-        self.all_back(healed).await?;
+        self.settle(async |run| run.all_are_back()).await?;
         self.all_answer(&env).await?;
-        // Operations delayed before healing may still come.
-        while self.world().now() < healed + progress::STRAGGLERS_WITHIN
-            && self.cluster.fleet().is_late()
-        {
-            self.look_until(self.world().now() + ASK_EVERY).await?;
-        }
-        self.comes_to_agree(healed, moved_before).await?;
-        self.agreement().iter().for_each(Agreement::count);
-        self.is_diagnosed(&env).await?;
+        self.settle(async |run| run.agrees()).await?;
+        self.settle(async |run| diagnosis::judge(&env, &run.cluster, &run.lost_nodes()).await)
+            .await?;
         if self.options.files && !Exemption::QuotaAfterLoss.applies(self.has_lost_a_meta_node()) {
-            self.tenant_is_told(true).await?;
+            self.settle(async |run| run.tenant_is_told(true)).await?;
             self.tenant.delete_files(self.cluster.fleet());
-            self.tenant_is_told(false).await?;
+            self.settle(async |run| run.tenant_is_told(false)).await?;
         }
         let judged = (self.world().now() - healed).max(COMMITS_JUDGED_OVER);
         let rate = (self.observer.logs.commit() - committed) / judged.as_secs();
@@ -131,99 +125,79 @@ impl Run {
         }
     }
 
-    /// T4. Only partitions that have moved since healing get the long deadline. `moved_before`: the numbers of
-    /// the moves that had been cleaned up by then.
-    async fn comes_to_agree(
+    /// Lets time pass until the goal holds, as long as the cluster converges.
+    async fn settle(
         &mut self,
-        healed: Duration,
-        moved_before: BTreeSet<u64>,
+        goal: impl AsyncFn(&Run) -> Result<(), Violation>,
     ) -> Result<(), Verdict> {
-        // A drain queues a partition only when its previous move has ended, which may be that of another drain.
-        let in_turn = 1 + self.observer.newest().decommission_disks.len() as u32;
-        let last = self.observer.newest().counter(Counter::Move);
-        let takes_longer =
-            |mv: &Arc<Move>| mv.number > last || (mv.phase == Phase::Waiting && mv.failures >= 3);
-        for (mut within, spares_moved) in
-            [(progress::AGREEMENT_WITHIN, true), (progress::MOVES_WITHIN, false)]
-        {
-            let differences = |run: &Run| {
-                let (_, state) = run.cluster.ready_leader()?;
-                let ended =
-                    state.past_moves.values().filter(|it| !moved_before.contains(&it.number));
-                let moved =
-                    ended.map(|it| (it.kind, it.partition)).chain(state.moves.keys().copied());
-                let spared: Vec<_> = moved
-                    .chain(unhealed(&state, run.cluster.fleet(), &run.lost_nodes()))
-                    .filter(|_| spares_moved)
-                    .collect();
-                Some(
-                    Agreement::besides(&spared, &state, run.cluster.fleet(), &run.lost_nodes())
-                        .differences,
-                )
-            };
-            let agree = |run: &Run| differences(run).is_some_and(|it| it.is_empty());
-            let mut agreed = self.wait(healed, within, agree).await?;
-            let has_later = self.observer.newest().moves.values().any(takes_longer);
-            if !spares_moved && Exemption::LaterMove.applies(agreed.is_none() && has_later) {
-                within += progress::MOVE_FAILS_WITHIN * in_turn;
-                agreed = self.wait(healed, within, agree).await?;
-            }
-            progress::check("agreement of nodes and metadata", within, agreed, || {
-                differences(self).unwrap_or_default().join("; ")
-            })
-            .map_err(|late| Violation { invariant: "T4", ..late })?;
+        let since = self.world().now();
+        loop {
+            self.observer.look_at_waits(&self.cluster)?;
+            let Err(missed) = goal(self).await else { return Ok(()) };
+            let now = self.world().now();
+            self.observer.planning.convergence.judge(since, now, &missed)?;
+            self.look_until(now + ASK_EVERY * 4).await?;
         }
-        Ok(())
+    }
+
+    /// T4. Operations that were delayed before healing may still come.
+    fn agrees(&self) -> Result<(), Violation> {
+        let (_, state) = self.cluster.ready_leader().ok_or(Violation::late("L1", "no leader"))?;
+        match self.cluster.fleet().is_late() {
+            true => Err(Violation::late("T4", "an operation is still delayed")),
+            false => Agreement::of(
+                &state,
+                self.cluster.fleet(),
+                &self.lost_nodes(),
+                &self.observer.planning.waits,
+            )
+            .verdict(),
+        }
     }
 
     /// T5: all meta nodes stop the tenant, or let it write again.
-    async fn tenant_is_told(&mut self, stops: bool) -> Result<(), Verdict> {
-        let all = |run: &Run| run.tenant.stopped.nodes_told(stops) == run.options.meta_nodes;
-        if self.wait(self.world().now(), progress::LIMITS_WITHIN, all).await?.is_some() {
-            return Ok(());
-        }
+    fn tenant_is_told(&self, stops: bool) -> Result<(), Violation> {
         let what = if stops {
             "is over its limits and may write"
         } else {
             "holds nothing and may not write"
         };
-        Err(Verdict::from(Violation::late("T5", format!("the tenant of {LIMITED_VOLUME} {what}"))))
+        let is_told = self.tenant.stopped.nodes_told(stops) == self.options.meta_nodes;
+        is_told
+            .then_some(())
+            .ok_or(Violation::late("T5", format!("the tenant of {LIMITED_VOLUME} {what}")))
     }
 
-    /// A6, A11, T8: operators, clients and nodes are told what is so.
-    async fn is_diagnosed(&mut self, env: &Env) -> Result<(), Verdict> {
-        let last_move = |run: &Run| Some(run.cluster.ready_leader()?.1.past_moves.get_max()?.0);
-        let (begun, mut moved) = (self.world().now(), last_move(self));
-        let settles = if moved.is_some() { progress::APPENDS_AFTER } else { Duration::ZERO };
-        let mut until = begun + settles + progress::DIAGNOSIS_WITHIN;
-        loop {
-            // A decommission may go on with further partitions, whose reports come later.
-            if std::mem::replace(&mut moved, last_move(self)) != moved {
-                let changed = self.world().now().min(begun + progress::MOVES_WITHIN);
-                until = changed + progress::APPENDS_AFTER + progress::DIAGNOSIS_WITHIN;
-            }
-            match diagnosis::judge(env, &self.cluster, &self.lost_nodes()).await {
-                Err(_) if self.world().now() <= until => {}
-                judged => return judged.map_err(Verdict::from),
-            }
-            self.look_until(self.world().now() + Duration::from_secs(1)).await?;
-        }
-    }
-
-    /// L2: at rest nothing grows.
+    /// L2: at rest nothing grows. The autopilot may start a move at any time, and then the rest begins again.
     async fn rest(&mut self) -> Result<(), Verdict> {
-        self.look_until(self.world().now() + SETTLES_WITHIN - progress::APPENDS_AFTER).await?;
-        let old_moves = cleaned_up_moves(self.observer.newest());
-        self.look_until(self.world().now() + progress::APPENDS_AFTER).await?;
-        let since = State::clone(self.observer.newest());
-        let levels = |run: &Run| run.levels(&since, &old_moves);
-        let (before, keys) = (levels(self), self.stored_keys());
-        self.look_until(self.world().now() + RESTS_FOR).await?;
+        let moves = |run: &Run| {
+            let state = run.observer.newest();
+            (state.counter(Counter::Move), state.moves.len())
+        };
+        let (since, mut last, mut first) =
+            (self.world().now(), (moves(self), self.world().now()), None);
+        loop {
+            self.look_until(self.world().now() + RESTS_FOR / 10).await?;
+            let now = self.world().now();
+            if moves(self) != last.0 {
+                (last, first) = ((moves(self), now), None);
+                self.observer.planning.convergence.judge(
+                    since,
+                    now,
+                    &Violation::late("L2", "no rest"),
+                )?;
+            } else if now >= last.1 + SETTLES_WITHIN + RESTS_FOR {
+                break;
+            } else if now >= last.1 + SETTLES_WITHIN {
+                first.get_or_insert_with(|| (self.levels(), self.stored_keys()));
+            }
+        }
+        let (before, keys) = first.expect("it has rested");
         // Reports and views in flight count too, but do not stay.
-        let mut lowest = levels(self);
+        let mut lowest = self.levels();
         for _ in 0..REST_SAMPLES {
             self.look_until(self.world().now() + Duration::from_secs(1)).await?;
-            lowest.iter_mut().zip(levels(self)).for_each(|(it, now)| it.1 = it.1.min(now.1));
+            lowest.iter_mut().zip(self.levels()).for_each(|(it, now)| it.1 = it.1.min(now.1));
         }
         for ((what, before, more), (_, after, _)) in before.into_iter().zip(lowest) {
             bounds::at_rest(what, before, after, more).map_err(|grown| {
@@ -242,18 +216,11 @@ impl Run {
     }
 
     /// What masters hold in all, and by how much it may go up and down.
-    fn levels(&self, since: &State, old_moves: &BTreeSet<u64>) -> [(&'static str, u64, u64); 3] {
+    fn levels(&self) -> [(&'static str, u64, u64); 3] {
         let masters = self.cluster.masters();
         let sum = |level: &dyn Fn(HostId) -> u64| masters.iter().map(|host| level(*host)).sum();
         let records = |host| {
-            let stored = self.world().disk(host).read(Path::new(STATE_DIR));
-            let pairs = stored.unwrap_or_default();
-            let all = pairs.len();
-            let state = State::from_pairs(pairs).unwrap_or_default();
-            let excused =
-                records_of_autopilot_moves(&state) + spare_partitions(&state, since, old_moves);
-            // Each record has a second pair for its revision.
-            (all - 2 * excused) as u64
+            self.world().disk(host).read(Path::new(STATE_DIR)).unwrap_or_default().len() as u64
         };
         // They keep the newest entries of the log in memory, and deletions that wait add some.
         let memory = |host| {
@@ -269,26 +236,9 @@ impl Run {
     }
 
     /// Every master is in the group and has applied what the leader has.
-    async fn all_back(&mut self, healed: Duration) -> Result<(), Verdict> {
-        let together = |run: &Run| {
-            let left = run.cluster.left();
-            let samples: Vec<_> = left
-                .iter()
-                .filter_map(|n| run.cluster.sample(*n))
-                .map(|(sample, _)| (sample.applied, sample.role))
-                .collect();
-            samples.len() == left.len()
-                && !left.iter().any(|n| run.cluster.is_ending(*n))
-                && run.operator.busy_with().is_none()
-                && samples
-                    .iter()
-                    .all(|(applied, role)| *applied == samples[0].0 && matches!(role, 'L' | 'F'))
-        };
-        let back = self.wait(healed, progress::AGREEMENT_WITHIN, together).await?;
-        progress::check("group of all masters", progress::AGREEMENT_WITHIN, back, || {
-            self.cluster.roles()
-        })
-        .map_err(Verdict::from)
+    fn all_are_back(&self) -> Result<(), Violation> {
+        let is_back = self.operator.busy_with().is_none() && self.cluster.is_together();
+        is_back.then_some(()).ok_or_else(|| Violation::late("L1", self.cluster.roles()))
     }
 
     /// Every master answers, whatever has failed in it.
@@ -482,45 +432,4 @@ impl Run {
     fn last_answer(&self) -> String {
         self.history.all().last().map(Event::to_string).unwrap_or_default()
     }
-
-    /// `None` without a leader.
-    fn agreement(&self) -> Option<Agreement> {
-        let (_, state) = self.cluster.ready_leader()?;
-        Some(Agreement::of(&state, self.cluster.fleet(), &self.lost_nodes()))
-    }
-}
-
-/// The numbers of the past moves whose partitions have no leftover.
-fn cleaned_up_moves(state: &State) -> BTreeSet<u64> {
-    let left: BTreeSet<_> = state.leftovers.keys().map(|(kind, id, _)| (*kind, *id)).collect();
-    let past = state.past_moves.values().filter(|it| !left.contains(&(it.kind, it.partition)));
-    past.map(|it| it.number).collect()
-}
-
-/// The autopilot balances without a request, and that can take hours. History beyond its limit is not excused.
-fn records_of_autopilot_moves(state: &State) -> usize {
-    let running = state.moves.values().filter(|it| it.duty.is_some());
-    let past = || state.past_moves.values().filter(|it| it.last.duty.is_some());
-    let left = state.leftovers.keys().filter(|(kind, id, addr)| {
-        past().any(|it| (it.kind, it.partition, &it.last.from) == (*kind, *id, addr))
-    });
-    running.count() + left.count() + past().count().min(limits::moves_remembered())
-}
-
-/// A partition that the autopilot has moved refuses appends for a while, so its volume may get another one.
-fn spare_partitions(state: &State, since: &State, old_moves: &BTreeSet<u64>) -> usize {
-    let recent = state.past_moves.values().filter(|it| !old_moves.contains(&it.number));
-    let moves = state.moves.values().map(|it| &**it).chain(recent.map(|it| &it.last));
-    let new_in = |volume: &VolumeId| {
-        state
-            .data_partition_count_of(*volume)
-            .saturating_sub(since.data_partition_count_of(*volume))
-    };
-    let mut moved: BTreeMap<VolumeId, usize> = BTreeMap::new();
-    for volume in moves.filter(|it| it.duty.is_some()).map(|it| it.volume) {
-        *moved.entry(volume).or_default() += 1;
-    }
-    let spares: usize = moved.iter().map(|(volume, moves)| new_in(volume).min(*moves)).sum();
-    Exemption::SparePartition.applies(spares > 0);
-    spares
 }

@@ -1,14 +1,15 @@
 //! Faults wait only for marks that their run can reach.
 
+use crate::run::fault::Fault;
 use crate::run::options::{Options, Profile};
 use crate::world::entropy::Stream;
-use cfs_master::marks::Mark;
+use cfs_master::marks::Branch;
 
 /// Gives every fault that waits for an unreachable mark another one.
 pub fn correct(mut options: Options) -> Options {
     let mut stream = Stream::new(options.seed, &["options", "aims"]);
-    let reachable: Vec<Mark> =
-        Mark::ALL.iter().copied().filter(|it| can_reach(&options, *it)).collect();
+    let reachable: Vec<Branch> =
+        Branch::ALL.iter().copied().filter(|it| can_reach(&options, *it)).collect();
     let marks = options.faults.iter_mut().filter_map(|it| it.aim.as_mut()?.mark.as_mut());
     marks
         .filter(|mark| !reachable.contains(mark))
@@ -16,8 +17,8 @@ pub fn correct(mut options: Options) -> Options {
     options
 }
 
-fn can_reach(options: &Options, mark: Mark) -> bool {
-    use Mark::*;
+fn can_reach(options: &Options, mark: Branch) -> bool {
+    use Branch::*;
     let (has_masters, has_nodes) =
         (options.profile != Profile::Moves, options.profile != Profile::Raft);
     match mark {
@@ -35,6 +36,13 @@ fn can_reach(options: &Options, mark: Mark) -> bool {
         MemberJoined | ReplicaCreated | ReplicaPrimed | ReplicaCopied | ReplicaVerified
         | MemberLeft | SourceChanged | MoveRestarted | RollbackBegun | RollbackDone
         | AnswerLost | LeftoverExpelled => has_nodes,
+        NodeLost | MovesProposed => options.config.contains_key("autopilot"),
+        DamageFound | RepairOrdered => {
+            options.faults.iter().any(|it| matches!(it.fault, Fault::Rot { .. }))
+        }
+        DrainQueued => has_masters && has_nodes,
+        // Only chores and disasters get so far.
+        NodeDrained | AdoptionHalfway | AdoptionEnds => false,
     }
 }
 
@@ -45,7 +53,7 @@ mod tests {
     #[test]
     fn raft_runs_aim_at_snapshots_and_never_at_moves() {
         let faults = (1..50).flat_map(|seed| Options::draw(seed, Profile::Raft).faults);
-        let marks: Vec<Mark> = faults.filter_map(|it| it.aim?.mark).collect();
-        assert!(marks.contains(&Mark::SnapshotSending) && !marks.contains(&Mark::MemberJoined));
+        let marks: Vec<Branch> = faults.filter_map(|it| it.aim?.mark).collect();
+        assert!(marks.contains(&Branch::SnapshotSending) && !marks.contains(&Branch::MemberJoined));
     }
 }

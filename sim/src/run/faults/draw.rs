@@ -5,7 +5,7 @@ use crate::run::crash_point::{self, CrashPoint};
 use crate::run::fault::{Aim, Disk, Fault, Hostile, Planned, Reach, Target, WrongReport};
 use crate::world::entropy::Stream;
 use cfs_master::limits;
-use cfs_master::marks::Mark;
+use cfs_master::marks::Branch;
 use cfs_master::model::{Phase, Task};
 use cfs_master::plan::moves::{meta, IN_DOUBT_FOR, LATE_MAX, RETRY_AFTER_SECS};
 use std::time::Duration;
@@ -118,7 +118,7 @@ pub fn aim(stream: &mut Stream, planned: Planned, pause: Duration) -> Planned {
     if has_its_moment || pause.is_zero() || stream.chance(333) {
         return planned;
     }
-    let mark = stream.chance(300).then(|| *stream.pick(Mark::ALL));
+    let mark = stream.chance(300).then(|| *stream.pick(Branch::ALL));
     let aim = Some(Aim { mark, within: pause });
     Planned { at: planned.at - pause, lasts: planned.lasts + pause, aim, ..planned }
 }
@@ -139,8 +139,21 @@ pub fn of_masters(stream: &mut Stream) -> (Fault, Duration) {
         }
         25..=36 => crash(stream, who),
         37..=46 => of_disks(stream, who, power),
-        47..=59 => partition(stream, who),
-        60..=66 => delay(stream),
+        47..=55 => partition(stream, who),
+        56..=61 => {
+            let (held, outgoing, returns) = (reach(stream), stream.chance(500), stream.chance(500));
+            (
+                Fault::Handover {
+                    who: Target::Leader,
+                    held,
+                    outgoing,
+                    commits: stream.below(4),
+                    returns,
+                },
+                secs(stream, 2, 20),
+            )
+        }
+        62..=66 => delay(stream),
         67..=78 => of_streams(stream),
         79..=84 => (Fault::Pause { who }, secs(stream, 1, 25)),
         85..=88 => {
@@ -295,7 +308,8 @@ pub fn of_nodes(stream: &mut Stream) -> (Fault, Duration) {
     // Half of the faults hit the same two nodes, so that they overlap.
     let node = if stream.chance(500) { stream.below(2) } else { stream.below(1_000) };
     let power = stream.chance(500);
-    match stream.below(20) {
+    match stream.below(22) {
+        20..=21 => (Fault::Rot { node }, Duration::from_millis(1)),
         0..=1 => (Fault::KillNode { node, power }, secs(stream, 2, 40)),
         2 => (Fault::IsolateNode { node }, secs(stream, 2, 30)),
         3 => (Fault::FlapNode { node }, secs(stream, 5, 30)),
@@ -338,8 +352,12 @@ pub fn of_nodes(stream: &mut Stream) -> (Fault, Duration) {
     }
 }
 
-fn wrong_report(stream: &mut Stream) -> WrongReport {
+pub fn wrong_report(stream: &mut Stream) -> WrongReport {
+    let odd = WrongReport::Odd((stream.next_u64() & stream.next_u64()) as u32);
     *stream.pick(&[
+        odd,
+        odd,
+        odd,
         WrongReport::NoSpace,
         WrongReport::HugeSpace,
         WrongReport::NoPartitions,

@@ -5,7 +5,7 @@
 //!
 //! | class | faults |
 //! |---|---|
-//! | FN1 partitions | isolate, cut from masters, cut from others, one way, bridge, asleep and cut |
+//! | FN1 partitions | isolate, cut from masters, cut from others, one way, bridge, asleep and cut, handover |
 //! | FN2 clogging, flapping, delays | clog, flap, slow, slow pair, two modes |
 //! | FN3 silent death, stalls | silent death, stall |
 //! | FN4 bytes in pieces, resets at a byte | chop, reset, reset at a byte |
@@ -19,14 +19,14 @@
 //! | FD2 silent damage, interrupted snapshots | bad value, lost record, crash at a snapshot step |
 //! | FM1 membership | replace |
 //! | FS1 nodes do it late, twice, unheard | mishap |
-//! | FS2 wrong reports | wrong report |
+//! | FS2 wrong reports | wrong report, rot |
 //! | FS3 nodes come and go | kill node, isolate node, flap node, all nodes |
 //! | FA1 hostile clients | hostile |
 //! | FR1 small limits | options of the run, not faults: see `Options::is_small` and below |
 
 use crate::nodes::Mishap;
 use crate::run::crash_point::CrashPoint;
-use cfs_master::marks::Mark;
+use cfs_master::marks::Branch;
 use cfs_master::model::{Phase, Task};
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -79,6 +79,8 @@ pub enum WrongReport {
     BadDisk,
     /// Nearly all memory or disk space is in use.
     NearlyFull,
+    /// Fields that are otherwise constant have other values; the bits choose them.
+    Odd(u32),
 }
 
 /// The behaviour of a hostile client.
@@ -313,6 +315,15 @@ pub enum Fault {
     AsleepAndCut {
         who: Target,
     },
+    /// A sequence: messages from or to a master are held, another master takes over and commits, the first
+    /// one takes over again if it `returns`, and the messages arrive.
+    Handover {
+        who: Target,
+        held: Reach,
+        outgoing: bool,
+        commits: u64,
+        returns: bool,
+    },
     /// A master's clock runs fast or slow.
     Drift {
         who: Target,
@@ -359,6 +370,10 @@ pub enum Fault {
         node: u64,
         what: WrongReport,
     },
+    /// The disk of a data node inverts a byte of a replica. It is mended when all faults heal.
+    Rot {
+        node: u64,
+    },
     Hostile {
         master: usize,
         what: Hostile,
@@ -379,7 +394,7 @@ pub struct Planned {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Aim {
     /// `None`: any mark at which no fault has begun in this run.
-    pub mark: Option<Mark>,
+    pub mark: Option<Branch>,
     /// After this time it begins anyway.
     pub within: Duration,
 }
@@ -437,6 +452,7 @@ impl Fault {
             Fault::OneWay { .. } => ("FN1", "one way"),
             Fault::AsleepAndCut { .. } => ("FN1", "asleep and cut"),
             Fault::CutPair { .. } => ("FN1", "bridge"),
+            Fault::Handover { .. } => ("FN1", "handover"),
             Fault::Clog { .. } => ("FN2", "clog"),
             Fault::Slow { .. } => ("FN2", "slow"),
             Fault::SlowPair { .. } => ("FN2", "slow pair"),
@@ -459,6 +475,7 @@ impl Fault {
             Fault::KillZone { .. } => ("FS3", "kill zone"),
             Fault::Mishap { .. } => ("FS1", "mishap"),
             Fault::WrongReport { .. } => ("FS2", "wrong report"),
+            Fault::Rot { .. } => ("FS2", "rot"),
             Fault::Hostile { .. } => ("FA1", "hostile"),
         }
     }
@@ -490,6 +507,7 @@ impl Fault {
             | Fault::OneWay { who, .. }
             | Fault::Pause { who }
             | Fault::AsleepAndCut { who }
+            | Fault::Handover { who, .. }
             | Fault::Drift { who, .. }
             | Fault::Jump { who, .. } => Some(who),
             _ => None,
@@ -503,6 +521,7 @@ impl Fault {
             | Fault::IsolateNode { node }
             | Fault::FlapNode { node }
             | Fault::PauseNode { node }
+            | Fault::Rot { node }
             | Fault::WrongReport { node, .. } => *node = position,
             _ => {}
         }
@@ -523,6 +542,7 @@ impl Fault {
             | Fault::CutFromMasters { .. }
             | Fault::AsleepAndCut { .. }
             | Fault::OneWay { .. }
+            | Fault::Handover { .. }
             | Fault::CutPair { .. }
             | Fault::Clog { .. }
             | Fault::Slow { .. }
@@ -554,6 +574,7 @@ impl Fault {
                 | Fault::Mishap { .. }
                 | Fault::WrongReport { .. }
                 | Fault::Hostile { .. }
+                | Fault::Rot { .. }
                 | Fault::ReplayReports { .. }
         )
     }

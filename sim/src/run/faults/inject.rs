@@ -1,7 +1,7 @@
 //! Begins and ends each fault of the schedule at its time.
 
 use crate::checks::Violation;
-use crate::nodes::Kind;
+
 use crate::run::calm::Calm;
 use crate::run::cluster::Cluster;
 use crate::run::crash_point::{CrashPoint, HTTP_PORT, RAFT_PORT};
@@ -21,8 +21,8 @@ use crate::world::network::link::{Latency, Link};
 use crate::world::probe::Verdict;
 use crate::world::trace::What;
 use crate::world::{Crash, HostId};
-use cfs_master::marks::Mark;
-use serde_json::Map;
+use cfs_master::marks::Branch;
+use cfs_master::model::PartitionKind;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -46,6 +46,9 @@ const TASKS: [&str; 16] = [
     "task queue",
     "volume deletion",
 ];
+
+/// A held link collects messages for up to this time before the leader changes.
+const FILLS_WITHIN: Duration = Duration::from_millis(500);
 
 /// Carries out a schedule.
 pub struct Injector {
@@ -160,7 +163,12 @@ impl Injector {
 
     /// The fault as it begins, and the master that it hits. At a mark that is the master that has reached
     /// it, unless the fault is meant for a follower.
-    fn place(&self, n: usize, fault: Fault, at: Option<(Mark, Option<HostId>)>) -> (Fault, usize) {
+    fn place(
+        &self,
+        n: usize,
+        fault: Fault,
+        at: Option<(Branch, Option<HostId>)>,
+    ) -> (Fault, usize) {
         let Some((_, host)) = at else { return (fault, self.resolve(fault)) };
         let marked = self.cluster.masters().iter().position(|master| Some(*master) == host);
         let marked =
@@ -336,13 +344,17 @@ impl Injector {
         self.links(Reach::Masters, f);
     }
 
-    /// Changes the links between masters and the hosts in `reach`.
-    fn links(&self, reach: Reach, f: impl Fn(&mut Link)) {
-        let others: Vec<HostId> = match reach {
+    fn hosts_in(&self, reach: Reach) -> Vec<HostId> {
+        match reach {
             Reach::Masters => self.cluster.masters().to_vec(),
             Reach::Nodes => self.cluster.nodes().iter().map(|(host, _)| *host).collect(),
             Reach::Clients => self.cluster.clients().to_vec(),
-        };
+        }
+    }
+
+    /// Changes the links between masters and the hosts in `reach`.
+    fn links(&self, reach: Reach, f: impl Fn(&mut Link)) {
+        let others = self.hosts_in(reach);
         for a in self.cluster.masters() {
             for b in others.iter().filter(|b| *b != a) {
                 self.cluster.world().change_link(*a, *b, &f);
@@ -475,13 +487,28 @@ impl Injector {
                 cluster.fleet().mishap(addr, opcode, mishap, times);
             }
             Fault::WrongReport { node, what } => {
-                let addr = &cluster.nodes()[self.node(node)].1;
-                cluster.fleet().report(
-                    addr,
-                    misconduct::wrong(what, self.kind(addr)),
-                    Map::new(),
-                    0,
-                );
+                misconduct::report(cluster.fleet(), &cluster.nodes()[self.node(node)].1, what)
+            }
+            Fault::Rot { node } => self.rot(node),
+            Fault::Handover { held, outgoing, commits, returns, .. } => {
+                let heir = (victim + 1) % cluster.masters().len();
+                let mut hosts = self.hosts_in(held);
+                hosts.retain(|it| ![host, cluster.masters()[heir]].contains(it));
+                let links: Vec<_> = hosts
+                    .into_iter()
+                    .map(|it| if outgoing { (host, it) } else { (it, host) })
+                    .collect();
+                let (injector, until) = (self.clone(), world.now() + lasts);
+                let fills = world
+                    .stream(&["handover", &n.to_string()])
+                    .millis(Duration::ZERO, lasts.min(FILLS_WITHIN));
+                self.set_cuts(&links, true);
+                drop(madsim::task::spawn(async move {
+                    injector.cluster.world().sleep(fills).await;
+                    let turns = &[heir, victim][..1 + usize::from(returns)];
+                    super::handover::lead_in_turn(&injector.cluster, turns, commits, until).await;
+                    injector.set_cuts(&links, false);
+                }));
             }
             Fault::Hostile { master, what } => {
                 self.villain.begin(n, master, what, world.now() + lasts)
@@ -565,6 +592,8 @@ impl Injector {
             }
             Fault::Clog { .. }
             | Fault::LostRecord { .. }
+            | Fault::Rot { .. }
+            | Fault::Handover { .. }
             | Fault::Replace { .. }
             | Fault::Hostile { .. }
             | Fault::Reset { .. }
@@ -578,13 +607,14 @@ impl Injector {
         }
     }
 
-    fn kind(&self, addr: &str) -> Kind {
-        self.cluster
-            .fleet()
-            .dump()
-            .iter()
-            .find(|node| node.addr == addr)
-            .map_or(Kind::Data, |node| node.kind)
+    /// Prefers a partition that moves.
+    fn rot(&self, node: u64) {
+        let (addr, fleet) = (&self.cluster.nodes()[self.node(node)].1, self.cluster.fleet());
+        let Some((_, state)) = self.cluster.ready_leader() else { return };
+        let held =
+            state.data_partitions_on(addr).filter(|it| !it.is_discard).map(|it| it.partition_id);
+        let chosen = held.min_by_key(|id| !state.moves.contains_key(&(PartitionKind::Data, *id)));
+        chosen.into_iter().for_each(|id| fleet.rot(addr, id.0));
     }
 
     fn arm(&self, host: HostId, point: CrashPoint, after: u32, times: u32, verdict: Verdict) {

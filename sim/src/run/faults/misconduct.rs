@@ -1,14 +1,49 @@
 //! What storage nodes do wrong: false reports, and mishaps with the requests of moves.
 
-use crate::nodes::{Kind, Mishap};
+use crate::nodes::{Fleet, Kind, Mishap};
 use crate::run::fault;
 use cfs_master::model::Phase;
 use cfs_master::wire::opcode::Opcode;
 use serde_json::{json, Map, Value};
 use std::time::Duration;
 
-/// The false members of a heartbeat response.
-pub fn wrong(what: fault::WrongReport, kind: Kind) -> Map<String, Value> {
+/// From now on the node's heartbeat responses are false.
+pub fn report(fleet: &Fleet, addr: &str, what: fault::WrongReport) {
+    let is_meta = fleet.kinds().contains(&(Kind::Meta, addr.to_owned()));
+    let kind = if is_meta { Kind::Meta } else { Kind::Data };
+    let fault::WrongReport::Odd(bits) = what else {
+        return fleet.report(addr, wrong(what, kind), Map::new(), 0);
+    };
+    let some = |all: Value, bits: u32| {
+        let all = all.as_object().cloned().unwrap_or_default().into_iter().enumerate();
+        all.filter(|(n, _)| bits >> n & 1 == 1).map(|(_, it)| it).collect()
+    };
+    let [of_node, of_replicas] = odd(kind, addr);
+    fleet.report(addr, some(of_node, bits), some(of_replicas, bits >> 16), 0);
+}
+
+/// Members of a node's report, and of those of its replicas.
+fn odd(kind: Kind, addr: &str) -> [Value; 2] {
+    let log = json!([{"Name": "dp_1", "Op": "write", "Count": 7}]);
+    let by_class = json!([{"StorageClass": 2, "InodeCount": 3, "UsedSizeBytes": 4_096}]);
+    let disk = |path| json!({"DiskPath": path, "Status": 1, "Total": 100, "Used": 99, "Available": 1, "IOUtil": 99.5, "TotalPartitionCnt": 9, "DiskErrPartitionList": [1]});
+    match kind {
+        Kind::Data => [
+            json!({"Status": 2, "Result": "failed", "cpuUtil": 99.5, "ioUtil": {"sda": 99.5}, "DiskOpLog": log, "DpOpLog": log,
+                "ReceivedForbidWriteOpOfProtoVer0": true, "AllDisks": ["/disk1", "/disk2", "/disk3"], "DiskStats": [disk("/disk1"), disk("/disk2")],
+                "BackupDataPartitions": [{"Addr": addr, "Disk": "/disk1", "PartitionID": 1}]}),
+            json!({"PartitionStatus": -1, "ExtentCount": 30_000, "NeedCompare": false, "TriggerDiskError": true,
+                "ForbidWriteOpOfProtoVer0": true, "ReadOnlyReasons": 8, "IsMissingTinyExtent": true}),
+        ],
+        Kind::Meta => [
+            json!({"Status": 2, "Result": "failed", "cpuUtil": 99.5, "ReceivedForbidWriteOpOfProtoVer0": true}),
+            json!({"Status": 1, "TxCnt": 2, "TxRbInoCnt": 2, "TxRbDenCnt": 2, "FreeListLen": 9, "ForbidWriteOpOfProtoVer0": true,
+                "StatByStorageClass": by_class, "StatByMigrateStorageClass": by_class, "ReadOnlyReasons": 2}),
+        ],
+    }
+}
+
+fn wrong(what: fault::WrongReport, kind: Kind) -> Map<String, Value> {
     use fault::WrongReport::*;
     let list = if kind == Kind::Data { "PartitionReports" } else { "MetaPartitionReports" };
     let value = match what {
@@ -18,6 +53,7 @@ pub fn wrong(what: fault::WrongReport, kind: Kind) -> Map<String, Value> {
         HugeSpace => {
             json!({"Total": u64::MAX, "Used": u64::MAX, "Available": u64::MAX, "MaxCapacity": u64::MAX, "RemainingCapacity": u64::MAX})
         }
+        Odd(_) => json!({}),
         NoPartitions => json!({list: []}),
         StrangePartition => {
             json!({list: [{"PartitionID": 900_000, "VolName": "nobody's", "Status": 2, "PartitionStatus": 2, "IsLeader": true}]})

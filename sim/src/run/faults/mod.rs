@@ -1,11 +1,15 @@
 //! Faults: their kinds, schedule and injection.
 
 pub(super) mod aims;
+#[cfg(madsim)]
+pub(super) mod ambush;
 pub mod crash_point;
 #[cfg(madsim)]
 pub(super) mod disks;
 pub(super) mod draw;
 pub mod fault;
+#[cfg(madsim)]
+mod handover;
 #[cfg(madsim)]
 pub(super) mod inject;
 #[cfg(madsim)]

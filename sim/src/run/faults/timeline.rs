@@ -3,7 +3,7 @@
 use crate::run::fault::{Fault, Planned};
 use crate::tally;
 use crate::world::{running_host, HostId, World};
-use cfs_master::marks::{self, Mark};
+use cfs_master::marks::{self, Branch};
 use cfs_master::state::State;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -16,7 +16,7 @@ pub enum Due {
     Begin {
         n: usize,
         lasts: Duration,
-        at: Option<(Mark, Option<HostId>)>,
+        at: Option<(Branch, Option<HostId>)>,
     },
     End {
         n: usize,
@@ -33,16 +33,16 @@ enum Edge {
 
 #[derive(Default)]
 struct Aims {
-    waiting: BTreeMap<usize, Option<Mark>>,
-    hit: BTreeSet<Mark>,
-    fired: Vec<(usize, Mark, Option<HostId>)>,
+    waiting: BTreeMap<usize, Option<Branch>>,
+    hit: BTreeSet<Branch>,
+    fired: Vec<(usize, Branch, Option<HostId>)>,
 }
 
 impl Aims {
     /// Fires the first fault that waits for this mark. False: there is none.
-    fn reach(&mut self, mark: Mark, host: Option<HostId>) -> bool {
+    fn reach(&mut self, mark: Branch, host: Option<HostId>) -> bool {
         let is_new = !self.hit.contains(&mark);
-        let wants = |(_, aim): &(&usize, &Option<Mark>)| aim.map_or(is_new, |aim| aim == mark);
+        let wants = |(_, aim): &(&usize, &Option<Branch>)| aim.map_or(is_new, |aim| aim == mark);
         let Some(n) = self.waiting.iter().find(wants).map(|(n, _)| *n) else { return false };
         self.waiting.remove(&n);
         self.hit.insert(mark);
@@ -68,7 +68,7 @@ impl<'a> Timeline<'a> {
         }
         let aims: Arc<(Mutex<Aims>, Notify)> = Arc::default();
         let heard = aims.clone();
-        marks::listen(move |mark| {
+        marks::follow(move |mark| {
             tally::count(format!("reached/{mark:?}"));
             if heard.0.lock().expect("lock").reach(mark, running_host()) {
                 tally::count(format!("aimed/{mark:?}"));
@@ -102,7 +102,7 @@ impl<'a> Timeline<'a> {
         }
     }
 
-    fn begin(&mut self, n: usize, at: Option<(Mark, Option<HostId>)>) -> Due {
+    fn begin(&mut self, n: usize, at: Option<(Branch, Option<HostId>)>) -> Due {
         let planned = &self.schedule[n];
         let (latest, lasts) = (planned.at + waits(planned), planned.lasts - waits(planned));
         self.aims.0.lock().expect("lock").waiting.remove(&n);
@@ -141,9 +141,11 @@ mod tests {
             aim: Some(Aim { mark, within: secs(10) }),
         };
         let seen = crate::world::run(1, move |world| async move {
-            let schedule = [aimed(1, Some(Mark::TermEnds)), aimed(2, None), aimed(3, None)];
+            let schedule = [aimed(1, Some(Branch::TermEnds)), aimed(2, None), aimed(3, None)];
             let mut timeline = Timeline::new(world.clone(), &schedule);
-            for (at, mark) in [(4, Mark::TermBegins), (5, Mark::TermBegins), (7, Mark::TermEnds)] {
+            for (at, mark) in
+                [(4, Branch::TermBegins), (5, Branch::TermBegins), (7, Branch::TermEnds)]
+            {
                 world.call(secs(at), move || mark.reach());
             }
             let mut seen = Vec::new();

@@ -30,10 +30,6 @@ const STEPS: [Opcode; 4] = [
 
 /// Gives a run a client who asks for such moves.
 pub fn add(options: &mut Options) {
-    // In a fault domain a replica has no place to go.
-    if options.zones == 3 {
-        return;
-    }
     let mut stream = Stream::new(options.seed, &["options", "worst"]);
     let is_long_down = |planned: &&Planned| {
         matches!(planned.fault, Fault::KillNode { .. }) && planned.lasts > KNOWN_DOWN_AFTER
@@ -108,4 +104,25 @@ fn force_out(options: &mut Options, stream: &mut Stream, down: &Planned, client:
 
 fn created_before(fault_at: Duration) -> Duration {
     fault_at.saturating_sub(CREATED_BEFORE).max(QUIET_START / 2)
+}
+
+/// An operator scrubs soon after a replica has rotted, and mostly has it repaired.
+pub fn scrub_after_rot(options: &mut Options) {
+    let mut stream = Stream::new(options.seed, &["options", "scrubs"]);
+    let is_rot = |it: &Planned| matches!(it.fault, Fault::Rot { .. });
+    options.faults.retain(|it| !is_rot(it) || options.large == 0);
+    let mut times: Vec<Duration> =
+        options.faults.iter().filter(|it| is_rot(it)).map(|it| it.at + it.lasts).collect();
+    times.dedup_by(|next, last| *next < *last + CREATED_BEFORE);
+    let client = options.clients;
+    options.clients += usize::from(!times.is_empty());
+    for at in times {
+        let request = named(
+            "/scrub/start",
+            &[("deep", "true"), ("repair", &stream.chance(700).to_string()), ("format", "json")],
+        );
+        let master = stream.below(options.masters as u64) as usize;
+        options.steps.push(Step { at, client, master, op: Op::Any(request) });
+    }
+    options.steps.sort_by_key(|step| (step.at, step.client));
 }

@@ -2,17 +2,17 @@
 
 use super::wire::Hosts;
 use super::Scene;
-use crate::checks::concurrency;
+
 use crate::nodes::{Call, Heartbeat};
 use cfs_master::limits::{CHECK_INTERVAL, HEARTBEAT_INTERVAL, MOVES_REST};
-use cfs_master::marks::Mark;
+use cfs_master::marks::Branch;
 use cfs_master::master::moves::changes::{make_unless_overtaken, peers};
 use cfs_master::master::moves::decisions::Job;
 use cfs_master::master::moves::replica_meta::{forgotten_members, unwanted_member};
 use cfs_master::master::moves::{members, LeftoverKey};
 use cfs_master::master::reported;
 use cfs_master::model::{Move, PartitionKey, PartitionKind};
-use cfs_master::plan::autopilot::{Pilot, Senses, ROUND_INTERVAL};
+use cfs_master::plan::autopilot::{Senses, ROUND_INTERVAL};
 use cfs_master::plan::moves::leftover::Step;
 use cfs_master::plan::moves::{AfterAnswer, MoveChange, Next};
 use cfs_master::plan::reports::{apply_data_heartbeat, apply_meta_heartbeat, Change, Repeats};
@@ -25,7 +25,7 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 const REPORT_TAKES: Duration = Duration::from_millis(300);
 
 pub async fn lead(scene: Scene) {
-    Mark::TermBegins.reach();
+    Branch::TermBegins.reach();
     let heartbeats =
         futures::future::join_all(scene.fleet.addrs().into_iter().map(|addr| hear(&scene, addr)));
     futures::future::join4(
@@ -85,10 +85,11 @@ async fn remove_forgotten(scene: &Scene) {
 }
 
 async fn autopilot(scene: &Scene) {
-    let mut pilot = Pilot::default();
+    let pilot = scene.store().live.pilot();
     loop {
         scene.world.sleep(ROUND_INTERVAL).await;
         let decided = scene.commit(|it, txn| {
+            let mut pilot = pilot.lock();
             let probed = pilot
                 .to_probe(&it.cluster)
                 .into_iter()
@@ -132,9 +133,6 @@ async fn work(scene: &Scene, job: Job) -> Job {
         Job::Begin => {
             for (mv, change) in scene.decide(|it| it.beginnings(&mut || scene.draw(u64::MAX))) {
                 make(scene, &mv, &change);
-                let state = scene.state();
-                let begun = state.moves.get(&(mv.kind, mv.partition));
-                scene.judge(begun.map_or(Ok(()), |mv| concurrency::check(&state, mv)));
             }
         }
         Job::Move(key) => work_on_move(scene, *key).await,
@@ -154,7 +152,7 @@ async fn work_on_move(scene: &Scene, key: PartitionKey) {
                 let answer = scene.ask(&mv, &ask).await;
                 match scene.decide(|it| it.answered(&mv, &ask, answer)) {
                     AfterAnswer::Change(change) if !make(scene, &mv, &change) => {
-                        Mark::StepNotCommitted.reach();
+                        Branch::StepNotCommitted.reach();
                         scene.decide(|it| it.doubt(&mv));
                         false
                     }

@@ -25,6 +25,11 @@ pub async fn work(scene: Scene, steps: Vec<Step>) {
         if scene.leader.lock().expect("lock").is_none() {
             continue;
         }
+        match &step.op {
+            Op::Grow { volume } => super::creation::grow(&scene, volume),
+            Op::Alter { number } => super::alterations::alter(&scene, *number),
+            _ => {}
+        }
         let state = scene.state();
         if let Op::EndMove { number } = step.op {
             for key in one_of(&state.moves.keys().collect::<Vec<_>>(), number).into_iter().copied()

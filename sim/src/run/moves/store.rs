@@ -2,12 +2,15 @@
 
 use super::Scene;
 use crate::checks::in_flight::InFlight;
-use crate::run::changes::{look_at_changes, look_at_hosts};
+use crate::checks::Violation;
+use crate::run::changes::written;
+use crate::run::planning::{Leader, Planning};
 use cfs_master::env::Mono;
 use cfs_master::ids::{Index, Term};
 use cfs_master::master::live::Live;
 use cfs_master::master::moves::decisions::Decisions;
 use cfs_master::master::moves::requests::Requests;
+use cfs_master::model::{Move, Phase};
 use cfs_master::plan::cluster::{Cluster, Moment};
 use cfs_master::plan::rules::Rules;
 use cfs_master::state::{Outcome, State, Txn};
@@ -20,6 +23,9 @@ pub struct Store {
     pub state: Arc<State>,
     pub live: Live,
     pub in_flight: InFlight,
+    pub planning: Planning,
+    /// Those of the configuration file.
+    pub rules: Rules,
     term: Term,
     /// Seconds that the leader's wall clock is ahead.
     pub wall_ahead: i64,
@@ -40,8 +46,28 @@ impl Scene {
         let store = self.store();
         let (state, wall_secs) =
             (store.state.clone(), self.wall() / 1_000_000_000 + store.wall_ahead);
-        let rules = Rules::default().with_cluster(&state.settings);
+        let rules = store.rules.clone().with_cluster(&state.settings);
         Moment { state, rules, now: self.world.now(), wall_secs }
+    }
+
+    fn with_leader<T>(&self, look: impl FnOnce(&mut Planning, &Leader<'_>) -> T) -> T {
+        let (moment, store) = (self.moment(), &mut *self.store());
+        look(
+            &mut store.planning,
+            &Leader { term: store.term.0, moment: &moment, live: &store.live },
+        )
+    }
+
+    pub(super) fn follow_leader(&self) {
+        self.with_leader(|planning, leader| {
+            planning.follow(self.world.now(), &self.fleet, Some(leader))
+        });
+    }
+
+    pub(super) fn look_at_waits(&self) -> Result<(), Violation> {
+        self.with_leader(|planning, leader| {
+            planning.look_at_waits(self.world.now(), &self.fleet, leader)
+        })
     }
 
     /// Runs a decision of the executor.
@@ -68,11 +94,18 @@ impl Scene {
             let mut next = State::clone(&moment.state);
             let (outcome, _) = next.apply(Index(next.applied.0 + 1), &txn.finish("operator", 0));
             assert_eq!(outcome, Outcome::Done, "nothing else has changed the records");
-            self.judge(look_at_changes(&moment.state, &next).and(look_at_hosts(
-                &self.fleet,
-                &moment.state,
-                &next,
-            )));
+            let Store { planning, live, term, .. } = &mut *store;
+            // Most commits are steps that choose nothing.
+            let chooses =
+                |mv: &Move| matches!(mv.phase, Phase::Waiting | Phase::Joining | Phase::Leaving);
+            if written(&moment.state.moves, &next.moves).any(|(_, mv)| chooses(mv)) {
+                planning.follow(
+                    moment.now,
+                    &self.fleet,
+                    Some(&Leader { term: term.0, moment: &moment, live }),
+                );
+            }
+            self.judge(planning.committed(moment.now, &self.fleet, &moment.state, &next));
             store.state = Arc::new(next);
         }
         if is_in_doubt {

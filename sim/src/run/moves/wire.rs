@@ -16,7 +16,7 @@ use tokio::sync::oneshot;
 
 const LATENCY: Duration = Duration::from_millis(2);
 const PRIMING_TAKES: Duration = Duration::from_secs(6);
-const COPIED_A_SECOND: u64 = 100 << 20;
+const COPIED_A_SECOND: u64 = 400 << 20;
 /// One priming in so many finds raft running, and one copy in so many loses an overwrite.
 const GOES_WRONG_ONE_IN: u64 = 25;
 /// An extent that every partition has.

@@ -2,10 +2,9 @@
 
 use crate::checks::ids::{Ids, Space};
 use crate::checks::transitions::{self, Shape};
-use crate::checks::{autopilot, blame, first_host, placement, replies, Violation};
+use crate::checks::{blame, first_host, replies, Violation};
 use crate::nodes::{Fleet, Kind};
-use crate::run::routes;
-use crate::tally;
+
 use cfs_master::model::{DataPartition, MetaPartition, PartitionKind, Volume};
 use cfs_master::state::State;
 use imbl::ordmap::DiffItem;
@@ -13,7 +12,7 @@ use imbl::OrdMap;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// G10, G12, T10 and P1 to P6, and tells the nodes of new first hosts. For each change once, whichever master shows it.
+/// G10 and T10, and tells the nodes of new first hosts. For each change once, whichever master shows it.
 pub fn look_at_hosts(fleet: &Fleet, last: &State, state: &State) -> Result<(), Violation> {
     for (id, old, new) in changes(&last.data_partitions, &state.data_partitions) {
         if let Some(first) = new.and_then(|new| new.hosts.first()) {
@@ -26,44 +25,10 @@ pub fn look_at_hosts(fleet: &Fleet, last: &State, state: &State) -> Result<(), V
     for (id, damage) in written(&last.damage, &state.damage) {
         blame::check(damage, |host| fleet.is_intact(host, id.0))?;
     }
-    for (_, old, new) in changes(&last.moves, &state.moves) {
-        tally::count(tally::MOVE_STEPS);
-        if let Some(mv) = new {
-            autopilot::check(
-                fleet,
-                [last, state],
-                mv,
-                old.is_none_or(|it| it.number != mv.number),
-            )?;
-        }
-        let is_chosen = |mv: &&Arc<cfs_master::model::Move>| {
-            !mv.to_given && old.is_some_and(|old| old.number == mv.number && old.to.addr.is_empty())
-        };
-        if let Some(mv) = new.filter(is_chosen) {
-            placement::target(mv, [last, state])?;
-        }
-    }
     // An outage that is over justifies no later repair (P3).
     let outages = last.autopilot.iter().flat_map(|it| it.outages.keys());
     let is_over = |addr: &&String| state.autopilot.iter().all(|it| !it.outages.contains_key(*addr));
     outages.filter(is_over).for_each(|addr| fleet.forget_silences(addr));
-    Ok(())
-}
-
-/// G11: the zones of new partitions. Random requests change the zones of their volumes at any time.
-pub fn look_at_zones(fleet: &Fleet, last: &State, state: &State) -> Result<(), Violation> {
-    let data = new(&last.data_partitions, &state.data_partitions)
-        .map(|(id, it)| (id, it.vol_id, &it.hosts));
-    let meta = new(&last.meta_partitions, &state.meta_partitions)
-        .map(|(id, it)| (id, it.vol_id, &it.hosts));
-    for (id, volume, hosts) in data.chain(meta) {
-        let Some(volume) = state.volumes.get(&volume).filter(|it| !routes::is_open(&it.name))
-        else {
-            continue;
-        };
-        let zones: Vec<String> = hosts.iter().map(|host| fleet.zone_of(host)).collect();
-        placement::zones(id.0, volume, &zones)?;
-    }
     Ok(())
 }
 
@@ -163,7 +128,7 @@ pub fn written<'a, K: Ord + Clone, V: PartialEq>(
 }
 
 /// Records that are in `to` and not in `from`.
-fn new<'a, K: Ord + Clone, V: PartialEq>(
+pub fn new<'a, K: Ord + Clone, V: PartialEq>(
     from: &'a OrdMap<K, Arc<V>>,
     to: &'a OrdMap<K, Arc<V>>,
 ) -> impl Iterator<Item = (&'a K, &'a Arc<V>)> {

@@ -16,7 +16,11 @@ pub(super) mod lone;
 #[cfg(madsim)]
 pub(super) mod observe;
 #[cfg(madsim)]
+pub(super) mod planning;
+#[cfg(madsim)]
 pub(super) mod stopping;
+#[cfg(madsim)]
+pub(super) mod variety;
 #[cfg(madsim)]
 mod waiting;
 #[cfg(madsim)]

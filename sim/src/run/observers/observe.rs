@@ -2,24 +2,25 @@
 
 use crate::checks::claims::Claims;
 use crate::checks::cluster_state::TakenOff;
+use crate::checks::convergence::Effort;
 use crate::checks::delays::Delays;
 use crate::checks::digests::Digests;
 use crate::checks::exemptions::Exemption;
-use crate::checks::healing::Healing;
+use crate::run::planning::{is_incomplete, Leader, Planning};
+use crate::run::variety;
+
 use crate::checks::ids::Ids;
 use crate::checks::lag::Lag;
 use crate::checks::leaders::Leaders;
 use crate::checks::log::Logs;
 use crate::checks::promises::Promises;
-use crate::checks::waits::Waits;
+
 use crate::checks::{bounds, cluster_state, inodes, intrusion, Violation};
-use crate::run::changes::{
-    changes, look_at_changes, look_at_hosts, look_at_ids, look_at_replies, look_at_zones, written,
-};
+use crate::run::changes::{changes, look_at_ids, look_at_replies, written};
 use crate::run::cluster::Cluster;
 use crate::run::crash_point::STATE_DIR;
 use crate::run::glimpse::{Glimpse, Glimpses, Row};
-use crate::run::holdings::held_up;
+
 use crate::run::log_view;
 use crate::run::operator::Distrusted;
 use crate::run::takeovers::Takeovers;
@@ -61,8 +62,8 @@ pub struct Observer {
     promises: Promises,
     delays: Delays,
     claims: Claims,
-    healing: Healing,
-    waits: Waits,
+
+    pub planning: Planning,
     /// By master and term.
     lag: Option<((usize, u64), Lag)>,
     /// A client has made the inode ranges so short that nodes outrun any master.
@@ -98,8 +99,8 @@ impl Observer {
             promises: Promises::default(),
             delays: Delays::default(),
             claims: Claims::default(),
-            healing: Healing::default(),
-            waits: Waits::default(),
+
+            planning: Planning::default(),
             lag: None,
             has_short_ranges: false,
             watch,
@@ -143,6 +144,9 @@ impl Observer {
             return Ok(());
         }
         self.look_at_lag(cluster)?;
+        let (states, snapshots) = self.watch.take_changes();
+        self.planning.convergence.spend(Effort::Snapshots, snapshots);
+        states.into_iter().try_for_each(|state| self.look_at_newest(cluster, state))?;
         let mut row = Row::new();
         for n in 0..cluster.masters().len() {
             let sample = cluster.sample(n);
@@ -207,13 +211,8 @@ impl Observer {
         let changed = state.applied != last.applied;
         if changed {
             look_at_ids(&mut self.ids, &last, &state)?;
-            self.look_at_newest(cluster, n, &state)?;
-            // A restarted master goes back to an earlier state first.
-            if last.applied.0 > 0 && state.applied > last.applied {
-                Exemption::Adoption
-                    .excuses(look_at_changes(&last, &state), is_incomplete(&last))?;
-                look_at_replies(cluster.fleet(), &last, &state)?;
-            }
+            let memory = cluster.world().memory(cluster.masters()[n]);
+            self.look_at_newest(cluster, Seen::new(Arc::clone(&state), memory))?;
             let now = cluster.world().now();
             let is_newest = state.applied == self.newest.applied;
             if is_newest && now >= self.walked.0 + WALK_EVERY && self.walked.1 != state.digest {
@@ -238,28 +237,24 @@ impl Observer {
     }
 
     /// Follows the newest state of all masters.
-    fn look_at_newest(
-        &mut self,
-        cluster: &Cluster,
-        n: usize,
-        state: &Arc<State>,
-    ) -> Result<(), Violation> {
-        if state.applied <= self.newest.applied {
+    fn look_at_newest(&mut self, cluster: &Cluster, newest: Seen<State>) -> Result<(), Violation> {
+        if newest.applied <= self.newest.applied {
             return Ok(());
         }
-        let newest = Seen::new(state.clone(), cluster.world().memory(cluster.masters()[n]));
         let last = std::mem::replace(&mut self.newest, newest);
-        look_at_hosts(cluster.fleet(), &last, state)?;
-        look_at_zones(cluster.fleet(), &last, state)?;
-        if let Some(record) = &state.autopilot {
-            self.healing.observe(record.clock, held_up(state, cluster.fleet()))?;
+        let (state, now) = (&Arc::clone(&self.newest), cluster.world().now());
+        if !last.moves.ptr_eq(&state.moves) || !last.create_intents.ptr_eq(&state.create_intents) {
+            self.follow_leader(cluster);
+        }
+        self.planning.committed(now, cluster.fleet(), &last, state)?;
+        if last.applied.0 > 0 {
+            look_at_replies(cluster.fleet(), &last, state)?;
         }
         self.has_short_ranges |=
             state.settings.meta_partition_inode_id_step < Rules::default().inode_step;
         for (_, record) in written(&last.audited, &state.audited) {
             intrusion::committed(record)?;
         }
-        let now = cluster.world().now();
         for (id, _, volume) in changes(&last.volumes, &state.volumes) {
             // What is left of a volume whose creation fails is deleted at once.
             if !last.volume_intents.contains_key(id) {
@@ -315,15 +310,25 @@ impl Observer {
         self.claims.observe(cluster.world().now(), &leaders)
     }
 
-    /// Judges what moves wait for. Faults delay a leader, so none may be in effect.
-    pub fn look_at_waits(&mut self, cluster: &Cluster) -> Result<(), Violation> {
-        let (term, stated) = super::waiting::stated(cluster).unwrap_or_default();
-        self.waits.observe(cluster.world().now(), term, &stated)
+    fn follow_leader(&mut self, cluster: &Cluster) {
+        with_leader(cluster, |leader| {
+            self.planning.follow(cluster.world().now(), cluster.fleet(), leader)
+        });
     }
 
-    /// Checks the sizes of queues and maps from time to time.
+    /// See [`Planning::look_at_waits`].
+    pub fn look_at_waits(&mut self, cluster: &Cluster) -> Result<(), Violation> {
+        let (now, fleet) = (cluster.world().now(), cluster.fleet());
+        with_leader(cluster, |leader| {
+            leader.map_or(Ok(()), |it| self.planning.look_at_waits(now, fleet, it))
+        })
+    }
+
+    /// Checks the sizes of queues and maps. To be called every second.
     pub fn look_at_bounds(&mut self, cluster: &Cluster) -> Result<(), Violation> {
         self.watch.tasks_arrived(cluster);
+        self.follow_leader(cluster);
+        variety::sample(cluster.world().now(), cluster.fleet(), &self.newest);
         for n in 0..cluster.masters().len() {
             let Some(master) = cluster.master(n) else { continue };
             let status = master.raft().status();
@@ -353,9 +358,14 @@ impl Observer {
     }
 }
 
-/// Adoption adds what it finds in any order, and ends delayed deletions as the operator decides.
-fn is_incomplete(state: &State) -> bool {
-    state.restored.is_some() || state.survey.as_ref().is_some_and(|it| it.has_gaps)
+fn with_leader<T>(cluster: &Cluster, look: impl FnOnce(Option<&Leader<'_>>) -> T) -> T {
+    let master = cluster.leader().and_then(|n| cluster.master(n)).filter(|_| !cluster.is_bare());
+    match master.as_ref().and_then(|it| Some((it, it.ready_term()?))) {
+        Some((master, term)) => {
+            look(Some(&Leader { term: term.0, moment: &master.moment(), live: &master.live() }))
+        }
+        None => look(None),
+    }
 }
 
 /// The master's store has the seal of this state. That covers the members too, unlike the digest.

@@ -1,32 +1,77 @@
-//! What the leader says that its moves wait for, beside what the nodes really do.
+//! All work that there is, with what the leader says that it waits for.
 
-use crate::checks::waits::Stated;
-use crate::run::cluster::Cluster;
-use cfs_master::model::{Move, PartitionKind};
-use cfs_master::state::State;
+use super::planning::Leader;
+use crate::checks::ground::Ground;
+use crate::checks::waits::{Stated, Work};
+use cfs_master::model::{Brake, Duty, Ending, Move, PartitionKey, PartitionKind, Phase};
+use cfs_master::plan::autopilot::record_of;
+use cfs_master::plan::moves::precedence::Rank;
+use cfs_master::plan::volume::may_be_removed;
+use cfs_master::plan::waits::{Awaits, Reason};
 
-/// With the leader's term. `None` without a ready leader.
-pub fn stated(cluster: &Cluster) -> Option<(u64, Vec<Stated>)> {
-    let master = cluster.master(cluster.leader()?)?;
-    let (term, state) = (master.ready_term()?, master.state());
-    let all = state.moves.values().filter_map(|mv| {
-        let reason = master.live().reason_of(mv)?.clone();
-        let nodes_are_up = nodes_are_up(cluster, &state, mv);
-        Some(Stated { number: mv.number, failures: mv.failures, reason, nodes_are_up })
-    });
-    Some((term.0, all.collect()))
+pub fn stated(ground: &Ground<'_>, Leader { live, .. }: &Leader<'_>) -> Vec<Stated> {
+    let (state, record, pilot) = (ground.state, record_of(ground.state), live.pilot());
+    let pilot = pilot.lock();
+    let status = pilot.status();
+    let moves = state.moves.iter().map(|(key, mv)| (Work::Move(*key), live.reason_of(mv).cloned()));
+    let left = state
+        .leftovers
+        .keys()
+        .map(|key| (Work::Leftover(key.clone()), live.reason_of_leftover(key).cloned()));
+    let mut all: Vec<Stated> = moves.chain(left).collect();
+    for addr in ground.fleet.addrs().into_iter().filter(|it| ground.fleet.down_for(it).is_some()) {
+        let mut lacking = lacking(ground, &addr).peekable();
+        match status.reason_of_outage(&record, &addr) {
+            Reason::NodeLost => all.extend(lacking.map(|key| {
+                (Work::Repair(key, addr.clone()), pilot.reason_of(&record, key).map(|it| it.1))
+            })),
+            reason => {
+                all.extend(lacking.peek().map(|_| (Work::Outage(addr.clone()), Some(reason))))
+            }
+        }
+    }
+    let heals = status.duties.get(&Duty::Heal).is_some_and(|it| it.has_work());
+    for (duty, progress) in &status.duties {
+        let brake = progress.brake.filter(|it| *it != Brake::HealFirst || !heals);
+        all.extend(
+            brake.map(|brake| (Work::Duty(*duty), Some(Reason::DutyHeld { duty: *duty, brake }))),
+        );
+    }
+    all
 }
 
-fn nodes_are_up(cluster: &Cluster, state: &State, mv: &Move) -> bool {
-    let hosts = match mv.kind {
-        PartitionKind::Data => state.data_partitions.get(&mv.partition).map(|it| &it.hosts),
-        PartitionKind::Meta => state.meta_partitions.get(&mv.partition).map(|it| &it.hosts),
+/// The partitions that are to be healed if this node is lost. A queued move of another replica is no excuse.
+fn lacking<'a>(ground: &Ground<'a>, addr: &'a str) -> impl Iterator<Item = PartitionKey> + 'a {
+    let state = ground.state;
+    let data = state
+        .data_partitions_on(addr)
+        .filter(|it| !it.is_discard)
+        .map(|it| (PartitionKind::Data, it.partition_id, it.vol_id));
+    let meta =
+        state.meta_partitions_on(addr).map(|it| (PartitionKind::Meta, it.partition_id, it.vol_id));
+    let yields = move |mv: &Move| {
+        let has_source =
+            state.data_partitions.get(&mv.partition).is_some_and(|it| it.has_host(&mv.from));
+        (mv.kind, mv.phase) == (PartitionKind::Data, Phase::Waiting)
+            && mv.from != addr
+            && has_source
+            && Rank::of_move(mv) < Rank::Heal
     };
-    let is_party = |addr: &String| *addr == mv.to.addr || hosts.is_some_and(|it| it.contains(addr));
-    cluster.nodes().iter().filter(|(_, addr)| is_party(addr)).all(|(host, addr)| {
-        let has_replica = || cluster.fleet().held(addr).contains_key(&mv.partition.0);
-        cluster.world().is_up(*host)
-            && !cluster.is_lost(*host)
-            && (*addr == mv.to.addr || has_replica())
-    })
+    let needed = data.chain(meta).filter(|(.., volume)| {
+        state.volumes.get(volume).is_some_and(|it| !may_be_removed(it))
+            && !state.volume_intents.contains_key(volume)
+    });
+    needed
+        .map(|(kind, id, _)| (kind, id))
+        .filter(move |key| state.moves.get(key).is_none_or(|mv| yields(mv)))
+}
+
+/// The autopilot says that it pauses before some move.
+pub fn pauses(ground: &Ground<'_>, leader: &Leader<'_>) -> bool {
+    let pilot = leader.live.pilot();
+    let (pilot, mut past) = (pilot.lock(), ground.state.past_moves.values().rev().take(100));
+    let (status, failed) = (pilot.status(), past.find(|it| it.ending != Ending::Done));
+    let mut blocked = status.duties.values().flat_map(|it| &it.blocked);
+    failed.is_some_and(|it| pilot.backoff_of((it.kind, it.partition), Duty::Balance).is_some())
+        || blocked.any(|it| Reason::Obstacle(it.0).awaits() == Awaits::Time)
 }

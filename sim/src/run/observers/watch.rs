@@ -11,6 +11,7 @@ use crate::nodes::{Deletion, Kind};
 use crate::run::caller::Success;
 use crate::run::cluster::Cluster;
 use crate::run::crash_point::STATE_DIR;
+use crate::world::memory::Seen as Held;
 use crate::world::probe::Seen;
 use crate::world::HostId;
 use cfs_master::ids::PartitionId;
@@ -30,6 +31,9 @@ struct Inner {
     acted_on: Option<Arc<State>>,
     /// Until when a node that has deleted a replica counts as having it.
     held_until: BTreeMap<(Kind, u64, String), Duration>,
+    /// Each newer state that a master has had, until the observer takes it, and the index of the last.
+    states: (Vec<Held<State>>, u64),
+    snapshots: u64,
     found: Option<Violation>,
 }
 
@@ -41,12 +45,21 @@ impl Watch {
     /// Looks at every write from now on.
     pub fn begin(&self, cluster: &Cluster) {
         let (watch, masters) = (self.clone(), cluster.masters().to_vec());
-        let world = cluster.world().clone();
+        let (world, watched) = (cluster.world().clone(), cluster.clone());
         cluster.world().set_watch(Box::new(move |host, dir, seen| {
-            if !masters.contains(&host) || dir.as_os_str() != STATE_DIR {
+            let Some(n) = masters.iter().position(|it| *it == host && dir.as_os_str() == STATE_DIR)
+            else {
                 return;
-            }
+            };
             let mut inner = watch.0.lock().expect("lock");
+            // It publishes a state after the write, so this is the result of the previous one.
+            let state =
+                watched.master(n).filter(|_| watched.damaged() != Some(n)).map(|it| it.state());
+            if let Some(state) = state.filter(|it| it.applied.0 > inner.states.1) {
+                inner.states.1 = state.applied.0;
+                inner.states.0.push(Held::new(state, world.memory(host)));
+            }
+            inner.snapshots += u64::from(matches!(seen, Seen::Installed));
             let writes = inner.writes.entry(host).or_default();
             let judged = match seen {
                 Seen::Opened | Seen::Installed => {
@@ -166,6 +179,12 @@ impl Watch {
             );
             inner.note(judged);
         }
+    }
+
+    /// The states that masters have gone through since the last call, and the snapshots that they have installed.
+    pub fn take_changes(&self) -> (Vec<Held<State>>, u64) {
+        let inner = &mut *self.0.lock().expect("lock");
+        (std::mem::take(&mut inner.states.0), std::mem::take(&mut inner.snapshots))
     }
 
     /// The first violation.

@@ -36,7 +36,7 @@ impl Desk {
         self.acts_as(&stranger, &[], Admin).await?;
         let ip = format!("192.168.{net}.130");
         let cure = format!("ctl grant --address {ip} --role admin");
-        self.shows("/protection?format=json", 0, &cure, |it| it.to_string().contains(&cure))
+        self.shows_now("/protection?format=json", &cure, |it| it.to_string().contains(&cure))
             .await?;
         self.change("/protection/set?mode=enforce").await?;
         for _ in 0..super::races::ROUNDS {
@@ -73,7 +73,7 @@ impl Desk {
             self.acts_as(&stranger, &[("Authorization", &right)], Anyone).await?;
         }
         // Registered nodes need no grant.
-        self.shows(super::truth::HEALTH, 0, "no node down", |it| {
+        self.shows_now(super::truth::HEALTH, "no node down", |it| {
             !it.to_string().contains("NODE_DOWN")
         })
         .await?;

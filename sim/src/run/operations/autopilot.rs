@@ -1,12 +1,11 @@
 //! O10: the autopilot does nothing until it may, then does what it has advised, and stops when it is done.
 
 use super::desk::{Desk, CHECKED_WITHIN, REPORTED_WITHIN};
-use super::truth::MOVED_WITHIN;
 use super::{Judged, VOLUME};
 use crate::nodes::{Damage, Kind, Mishap};
 use crate::run::request::AUTH_KEY;
 use cfs_master::limits::GIB;
-use cfs_master::model::{Counter, Duty, Ending, PartitionKind};
+use cfs_master::model::{Counter, Duty, PartitionKind};
 use cfs_master::wire::opcode::Opcode;
 use serde_json::{json, Value};
 use std::collections::BTreeSet;
@@ -39,10 +38,8 @@ impl Desk {
         self.pilot(&format!("set?nodeCopies={copies}")).await?;
         let (name, first) = (duty.text(), self.state().counter(Counter::Move) + 1);
         self.pass(ADVISED_WITHIN).await?;
-        self.shows(STATUS, MOVED_WITHIN, "advice", |it| {
-            of_duty(it, duty)["MoveCount"].as_u64() > Some(0)
-        })
-        .await?;
+        self.shows(STATUS, "advice", |it| of_duty(it, duty)["MoveCount"].as_u64() > Some(0))
+            .await?;
         let plan = self.order(&format!("/autopilot/plan?duty={name}&format=json")).await?;
         self.expect(plan.to_string().contains("\"Cause\""), format!("the plan has moves: {plan}"))?;
         let is_held = self.stream.chance(300);
@@ -54,30 +51,11 @@ impl Desk {
             self.nothing_starts("on hold").await?;
         }
         self.fails_over = self.stream.chance(300);
-        let copies = if duty == Duty::Heal { copies } else { 1 };
-        let is_over = |it: &Self| {
-            it.busiest_source() > copies || (is_done(it) && it.state().moves.is_empty())
-        };
-        // Failovers can delay a move until its raft log is truncated, and then its verification fails.
-        let has_failed = |it: &Self| {
-            it.fails_over
-                && it.state().past_moves.range(first..).any(|it| it.1.ending == Ending::Failed)
-        };
-        self.until(2 * MOVED_WITHIN, name, |it| is_over(it) || has_failed(it)).await?;
-        if !is_over(self) && duty != Duty::Heal {
-            self.outlast_backoff().await?;
-        }
-        self.until(2 * MOVED_WITHIN, name, is_over).await?;
-        self.expect(
-            self.busiest_source() <= copies,
-            format!("at most {copies} copies read one node"),
-        )?;
+        self.until(name, |it| is_done(it) && it.state().moves.is_empty()).await?;
         self.fails_over = false;
         // P8.
-        self.shows(STATUS, 4 * MOVED_WITHIN, "the end of the pass", |it| {
-            of_duty(it, duty)["RunsOnce"] == false
-        })
-        .await?;
+        self.shows(STATUS, "the end of the pass", |it| of_duty(it, duty)["RunsOnce"] == false)
+            .await?;
         let mut left = BTreeSet::new();
         for (_, it) in
             self.state().past_moves.range(first..).filter(|(_, it)| it.last.attempts.is_empty())
@@ -134,7 +112,7 @@ impl Desk {
         if !brake.is_empty() {
             self.pilot("set?duty=heal&mode=on").await?;
             self.nothing_starts(brake).await?;
-            self.shows(STATUS, 0, brake, |it| it["Unreachable"][0]["Brake"] == brake).await?;
+            self.shows_now(STATUS, brake, |it| it["Unreachable"][0]["Brake"] == brake).await?;
             self.health_has(
                 "AUTOPILOT_HELD",
                 usize::from(brake != "maintenance") + usize::from(brake == "common-cause"),
@@ -216,7 +194,7 @@ impl Desk {
                     it.holders(Kind::Data, OWN).values().all(|it| it.len() == count)
                         && it.state().moves.is_empty()
                 };
-                self.until(MOVED_WITHIN, "each partition has the new count", has_all).await?;
+                self.until("each partition has the new count", has_all).await?;
             }
         } else if self.is_set("faultDomain") {
             return Ok(());

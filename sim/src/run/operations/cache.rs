@@ -1,6 +1,6 @@
 //! O7: clients are sent to exactly the flash nodes of active groups.
 
-use super::desk::{Desk, CHECKED_WITHIN};
+use super::desk::Desk;
 use super::{Judged, VOLUME};
 use crate::nodes::Helper;
 use serde_json::{json, Value};
@@ -13,12 +13,9 @@ impl Desk {
         let addr = format!("{ip}:18510");
         let own = addr.clone();
         world.boot(world.add_host(&addr, ip), move |env| fleet.help(env, Helper::Flash, own));
-        self.shows(
-            &format!("/flashNode/get?addr={addr}"),
-            CHECKED_WITHIN,
-            "an active node",
-            |it| it["IsActive"] == true,
-        )
+        self.shows(&format!("/flashNode/get?addr={addr}"), "an active node", |it| {
+            it["IsActive"] == true
+        })
         .await?;
         let id = self.order("/flashGroup/create?weight=1").await?["ID"].take();
         self.order("/flashGroup/turn?enable=true").await?;
@@ -36,7 +33,6 @@ impl Desk {
 
     async fn serves_clients(&mut self, addr: &str, serves: bool) -> Judged {
         let is_right = |view: &Value| view.to_string().contains(addr) == serves;
-        self.shows("/client/flashGroups", CHECKED_WITHIN, format!("{addr}: {serves}"), is_right)
-            .await
+        self.shows("/client/flashGroups", format!("{addr}: {serves}"), is_right).await
     }
 }

@@ -1,7 +1,7 @@
 //! O13: a cleanup deletes exactly the meta partitions that were frozen and are still empty. The first and the
 //! last one stay, and so many empty ones as were asked for.
 
-use super::desk::{Desk, CHECKED_WITHIN, REPORTED_WITHIN};
+use super::desk::{Desk, REPORTED_WITHIN};
 use super::Judged;
 use crate::nodes::Kind;
 use cfs_master::limits::freeze_after;
@@ -53,6 +53,6 @@ impl Desk {
     async fn task_is(&mut self, status: &str) -> Judged {
         let target = format!("/metaPartition/getCleanTask?name={VOLUME}");
         let has_it = |it: &Value| it.to_string().contains(status);
-        self.shows(&target, CHECKED_WITHIN, status, has_it).await
+        self.shows(&target, status, has_it).await
     }
 }

@@ -1,10 +1,13 @@
 //! What the operator works with: requests, waiting and verdicts. Times are seconds.
 
 use super::Judged;
+use crate::checks::progress;
 use crate::checks::Violation;
 use crate::http;
 use crate::nodes::{Fleet, Kind};
+use crate::run::ambush::Ambush;
 use crate::run::cluster::{client_ip, master_addr, Cluster};
+use crate::run::holdings::Agreement;
 use crate::run::observe::Observer;
 use crate::run::options::Options;
 use crate::run::request::{AUTH_KEY, OWNER};
@@ -22,8 +25,8 @@ use std::time::Duration;
 
 const SEC: Duration = Duration::from_secs(1);
 const ANSWER_WITHIN: Duration = Duration::from_secs(60);
-/// The chance of a failover in each second of waiting, and how many a run has at most.
-const FAILOVER_PER_MILLE: u64 = 30;
+/// The chance of a failover in each second of waiting, besides those at marks, and how many a run has at most.
+const FAILOVER_PER_MILLE: u64 = 10;
 const FAILOVERS_MAX: u32 = 4;
 /// A change on a node has reached the leader by then.
 pub const REPORTED_WITHIN: u64 = 10;
@@ -42,6 +45,7 @@ pub struct Desk {
     pub failovers: u32,
     /// `None` while a replica is damaged on purpose.
     pub writer: Option<Writer>,
+    ambush: Ambush,
     observer: Observer,
 }
 
@@ -60,6 +64,7 @@ impl Desk {
             fails_over: false,
             failovers: 0,
             writer: Some(Writer::new(options.seed)),
+            ambush: Ambush::new(&cluster),
             cluster,
             observer,
         }
@@ -83,13 +88,31 @@ impl Desk {
     }
 
     pub fn expect(&self, holds: bool, what: impl Display) -> Judged {
-        holds
-            .then_some(())
-            .ok_or_else(|| Violation::new(self.invariant, format!("expected that {what}")))
+        holds.then_some(()).ok_or_else(|| self.missed(what))
     }
 
-    fn late(&self, what: String) -> Violation {
-        Violation::late(self.invariant, format!("expected that {what}"))
+    /// Lets a moment pass, as long as the cluster converges on the goal that it has missed `since` then.
+    pub async fn persist(&mut self, since: Duration, missed: &Violation, secs: u64) -> Judged {
+        let (now, planning) = (self.cluster.world().now(), &mut self.observer.planning);
+        let judged = planning.convergence.judge(since, now, missed);
+        judged.map_err(|it| Violation {
+            text: format!("{}; open: {:?}", it.text, planning.waits.open),
+            ..it
+        })?;
+        self.pass(secs).await
+    }
+
+    pub fn now(&self) -> Duration {
+        self.cluster.world().now()
+    }
+
+    fn missed(&self, what: impl Display) -> Violation {
+        Violation::new(self.invariant, format!("expected that {what}"))
+    }
+
+    /// T4.
+    pub fn agrees(&self) -> Judged {
+        Agreement::of(self.state(), self.fleet(), &[], &self.observer.planning.waits).verdict()
     }
 
     /// Lets time pass, under the checks of every run.
@@ -113,35 +136,43 @@ impl Desk {
         Ok(())
     }
 
-    pub async fn until(
-        &mut self,
-        within: u64,
-        what: &str,
-        holds: impl Fn(&Self) -> bool,
-    ) -> Judged {
-        for _ in 0..within {
-            self.pass(1).await?;
+    pub async fn until(&mut self, what: &str, holds: impl Fn(&Self) -> bool) -> Judged {
+        let (since, missed) = (self.now(), self.missed(what));
+        loop {
+            let may_fail = self.fails_over && self.failovers < FAILOVERS_MAX;
+            if may_fail {
+                self.ambush.arm();
+            }
+            self.persist(since, &missed, 1).await?;
+            let is_hit = self.ambush.disarm();
+            if is_hit || (may_fail && self.stream.chance(FAILOVER_PER_MILLE)) {
+                self.failovers += u32::from(is_hit);
+                if !is_hit {
+                    self.fail_over();
+                }
+                self.pass(REPORTED_WITHIN).await?;
+            }
             if holds(self) {
                 return Ok(());
             }
-            let may_fail = self.fails_over && self.failovers < FAILOVERS_MAX;
-            if may_fail && self.stream.chance(FAILOVER_PER_MILLE) {
-                self.fail_over();
-                self.pass(REPORTED_WITHIN).await?;
-            }
         }
-        let moves = self.ask("/moves").await;
-        Err(self.late(format!("{what} within {within} s; moves: {}", moves["data"])))
     }
 
     pub fn fail_over(&mut self) {
-        if let Some(leader) = self.cluster.leader() {
-            self.failovers += 1;
-            // After a power loss, the next forwarded request may meet a dead connection.
-            let crash = if self.options.masters == 1 { Crash::Power } else { Crash::Process };
-            self.cluster.kill_master(leader, crash);
-            self.cluster.start_master(leader);
-        }
+        self.failovers += 1;
+        self.cluster.fail_over();
+    }
+
+    /// L1: all masters follow one leader in time.
+    pub async fn has_one_leader(&mut self) -> Judged {
+        let since = self.now();
+        self.until("all masters have one leader", |it| it.cluster.has_all_in_office()).await?;
+        progress::check(
+            "one leader",
+            progress::LEADER_WITHIN,
+            Some(self.now() - since),
+            String::new,
+        )
     }
 
     /// Restarts the masters in turn with these further keys. Each must rejoin before the next one stops.
@@ -150,10 +181,7 @@ impl Desk {
         for n in 0..self.options.masters {
             self.cluster.kill_master(n, Crash::Process);
             self.cluster.start_master(n);
-            self.until(REPORTED_WITHIN, "all masters have one leader", |it| {
-                it.cluster.has_all_in_office()
-            })
-            .await?;
+            self.has_one_leader().await?;
         }
         self.pass(REPORTED_WITHIN).await
     }
@@ -162,24 +190,24 @@ impl Desk {
     pub async fn shows(
         &mut self,
         target: &str,
-        within: u64,
         what: impl Display,
         holds: impl Fn(&Value) -> bool,
     ) -> Judged {
-        const EVERY: u64 = 3;
-        let mut reply = self.ask(target).await;
-        for _ in 0..within / EVERY {
-            if holds(&reply["data"]) {
-                break;
-            }
-            self.pass(EVERY).await?;
-            reply = self.ask(target).await;
+        let since = self.now();
+        while let Err(missed) = self.shows_now(target, &what, &holds).await {
+            self.persist(since, &missed, 3).await?;
         }
-        let what = format!("{target} shows {what}: {reply}");
-        match holds(&reply["data"]) {
-            false if within > 0 => Err(self.late(what)),
-            holds => self.expect(holds, what),
-        }
+        Ok(())
+    }
+
+    pub async fn shows_now(
+        &mut self,
+        target: &str,
+        what: impl Display,
+        holds: impl Fn(&Value) -> bool,
+    ) -> Judged {
+        let reply = self.ask(target).await;
+        self.expect(holds(&reply["data"]), format_args!("{target} shows {what}: {reply}"))
     }
 
     pub fn any_master(&mut self) -> usize {
@@ -254,10 +282,7 @@ impl Desk {
 
     pub async fn delete(&mut self, volume: &str) -> Judged {
         self.order(&format!("/vol/delete?name={volume}&authKey={AUTH_KEY}")).await?;
-        self.until(CHECKED_WITHIN, "the volume is gone", |it| {
-            it.state().volume_by_name(volume).is_none()
-        })
-        .await
+        self.until("the volume is gone", |it| it.state().volume_by_name(volume).is_none()).await
     }
 
     pub fn stop(&self, addr: &str) {

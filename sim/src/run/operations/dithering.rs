@@ -2,7 +2,6 @@
 //! It reports success only for an empty node, a cancel ends every move, and the next drain works.
 
 use super::desk::{Desk, REPORTED_WITHIN};
-use super::truth::MOVED_WITHIN;
 use super::Judged;
 use cfs_master::model::DecommissionStatus;
 use cfs_master::plan::moves::disks::holds_data;
@@ -36,7 +35,7 @@ impl Desk {
             let status = it.state().data_node_by_addr(addr).map(|it| it.decommission_status);
             it.state().moves.is_empty() && status != Some(DecommissionStatus::RUNNING)
         };
-        self.until(MOVED_WITHIN, "the drain and its moves end", has_ended).await?;
+        self.until("the drain and its moves end", has_ended).await?;
         self.moves_end().await?;
         self.succeeds_only_when_empty(addr).await?;
         self.ask(&drain).await;

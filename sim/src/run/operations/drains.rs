@@ -1,7 +1,6 @@
 //! O1 for data nodes: a drain moves exactly what was asked for, and a node is removed only when it is empty.
 
-use super::desk::{Desk, CHECKED_WITHIN, REPORTED_WITHIN};
-use super::truth::MOVED_WITHIN;
+use super::desk::{Desk, REPORTED_WITHIN};
 use super::{Judged, VOLUME};
 use crate::nodes::{Kind, NodeView};
 use cfs_master::model::{Counter, DecommissionStatus, Ending, Evidence, Phase};
@@ -10,8 +9,8 @@ use std::collections::BTreeSet;
 
 /// The disk that has most replicas.
 const DISK: &str = "/disk1";
-/// A dead node is removed after ten minutes, and a failed attempt is repeated after five.
-const DRAINED_WITHIN: u64 = 2 * MOVED_WITHIN;
+/// A dead node is removed without its confirmations after ten minutes.
+const GIVEN_UP_AFTER: u64 = 600;
 /// What must not happen is watched for this long.
 const WATCHED_FOR: u64 = 40;
 
@@ -42,8 +41,10 @@ impl Desk {
                 self.begin(&drain).await?;
                 let progress = format!("/dataNode/queryDecommissionProgress?addr={addr}");
                 let all = self.held(addr, None).len();
-                self.shows(&progress, 0, format!("{all} partitions"), |it| it["TotalDpCnt"] == all)
-                    .await?;
+                self.shows_now(&progress, format!("{all} partitions"), |it| {
+                    it["TotalDpCnt"] == all
+                })
+                .await?;
             }
         }
         // They must avoid the node.
@@ -61,7 +62,7 @@ impl Desk {
     /// Orders a drain, and waits for its first moves.
     async fn begin(&mut self, drain: &str) -> Judged {
         self.order(drain).await?;
-        self.until(CHECKED_WITHIN, "the drain begins", |it| !it.state().moves.is_empty()).await?;
+        self.until("the drain begins", |it| !it.state().moves.is_empty()).await?;
         self.is_refused(drain).await
     }
 
@@ -107,10 +108,7 @@ impl Desk {
 
     async fn takes_partitions(&mut self, addr: &str) -> Judged {
         let target = format!("/dataNode/get?addr={addr}");
-        self.shows(&target, CHECKED_WITHIN, "a node in service", |it| {
-            it["CanAllocPartition"] == true
-        })
-        .await
+        self.shows(&target, "a node in service", |it| it["CanAllocPartition"] == true).await
     }
 
     /// So many partitions move to a given node, and the source stays in service.
@@ -127,7 +125,7 @@ impl Desk {
         .await?;
         let status = |it: &Self| Some(it.state().data_node_by_addr(addr)?.decommission_status);
         let is_done = |it: &Self| status(it) == Some(DecommissionStatus::SUCCESS);
-        self.until(DRAINED_WITHIN, "the migration succeeds", is_done).await?;
+        self.until("the migration succeeds", is_done).await?;
         self.moves_end().await?;
         let moved = &before - &self.held(addr, None);
         let is_right = moved.len() == count && moved.is_subset(&self.held(&to.addr, None));
@@ -139,8 +137,8 @@ impl Desk {
         self.stop(addr);
         self.health_has("NODE_DOWN", 1).await?;
         self.begin(&format!("/dataNode/decommission?addr={addr}")).await?;
-        self.until(DRAINED_WITHIN, "the dead node is removed", |it| !it.is_registered(addr))
-            .await?;
+        self.pass(GIVEN_UP_AFTER).await?;
+        self.until("the dead node is removed", |it| !it.is_registered(addr)).await?;
         self.held(addr, None).into_iter().for_each(|id| self.fleet().lose_replica(addr, id));
         self.rejoin(addr).await
     }
@@ -151,8 +149,7 @@ impl Desk {
     }
 
     pub(super) async fn is_removed_once_empty(&mut self, addr: &str) -> Judged {
-        self.until(DRAINED_WITHIN, "the drained node is removed", |it| !it.is_registered(addr))
-            .await?;
+        self.until("the drained node is removed", |it| !it.is_registered(addr)).await?;
         let held = self.held(addr, None);
         self.expect(held.is_empty(), format!("{addr} is empty when it is removed; it has {held:?}"))
     }
@@ -166,7 +163,7 @@ impl Desk {
             self.expect(!self.is_registered(addr), format!("{addr} is held"))?;
             self.order(&format!("/admit?addr={addr}&format=json")).await?;
         }
-        self.until(CHECKED_WITHIN, "the new node registers", |it| it.is_registered(addr)).await?;
+        self.until("the new node registers", |it| it.is_registered(addr)).await?;
         self.pass(REPORTED_WITHIN).await
     }
 
@@ -213,7 +210,7 @@ impl Desk {
         let key = (addr.to_owned(), DISK.to_owned());
         let status = |it: &Self| Some(it.state().decommission_disks.get(&key)?.decommission_status);
         let is_done = |it: &Self| status(it) == Some(DecommissionStatus::SUCCESS);
-        self.until(DRAINED_WITHIN, "the disk's drain succeeds", is_done).await?;
+        self.until("the disk's drain succeeds", is_done).await?;
         self.expect(self.state().moves.is_empty(), "a drain succeeds only after its moves")?;
         self.moves_end().await
     }
@@ -251,10 +248,8 @@ impl Desk {
         self.pass(WATCHED_FOR).await?;
         self.expect(before.is_subset(&self.held(&addr, None)), "nothing moves by itself")?;
         self.order(&enable).await?;
-        self.until(MOVED_WITHIN, "the failing replica moves", |it| {
-            !it.held(&addr, None).contains(&failing)
-        })
-        .await?;
+        self.until("the failing replica moves", |it| !it.held(&addr, None).contains(&failing))
+            .await?;
         let stay = if threshold > 0.5 { before.len() - 1 } else { 0 };
         match stay {
             0 => self.disk_is_drained(&addr).await?,

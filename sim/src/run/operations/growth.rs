@@ -11,17 +11,15 @@ use serde_json::{json, Value};
 const GROWING: &str = "growing";
 /// The writable data partitions that a volume is kept at.
 const WRITABLE: usize = 10;
-/// A new leader creates none for two minutes, and then once a minute.
-const CREATED_WITHIN: u64 = 270;
 
 impl Desk {
-    async fn has_writable(&mut self, count: usize, within: u64) -> Judged {
+    async fn has_writable(&mut self, count: usize) -> Judged {
         let is_right = |view: &Value| {
             let all = view["DataPartitions"].as_array();
             all.is_some_and(|all| all.iter().filter(|it| it["Status"] == 2).count() == count)
         };
         let target = format!("/client/partitions?name={GROWING}");
-        self.shows(&target, within, format!("{count} writable partitions"), is_right).await
+        self.shows(&target, format!("{count} writable partitions"), is_right).await
     }
 
     pub(super) async fn fill(&mut self) -> Judged {
@@ -50,7 +48,7 @@ impl Desk {
                 .for_each(|(id, way)| self.replicas_report(Kind::Data, *id, way));
             self.health_has("VOLUME_NO_WRITES", 1).await?;
         }
-        self.has_writable(0, CHECKED_WITHIN).await?;
+        self.has_writable(0).await?;
         self.pass(CHECKED_WITHIN).await?;
         self.expect(
             self.holders(Kind::Data, GROWING).len() == ids.len(),
@@ -63,7 +61,7 @@ impl Desk {
             false => "/cluster/freeze?enable=false".to_owned(),
         })
         .await?;
-        self.has_writable(WRITABLE, CREATED_WITHIN).await?;
+        self.has_writable(WRITABLE).await?;
         self.delete(GROWING).await
     }
 
@@ -95,7 +93,7 @@ impl Desk {
         let end = limit + 1 + step / 4;
         let is_split =
             |it: &Self| matches!(ranges(it)[2..], [old, new] if (old.2, new.1) == (end, end + 1));
-        self.until(CHECKED_WITHIN, "the nodes get the new ranges", is_split).await?;
+        self.until("the nodes get the new ranges", is_split).await?;
         self.delete(GROWING).await
     }
 }

@@ -1,7 +1,6 @@
 //! O1 for meta nodes: a drain empties and removes its node, and a balance plan relieves an overloaded one.
 
 use super::desk::Desk;
-use super::truth::MOVED_WITHIN;
 use super::Judged;
 use crate::nodes::Kind;
 use cfs_master::limits::GIB;
@@ -59,7 +58,7 @@ impl Desk {
 
     async fn plan_ends(&mut self) -> Judged {
         let is_done = |plan: &Value| plan["status"] == "done";
-        self.shows("/metaNode/getBalanceTask", MOVED_WITHIN, "a finished plan", is_done).await?;
+        self.shows("/metaNode/getBalanceTask", "a finished plan", is_done).await?;
         self.order("/metaNode/deleteBalanceTask").await.map(drop)
     }
 }

@@ -1,12 +1,10 @@
-//! O4 in a zone of two node sets: each partition lies in one, which is chosen as the selector says. A replica
-//! leaves its set only if that has no spare node.
+//! O4 in a zone of two node sets: each partition lies in one, which is chosen as the selector says.
 
 use super::desk::{Desk, REPORTED_WITHIN};
 use super::Judged;
 use crate::nodes::Kind;
 use cfs_master::limits::{GIB, NODE_TIMEOUT};
 use serde_json::json;
-use std::collections::BTreeSet;
 
 const SPREAD: &str = crate::nodes::EMPTY_VOLUME;
 const PARTITIONS: usize = 24;
@@ -59,26 +57,8 @@ impl Desk {
             format!("{selector} gives {:?} {share:?} partitions: {holders:?}", sets[0]),
         )?;
         self.set_read_only(barred, false).await?;
-        self.moves_in_its_set(&sets).await?;
+
         self.delete(SPREAD).await?;
         self.select("CarryWeight", "RoundRobin").await
-    }
-
-    async fn moves_in_its_set(&mut self, sets: &[Vec<String>]) -> Judged {
-        let (id, hosts) = self.holders(Kind::Data, SPREAD).pop_first().unwrap_or_default();
-        let mut spare = sets.iter().find(|it| it.contains(&hosts[0])).cloned().unwrap_or_default();
-        spare.retain(|it| !hosts.contains(it));
-        let has_spare = self.stream.chance(500);
-        self.set_read_only(&spare, !has_spare).await?;
-        self.pass(REPORTED_WITHIN).await?;
-        self.order(&format!("/dataPartition/decommission?id={id}&addr={}", hosts[0])).await?;
-        self.moves_end().await?;
-        let now =
-            BTreeSet::from_iter(self.holders(Kind::Data, SPREAD).remove(&id).unwrap_or_default());
-        self.expect(
-            now.len() == 3 && !now.contains(&hosts[0]) && now.contains(&spare[0]) == has_spare,
-            format!("{} is chosen exactly if it is writable: {now:?}", spare[0]),
-        )?;
-        self.set_read_only(&spare, false).await
     }
 }

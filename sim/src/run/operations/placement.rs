@@ -107,13 +107,13 @@ impl Desk {
         let prefix = *self.stream.pick(&["bStore", "ebs"]);
         let keys = json!({"singleNodeMode": is_single, format!("{prefix}Addr"): STORE, format!("{prefix}ServicePath"): "access"});
         self.reconfigure(&keys).await?;
-        self.shows("/admin/getIp", 0, STORE, |it| {
+        self.shows_now("/admin/getIp", STORE, |it| {
             it["EbsAddr"] == STORE && it["ServicePath"] == "access"
         })
         .await?;
         self.create(PLACED, &format!("volStorageClass=3&deleteLockTime=2&{}", self.zones(false)))
             .await?;
-        self.shows(&format!("/admin/getVol?name={PLACED}"), 0, "the lock", |it| {
+        self.shows_now(&format!("/admin/getVol?name={PLACED}"), "the lock", |it| {
             it["DeleteLockTime"] == 2
         })
         .await?;
@@ -170,8 +170,18 @@ impl Desk {
     /// `chosen`: the node of each replica.
     fn is_selected(&self, selector: &str, open: &[NodeView], chosen: &[String]) -> Judged {
         let count = |node: &NodeView| chosen.iter().filter(|it| **it == node.addr).count();
-        let mut shares: Vec<_> =
-            open.iter().map(|it| (self.fleet().space(&it.addr).0, count(it))).collect();
+        // The leader avoids a node that did not answer a creation.
+        let leader = self.cluster.leader().and_then(|n| self.cluster.master(n));
+        let is_avoided = |node: &&NodeView| {
+            leader.as_ref().is_some_and(|it| {
+                it.reports().leaves_creations_unanswered(&node.addr, it.env.now().0)
+            })
+        };
+        let mut shares: Vec<_> = open
+            .iter()
+            .filter(|it| !is_avoided(it))
+            .map(|it| (self.fleet().space(&it.addr).0, count(it)))
+            .collect();
         shares.sort_unstable();
         let (smallest, largest) = (shares[0].1, shares[shares.len() - 1].1);
         let is_right = match selector {
@@ -214,10 +224,7 @@ impl Desk {
             "/vol/addAllowedStorageClass?{of_owner}&allowedStorageClass=2&force=true"
         ))
         .await?;
-        self.until(CHECKED_WITHIN, "both media have whole partitions", |it| {
-            on_hdd(it) == [0, 3].into()
-        })
-        .await?;
+        self.until("both media have whole partitions", |it| on_hdd(it) == [0, 3].into()).await?;
         self.mounts(VOLUME).await?;
         let rule = json!({"ID": "cold", "Status": "Enabled", "Transition": [{"Days": 30, "StorageClass": "HDD"}]});
         self.post("/s3/setLifecycle", json!({"VolName": VOLUME, "Rules": [rule]})).await?;

@@ -1,7 +1,6 @@
 //! O10: healing comes before an operator's queued moves, which resume afterwards.
 
 use super::desk::{Desk, REPORTED_WITHIN};
-use super::truth::MOVED_WITHIN;
 use super::{Judged, VOLUME};
 use crate::nodes::Kind;
 use cfs_master::ids::PartitionId;
@@ -44,7 +43,7 @@ impl Desk {
         self.pilot(&format!("approve?node={dead}")).await?;
         let has_left =
             |it: &Self, host: &str| !it.state().data_partitions[&PartitionId(id)].has_host(host);
-        self.until(MOVED_WITHIN, "the dead replica is replaced", |it| has_left(it, dead)).await?;
+        self.until("the dead replica is replaced", |it| has_left(it, dead)).await?;
         self.fails_over = self.stream.chance(300);
         let is_over = |it: &Self| {
             let mut drains = it.state().decommission_disks.values().filter(|_| is_drain);
@@ -52,7 +51,7 @@ impl Desk {
                 && it.state().moves.is_empty()
                 && drains.all(|it| it.decommission_status != DecommissionStatus::RUNNING)
         };
-        self.until(3 * MOVED_WITHIN, "the queued moves resume and end", is_over).await?;
+        self.until("the queued moves resume and end", is_over).await?;
         self.fails_over = false;
         if is_drain {
             let left = self.held(healthy, Some(&disk));
@@ -87,7 +86,7 @@ impl Desk {
         let is_healed = |it: &Self| {
             it.state().data_partition_count_on(&dead) == 0 && it.state().moves.is_empty()
         };
-        self.until(2 * MOVED_WITHIN, "the survivors are copied", is_healed).await?;
+        self.until("the survivors are copied", is_healed).await?;
         self.expect(self.hosts_of(id).len() == 2, "the partition has two replicas again")?;
         self.pilot("set?duty=heal&mode=advise&healPairs=false").await?;
         self.start(&dead);
@@ -97,6 +96,6 @@ impl Desk {
 
     /// Leftovers on a dead node stay.
     async fn moves_end_or_wait(&mut self) -> Judged {
-        self.until(MOVED_WITHIN, "all moves end", |it| it.state().moves.is_empty()).await
+        self.until("all moves end", |it| it.state().moves.is_empty()).await
     }
 }

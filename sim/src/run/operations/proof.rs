@@ -2,7 +2,6 @@
 
 use super::desk::{Desk, CHECKED_WITHIN, REPORTED_WITHIN};
 use super::scrubs::EXTENT;
-use super::truth::MOVED_WITHIN;
 use super::Judged;
 use crate::nodes::{Damage, Kind, Write};
 use cfs_master::ids::PartitionId;
@@ -61,12 +60,11 @@ impl Desk {
         if count == 1 {
             let is_healed =
                 |it: &Self| !it.hosts_of(id).contains(&hosts[0]) && it.state().moves.is_empty();
-            self.until(MOVED_WITHIN, "the replica that lost the overwrite is replaced", is_healed)
-                .await?;
+            self.until("the replica that lost the overwrite is replaced", is_healed).await?;
             self.is_complete(OWN)?;
         } else {
             let is_found = |it: &Self| it.state().damage.contains_key(&PartitionId(id));
-            self.until(MOVED_WITHIN, "the difference is found", is_found).await?;
+            self.until("the difference is found", is_found).await?;
             self.fail_over();
             self.pass(OUTAGE_ENDS_AFTER).await?;
             self.scrub_with(&format!("id={id}&deep=true&repair=true")).await?;

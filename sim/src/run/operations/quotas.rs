@@ -1,6 +1,6 @@
 //! O12: no directory is under two quotas, and the meta nodes block exactly the quotas that are exceeded.
 
-use super::desk::{Desk, CHECKED_WITHIN, REPORTED_WITHIN};
+use super::desk::{Desk, REPORTED_WITHIN};
 use super::Judged;
 use crate::nodes::Kind;
 use serde_json::{json, Value};
@@ -79,7 +79,8 @@ impl Desk {
             quotas.iter().map(|(id, (path, [files, bytes]))| json!([id, path, files, bytes]));
         let is_listed =
             |it: &Value| it["Quotas"].as_array().into_iter().flatten().map(row).eq(wanted.clone());
-        self.shows(&format!("/quota/list?name={VOLUME}"), 0, format!("{quotas:?}"), is_listed).await
+        self.shows_now(&format!("/quota/list?name={VOLUME}"), format!("{quotas:?}"), is_listed)
+            .await
     }
 
     async fn nodes_block_what_is_exceeded(&mut self, quotas: &BTreeMap<u64, Quota>) -> Judged {
@@ -95,6 +96,6 @@ impl Desk {
                 quotas.iter().all(|(id, (_, limits))| obeys(&orders, *id, *limits))
             })
         };
-        self.until(CHECKED_WITHIN, &format!("the meta nodes enforce {quotas:?}"), all_obey).await
+        self.until(&format!("the meta nodes enforce {quotas:?}"), all_obey).await
     }
 }

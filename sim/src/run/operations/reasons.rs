@@ -1,7 +1,6 @@
 //! O14: `why` names the cause that makes a partition read-only, and no other.
 
-use super::desk::{Desk, CHECKED_WITHIN};
-use super::truth::APPENDS_WITHIN;
+use super::desk::Desk;
 use super::{Judged, VOLUME};
 use crate::nodes::Kind;
 use serde_json::{json, Value};
@@ -17,8 +16,8 @@ impl Desk {
         let is_writable =
             |it: &Value| it["State"].as_str().is_some_and(|it| it.starts_with("is writable"));
         let is_explained = |it: &Value| is_writable(it) || it["Because"] != json!([]);
-        self.shows(&why, 0, "a reason unless it is writable", is_explained).await?;
-        self.shows(&why, APPENDS_WITHIN, "that it is writable", is_writable).await?;
+        self.shows_now(&why, "a reason unless it is writable", is_explained).await?;
+        self.shows(&why, "that it is writable", is_writable).await?;
         self.says(&why, "is writable", None).await?;
         let switches = [
             (
@@ -47,7 +46,7 @@ impl Desk {
                 && (it["Because"] == json!([])) == accepts
         };
         let what = format!("accepts: {accepts}");
-        self.shows(&format!("/why?node={addr}&format=json"), 0, what, is_true).await
+        self.shows_now(&format!("/why?node={addr}&format=json"), what, is_true).await
     }
 
     async fn says(&mut self, why: &str, state: &str, cause: Option<&str>) -> Judged {
@@ -57,7 +56,6 @@ impl Desk {
                 && because.clone().next().is_some() == cause.is_some()
                 && because.into_iter().all(|it| cause.is_some_and(|cause| it.ends_with(cause)))
         };
-        self.shows(why, CHECKED_WITHIN, format!("that it {state}, because of {cause:?}"), is_true)
-            .await
+        self.shows(why, format!("that it {state}, because of {cause:?}"), is_true).await
     }
 }

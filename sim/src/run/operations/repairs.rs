@@ -1,7 +1,6 @@
 //! O2: a wrong number of replicas is corrected if, and only if, that is enabled.
 
 use super::desk::{Desk, CHECKED_WITHIN};
-use super::truth::MOVED_WITHIN;
 use super::{Judged, VOLUME};
 use crate::nodes::Kind;
 
@@ -34,7 +33,7 @@ impl Desk {
         self.expect(count(self) == wrong, format!("partition {id} keeps {wrong} replicas"))?;
         self.order("/admin/setNodeInfo?autoDpMetaRepair=true").await?;
         let is_corrected = |it: &Self| it.state().moves.is_empty() && count(it) == hosts.len();
-        self.until(MOVED_WITHIN, "the number of replicas is corrected", is_corrected).await?;
+        self.until("the number of replicas is corrected", is_corrected).await?;
         self.order("/admin/setNodeInfo?autoDpMetaRepair=false").await.map(drop)
     }
 
@@ -43,10 +42,8 @@ impl Desk {
         self.order(&format!("/dataPartition/decommission?id={id}&addr={}", hosts[0])).await?;
         let filling =
             |it: &Self| it.state().moves.values().find(|mv| mv.phase.fills()).map(|mv| mv.number);
-        self.until(CHECKED_WITHIN, "the move begins", |it| {
-            filling(it).is_some() || it.state().moves.is_empty()
-        })
-        .await?;
+        self.until("the move begins", |it| filling(it).is_some() || it.state().moves.is_empty())
+            .await?;
         let Some(number) = filling(self) else { return Ok(()) };
         self.ask(&format!("/moves/cancel?number={number}&force=true")).await;
         self.moves_end().await?;

@@ -1,7 +1,7 @@
 //! O3: `ok-to-stop` says yes exactly if every quorum survives, and `prepare-restart` moves the leaders away.
 //! While nodes are down, health and statistics count what is so.
 
-use super::desk::{Desk, CHECKED_WITHIN, REPORTED_WITHIN};
+use super::desk::{Desk, REPORTED_WITHIN};
 use super::truth::HEALTH;
 use super::{Judged, VOLUME};
 use crate::nodes::Kind;
@@ -11,8 +11,6 @@ use serde_json::Value;
 /// A node that stops counts as down after 18 s without a heartbeat, and was heard up to 8 s before.
 const STILL_UP_AFTER: u64 = 8;
 const DOWN_WITHIN: u64 = 15;
-/// The statistics are renewed every two minutes.
-const COUNTED_WITHIN: u64 = 135;
 
 impl Desk {
     pub(super) async fn restart(&mut self) -> Judged {
@@ -48,8 +46,8 @@ impl Desk {
         let spare = holders.values().map(live).min().unwrap_or_default().saturating_sub(1);
         let nodes = format!("{kind:?}Nodes");
         let is_true = |it: &Value| it[&nodes]["Whole"] == spare && it[&nodes]["Working"] == 0;
-        self.shows(HEALTH, 0, format!("that {spare} more may be lost"), is_true).await?;
-        self.is_diagnosed(&down, CHECKED_WITHIN).await?;
+        self.shows_now(HEALTH, format!("that {spare} more may be lost"), is_true).await?;
+        self.is_diagnosed(&down).await?;
         if kind == Kind::Meta {
             self.no_member_joins(&down).await?;
         }
@@ -66,8 +64,9 @@ impl Desk {
         let target =
             format!("/{}Node/get?addr={addr}", if kind == Kind::Data { "data" } else { "meta" });
         self.pass(STILL_UP_AFTER).await?;
-        self.shows(&target, 0, "an active node", |it| it["IsActive"] == true).await?;
-        self.shows(&target, DOWN_WITHIN, "an inactive node", |it| it["IsActive"] == false).await
+        self.shows_now(&target, "an active node", |it| it["IsActive"] == true).await?;
+        self.pass(DOWN_WITHIN).await?;
+        self.shows_now(&target, "an inactive node", |it| it["IsActive"] == false).await
     }
 
     /// Beside a dead replica, a fourth member that fails to join would cost a meta partition its quorum.
@@ -92,7 +91,7 @@ impl Desk {
         let is_right =
             |it: &Value| super::truth::problems(it).get("NODE_DOWN").unwrap_or(&0) == &shown;
         self.pass(50).await?;
-        self.shows(HEALTH, 0, format!("{shown} nodes down"), is_right).await?;
+        self.shows_now(HEALTH, format!("{shown} nodes down"), is_right).await?;
         self.pass(REPORTED_WITHIN + 1).await?;
         self.health_has("NODE_DOWN", down.len()).await
     }
@@ -130,6 +129,6 @@ impl Desk {
         let is_true = |it: &Value| {
             wanted.iter().all(|(at, n)| shown(it, at).is_some_and(|it| (it - n).abs() < 0.011))
         };
-        self.shows("/cluster/stat", COUNTED_WITHIN, format!("{wanted:?}"), is_true).await
+        self.shows("/cluster/stat", format!("{wanted:?}"), is_true).await
     }
 }

@@ -1,7 +1,6 @@
 //! O2: a scrub blames exactly the damaged replicas, and replaces one only if it is certain.
 
 use super::desk::{Desk, CHECKED_WITHIN, REPORTED_WITHIN};
-use super::truth::MOVED_WITHIN;
 use super::Judged;
 use crate::nodes::{Damage, Kind};
 use crate::run::writer::Writer;
@@ -56,10 +55,9 @@ impl Desk {
     }
 
     async fn is_replaced(&mut self, id: u64, bad: &str) -> Judged {
-        self.until(CHECKED_WITHIN, "the repair begins", |it| !it.state().moves.is_empty()).await?;
+        self.until("the repair begins", |it| !it.state().moves.is_empty()).await?;
         self.fails_over = self.stream.chance(300);
-        self.until(MOVED_WITHIN, "the replica is replaced", |it| !it.held(bad, None).contains(&id))
-            .await?;
+        self.until("the replica is replaced", |it| !it.held(bad, None).contains(&id)).await?;
         self.moves_end().await?;
         let hosts = self.holders(Kind::Data, SCRUBBED).remove(&id).unwrap_or_default();
         let whole = hosts.iter().filter(|it| self.fleet().lost_write(Kind::Data, it, id).is_none());
@@ -74,8 +72,7 @@ impl Desk {
     pub(super) async fn scrub_with(&mut self, params: &str) -> Judged<Value> {
         const STATUS: &str = "/scrub/status?format=json";
         self.order(&format!("/scrub/start?{params}&format=json")).await?;
-        self.shows(STATUS, MOVED_WITHIN, "no running scrub", |it| it["Running"] == json!([]))
-            .await?;
+        self.shows(STATUS, "no running scrub", |it| it["Running"] == json!([])).await?;
         let status = self.order(STATUS).await?;
         let row = |it: &Value| {
             let nodes = it["Nodes"].as_array().into_iter().flatten().filter_map(Value::as_str);

@@ -51,10 +51,7 @@ impl Desk {
         let reply = self.send_to(old, &env, &[], &set(mib), String::new()).await;
         others.iter().for_each(|it| self.cluster.world().resume(*it));
         self.expect(reply["code"] != 0, format!("a deposed leader acknowledges nothing: {reply}"))?;
-        self.until(REPORTED_WITHIN, "all masters have one leader", |it| {
-            it.cluster.has_all_in_office()
-        })
-        .await
+        self.has_one_leader().await
     }
 
     /// The node accepts connections, and never responds.

@@ -1,7 +1,6 @@
 //! O11: a finished move is on disk, is copied once, and serves no stale bytes meanwhile.
 
 use super::desk::{Desk, CHECKED_WITHIN};
-use super::truth::MOVED_WITHIN;
 use super::{Judged, VOLUME};
 use crate::nodes::{Kind, Write};
 use std::time::Duration;
@@ -55,7 +54,7 @@ impl Desk {
         });
         self.order(&format!("/dataPartition/decommission?id={id}&addr={}", hosts[2])).await?;
         let has_left = |it: &Self| !it.hosts_of(id).contains(&hosts[2]);
-        self.until(MOVED_WITHIN, "the old replica leaves", has_left).await?;
+        self.until("the old replica leaves", has_left).await?;
         all.iter().for_each(|it| self.fleet().copy_slowly(&it.addr, None));
         let new = self.hosts_of(id).into_iter().find(|it| !hosts.contains(it)).unwrap_or_default();
 

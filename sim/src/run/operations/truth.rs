@@ -1,18 +1,15 @@
 //! What the nodes hold, and O8: after each chore the cluster is whole, and the masters say so.
 
-use super::desk::{Desk, CHECKED_WITHIN};
+use super::desk::Desk;
 use super::{Judged, VOLUME};
-use crate::checks::{at_rest, progress, Violation};
+use crate::checks::{at_rest, Violation};
 use crate::nodes::{Kind, NodeView};
 use crate::run::diagnosis;
-use crate::run::holdings::Agreement;
+
 use serde_json::{json, Value};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub const HEALTH: &str = "/health?format=json";
-pub const MOVED_WITHIN: u64 = progress::MOVES_WITHIN.as_secs();
-/// A partition that has moved is shown as writable by then.
-pub const APPENDS_WITHIN: u64 = progress::APPENDS_AFTER.as_secs() + CHECKED_WITHIN;
 
 /// The count of each problem in a reply of `/health`.
 pub fn problems(health: &Value) -> BTreeMap<&str, u64> {
@@ -52,7 +49,7 @@ impl Desk {
     /// `/health` has this problem so many times; 0: not at all.
     pub(super) async fn health_has(&mut self, code: &str, count: usize) -> Judged {
         let has = |health: &Value| problems(health).get(code).copied().unwrap_or(0) == count as u64;
-        self.shows(HEALTH, CHECKED_WITHIN, format!("{count} of {code}"), has).await
+        self.shows(HEALTH, format!("{count} of {code}"), has).await
     }
 
     pub(super) async fn mounts(&mut self, volume: &str) -> Judged {
@@ -65,19 +62,16 @@ impl Desk {
 
     pub(super) async fn moves_end(&mut self) -> Judged {
         let have_ended = |it: &Self| it.state().moves.is_empty() && it.state().leftovers.is_empty();
-        self.until(MOVED_WITHIN, "all moves end", have_ended).await
+        self.until("all moves end", have_ended).await
     }
 
     /// A6, A11, T8.
-    pub(super) async fn is_diagnosed(&mut self, down: &[String], within: u64) -> Judged {
-        const EVERY: u64 = 5;
-        for _ in 0..within / EVERY {
-            if diagnosis::judge(&self.env, &self.cluster, down).await.is_ok() {
-                return Ok(());
-            }
-            self.pass(EVERY).await?;
+    pub(super) async fn is_diagnosed(&mut self, down: &[String]) -> Judged {
+        let since = self.now();
+        while let Err(missed) = diagnosis::judge(&self.env, &self.cluster, down).await {
+            self.persist(since, &missed, 5).await?;
         }
-        diagnosis::judge(&self.env, &self.cluster, down).await
+        Ok(())
     }
 
     /// `/health` says how many nodes and zones may fail, whichever they are.
@@ -99,24 +93,23 @@ impl Desk {
             {"Working": usize::from(zones == 3), "Whole": zones - 1},
         ]);
         let is_true = |it: &Value| json!([it["DataNodes"], it["MetaNodes"], it["Zones"]]) == wanted;
-        self.shows(HEALTH, APPENDS_WITHIN, &wanted, is_true).await
+        self.shows(HEALTH, &wanted, is_true).await
     }
 
     pub(super) async fn is_healthy_again(&mut self) -> Judged {
         self.fleet().heal();
         self.moves_end().await?;
-        self.is_diagnosed(&[], CHECKED_WITHIN).await?;
+        self.is_diagnosed(&[]).await?;
         let is_well = |it: &Value| problems(it).is_empty();
-        self.shows(HEALTH, APPENDS_WITHIN, "no problem", is_well).await?;
+        self.shows(HEALTH, "no problem", is_well).await?;
         if self.state().volumes.len() == 1 {
             self.tolerates_what_it_says().await?;
         }
         self.state().recount().map_err(|text| Violation::new("G6", text))?;
-        let differences = |it: &Self| Agreement::of(it.state(), it.fleet(), &[]).differences;
-        let agreed = self.until(CHECKED_WITHIN, "", |it| differences(it).is_empty()).await;
-        match differences(self).first() {
-            Some(difference) => Err(Violation::late("T4", difference)),
-            None => agreed.and_then(|()| at_rest::check(self.state(), &self.fleet().dump())),
+        let since = self.now();
+        while let Err(missed) = self.agrees() {
+            self.persist(since, &missed, 1).await?;
         }
+        at_rest::check(self.state(), &self.fleet().dump())
     }
 }

@@ -2,8 +2,8 @@
 //! does not rely on it, and what it loses in a power failure is noticed.
 
 use super::desk::Desk;
-use super::truth::MOVED_WITHIN;
 use super::{Judged, VOLUME};
+use crate::checks::Violation;
 use crate::nodes::Kind;
 use cfs_master::ids::PartitionId;
 use cfs_master::model::{PartitionKind, Phase};
@@ -18,8 +18,9 @@ impl Desk {
         // Without overwrites, a copy may be trusted without a comparison.
         let writer = self.writer.take_if(|_| loses_power);
         self.order(&format!("/dataPartition/decommission?id={id}&addr={from}")).await?;
-        for _ in 0..MOVED_WITHIN {
-            self.pass(1).await?;
+        let (since, missed) = (self.now(), Violation::new(self.invariant, "the move ends"));
+        loop {
+            self.persist(since, &missed, 1).await?;
             let key = (PartitionKind::Data, PartitionId(id));
             let Some(mv) = self.state().moves.get(&key).cloned() else { break };
             if mv.phase == Phase::Waiting {

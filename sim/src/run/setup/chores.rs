@@ -45,7 +45,7 @@ pub enum Chore {
     SetQuotas,
     CleanUp,
     Explain,
-    KeepBudgets,
+
     LosePower,
     HalfDelete,
     HideDamage,
@@ -59,7 +59,7 @@ pub enum Chore {
 
 impl Chore {
     /// Those that any cluster can have. One with many variants is listed several times.
-    const DRAWN: [Self; 46] = {
+    const DRAWN: [Self; 44] = {
         use Chore::*;
         [
             DrainNode,
@@ -97,8 +97,6 @@ impl Chore {
             SetQuotas,
             CleanUp,
             Explain,
-            KeepBudgets,
-            KeepBudgets,
             LosePower,
             HalfDelete,
             HideDamage,
@@ -129,8 +127,7 @@ impl Chore {
             Protect | Encrypt | Authenticate => "O6",
             Cache => "O7",
             Race => "O9",
-            HealNode | HealReplica | Reshape | EvenOut | KeepBudgets | DrainBesideDead
-            | HealPair => "O10",
+            HealNode | HealReplica | Reshape | EvenOut | DrainBesideDead | HealPair => "O10",
             WatchMove | StoreMeta | ReturnReplica | CopySlowly => "O11",
             SetQuotas => "O12",
             CleanUp => "O13",

@@ -289,6 +289,18 @@ impl Cluster {
         self.world().kill(self.masters()[n], crash);
     }
 
+    /// The leader crashes, and starts again at once.
+    pub fn fail_over(&self) {
+        if let Some(leader) = self.leader() {
+            // After a power loss, the next forwarded request may meet a dead connection.
+            self.kill_master(
+                leader,
+                if self.masters().len() == 1 { Crash::Power } else { Crash::Process },
+            );
+            self.start_master(leader);
+        }
+    }
+
     /// Something is gone permanently.
     pub fn lose(&self, loss: Loss) {
         let lost = match loss {
@@ -456,6 +468,16 @@ impl Cluster {
         let Some((leader, _)) = self.ready_leader() else { return false };
         let known = |n| self.master(n).and_then(|master| master.raft().role().leader);
         (0..self.masters().len()).all(|n| known(n) == known(leader))
+    }
+
+    /// Every master that is not lost votes, and has applied what the others have.
+    pub fn is_together(&self) -> bool {
+        let applied = |n: usize| {
+            let (sample, _) = self.sample(n).filter(|_| !self.is_ending(n))?;
+            matches!(sample.role, 'L' | 'F').then_some(sample.applied)
+        };
+        let all: BTreeSet<Option<u64>> = self.left().into_iter().map(applied).collect();
+        all.len() == 1 && !all.contains(&None)
     }
 
     /// The published state of a running master.

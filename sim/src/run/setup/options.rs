@@ -4,7 +4,7 @@
 use crate::run::draw;
 use crate::run::fault::{Fault, Loss, Planned, Target};
 use crate::run::keys;
-use crate::run::moving;
+
 use crate::run::workload::{self, Step};
 use crate::run::worst;
 use crate::run::{chores, parts, swarm, variants};
@@ -158,6 +158,7 @@ impl Options {
             worst::add(&mut options);
             variants::add(&mut options);
         }
+        worst::scrub_after_rot(&mut options);
         // After a jump only the length of the history keeps the record of a move that has just ended.
         if options.faults.iter().any(|it| matches!(it.fault, Fault::Jump { .. })) {
             options.limits.retain(|it| it != "moves_remembered");
@@ -223,20 +224,37 @@ impl Options {
                 |planned: Planned| planned.fault.of_one().map(|fault| Planned { fault, ..planned });
             faults = faults.into_iter().filter_map(of_one).collect();
         }
-        let (masters, clients) = (if is_one { 1 } else { 3 }, work.range(3, 6) as usize);
+        let mut world = Stream::new(seed, &["options", "world"]);
+        // A survivable run has to create many volumes, and its operator expects three masters.
+        let (is_scarce, is_five) = (world.chance(500) && overlap, world.chance(150) && overlap);
+        let (masters, clients) = (
+            if is_one {
+                1
+            } else if is_five {
+                5
+            } else {
+                3
+            },
+            work.range(3, 6) as usize,
+        );
         let think_max =
             work.millis(Duration::from_millis(800), Duration::from_millis(3_500)) * stretch;
         let clients = clients.max(clients_min(think_max, length));
         // A replica of a meta partition moves only where there is a fourth node.
         let (data_nodes, meta_nodes) = (shape.range(4, 7) as usize, *shape.pick(&[3, 4, 4, 5]));
+        let data_nodes = if is_scarce && world.chance(500) {
+            data_nodes.min(4) - 1 + world.below(2) as usize
+        } else {
+            data_nodes
+        };
+        let mut config = keys::draw(seed);
+        config.extend(is_scarce.then(|| ("nodeSetCap".to_owned(), world.range(3, 4).into())));
         let retain_logs = *shape.pick(&[1, 1, 1, 5, 20, 20_000]);
         let zones = *shape.pick(&[1, 1, 1, 1, 1, 1, 1, 2, 2, 3]);
         let mut steps = workload::draw(seed, clients, masters, length, think_max);
         steps.extend(workload::waited_for(seed, &faults, clients, masters));
         steps.sort_by_key(|step| (step.at, step.client));
-        // In a fault domain only the same node set takes a replica that moves: here that has one
-        // node to spare at best.
-        steps.retain(|step| zones < 3 || moving::look(&step.op).is_none());
+
         let inherits = Stream::new(seed, &["options", "inherits"]).chance(100);
         let joins = match zones == 1 && data_nodes > 4 && !inherits {
             true => joins(seed, &faults),
@@ -270,7 +288,7 @@ impl Options {
                 1 => Duration::from_millis(2),
                 _ => Duration::ZERO,
             },
-            config: keys::draw(seed),
+            config,
             limits: small_limits(seed),
             connections: match Stream::new(seed, &["options", "connections"]).below(10) {
                 0 => 100,

@@ -15,18 +15,24 @@ const SEC: Duration = Duration::from_secs(1);
 pub const VOLUMES: [&str; 4] = ["kept-7", "kept-0", "kept-1", "kept-2"];
 
 /// The planner's promises hold for requests that are executed at most this late.
-const LATE_MAX: Duration = Duration::from_secs(85);
+pub const LATE_MAX: Duration = Duration::from_secs(85);
 
 /// Many moves for some minutes, with faults in the second and the last quarter.
 pub fn of_moves(seed: u64) -> Options {
     let mut stream = Stream::new(seed, &["options", "moves"]);
     let length = SEC * stream.range(400, 1_200) as u32;
-    let zones = *stream.pick(&[1, 1, 2]);
-    let (data_nodes, meta_nodes) =
-        (stream.range(5, 8) as usize * zones, stream.range(4, 6) as usize * zones);
+    let (zones, is_scarce) = (*stream.pick(&[1, 1, 2, 3]), stream.chance(500));
+    // In a scarce world a zone has one spare node, or none.
+    let (data, meta) = if is_scarce {
+        (stream.range(3, 5), stream.range(3, 4))
+    } else {
+        (stream.range(5, 8), stream.range(4, 6))
+    };
+    let hdd_nodes = if stream.chance(200) { 4 } else { 0 };
+    let (data_nodes, meta_nodes) = (data as usize * zones + hdd_nodes, meta as usize * zones);
     let mut faults = Vec::new();
     // A swarm: each run has some of the kinds.
-    for kind in (0..6).filter(|_| stream.chance(650)).collect::<Vec<_>>() {
+    for kind in (0..7).filter(|_| stream.chance(650)).collect::<Vec<_>>() {
         let pause_max = SEC * *stream.pick(&[5, 20, 60]);
         for burst in [length / 4..length / 2, length * 3 / 4..length] {
             let mut at = burst.start;
@@ -55,12 +61,13 @@ pub fn of_moves(seed: u64) -> Options {
         profile: Profile::Moves,
         masters: 1,
         data_nodes,
+        hdd_nodes,
         meta_nodes,
         zones,
         length,
         large: stream.range(30, 90) as usize,
         loss: stream.chance(200).then_some(Loss::Node { node }),
-        writes_min: 50,
+        writes_min: 10,
         faults,
         steps,
         ..Options::empty()
@@ -75,6 +82,7 @@ fn fault_of_moves(stream: &mut Stream, kind: u8, left: Duration) -> (Fault, Dura
         0 => (Fault::KillNode { node, power: false }, lasts),
         1 => (Fault::IsolateNode { node }, lasts),
         2 => (Fault::Kill { who, power: true }, stream.millis(SEC / 10, SEC * 5)),
+        4 => (Fault::WrongReport { node, what: draw::wrong_report(stream) }, lasts),
         3 if stream.chance(200) => {
             (Fault::Jump { who, seconds: stream.range(0, 7_200) as i64 - 3_600 }, lasts)
         }
@@ -100,13 +108,15 @@ fn fault_of_moves(stream: &mut Stream, kind: u8, left: Duration) -> (Fault, Dura
 fn move_of(stream: &mut Stream) -> Op {
     let (number, volume) = (stream.below(1 << 16), (*stream.pick(&VOLUMES)).to_owned());
     let kind = if stream.chance(300) { Kind::Meta } else { Kind::Data };
-    let way = match stream.below(100) {
+    let way = match stream.below(105) {
         0..=49 => Way::Off,
         50..=61 => Way::Add,
         62..=84 => Way::Drop,
         85..=89 => Way::Force,
         90..=94 => return Op::MoveBack { number },
         95 => return Op::EmptyDisk { node: number },
+        100..=103 => return Op::Alter { number },
+        104 => return Op::Grow { volume },
         _ => return Op::EndMove { number },
     };
     Op::Move { volume, kind, number, way }
@@ -121,6 +131,7 @@ pub fn of_raft(seed: u64) -> Options {
         let is_of_others = match fault {
             Fault::CrashInMove { .. } | Fault::CutFromOthers { .. } => true,
             Fault::Stall { reach, .. }
+            | Fault::Handover { held: reach, .. }
             | Fault::ResetAt { reach, .. }
             | Fault::Chop { reach, .. } => reach != Reach::Masters,
             _ => false,

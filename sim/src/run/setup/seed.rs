@@ -21,14 +21,28 @@ pub fn profile(seed: u64) -> Profile {
     }
 }
 
+/// How many of 100 fresh seeds end in each digit. `operations` and `moves` find the most bugs per CPU second, and get
+/// about a third of the CPU time each. The three kinds with clients share most of the rest; `raft` is cheap.
+const PER_HUNDRED: [usize; 10] = [2, 2, 16, 4, 2, 2, 16, 20, 18, 18];
+
 /// `count` seeds drawn from `source`, short enough to type.
 pub fn draw(source: u64, count: u64) -> Vec<u64> {
     let mut stream = Stream::new(source, &["fresh seeds"]);
-    (0..count).map(|_| stream.below(1_000_000_000)).collect()
+    let digits: Vec<u64> = (0..).zip(PER_HUNDRED).flat_map(|(digit, n)| vec![digit; n]).collect();
+    (0..count).map(|_| stream.below(100_000_000) * 10 + stream.pick(&digits)).collect()
 }
 
 #[cfg(test)]
 mod tests {
+
+    #[test]
+    fn fresh_seeds_have_every_digit_at_its_share() {
+        let seeds = super::draw(1, 10_000);
+        for (digit, share) in (0..).zip(super::PER_HUNDRED) {
+            let count = seeds.iter().filter(|seed| *seed % 10 == digit).count();
+            assert!(count.abs_diff(share * 100) < 150, "{count} end in {digit}");
+        }
+    }
 
     #[test]
     fn numbers_stand_for_themselves_and_a_commit_for_its_hash() {

@@ -1,0 +1,237 @@
+//! Judges what a leader plans, in every kind of run: each committed change, what its work waits for, and
+//! whether that gets closer to a goal.
+
+use super::changes::{changes, look_at_changes, look_at_hosts, new};
+use super::waiting;
+use crate::checks::convergence::{Convergence, Effort};
+use crate::checks::exemptions::Exemption;
+use crate::checks::ground::Ground;
+use crate::checks::waits::Waits;
+use crate::checks::{autopilot, concurrency, placement, Violation};
+use crate::nodes::Fleet;
+use crate::tally;
+use cfs_master::master::live::Live;
+use cfs_master::model::{Duty, Move, PartitionKind, Phase};
+use cfs_master::plan::autopilot::record_of;
+use cfs_master::plan::cluster::Moment;
+use cfs_master::plan::rules::Rules;
+use cfs_master::state::State;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+/// A node is known once its reports have been this fresh for that long.
+const FRESH_FOR: Duration = Duration::from_secs(14);
+const KNOWN_AFTER: Duration = Duration::from_secs(20);
+/// A decision is committed within this time, or within so many commits.
+const DECIDED_BEFORE: (Duration, u64) = (Duration::from_secs(5), 3);
+
+/// A ready leader.
+pub struct Leader<'a> {
+    pub term: u64,
+    pub moment: &'a Moment,
+    pub live: &'a Live,
+}
+
+type Epoch = (i64, u64, Option<u64>, [u64; 2]);
+
+#[derive(Default)]
+pub struct Planning {
+    /// Decisions are made on the state that they are committed to.
+    pub commits_at_once: bool,
+    pub waits: Waits,
+    pub convergence: Convergence,
+    term: u64,
+    view: View,
+    /// Since when each node has been well and unchanged.
+    well: BTreeMap<String, (Epoch, Duration)>,
+    /// When nodes or settings last changed, and the commits since.
+    reshaped: (Duration, u64),
+    /// The bytes that `balance` has started to move.
+    balanced: u64,
+}
+
+/// What the last leader went by.
+#[derive(Default)]
+struct View {
+    rules: Rules,
+    wall: i64,
+    known: BTreeSet<String>,
+}
+
+impl View {
+    fn ground<'a>(&'a self, state: &'a State, fleet: &'a Fleet) -> Ground<'a> {
+        Ground { state, fleet, rules: &self.rules, wall: self.wall, known: &self.known }
+    }
+}
+
+impl Planning {
+    pub fn ground<'a>(&'a self, state: &'a State, fleet: &'a Fleet) -> Ground<'a> {
+        self.view.ground(state, fleet)
+    }
+
+    /// Notes which nodes the leader knows. To be called every other second, and before a choice is judged.
+    pub fn follow(&mut self, now: Duration, fleet: &Fleet, leader: Option<&Leader<'_>>) {
+        let mut before = std::mem::take(&mut self.well);
+        self.view.known.clear();
+        let Some(Leader { term, moment, live }) = leader else { return };
+        if std::mem::replace(&mut self.term, *term) != *term {
+            (before, self.waits) = Default::default();
+            self.convergence.is_busy_until(now);
+        }
+        (self.view.rules, self.view.wall) = (moment.rules.clone(), moment.wall_secs);
+        for (kind, addr, _) in moment.view(&live.reports).nodes() {
+            let (heard, liveness) = live.reports.heard(kind, addr, moment.now);
+            let is_heard = liveness.is_active()
+                && heard.is_some_and(|at| moment.now < at + FRESH_FOR)
+                && !live.reports.leaves_creations_unanswered(addr, moment.now)
+                && live.reports.meta_node(addr).is_none_or(|it| !it.to_be_offline);
+            let Some(epoch) = fleet.epoch(addr).filter(|_| is_heard) else { continue };
+            let (addr, (_, since)) = before
+                .remove_entry(addr)
+                .filter(|it| it.1 .0 == epoch)
+                .unwrap_or((addr.to_owned(), (epoch, now)));
+            self.view.known.extend((now >= since + KNOWN_AFTER).then(|| addr.clone()));
+            self.well.insert(addr, (epoch, since));
+        }
+    }
+
+    /// Judges one commit.
+    pub fn committed(
+        &mut self,
+        now: Duration,
+        fleet: &Fleet,
+        last: &State,
+        state: &State,
+    ) -> Result<(), Violation> {
+        look_at_hosts(fleet, last, state)?;
+        self.note_progress(now, last, state);
+        // The first records were inherited or restored.
+        if last.applied.0 == 0 {
+            return Ok(());
+        }
+        Exemption::Adoption.excuses(look_at_changes(last, state), is_incomplete(last))?;
+        self.reshaped = if is_reshaped(last, state) {
+            (now, 0)
+        } else {
+            (self.reshaped.0, self.reshaped.1 + 1)
+        };
+        let is_fresh = !self.commits_at_once
+            && (now < self.reshaped.0 + DECIDED_BEFORE.0 || self.reshaped.1 < DECIDED_BEFORE.1);
+        let ground = &self.view.ground(state, fleet);
+        for (_, intent) in new(&last.create_intents, &state.create_intents) {
+            let judged = state
+                .volumes
+                .get(&intent.volume)
+                .map(|it| placement::hosts(ground, intent.kind, it, &intent.hosts));
+            Exemption::FreshChange.excuses(judged.unwrap_or(Ok(())), is_fresh)?;
+        }
+        for (_, old, mv) in changes(&last.moves, &state.moves) {
+            let Some(mv) = mv else { continue };
+            let old = old.filter(|it| it.number == mv.number).map(|it| &**it);
+            autopilot::check(ground, last, mv, old.is_none())?;
+            let judged = chosen(ground, last, old, mv, &mut self.balanced);
+            Exemption::FreshChange.excuses(judged, is_fresh)?;
+        }
+        Ok(())
+    }
+
+    fn note_progress(&mut self, now: Duration, last: &State, state: &State) {
+        let convergence = &mut self.convergence;
+        for (key, old, new) in changes(&last.moves, &state.moves) {
+            tally::count(tally::MOVE_STEPS);
+            let copies = |it: Option<&std::sync::Arc<Move>>| {
+                it.is_some_and(|it| it.phase == Phase::Repairing)
+            };
+            convergence.spend(Effort::Steps(*key), 1);
+            convergence.spend(Effort::Copies(*key), u64::from(copies(new) && !copies(old)));
+            convergence.is_busy_until(now);
+        }
+        for ((kind, id, _), ..) in changes(&last.leftovers, &state.leftovers) {
+            convergence.spend(Effort::Steps((*kind, *id)), 1);
+            convergence.is_busy_until(now);
+        }
+        let counts = |it: &State| {
+            [
+                it.volumes.len(),
+                it.data_partitions.len(),
+                it.meta_partitions.len(),
+                it.data_nodes.len(),
+                it.meta_nodes.len(),
+                it.damage.len(),
+            ]
+        };
+        if counts(last) != counts(state)
+            || changes(&last.decommission_disks, &state.decommission_disks).next().is_some()
+        {
+            convergence.is_busy_until(now);
+        }
+    }
+
+    /// Judges what work waits for. Faults delay a leader, so none may be in effect.
+    pub fn look_at_waits(
+        &mut self,
+        now: Duration,
+        fleet: &Fleet,
+        leader: &Leader<'_>,
+    ) -> Result<(), Violation> {
+        let ground = &self.view.ground(&leader.moment.state, fleet);
+        let ends = self.waits.observe(now, ground, waiting::stated(ground, leader))?;
+        // A timer that is cut short keeps nobody waiting.
+        if ends >= now || (self.waits.open.is_empty() && waiting::pauses(ground, leader)) {
+            self.convergence.is_busy_until(now);
+        }
+        Ok(())
+    }
+}
+
+/// Judges what the master has chosen with this change of a move.
+fn chosen(
+    ground: &Ground<'_>,
+    last: &State,
+    old: Option<&Move>,
+    mv: &Move,
+    balanced: &mut u64,
+) -> Result<(), Violation> {
+    let has_begun = matches!(mv.phase, Phase::Joining | Phase::Leaving)
+        && old.is_none_or(|it| it.phase == Phase::Waiting);
+    if mv.duty.is_some() && old.is_none() {
+        let is_paid = record_of(last).pending.iter().any(|it| it.partition == mv.partition);
+        if mv.duty == Some(Duty::Balance) {
+            *balanced += ground.size((mv.kind, mv.partition));
+            autopilot::allowance(ground, mv, if is_paid { 0 } else { *balanced })?;
+        }
+        autopilot::limits(ground, mv)?;
+        placement::target(ground, mv)?;
+    } else if has_begun && !mv.to_given && (old.is_some() || mv.kind == PartitionKind::Meta) {
+        placement::target(ground, mv)?;
+    }
+    match has_begun && old.is_some() {
+        true => concurrency::check(ground.state, mv),
+        false => Ok(()),
+    }
+}
+
+/// Something has changed that a choice depends on.
+fn is_reshaped(last: &State, state: &State) -> bool {
+    let piloted = |it: &State| {
+        it.autopilot
+            .as_ref()
+            .map(|it| (it.settings.clone(), Vec::from_iter(it.outages.keys().cloned())))
+    };
+    let mut volumes =
+        changes(&last.volumes, &state.volumes).filter_map(|(_, old, new)| old.zip(new));
+    last.settings != state.settings
+        || changes(&last.data_nodes, &state.data_nodes).next().is_some()
+        || changes(&last.meta_nodes, &state.meta_nodes).next().is_some()
+        || changes(&last.empty_nodes, &state.empty_nodes).next().is_some()
+        || changes(&last.zones, &state.zones).next().is_some()
+        || changes(&last.quiets, &state.quiets).next().is_some()
+        || volumes
+            .any(|(old, new)| (&old.zone_name, old.cross_zone) != (&new.zone_name, new.cross_zone))
+        || piloted(last) != piloted(state)
+}
+
+/// Adoption adds what it finds in any order, and ends delayed deletions as the operator decides.
+pub fn is_incomplete(state: &State) -> bool {
+    state.restored.is_some() || state.survey.as_ref().is_some_and(|it| it.has_gaps)
+}
