@@ -24,4 +24,4 @@ fn run(name: &str, case: fn(Bench) -> BoxFuture<'static, ()>) {
     }
 }
 
-cfs_sim::contract_tests!(crate::run);
+cfs_sim::contract_tests!(crate::contract::run);
