@@ -4,7 +4,6 @@
 use crate::run::draw;
 use crate::run::fault::{Fault, Loss, Planned, Target};
 use crate::run::keys;
-
 use crate::run::workload::{self, Step};
 use crate::run::worst;
 use crate::run::{chores, parts, swarm, variants};
@@ -227,30 +226,29 @@ impl Options {
         let mut world = Stream::new(seed, &["options", "world"]);
         // A survivable run has to create many volumes, and its operator expects three masters.
         let (is_scarce, is_five) = (world.chance(500) && overlap, world.chance(150) && overlap);
-        let (masters, clients) = (
-            if is_one {
-                1
-            } else if is_five {
-                5
-            } else {
-                3
-            },
-            work.range(3, 6) as usize,
-        );
+        let masters = match (is_one, is_five) {
+            (true, _) => 1,
+            (_, true) => 5,
+            _ => 3,
+        };
+        let clients = work.range(3, 6) as usize;
         let think_max =
             work.millis(Duration::from_millis(800), Duration::from_millis(3_500)) * stretch;
         let clients = clients.max(clients_min(think_max, length));
         // A replica of a meta partition moves only where there is a fourth node.
         let (data_nodes, meta_nodes) = (shape.range(4, 7) as usize, *shape.pick(&[3, 4, 4, 5]));
-        let data_nodes = if is_scarce && world.chance(500) {
-            data_nodes.min(4) - 1 + world.below(2) as usize
-        } else {
-            data_nodes
-        };
-        let mut config = keys::draw(seed);
-        config.extend(is_scarce.then(|| ("nodeSetCap".to_owned(), world.range(3, 4).into())));
         let retain_logs = *shape.pick(&[1, 1, 1, 5, 20, 20_000]);
         let zones = *shape.pick(&[1, 1, 1, 1, 1, 1, 1, 2, 2, 3]);
+        let mut config = keys::draw(seed);
+        let (data_nodes, meta_nodes) = match is_scarce {
+            // Two small node sets. Nodes join the emptier one, so it takes five for one set to have three.
+            true if zones == 1 && world.chance(500) => {
+                config.insert("nodeSetCap".to_owned(), world.range(3, 4).into());
+                (data_nodes.clamp(5, 6), 5)
+            }
+            true => (world.range(3, 4) as usize, meta_nodes),
+            false => (data_nodes, meta_nodes),
+        };
         let mut steps = workload::draw(seed, clients, masters, length, think_max);
         steps.extend(workload::waited_for(seed, &faults, clients, masters));
         steps.sort_by_key(|step| (step.at, step.client));
