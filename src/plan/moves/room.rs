@@ -153,6 +153,7 @@ mod tests {
             let ended = world.wall() - ended_before;
             world.put(crate::model::PastMove {
                 kind: last.kind,
+                partition: last.partition,
                 ended,
                 last,
                 ..Default::default()
