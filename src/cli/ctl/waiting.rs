@@ -6,7 +6,6 @@ use super::request::Request;
 use crate::cli::client::ClientOptions;
 use cfs_master::env::tokio::production;
 use cfs_master::wire::reply::printable;
-
 use std::time::Duration;
 
 const ASKS_AGAIN_AFTER: Duration = Duration::from_secs(2);
@@ -38,7 +37,7 @@ impl Patience {
     pub async fn ask(self, client: &ClientOptions, request: &Request) -> Result<Judged, String> {
         let env = production();
         let began = env.now();
-        let (mut shown, mut changed, mut answered) = (String::new(), began, began);
+        let (mut shown, mut changed, mut answered) = (Vec::new(), began, began);
         loop {
             let answer = ask_verdict(client, request).await;
             let now = env.now();
@@ -46,7 +45,7 @@ impl Patience {
                 Ok(it) if it.verdict.is_final() => return answer.map_err(String::from),
                 Ok(answer) => {
                     answered = now;
-                    summary(&answer.text)
+                    headings(&answer.text)
                 }
                 Err(it)
                     if it.is_final()
@@ -55,10 +54,10 @@ impl Patience {
                     return Err(it.text.clone())
                 }
                 Err(it) if now.since(answered) > NO_ANSWER_FOR => return Err(it.text.clone()),
-                Err(it) => printable(&it.text),
+                Err(it) => vec![printable(&it.text)],
             };
             if progress != shown {
-                eprintln!("waiting: {progress}");
+                eprintln!("waiting: {}", news(&shown, &progress));
                 (shown, changed) = (progress, now);
             } else if now.since(changed) > self.without_progress {
                 return answer.map_err(|it| it.text);
@@ -68,18 +67,28 @@ impl Patience {
     }
 }
 
-/// One line that changes when the answer does.
-fn summary(answer: &str) -> String {
-    let lines: Vec<&str> =
-        answer.lines().map(str::trim).filter(|it| !it.starts_with("can be stopped")).collect();
-    let is_news = |line: &&&str| {
-        line.starts_with("not ready")
-            || line.starts_with("no: ")
-            || line.ends_with(|it: char| it.is_ascii_digit())
-    };
-    let news: Vec<&str> = lines.iter().filter(is_news).take(PROGRESS_LINES).copied().collect();
-    printable(
-        &if news.is_empty() { lines.into_iter().take(PROGRESS_LINES).collect() } else { news }
-            .join(" "),
-    )
+/// The lines of an answer that are not indented: its verdict and its counts.
+fn headings(answer: &str) -> Vec<String> {
+    answer.lines().filter(|it| !it.starts_with(' ')).map(printable).collect()
+}
+
+/// One line with what is new, or with what is left if lines have only gone.
+fn news(before: &[String], now: &[String]) -> String {
+    let has_new = now.iter().any(|it| !before.contains(it));
+    let shown = now.iter().filter(|it| !has_new || !before.contains(it));
+    shown.take(PROGRESS_LINES).cloned().collect::<Vec<_>>().join("; ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn progress_shows_the_headings_that_have_changed() {
+        let first = headings("not done\nblocked: 2\n  retrying in 9 s\ncopying: 1\n");
+        assert_eq!(first, headings("not done\nblocked: 2\n  retrying in 7 s\ncopying: 1\n"));
+        assert_eq!(news(&[], &first), "not done; blocked: 2; copying: 1");
+        assert_eq!(news(&first, &headings("not done\nblocked: 1\ncopying: 1")), "blocked: 1");
+        assert_eq!(news(&first, &headings("not done\ncopying: 1")), "not done; copying: 1");
+    }
 }
