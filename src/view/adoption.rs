@@ -197,7 +197,7 @@ fn open(open: &Open) -> String {
             "the inode ranges of volume {} are not contiguous: restart the meta nodes that started while it had no record, or specify an unknown node with --meta-node",
             quoted(volume)
         ),
-        Open::Restart(all) => format!("restart these nodes, which run with a provisional id: {}", nodes(all)),
+        Open::Restart(all) => format!("restart these nodes, which may run with a provisional id: {}", nodes(all)),
         Open::Loading(all) => format!(
             "these meta nodes have not loaded all their replicas; wait for them, or restart those that started while a volume had no record: {}",
             nodes(all)

@@ -3,6 +3,7 @@
 use crate::cluster::Cluster;
 use crate::ids::NodeId;
 use crate::model::record::{Extension, Extra};
+use crate::unrecorded::was_restored;
 use serde::{Deserialize, Serialize};
 
 /// Part of a node's record: what its last registration returned. Stored only in a cluster that was restored.
@@ -14,9 +15,14 @@ impl Extension for RunningId {
     const NAME: &'static str = "running-id";
 }
 
-/// Nodes whose record has got another id since they started.
+/// Nodes whose record has got another id since they started. A restart that this cluster's records have missed
+/// is not known.
 pub fn with_wrong_id<'a>(cluster: &Cluster<'a>) -> impl Iterator<Item = &'a str> {
-    let differs = |id, extra: &Extra| extra.part::<RunningId>().0.is_some_and(|it| it != id);
+    // Otherwise no registration renews the part, as after an export and a new import.
+    let is_stored = was_restored(cluster.state);
+    let differs = move |id, extra: &Extra| {
+        is_stored && extra.part::<RunningId>().0.is_some_and(|it| it != id)
+    };
     let data = cluster.state.data_nodes.values().filter(move |it| differs(it.id, &it.extra));
     let meta = cluster.state.meta_nodes.values().filter(move |it| differs(it.id, &it.extra));
     data.map(|it| it.addr.as_str()).chain(meta.map(|it| it.addr.as_str()))

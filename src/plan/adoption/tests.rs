@@ -195,3 +195,28 @@ fn the_meta_replica_that_holds_least_is_taken_back_wherever_it_is_listed() {
         assert!(steps.iter().any(is_newest), "{steps:?}");
     }
 }
+
+/// The first meta node has registered with another ID than its record has now.
+fn renumber(world: &mut World) {
+    let mut node =
+        crate::model::MetaNode::clone(world.state.meta_node_by_addr(&meta_addr(1, 1)).unwrap());
+    node.extra.set_part(&RunningId(Some(crate::ids::NodeId(node.id.0 + 100))));
+    world.put(node);
+}
+
+#[test]
+fn a_new_leader_still_asks_for_the_restart_of_a_renumbered_node() {
+    let mut world = world();
+    assert!(to_restart(&world.view()).is_none());
+    renumber(&mut world);
+    world.new_leader();
+    let open = to_restart(&world.view());
+    assert!(matches!(&open, Some(Open::Restart(all)) if *all == [meta_addr(1, 1)]), "{open:?}");
+}
+
+#[test]
+fn a_running_id_that_was_imported_asks_for_no_restart() {
+    let mut world = World::one_zone(1);
+    renumber(&mut world);
+    assert_eq!(with_wrong_id(&world.view()).count(), 0);
+}
