@@ -22,7 +22,7 @@ use std::collections::BTreeSet;
 use std::future::Future;
 use std::time::Duration;
 
-/// So many moves count as recent whenever they have ended: the wall clock may have jumped.
+/// So many data moves count as recent whenever they have ended: the wall clock may have jumped.
 const NEWEST_MOVES: usize = 64;
 
 /// Clears the flag, unless it is still needed.
@@ -113,12 +113,13 @@ pub(crate) async fn setting_flag(
 /// Also removes the members that such a move left with a replica that was down.
 pub(crate) async fn settle_moved_partitions(master: &Master, term: Term) {
     let (state, wall) = (master.state(), master.env.wall().secs());
-    let newest = state.past_moves.values().rev().take(NEWEST_MOVES).map(|past| &**past);
+    let newest = state.past_moves.values().rev().map(|past| &**past);
     let newest = newest.filter(|past| {
         past.kind == PartitionKind::Data && !mutant!("recent moves go by the wall clock")
     });
-    let ended =
-        ended_within(&state, 3 * VIEWS_RENEWED_SECS, wall).chain(newest).map(|past| past.partition);
+    let ended = ended_within(&state, 3 * VIEWS_RENEWED_SECS, wall)
+        .chain(newest.take(NEWEST_MOVES))
+        .map(|past| past.partition);
     let moving =
         state.moves.keys().filter(|(kind, _)| *kind == PartitionKind::Data).map(|(_, id)| *id);
     let ids: BTreeSet<PartitionId> = ended.chain(moving).collect();
