@@ -115,9 +115,9 @@ impl Extent {
     }
 
     /// Has it every byte that `wanted` has outside its holes?
-    pub(crate) fn has_all_of(&self, wanted: &Self) -> bool {
+    pub(crate) fn has_all_of(&self, wanted: &Self, from: u64) -> bool {
         wanted.pages.iter().all(|page| {
-            let range = page * PAGE..(wanted.file.len() as u64).min((page + 1) * PAGE);
+            let range = from.max(page * PAGE)..(wanted.file.len() as u64).min((page + 1) * PAGE);
             self.read(range.clone()) == wanted.read(range)
         })
     }

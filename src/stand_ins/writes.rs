@@ -114,7 +114,7 @@ impl Fleet {
         }
     }
 
-    /// The disk inverts a byte of an intact replica. Copies spread it, until [`Self::mend`].
+    /// The disk inverts a byte of an intact replica. Copies spread it, until [`Self::undo_rot`].
     #[doc(hidden)]
     pub fn rot(&self, addr: &str, pid: u64) {
         if self.is_intact(addr, pid) && self.lock().rotted.insert(pid) {
@@ -122,14 +122,9 @@ impl Fleet {
         }
     }
 
-    #[doc(hidden)]
-    pub fn has_rotted(&self, pid: u64) -> bool {
-        self.lock().rotted.contains(&pid)
-    }
-
     /// Gives the bytes that [`Self::rot`] has inverted their acknowledged values, on every replica.
     #[doc(hidden)]
-    pub fn mend(&self) {
+    pub fn undo_rot(&self) {
         let state = &mut *self.lock();
         for pid in &state.rotted {
             let right =
@@ -189,6 +184,17 @@ impl Fleet {
     /// What a replica lacks of the acknowledged writes, if anything. One that is cut off from its
     /// leader may lag: only its appends and deletions are judged.
     pub fn lost_write(&self, kind: Kind, addr: &str, pid: u64) -> Option<String> {
+        self.lacks(kind, addr, pid, false)
+    }
+
+    /// The same, but for the byte that [`Self::rot`] has inverted.
+    #[doc(hidden)]
+    pub fn lost_besides_rot(&self, kind: Kind, addr: &str, pid: u64) -> Option<String> {
+        let has_rotted = self.lock().rotted.contains(&pid);
+        self.lacks(kind, addr, pid, has_rotted)
+    }
+
+    fn lacks(&self, kind: Kind, addr: &str, pid: u64, skips_rot: bool) -> Option<String> {
         let mut state = self.lock();
         if kind == Kind::Meta {
             let is_empty = state.node(addr)?.view.parts.get(&pid)?.is_recovering;
@@ -201,11 +207,12 @@ impl Fleet {
         let (replica, group) = (&node.replicas[&pid], &state.groups[&pid]);
         let (held, acknowledged) = (&replica.extents, &group.acknowledged);
         for (id, wanted) in acknowledged {
+            let from = u64::from(skips_rot && *id == FIRST_EXTENT);
             match held.get(id).filter(|_| !replica.vanished.contains(id)) {
                 Some(extent) if extent.size < wanted.size => {
                     return Some(format!("an append to extent {id}"))
                 }
-                Some(extent) if follows && !extent.has_all_of(wanted) => {
+                Some(extent) if follows && !extent.has_all_of(wanted, from) => {
                     return Some(format!("an overwrite of extent {id}"))
                 }
                 Some(_) => {}

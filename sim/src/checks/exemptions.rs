@@ -25,7 +25,7 @@ pub enum Exemption {
     FreshChange,
 
     Adoption,
-    Rot,
+    Findings,
 }
 
 /// Each exemption with its invariant and its case, in the order of their declaration.
@@ -48,7 +48,7 @@ pub const ALL: [(Exemption, &str); 16] = [
         "G11 to G13, P6, P7: a choice just after a change of nodes or settings",
     ),
     (Exemption::Adoption, "G2 to G5, G7: restored records that adoption has not completed"),
-    (Exemption::Rot, "T6, T7: a partition that has had a rotten replica"),
+    (Exemption::Findings, "T7: a partition in which a scrub has found damage"),
 ];
 
 /// How often a check met its subject, and how often it was excused then.

@@ -386,7 +386,7 @@ impl Run {
         if self.world().now() < self.options.length {
             self.observer.look_at_inodes(self.cluster.fleet().make_files())?;
         } else {
-            self.cluster.fleet().mend();
+            self.cluster.fleet().undo_rot();
             self.observer.look_at_waits(&self.cluster)?;
         }
         let now = self.world().now();

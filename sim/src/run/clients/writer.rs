@@ -27,6 +27,8 @@ struct Followed {
     /// The replicas that counted as complete at the last look.
     counted: Vec<String>,
     moved_at: Duration,
+    /// A scrub has found damage, so a replica may leave before its replacement is complete.
+    has_findings: bool,
 }
 
 pub struct Writer {
@@ -62,16 +64,22 @@ impl Writer {
             if self.followed.len() < FOLLOWED_MAX || self.followed.contains_key(key) {
                 let first = || {
                     let counted = copies::counted(state, *key);
-                    Followed { view: (counted.clone(), now), counted, moved_at: now }
+                    Followed {
+                        view: (counted.clone(), now),
+                        counted,
+                        moved_at: now,
+                        has_findings: false,
+                    }
                 };
                 self.followed.entry(*key).or_insert_with(first).moved_at = now;
             }
         }
         for (key @ (kind, id), it) in &mut self.followed {
             let (counted, mv) = (copies::counted(state, *key), state.moves.get(key));
-            let has_rotted = *kind == PartitionKind::Data && fleet.has_rotted(id.0);
+            it.has_findings |= *kind == PartitionKind::Data && state.damage.contains_key(id);
             if let Some(mv) = mv.filter(|mv| is_calm && it.counted.contains(&mv.from)) {
-                Exemption::Rot.excuses(copies::old_one_stays(mv, &counted), has_rotted)?;
+                Exemption::Findings
+                    .excuses(copies::old_one_stays(mv, &counted), it.has_findings)?;
             }
             if now >= it.view.1 + VIEW_KEPT_FOR {
                 it.view = (counted.clone(), now);
@@ -87,10 +95,9 @@ impl Writer {
                 let is_written = !is_idle && fleet.write(wall, id.0, &it.view.0, write, draw);
                 self.written += u64::from(is_written && mv.is_some());
             }
-            let judged = copies::are_complete(*key, &counted, |kind, host| {
-                fleet.lost_write(kind, host, id.0)
-            });
-            Exemption::Rot.excuses(judged, has_rotted)?;
+            copies::are_complete(*key, &counted, |kind, host| {
+                fleet.lost_besides_rot(kind, host, id.0)
+            })?;
             it.counted = counted;
         }
         Ok(())

@@ -370,7 +370,7 @@ pub enum Fault {
         node: u64,
         what: WrongReport,
     },
-    /// The disk of a data node inverts a byte of a replica. It is mended when all faults heal.
+    /// The disk of a data node inverts a byte of a replica. That is undone when all faults heal.
     Rot {
         node: u64,
     },
