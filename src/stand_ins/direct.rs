@@ -6,7 +6,6 @@ use super::replica::Entry;
 use super::report::{heartbeat, leads, memory, DISKS};
 use crate::go::json;
 use crate::ids::PartitionId;
-
 use crate::wire::peer::Peer;
 use crate::wire::report::{
     DataNodeHeartbeatResponse, DataPartitionReport, MetaNodeHeartbeatResponse, MetaPartitionReport,

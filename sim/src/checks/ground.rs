@@ -7,8 +7,7 @@
 use crate::nodes::{Fleet, Kind};
 use cfs_master::ids::{NodeSetId, PartitionId};
 use cfs_master::limits::GIB;
-use cfs_master::model::Move;
-use cfs_master::model::{MediaType, PartitionKey, PartitionKind, QuietKind, Volume};
+use cfs_master::model::{MediaType, Move, PartitionKey, PartitionKind, QuietKind, Volume};
 use cfs_master::plan::rules::Rules;
 use cfs_master::state::State;
 use std::collections::BTreeSet;

@@ -97,7 +97,8 @@ pub fn target(ground: &Ground<'_>, mv: &Move) -> Result<(), Violation> {
     super::ran("target");
     target_flaw(ground, mv).map_or(Ok(()), |flaw| {
         let Move { kind, partition, from, to, actor, .. } = mv;
-let spares = Vec::from_iter(ground.spares((*kind, *partition), from).iter().map(|it| it.addr));
+        let spares =
+            Vec::from_iter(ground.spares((*kind, *partition), from).iter().map(|it| it.addr));
         Err(Violation::new(
             "G12",
             format!(

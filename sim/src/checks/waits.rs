@@ -257,7 +257,6 @@ impl Waits {
 /// A wait begins again when this changes. A search for a target goes on over its attempts.
 fn shown(ground: &Ground<'_>, work: &Work, reason: Option<&Reason>) -> Shown {
     let mv = if let Work::Move(key) = work { ground.state.moves.get(key) } else { None };
-
     let brake = match reason {
         Some(Reason::DutyHeld { brake, .. } | Reason::NodeHeld { brake, .. }) => Some(*brake),
         _ => None,

@@ -98,7 +98,6 @@ impl Run {
             shortest,
             2 * options.retain_logs + UNCOMPACTED_MAX,
         )?;
-
         (self.clients.ledger().acknowledged() >= options.writes_min)
             .then_some(())
             .ok_or(Verdict::Quiet)

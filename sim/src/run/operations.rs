@@ -6,7 +6,6 @@
 
 mod access;
 mod autopilot;
-
 mod cache;
 mod certificates;
 mod cleanup;
@@ -127,7 +126,6 @@ impl Desk {
             Chore::SetQuotas => self.set_quotas().await,
             Chore::CleanUp => self.clean_up().await,
             Chore::Explain => self.explain().await,
-
             Chore::Cache => self.cache().await,
             Chore::LosePower => self.lose_power().await,
             Chore::HalfDelete => self.half_delete().await,

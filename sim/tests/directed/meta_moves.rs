@@ -3,7 +3,7 @@
 //! move is over the replicas are where the records say.
 //!
 //! Each seed draws the request, when the leader dies after it, and what goes wrong on nodes.
-//! `META_MOVE_SEEDS=1-200 cargo sim --test meta_moves` runs others than CI does.
+//! `META_MOVE_SEEDS=1-200 cargo sim meta_moves::` runs others than CI does.
 
 use ::http::Method;
 use bytes::Bytes;

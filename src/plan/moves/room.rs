@@ -115,7 +115,8 @@ impl Incoming {
                 "no disk has room for the replica on {node}: it needs {} GiB including the reserve, and {} GiB are free after counting incoming replicas",
                 needed.div_ceil(1 << 30),
                 most >> 30
-)).for_lack_of(Lack::DiskSpace));
+            ))
+            .for_lack_of(Lack::DiskSpace));
         }
         let full = free.into_iter().filter(|(path, free)| *free <= needed && !path.is_empty());
         Ok(full.map(|(path, _)| path.to_owned()).collect())

@@ -15,7 +15,6 @@ use crate::run::crash_point::{LOG_DIR, STATE_DIR};
 use crate::run::diagnosis;
 use crate::run::history::{Event, Op};
 use crate::run::holdings::Agreement;
-
 use crate::run::report::Verdict;
 use crate::run::request::is_in_history;
 use crate::world::disk::{Contents, Disk};
@@ -54,7 +53,6 @@ impl Run {
     pub(super) async fn after_healing(&mut self) -> Result<(), Verdict> {
         let healed = self.world().now();
         let committed = self.observer.logs.commit();
-
         let env = self.world().enter(self.visitor).await;
         let leader = self
             .wait(healed, progress::LEADER_WITHIN, |run| run.cluster.ready_leader().is_some())

@@ -1,7 +1,6 @@
 //! Begins and ends each fault of the schedule at its time.
 
 use crate::checks::Violation;
-
 use crate::run::calm::Calm;
 use crate::run::cluster::Cluster;
 use crate::run::crash_point::{CrashPoint, HTTP_PORT, RAFT_PORT};

@@ -2,7 +2,6 @@
 
 use super::wire::Hosts;
 use super::Scene;
-
 use crate::nodes::{Call, Heartbeat};
 use cfs_master::limits::{CHECK_INTERVAL, HEARTBEAT_INTERVAL, MOVES_REST};
 use cfs_master::marks::Branch;

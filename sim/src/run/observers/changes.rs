@@ -4,7 +4,6 @@ use crate::checks::ids::{Ids, Space};
 use crate::checks::transitions::{self, Shape};
 use crate::checks::{blame, first_host, replies, Violation};
 use crate::nodes::{Fleet, Kind};
-
 use cfs_master::model::{DataPartition, MetaPartition, PartitionKind, Volume};
 use cfs_master::state::State;
 use imbl::ordmap::DiffItem;

@@ -6,24 +6,21 @@ use crate::checks::convergence::Effort;
 use crate::checks::delays::Delays;
 use crate::checks::digests::Digests;
 use crate::checks::exemptions::Exemption;
-use crate::run::planning::{is_incomplete, Leader, Planning};
-use crate::run::variety;
-
 use crate::checks::ids::Ids;
 use crate::checks::lag::Lag;
 use crate::checks::leaders::Leaders;
 use crate::checks::log::Logs;
 use crate::checks::promises::Promises;
-
 use crate::checks::{bounds, cluster_state, inodes, intrusion, Violation};
 use crate::run::changes::{changes, look_at_ids, look_at_replies, written};
 use crate::run::cluster::Cluster;
 use crate::run::crash_point::STATE_DIR;
 use crate::run::glimpse::{Glimpse, Glimpses, Row};
-
 use crate::run::log_view;
 use crate::run::operator::Distrusted;
+use crate::run::planning::{is_incomplete, Leader, Planning};
 use crate::run::takeovers::Takeovers;
+use crate::run::variety;
 use crate::run::watch::Watch;
 use crate::world::disk::Contents;
 use crate::world::memory::Seen;

@@ -17,6 +17,7 @@ use cfs_master::plan::cluster::Moment;
 use cfs_master::plan::rules::Rules;
 use cfs_master::state::State;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// A node is known once its reports have been this fresh for that long.
@@ -139,9 +140,7 @@ impl Planning {
         let convergence = &mut self.convergence;
         for (key, old, new) in changes(&last.moves, &state.moves) {
             tally::count(tally::MOVE_STEPS);
-            let copies = |it: Option<&std::sync::Arc<Move>>| {
-                it.is_some_and(|it| it.phase == Phase::Repairing)
-            };
+            let copies = |it: Option<&Arc<Move>>| it.is_some_and(|it| it.phase == Phase::Repairing);
             convergence.spend(Effort::Steps(*key), 1);
             convergence.spend(Effort::Copies(*key), u64::from(copies(new) && !copies(old)));
             convergence.is_busy_until(now);

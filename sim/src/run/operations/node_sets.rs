@@ -57,7 +57,6 @@ impl Desk {
             format!("{selector} gives {:?} {share:?} partitions: {holders:?}", sets[0]),
         )?;
         self.set_read_only(barred, false).await?;
-
         self.delete(SPREAD).await?;
         self.select("CarryWeight", "RoundRobin").await
     }

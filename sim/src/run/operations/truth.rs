@@ -5,7 +5,6 @@ use super::{Judged, VOLUME};
 use crate::checks::{at_rest, Violation};
 use crate::nodes::{Kind, NodeView};
 use crate::run::diagnosis;
-
 use serde_json::{json, Value};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -45,7 +45,6 @@ pub enum Chore {
     SetQuotas,
     CleanUp,
     Explain,
-
     LosePower,
     HalfDelete,
     HideDamage,

@@ -252,7 +252,6 @@ impl Options {
         let mut steps = workload::draw(seed, clients, masters, length, think_max);
         steps.extend(workload::waited_for(seed, &faults, clients, masters));
         steps.sort_by_key(|step| (step.at, step.client));
-
         let inherits = Stream::new(seed, &["options", "inherits"]).chance(100);
         let joins = match zones == 1 && data_nodes > 4 && !inherits {
             true => joins(seed, &faults),
