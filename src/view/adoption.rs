@@ -85,7 +85,7 @@ impl AdoptionView {
             if lines.is_empty() {
                 continue;
             }
-            let _ = writeln!(text, "{title}:");
+            let _ = writeln!(text, "{title}: {}", lines.len());
             lines.iter().take(most).for_each(|line| text += &format!("  {line}\n"));
             if lines.len() > most {
                 let _ = writeln!(text, "  and {} more", lines.len() - most);
