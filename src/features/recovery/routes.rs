@@ -1,13 +1,15 @@
 //! The route of the recovery.
 
-use super::rules::{broken, has_left, incomplete, incomplete_meta, missing};
+use super::rules::{
+    broken, has_left, incomplete, incomplete_meta, missing, possible_survivor, Broken,
+};
 use super::run::{self, Work};
 use super::views::RecoveryView;
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::master::fresh::{report_now, STARTING};
-use crate::model::PartitionKind;
+use crate::model::{PartitionKey, PartitionKind};
 use crate::plan::liveness::Liveness;
 use crate::wire::reply::ApiError;
 use crate::wire::verdict::Verdict;
@@ -66,9 +68,30 @@ pub async fn recover(ctx: Ctx) -> Result<Reply, ApiError> {
         // A node that has just died counts as live for some seconds.
         Err(why) => return Ok(Reply::refused(&why, &()).with_verdict(Verdict::No)),
     };
-    let mut view = RecoveryView::of(&master.state(), &work.broken, work.incomplete.len());
+    let (known, unknown) = by_survivors(&ctx, work.broken);
+    let mut view = RecoveryView::of(&master.state(), &known, work.incomplete.len());
+    view.ok &= unknown.is_empty();
+    failed.extend(unknown);
     view.add(&master.state(), &work.missing, work.incomplete_meta.len(), &failed);
     ctx.verdict(&view, view.text())
+}
+
+/// The partitions whose surviving replicas are known, and why those of the others are not.
+fn by_survivors(
+    ctx: &Ctx,
+    mut broken: Vec<Broken>,
+) -> (Vec<Broken>, BTreeMap<PartitionKey, ApiError>) {
+    let (moment, reports) = (ctx.master.moment(), ctx.master.reports());
+    let cluster = moment.view(&reports);
+    let why = |it: &Broken| {
+        let host = possible_survivor(&cluster, it)?;
+        let why =
+            ApiError::internal(format!("its last replica is on {host}, which is unreachable"));
+        Some((it.of, why.more("start it, or specify it as lost too")))
+    };
+    let unknown: BTreeMap<PartitionKey, ApiError> = broken.iter().filter_map(why).collect();
+    broken.retain(|it| !unknown.contains_key(&it.of));
+    (broken, unknown)
 }
 
 fn look(ctx: &Ctx, nodes: &[(PartitionKind, String)]) -> Result<Work, ApiError> {

@@ -95,6 +95,17 @@ fn look<P: Partition>(
     (!broken.lost.is_empty()).then(|| (broken, stay.len() >= majority(partition)))
 }
 
+/// A host that may still have the last replica of a data partition: it is unreachable, but was not named as lost.
+pub(super) fn possible_survivor<'a>(cluster: &Cluster<'a>, broken: &Broken) -> Option<&'a String> {
+    let is_without = broken.of.0 == PartitionKind::Data && broken.left.is_empty();
+    let dp = cluster.state.data_partitions.get(&broken.of.1).filter(|_| is_without)?;
+    dp.hosts.iter().find(|host| {
+        !broken.lost.contains(host)
+            && unverified(cluster.state, broken.of) != Some(host)
+            && !cluster.reports.liveness(PartitionKind::Data, host, cluster.now).is_active()
+    })
+}
+
 /// The move keeps a partition that works from getting its missing replica.
 pub fn holds_up(dp: &DataPartition, mv: &Move, lost: &[String]) -> bool {
     let is_in_vain = mv.phase == Phase::Waiting && mv.failures > 0 && mv.task.is_decommission();
@@ -164,6 +175,9 @@ mod tests {
         assert_eq!((&found[0].lost[..], &found[0].left[..]), (&hosts[1..], &hosts[..1]));
         world.pass(30);
         assert_eq!(broken(&world.view(), &hosts)[0].left.len(), 0);
+        let survivor =
+            |named| possible_survivor(&world.view(), &broken(&world.view(), named)[0]).cloned();
+        assert_eq!((survivor(&hosts[1..]), survivor(&hosts)), (Some(hosts[0].clone()), None));
         assert_eq!(incomplete(&world.state), []);
 
         dp.hosts.truncate(1);
