@@ -6,9 +6,13 @@ mod recovery;
 mod restoring;
 mod rolling;
 
-use super::ambush::Ambush;
+use super::caller::History;
 use super::cluster::{master_addr, Cluster};
+use super::fault::Planned;
+use super::hostile::Villain;
+use super::inject::Injector;
 use super::observe::Observer;
+use super::operator::Operator;
 use super::options::{Disaster, Options};
 use super::report::Verdict;
 use crate::checks::survival::Estate;
@@ -34,6 +38,8 @@ const SEC: Duration = Duration::from_secs(1);
 const LOADS_WITHIN: Duration = Duration::from_secs(40);
 /// A leader has compared the raft members of all replicas by then.
 const MEMBERS_CHECKED_WITHIN: Duration = Duration::from_secs(360);
+/// A mishap waits for a request this long after the last fault.
+const MISHAPS_WAIT_FOR: Duration = Duration::from_secs(20);
 
 /// Plays a run to its verdict. Also returns how often each rare thing happened.
 pub async fn play(
@@ -54,7 +60,9 @@ pub async fn play(
     observer.begin(&cluster);
     let observer = Mutex::new(observer);
     let mut scene = Scene {
-        ambush: Ambush::new(&cluster),
+        options: options.clone(),
+        helpers: (Operator::new(cluster.clone()), Villain::new(world.clone(), History::default())),
+        faults_end: Duration::ZERO,
         cluster,
         env,
         stream,
@@ -80,7 +88,10 @@ struct Watch {
 /// A cluster and its operator.
 struct Scene {
     cluster: Cluster,
-    ambush: Ambush,
+    options: Options,
+    /// An injector needs them.
+    helpers: (Arc<Operator>, Arc<Villain>),
+    faults_end: Duration,
     env: Env,
     stream: Stream,
     watch: Arc<Mutex<Watch>>,
@@ -110,9 +121,37 @@ impl Scene {
             let (observer, cluster) = (&mut *self.observer.lock().expect("lock"), &self.cluster);
             let judged =
                 observer.look(cluster, None).and_then(|()| observer.look_at_bounds(cluster));
-            let judged = judged.and_then(|()| observer.look_at_waits(cluster));
+            let is_calm = self.now() >= self.faults_end;
+            let judged =
+                judged
+                    .and_then(|()| if is_calm { observer.look_at_waits(cluster) } else { Ok(()) });
             let found = &mut self.watch.lock().expect("lock").found;
             *found = found.take().or(judged.err());
+        }
+    }
+
+    /// Starts the run's faults.
+    fn inject(&mut self) {
+        let (now, watch) = (self.now(), self.observer.lock().expect("lock").watch().clone());
+        let faults: Vec<Planned> =
+            self.options.faults.iter().map(|it| Planned { at: now + it.at, ..*it }).collect();
+        let end =
+            faults.iter().map(|it| it.at + it.lasts + MISHAPS_WAIT_FOR).fold(now, Duration::max);
+        self.faults_end = end;
+        self.observer.lock().expect("lock").planning.convergence.is_busy_until(end);
+        let (cluster, (operator, villain)) = (self.cluster.clone(), self.helpers.clone());
+        let injector = Injector::new(cluster.clone(), operator, villain, watch, &self.options);
+        drop(madsim::task::spawn(async move {
+            injector.carry_out(&faults).await;
+            cluster.world().sleep_until(end).await;
+            cluster.fleet().heal();
+        }));
+    }
+
+    /// Waits until they have ended, and until nodes have executed what was delayed.
+    async fn outlast_faults(&self) {
+        while self.now() <= self.faults_end || self.cluster.fleet().is_late() {
+            self.sleep(SEC).await;
         }
     }
 

@@ -70,6 +70,7 @@ impl Scene {
             "/recover?yes=true&format=json&addr={}",
             named.into_iter().collect::<Vec<_>>().join(",")
         );
+        self.inject();
         let since = self.now();
         loop {
             let reply = self.ask(&target).await;
@@ -80,6 +81,7 @@ impl Scene {
             self.sleep(SEC * 3).await;
         }
         self.mark("recovers");
+        self.outlast_faults().await;
         self.all_is_reachable().await
     }
 }

@@ -42,11 +42,15 @@ impl Scene {
             away.iter().for_each(|node| self.cluster.kill_node(*node, Crash::Power));
             self.fill(backup.as_ref(), &late).await;
             self.disturb(&away);
+            self.inject();
             self.adopt(&late, !away.is_empty()).await?;
-            // Nothing tells of a node whose partitions are all later than the backup before it starts.
-            if late.iter().any(|node| !self.is_up(*node) && !away.contains(node)) {
+            self.outlast_faults().await;
+            // Nothing tells of a node whose partitions are all later than the backup before it starts, or while it is cut off.
+            let may_be_unknown =
+                |node: &usize| !self.is_up(*node) || !self.options.faults.is_empty();
+            if late.iter().any(|node| may_be_unknown(node) && !away.contains(node)) {
                 self.sleep(SEC * 100).await;
-                self.adopt(&late, false).await?;
+                self.adopt(&late, !away.is_empty()).await?;
             }
             if !away.is_empty() {
                 self.mark("nodes return after the adoption");
@@ -123,6 +127,8 @@ impl Scene {
                         addr,
                     )
                 });
+                // The command is no leader, and may send tasks.
+                world.set_hook(None);
                 let own = master_addr(0);
                 let listen = own.parse().expect("an address");
                 let census = census::take(&env, (listen, &own), named.collect(), SEC * 30)
@@ -186,13 +192,7 @@ impl Scene {
                 listed("drop"),
                 listed("delete")
             );
-            self.ambush.arm();
             let reply = self.ask(&target).await;
-            if self.ambush.disarm() {
-                self.mark("failovers during adoption");
-                self.sleep(SEC * 3).await;
-                continue;
-            }
             if reply["data"]["Ok"] == true {
                 return Ok(());
             }

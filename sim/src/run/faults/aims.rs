@@ -1,7 +1,7 @@
 //! Faults wait only for marks that their run can reach.
 
 use crate::run::fault::Fault;
-use crate::run::options::{Options, Profile};
+use crate::run::options::{Disaster, Options, Profile};
 use crate::world::entropy::Stream;
 use cfs_master::marks::Branch;
 
@@ -22,6 +22,11 @@ fn can_reach(options: &Options, mark: Branch) -> bool {
     let (has_masters, has_nodes) =
         (options.profile != Profile::Moves, options.profile != Profile::Raft);
     match mark {
+        AdoptionHalfway | AdoptionEnds => {
+            options.disaster.is_some_and(|it| it != Disaster::Recover)
+        }
+        // Other marks are rare during a recovery, and a fault that takes any mark still finds them.
+        _ if options.disaster.is_some() => matches!(mark, TermBegins | ForcedRemoval),
         SnapshotSending | SnapshotFailed | SnapshotInstalled | InstallInterrupted
         | MembershipChanged | StateDistrusted | ReadRoundFailed => {
             has_masters && options.masters > 1
@@ -41,8 +46,8 @@ fn can_reach(options: &Options, mark: Branch) -> bool {
             options.faults.iter().any(|it| matches!(it.fault, Fault::Rot { .. }))
         }
         DrainQueued => has_masters && has_nodes,
-        // Only chores and disasters get so far.
-        NodeDrained | AdoptionHalfway | AdoptionEnds => false,
+        // Only chores get so far.
+        NodeDrained => false,
     }
 }
 

@@ -2,7 +2,7 @@
 //! unkind.
 
 use crate::nodes::Mishap;
-use crate::run::draw::CHANGES;
+use crate::run::draw::{self, CHANGES};
 use crate::run::fault::{Fault, Planned, Target};
 use crate::run::history::Op;
 use crate::run::options::{Disaster, Options, Profile, BUFFER_BYTES, QUIET_START, WRITES_AT_WORST};
@@ -74,6 +74,26 @@ pub(super) fn strike(options: &mut Options, disaster: Disaster, stream: &mut Str
         disaster: Some(disaster),
         ..Options::empty()
     };
+    options.faults = (0..*stream.pick(&[0, 1, 2, 6]))
+        .filter_map(|_| in_a_disaster(stream, options.masters))
+        .collect();
+}
+
+/// Its time counts from the start of the recovery. The disaster alone decides which disks and nodes are lost.
+fn in_a_disaster(stream: &mut Stream, masters: usize) -> Option<Planned> {
+    let fits = |fault: &Fault| {
+        use Fault::{IsolateNode, Kill, Mishap, Pause, PauseNode};
+        fault.class().0.starts_with("FN")
+            || matches!(
+                fault,
+                Kill { .. } | Pause { .. } | IsolateNode { .. } | PauseNode { .. } | Mishap { .. }
+            )
+    };
+    let draw = [draw::of_masters, draw::of_nodes][stream.below(2) as usize];
+    let (fault, lasts) = std::iter::repeat_with(|| draw(stream)).find(|it| fits(&it.0))?;
+    let fault = if masters == 1 { fault.of_one()? } else { fault };
+    let at = stream.millis(Duration::from_secs(1), Duration::from_secs(30));
+    Some(draw::aim(stream, Planned { at, lasts, fault, aim: None }, at))
 }
 
 /// A long fault of the masters becomes damage that a follower cannot notice by itself. Until the others
