@@ -174,10 +174,21 @@ async fn a_master_goes_on_with_a_store_of_format_3() {
     copy(format_3("wal"), Path::new(lab.config(1)["walDir"].as_str().unwrap()));
     let moves = assert_format_3_is_whole(&mut lab, &store).await;
     assert_eq!(moves[0]["Task"], "relay");
-    // That release condemned without proof.
-    let damage = records(&store).await.into_iter().find(|it| it.0.starts_with("~damage#")).unwrap();
+    // That release condemned without proof. The scrubber's first round corrects that.
     let finding = json!({"extent": 1025, "offset": 100, "kind": "differs", "nodes": ["127.0.91.22:17310"], "certain": false});
-    assert_eq!(damage.1["findings"], json!([finding]));
+    let end = Instant::now() + DONE_WITHIN;
+    loop {
+        let damage =
+            records(&store).await.into_iter().find(|it| it.0.starts_with("~damage#")).unwrap();
+        if damage.1["findings"] == json!([finding]) {
+            break;
+        }
+        assert!(Instant::now() < end, "{damage:?}");
+        lab.start(1).unwrap();
+        get(&lab, "/moves").await;
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        lab.kill(1).await;
+    }
 }
 
 #[tokio::test]
