@@ -9,7 +9,7 @@ use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::master::fresh::{report_now, STARTING};
-use crate::model::{PartitionKey, PartitionKind};
+use crate::model::PartitionKind;
 use crate::plan::liveness::Liveness;
 use crate::wire::reply::ApiError;
 use crate::wire::verdict::Verdict;
@@ -68,30 +68,18 @@ pub async fn recover(ctx: Ctx) -> Result<Reply, ApiError> {
         // A node that has just died counts as live for some seconds.
         Err(why) => return Ok(Reply::refused(&why, &()).with_verdict(Verdict::No)),
     };
-    let (known, unknown) = by_survivors(&ctx, work.broken);
+    let mut known = work.broken;
+    known.retain(|it| !work.unreachable.contains_key(&it.of));
     let mut view = RecoveryView::of(&master.state(), &known, work.incomplete.len());
-    view.ok &= unknown.is_empty();
-    failed.extend(unknown);
+    view.ok &= work.unreachable.is_empty();
+    failed.extend(work.unreachable.iter().map(|(of, host)| (*of, no_known_survivor(host))));
     view.add(&master.state(), &work.missing, work.incomplete_meta.len(), &failed);
     ctx.verdict(&view, view.text())
 }
 
-/// The partitions whose surviving replicas are known, and why those of the others are not.
-fn by_survivors(
-    ctx: &Ctx,
-    mut broken: Vec<Broken>,
-) -> (Vec<Broken>, BTreeMap<PartitionKey, ApiError>) {
-    let (moment, reports) = (ctx.master.moment(), ctx.master.reports());
-    let cluster = moment.view(&reports);
-    let why = |it: &Broken| {
-        let host = possible_survivor(&cluster, it)?;
-        let why =
-            ApiError::internal(format!("its last replica is on {host}, which is unreachable"));
-        Some((it.of, why.more("start it, or specify it as lost too")))
-    };
-    let unknown: BTreeMap<PartitionKey, ApiError> = broken.iter().filter_map(why).collect();
-    broken.retain(|it| !unknown.contains_key(&it.of));
-    (broken, unknown)
+fn no_known_survivor(host: &str) -> ApiError {
+    ApiError::internal(format!("its last replica is on {host}, which is unreachable"))
+        .more("start it, or specify it as lost too")
 }
 
 fn look(ctx: &Ctx, nodes: &[(PartitionKind, String)]) -> Result<Work, ApiError> {
@@ -114,5 +102,7 @@ fn look(ctx: &Ctx, nodes: &[(PartitionKind, String)]) -> Result<Work, ApiError> 
         }
     }
     let incomplete_meta = incomplete_meta(&cluster, actor, &named);
-    Ok(Work { broken, missing, incomplete: incomplete(state), incomplete_meta, named })
+    let survivor = |it: &Broken| Some((it.of, possible_survivor(&cluster, it)?.to_owned()));
+    let unreachable = broken.iter().filter_map(survivor).collect();
+    Ok(Work { broken, unreachable, missing, incomplete: incomplete(state), incomplete_meta, named })
 }
