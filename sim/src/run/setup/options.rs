@@ -534,8 +534,9 @@ mod tests {
 
     #[test]
     fn survivable_faults_of_masters_follow_each_other() {
-        for seed in 0..100 {
-            let options = Options::draw(seed, Profile::Survivable);
+        let all = (0..100).map(|seed| Options::draw(seed, Profile::Survivable));
+        // A disaster promises no service meanwhile, and its faults count from the recovery.
+        for options in all.filter(|it| it.disaster.is_none()) {
             let masters: Vec<_> =
                 options.faults.iter().filter(|planned| planned.fault.is_of_masters()).collect();
             assert!(

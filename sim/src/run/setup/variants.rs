@@ -77,6 +77,7 @@ pub(super) fn strike(options: &mut Options, disaster: Disaster, stream: &mut Str
     options.faults = (0..*stream.pick(&[0, 1, 2, 6]))
         .filter_map(|_| in_a_disaster(stream, options.masters))
         .collect();
+    options.faults.sort_by_key(|planned| planned.at);
 }
 
 /// Its time counts from the start of the recovery. The disaster alone decides which disks and nodes are lost.
