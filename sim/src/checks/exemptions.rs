@@ -23,9 +23,8 @@ pub enum Exemption {
     DeposedLeader,
     RaisedWeight,
     FreshChange,
-
     Adoption,
-    Findings,
+    Condemned,
 }
 
 /// Each exemption with its invariant and its case, in the order of their declaration.
@@ -47,8 +46,8 @@ pub const ALL: [(Exemption, &str); 16] = [
         Exemption::FreshChange,
         "G11 to G13, P6, P7: a choice just after a change of nodes or settings",
     ),
-    (Exemption::Adoption, "G2 to G5, G7: restored records that adoption has not completed"),
-    (Exemption::Findings, "T7: a partition in which a scrub has found damage"),
+    (Exemption::Adoption, "G2 to G5, G7, A11: restored records that adoption has not completed"),
+    (Exemption::Condemned, "T7: a replica that a scrub has condemned"),
 ];
 
 /// How often a check met its subject, and how often it was excused then.

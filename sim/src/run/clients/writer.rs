@@ -7,7 +7,7 @@ use crate::nodes::{Fleet, Write};
 use crate::world::entropy::Stream;
 use cfs_master::model::{PartitionKey, PartitionKind};
 use cfs_master::state::State;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// Pause between two writes to a partition.
@@ -27,8 +27,8 @@ struct Followed {
     /// The replicas that counted as complete at the last look.
     counted: Vec<String>,
     moved_at: Duration,
-    /// A scrub has found damage, so a replica may leave before its replacement is complete.
-    has_findings: bool,
+    /// Replicas that a scrub has condemned, which may leave before their replacement is complete.
+    condemned: BTreeSet<String>,
 }
 
 pub struct Writer {
@@ -68,7 +68,7 @@ impl Writer {
                         view: (counted.clone(), now),
                         counted,
                         moved_at: now,
-                        has_findings: false,
+                        condemned: BTreeSet::new(),
                     }
                 };
                 self.followed.entry(*key).or_insert_with(first).moved_at = now;
@@ -76,10 +76,15 @@ impl Writer {
         }
         for (key @ (kind, id), it) in &mut self.followed {
             let (counted, mv) = (copies::counted(state, *key), state.moves.get(key));
-            it.has_findings |= *kind == PartitionKind::Data && state.damage.contains_key(id);
+            if let Some(damage) = state.damage.get(id).filter(|_| *kind == PartitionKind::Data) {
+                it.condemned
+                    .extend(it.counted.iter().filter(|host| damage.condemns(host)).cloned());
+            }
             if let Some(mv) = mv.filter(|mv| is_calm && it.counted.contains(&mv.from)) {
-                Exemption::Findings
-                    .excuses(copies::old_one_stays(mv, &counted), it.has_findings)?;
+                Exemption::Condemned.excuses(
+                    copies::old_one_stays(mv, &counted),
+                    it.condemned.contains(&mv.from),
+                )?;
             }
             if now >= it.view.1 + VIEW_KEPT_FOR {
                 it.view = (counted.clone(), now);
