@@ -1,10 +1,11 @@
 //! What the nodes hold, and O8: after each chore the cluster is whole, and the masters say so.
 
-use super::desk::Desk;
+use super::desk::{Desk, CHECKED_WITHIN};
 use super::{Judged, VOLUME};
 use crate::checks::{at_rest, Violation};
 use crate::nodes::{Kind, NodeView};
 use crate::run::diagnosis;
+use cfs_master::model::Duty;
 use serde_json::{json, Value};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -98,6 +99,7 @@ impl Desk {
     pub(super) async fn is_healthy_again(&mut self) -> Judged {
         self.fleet().heal();
         self.moves_end().await?;
+        self.returns_to_zones().await?;
         self.is_diagnosed(&[]).await?;
         let is_well = |it: &Value| problems(it).is_empty();
         self.shows(HEALTH, "no problem", is_well).await?;
@@ -110,5 +112,21 @@ impl Desk {
             self.persist(since, &missed, 1).await?;
         }
         at_rest::check(self.state(), &self.fleet().dump())
+    }
+
+    /// A repair that has failed at the last free node of its zone may go to another zone. The operator then does
+    /// what `/health` advises.
+    async fn returns_to_zones(&mut self) -> Judged {
+        let mut past = self.state().past_moves.values().map(|it| &it.last);
+        if !past.any(|it| it.duty == Some(Duty::Heal) && !it.attempts.is_empty()) {
+            return Ok(());
+        }
+        let is_back = |health: &Value| !problems(health).contains_key("VOLUME_ZONES");
+        self.pass(CHECKED_WITHIN).await?;
+        if !is_back(&self.ask(HEALTH).await["data"]) {
+            self.pilot("run?duty=placement").await?;
+            self.shows(HEALTH, "all replicas in their zones", is_back).await?;
+        }
+        self.moves_end().await
     }
 }
