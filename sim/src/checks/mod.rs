@@ -40,6 +40,7 @@ pub mod progress;
 pub mod promises;
 pub mod reads;
 pub mod records;
+pub mod references;
 pub mod repeat;
 pub mod replies;
 pub mod settings;

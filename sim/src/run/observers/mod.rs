@@ -20,6 +20,8 @@ pub(super) mod planning;
 #[cfg(madsim)]
 pub(super) mod stopping;
 #[cfg(madsim)]
+mod timely;
+#[cfg(madsim)]
 pub(super) mod variety;
 #[cfg(madsim)]
 mod waiting;

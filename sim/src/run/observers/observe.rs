@@ -1,5 +1,6 @@
 //! Reads the masters while they run, and passes their states to the checks.
 
+use super::timely::Timely;
 use crate::checks::claims::Claims;
 use crate::checks::cluster_state::TakenOff;
 use crate::checks::convergence::Effort;
@@ -26,6 +27,7 @@ use crate::world::disk::Contents;
 use crate::world::memory::Seen;
 use cfs_master::ids::{MasterId, PartitionId};
 use cfs_master::limits;
+use cfs_master::master::Master;
 use cfs_master::model::key;
 use cfs_master::plan::rules::Rules;
 use cfs_master::raft::Membership;
@@ -59,7 +61,7 @@ pub struct Observer {
     promises: Promises,
     delays: Delays,
     claims: Claims,
-
+    timely: Timely,
     pub planning: Planning,
     /// By master and term.
     lag: Option<((usize, u64), Lag)>,
@@ -96,7 +98,7 @@ impl Observer {
             promises: Promises::default(),
             delays: Delays::default(),
             claims: Claims::default(),
-
+            timely: Timely::default(),
             planning: Planning::default(),
             lag: None,
             has_short_ranges: false,
@@ -308,17 +310,28 @@ impl Observer {
     }
 
     fn follow_leader(&mut self, cluster: &Cluster) {
-        with_leader(cluster, |leader| {
-            self.planning.follow(cluster.world().now(), cluster.fleet(), leader)
-        });
+        let (now, fleet) = (cluster.world().now(), cluster.fleet());
+        let Some((master, term)) = ready_leader(cluster) else {
+            return self.planning.follow(now, fleet, None);
+        };
+        let leader = Leader { term, moment: &master.moment(), live: &master.live() };
+        self.planning.follow(now, fleet, Some(&leader));
     }
 
-    /// See [`Planning::look_at_waits`].
+    /// Judges what work waits for, and whether clients are told of changes in time. Faults delay a leader, so none
+    /// may be in effect.
     pub fn look_at_waits(&mut self, cluster: &Cluster) -> Result<(), Violation> {
         let (now, fleet) = (cluster.world().now(), cluster.fleet());
-        with_leader(cluster, |leader| {
-            leader.map_or(Ok(()), |it| self.planning.look_at_waits(now, fleet, it))
-        })
+        let Some((master, term)) = ready_leader(cluster) else { return Ok(()) };
+        let moment = master.moment();
+        self.planning.look_at_waits(
+            now,
+            fleet,
+            &Leader { term, moment: &moment, live: &master.live() },
+        )?;
+        let judged =
+            self.timely.look(now, &self.planning.ground(&moment.state, fleet), (&master, term));
+        Exemption::Adoption.excuses(judged, is_incomplete(&moment.state))
     }
 
     /// Checks the sizes of queues and maps. To be called every second.
@@ -355,14 +368,11 @@ impl Observer {
     }
 }
 
-fn with_leader<T>(cluster: &Cluster, look: impl FnOnce(Option<&Leader<'_>>) -> T) -> T {
-    let master = cluster.leader().and_then(|n| cluster.master(n)).filter(|_| !cluster.is_bare());
-    match master.as_ref().and_then(|it| Some((it, it.ready_term()?))) {
-        Some((master, term)) => {
-            look(Some(&Leader { term: term.0, moment: &master.moment(), live: &master.live() }))
-        }
-        None => look(None),
-    }
+/// The leader of a whole cluster, and its term.
+fn ready_leader(cluster: &Cluster) -> Option<(Arc<Master>, u64)> {
+    let master = cluster.master(cluster.leader()?).filter(|_| !cluster.is_bare())?;
+    let term = master.ready_term()?.0;
+    Some((master, term))
 }
 
 /// The master's store has the seal of this state. That covers the members too, unlike the digest.

@@ -7,7 +7,7 @@ use crate::checks::convergence::{Convergence, Effort};
 use crate::checks::exemptions::Exemption;
 use crate::checks::ground::Ground;
 use crate::checks::waits::Waits;
-use crate::checks::{autopilot, concurrency, placement, Violation};
+use crate::checks::{autopilot, concurrency, placement, references, Violation};
 use crate::nodes::Fleet;
 use crate::tally;
 use cfs_master::master::live::Live;
@@ -110,7 +110,8 @@ impl Planning {
         if last.applied.0 == 0 {
             return Ok(());
         }
-        Exemption::Adoption.excuses(look_at_changes(last, state), is_incomplete(last))?;
+        let judged = look_at_changes(last, state).and_then(|()| references::check(last, state));
+        Exemption::Adoption.excuses(judged, is_incomplete(last))?;
         self.reshaped = if is_reshaped(last, state) {
             (now, 0)
         } else {

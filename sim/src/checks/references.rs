@@ -1,0 +1,58 @@
+//! G2 for records that may outlive their subject: when one is added, the node, volume or partition that it names exists.
+
+use super::Violation;
+use cfs_master::state::State;
+use imbl::ordmap::DiffItem;
+use imbl::OrdMap;
+use std::fmt::Debug;
+
+pub fn check(last: &State, state: &State) -> Result<(), Violation> {
+    super::ran("references");
+    macro_rules! resolves {
+        ($table:ident, $exists:expr) => {
+            added(stringify!($table), &last.$table, &state.$table, $exists)?
+        };
+    }
+    let is_volume = |id: &_| state.volumes.contains_key(id);
+    resolves!(empty_nodes, |addr, _| state.meta_node_by_addr(addr).is_some());
+    resolves!(decommission_disks, |(addr, disk), _| {
+        state.data_node_by_addr(addr).is_some() && !disk.is_empty()
+    });
+    resolves!(leftovers, |(.., addr), _| !addr.is_empty());
+    resolves!(damage, |id, _| state.data_partitions.contains_key(id));
+    resolves!(moves, |_, mv| is_volume(&mv.volume));
+    resolves!(create_intents, |_, intent| is_volume(&intent.volume));
+    resolves!(quotas, |(id, _), _| is_volume(id));
+    resolves!(acls, |id, _| is_volume(id));
+    resolves!(uid_spaces, |id, _| is_volume(id));
+    Ok(())
+}
+
+fn added<K: Ord + Clone + Debug, V: PartialEq + Clone>(
+    table: &str,
+    last: &OrdMap<K, V>,
+    now: &OrdMap<K, V>,
+    exists: impl Fn(&K, &V) -> bool,
+) -> Result<(), Violation> {
+    last.diff(now).try_for_each(|item| match item {
+        DiffItem::Add(key, record) if !exists(key, record) => {
+            Err(Violation::new("G2", format!("the new record {key:?} in {table} names nothing")))
+        }
+        _ => Ok(()),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::checks::ground::tests::Stage;
+    use cfs_master::model::EmptyNode;
+
+    #[test]
+    fn a_record_about_an_unknown_node_is_seen() {
+        let mut stage = Stage::new();
+        let last = stage.ground().state.clone();
+        assert!(super::check(&last, &last).is_ok());
+        stage.change(|txn| txn.put(EmptyNode { addr: "nobody".into(), ..EmptyNode::default() }));
+        assert!(super::check(&last, stage.ground().state).is_err());
+    }
+}
