@@ -5,6 +5,7 @@ use super::{Senses, DAY_SECS};
 use crate::cluster::Cluster;
 use crate::maintenance::quiet;
 use crate::model::{Autopilot, Brake, Duty, GroupVersion, QuietKind};
+use crate::mutants::mutant;
 use crate::state::State;
 use std::time::Duration;
 
@@ -81,7 +82,9 @@ impl Conditions {
         let minute = (planner.layout.cluster.wall_secs.rem_euclid(DAY_SECS as i64) / 60) as u32;
         let is_closed = planner.record.settings.window.is_some_and(|(from, to)| match from < to {
             true => !(from..to).contains(&minute),
-            false => (to..from).contains(&minute),
+            false => {
+                (to..from).contains(&minute) && !mutant!("a window over midnight never closes")
+            }
         });
         self.all.or(self.others.filter(|_| duty != Duty::Heal)).or(first([
             (self.is_healing && duty > Duty::Space, Brake::HealFirst),

@@ -312,7 +312,11 @@ impl<'a> Planner<'a> {
         let (node, cluster) = (&self.layout.nodes[to], &self.layout.cluster);
         let (limit, reserve) = match part.key.0 {
             PartitionKind::Meta => (cluster.rules.meta_threshold.into(), 0),
-            PartitionKind::Data if duty == Duty::Heal => (REPAIR_FILL_MAX, DATA_NODE_RESERVED),
+            PartitionKind::Data
+                if duty == Duty::Heal || mutant!("every duty fills like a repair") =>
+            {
+                (REPAIR_FILL_MAX, DATA_NODE_RESERVED)
+            }
             PartitionKind::Data => (FILL_MAX, DATA_NODE_RESERVED),
         };
         let has_room = |it: &Load| {
@@ -327,6 +331,7 @@ impl<'a> Planner<'a> {
             && self.keeps_racks(duty, part, (from, to))
             && !(duty == Duty::Balance && self.history.has_left(part.key, node.id))
             && (cluster.rules.several_replicas_per_machine
+                || mutant!("the autopilot ignores machines")
                 || self
                     .layout
                     .staying(part, from)
@@ -362,7 +367,7 @@ impl<'a> Planner<'a> {
 
     /// Takes bytes from the daily budget, if the duty has one. False: it does not suffice.
     pub fn spend(&mut self, duty: Duty, bytes: u64) -> bool {
-        if duty != Duty::Balance || self.is_preview {
+        if duty != Duty::Balance || self.is_preview || mutant!("balance has no daily budget") {
             return true;
         }
         if sum(self.record.spent.iter().map(|it| it.1).chain([bytes])) > self.daily_bytes() {

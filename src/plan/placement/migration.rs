@@ -13,6 +13,7 @@ use crate::cluster::Cluster;
 use crate::ids::NodeSetId;
 use crate::life::Life;
 use crate::model::{DataNode, DataPartition, MediaType, MetaPartition, Volume};
+use crate::mutants::mutant;
 use crate::partition::{life, Partition};
 use crate::racks::{self, RackLevel};
 use crate::wire::peer::Peer;
@@ -151,7 +152,7 @@ impl Search<'_> {
         random: &mut Random<'_>,
     ) -> Result<String, ApiError> {
         let (state, level) = (cluster.state, RackLevel::of(cluster.state));
-        if level == RackLevel::None {
+        if level == RackLevel::None || mutant!("a decommission ignores racks") {
             return self.widen(cluster, replica, selectors, random);
         }
         let mut apart = self.clone();
