@@ -9,9 +9,10 @@ use crate::master::deletion::remove_volume;
 use crate::master::users::{self, NewKeys};
 use crate::master::Master;
 use crate::model::{
-    ClassQuota, Counter, MediaType, PartitionKey, VersionList, Volume, VolumeStatus,
+    ClassQuota, Counter, MediaType, PartitionKey, PartitionKind, VersionList, Volume, VolumeStatus,
 };
 use crate::plan::adoption::NewVolume;
+use crate::state::Txn;
 use crate::wire::reply::{errors, ApiError};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -113,9 +114,24 @@ pub(super) async fn forget(
     let delete: Vec<_> = delete.iter().collect();
     let at_once = limits::records_per_commit_max();
     for first in (0..data.len().max(meta.len()).max(delete.len())).step_by(at_once) {
-        let removed = master.commit(ACTOR, |_, txn| {
-            data.iter().skip(first).take(at_once).for_each(|it| txn.remove(&**it));
-            meta.iter().skip(first).take(at_once).for_each(|it| txn.remove(&**it));
+        let removed = master.commit(ACTOR, |state, txn| {
+            // No move runs during a restore, and one that stayed would keep its partition from being adopted again.
+            let end_move = |txn: &mut Txn<'_>, of: PartitionKey| {
+                state
+                    .moves
+                    .get(&of)
+                    .filter(|_| state.restored.is_some())
+                    .into_iter()
+                    .for_each(|it| txn.remove(&**it));
+            };
+            for dp in data.iter().skip(first).take(at_once) {
+                txn.remove(&**dp);
+                end_move(txn, (PartitionKind::Data, dp.partition_id));
+            }
+            for mp in meta.iter().skip(first).take(at_once) {
+                txn.remove(&**mp);
+                end_move(txn, (PartitionKind::Meta, mp.partition_id));
+            }
             for (of, hosts) in delete.iter().skip(first).take(at_once) {
                 put_tombstone(txn, id, **of, hosts.iter().cloned().collect());
             }
