@@ -96,7 +96,7 @@ pub struct Plan {
     /// Partitions whose leader does not report, each with a node that can lead instead: the leader may
     /// lie on a node without a record.
     pub to_lead: Vec<(PartitionKey, String)>,
-    /// The leader is new: nodes that have not reported may be well.
+    /// The leader is new, or has just dropped records and their reports: nodes have yet to report.
     pub is_early: bool,
     /// The records have begun to count with this plan: what is open has been given up.
     pub has_ended: bool,
@@ -121,7 +121,7 @@ pub enum Open {
     Starting(Vec<String>),
     /// Nodes hold an earlier volume with the name of this one.
     Twin(String),
-    /// No raft leader of these partitions of a volume reports.
+    /// No raft leader of these partitions of a volume reports, or they have no record and have just been moved.
     Leaderless(String, Vec<PartitionKey>),
     /// The inode ranges of this volume's meta partitions do not join.
     Ranges(String),
@@ -174,7 +174,11 @@ pub fn plan_with(cluster: &Cluster<'_>, orders: &Orders) -> Plan {
         .for_each(|(of, it)| held.entry(&it.group.vol_name).or_default().push((*of, it)));
     held.retain(|name, _| is_restored || late.contains(name));
     let has_gaps = state.survey.as_ref().is_some_and(|it| it.has_gaps);
-    let is_early = (is_comparing || has_gaps) && cluster.reports.presumes(cluster.now);
+    let is_early = ((is_comparing || has_gaps) && cluster.reports.presumes(cluster.now))
+        || cluster.nodes().any(|(kind, addr, _)| {
+            cluster.reports.liveness(kind, addr, cluster.now).is_active()
+                && is_outdated(cluster, kind, addr)
+        });
     // A replica stays unresolved while its node is down or restarts.
     let is_up = |it: &Stray<'_>| reports(cluster, it.of.0, it.on);
     let on_silent = strays(cluster).chain(unloaded_strays(cluster)).filter(|it| !is_up(it));
@@ -359,7 +363,10 @@ impl Making<'_> {
             return self.plan.steps.push(Step::Replicas { volume: id, name, count: usual });
         }
         let (ranges, fit) = ranges::of(state, id, held, force);
-        let mut leaderless = Vec::new();
+        // Those that were being moved when their record was dropped are adopted once they rest.
+        let waits =
+            |of: &PartitionKey| !is_at_rest(cluster, *of) && record_of(state, *of, "").is_none();
+        let mut leaderless: Vec<_> = held.iter().map(|(of, _)| *of).filter(waits).collect();
         for (of, seen) in held.iter().filter(|(of, _)| is_at_rest(cluster, *of)) {
             let (kind, is_recorded) = (of.0, record_of(state, *of, "").is_some());
             let members = seen.group.members.iter();
@@ -367,11 +374,9 @@ impl Making<'_> {
                 members.filter(|it| !reports(cluster, kind, &it.addr)).map(|it| it.addr.clone()),
             );
             // A member only seems to lack it, if its report went with an earlier record.
-            let is_outdated = |it: &&Peer| {
-                let (heard, _) = cluster.reports.heard(kind, &it.addr, cluster.now);
-                heard.is_some() && heard <= cluster.reports.newcomers.dropped_at
-            };
-            if let Some(member) = seen.lacking(cluster, kind).find(is_outdated) {
+            if let Some(member) =
+                seen.lacking(cluster, kind).find(|it| is_outdated(cluster, kind, &it.addr))
+            {
                 self.silent.insert(member.addr.clone());
                 continue;
             }
@@ -460,6 +465,12 @@ impl Making<'_> {
             .extend((!leaderless.is_empty()).then(|| Open::Leaderless(name.clone(), leaderless)));
         self.plan.open.extend((fit != Fit::Whole).then_some(Open::Ranges(name)));
     }
+}
+
+/// The node has not reported since records were dropped.
+fn is_outdated(cluster: &Cluster<'_>, kind: PartitionKind, addr: &str) -> bool {
+    let (heard, _) = cluster.reports.heard(kind, addr, cluster.now);
+    heard.is_some() && heard <= cluster.reports.newcomers.dropped_at
 }
 
 /// No move of these masters explains why record and reports differ.

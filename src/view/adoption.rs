@@ -41,7 +41,7 @@ impl AdoptionView {
         let is_stuck = |open: &Open| matches!(open, Open::Restart(_) | Open::Twin(_));
         let mut open: Vec<String> = plan.open.iter().map(open).collect();
         if plan.is_early {
-            open.insert(0, "the leader is new: wait 20 s until all nodes have reported".to_owned());
+            open.insert(0, "the leader is new, or has just dropped records: wait 20 s until all nodes have reported".to_owned());
         }
         let is_due = !open.is_empty() || !plan.doubts.is_empty() || !plan.steps.is_empty();
         Self {
@@ -187,7 +187,7 @@ fn open(open: &Open) -> String {
             quoted(volume)
         ),
         Open::Leaderless(volume, all) => format!(
-            "{} partitions of volume {} have no reachable raft leader: {}. Start or restart their nodes, or specify unknown nodes with --data-node and --meta-node. If the volume was being deleted: --delete {}",
+            "{} partitions of volume {} have no reachable raft leader, or have just been moved: {}. Start or restart their nodes, or specify unknown nodes with --data-node and --meta-node. If the volume was being deleted: --delete {}",
             all.len(),
             quoted(volume),
             some(all.iter().copied().map(name)),

@@ -12,8 +12,9 @@ use crate::model::{
     ClassQuota, Counter, MediaType, PartitionKey, PartitionKind, VersionList, Volume, VolumeStatus,
 };
 use crate::plan::adoption::NewVolume;
-use crate::state::Txn;
+use crate::state::{State, Txn};
 use crate::wire::reply::{errors, ApiError};
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 const ACTOR: &str = "adopt volume";
@@ -101,7 +102,10 @@ pub(super) async fn set_replicas(master: &Master, id: VolumeId, count: u8) -> Re
     set.await
 }
 
-/// Removes the records of a volume, its own last. Nodes delete the replicas in `delete`, and no others.
+/// Removes the records of a volume. Nodes delete the replicas in `delete`, and no others.
+///
+/// Its own record goes last, together with its newest meta partition. After a failover, a record without
+/// partitions would pass for that of a later volume of its name.
 pub(super) async fn forget(
     master: &Master,
     volume: Option<VolumeId>,
@@ -110,45 +114,42 @@ pub(super) async fn forget(
     let id = volume.unwrap_or_default();
     let state = master.state();
     let data: Vec<_> = state.data_partitions_of_volume(id).cloned().collect();
-    let meta: Vec<_> = state.meta_partitions_of_volume(id).cloned().collect();
+    let mut meta: Vec<_> = state.meta_partitions_of_volume(id).cloned().collect();
+    meta.sort_by_key(|it| Reverse(it.partition_id));
     let delete: Vec<_> = delete.iter().collect();
-    let at_once = limits::records_per_commit_max();
-    for first in (0..data.len().max(meta.len()).max(delete.len())).step_by(at_once) {
+    let (at_once, count) =
+        (limits::records_per_commit_max(), data.len().max(meta.len()).max(delete.len()));
+    for first in (0..count.max(1)).step_by(at_once).rev() {
         let removed = master.commit(ACTOR, |state, txn| {
-            // No move runs during a restore, and one that stayed would keep its partition from being adopted again.
-            let end_move = |txn: &mut Txn<'_>, of: PartitionKey| {
-                state
-                    .moves
-                    .get(&of)
-                    .filter(|_| state.restored.is_some())
-                    .into_iter()
-                    .for_each(|it| txn.remove(&**it));
-            };
             for dp in data.iter().skip(first).take(at_once) {
                 txn.remove(&**dp);
-                end_move(txn, (PartitionKind::Data, dp.partition_id));
+                remove_waiting_move(state, txn, (PartitionKind::Data, dp.partition_id));
             }
             for mp in meta.iter().skip(first).take(at_once) {
                 txn.remove(&**mp);
-                end_move(txn, (PartitionKind::Meta, mp.partition_id));
+                remove_waiting_move(state, txn, (PartitionKind::Meta, mp.partition_id));
             }
             for (of, hosts) in delete.iter().skip(first).take(at_once) {
                 put_tombstone(txn, id, **of, hosts.iter().cloned().collect());
+            }
+            if let Some(volume) = volume.filter(|_| first == 0).and_then(|id| txn.volume(id)) {
+                remove_volume(state, txn, &volume);
             }
             Ok(())
         });
         removed.await?;
     }
-    let removed = master.commit(ACTOR, |state, txn| {
-        let Some(volume) = volume.and_then(|id| txn.volume(id)) else { return Ok(()) };
-        remove_volume(state, txn, &volume);
-        Ok(())
-    });
-    removed.await?;
     master.cached.forget_volume(id);
     let mut live = master.live();
     live.reports.newcomers.dropped_at = Some(master.env.now().0);
     data.iter().for_each(|it| live.reports.forget_data_partition(it));
     meta.iter().for_each(|it| live.reports.forget_meta_partition(it.partition_id));
     Ok(())
+}
+
+/// No move runs during a restore, and one that stayed would keep its partition from being adopted again.
+fn remove_waiting_move(state: &State, txn: &mut Txn<'_>, of: PartitionKey) {
+    if let Some(mv) = state.moves.get(&of).filter(|_| state.restored.is_some()) {
+        txn.remove(&**mv);
+    }
 }

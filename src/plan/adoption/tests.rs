@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::limits::INODE_MAX;
-use crate::model::{DataPartition, MetaPartition, Restored, Survey, VolumeUsers};
+use crate::model::{DataPartition, MetaPartition, Move, Restored, Survey, VolumeUsers};
 use crate::reports::{Change, Correction, Start};
 use crate::wire::report::{DataPartitionReport, MetaPartitionReport};
 use crate::world::{
@@ -119,6 +119,28 @@ fn a_marked_volume_with_later_partitions_is_not_deleted() {
     let decisions = [("vol8".to_owned(), Decision::Delete)].into();
     let plan = plan_with(&world.view(), &Orders { decisions, force: true });
     assert_eq!((plan.steps, plan.doubts["vol8"]), (vec![], Doubt::Revived));
+}
+
+#[test]
+fn nothing_is_decided_before_the_nodes_have_reported_what_lost_its_record() {
+    let mut world = World::one_zone(3);
+    world.put(Restored::default());
+    world.pass(60);
+    let hear =
+        |world: &mut World| drop(world.hear_data(&data_addr(1, 1), data_heartbeat(1000, 0, &[])));
+    hear(&mut world);
+    world.reports.newcomers.dropped_at = Some(world.now);
+    assert!(!plan(&world.view()).is_complete(true));
+    world.pass(1);
+    hear(&mut world);
+    assert!(plan(&world.view()).is_complete(true));
+}
+
+#[test]
+fn a_partition_with_a_move_and_no_record_stays_open() {
+    let (mut world, of) = (world(), (PartitionKind::Data, PartitionId(9)));
+    world.put(Move { kind: of.0, partition: of.1, ..Move::default() });
+    assert_eq!(plan(&world.view()).open, [Open::Leaderless("vol8".into(), vec![of])]);
 }
 
 #[test]
