@@ -44,7 +44,7 @@ pub const ALL: [(Exemption, &str); 16] = [
     (Exemption::RaisedWeight, "A10: an error that says that it has raised a weight"),
     (
         Exemption::FreshChange,
-        "G11 to G13, P6, P7: a choice just after a change of nodes or settings",
+        "G11 to G13, P6 to P8: a choice just after a change of nodes or settings",
     ),
     (Exemption::Adoption, "G2 to G5, G7, A11: restored records that adoption has not completed"),
     (Exemption::Condemned, "T7: a replica that a scrub has condemned"),

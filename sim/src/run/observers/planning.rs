@@ -7,7 +7,7 @@ use crate::checks::convergence::{Convergence, Effort};
 use crate::checks::exemptions::Exemption;
 use crate::checks::ground::Ground;
 use crate::checks::waits::Waits;
-use crate::checks::{autopilot, concurrency, placement, references, Violation};
+use crate::checks::{autopilot, causes, concurrency, placement, references, Violation};
 use crate::nodes::Fleet;
 use crate::tally;
 use cfs_master::master::live::Live;
@@ -200,6 +200,7 @@ fn chosen(
             *balanced += ground.size((mv.kind, mv.partition));
             autopilot::allowance(ground, mv, if is_paid { 0 } else { *balanced })?;
         }
+        causes::check(&Ground { state: last, ..*ground }, mv)?;
         autopilot::limits(ground, mv)?;
         placement::target(ground, mv)?;
     } else if has_begun && !mv.to_given && (old.is_some() || mv.kind == PartitionKind::Meta) {

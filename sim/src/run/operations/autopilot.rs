@@ -53,7 +53,6 @@ impl Desk {
         self.fails_over = self.stream.chance(300);
         self.until(name, |it| is_done(it) && it.state().moves.is_empty()).await?;
         self.fails_over = false;
-        // P8.
         self.shows(STATUS, "the end of the pass", |it| of_duty(it, duty)["RunsOnce"] == false)
             .await?;
         let mut left = BTreeSet::new();
