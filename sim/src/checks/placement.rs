@@ -3,7 +3,7 @@
 
 use super::ground::{distinct, machine, Ground, Site, RESERVE};
 use super::Violation;
-use cfs_master::model::{Duty, MediaType, Move, PartitionKind, Volume};
+use cfs_master::model::{Duty, MediaType, Move, PartitionKind, Phase, Volume};
 
 /// The first flaw that is there.
 pub(super) fn first<const N: usize>(flaws: [(bool, &'static str); N]) -> Option<&'static str> {
@@ -137,9 +137,12 @@ fn target_flaw(ground: &Ground<'_>, mv: &Move) -> Option<&'static str> {
     let is_other = |it: &Site<'_>| {
         it.media != to.media && ![it.media, to.media].contains(&MediaType::UNSPECIFIED)
     };
+    // A late report can add a leftover beside a request. The move then waits in the queue.
+    let leftover = state.leftovers.get(&(key.0, key.1, mv.to.addr.clone())).map(|it| it.since);
+    let is_in_the_way = |since: i64| mv.phase != Phase::Waiting || since.abs_diff(mv.asked) > 1;
     bar(ground, &to, ground.size(key)).or(first([
         (all.iter().any(|it| it.addr == to.addr), "is a host"),
-        (state.leftovers.contains_key(&(key.0, key.1, mv.to.addr.clone())), "has a leftover"),
+        (leftover.is_some_and(is_in_the_way), "has a leftover"),
         (all.iter().any(is_other), "has another medium"),
         (
             !ground.rules.several_replicas_per_machine
