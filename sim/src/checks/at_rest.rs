@@ -3,7 +3,7 @@
 
 use super::Violation;
 use crate::nodes::NodeView;
-use cfs_master::model::{DataPartition, DecommissionStatus, PartitionKind};
+use cfs_master::model::{DataPartition, DecommissionStatus, PartitionKind, PartitionStatus};
 use cfs_master::state::State;
 
 pub fn check(state: &State, nodes: &[NodeView]) -> Result<(), Violation> {
@@ -29,6 +29,10 @@ fn flaw(dp: &DataPartition, nodes: &[NodeView]) -> Option<&'static str> {
     };
     let flaws = [
         (dp.is_recover, "still recovers"),
+        (
+            dp.status == PartitionStatus::READ_ONLY,
+            "is stored as read-only, which a new leader goes by",
+        ),
         (dp.offline_peer_id != 0, "still has a leaving peer"),
         (dp.special_replica_decommission_step != 0, "is still in a step of a move"),
         (

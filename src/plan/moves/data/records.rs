@@ -2,7 +2,7 @@
 
 use crate::model::{
     DataPartition, DecommissionStatus, DecommissionStatusRecord, DecommissionType, Duty, Ending,
-    Leftover, Move, PartitionStatus, Phase, ReplicaDisk, RestoreReplica, Task, Transfer, NEVER,
+    Leftover, Move, Phase, ReplicaDisk, RestoreReplica, Task, Transfer, NEVER,
 };
 use crate::moves::movable::{is_relieved, leftover, Effect, Stamp};
 use crate::moves::{advance, allowed, MoveChange, ROLLBACKS_MAX};
@@ -196,7 +196,6 @@ fn created(mv: &mut Move, dp: &mut DataPartition, disk: &str, stamp: &Stamp) {
     let to = mv.to.addr.clone();
     dp.replicas.retain(|replica| replica.addr != to);
     dp.replicas.push(ReplicaDisk::new(&to, disk));
-    dp.status = PartitionStatus::READ_ONLY;
     dp.is_recover = true;
     dp.recover_start_time = stamp.secs;
     dp.recover_update_time = stamp.secs;
