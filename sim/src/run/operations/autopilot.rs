@@ -1,6 +1,6 @@
 //! O10: the autopilot does nothing until it may, then does what it has advised, and stops when it is done.
 
-use super::desk::{Desk, CHECKED_WITHIN, REPORTED_WITHIN};
+use super::desk::{Desk, CHECKED_WITHIN};
 use super::{Judged, VOLUME};
 use crate::nodes::{Damage, Kind, Mishap};
 use crate::run::request::AUTH_KEY;
@@ -247,6 +247,6 @@ impl Desk {
         let goal = if duty == Duty::Space { total * 17 / 20 } else { used * 3 / 4 };
         self.let_work(duty, |it| it.fleet().space(&node.addr).1 <= goal).await?;
         self.fleet().resize(&node.addr, None);
-        self.pass(REPORTED_WITHIN).await
+        self.takes_partitions(&node.addr).await
     }
 }

@@ -106,7 +106,7 @@ impl Desk {
             .collect())
     }
 
-    async fn takes_partitions(&mut self, addr: &str) -> Judged {
+    pub(super) async fn takes_partitions(&mut self, addr: &str) -> Judged {
         let target = format!("/dataNode/get?addr={addr}");
         self.shows(&target, "a node in service", |it| it["CanAllocPartition"] == true).await
     }
