@@ -15,6 +15,7 @@ use crate::master::leaders::ask_to_lead;
 use crate::master::register::adopt_node;
 use crate::model::{Key, Restored, Survey};
 use crate::plan::adoption::{plan_with, Orders, Plan, Step};
+use crate::state::invariants::meta_ranges_leave_no_gap;
 use crate::wire::reply::ApiError;
 use std::collections::BTreeSet;
 
@@ -58,7 +59,9 @@ pub(crate) async fn catch_up(
     // The nodes confirm each change in their next reports.
     let has_ended = taken.is_empty() && plan.is_complete(orders.force);
     if has_ended && master.is_restored() {
-        finish(master, !plan.is_complete(false)).await?;
+        // Once recorded, a forced gap between inode ranges looks like that of a cleanup.
+        let may_lack_range = orders.force && meta_ranges_leave_no_gap(&master.state()).is_err();
+        finish(master, may_lack_range || !plan.is_complete(false)).await?;
     }
     Ok(Plan { steps: taken, has_ended, ..plan })
 }
