@@ -189,9 +189,14 @@ pub struct Waits {
     pub open: Vec<Stated>,
 }
 
-type Shown = (Option<(u64, i64)>, Option<Discriminant<Reason>>, Option<Brake>);
+type Shown = (Option<i64>, Option<Discriminant<Reason>>, Option<Brake>);
 
 impl Waits {
+    /// Another move takes this one's place, so its wait ends, whether or not a look falls into that time.
+    pub fn interrupt(&mut self, key: PartitionKey) {
+        self.timers.remove(&Work::Move(key));
+    }
+
     /// Judges what the leader shows while no fault delays it. Returns when the last timer ends.
     pub fn observe(
         &mut self,
@@ -272,7 +277,7 @@ fn shown(ground: &Ground<'_>, work: &Work, reason: Option<&Reason>) -> Shown {
         Some(Reason::Reserved { .. }) => ended.map(|it| it.ended).max().unwrap_or_default(),
         _ => mv.failures.into(),
     };
-    (mv.map(|it| (it.number, round(it))), reason.map(discriminant), brake)
+    (mv.map(|it| round(it)), reason.map(discriminant), brake)
 }
 
 #[cfg(test)]

@@ -141,6 +141,9 @@ impl Planning {
         let convergence = &mut self.convergence;
         for (key, old, new) in changes(&last.moves, &state.moves) {
             tally::count(tally::MOVE_STEPS);
+            if old.map(|it| it.number) != new.map(|it| it.number) {
+                self.waits.interrupt(*key);
+            }
             let copies = |it: Option<&Arc<Move>>| it.is_some_and(|it| it.phase == Phase::Repairing);
             convergence.spend(Effort::Steps(*key), 1);
             convergence.spend(Effort::Copies(*key), u64::from(copies(new) && !copies(old)));
