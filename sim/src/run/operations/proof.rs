@@ -39,9 +39,11 @@ impl Desk {
     /// One or two hosts lose an acknowledged overwrite with their power. Nobody orders a scrub.
     pub(super) async fn lose_power(&mut self) -> Judged {
         let (id, mut hosts) = self.own_partition(OWN, 3).await?;
+        // Overwrites of other volumes reach the disks meanwhile.
+        let writer = self.writer.take();
         self.pass(OUTAGE_ENDS_AFTER).await?;
         self.pilot("set?duty=heal&mode=on").await?;
-        let (writer, count) = (self.writer.take(), *self.stream.pick(&[1, 2, 2]));
+        let count = *self.stream.pick(&[1, 2, 2]);
         hosts.rotate_left(self.stream.below(3) as usize);
         self.write(id, &hosts, Write::Overwrite);
         for host in &hosts[..count] {
