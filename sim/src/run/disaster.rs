@@ -27,9 +27,11 @@ use bytes::Bytes;
 use cfs_master::env::Env;
 use cfs_master::model::PartitionKind;
 use cfs_master::state::State;
+use futures::future::{select, Either};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::pin::pin;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -220,11 +222,13 @@ impl Scene {
 
     /// The whole reply.
     async fn ask(&self, target: &str) -> Value {
-        let reply: Value = self
-            .get(target)
-            .await
-            .and_then(|body| serde_json::from_slice(&body).ok())
-            .unwrap_or_default();
+        // A request can take half a minute, and the checks go on meanwhile.
+        let (request, checks) = (pin!(self.get(target)), pin!(self.sleep(SEC * 3_600)));
+        let Either::Left((body, _)) = select(request, checks).await else {
+            unreachable!("requests time out")
+        };
+        let reply: Value =
+            body.and_then(|body| serde_json::from_slice(&body).ok()).unwrap_or_default();
         crate::tally::request(target, reply["code"] == 0);
         self.say(&format!("{target}: {:.600}", reply.to_string()));
         reply

@@ -18,7 +18,15 @@ pub fn look_at_hosts(fleet: &Fleet, last: &State, state: &State) -> Result<(), V
             fleet.repairs_others(id.0, first);
         }
         if let Some((old, new)) = old.zip(new) {
-            first_host::check(old, new, |host| fleet.is_complete(host, id.0))?;
+            // Nodes are looked at a moment later. A host that has moved up may have got another replica by then.
+            let key = (PartitionKind::Data, *id);
+            let is_target = |it: &State| {
+                it.moves.get(&key).is_some_and(|mv| new.hosts.first() == Some(&mv.to.addr))
+            };
+            if old.hosts.iter().skip(1).ne(new.hosts.iter()) || is_target(last) || is_target(state)
+            {
+                first_host::check(old, new, |host| fleet.is_complete(host, id.0))?;
+            }
         }
     }
     for (id, damage) in written(&last.damage, &state.damage) {
