@@ -7,7 +7,7 @@ use super::Violation;
 use cfs_master::limits::GROUP_VERSION;
 use cfs_master::master::moves::LeftoverKey;
 use cfs_master::model::{Brake, Duty, Move, PartitionKey, PartitionKind, Phase, QuietKind};
-use cfs_master::plan::autopilot::{record_of, Obstacle};
+use cfs_master::plan::autopilot::{record_of, Kept, Obstacle};
 use cfs_master::plan::moves::queue::is_paused;
 use cfs_master::plan::waits::{Awaits, Reason};
 use std::collections::{BTreeMap, BTreeSet};
@@ -277,7 +277,11 @@ fn shown(ground: &Ground<'_>, work: &Work, reason: Option<&Reason>) -> Shown {
         Some(Reason::Reserved { .. }) => ended.map(|it| it.ended).max().unwrap_or_default(),
         _ => mv.failures.into(),
     };
-    (mv.map(|it| round(it)), reason.map(discriminant), brake)
+    // Each planned restart renews its brake.
+    let renewed = brake
+        .filter(|it| *it == Brake::Maintenance)
+        .and_then(|_| Kept::of(&record_of(ground.state)).restart_prepared);
+    (mv.map(|it| round(it)).or(renewed), reason.map(discriminant), brake)
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 use super::Judged;
 use crate::checks::progress;
+use crate::checks::waits::Work;
 use crate::checks::Violation;
 use crate::http;
 use crate::nodes::{Fleet, Kind};
@@ -108,6 +109,11 @@ impl Desk {
 
     fn missed(&self, what: impl Display) -> Violation {
         Violation::new(self.invariant, format!("expected that {what}"))
+    }
+
+    /// The work truly waits for a node, room or an operator.
+    pub fn stands(&self, work: &Work) -> bool {
+        self.observer.planning.waits.standing.contains(work)
     }
 
     /// T4.

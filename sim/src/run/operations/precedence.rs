@@ -2,9 +2,10 @@
 
 use super::desk::{Desk, REPORTED_WITHIN};
 use super::{Judged, VOLUME};
+use crate::checks::waits::Work;
 use crate::nodes::Kind;
 use cfs_master::ids::PartitionId;
-use cfs_master::model::DecommissionStatus;
+use cfs_master::model::{DecommissionStatus, PartitionKind};
 
 const OWN: &str = "urgent";
 /// The masters have noticed a dead node by then.
@@ -83,8 +84,20 @@ impl Desk {
         self.moves_end_or_wait().await?;
         self.expect(self.hosts_of(id) == hosts, "no raft group is forced by default")?;
         self.pilot("set?healPairs=true").await?;
+        // A survivor that has restarted may have lost an overwrite, so it may not be forced.
+        let began = self.env.wall().secs() - self.now().as_secs() as i64;
+        let mut restarted = self.fleet().working();
+        restarted.retain(|addr, (started, _)| *addr != dead && *started > began + 10);
         let is_healed = |it: &Self| {
-            it.state().data_partition_count_on(&dead) == 0 && it.state().moves.is_empty()
+            it.state().moves.is_empty()
+                && it.state().data_partitions_on(&dead).all(|dp| {
+                    dp.hosts.len() == 2
+                        && dp.hosts.iter().any(|host| restarted.contains_key(host))
+                        && it.stands(&Work::Repair(
+                            (PartitionKind::Data, dp.partition_id),
+                            dead.clone(),
+                        ))
+                })
         };
         self.until("the survivors are copied", is_healed).await?;
         self.expect(self.hosts_of(id).len() == 2, "the partition has two replicas again")?;

@@ -51,7 +51,9 @@ impl Desk {
         let reply = self.send_to(old, &env, &[], &set(mib), String::new()).await;
         others.iter().for_each(|it| self.cluster.world().resume(*it));
         self.expect(reply["code"] != 0, format!("a deposed leader acknowledges nothing: {reply}"))?;
-        self.has_one_leader().await
+        self.has_one_leader().await?;
+        // The leader has been paused too, so its reports are old.
+        self.pass(REPORTED_WITHIN).await
     }
 
     /// The node accepts connections, and never responds.
