@@ -257,6 +257,8 @@ pub(super) struct State {
     pub set_aside: BTreeSet<(String, u64)>,
     /// Partitions of which a member was told to delete its replica: they are being deleted.
     pub dissolved: BTreeSet<(Kind, u64)>,
+    /// When a delayed request last changed the members of a data partition.
+    pub changed_late: BTreeMap<u64, i64>,
     /// The first host of each data partition in the masters' records, where it is known.
     pub first_hosts: BTreeMap<u64, String>,
     /// Shared with each operation that is done or answered late.

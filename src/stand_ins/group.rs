@@ -139,9 +139,16 @@ impl State {
         self.each(kind, pid, &before, change);
         let members = self.known_to(addr, pid).unwrap_or_default();
         let known = members.iter().filter(|peer| self.seems_up(pid, &peer.addr)).count();
+        if self.is_late && kind == Kind::Data {
+            self.changed_late.insert(pid, self.now);
+        }
+        // No master can know yet of a member that a delayed request has added.
+        let is_unknown = self.is_late
+            || (kind == Kind::Data
+                && self.changed_late.get(&pid).is_some_and(|at| self.now < at + NOTICED_AFTER));
         // The group of a single replica stands still until its second one runs.
         let is_dissolved = self.dissolved.contains(&(kind, pid));
-        if before.len() > 1 && known * 2 <= members.len() && !self.is_late && !is_dissolved {
+        if before.len() > 1 && known * 2 <= members.len() && !is_unknown && !is_dissolved {
             let what = format!(
                 "the raft group of {kind:?} partition {pid} loses its majority: {known} of {} \
                  members are up",
