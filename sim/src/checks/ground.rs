@@ -10,12 +10,14 @@ use cfs_master::limits::GIB;
 use cfs_master::model::{MediaType, Move, PartitionKey, PartitionKind, QuietKind, Volume};
 use cfs_master::plan::rules::Rules;
 use cfs_master::state::State;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 /// A disk keeps this free.
 pub const RESERVE: u64 = 10 * GIB;
 /// Reports are seconds old, so a disk may look this much fuller than it is.
 const UNREPORTED: u64 = 15 * GIB;
+const DATA_PARTITION_SIZE: u64 = 120 * GIB;
 
 #[derive(Clone, Copy)]
 pub struct Ground<'a> {
@@ -26,6 +28,8 @@ pub struct Ground<'a> {
     pub wall: i64,
     /// The nodes that have been well and unchanged for so long that the leader must know how they are.
     pub known: &'a BTreeSet<String>,
+    /// Until when the leader may count a whole partition size against a node that was given a replica.
+    pub reserving: &'a BTreeMap<String, Duration>,
 }
 
 /// A node as placement sees it.
@@ -145,8 +149,10 @@ impl<'a> Ground<'a> {
         // A node reserves the whole size of a partition while its new replica is paused.
         let reserved =
             |mv: &Move| state.volumes.get(&mv.volume).map_or(0, |it| it.data_partition_size);
+        let lingering =
+            if self.reserving.contains_key(site.addr) { DATA_PARTITION_SIZE } else { 0 };
         let (count, bytes) =
-            incoming.fold((0, size), |sum, (_, mv)| (sum.0 + 1, sum.1 + reserved(mv)));
+            incoming.fold((0, size + lingering), |sum, (_, mv)| (sum.0 + 1, sum.1 + reserved(mv)));
         let has_room = |total: u64, used: u64| match site.kind {
             PartitionKind::Data => used + bytes + UNREPORTED < total / 4 * 3,
             PartitionKind::Meta => used < total / 8,
@@ -297,6 +303,7 @@ pub(super) mod tests {
                 rules: &self.rules,
                 wall: 0,
                 known: &self.known,
+                reserving: const { &BTreeMap::new() },
             }
         }
     }

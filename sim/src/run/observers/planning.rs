@@ -23,6 +23,8 @@ use std::time::Duration;
 /// A node is known once its reports have been this fresh for that long.
 const FRESH_FOR: Duration = Duration::from_secs(14);
 const KNOWN_AFTER: Duration = Duration::from_secs(20);
+/// A leader takes a higher free space only 18 s after a lower one, with the next report.
+const RESERVED_FOR: Duration = Duration::from_secs(30);
 /// A decision is committed within this time, or within so many commits.
 const DECIDED_BEFORE: (Duration, u64) = (Duration::from_secs(5), 3);
 
@@ -57,11 +59,19 @@ struct View {
     rules: Rules,
     wall: i64,
     known: BTreeSet<String>,
+    reserving: BTreeMap<String, Duration>,
 }
 
 impl View {
     fn ground<'a>(&'a self, state: &'a State, fleet: &'a Fleet) -> Ground<'a> {
-        Ground { state, fleet, rules: &self.rules, wall: self.wall, known: &self.known }
+        Ground {
+            state,
+            fleet,
+            rules: &self.rules,
+            wall: self.wall,
+            known: &self.known,
+            reserving: &self.reserving,
+        }
     }
 }
 
@@ -74,6 +84,7 @@ impl Planning {
     pub fn follow(&mut self, now: Duration, fleet: &Fleet, leader: Option<&Leader<'_>>) {
         let mut before = std::mem::take(&mut self.well);
         self.view.known.clear();
+        self.view.reserving.retain(|_, until| now < *until);
         let Some(Leader { term, moment, live }) = leader else { return };
         if std::mem::replace(&mut self.term, *term) != *term {
             (before, self.waits) = Default::default();
@@ -106,6 +117,7 @@ impl Planning {
     ) -> Result<(), Violation> {
         look_at_hosts(fleet, last, state)?;
         self.note_progress(now, last, state);
+        self.note_reservations(now, last);
         // The first records were inherited or restored.
         if last.applied.0 == 0 {
             return Ok(());
@@ -135,6 +147,15 @@ impl Planning {
             Exemption::FreshChange.excuses(judged, is_fresh)?;
         }
         Ok(())
+    }
+
+    /// `last` may be the last state that has these replicas on their way.
+    fn note_reservations(&mut self, now: Duration, last: &State) {
+        let moved =
+            last.moves.values().filter(|it| it.phase != Phase::Waiting).map(|it| &it.to.addr);
+        for addr in moved.chain(last.create_intents.values().flat_map(|it| &it.hosts)) {
+            self.view.reserving.insert(addr.clone(), now + RESERVED_FOR);
+        }
     }
 
     fn note_progress(&mut self, now: Duration, last: &State, state: &State) {
