@@ -147,11 +147,16 @@ pub fn budgets(
                     >= all.len()
             })
     };
+    let has_copied = |it: &Move| {
+        is_settling(it)
+            || (it.task == Task::Relay
+                && matches!(it.phase, Phase::Electing | Phase::Leaving | Phase::Deleting))
+    };
     let shares = |it: &&Move| {
         let is_ahead = it.duty.is_some() && it.to_given && it.number <= mv.number;
         is_ahead
             && it.to.addr == mv.to.addr
-            && (it.number == mv.number || !(is_stalled(it) || is_settling(it)))
+            && (it.number == mv.number || !(is_stalled(it) || has_copied(it)))
     };
     let to_node: Vec<&Move> = state.moves.values().map(|it| &**it).filter(shares).collect();
     let to_disk =

@@ -277,10 +277,15 @@ fn shown(ground: &Ground<'_>, work: &Work, reason: Option<&Reason>) -> Shown {
         Some(Reason::Reserved { .. }) => ended.map(|it| it.ended).max().unwrap_or_default(),
         _ => mv.failures.into(),
     };
-    // Each planned restart renews its brake.
-    let renewed = brake
-        .filter(|it| *it == Brake::Maintenance)
-        .and_then(|_| Kept::of(&record_of(ground.state)).restart_prepared);
+    let renewed = match work {
+        // A restart of its node can lose another request.
+        Work::Leftover((.., addr)) => ground.fleet.epoch(addr).map(|it| it.0),
+        // Each planned restart renews its brake.
+        _ if brake == Some(Brake::Maintenance) => {
+            Kept::of(&record_of(ground.state)).restart_prepared
+        }
+        _ => None,
+    };
     (mv.map(|it| round(it)).or(renewed), reason.map(discriminant), brake)
 }
 
