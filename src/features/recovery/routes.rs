@@ -9,7 +9,7 @@ use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::master::fresh::{report_now, STARTING};
-use crate::model::PartitionKind;
+use crate::model::{PartitionKey, PartitionKind};
 use crate::plan::liveness::Liveness;
 use crate::wire::reply::ApiError;
 use crate::wire::verdict::Verdict;
@@ -59,20 +59,20 @@ pub async fn recover(ctx: Ctx) -> Result<Reply, ApiError> {
     }
     let mut failed = BTreeMap::new();
     let mut work = look(&ctx, &nodes);
-    if let (true, Ok(due)) = (yes, &work) {
+    if let (true, Ok((due, _))) = (yes, &work) {
         failed = run::carry_out(master, ctx.route.path, due).await;
         work = look(&ctx, &nodes);
     }
-    let work = match work {
-        Ok(work) => work,
+    let (work, unreachable) = match work {
+        Ok(found) => found,
         // A node that has just died counts as live for some seconds.
         Err(why) => return Ok(Reply::refused(&why, &()).with_verdict(Verdict::No)),
     };
     let mut known = work.broken;
-    known.retain(|it| !work.unreachable.contains_key(&it.of));
+    known.retain(|it| !unreachable.contains_key(&it.of));
     let mut view = RecoveryView::of(&master.state(), &known, work.incomplete.len());
-    view.ok &= work.unreachable.is_empty();
-    failed.extend(work.unreachable.iter().map(|(of, host)| (*of, no_known_survivor(host))));
+    view.ok &= unreachable.is_empty();
+    failed.extend(unreachable.iter().map(|(of, host)| (*of, no_known_survivor(host))));
     view.add(&master.state(), &work.missing, work.incomplete_meta.len(), &failed);
     ctx.verdict(&view, view.text())
 }
@@ -82,7 +82,11 @@ fn no_known_survivor(host: &str) -> ApiError {
         .more("start it, or specify it as lost too")
 }
 
-fn look(ctx: &Ctx, nodes: &[(PartitionKind, String)]) -> Result<Work, ApiError> {
+/// The work, and the partitions whose last replica may be on an unreachable host, with that host.
+fn look(
+    ctx: &Ctx,
+    nodes: &[(PartitionKind, String)],
+) -> Result<(Work, BTreeMap<PartitionKey, String>), ApiError> {
     let (moment, reports, actor) = (ctx.master.moment(), ctx.master.reports(), ctx.route.path);
     let (cluster, state) = (moment.view(&reports), &moment.state);
     let named: Vec<String> = nodes.iter().map(|(_, addr)| addr.clone()).collect();
@@ -104,5 +108,8 @@ fn look(ctx: &Ctx, nodes: &[(PartitionKind, String)]) -> Result<Work, ApiError> 
     let incomplete_meta = incomplete_meta(&cluster, actor, &named);
     let survivor = |it: &Broken| Some((it.of, possible_survivor(&cluster, it)?.to_owned()));
     let unreachable = broken.iter().filter_map(survivor).collect();
-    Ok(Work { broken, unreachable, missing, incomplete: incomplete(state), incomplete_meta, named })
+    Ok((
+        Work { broken, missing, incomplete: incomplete(state), incomplete_meta, named },
+        unreachable,
+    ))
 }

@@ -27,8 +27,6 @@ pub struct Work {
     /// The nodes that the operator has named.
     pub named: Vec<String>,
     pub broken: Vec<Broken>,
-    /// Those of `broken` whose last replica may be on an unreachable host, with that host.
-    pub unreachable: BTreeMap<PartitionKey, String>,
     pub missing: Vec<Broken>,
     pub incomplete: Vec<PartitionId>,
     pub incomplete_meta: BTreeMap<PartitionId, String>,
