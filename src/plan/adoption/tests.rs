@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::limits::INODE_MAX;
-use crate::model::{DataPartition, MetaPartition, Move, Restored, Survey, VolumeUsers};
+use crate::model::{DataPartition, MetaPartition, PastMove, Restored, Survey, VolumeUsers};
 use crate::reports::{Change, Correction, Start};
 use crate::wire::report::{DataPartitionReport, MetaPartitionReport};
 use crate::world::{
@@ -137,9 +137,17 @@ fn nothing_is_decided_before_the_nodes_have_reported_what_lost_its_record() {
 }
 
 #[test]
-fn a_partition_with_a_move_and_no_record_stays_open() {
-    let (mut world, of) = (world(), (PartitionKind::Data, PartitionId(9)));
-    world.put(Move { kind: of.0, partition: of.1, ..Move::default() });
+fn a_partition_without_a_record_that_has_just_moved_stays_open() {
+    let (mut world, of) = (World::one_zone(3), (PartitionKind::Data, PartitionId(9)));
+    let volume = world.volume(8);
+    world.put(Survey::default());
+    world.meta_partition(&volume, 1, 0, INODE_MAX);
+    let recorded = world.data_partition(&volume, 1);
+    let moved = DataPartition { partition_id: of.1, ..recorded.clone() };
+    let ended = world.view().wall_secs;
+    world.put(PastMove { kind: of.0, partition: of.1, ended, ..PastMove::default() });
+    let reports = [&recorded, &moved].map(|it| data_report(it, true));
+    world.hear_data(&data_addr(1, 1), data_heartbeat(1000, 0, &reports));
     assert_eq!(plan(&world.view()).open, [Open::Leaderless("vol8".into(), vec![of])]);
 }
 
