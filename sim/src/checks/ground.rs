@@ -100,9 +100,13 @@ impl<'a> Ground<'a> {
         hosts.filter_map(|addr| self.site(kind, addr)).collect()
     }
 
-    pub fn has_leader(&self, (kind, id): PartitionKey) -> bool {
+    pub fn leader(&self, (kind, id): PartitionKey) -> Option<String> {
         let kind = if kind == PartitionKind::Data { Kind::Data } else { Kind::Meta };
-        self.fleet.leader_of(kind, id.0).is_some()
+        self.fleet.leader_of(kind, id.0)
+    }
+
+    pub fn has_leader(&self, key: PartitionKey) -> bool {
+        self.leader(key).is_some()
     }
 
     pub fn size(&self, (kind, id): PartitionKey) -> u64 {

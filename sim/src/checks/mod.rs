@@ -18,6 +18,7 @@ pub mod copies;
 pub mod delays;
 pub mod deletions;
 pub mod diagnosis;
+pub mod diff;
 pub mod digests;
 pub mod durable;
 pub mod envelope;

@@ -1,10 +1,10 @@
 //! G2 for records that may outlive their subject: when one is added, the node, volume or partition that it names exists.
 
-use super::Violation;
+use super::{diff, Violation};
 use cfs_master::state::State;
-use imbl::ordmap::DiffItem;
 use imbl::OrdMap;
 use std::fmt::Debug;
+use std::sync::Arc;
 
 pub fn check(last: &State, state: &State) -> Result<(), Violation> {
     super::ran("references");
@@ -28,18 +28,18 @@ pub fn check(last: &State, state: &State) -> Result<(), Violation> {
     Ok(())
 }
 
-fn added<K: Ord + Clone + Debug, V: PartialEq + Clone>(
+fn added<K: Ord + Clone + Debug, V: PartialEq>(
     table: &str,
-    last: &OrdMap<K, V>,
-    now: &OrdMap<K, V>,
+    last: &OrdMap<K, Arc<V>>,
+    now: &OrdMap<K, Arc<V>>,
     exists: impl Fn(&K, &V) -> bool,
 ) -> Result<(), Violation> {
-    last.diff(now).try_for_each(|item| match item {
-        DiffItem::Add(key, record) if !exists(key, record) => {
+    match diff::new(last, now).find(|(key, record)| !exists(key, record)) {
+        Some((key, _)) => {
             Err(Violation::new("G2", format!("the new record {key:?} in {table} names nothing")))
         }
-        _ => Ok(()),
-    })
+        None => Ok(()),
+    }
 }
 
 #[cfg(test)]

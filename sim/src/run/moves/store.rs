@@ -1,9 +1,9 @@
 //! The records, and the memory of their leader. A commit is applied at once.
 
 use super::Scene;
+use crate::checks::diff::written;
 use crate::checks::in_flight::InFlight;
 use crate::checks::Violation;
-use crate::run::changes::written;
 use crate::run::planning::{Leader, Planning};
 use cfs_master::env::Mono;
 use cfs_master::ids::{Index, Term};

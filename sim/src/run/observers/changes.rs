@@ -1,12 +1,12 @@
 //! Passes the records that differ between two states to their checks.
 
+use crate::checks::diff::{changes, new, written};
 use crate::checks::ids::{Ids, Space};
 use crate::checks::transitions::{self, Shape};
 use crate::checks::{blame, first_host, replies, Violation};
 use crate::nodes::{Fleet, Kind};
 use cfs_master::model::{DataPartition, MetaPartition, PartitionKind, Volume};
 use cfs_master::state::State;
-use imbl::ordmap::DiffItem;
 use imbl::OrdMap;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -124,36 +124,4 @@ pub fn look_at_replies(fleet: &Fleet, last: &State, state: &State) -> Result<(),
         replies::check("meta", id.0, &hosts, &answered)?;
     }
     Ok(())
-}
-
-/// Records that are in `to` and not, or not so, in `from`.
-pub fn written<'a, K: Ord + Clone, V: PartialEq>(
-    from: &'a OrdMap<K, Arc<V>>,
-    to: &'a OrdMap<K, Arc<V>>,
-) -> impl Iterator<Item = (&'a K, &'a Arc<V>)> {
-    changes(from, to).filter_map(|(key, _, new)| new.map(|new| (key, new)))
-}
-
-/// Records that are in `to` and not in `from`.
-pub fn new<'a, K: Ord + Clone, V: PartialEq>(
-    from: &'a OrdMap<K, Arc<V>>,
-    to: &'a OrdMap<K, Arc<V>>,
-) -> impl Iterator<Item = (&'a K, &'a Arc<V>)> {
-    changes(from, to)
-        .filter_map(|(key, old, new)| new.filter(|_| old.is_none()).map(|new| (key, new)))
-}
-
-/// A record before and after.
-pub type Change<'a, K, V> = (&'a K, Option<&'a Arc<V>>, Option<&'a Arc<V>>);
-
-/// Records that were added, removed or written. What both states share is skipped.
-pub fn changes<'a, K: Ord + Clone, V: PartialEq>(
-    from: &'a OrdMap<K, Arc<V>>,
-    to: &'a OrdMap<K, Arc<V>>,
-) -> impl Iterator<Item = Change<'a, K, V>> {
-    from.diff(to).map(|item| match item {
-        DiffItem::Add(key, new) => (key, None, Some(new)),
-        DiffItem::Update { old, new } => (new.0, Some(old.1), Some(new.1)),
-        DiffItem::Remove(key, old) => (key, Some(old), None),
-    })
 }

@@ -1,9 +1,10 @@
 //! Judges what a leader plans, in every kind of run: each committed change, what its work waits for, and
 //! whether that gets closer to a goal.
 
-use super::changes::{changes, look_at_changes, look_at_hosts, new};
+use super::changes::{look_at_changes, look_at_hosts};
 use super::waiting;
 use crate::checks::convergence::{Convergence, Effort};
+use crate::checks::diff::{changes, new};
 use crate::checks::exemptions::Exemption;
 use crate::checks::ground::Ground;
 use crate::checks::waits::Waits;

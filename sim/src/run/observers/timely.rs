@@ -3,7 +3,6 @@
 use crate::checks::ground::Ground;
 use crate::checks::views::{self, Truth};
 use crate::checks::Violation;
-use crate::nodes::Kind;
 use cfs_master::master::Master;
 use cfs_master::model::{PartitionKey, PartitionKind, Volume};
 use serde_json::Value;
@@ -71,8 +70,7 @@ fn condition(ground: &Ground<'_>, key: PartitionKey) -> Option<Condition> {
         (is_down || ground.known.contains(it.addr)).then(|| (it.addr.to_owned(), is_down))
     });
     let hosts = hosts.collect::<Option<_>>()?;
-    let kind = if key.0 == PartitionKind::Data { Kind::Data } else { Kind::Meta };
-    Some((ground.fleet.leader_of(kind, key.1 .0), hosts))
+    Some((ground.leader(key), hosts))
 }
 
 fn judge(
