@@ -15,6 +15,7 @@ use crate::model::PartitionKey;
 use crate::plan::autopilot::{record_of, Pilot, Status};
 use crate::plan::changed::Checked;
 use crate::plan::cluster::Cluster;
+use crate::state::State;
 use crate::view::node::NodeView;
 use crate::wire::prometheus::Page;
 use std::collections::BTreeMap;
@@ -81,9 +82,17 @@ impl Memory {
         flash::views::in_cluster(cluster, &self.flash)
     }
 
+    /// The flash nodes and lc nodes, and when each last reported to this leader.
+    pub(crate) fn last_heard<'a>(&self, state: &'a State) -> Vec<(&'a str, Option<Duration>)> {
+        let flash = state.flash_nodes.values().map(|it| it.addr.as_str());
+        let flash = flash.map(|addr| (addr, self.flash.report(addr).map(|it| it.heard)));
+        let lc = state.lc_nodes.keys().map(|addr| (addr.as_str(), self.lifecycle.heard(addr)));
+        flash.chain(lc).collect()
+    }
+
     /// What does not work of the flash cache and the lifecycle scans.
     pub(crate) fn outages(&self, cluster: &Cluster<'_>) -> Outages {
-        let (flash_nodes, flash_groups) = self.flash.outages(cluster.state, cluster.now);
+        let (flash_nodes, flash_groups) = self.flash.outages(cluster);
         Outages { flash_nodes, flash_groups, unscanned: lifecycle::rules::unscanned(cluster.state) }
     }
 

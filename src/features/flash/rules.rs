@@ -6,6 +6,7 @@ pub mod tasks;
 use crate::go::List;
 use crate::limits;
 use crate::model::{FlashGroup, FlashGroupStatus, FlashNode};
+use crate::plan::cluster::Cluster;
 use crate::state::State;
 use crate::wire::report::{
     FlashNodeDiskCacheStat, FlashNodeHeartbeatResponse, FlashNodeLimiterStatusInfo,
@@ -124,15 +125,20 @@ impl Fleet {
             && self.groups.get(&group.id).is_some_and(|watch| watch.lost_since.is_some())
     }
 
-    /// The enabled nodes that do not report, and the active groups in which no node serves.
-    pub(crate) fn outages(&self, state: &State, now: Duration) -> (Vec<String>, Vec<u64>) {
+    /// The enabled nodes that are down, and the active groups in which no other node serves. A node
+    /// whose report may hang on a silent master is not down.
+    pub(crate) fn outages(&self, cluster: &Cluster<'_>) -> (Vec<String>, Vec<u64>) {
+        let (state, now) = (cluster.state, cluster.now);
         if now.saturating_sub(self.began) <= limits::NODE_TIMEOUT {
             return Default::default();
         }
-        let silent =
-            state.flash_nodes.values().filter(|it| it.is_enable && !self.is_active(&it.addr, now));
-        let unserved =
-            active_groups(state).filter(|it| self.serving(state, it.id, now).next().is_none());
+        let may_be_up = |node: &FlashNode| {
+            self.is_active(&node.addr, now) || cluster.reports.silent().awaited.contains(&node.addr)
+        };
+        let silent = state.flash_nodes.values().filter(|it| it.is_enable && !may_be_up(it));
+        let unserved = active_groups(state).filter(|group| {
+            !state.flash_nodes_of_group(group.id).any(|it| it.is_enable && may_be_up(it))
+        });
         (silent.map(|it| it.addr.clone()).collect(), unserved.map(|it| it.id).collect())
     }
 

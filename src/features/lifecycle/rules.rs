@@ -255,9 +255,14 @@ impl Jobs {
         self.nodes.remove(addr);
     }
 
+    /// When the node last reported or registered.
+    pub(crate) fn heard(&self, addr: &str) -> Option<Duration> {
+        self.nodes.get(addr).map(|load| load.heard)
+    }
+
     /// Nodes that were silent for too long.
     pub fn silent_nodes(&self, state: &State, now: Duration) -> Vec<String> {
-        let heard = |addr: &str| self.nodes.get(addr).map_or(self.began, |load| load.heard);
+        let heard = |addr: &str| self.heard(addr).unwrap_or(self.began);
         let silent = |addr: &&String| now.saturating_sub(heard(addr)) > limits::NODE_TIMEOUT;
         state.lc_nodes.keys().filter(silent).cloned().collect()
     }

@@ -72,11 +72,12 @@ pub async fn register(master: &Master, actor: &str, addr: &str) -> Result<NodeId
     Ok(id)
 }
 
-/// One round of heartbeats. Nodes that were silent for 18 s are removed, as in v3.5.3.
+/// One round of heartbeats. Nodes that were silent for 18 s are removed, as in v3.5.3, unless their
+/// reports may hang on a silent master.
 pub(crate) async fn send_heartbeats(master: &Master, state: &State) {
     let silent = master.live().features.lifecycle.silent_nodes(state, master.env.now().0);
     for addr in state.lc_nodes.keys() {
-        if silent.contains(addr) {
+        if silent.contains(addr) && !master.reports().silent().awaited.contains(addr) {
             remove_node(master, addr).await.unwrap_or_else(
                 |why| tracing::warn!(node = addr.as_str(), %why, "failed to remove an unresponsive lifecycle node: will retry"),
             );

@@ -17,24 +17,29 @@ pub(crate) async fn note_contacts(master: &Master) {
     let (now, has_silent_master) = (moment.now, !master.silent_masters().is_empty());
     let master_until = silent_until(reports.silent().master_until, has_silent_master, now);
     let mut silent = Silent { master_until, ..Silent::default() };
-    for (kind, addr, _) in moment.view(&reports).nodes() {
-        let heard = reports.heard(kind, addr, now).0;
+    let view = moment.view(&reports);
+    let storage =
+        view.nodes().map(|(kind, addr, _)| (Some(kind), addr, reports.heard(kind, addr, now).0));
+    let services = master.live().features.last_heard(&moment.state);
+    for (kind, addr, heard) in
+        storage.chain(services.into_iter().map(|(addr, heard)| (None, addr, heard)))
+    {
         let silence = now.saturating_sub(heard.unwrap_or(reports.since() + reports.last_asked()));
         if silence < LATE_AFTER {
             continue;
         }
         // One that has registered here knows this leader.
-        let is_unheard =
-            heard.is_none() && !reports.newcomers.starts.contains_key(&(kind, addr.to_owned()));
+        let has_registered = |kind| reports.newcomers.starts.contains_key(&(kind, addr.to_owned()));
+        let is_unheard = heard.is_none() && !kind.is_some_and(has_registered);
         let may_hang = silence < REPORT_HANGS_MAX
             && (is_unheard || (heard.is_some() && heard < master_until))
             && !mutant!("a late report means a dead node");
         match master.senders.known(addr).map(|it| it.contact()) {
             Some(Contact::Responds) if may_hang => {
-                silent.is_first_report_due |= is_unheard;
+                silent.is_first_report_due |= is_unheard && kind.is_some();
                 silent.awaited.insert(addr.to_owned());
             }
-            Some(Contact::Frozen) => drop(silent.frozen.insert(addr.to_owned())),
+            Some(Contact::Frozen) if kind.is_some() => drop(silent.frozen.insert(addr.to_owned())),
             _ => {}
         }
     }
