@@ -172,6 +172,7 @@ const WORK: &[Mutant] = &[
 const UPGRADES: &[Mutant] = &[
     Mutant { name: "v3.5.3's unfinished deletion is forgotten", caught_by: "T4" },
     Mutant { name: "an old replica that has left is awaited", caught_by: "T4" },
+    Mutant { name: "a move forces a future host out", caught_by: "T4" },
     Mutant { name: "a report of ports brings old members back", caught_by: "G3" },
     Mutant { name: "what an older release wrote counts as damage", caught_by: "L1" },
     Mutant { name: "messages of an older release are ignored", caught_by: "L1" },
@@ -200,6 +201,7 @@ const AUTOPILOT: &[Mutant] = &[
     Mutant { name: "every duty fills like a repair", caught_by: "P6" },
     Mutant { name: "balance has no daily budget", caught_by: "P7" },
     Mutant { name: "a window over midnight never closes", caught_by: "P7" },
+    Mutant { name: "a shared rack is blamed on zones", caught_by: "P8" },
     Mutant { name: "a drain succeeds with replicas left", caught_by: "O1" },
     Mutant { name: "a rotten majority is right", caught_by: "O2" },
     Mutant { name: "ok-to-stop counts an unverified replica", caught_by: "O11" },

@@ -47,6 +47,10 @@ pub enum Reason {
     LateRemoval {
         node: String,
     },
+    /// Some replicas report it as a raft member, and others do not.
+    MemberDisputed {
+        node: String,
+    },
     /// Clients do not know the only replica that will be left.
     ViewsLackTarget {
         from: String,
@@ -217,6 +221,7 @@ impl Reason {
             | LateReopening
             | LateAddition { .. }
             | LateRemoval { .. }
+            | MemberDisputed { .. }
             | ViewsLackTarget { .. }
             | ViewsHaveTarget { .. }
             | Flush { .. }
@@ -308,6 +313,7 @@ impl fmt::Display for Reason {
             LateReopening => write!(f, "an earlier request to allow appends again may still be in flight"),
             LateAddition { node } => write!(f, "an earlier request to add {node} may still be in flight"),
             LateRemoval { node } => write!(f, "a previous leader may have requested the removal of {node}"),
+            MemberDisputed { node } => write!(f, "the replicas disagree whether {node} is a raft member: waiting for their next reports"),
             ViewsLackTarget { from, to, secs } => write!(f, "{from} will be removed in {secs} s, once all clients know about {to}"),
             ViewsHaveTarget { to, secs } => write!(f, "{to} had a replica a moment ago: waiting {secs} s until no client reads from it"),
             Flush { to } => write!(f, "the copy is correct; {to} gets {} s to write it to disk", ON_DISK_AFTER.as_secs()),

@@ -75,7 +75,7 @@ fn truth(ground: &Ground<'_>, work: &Work, reason: &Reason) -> Truth {
     match reason {
         Election => Truth::Timer(3),
         SortedByWeight => Truth::Timer(5),
-        NextTarget { .. } | LateCopy => Truth::Timer(30),
+        NextTarget { .. } | LateCopy | MemberDisputed { .. } => Truth::Timer(30),
         NewMasterLeader | Flush { .. } | SourceDown { .. } => Truth::Timer(60),
         LateReopening | LatePacket => Truth::Timer(120),
         ViewsLackTarget { .. } | ViewsHaveTarget { .. } => Truth::Timer(130),

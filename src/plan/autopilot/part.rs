@@ -13,6 +13,7 @@ use crate::model::{
 };
 use crate::moves::precedence::{yields, Rank};
 use crate::moves::room::size_of;
+use crate::mutants::mutant;
 use crate::partition::{is_lost, life_of, Partition};
 use crate::placement::{distinct, machine, ZoneRule};
 use crate::racks::RackLevel;
@@ -232,7 +233,11 @@ impl<'a> Layout<'a> {
         } else if flaws.machines > 0 {
             Some(Cause::SameMachine)
         } else if flaws.racks > 0 && self.should_spread(part) {
-            Some(Cause::SameRack)
+            Some(if mutant!("a shared rack is blamed on zones") {
+                Cause::WrongZones
+            } else {
+                Cause::SameRack
+            })
         } else {
             (flaws.sets > 0).then_some(Cause::SeveralSets)
         }

@@ -19,7 +19,7 @@ use std::time::Duration;
 const USED_SIZE_DIFFERENCE_MAX: u64 = 1 << 30;
 
 /// A replica reports a change of its raft members within this time, seconds.
-const REPORTED_WITHIN_SECS: u64 = 30;
+pub(crate) const REPORTED_WITHIN_SECS: u64 = 30;
 
 /// The replica is live and complete. A new one does not report that it is incomplete.
 pub fn is_healthy(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> bool {

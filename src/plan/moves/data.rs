@@ -23,6 +23,7 @@ use crate::life::Life;
 use crate::model::{
     DataPartition, DecommissionStatus, Duty, Ending, Move, PartitionKind, Phase, Task,
 };
+use crate::mutants::mutant;
 use crate::partition::{is_lost, life, may_be_loading};
 use crate::volume::may_be_removed;
 use crate::waits::Reason;
@@ -315,12 +316,21 @@ fn joining(view: &View<'_>, dp: &DataPartition) -> Action {
     }
     // A leader that has missed a forced removal would agree to add that node, and tell nobody.
     if let Some((peer, via)) = allowed::forgotten_by(&view.cluster, dp) {
-        // The target may have joined already. Adding it again would not undo a forced removal.
-        if peer.addr == mv.to.addr && view.in_doubt() {
-            let why = ApiError::internal("the replicas disagree about the new member");
-            return Action::Change(not_joined(view, why));
+        let may_become_host = view.cluster.state.data_node_by_addr(&peer.addr).is_some();
+        if !may_become_host || mutant!("a move forces a future host out") {
+            return Action::Ask(Ask::Forget { via, peer });
         }
-        return Action::Ask(Ask::Forget { via, peer });
+        // A forced removal that arrives late would expel a host. So it is left to a leftover, which
+        // keeps the node from being chosen while the request is in flight.
+        if view.lasted().as_secs() < allowed::REPORTED_WITHIN_SECS {
+            return wait(Reason::MemberDisputed { node: peer.addr });
+        }
+        let why =
+            ApiError::internal(format!("only some replicas list {} as a raft member", peer.addr));
+        return Action::Change(match peer.addr == mv.to.addr {
+            true => MoveChange::Retract { why, doubtful: true },
+            false => not_joined(view, why),
+        });
     }
     let via = match view.leader() {
         Some(leader) => vec![leader],

@@ -474,6 +474,33 @@ fn a_member_that_never_joined_is_given_up_where_another_node_is_lost() {
 }
 
 #[test]
+fn a_node_that_one_replica_still_lists_is_not_forced_out_by_a_joining_move() {
+    for (listed, is_stale) in [(4, true), (4, false), (5, true), (5, false)] {
+        let mut stage = Stage::new(3).ask_for(Task::Add, Phase::Joining, "", &node(4));
+        stage.memory.since = Some(stage.world.now);
+        let disagree = |stage: &mut Stage<DataPartition>| {
+            stage.hear();
+            stage.members.insert(node(listed));
+            DataPartition::hear(stage, &node(2), false);
+            stage.members.remove(&node(listed));
+        };
+        disagree(&mut stage);
+        assert!(matches!(stage.next(), Next::Wait(wait) if wait.why.contains("disagree")));
+        stage.pass(30);
+        stage.hear();
+        if !is_stale {
+            disagree(&mut stage);
+        }
+        match (listed, is_stale, stage.next()) {
+            (_, true, Next::Ask(Ask::AddMember { .. }))
+            | (4, false, Next::Change(MoveChange::Retract { doubtful: true, .. }))
+            | (5, false, Next::Change(MoveChange::Finish { ending: Ending::Failed, .. })) => {}
+            wrong => panic!("{wrong:?}"),
+        }
+    }
+}
+
+#[test]
 fn a_wall_clock_that_goes_back_by_an_hour_holds_no_move_up() {
     let mut stage = Stage::new(3).ask_for(Task::Replace, Phase::Waiting, &node(1), "");
     stage.world.wall_ahead -= 3_600;
