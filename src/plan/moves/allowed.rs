@@ -66,6 +66,11 @@ fn counts(cluster: &Cluster<'_>, dp: &DataPartition, host: &str, addr: &str) -> 
     Some(members(cluster.reports, dp, host)?.iter().any(|peer| peer.addr == addr))
 }
 
+/// The raft leader does not list this host, so its replica gets no overwrites.
+fn is_outside_group(cluster: &Cluster<'_>, dp: &DataPartition, host: &str) -> bool {
+    leader(cluster, dp).is_some_and(|leader| counts(cluster, dp, &leader, host) == Some(false))
+}
+
 /// Is `addr` a raft member? The word of any live host is enough: one that was down when the others
 /// removed the member by force still counts it. `None`: no such report after `since`, or none of
 /// the leader.
@@ -240,7 +245,9 @@ pub fn healthy_replica_is_left(
     if dp.hosts.len() == 1 && dp.hosts[0] == addr {
         return Err(ApiError::internal(format!("partition {id} has only one host {addr}")));
     }
-    let mut healthy = dp.hosts.iter().filter(|host| is_healthy(cluster, dp, host)).peekable();
+    let is_good =
+        |host: &&String| is_healthy(cluster, dp, host) && !is_outside_group(cluster, dp, host);
+    let mut healthy = dp.hosts.iter().filter(is_good).peekable();
     if healthy.peek().is_some() && healthy.all(|host| host == addr) {
         return Err(ApiError::internal(format!("partition {id} only has one normal host, {addr}")));
     }
@@ -273,7 +280,8 @@ pub fn may_lose(
         return Err(errors::HAS_ONE_MISSING_REPLICA.more(why + ": add one with /dataReplica/add"));
     }
     let live = live_hosts(cluster, dp);
-    let others: Vec<&str> = live.iter().copied().filter(|host| *host != addr).collect();
+    let stays = |host: &&str| *host != addr && !is_outside_group(cluster, dp, host);
+    let others: Vec<&str> = live.iter().copied().filter(stays).collect();
     let refused = |why: String| {
         let (id, hosts) = (dp.partition_id, dp.hosts.join(" "));
         let text = format!(
@@ -443,6 +451,15 @@ mod tests {
             assert_eq!(is_member(&cluster, &dp, &node(4), before), is_one, "{members:?}");
             assert_eq!(expelled_by(&cluster, &dp, &node(4)), Some((via, by_force)), "{members:?}");
         }
+    }
+
+    #[test]
+    fn a_host_outside_the_raft_group_lets_no_other_replica_leave() {
+        let (world, dp) = told([&[1, 2], &[1, 2], &[1, 2, 3]]);
+        assert!(may_lose(&world.view(), &dp, &data_addr(1, 2), false).is_err());
+        assert_eq!(may_lose(&world.view(), &dp, &data_addr(1, 3), false), Ok(()));
+        let (world, dp) = told([&[1], &[1, 2, 3], &[1, 2, 3]]);
+        assert!(healthy_replica_is_left(&world.view(), &dp, &data_addr(1, 1)).is_err());
     }
 
     #[test]
