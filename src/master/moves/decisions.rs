@@ -347,7 +347,15 @@ impl Decisions<'_> {
                 (meta::allowed::expelled_by(&cluster, mp, &left.addr, Duration::ZERO), false)
             }
         };
-        let id = state.peer(left.kind, &left.addr).map_or(NodeId(0), |node| node.id);
+        let listed = || {
+            let dp = state
+                .data_partitions
+                .get(&left.partition)
+                .filter(|_| left.kind == PartitionKind::Data);
+            allowed::listed(&cluster, dp?, &left.addr)
+        };
+        let id =
+            state.peer(left.kind, &left.addr).or_else(listed).map_or(NodeId(0), |node| node.id);
         Some((via, force, Peer { id, addr: left.addr.clone(), ..Peer::default() }))
     }
 

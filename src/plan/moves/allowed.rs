@@ -183,6 +183,13 @@ pub fn forgotten_member(cluster: &Cluster<'_>, dp: &DataPartition) -> Option<Str
     disputed.into_iter().chain(removed).find(is_counted)
 }
 
+/// The raft member with this address, as a replica reports it.
+#[doc(hidden)]
+pub fn listed(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> Option<Peer> {
+    let lists = dp.hosts.iter().filter_map(|host| members(cluster.reports, dp, host));
+    lists.flatten().find(|peer| peer.addr == addr).cloned()
+}
+
 /// A member that only some live replicas count, and these hosts.
 pub(crate) fn forgotten_by(
     cluster: &Cluster<'_>,

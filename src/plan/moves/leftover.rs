@@ -4,6 +4,7 @@
 //! Invariant: neither a host nor a node that its move asks is told to delete. A request still under
 //! way when the leftover is settled would delete the replica of a node that is a host again.
 
+use super::allowed::REPORTED_WITHIN_SECS;
 use super::{Wait, LATE_MAX};
 use crate::ids::Term;
 use crate::model::{Leftover, Move, PartitionKind, Phase};
@@ -90,8 +91,16 @@ pub fn step(
     known: &Known,
     at: &Now,
 ) -> Result<Step, (Reason, Option<Duration>)> {
-    if !at.registered {
-        return Ok(Step::End);
+    // A replica that was down may still list a node that has left the cluster since.
+    let may_be_listed = leftover.kind == PartitionKind::Data && leftover.doubtful;
+    let reported_by = known.since + Duration::from_secs(REPORTED_WITHIN_SECS);
+    match at.is_member {
+        _ if at.registered => {}
+        Some(true) if may_be_listed => {}
+        None if may_be_listed && at.now < reported_by => {
+            return Err((Reason::MembersUnknown, Some(reported_by)))
+        }
+        _ => return Ok(Step::End),
     }
     if at.is_host || at.in_move {
         return Err((Reason::LeftoverInUse, None));
@@ -204,6 +213,17 @@ mod tests {
         assert!(matches!(next(&leftover(), &failed, &member), Step::Wait(_)));
         let leaderless = Now { can_expel: false, ..member };
         assert!(matches!(next(&leftover(), &confirmed(0), &leaderless), Step::Wait(_)));
+    }
+
+    #[test]
+    fn an_unregistered_node_is_still_expelled_and_never_asked() {
+        let (left, known) = (Leftover { doubtful: true, ..leftover() }, Known::new(SINCE));
+        let step = |secs, is_member| {
+            next(&left, &known, &Now { registered: false, is_member, ..at(secs) })
+        };
+        assert!(matches!(step(29, None), Step::Wait(_)));
+        assert_eq!(step(5, Some(true)), Step::Expel);
+        assert_eq!((step(5, Some(false)), step(30, None)), (Step::End, Step::End));
     }
 
     #[test]
