@@ -60,7 +60,7 @@ pub(crate) async fn catch_up(
     let has_ended = taken.is_empty() && plan.is_complete(orders.force);
     if has_ended && master.is_restored() {
         // Once recorded, a forced gap between inode ranges looks like that of a cleanup.
-        let may_lack_range = orders.force && meta_ranges_leave_no_gap(&master.state()).is_err();
+        let may_lack_range = meta_ranges_leave_no_gap(&master.state()).is_err();
         finish(master, may_lack_range || !plan.is_complete(false)).await?;
     }
     Ok(Plan { steps: taken, has_ended, ..plan })
