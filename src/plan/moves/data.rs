@@ -322,12 +322,14 @@ fn joining(view: &View<'_>, dp: &DataPartition) -> Action {
         }
         // A forced removal that arrives late would expel a host. So it is left to a leftover, which
         // keeps the node from being chosen while the request is in flight.
-        if view.lasted().as_secs() < allowed::REPORTED_WITHIN_SECS {
+        let is_target = peer.addr == mv.to.addr;
+        let may_have_joined = is_target && view.in_doubt();
+        if !may_have_joined && view.lasted().as_secs() < allowed::REPORTED_WITHIN_SECS {
             return wait(Reason::MemberDisputed { node: peer.addr });
         }
         let why =
             ApiError::internal(format!("only some replicas list {} as a raft member", peer.addr));
-        return Action::Change(match peer.addr == mv.to.addr {
+        return Action::Change(match is_target {
             true => MoveChange::Retract { why, doubtful: true },
             false => not_joined(view, why),
         });
