@@ -34,12 +34,14 @@ pub fn apart<T>(step: impl FnOnce() -> T) -> T {
 pub struct Memory(Arc<AtomicI64>);
 
 impl Memory {
-    /// What this allocates or frees belongs to the program.
+    /// What this allocates or frees belongs to the program, and not also to a step around this one.
     pub fn during<T>(&self, step: impl FnOnce() -> T) -> T {
-        let before = of_programs();
-        let done = step();
-        self.0.fetch_add(of_programs() - before, Ordering::Relaxed);
-        done
+        apart(|| {
+            let before = of_programs();
+            let done = step();
+            self.0.fetch_add(of_programs() - before, Ordering::Relaxed);
+            done
+        })
     }
 
     pub fn bytes(&self) -> u64 {
@@ -106,5 +108,22 @@ impl<T> Drop for Seen<T> {
     fn drop(&mut self) {
         let value = self.value.take();
         self.memory.during(|| drop(value));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    thread_local!(static HELD: Cell<isize> = const { Cell::new(0) });
+
+    #[test]
+    fn a_task_that_another_one_spawns_is_counted_once() {
+        count_by(|| HELD.get());
+        let memory = Memory::default();
+        memory.during(|| memory.during(|| HELD.set(100)));
+        assert_eq!(memory.bytes(), 100);
+        memory.during(|| HELD.set(0));
+        assert_eq!(memory.bytes(), 0);
     }
 }
