@@ -100,6 +100,7 @@ const MOVES: &[Mutant] = &[
     Mutant { name: "appends resume before clients know the new replica", caught_by: "T6" },
     Mutant { name: "an empty meta replica counts as complete", caught_by: "T6" },
     Mutant { name: "a meta snapshot is stored at once", caught_by: "T6" },
+    Mutant { name: "a move forces a future host out", caught_by: "T6" },
 ];
 
 /// Those that only a test of `sim/tests` finds, whose file `caught_by` names. Sweeps leave them out.
@@ -172,7 +173,6 @@ const WORK: &[Mutant] = &[
 const UPGRADES: &[Mutant] = &[
     Mutant { name: "v3.5.3's unfinished deletion is forgotten", caught_by: "T4" },
     Mutant { name: "an old replica that has left is awaited", caught_by: "T4" },
-    Mutant { name: "a move forces a future host out", caught_by: "T4" },
     Mutant { name: "a report of ports brings old members back", caught_by: "G3" },
     Mutant { name: "what an older release wrote counts as damage", caught_by: "L1" },
     Mutant { name: "messages of an older release are ignored", caught_by: "L1" },
