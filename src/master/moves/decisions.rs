@@ -354,8 +354,9 @@ impl Decisions<'_> {
                 .filter(|_| left.kind == PartitionKind::Data);
             allowed::listed(&cluster, dp?, &left.addr)
         };
-        let id =
-            state.peer(left.kind, &left.addr).or_else(listed).map_or(NodeId(0), |node| node.id);
+        // The node may have registered again under another ID, and raft removes the one in the request.
+        let peer = listed().or_else(|| state.peer(left.kind, &left.addr));
+        let id = peer.map_or(NodeId(0), |node| node.id);
         Some((via, force, Peer { id, addr: left.addr.clone(), ..Peer::default() }))
     }
 

@@ -183,10 +183,12 @@ pub fn forgotten_member(cluster: &Cluster<'_>, dp: &DataPartition) -> Option<Str
     disputed.into_iter().chain(removed).find(is_counted)
 }
 
-/// The raft member with this address, as a replica reports it.
+/// The raft member with this address, as the leader reports it, or else another replica.
 #[doc(hidden)]
 pub fn listed(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> Option<Peer> {
-    let lists = dp.hosts.iter().filter_map(|host| members(cluster.reports, dp, host));
+    let leader = leader(cluster, dp);
+    let hosts = leader.as_deref().into_iter().chain(dp.hosts.iter().map(String::as_str));
+    let lists = hosts.filter_map(|host| members(cluster.reports, dp, host));
     lists.flatten().find(|peer| peer.addr == addr).cloned()
 }
 
@@ -252,10 +254,9 @@ pub fn healthy_replica_is_left(
     if dp.hosts.len() == 1 && dp.hosts[0] == addr {
         return Err(ApiError::internal(format!("partition {id} has only one host {addr}")));
     }
-    let is_good =
-        |host: &&String| is_healthy(cluster, dp, host) && !is_outside_group(cluster, dp, host);
-    let mut healthy = dp.hosts.iter().filter(is_good).peekable();
-    if healthy.peek().is_some() && healthy.all(|host| host == addr) {
+    let healthy = dp.hosts.iter().filter(|host| is_healthy(cluster, dp, host));
+    let members = healthy.clone().filter(|host| !is_outside_group(cluster, dp, host));
+    if healthy.eq([addr]) || members.eq([addr]) {
         return Err(ApiError::internal(format!("partition {id} only has one normal host, {addr}")));
     }
     Ok(())
@@ -297,11 +298,11 @@ pub fn may_lose(
         );
         let down = dp.hosts.iter().filter(|host| !live.contains(&host.as_str()) && *host != addr);
         let down = down.map(String::as_str).collect::<Vec<_>>().join(" and ");
-        let advice = format!("too few other replicas are live: start the node or replace the replica on {down} first");
-        Err(ApiError::internal(text).more(if down.is_empty() {
-            "too few other replicas are live".into()
-        } else {
-            advice
+        let outsider = live.iter().find(|it| **it != addr && !others.contains(it));
+        Err(ApiError::internal(text).more(match outsider {
+            Some(host) => format!("{host} is no raft member: delete its replica with /dataReplica/delete, and add one"),
+            None if down.is_empty() => "too few other replicas are live".into(),
+            None => format!("too few other replicas are live: start the node or replace the replica on {down} first"),
         }))
     };
     let quorum = usize::from(dp.replica_num) / 2 + 1;
@@ -463,10 +464,24 @@ mod tests {
     #[test]
     fn a_host_outside_the_raft_group_lets_no_other_replica_leave() {
         let (world, dp) = told([&[1, 2], &[1, 2], &[1, 2, 3]]);
-        assert!(may_lose(&world.view(), &dp, &data_addr(1, 2), false).is_err());
+        let why = may_lose(&world.view(), &dp, &data_addr(1, 2), false).unwrap_err();
+        assert!(why.text().contains(&format!("{} is no raft member", data_addr(1, 3))), "{why}");
         assert_eq!(may_lose(&world.view(), &dp, &data_addr(1, 3), false), Ok(()));
         let (world, dp) = told([&[1], &[1, 2, 3], &[1, 2, 3]]);
         assert!(healthy_replica_is_left(&world.view(), &dp, &data_addr(1, 1)).is_err());
+    }
+
+    #[test]
+    fn the_only_healthy_replica_stays_even_outside_the_raft_group() {
+        let (mut world, dp) = told([&[1, 2], &[1, 2], &[1, 2, 3]]);
+        for node in [1, 2] {
+            let mut report = data_report(&dp, node == 1);
+            (report.partition_status, report.is_repairing) = (0, true);
+            report.local_peers = dp.peers[..2].to_vec().into();
+            world.hear_data(&data_addr(1, node), data_heartbeat(1000, 0, &[report]));
+        }
+        assert!(is_outside_group(&world.view(), &dp, &data_addr(1, 3)));
+        assert!(healthy_replica_is_left(&world.view(), &dp, &data_addr(1, 3)).is_err());
     }
 
     #[test]

@@ -94,12 +94,15 @@ pub fn step(
     // A replica that was down may still list a node that has left the cluster since.
     let may_be_listed = leftover.kind == PartitionKind::Data && leftover.doubtful;
     let reported_by = known.since + Duration::from_secs(REPORTED_WITHIN_SECS);
+    let over = known.lost.unwrap_or(known.since) + LATE_MAX;
     match at.is_member {
         _ if at.registered => {}
         Some(true) if may_be_listed => {}
         None if may_be_listed && at.now < reported_by => {
             return Err((Reason::MembersUnknown, Some(reported_by)))
         }
+        // A late removal goes by address, so it would expel the node if that joined again.
+        _ if may_be_listed && at.now < over => return Err((Reason::LatePacket, Some(over))),
         _ => return Ok(Step::End),
     }
     if at.is_host || at.in_move {
@@ -118,7 +121,6 @@ pub fn step(
         };
     }
     let certain = leftover.term == at.term && !leftover.doubtful && known.lost.is_none();
-    let over = known.lost.unwrap_or(known.since) + LATE_MAX;
     match known.confirmed {
         Some(_) if certain => return Ok(Step::End),
         Some(when) if when >= over && at.is_member.is_some() => return Ok(Step::End),
@@ -223,7 +225,9 @@ mod tests {
         };
         assert!(matches!(step(29, None), Step::Wait(_)));
         assert_eq!(step(5, Some(true)), Step::Expel);
-        assert_eq!((step(5, Some(false)), step(30, None)), (Step::End, Step::End));
+        let over = LATE_MAX.as_secs();
+        assert!(matches!(step(over - 1, Some(false)), Step::Wait(_)));
+        assert_eq!((step(over, Some(false)), step(over, None)), (Step::End, Step::End));
     }
 
     #[test]
