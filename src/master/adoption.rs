@@ -52,6 +52,9 @@ pub(crate) async fn catch_up(
         if plan.steps.is_empty() {
             break;
         }
+        if orders.force && master.is_restored() {
+            survey::note_gaps(master).await?;
+        }
         take(master, &plan.steps, hdd).await?;
         taken.append(&mut plan.steps);
         plan = missing_with(master, orders);
@@ -60,7 +63,9 @@ pub(crate) async fn catch_up(
     let has_ended = taken.is_empty() && plan.is_complete(orders.force);
     if has_ended && master.is_restored() {
         // Once recorded, a forced gap between inode ranges looks like that of a cleanup.
-        let may_lack_range = meta_ranges_leave_no_gap(&master.state()).is_err();
+        let state = master.state();
+        let was_forced = orders.force || state.survey.as_ref().is_some_and(|it| it.has_gaps);
+        let may_lack_range = was_forced && meta_ranges_leave_no_gap(&state).is_err();
         finish(master, may_lack_range || !plan.is_complete(false)).await?;
     }
     Ok(Plan { steps: taken, has_ended, ..plan })

@@ -3,7 +3,7 @@
 use crate::env::Mono;
 use crate::limits;
 use crate::master::Master;
-use crate::model::{Key, PartitionKind, Survey};
+use crate::model::{Key, PartitionKind, Restored, Survey};
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
 use crate::plan::unrecorded::{ids_ahead, is_surveyed, silent_hosts, unrecorded, was_restored};
@@ -61,6 +61,17 @@ pub(crate) async fn survey_nodes(master: &Master) {
     if let Err(why) = stored.await {
         tracing::warn!(%why, "failed to commit the node survey: will retry");
     }
+}
+
+/// Records that forced steps follow, for a later call that ends the adoption without force.
+pub(super) async fn note_gaps(master: &Master) -> Result<(), ApiError> {
+    let noted = master.commit("force adoption", |_, txn| {
+        if txn.read::<Restored>(&Key::Restored.to_string()).is_some() {
+            txn.put(Survey { has_gaps: true, ..Survey::default() });
+        }
+        Ok(())
+    });
+    noted.await
 }
 
 /// Raises the counters above all ids that nodes report.

@@ -185,7 +185,10 @@ impl Scene {
                 .collect::<Vec<_>>()
                 .join(",")
             };
-            let force = (gives_up || has_only_remains) && self.now() > began + PATIENCE * 3;
+            // The operator does not always repeat the flag.
+            let force = (gives_up || has_only_remains)
+                && self.now() > began + PATIENCE * 3
+                && self.stream.chance(600);
             let target = format!(
                 "/adopt?yes=true&format=json&force={force}&owner={}&drop={}&delete={}{more}",
                 listed("owner"),
