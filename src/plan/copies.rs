@@ -152,3 +152,32 @@ pub fn ended_within(state: &State, secs: i64, wall_secs: i64) -> impl Iterator<I
     };
     state.past_moves.values().map(|past| &**past).filter(is_recent)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::{Evidence, Leftover};
+    use crate::world::World;
+
+    #[test]
+    fn a_source_that_a_later_move_has_targeted_no_longer_refuses_old_senders() {
+        let (mut world, kind, partition) = (World::new(), PartitionKind::Data, PartitionId(7));
+        let mut last = Move { task: Task::Relay, from: "source".into(), ..Move::default() };
+        last.transfer.evidence = Some(Evidence::Bytes);
+        let done = PastMove {
+            kind,
+            partition,
+            ending: Ending::Done,
+            ended: 50,
+            last,
+            ..PastMove::default()
+        };
+        let failed = PastMove { ending: Ending::Failed, last: Move::default(), ..done.clone() };
+        world.put(Leftover { kind, partition, addr: "source".into(), ..Leftover::default() });
+        world.put(PastMove { number: 1, ..failed.clone() });
+        world.put(PastMove { number: 2, ..done });
+        assert_eq!(gained_replica_at(&world.state, partition), None);
+        world.put(PastMove { number: 3, ..failed });
+        assert_eq!(gained_replica_at(&world.state, partition), Some(50));
+    }
+}

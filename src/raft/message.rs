@@ -322,4 +322,28 @@ mod tests {
             assert!(!is_sound(&envelope(MessageType::MsgAppend, |m| m.entries = entries)));
         }
     }
+
+    #[test]
+    fn a_snapshot_with_one_flaw_is_not_taken() {
+        let flaws: [fn(&mut SnapshotMetadata, &mut ConfState); 7] = [
+            |meta, _| meta.index = 0,
+            |meta, _| meta.term = 6,
+            |_, conf| conf.voters.clear(),
+            |_, conf| conf.learners = vec![1],
+            |_, conf| conf.voters_outgoing = vec![2],
+            |_, conf| conf.learners_next = vec![2],
+            |_, conf| conf.auto_leave = true,
+        ];
+        for (at, flaw) in flaws.into_iter().enumerate() {
+            let mut conf = ConfState { voters: vec![1], ..Default::default() };
+            let mut meta = SnapshotMetadata { index: 4, term: 5, conf_state: None };
+            flaw(&mut meta, &mut conf);
+            meta.conf_state = Some(conf);
+            let snapshot = Some(Snapshot { metadata: Some(meta), ..Default::default() });
+            assert!(
+                !is_sound(&envelope(MessageType::MsgSnapshot, |m| m.snapshot = snapshot)),
+                "{at}"
+            );
+        }
+    }
 }

@@ -212,3 +212,17 @@ fn has_an_admin(
     txn.expect(&key.to_string());
     Ok(())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_has_at_most_255_bytes() {
+        let accepted = [0, 1, 255, 256, 1_000].map(|bytes| {
+            let (name, volume) = ("a".repeat(bytes), String::new());
+            check(&Grant { proof: Proof::Token, name, role: Role::Admin, volume, until: 0 }).is_ok()
+        });
+        assert_eq!(accepted, [false, true, true, false, false]);
+    }
+}

@@ -120,3 +120,61 @@ impl History {
         self.rate.unwrap_or(COPY_RATE).max(1)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ids::PartitionId;
+    use crate::model::{FailedAttempt, Move, PartitionKind};
+    use crate::world::World;
+
+    const KEY: PartitionKey = (PartitionKind::Data, PartitionId(7));
+
+    /// What a new leader knows of moves that failed at one target so many seconds ago.
+    fn after_failures(ages: &[i64]) -> History {
+        let (mut world, mut history) = (World::new(), History::default());
+        for (number, age) in (1..).zip(ages) {
+            let attempts = vec![FailedAttempt { to: "target".into(), ..Default::default() }];
+            world.put(PastMove {
+                number,
+                kind: KEY.0,
+                partition: KEY.1,
+                ending: Ending::Failed,
+                ended: world.wall() - age,
+                last: Move { attempts, from: "source".into(), ..Move::default() },
+                ..PastMove::default()
+            });
+        }
+        history.follow(&world.view(), None);
+        history
+    }
+
+    #[test]
+    fn the_less_urgent_a_duty_the_longer_it_backs_off() {
+        let backing_off = |age| {
+            [Duty::Heal, Duty::Replicas, Duty::Balance]
+                .map(|it| after_failures(&[age]).backs_off(KEY, it))
+        };
+        assert_eq!(backing_off(59), [true, true, true]);
+        assert_eq!(backing_off(60), [false, true, true]);
+        assert_eq!(backing_off(300), [false, false, true]);
+        assert_eq!(backing_off(3_600), [false, false, false]);
+    }
+
+    #[test]
+    fn a_source_is_settled_once_it_has_reported_the_free_space() {
+        assert_eq!(
+            [74, 75, 76].map(|age| after_failures(&[age]).is_settled("source")),
+            [false, true, true]
+        );
+    }
+
+    #[test]
+    fn three_failures_in_an_hour_bar_a_target_for_five_minutes() {
+        let cases =
+            [([3_599, 900, 299], true), ([3_600, 900, 299], false), ([3_599, 900, 300], false)];
+        for (ages, is_barred) in cases {
+            assert_eq!(after_failures(&ages).is_barred("target"), is_barred, "{ages:?}");
+        }
+    }
+}

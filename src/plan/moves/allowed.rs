@@ -477,7 +477,7 @@ mod tests {
         for node in [1, 2] {
             let mut report = data_report(&dp, node == 1);
             (report.partition_status, report.is_repairing) = (0, true);
-            report.local_peers = dp.peers[..2].to_vec().into();
+            report.local_peers = dp.peers.to_vec()[..2].to_vec().into();
             world.hear_data(&data_addr(1, node), data_heartbeat(1000, 0, &[report]));
         }
         assert!(is_outside_group(&world.view(), &dp, &data_addr(1, 3)));
@@ -513,5 +513,31 @@ mod tests {
             });
             assert_eq!(forgotten_member(&world.view(), &dp), forgotten, "{ended_before} s");
         }
+    }
+
+    #[test]
+    fn without_a_leader_a_host_that_missed_a_forced_removal_is_forced_too() {
+        let (mut world, dp) = told([&[1, 2, 3], &[1, 2, 3], &[1, 2, 3, 4]]);
+        world.hear_data(&dp.hosts[0], data_heartbeat(1000, 0, &[data_report(&dp, false)]));
+        let expelled = expelled_by(&world.view(), &dp, &data_addr(1, 4));
+        assert_eq!(expelled, Some((vec![data_addr(1, 3)], true)));
+    }
+
+    #[test]
+    fn a_member_is_known_by_the_id_that_the_leader_lists() {
+        let (mut world, dp) = told([&[1, 2, 3, 4]; 3]);
+        let new = listed(&world.view(), &dp, &data_addr(1, 4)).unwrap();
+        let old = Peer { id: crate::ids::NodeId(9), ..new };
+        let local_peers = [dp.peers.to_vec(), vec![old.clone()]].concat().into();
+        world.hear_data(&dp.hosts[0], data_heartbeat(1000, 0, &[data_report(&dp, false)]));
+        world.hear_data(
+            &dp.hosts[2],
+            data_heartbeat(
+                1000,
+                0,
+                &[DataPartitionReport { local_peers, ..data_report(&dp, true) }],
+            ),
+        );
+        assert_eq!(listed(&world.view(), &dp, &old.addr), Some(old));
     }
 }

@@ -360,4 +360,22 @@ mod tests {
         assert!(matches!(leave(1), Verdict::Refuse(_)));
         assert!(matches!(leave(2), Verdict::Mark { .. }));
     }
+
+    #[test]
+    fn a_repeated_request_only_raises_the_weight() {
+        let mut world = World::one_zone(4);
+        let volume = world.volume(8);
+        let mut dp = world.data_partition(&volume, 7);
+        dp.decommission_type = DecommissionType::MANUAL;
+        let from = dp.hosts[0].clone();
+        let mv = Move { task: Task::Relay, from: from.clone(), weight: 4, ..Move::default() };
+        let raised = [2, 4, 6].map(|weight| {
+            let request = DecommissionRequest { from: from.clone(), weight, ..Default::default() };
+            match judge(&world.view(), &dp, Some(&mv), &request) {
+                Verdict::Performing { heavier, .. } => heavier,
+                other => panic!("{other:?}"),
+            }
+        });
+        assert_eq!(raised, [None, None, Some(6)]);
+    }
 }

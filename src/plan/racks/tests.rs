@@ -1,8 +1,9 @@
 use super::*;
 use crate::model::{ClusterValue, MediaType};
-use crate::model::{Damage, Finding};
+use crate::model::{Damage, Finding, ReplicaDisk};
 use crate::placement::{choose, data_target, distinct, Demand, Move, Selectors};
-use crate::world::{data_addr, random, World};
+use crate::wire::report::BadDiskStat;
+use crate::world::{data_addr, data_heartbeat, data_report, random, World};
 
 /// A space begins another node set.
 fn racked(racks: &str, level: u8) -> World {
@@ -121,5 +122,23 @@ fn the_strong_level_needs_its_racks_within_one_node_set() {
             guard::check_strong(&world.view()).unwrap_err().to_string().contains(lacking),
             "{racks}"
         );
+    }
+}
+
+#[test]
+fn a_replica_may_move_to_any_rack_only_if_the_broken_disk_is_its_own() {
+    let (mut world, from) = (racked("abcb", 2), data_addr(1, 1));
+    let volume = world.volume(1);
+    let mut partition = world.data_partition(&volume, 1);
+    partition.replicas = (partition.hosts.iter().zip(["/disk1", "/disk2", "/disk2"]))
+        .map(|(host, disk)| ReplicaDisk::new(host, disk))
+        .collect();
+    world.put(partition.clone());
+    for (broken, stays_apart) in [("/disk2", true), ("/disk1", false)] {
+        let mut heartbeat = data_heartbeat(1000, 0, &[data_report(&partition, true)]);
+        heartbeat.bad_disk_stats =
+            vec![BadDiskStat { disk_path: broken.into(), ..Default::default() }].into();
+        world.hear_data(&from, heartbeat);
+        assert_eq!(must_stay_apart(&world.view(), &partition, &from), stays_apart, "{broken}");
     }
 }

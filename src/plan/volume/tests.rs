@@ -213,3 +213,17 @@ fn sums_over_meta_partitions_add_classes_up_and_are_held_against_their_quotas() 
         assert_eq!(Facts::of(&cluster, &volume).full_media, full);
     }
 }
+
+#[test]
+fn between_leaders_a_partition_is_writable_soon_only_if_all_its_replicas_are() {
+    let (mut world, volume, partitions) = with_partitions(1);
+    let dp = &partitions[0];
+    let mut soon = |host: usize, partition_status| {
+        let mut report = data_report(dp, false);
+        report.partition_status = partition_status;
+        world.hear_data(&dp.hosts[host], data_heartbeat(1000, 0, &[report]));
+        is_writable_soon(&world.view(), dp, &Facts::of(&world.view(), &volume))
+    };
+    assert!(soon(0, 2));
+    assert!(!soon(1, 1));
+}

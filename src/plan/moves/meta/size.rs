@@ -58,3 +58,39 @@ impl MetaSizes {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::{Move, Phase, Task};
+    use crate::wire::report::MetaPartitionReport;
+    use crate::world::{meta_addr, meta_heartbeat, meta_report, World};
+
+    #[test]
+    fn a_node_has_no_room_for_what_other_moves_are_bringing() {
+        let (mut world, to) = (World::one_zone(4), meta_addr(1, 4));
+        let volume = world.volume(1);
+        let both = [1, 2].map(|id| world.meta_partition(&volume, id, id * 100, id * 100 + 99));
+        let reports = both
+            .each_ref()
+            .map(|it| MetaPartitionReport { inode_cnt: 5, ..meta_report(it, false, 0) });
+        for host in &both[0].hosts {
+            world.hear_meta(host, meta_heartbeat(64, 40, &reports));
+        }
+        world.hear_meta(&to, meta_heartbeat(64, 30, &[]));
+        let has_room = |world: &World| {
+            both.each_ref()
+                .map(|it| MetaSizes::default().check_room(&world.view(), it, &to).is_ok())
+        };
+        assert_eq!(has_room(&world), [true, true], "20 of 34 GiB");
+        world.put(Move {
+            kind: PartitionKind::Meta,
+            partition: both[0].partition_id,
+            task: Task::Relay,
+            phase: Phase::Repairing,
+            to: world.state.peer(PartitionKind::Meta, &to).unwrap(),
+            ..Move::default()
+        });
+        assert_eq!(has_room(&world), [true, false]);
+    }
+}
