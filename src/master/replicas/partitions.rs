@@ -337,6 +337,7 @@ async fn commit_intents(
             if !all.iter().flat_map(|chosen| &chosen.peers).all(known) {
                 return Err(ApiError::internal("a selected node has left the cluster"));
             }
+            txn.volume(volume.id).ok_or(errors::VOL_NOT_EXISTS)?;
             make_room(master, state, txn, None)?;
             let intend = |chosen: &Chosen| {
                 let id = PartitionId(txn.alloc(counter));
