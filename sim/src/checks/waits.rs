@@ -78,7 +78,9 @@ fn truth(ground: &Ground<'_>, work: &Work, reason: &Reason) -> Truth {
         NextTarget { .. } | LateCopy | MemberDisputed { .. } => Truth::Timer(30),
         NewMasterLeader | Flush { .. } | SourceDown { .. } => Truth::Timer(60),
         LateReopening | LatePacket => Truth::Timer(120),
-        ViewsLackTarget { .. } | ViewsHaveTarget { .. } => Truth::Timer(130),
+        ViewsLackTarget { .. } | ViewsHaveTarget { .. } => {
+            Truth::Timer(130 + dated_ahead(ground, key).min(130))
+        }
         Backoff { .. } => Truth::Timer(300),
         NodeMayReturn { .. } => Truth::Timer(wait + 60),
         // A wall clock that was set back can double these.
@@ -147,6 +149,13 @@ fn truth(ground: &Ground<'_>, work: &Work, reason: &Reason) -> Truth {
         _ if reason.awaits() == Awaits::Time => unless(is_blocked(ground, work), OUTDATED_FOR),
         _ => Truth::Behind,
     }
+}
+
+/// By how many seconds a wall clock that was ahead has dated a partition's moves into the future.
+fn dated_ahead(ground: &Ground<'_>, key: PartitionKey) -> u64 {
+    let past = ground.state.past_moves.values().filter(|it| (it.kind, it.partition) == key);
+    let dates = past.map(|it| it.ended).chain(ground.state.moves.get(&key).map(|it| it.since));
+    dates.max().and_then(|at| (at - ground.wall).try_into().ok()).unwrap_or(0)
 }
 
 fn has_surplus(ground: &Ground<'_>, key @ (kind, id): PartitionKey) -> bool {

@@ -237,11 +237,21 @@ impl Run {
         let verdict = match self.judge().await {
             Err(verdict) => verdict,
             Ok(()) => {
+                // If nodes refuse or crash all the time, no working master completes a creation.
+                let nodes_fail =
+                    self.options.faults.iter().any(|it| matches!(it.fault, Fault::Mishap { .. }));
+                let is_served = |it: &&Event| {
+                    it.is_done()
+                        || (nodes_fail
+                            && self.options.profile != Profile::Survivable
+                            && matches!(it.outcome, Outcome::Failed(_)))
+                };
                 let writes = self
                     .history
                     .all()
                     .iter()
-                    .filter(|event| event.is_done() && event.op.is_write())
+                    .filter(is_served)
+                    .filter(|it| it.op.is_write())
                     .count();
                 if writes < self.options.writes_min {
                     Verdict::Quiet
