@@ -41,6 +41,12 @@ pub fn next(state: &State, tally: &Tally, node: &DataNode, given_up: bool) -> Op
         DecommissionStatus::SUCCESS if node.to_be_offline && holds_data(state, &node.addr) => {
             Some(Step::Finish(DecommissionStatus::FAIL))
         }
+        // A disk's drain fails while another drain moves one of its partitions, and resumes after that.
+        DecommissionStatus::FAIL if node.to_be_offline && !holds_data(state, &node.addr) => {
+            outcome(state, tally, node)
+                .filter(|it| *it == DecommissionStatus::SUCCESS)
+                .map(Step::Finish)
+        }
         // A node that went back into service stays, even if it is emptied later.
         DecommissionStatus::SUCCESS if node.to_be_offline => {
             is_empty(state, node, given_up).then_some(Step::Remove)

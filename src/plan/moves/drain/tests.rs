@@ -91,6 +91,25 @@ fn a_node_queues_its_used_disks_and_disables_all() {
 }
 
 #[test]
+fn a_failed_drain_succeeds_once_its_node_is_empty_unless_it_was_cancelled() {
+    let mut cluster = Cluster::new();
+    cluster.drain_node(NodeDecommission::default()).unwrap();
+    let running = cluster.node();
+    cluster.commit(|txn| node::finish(txn, &running, Status::FAIL, WALL));
+    for path in ["/a", "/b"] {
+        let disk = cluster.disk(path);
+        cluster.commit(|txn| disk::set_status(txn, &disk, Status::SUCCESS, WALL));
+    }
+    for dp in cluster.0.data_partitions.clone().values() {
+        assert_eq!(cluster.next(), None);
+        cluster.commit(|txn| txn.remove(&**dp));
+    }
+    assert_eq!(cluster.next(), Some(node::Step::Finish(Status::SUCCESS)));
+    cluster.commit(|txn| node::cancel(txn, &source())).unwrap();
+    assert_eq!(cluster.next(), None);
+}
+
+#[test]
 fn a_count_is_spent_disk_by_disk() {
     let mut cluster = Cluster::new();
     cluster.drain_node(NodeDecommission { count: 1, ..Default::default() }).unwrap();
