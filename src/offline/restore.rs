@@ -145,7 +145,10 @@ fn rested(place: &Key, value: Vec<u8>) -> Option<Vec<u8>> {
             (it.outages, it.passes, it.pending) = Default::default();
         })),
         Key::DataNode(..) => Some(changed(place, value, |node: &mut DataNode| {
-            if is_under_way(node.decommission_status) {
+            // A failed drain may still remove its node.
+            let may_resume =
+                node.decommission_status == DecommissionStatus::FAIL && node.to_be_offline;
+            if is_under_way(node.decommission_status) || may_resume {
                 node.decommission_status = DecommissionStatus::INITIAL;
                 node.to_be_offline = false;
             }
@@ -173,6 +176,19 @@ mod tests {
 
     fn pair(record: impl Record) -> (Vec<u8>, Vec<u8>) {
         (record.key().into_bytes(), record.encode())
+    }
+
+    #[test]
+    fn a_failed_drain_does_not_resume() {
+        let decommission_status = DecommissionStatus::FAIL;
+        let failed = DataNode {
+            addr: "a:1".into(),
+            decommission_status,
+            to_be_offline: true,
+            ..DataNode::default()
+        };
+        let kept = DataNode { addr: "a:1".into(), ..DataNode::default() };
+        assert_eq!(at_rest(&Pairs::from([pair(failed)])).unwrap(), Pairs::from([pair(kept)]));
     }
 
     #[test]

@@ -43,9 +43,11 @@ pub fn next(state: &State, tally: &Tally, node: &DataNode, given_up: bool) -> Op
         }
         // A disk's drain fails while another drain moves one of its partitions, and resumes after that.
         DecommissionStatus::FAIL if node.to_be_offline && !holds_data(state, &node.addr) => {
-            outcome(state, tally, node)
-                .filter(|it| *it == DecommissionStatus::SUCCESS)
-                .map(Step::Finish)
+            // An operator who has enabled a disk again wants to keep the node.
+            let is_closed =
+                node.decommission_disk_list.iter().all(|it| node.decommissioned_disks.contains(it));
+            let has_succeeded = outcome(state, tally, node) == Some(DecommissionStatus::SUCCESS);
+            (is_closed && has_succeeded).then_some(Step::Finish(DecommissionStatus::SUCCESS))
         }
         // A node that went back into service stays, even if it is emptied later.
         DecommissionStatus::SUCCESS if node.to_be_offline => {

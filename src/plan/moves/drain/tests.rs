@@ -105,6 +105,12 @@ fn a_failed_drain_succeeds_once_its_node_is_empty_unless_it_was_cancelled() {
         cluster.commit(|txn| txn.remove(&**dp));
     }
     assert_eq!(cluster.next(), Some(node::Step::Finish(Status::SUCCESS)));
+    let failed = cluster.node();
+    cluster.commit(|txn| {
+        txn.put(DataNode { decommissioned_disks: paths(&["/a"]).into(), ..failed.clone() })
+    });
+    assert_eq!(cluster.next(), None, "a disk was undrained");
+    cluster.commit(|txn| txn.put(failed));
     cluster.commit(|txn| node::cancel(txn, &source())).unwrap();
     assert_eq!(cluster.next(), None);
 }
