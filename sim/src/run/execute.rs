@@ -238,14 +238,14 @@ impl Run {
             Err(verdict) => verdict,
             Ok(()) => {
                 // If nodes refuse or crash all the time, no working master completes a creation.
-                let nodes_fail =
-                    self.options.faults.iter().any(|it| matches!(it.fault, Fault::Mishap { .. }));
-                let is_served = |it: &&Event| {
-                    it.is_done()
-                        || (nodes_fail
-                            && self.options.profile != Profile::Survivable
-                            && matches!(it.outcome, Outcome::Failed(_)))
-                };
+                let nodes_fail = self.options.profile != Profile::Survivable
+                    && self
+                        .options
+                        .faults
+                        .iter()
+                        .any(|it| matches!(it.fault, Fault::Mishap { .. }));
+                let is_served =
+                    |it: &&Event| it.is_done() || (nodes_fail && it.has_failed_at_nodes());
                 let writes = self
                     .history
                     .all()

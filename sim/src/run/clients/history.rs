@@ -178,6 +178,12 @@ impl Event {
         matches!(self.outcome, Outcome::Done(_))
     }
 
+    /// The master has recorded a volume, but the nodes have not created its first partitions.
+    pub fn has_failed_at_nodes(&self) -> bool {
+        let steps = ["initMetaPartitions failed", "initDataPartitionsForCreateVol"];
+        matches!(&self.outcome, Outcome::Failed(text) if steps.iter().any(|it| text.contains(it)))
+    }
+
     /// It may have been done, or may still be.
     pub fn is_unknown(&self) -> bool {
         matches!(self.outcome, Outcome::Pending | Outcome::Unknown(_) | Outcome::Failed(_))
