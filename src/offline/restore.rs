@@ -10,7 +10,7 @@ use crate::env::View;
 use crate::model::key;
 use crate::model::{
     Autopilot, Counter, DataNode, DataPartition, DecommissionDisk, DecommissionStatus, Key, Record,
-    RestoreReplica, Restored,
+    RestoreReplica, Restored, Survey,
 };
 use crate::offline::import::ImportError;
 use std::collections::BTreeMap;
@@ -34,8 +34,19 @@ pub fn restored(source: &dyn View, made: i64) -> Result<Pairs, ImportError> {
         ..Restored::default()
     };
     pairs.insert(mark.key().into(), mark.encode());
+    // Without this, a gap between inode ranges that was forced would look like that of a cleanup.
+    if has_gaps(source)? {
+        let survey = Survey { has_gaps: true, ..Survey::default() };
+        pairs.insert(survey.key().into(), survey.encode());
+    }
     leave_ids_out(&mut pairs);
     Ok(pairs)
+}
+
+/// An earlier restore has left nodes or partitions out of these records.
+fn has_gaps(source: &dyn View) -> Result<bool, ImportError> {
+    let stored = source.get(Key::Survey.to_string().as_bytes())?;
+    Ok(stored.and_then(|it| Survey::decode(&Key::Survey, &it).ok()).is_some_and(|it| it.has_gaps))
 }
 
 fn last(pairs: &Pairs, counter: Counter) -> u64 {
@@ -176,6 +187,16 @@ mod tests {
 
     fn pair(record: impl Record) -> (Vec<u8>, Vec<u8>) {
         (record.key().into_bytes(), record.encode())
+    }
+
+    #[test]
+    fn a_second_restore_keeps_the_gaps_of_the_first() {
+        for has_gaps in [false, true] {
+            let before = Survey { has_gaps, surveyed: ["a:1".into()].into(), ..Survey::default() };
+            let (key, kept) = pair(Survey { has_gaps, ..Survey::default() });
+            let after = restored(&Pairs::from([pair(before)]), 0).unwrap();
+            assert_eq!(after.get(&key), has_gaps.then_some(&kept));
+        }
     }
 
     #[test]
