@@ -20,6 +20,7 @@ pub mod deletions;
 pub mod diagnosis;
 pub mod diff;
 pub mod digests;
+pub mod drains;
 pub mod durable;
 pub mod envelope;
 pub mod exemptions;

@@ -2,16 +2,16 @@
 //!
 //! Invariant: progress is counted from the partitions' records, never kept.
 
-use super::precedence::{is_stalled, Displaced, Rank};
+use super::precedence::{is_stalled, Displaced};
 use crate::ids::PartitionId;
 use crate::liveness::Liveness;
 use crate::model::{
-    DataNode, DataPartition, DecommissionDisk, DecommissionStatus, DecommissionType,
-    IgnoredPartition, PartitionKind,
+    DataNode, DataPartition, DecommissionDisk, DecommissionStatus, DecommissionType, PartitionKind,
 };
+use crate::mutants::mutant;
 use crate::reports::Reports;
 use crate::state::State;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// An emptied data node that is silent for this long is removed, although it has not confirmed the
@@ -25,8 +25,6 @@ pub type DiskKey = (String, String);
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Tally {
     counts: BTreeMap<(String, String, u64), Count>,
-    /// Partitions that a drain has skipped, and that no other operator's move occupies.
-    retried: BTreeSet<PartitionId>,
 }
 
 /// Partitions that have not left yet.
@@ -59,13 +57,6 @@ impl Tally {
             count.left += 1;
             count.paused += usize::from(it.is_paused);
         }
-        let skipped =
-            state.decommission_disks.values().flat_map(|it| it.ignore_decommission_dps.iter());
-        let is_retried = |id: &PartitionId| {
-            let mv = state.moves.get(&(PartitionKind::Data, *id));
-            mv.is_none_or(|mv| Rank::of_move(mv) != Rank::Operator)
-        };
-        tally.retried = skipped.map(|it| it.partition_id).filter(is_retried).collect();
         tally
     }
 
@@ -90,10 +81,11 @@ pub fn standing(tally: &Tally, disk: &DecommissionDisk) -> DecommissionStatus {
         return status;
     }
     let count = tally.count(disk);
-    let aside = disk.ignore_decommission_dps.len() + disk.residual_decommission_dps.len();
-    let is_retried = |it: &&IgnoredPartition| tally.retried.contains(&it.partition_id);
-    let retried = disk.ignore_decommission_dps.iter().filter(is_retried).count();
-    let (left, failed) = (count.left + aside, count.failed + aside - retried);
+    let (skipped, residual) =
+        (disk.ignore_decommission_dps.len(), disk.residual_decommission_dps.len());
+    let (left, failed) = (count.left + residual + skipped, count.failed + residual);
+    // Partitions that were skipped for another move are retried. v3.5.3 fails them.
+    let failed = failed + skipped * usize::from(mutant!("a drain fails behind another move"));
     match left {
         0 => DecommissionStatus::SUCCESS,
         _ if failed > 0 && failed >= left - count.paused => DecommissionStatus::FAIL,
@@ -110,8 +102,17 @@ pub fn on_disk<'a>(
     state.data_partitions_on(addr).filter(move |dp| dp.disk_on(addr) == Some(disk))
 }
 
-/// Partitions that have to leave a disk: those with a replica there and those that are leaving
-/// already. A disk that was paused moves only the latter. The first `limit`, unless that is 0.
+/// The partitions that the drain has skipped, and that still have a replica on the disk.
+pub(super) fn skipped_on(state: &State, disk: &DecommissionDisk) -> Vec<PartitionId> {
+    let is_there = |id: &PartitionId| {
+        let dp = state.data_partitions.get(id);
+        dp.is_some_and(|dp| dp.disk_on(&disk.src_addr) == Some(&disk.disk_path))
+    };
+    disk.ignore_decommission_dps.iter().map(|it| it.partition_id).filter(is_there).collect()
+}
+
+/// Partitions that have to leave a disk: those with a replica there, and those that are leaving already or
+/// were skipped. A disk that was paused moves only the latter. The first `limit`, unless that is 0.
 pub fn leavers(state: &State, disk: &DecommissionDisk) -> Vec<PartitionId> {
     let (addr, path) = (&disk.src_addr, &disk.disk_path);
     let of_disk = |dp: &&std::sync::Arc<DataPartition>| dp.decommission_src_disk_path == *path;
@@ -119,6 +120,7 @@ pub fn leavers(state: &State, disk: &DecommissionDisk) -> Vec<PartitionId> {
         state.data_partitions_leaving(addr).filter(of_disk).map(|dp| dp.partition_id).collect();
     let displaced = Displaced::all(state).filter(|(_, it)| it.is_of(disk));
     ids.extend(displaced.map(|(first, _)| first.partition));
+    ids.extend(skipped_on(state, disk));
     ids.sort_unstable();
     ids.dedup();
     if disk.decommission_dp_total >= 0 {
@@ -179,8 +181,7 @@ pub fn to_start_beside(
 /// The drain has moves, and none of them can progress. It holds no slot then.
 #[doc(hidden)]
 pub fn is_stuck(state: &State, disk: &DecommissionDisk) -> bool {
-    let skipped = disk.ignore_decommission_dps.iter().map(|it| it.partition_id);
-    let ids = leavers(state, disk).into_iter().chain(skipped);
+    let ids = leavers(state, disk).into_iter();
     let mut moves = ids.filter_map(|id| state.moves.get(&(PartitionKind::Data, id))).peekable();
     moves.peek().is_some() && moves.all(|mv| mv.from != disk.src_addr || is_stalled(state, mv))
 }

@@ -3,7 +3,7 @@
 use crate::checks::diff::{changes, new, written};
 use crate::checks::ids::{Ids, Space};
 use crate::checks::transitions::{self, Shape};
-use crate::checks::{blame, first_host, replies, Violation};
+use crate::checks::{blame, drains, first_host, replies, Violation};
 use crate::nodes::{Fleet, Kind};
 use cfs_master::model::{DataPartition, MetaPartition, PartitionKind, Volume};
 use cfs_master::state::State;
@@ -71,8 +71,11 @@ pub fn look_at_ids(ids: &mut Ids, last: &State, state: &State) -> Result<(), Vio
     Ok(())
 }
 
-/// G5: each change of a record since the last look.
+/// G5 and G15: each change of a record since the last look.
 pub fn look_at_changes(last: &State, state: &State) -> Result<(), Violation> {
+    for (_, old, new) in changes(&last.decommission_disks, &state.decommission_disks) {
+        old.zip(new).map_or(Ok(()), |(old, new)| drains::check(old, new))?;
+    }
     judge(&last.volumes, &state.volumes, |id| id.0, volume_shape)?;
     judge(&last.meta_partitions, &state.meta_partitions, |id| id.0, meta_shape)?;
     judge(&last.data_partitions, &state.data_partitions, |id| id.0, data_shape)

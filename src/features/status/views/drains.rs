@@ -5,7 +5,6 @@ use crate::ids::PartitionId;
 use crate::model::{DataNode, DecommissionDisk, DecommissionStatus, Ending, PartitionKind};
 use crate::plan::cluster::Cluster;
 use crate::plan::moves::disks::{has_failed, is_stuck, leavers};
-use crate::plan::moves::drain::disk;
 use crate::plan::moves::drain::node::has_rest;
 use crate::plan::moves::origin::Origin;
 use crate::plan::moves::precedence::is_stalled;
@@ -14,7 +13,6 @@ use crate::plan::waits::Reason;
 use crate::state::State;
 use crate::view::deletion::encoded;
 use crate::view::units::count;
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The drains that run or need an operator. A disk that is part of its node's drain is not listed.
@@ -120,10 +118,7 @@ pub(super) fn of_disk(cluster: &Cluster<'_>, disk: &DecommissionDisk) -> Work {
 fn left_on(state: &State, disk: &DecommissionDisk) -> Vec<PartitionId> {
     match disk.decommission_status {
         DecommissionStatus::SUCCESS | DecommissionStatus::CANCEL => Vec::new(),
-        _ => {
-            let all = leavers(state, disk).into_iter().chain(disk::skipped(state, disk));
-            all.collect::<BTreeSet<_>>().into_iter().collect()
-        }
+        _ => leavers(state, disk),
     }
 }
 

@@ -7,7 +7,7 @@ use crate::model::{
     DataNode, DataPartition, DecommissionDisk, DecommissionStatus, DecommissionType,
     IgnoredPartition, Key, Record, NEVER,
 };
-use crate::moves::disks::{on_disk, standing, Tally};
+use crate::moves::disks::{on_disk, skipped_on, standing, Tally};
 use crate::moves::mark::DecommissionRequest;
 use crate::moves::ROLLBACKS_MAX;
 use crate::state::{State, Txn};
@@ -96,9 +96,9 @@ pub fn queue(txn: &mut Txn, request: &DiskDecommission, wall_secs: i64) -> Resul
     record.disk_disable = request.disable;
     record.decommission_weight = request.weight;
     record.verifies_bytes = request.verifies_bytes || (record.verifies_bytes && resumes);
-    record.ignore_decommission_dps = Vec::new().into();
     record.residual_decommission_dps = Vec::new().into();
     if !resumes {
+        record.ignore_decommission_dps = Vec::new().into();
         record.decommission_dp_total = -1;
         record.decommission_limit = request.count.max(0);
         record.decommission_raft_force = request.raft_force;
@@ -211,11 +211,7 @@ pub fn forget(txn: &mut Txn, disk: &DecommissionDisk) {
 
 /// The skipped partitions that still have a replica on the disk.
 pub fn skipped(state: &State, disk: &DecommissionDisk) -> Vec<PartitionId> {
-    let is_there = |id: &PartitionId| {
-        let dp = state.data_partitions.get(id);
-        dp.is_some_and(|dp| dp.disk_on(&disk.src_addr) == Some(&disk.disk_path))
-    };
-    disk.ignore_decommission_dps.iter().map(|it| it.partition_id).filter(is_there).collect()
+    skipped_on(state, disk)
 }
 
 /// Records which partitions are still skipped after [`Step::RetrySkipped`].

@@ -41,7 +41,7 @@ pub fn next(state: &State, tally: &Tally, node: &DataNode, given_up: bool) -> Op
         DecommissionStatus::SUCCESS if node.to_be_offline && holds_data(state, &node.addr) => {
             Some(Step::Finish(DecommissionStatus::FAIL))
         }
-        // A disk's drain fails while another drain moves one of its partitions, and resumes after that.
+        // As in v3.5.3, a failed drain succeeds once an operator has moved the rest.
         DecommissionStatus::FAIL if node.to_be_offline && !holds_data(state, &node.addr) => {
             // An operator who has enabled a disk again wants to keep the node.
             let is_closed =

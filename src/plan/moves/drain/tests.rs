@@ -9,9 +9,9 @@ use crate::ids::{Index, PartitionId};
 use crate::model::CreateIntent;
 use crate::model::{
     ClusterValue, DataNode, DataPartition, DecommissionDisk, DecommissionStatus as Status,
-    MediaType, ReplicaDisk,
+    IgnoredPartition, MediaType, ReplicaDisk,
 };
-use crate::moves::disks::Tally;
+use crate::moves::disks::{leavers, Tally};
 use crate::state::{Outcome, State, Txn};
 use crate::wire::reply::ApiError;
 use crate::wire::report::BadDiskStat;
@@ -113,6 +113,20 @@ fn a_failed_drain_succeeds_once_its_node_is_empty_unless_it_was_cancelled() {
     cluster.commit(|txn| txn.put(failed));
     cluster.commit(|txn| node::cancel(txn, &source())).unwrap();
     assert_eq!(cluster.next(), None);
+}
+
+#[test]
+fn a_skipped_partition_is_awaited_also_after_a_pause() {
+    let mut cluster = Cluster::new();
+    cluster.drain_disk("/b").unwrap();
+    let skipped = [IgnoredPartition { partition_id: PartitionId(3), ..Default::default() }];
+    let marked = cluster.disk("/b");
+    cluster.commit(|txn| disk::start(txn, &marked, 1, &skipped, WALL));
+    let step = disk::next(&cluster.0, &Tally::of(&cluster.0), &cluster.disk("/b"), WALL);
+    assert_eq!(step, Some(disk::Step::RetrySkipped));
+    cluster.stop_disk("/b", Status::PAUSE);
+    cluster.drain_disk("/b").unwrap();
+    assert_eq!(leavers(&cluster.0, &cluster.disk("/b")), [PartitionId(3)]);
 }
 
 #[test]
