@@ -8,6 +8,7 @@
 use crate::ids::PartitionId;
 use crate::model::record::Extension;
 use crate::model::{DataPartition, Ending, PartitionKind, PastMove};
+use crate::mutants::mutant;
 use crate::state::State;
 use rangemap::RangeSet;
 use serde::{Deserialize, Serialize};
@@ -28,9 +29,16 @@ pub struct Restart {
     pub nodes: BTreeSet<String>,
     /// False: nothing is known of their past, because no master has recorded their starts.
     pub is_observed: bool,
+    /// Those of the nodes that were only unreachable. If one turns out to have restarted, that is a new entry.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub unreachable: BTreeSet<String>,
 }
 
 impl Restart {
+    fn has_restarted(&self, host: &str) -> bool {
+        self.nodes.contains(host) && !self.unreachable.contains(host)
+    }
+
     fn count(&self, dp: &DataPartition) -> usize {
         dp.hosts.iter().filter(|host| self.nodes.contains(*host)).count()
     }
@@ -86,6 +94,7 @@ impl Owed {
             let oldest = self.restarts.remove(0);
             self.restarts[0].nodes.extend(oldest.nodes);
             self.restarts[0].is_observed |= oldest.is_observed;
+            self.restarts[0].unreachable.clear();
         }
         self.limit_ranges();
     }
@@ -110,6 +119,9 @@ pub struct Overdue {
     last_restart: u64,
     /// The numbers of the past moves that have been looked at.
     moves: RangeSet<u64>,
+    /// Nodes that were unreachable during a restart, and have not reported since.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    away: BTreeSet<String>,
     /// When the last finished run over the whole cluster started, unix seconds.
     pub covered: i64,
 }
@@ -130,8 +142,11 @@ impl Overdue {
     /// The nodes' partitions with ids up to `last` become due.
     pub fn add_restart(&mut self, restart: Restart, last: PartitionId, wall_secs: i64) {
         let is_included = |old: &Restart| {
-            old.is_observed == restart.is_observed && old.nodes.is_subset(&restart.nodes)
+            old.is_observed == restart.is_observed
+                && old.nodes.is_subset(&restart.nodes)
+                && !restart.unreachable.iter().any(|it| old.has_restarted(it))
         };
+        self.away.extend(restart.unreachable.iter().cloned());
         let (included, others): (Vec<_>, _) = std::mem::take(&mut self.scrubs)
             .into_iter()
             .partition(|it| it.number > 0 && it.restarts.iter().all(is_included));
@@ -149,6 +164,11 @@ impl Overdue {
             Some(newest) => newest.merge(new),
             None => self.scrubs.push(new),
         }
+    }
+
+    /// Forgets the nodes that are no longer away. Their restarts, if any, must have been added.
+    pub fn retain_away(&mut self, is_away: impl FnMut(&String) -> bool) {
+        self.away.retain(is_away);
     }
 
     /// A run has left this partition out.
@@ -240,20 +260,28 @@ impl Overdue {
         self.joint_restarts(dp).any(|it| it.is_observed)
     }
 
-    /// The host may have lost overwrites of the partition.
+    /// The host may have lost overwrites of the partition. One that has returned with the same process has not.
     pub fn has_restarted(&self, id: PartitionId, host: &str) -> bool {
-        self.restarts(id).any(|it| it.is_observed && it.nodes.contains(host))
+        let is_away = self.away.contains(host) || mutant!("an unreachable node has restarted");
+        let mut seen = self.restarts(id).filter(|it| it.is_observed);
+        seen.any(|it| it.has_restarted(host) || (is_away && it.nodes.contains(host)))
     }
 
     pub fn has_restarted_host(&self, dp: &DataPartition) -> bool {
         dp.hosts.iter().any(|host| self.has_restarted(dp.partition_id, host))
     }
 
-    /// All hosts but this one and `new` were seen to go down together, so it alone may have an overwrite.
-    pub fn may_be_only_right(&self, dp: &DataPartition, addr: &str, new: &str) -> bool {
-        let others = || dp.hosts.iter().filter(|host| *host != addr && *host != new);
+    /// All hosts but this one and `new` were seen to go down together.
+    pub fn were_others_down(&self, dp: &DataPartition, addr: &str, new: &str) -> bool {
+        let others = || others(dp, addr, new);
         let has_all = |it: &Restart| it.is_observed && others().all(|host| it.nodes.contains(host));
         others().next().is_some() && self.restarts(dp.partition_id).any(has_all)
+    }
+
+    /// All other hosts were down together and may have restarted, so this one alone may have an overwrite.
+    pub fn may_be_only_right(&self, dp: &DataPartition, addr: &str) -> bool {
+        self.were_others_down(dp, addr, "")
+            && others(dp, addr, "").all(|host| self.has_restarted(dp.partition_id, host))
     }
 
     /// The first partitions that are due and have no findings.
@@ -281,6 +309,14 @@ impl Overdue {
     }
 }
 
+fn others<'a>(
+    dp: &'a DataPartition,
+    addr: &'a str,
+    new: &'a str,
+) -> impl Iterator<Item = &'a String> {
+    dp.hosts.iter().filter(move |host| *host != addr && *host != new)
+}
+
 /// The move has left a new data replica. One that failed after its verification has kept it.
 pub fn has_copied(past: &PastMove) -> bool {
     past.kind == PartitionKind::Data
@@ -294,7 +330,11 @@ mod tests {
     use crate::world::{data_addr, World};
 
     fn restart(nodes: &[u64]) -> Restart {
-        Restart { nodes: nodes.iter().map(|n| data_addr(1, *n)).collect(), is_observed: true }
+        Restart {
+            nodes: nodes.iter().map(|n| data_addr(1, *n)).collect(),
+            is_observed: true,
+            ..Restart::default()
+        }
     }
 
     fn partition() -> (World, DataPartition) {

@@ -130,6 +130,9 @@ fn truth(ground: &Ground<'_>, work: &Work, reason: &Reason) -> Truth {
             self::Obstacle::NoQuorum => given(
                 lacks_another() || ground.hosts(key, &[node]).len() < 2 || !ground.has_leader(key),
             ),
+            self::Obstacle::NoHealthyCopy => {
+                given(is_damaged || lacks_another() || ground.hosts(key, &[node]).len() < 2)
+            }
             self::Obstacle::NotWhole => given(
                 lacks_another() || ground.hosts(key, &[node]).len() > 1 && has_surplus(ground, key),
             ),

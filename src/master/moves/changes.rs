@@ -192,12 +192,12 @@ pub(crate) fn make(
 }
 
 /// The old data replica may be better than it seems, so its node is to keep a backup: the master has
-/// taken it for damaged, or the other hosts have restarted since their last scrub.
+/// taken it for damaged, or the other hosts were down together since their last scrub.
 fn is_in_doubt(state: &State, mv: &Move) -> bool {
     let dp = state.data_partitions.get(&mv.partition).filter(|_| mv.kind == PartitionKind::Data);
     dp.is_some_and(|dp| {
         (mv.verifies_bytes && Rank::of_move(mv) == Rank::Heal)
-            || Overdue::of(state).may_be_only_right(dp, &mv.from, &mv.to.addr)
+            || Overdue::of(state).were_others_down(dp, &mv.from, &mv.to.addr)
     })
 }
 

@@ -106,7 +106,7 @@ impl Planner<'_> {
         dp.map_or((false, false), |dp| {
             (
                 may_hold_only_version(state, dp, addr),
-                self.layout.overdue.may_be_only_right(dp, addr, ""),
+                self.layout.overdue.may_be_only_right(dp, addr),
             )
         })
     }
@@ -130,10 +130,13 @@ impl Planner<'_> {
         let (live, hosts) =
             (part.replicas.iter().filter(|it| it.is_live).count(), part.replicas.len());
         let (is_disputed, is_unchecked) = self.may_be_only_right(part, faulty);
-        let is_forced = self.may_force(part, faulty) && !is_unchecked;
+        let is_forced = self.may_force(part, faulty);
         if (live * 2 <= hosts || (part.leader().is_none() && !self.is_preview)) && !is_forced {
             Err(Obstacle::NoQuorum)
-        } else if is_disputed || !part.replicas.iter().any(Replica::is_readable) {
+        } else if is_disputed
+            || (is_forced && is_unchecked)
+            || !part.replicas.iter().any(Replica::is_readable)
+        {
             Err(Obstacle::NoHealthyCopy)
         } else if (faulty.is_live && live < hosts)
             || (hosts > part.count && part.healthy() < part.count)

@@ -135,7 +135,7 @@ impl Loads {
     /// that out. An operator's move waits for a limited time.
     fn awaits_scrub(&mut self, cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move) -> bool {
         let overdue = self.overdue.get_or_insert_with(|| Overdue::of(cluster.state));
-        overdue.may_be_only_right(dp, &mv.from, "")
+        overdue.may_be_only_right(dp, &mv.from)
             && live_hosts(cluster, dp).len() == dp.hosts.len()
             && mark::bad_hosts(cluster.reports, dp).is_empty()
             && !mv.raft_force

@@ -16,6 +16,7 @@ use crate::run::writer::Writer;
 use crate::tally;
 use crate::world::entropy::Stream;
 use crate::world::trace::What;
+use crate::world::HostId;
 use crate::world::{Crash, World};
 use ::http::Method;
 use cfs_master::env::Env;
@@ -297,6 +298,10 @@ impl Desk {
 
     pub fn start(&self, addr: &str) {
         self.cluster.start_node(self.position(addr));
+    }
+
+    pub fn host_of(&self, addr: &str) -> HostId {
+        self.cluster.nodes()[self.position(addr)].0
     }
 
     fn position(&self, addr: &str) -> usize {

@@ -75,7 +75,17 @@ impl Desk {
             return Ok(());
         }
         let (id, hosts) = self.own_partition(OWN, 2).await?;
-        let dead = self.stream.pick(&hosts).clone();
+        let first = self.stream.below(2) as usize;
+        let (dead, survivor) = (hosts[first].clone(), &hosts[1 - first]);
+        if self.stream.chance(500) {
+            // The survivor is unreachable while the other restarts, but loses nothing.
+            let host = self.host_of(survivor);
+            self.cluster.world().pause(host);
+            self.stop(&dead);
+            self.start(&dead);
+            self.pass(DOWN_AFTER + REPORTED_WITHIN).await?;
+            self.cluster.world().resume(host);
+        }
         self.stop(&dead);
         self.pass(DOWN_AFTER).await?;
         self.pilot("set?duty=heal&mode=on").await?;

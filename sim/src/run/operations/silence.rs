@@ -59,9 +59,7 @@ impl Desk {
     /// The node accepts connections, and never responds.
     async fn freeze_meta_node(&mut self) -> Judged {
         let addr = self.any_host(Kind::Meta).addr;
-        let host =
-            self.cluster.nodes().iter().find(|it| it.1 == addr).expect("a node of the run").0;
-        self.cluster.world().pause(host);
+        self.cluster.world().pause(self.host_of(&addr));
         self.health_has("NODE_FROZEN", 1).await?;
         self.stop(&addr);
         self.health_has("NODE_FROZEN", 0).await?;

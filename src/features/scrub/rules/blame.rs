@@ -135,8 +135,11 @@ mod tests {
         let groups: &[_] = &groups.iter().map(|group| nodes(group)).collect::<Vec<_>>();
         let of = |&(n, stored, computed)| Crcs { host: data_addr(1, n), stored, computed };
         let crcs: &[_] = &crcs.iter().map(of).collect::<Vec<_>>();
-        let restarts =
-            &[Restart { nodes: nodes(restarted).into_iter().collect(), is_observed: true }];
+        let restarts = &[Restart {
+            nodes: nodes(restarted).into_iter().collect(),
+            is_observed: true,
+            ..Restart::default()
+        }];
         let Blame { nodes, certain } = of_difference(
             &world.state,
             dp,

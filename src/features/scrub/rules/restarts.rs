@@ -1,6 +1,7 @@
 //! Notices restarts of data nodes, and which nodes were down together.
 
 use crate::ids::PartitionId;
+use crate::limits::NODE_TIMEOUT;
 use crate::model::record::Extension;
 use crate::plan::cluster::Cluster;
 use crate::plan::overdue::{Overdue, Restart};
@@ -51,7 +52,11 @@ impl Watch {
             let nodes: BTreeSet<String> = addrs().filter(|it| holds(it)).cloned().collect();
             starts.times.extend(nodes.iter().map(|addr| (addr.clone(), 0)));
             if !nodes.is_empty() {
-                overdue.add_restart(Restart { nodes, is_observed: false }, last, cluster.wall_secs);
+                overdue.add_restart(
+                    Restart { nodes, ..Restart::default() },
+                    last,
+                    cluster.wall_secs,
+                );
             }
         }
         starts.times.retain(|addr, _| state.data_node_by_addr(addr).is_some());
@@ -73,13 +78,27 @@ impl Watch {
                 }
             }
         }
+        // A sign of life makes a node active too, but has no start time.
+        let has_reported = |addr: &str| {
+            cluster.data_node(addr).heard_at.is_some_and(|at| now <= at + NODE_TIMEOUT)
+        };
+        overdue.retain_away(|addr| holds(addr) && !has_reported(addr));
         if starts.recent.is_empty() {
             return starts.down.clear();
         }
+        // A node that fails again within the window is news again.
+        starts.down.retain(|addr| down.contains(addr));
         let is_news = has_restart || !down.is_subset(&starts.down);
         if let Some(last) = last_partition(cluster).filter(|_| is_news) {
             let nodes = starts.recent.union(&down).cloned().collect();
-            overdue.add_restart(Restart { nodes, is_observed: true }, last, cluster.wall_secs);
+            // Without a recorded start, a node's return proves nothing.
+            let is_known = |addr: &&String| starts.times.get(*addr).is_some_and(|it| *it != 0);
+            let unreachable = down.difference(&starts.recent).filter(is_known).cloned().collect();
+            overdue.add_restart(
+                Restart { nodes, is_observed: true, unreachable },
+                last,
+                cluster.wall_secs,
+            );
             starts.down = down;
         }
     }
@@ -134,6 +153,40 @@ mod tests {
         assert!(Stage::new(false).after(30, &[2, 0, 1]));
         let mut later = Stage::new(false);
         assert!(!later.after(10, &[2, 1, 1]) && later.after(40, &[2, 0, 1]));
+    }
+
+    /// The third node alone may have an overwrite.
+    fn needs_third(stage: &Stage) -> bool {
+        stage.4.may_be_only_right(&stage.1, &data_addr(1, 3))
+    }
+
+    #[test]
+    fn a_node_that_returns_with_the_same_process_has_lost_nothing() {
+        let mut stage = Stage::new(false);
+        stage.after(30, &[2, 0, 1]);
+        assert!(needs_third(&stage));
+        stage.0.reports.data_node_mut(&data_addr(1, 2)).lived_at = Some(stage.0.now);
+        stage.after(1, &[2, 0, 1]);
+        assert!(needs_third(&stage), "it has not told its start time");
+        stage.after(10, &[2, 1, 1]);
+        assert!(!needs_third(&stage));
+        stage.after(30, &[2, 0, 1]);
+        assert!(needs_third(&stage), "it is away again");
+        // It applies the same overwrites when it returns, and may lose them later.
+        assert!(stage.after(100, &[2, 1, 1]) && !needs_third(&stage));
+        assert!(stage.after(10, &[2, 2, 1]) && needs_third(&stage));
+    }
+
+    #[test]
+    fn an_outage_hides_no_restart() {
+        let mut earlier = Stage::new(false);
+        earlier.after(10, &[1, 2, 1]);
+        earlier.after(100, &[2, 0, 1]);
+        earlier.after(10, &[2, 2, 1]);
+        let mut meanwhile = Stage::new(false);
+        meanwhile.after(30, &[2, 0, 1]);
+        meanwhile.after(200, &[2, 2, 1]);
+        assert!(needs_third(&earlier) && needs_third(&meanwhile));
     }
 
     #[test]
