@@ -53,3 +53,9 @@ pub use cfs_master_raft as raft;
 pub use cfs_master_state as state;
 pub use cfs_master_wire as wire;
 pub use offline::{import, rebuild, restore};
+
+/// What the daemon, the simulation and the tests need beyond the released items. It changes without notice.
+#[doc(hidden)]
+pub mod internal {
+    pub use cfs_master_base::quorum::Quorum;
+}

@@ -5,5 +5,6 @@ pub mod limits;
 pub mod log_targets;
 pub mod marks;
 pub mod mutants;
+pub mod quorum;
 #[doc(hidden)]
 pub mod spans;

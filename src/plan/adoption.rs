@@ -26,6 +26,7 @@ use crate::ids::{NodeId, PartitionId, VolumeId};
 use crate::limits::{GIB, NODE_LOADS_WITHIN};
 use crate::model::{PartitionKey, PartitionKind, Volume};
 use crate::mutants::mutant;
+use crate::quorum::Quorum;
 use crate::state::State;
 use crate::wire::peer::Peer;
 use ranges::Fit;
@@ -382,7 +383,9 @@ impl Making<'_> {
             }
             let mut group = seen.group.clone();
             // Most of its members lack it, so it elects no leader: `recover` makes it work again.
-            let is_remnant = seen.lacking(cluster, kind).count() * 2 >= group.members.len();
+            let is_remnant =
+                !Quorum::with_down(seen.lacking(cluster, kind).count(), group.members.len())
+                    .holds();
             let takes_any =
                 kind == PartitionKind::Data && (force || is_remnant) && !group.members.is_empty();
             if !seen.has_leader && (is_recorded || !takes_any) {

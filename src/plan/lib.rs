@@ -65,7 +65,7 @@ pub mod world;
 pub mod zone_check;
 
 // The lower layers, under the names that they have in every crate.
-use cfs_master_base::{ids, limits, mutants};
+use cfs_master_base::{ids, limits, mutants, quorum};
 use cfs_master_go as go;
 use cfs_master_model as model;
 use cfs_master_state as state;

@@ -3,6 +3,7 @@
 use super::cluster::Cluster;
 use super::partition::Partition;
 use crate::model::PartitionKind;
+use crate::quorum::Quorum;
 use std::cmp::Reverse;
 
 /// So many may fail at the same time, whichever they are.
@@ -39,7 +40,7 @@ impl Margins {
     /// Those of a partition of which so many replicas live.
     pub fn of<P: Partition>(cluster: &Cluster<'_>, partition: &P, live: usize) -> Self {
         let nodes = Margin {
-            working: live.saturating_sub(majority(partition)),
+            working: quorum(partition, live).spare().unwrap_or(0),
             whole: live.saturating_sub(1),
         };
         let mut zones: Vec<(&str, usize)> = Vec::with_capacity(partition.hosts().len());
@@ -73,7 +74,16 @@ impl Margins {
 
 /// Replicas without which the raft group of a partition stands still.
 pub fn majority<P: Partition>(partition: &P) -> usize {
-    partition.peers().len().max(partition.hosts().len()) / 2 + 1
+    Quorum::size(members(partition))
+}
+
+/// The raft group of a partition of which so many replicas are up.
+pub fn quorum<P: Partition>(partition: &P, up: usize) -> Quorum {
+    Quorum::new(up, members(partition))
+}
+
+fn members<P: Partition>(partition: &P) -> usize {
+    partition.peers().len().max(partition.hosts().len())
 }
 
 fn zone_of<'a>(cluster: &Cluster<'a>, kind: PartitionKind, host: &str) -> &'a str {

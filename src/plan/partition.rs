@@ -4,7 +4,7 @@
 
 use super::cluster::{Cluster, Moment};
 use super::life::Life;
-use super::margin::{majority, Margins};
+use super::margin::{quorum, Margins};
 use super::reports::{
     DataContents, DataTimes, MetaContents, MetaUsage, PartitionReports, Replica, Reports,
 };
@@ -436,7 +436,7 @@ impl Findings {
             self.without_leader.push(id);
         }
         let trouble = match living {
-            _ if living < majority(partition) => Some(Trouble::NoMajority),
+            _ if !quorum(partition, living).holds() => Some(Trouble::NoMajority),
             _ if is_leaderless => Some(Trouble::NoLeader),
             _ if copies < wanted => Some(Trouble::Short),
             _ => None,

@@ -3,6 +3,7 @@
 
 use crate::ids::MasterId;
 use crate::mutants::mutant;
+use cfs_master_base::quorum::Quorum;
 use std::collections::{BTreeMap, VecDeque};
 
 /// Own digests that a master keeps: those of other masters arrive a few messages late.
@@ -61,7 +62,7 @@ impl Agreement {
 
     /// The masters that differ from the majority of the voters, or this one. `None`: none is found.
     pub fn outvoted(&self, voters: usize) -> Option<Outvoted> {
-        let quorum = voters / 2 + 1;
+        let quorum = Quorum::size(voters);
         let differing: BTreeMap<MasterId, Digest> = self
             .others
             .iter()

@@ -10,6 +10,7 @@ use crate::ids::MasterId;
 use crate::limits;
 use crate::log_targets::ALWAYS;
 use crate::mutants::mutant;
+use cfs_master_base::quorum::Quorum;
 use std::sync::atomic::Ordering;
 
 impl<O: Clone + Send + Sync + 'static> Driver<O> {
@@ -106,7 +107,8 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
         let silent =
             |id: &&MasterId| **id != self.options.id && self.heard.get(id).is_none_or(silent_for);
         let silent: Vec<String> = voters.iter().filter(silent).map(ToString::to_string).collect();
-        let (secs, all, quorum) = (now.since(since).as_secs(), voters.len(), voters.len() / 2 + 1);
+        let (secs, all, quorum) =
+            (now.since(since).as_secs(), voters.len(), Quorum::size(voters.len()));
         let silent = if silent.is_empty() {
             "all are reachable".into()
         } else {

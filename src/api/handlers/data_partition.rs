@@ -30,6 +30,7 @@ use crate::wire::opcode::Opcode;
 use crate::wire::reply::{errors, ApiError};
 use crate::wire::request::RecoverDataReplicaMetaRequest;
 use crate::wire::task::Subject;
+use cfs_master_base::quorum::Quorum;
 use futures::future::join_all;
 use std::sync::Arc;
 
@@ -607,7 +608,7 @@ async fn without_replica(ctx: &Ctx, partition: &DataPartition) -> Result<Vec<Str
     let hosts = partition.hosts.iter().zip(answers);
     let missing: Vec<String> =
         hosts.filter(|(_, answer)| answer.is_err()).map(|(host, _)| host.clone()).collect();
-    if missing.len() * 2 < partition.hosts.len() {
+    if Quorum::with_down(missing.len(), partition.hosts.len()).holds() {
         return Ok(missing);
     }
     Err(ApiError::param(format!(

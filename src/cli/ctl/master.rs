@@ -6,6 +6,7 @@ use super::progress::{follow, Poll};
 use super::request::{bare, to};
 use super::{Ctl, Outcome};
 use cfs_master::features::status::views::Summary;
+use cfs_master::internal::Quorum;
 use cfs_master::view::masters::MasterView;
 use cfs_master::view::units::count;
 use cfs_master::wire::report::RaftStatus;
@@ -160,8 +161,8 @@ fn afterwards(all: &[MasterView], id: u64, added: usize) -> String {
     let others = all.iter().filter(|it| it.id != id && it.votes);
     let (up, voters) =
         (others.clone().filter(|it| it.active).count() + added, others.count() + added);
-    let margin = up
-        .checked_sub(voters / 2 + 1)
+    let margin = Quorum::new(up, voters)
+        .spare()
         .map_or("has no quorum".into(), |it| format!("tolerates {}", count(it, "failure")));
     format!("With {up} of {} up, the group then {margin}.", count(voters, "master"))
 }

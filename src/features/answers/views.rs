@@ -15,6 +15,7 @@ use crate::plan::overdue::Overdue;
 use crate::state::State;
 use crate::view::masters::MasterView;
 use crate::wire::reply::printable;
+use cfs_master_base::quorum::Quorum;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
@@ -108,7 +109,7 @@ impl HealthView {
             status,
             group_version: cluster.state.group_version(),
             masters: MayFail {
-                working: alive.saturating_sub(voters / 2 + 1),
+                working: Quorum::new(alive, voters).spare().unwrap_or(0),
                 whole: alive.saturating_sub(1),
             },
             data_nodes: within(data.nodes, count(PartitionKind::Data)),

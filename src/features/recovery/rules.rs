@@ -7,7 +7,7 @@ use crate::model::{
 use crate::plan::cluster::Cluster;
 use crate::plan::copies::unverified;
 use crate::plan::life::Life;
-use crate::plan::margin::majority;
+use crate::plan::margin::quorum;
 use crate::plan::moves::allowed::lacks_replica;
 use crate::plan::partition::{is_lost, is_reported, life, Partition};
 use crate::state::State;
@@ -92,7 +92,7 @@ fn look<P: Partition>(
     };
     let left = stay.iter().filter(lives).map(|host| (*host).clone()).collect();
     let broken = Broken { of, volume, lost: lost.into_iter().cloned().collect(), left };
-    (!broken.lost.is_empty()).then(|| (broken, stay.len() >= majority(partition)))
+    (!broken.lost.is_empty()).then(|| (broken, quorum(partition, stay.len()).holds()))
 }
 
 /// A host that may still have the last replica of a data partition: it is unreachable, but was not named as lost.

@@ -12,6 +12,7 @@ use crate::plan::moves::allowed::is_healthy;
 use crate::plan::moves::MoveChange;
 use crate::plan::partition::Partition;
 use crate::wire::reply::{errors, ApiError};
+use cfs_master_base::quorum::Quorum;
 
 /// Ends this move now.
 ///
@@ -74,5 +75,7 @@ fn replaced<'a>(cluster: &Cluster<'_>, mv: &'a Move) -> Option<&'a str> {
     let dp = cluster.state.data_partitions.get(&mv.partition).filter(|_| is_leaving)?;
     let healthy: Vec<&String> =
         dp.hosts.iter().filter(|it| **it != mv.from && is_healthy(cluster, dp, it)).collect();
-    (healthy.contains(&&mv.to.addr) && healthy.len() * 2 >= dp.hosts.len()).then_some(&mv.from)
+    (healthy.contains(&&mv.to.addr)
+        && Quorum::new(healthy.len(), dp.hosts.len()).has_every_commit())
+    .then_some(&mv.from)
 }

@@ -6,6 +6,7 @@ use crate::cluster::Cluster;
 use crate::ids::VolumeId;
 use crate::model::volume::usual_count;
 use crate::model::{PartitionKey, PartitionKind, Volume};
+use crate::quorum::Quorum;
 use crate::state::State;
 use crate::unrecorded::record_of;
 
@@ -75,7 +76,8 @@ pub fn doubt(cluster: &Cluster<'_>, record: Option<&Volume>, held: &Held<'_>) ->
     let last_meta = state.meta_partitions_of_volume(volume.id).map(|it| it.partition_id).max();
     // Of each partition most hosts would report it, if it was still there.
     let is_looked_for = recorded(state, volume.id).all(|((kind, _), hosts)| {
-        hosts.iter().filter(|host| reports(cluster, kind, host)).count() * 2 > hosts.len()
+        Quorum::new(hosts.iter().filter(|host| reports(cluster, kind, host)).count(), hosts.len())
+            .holds()
     });
     let has_records = recorded(state, volume.id).next().is_some();
     let is_missed = old.clone().next().is_none() && is_looked_for;

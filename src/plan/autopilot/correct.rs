@@ -127,18 +127,17 @@ impl Planner<'_> {
                 _ => Err(Obstacle::NotWhole),
             };
         };
-        let (live, hosts) =
-            (part.replicas.iter().filter(|it| it.is_live).count(), part.replicas.len());
+        let (live, hosts) = (part.quorum(|it| it.is_live), part.replicas.len());
         let (is_disputed, is_unchecked) = self.may_be_only_right(part, faulty);
         let is_forced = self.may_force(part, faulty);
-        if (live * 2 <= hosts || (part.leader().is_none() && !self.is_preview)) && !is_forced {
+        if (!live.holds() || (part.leader().is_none() && !self.is_preview)) && !is_forced {
             Err(Obstacle::NoQuorum)
         } else if is_disputed
             || (is_forced && is_unchecked)
             || !part.replicas.iter().any(Replica::is_readable)
         {
             Err(Obstacle::NoHealthyCopy)
-        } else if (faulty.is_live && live < hosts)
+        } else if (faulty.is_live && !live.takes_appends())
             || (hosts > part.count && part.healthy() < part.count)
         {
             // A new member is silent at first, and the others must be a quorum without it.

@@ -13,6 +13,7 @@ use crate::moves::allowed::members;
 use crate::mutants::mutant;
 use crate::partition::{leader, live_hosts, Partition};
 use crate::placement::machine;
+use crate::quorum::Quorum;
 use crate::racks::name_or_default;
 use cfs_master_base::marks::Branch;
 use std::collections::{BTreeMap, BTreeSet};
@@ -206,7 +207,8 @@ fn still_leads(cluster: &Cluster<'_>, addr: &str) -> bool {
         addr: &str,
         partitions: impl Iterator<Item = &'a Arc<P>>,
     ) -> bool {
-        let can_elect = |it: &&P| live_hosts(cluster, *it).len() * 2 > it.hosts().len();
+        let can_elect =
+            |it: &&P| Quorum::new(live_hosts(cluster, *it).len(), it.hosts().len()).holds();
         let witnesses: Vec<&P> =
             partitions.take(WITNESSES_MAX).map(|it| &**it).filter(can_elect).collect();
         let mut silent = witnesses.iter().filter(|it| leader(cluster, **it).is_none());

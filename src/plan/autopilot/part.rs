@@ -16,6 +16,7 @@ use crate::moves::room::size_of;
 use crate::mutants::mutant;
 use crate::partition::{is_lost, life_of, Partition};
 use crate::placement::{distinct, machine, ZoneRule};
+use crate::quorum::Quorum;
 use crate::racks::RackLevel;
 use crate::state::State;
 use crate::volume::may_be_removed;
@@ -62,6 +63,11 @@ pub(super) struct Part<'a> {
 impl Part<'_> {
     pub fn healthy(&self) -> usize {
         self.replicas.iter().filter(|it| it.is_healthy()).count()
+    }
+
+    /// Its raft group, if such replicas count as up.
+    pub fn quorum(&self, is_up: impl Fn(&Replica) -> bool) -> Quorum {
+        Quorum::new(self.replicas.iter().filter(|it| is_up(it)).count(), self.replicas.len())
     }
 
     pub fn on(&self, node: usize) -> Option<Replica> {

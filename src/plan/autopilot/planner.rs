@@ -148,11 +148,11 @@ impl<'a> Planner<'a> {
 
     /// The new replica on `to` may not have been reported yet.
     fn has_quorum(&self, part: &Part<'_>, to: usize) -> bool {
-        let is_down = |it: &&Replica| {
+        let is_down = |it: &Replica| {
             self.record.outages.contains_key(self.layout.nodes[it.node].addr)
                 || (it.node != to && !it.is_live && it.fault.is_some())
         };
-        part.replicas.iter().filter(is_down).count() * 2 < part.replicas.len()
+        part.quorum(|it| !is_down(it)).holds()
     }
 
     fn take_room(&mut self, part: &Part<'_>, (to, disk): (usize, Option<usize>), bytes: u64) {

@@ -10,6 +10,7 @@ use crate::model::{DataPartition, InternedList, Move, PartitionKind, PartitionSt
 use crate::mutants::mutant;
 pub use crate::partition::has_unheard_hosts;
 use crate::partition::{count_hosts, spread, Partition};
+use crate::quorum::Quorum;
 use crate::reports::Reports;
 use crate::wire::peer::Peer;
 use crate::wire::reply::{errors, ApiError};
@@ -116,7 +117,8 @@ pub fn expelled_by(
     let live = live_hosts(cluster, dp);
     // Most hosts have dropped it by force, and the others have missed that.
     let behind = counting(cluster, dp, addr, true);
-    if counting(cluster, dp, addr, false).len() * 2 > dp.hosts.len() && !behind.is_empty() {
+    let of_hosts = |up: usize| Quorum::new(up, dp.hosts.len());
+    if of_hosts(counting(cluster, dp, addr, false).len()).holds() && !behind.is_empty() {
         return Some((owned(behind), true));
     }
     let members = live
@@ -124,7 +126,7 @@ pub fn expelled_by(
         .filter_map(|host| members(cluster.reports, dp, host))
         .map(InternedList::len)
         .max()?;
-    if live.len() * 2 > dp.hosts.len() && live.len() * 2 <= members {
+    if of_hosts(live.len()).holds() && !Quorum::new(live.len(), members).holds() {
         return Some((owned(live), true));
     }
     (live.len() == dp.hosts.len() && !behind.is_empty()).then(|| (owned(behind), false))
@@ -226,7 +228,7 @@ pub fn majority_is_left(
         .unwrap_or_default();
     let staying = || members.iter().filter(|peer| peer.addr != addr);
     let holders = staying().filter(|peer| dp.has_host(&peer.addr)).count();
-    match staying().count() < holders * 2 || members.is_empty() {
+    match Quorum::new(holders, staying().count()).holds() || members.is_empty() {
         true => Ok(()),
         false => Err(ApiError::internal(format!(
             "without {addr}, only {holders} of {} raft members would have a replica: the members without one are removed first",
@@ -305,7 +307,7 @@ pub fn may_lose(
             None => format!("too few other replicas are live: start the node or replace the replica on {down} first"),
         }))
     };
-    let quorum = usize::from(dp.replica_num) / 2 + 1;
+    let quorum = Quorum::size(dp.replica_num.into());
     if dp.replica_num >= 3 && others.len() < quorum {
         return refused(format!(
             " liveReplicas len:{} [[{}]] not satisify qurom {quorum} ",
@@ -354,7 +356,8 @@ pub fn may_be_replaced(
 /// has not heard of yet.
 pub fn keeps_majority(cluster: &Cluster<'_>, dp: &DataPartition) -> Option<bool> {
     let (live, unheard) = count_hosts(cluster, dp);
-    let enough = |up: usize| up * 2 > dp.hosts.len() + 1 || dp.hosts.len() < 2;
+    let enough =
+        |up: usize| Quorum::new(up, dp.hosts.len()).with_new_member().holds() || dp.hosts.len() < 2;
     if enough(live) || mutant!("a replica is added where most are down") {
         return Some(true);
     }

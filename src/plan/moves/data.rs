@@ -25,6 +25,7 @@ use crate::model::{
 };
 use crate::mutants::mutant;
 use crate::partition::{is_lost, life, may_be_loading};
+use crate::quorum::Quorum;
 use crate::volume::may_be_removed;
 use crate::waits::Reason;
 use crate::wire::reply::{errors, ApiError};
@@ -395,7 +396,7 @@ fn electing(view: &View<'_>, dp: &DataPartition) -> Action {
     if all == 1 && !live.is_empty() && life(cluster, dp, &mv.to.addr) == Life::Dead {
         return lost(view);
     }
-    let is_spare = live.len() * 2 > all;
+    let is_spare = Quorum::new(live.len(), all).holds();
     let left = secs_left(mv.since, VIEWS_RENEWED_SECS, cluster.wall_secs);
     if all == 1 && !live.is_empty() && left > 0 {
         let (from, to) = (mv.from.clone(), mv.to.addr.clone());
@@ -438,7 +439,7 @@ fn retracting(view: &View<'_>, dp: &DataPartition) -> Action {
     match view.leader().filter(|_| all > 1 && !view.needs_target()) {
         Some(leader) => Action::Ask(Ask::RemoveMember { via: vec![leader], peer, force: false }),
         // Force would restore no quorum, and the target may have overwrites that the live hosts lack.
-        None if live.len() * 2 <= all => view.needed(),
+        None if !Quorum::new(live.len(), all).holds() => view.needed(),
         None => Action::Ask(Ask::Forget { via: live, peer }),
     }
 }

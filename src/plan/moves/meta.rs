@@ -24,6 +24,7 @@ use super::{BACK_WITHIN, JOIN_TRIES, LATE_MAX, RETRY_LACKING_AFTER};
 use crate::life::Life;
 use crate::model::{Ending, MetaPartition, Move, PartitionKind, Phase, Task};
 use crate::partition::{life, Partition};
+use crate::quorum::Quorum;
 use crate::volume::may_be_removed;
 use crate::waits::Reason;
 use crate::wire::peer::Peer;
@@ -342,7 +343,7 @@ fn repairing(view: &View<'_>, mp: &MetaPartition) -> Action {
     }
     // What is acknowledged is on a majority, and so on one of these.
     match view.old_hosts() {
-        (from, all) if from.len() * 2 >= all && !from.is_empty() => {
+        (from, all) if Quorum::new(from.len(), all).has_every_commit() => {
             Action::Ask(Ask::Verify { from })
         }
         _ => wait(Reason::TooFewSources),

@@ -12,6 +12,7 @@ use crate::model::{
 };
 use crate::mutants::mutant;
 use crate::partition::{has_unheard_hosts, leader, life, Partition};
+use crate::quorum::Quorum;
 use crate::reports::Replica;
 use crate::waits::Reason;
 use crate::wire::reply::ApiError;
@@ -160,8 +161,10 @@ impl<'a, P: Movable> MoveOf<'a, P> {
     /// Does the raft group lack its majority while the new member is silent?
     pub(super) fn needs_target(&self) -> bool {
         let (live, all) = self.old_hosts();
-        let members = if mutant!("a new member does not count") { all } else { all + 1 };
-        all > 1 && live.len() * 2 <= members
+        let old = Quorum::new(live.len(), all);
+        let group =
+            if mutant!("a new member does not count") { old } else { old.with_new_member() };
+        all > 1 && !group.holds()
     }
 
     /// The requests of this phase have failed for so long without any progress: why the last one did.

@@ -11,6 +11,7 @@ use crate::model::{
     PartitionKind, Phase, RestoreReplica, Task,
 };
 use crate::mutants::mutant;
+use crate::quorum::Quorum;
 use crate::state::State;
 use crate::waits::Reason;
 use serde::{Deserialize, Serialize};
@@ -71,7 +72,7 @@ pub fn is_stalled(state: &State, mv: &Move) -> bool {
         || match mv.phase {
             _ if mv.raft_force => mv.phase == Phase::Waiting && mv.failures > 0,
             Phase::Waiting => mv.failures > 0 || down.any(|host| *host != mv.from),
-            _ => down.count() * 2 >= dp.hosts.len(),
+            _ => !Quorum::with_down(down.count(), dp.hosts.len()).holds(),
         }
 }
 

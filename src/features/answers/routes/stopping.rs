@@ -10,6 +10,7 @@ use crate::features::answers::views::{voters_without, BlockedView, RestartView, 
 use crate::master::masters::silent_from_now;
 use crate::plan::placement::machine;
 use crate::wire::reply::{printable, quoted, ApiError};
+use cfs_master_base::quorum::Quorum;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
@@ -113,7 +114,7 @@ async fn may_stop(ctx: &Ctx, addrs: &[String]) -> Result<StopView, ApiError> {
     let (moment, reports) = (master.moment(), master.reports());
     let cluster = moment.view(&reports);
     let (left, voters) = voters_without(&master.members(), &gone);
-    let masters_blocked = has_master && left < voters / 2 + 1;
+    let masters_blocked = has_master && !Quorum::new(left, voters).holds();
     let (partitions, blocked) = stops::blocked_without(&cluster, &stopping, &gone);
     let unwritable = stops::writable(&cluster, &stopping, &gone)
         .into_iter()

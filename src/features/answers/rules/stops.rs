@@ -7,11 +7,12 @@ use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
 use crate::plan::copies::is_complete;
 use crate::plan::life::Life;
-use crate::plan::margin::majority;
+use crate::plan::margin::quorum;
 use crate::plan::partition::{life, lives, Partition};
 use crate::plan::reports::NodeKey;
 use crate::plan::unrecorded::{unrecorded, was_restored};
 use crate::plan::volume::{is_writable_soon, Facts};
+use cfs_master_base::quorum::Quorum;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How many further nodes are named that could stop too.
@@ -70,7 +71,7 @@ fn look<P: Partition>(
     let left = left(cluster, partition, gone).len();
     let goes = |host: &&String| stopping.contains(&host.as_str());
     // Also where the replicas in question seem to be down: they may be back, and are needed.
-    (left < majority(partition)).then(|| Blocked {
+    (!quorum(partition, left).holds()).then(|| Blocked {
         kind: P::KIND,
         id: partition.id(),
         volume,
@@ -108,8 +109,8 @@ pub(crate) fn is_in_doubt(cluster: &Cluster<'_>, stopping: &[&str], gone: &[&str
     let loses_majority = |(members, on): &(usize, Vec<&str>)| {
         let left = on.iter().filter(|addr| !gone.contains(addr)).count();
         on.iter().any(|addr| stopping.contains(addr))
-            && on.len() * 2 > *members
-            && left * 2 <= *members
+            && Quorum::new(on.len(), *members).holds()
+            && !Quorum::new(left, *members).holds()
     };
     cluster.state.restored.is_some()
         || (was_restored(cluster.state) && holders.values().any(loses_majority))
@@ -235,8 +236,8 @@ fn spares_none<'a, P: Partition>(
     partition: &'a P,
     stopping: &[&str],
 ) -> Option<Vec<&'a str>> {
-    let (left, majority) = (left(cluster, partition, stopping), majority(partition));
-    (left.len() >= majority).then(|| if left.len() == majority { left } else { Vec::new() })
+    let left = left(cluster, partition, stopping);
+    quorum(partition, left.len()).spare().map(|spare| if spare == 0 { left } else { Vec::new() })
 }
 
 #[cfg(test)]

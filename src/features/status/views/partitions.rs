@@ -8,6 +8,7 @@ use crate::plan::life::Life;
 use crate::plan::partition::{is_reported, lives, Assessment, Found, Partition};
 use crate::plan::volume::Facts;
 use crate::plan::{data_partition, meta_partition};
+use cfs_master_base::quorum::Quorum;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -200,7 +201,7 @@ impl PartitionRow {
         let complete =
             lives(cluster, partition).filter(|(host, life)| *life == Life::Live && !is_new(host));
         let states = [
-            ((seen.live + seen.unknown) * 2 <= partition.hosts().len(), "no quorum"),
+            (!Quorum::new(seen.live + seen.unknown, partition.hosts().len()).holds(), "no quorum"),
             (seen.unknown > 0, "unknown"),
             (seen.leader.is_none(), "no leader"),
             (complete.count() < partition.replica_num().into(), "degraded"),

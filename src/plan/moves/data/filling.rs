@@ -14,6 +14,7 @@ use crate::moves::room::{lacks_room, may_be_reserved, RESERVED_WITHIN};
 use crate::moves::{allowed, finish, wait, Action, Ask, MoveChange, UPGRADE_FIRST};
 use crate::mutants::mutant;
 use crate::partition::{is_lost, life};
+use crate::quorum::Quorum;
 use crate::waits::Reason;
 use crate::wire::reply::ApiError;
 
@@ -47,6 +48,7 @@ pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Action {
     let to = mv.to.addr.as_str();
     let give_up = |why: String| Action::Change(view.give_up(ApiError::internal(why)));
     let (mut from, all) = view.old_hosts();
+    let old = Quorum::new(from.len(), all);
     if all == 0 {
         // A v3.5.3 master has removed the old replica. Nothing is left to compare this one with.
         return finish(Ending::Done, None);
@@ -57,7 +59,7 @@ pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Action {
     let is_silent = mv.phase != Phase::Verifying || view.leader().is_none();
     if is_silent
         && view.needs_target()
-        && from.len() * 2 > all
+        && old.holds()
         && !mutant!("a silent member stays when a host dies")
     {
         let lost = dp.hosts.iter().find(|host| *host != to && !from.contains(host));
@@ -77,7 +79,7 @@ pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Action {
         |host: &String| !is_complete(cluster.state, (PartitionKind::Data, dp.partition_id), host);
     if life(cluster, dp, to) != Life::Live {
         // It will not come back, and meanwhile a group of two has no quorum.
-        if is_broken(cluster, dp, to) && from.len() * 2 > all && !from.iter().all(is_damaged) {
+        if is_broken(cluster, dp, to) && old.holds() && !from.iter().all(is_damaged) {
             return give_up(format!("New replica {to} is on a broken disk"));
         }
         // Priming and copy reopen the replica. Meanwhile its node reports it as unavailable, or not at all.
@@ -95,7 +97,7 @@ pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Action {
         }
     }
     if dp.decommission_status == DecommissionStatus::PAUSE {
-        if from.len() < all && from.len() * 2 > all {
+        if from.len() < all && old.holds() {
             return give_up(
                 "a replica is down, and the paused copy would hold up its repair".into(),
             );
@@ -110,7 +112,7 @@ pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Action {
         _ => cluster.rules.data_replica_timeout,
     };
     // Without a majority it cannot be verified, and may be one of the last two copies.
-    let is_spare = mv.phase != Phase::Verifying || from.len() * 2 > all;
+    let is_spare = mv.phase != Phase::Verifying || old.holds();
     if let Some(why) = view.failing_for(patience).filter(|_| is_spare) {
         return give_up(format!("Decommission target node {to} repair timeout: {why}"));
     }

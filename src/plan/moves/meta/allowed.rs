@@ -6,6 +6,7 @@ use crate::model::{MetaPartition, PartitionKind};
 use crate::moves::{BACK_WITHIN, LATE_MAX};
 pub use crate::partition::has_unheard_hosts;
 use crate::partition::{spread, Partition};
+use crate::quorum::Quorum;
 use crate::wire::reply::{errors, ApiError};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -47,7 +48,8 @@ pub fn expelled_by(
     // Beside a dead host its vote may be needed.
     let members =
         |host: &&str| Some(mp.replica(cluster.reports, host)?.local_peers.list(&mp.peers)?.len());
-    let has_quorum = live.iter().filter_map(members).all(|members| live.len() * 2 > members);
+    let has_quorum =
+        live.iter().filter_map(members).all(|all| Quorum::new(live.len(), all).holds());
     let all_live = live.len() == mp.hosts.len() && has_quorum;
     let is_asked = |host: &&str| leader.as_deref().map_or(all_live, |it| it == *host);
     live.into_iter().filter(is_asked).filter(counts).map(str::to_owned).collect()
@@ -64,7 +66,7 @@ pub fn majority_is_left(
 ) -> Result<(), ApiError> {
     let rest = mp.hosts.iter().filter(|host| *host != addr).count();
     let live = live_hosts(cluster, mp).into_iter().filter(|host| *host != addr).count();
-    match live * 2 > rest {
+    match Quorum::new(live, rest).holds() {
         true => Ok(()),
         false => Err(ApiError::internal(format!(
             "without {addr}, {live} of {rest} replicas of meta partition {} are live: start the other replicas' nodes",
@@ -93,7 +95,7 @@ pub fn may_join(
     }
     members.insert(to);
     let live = live_hosts(cluster, mp).len();
-    match live * 2 > members.len() {
+    match Quorum::new(live, members.len()).holds() {
         true => Ok(()),
         false => {
             let (id, count) = (mp.partition_id, members.len());
@@ -114,8 +116,8 @@ pub(crate) fn late_member(cluster: &Cluster<'_>, mp: &MetaPartition, from: &str)
     };
     let left = cluster.state.leftovers_of(PartitionKind::Meta, mp.partition_id);
     let late: Vec<&String> = left.filter(|addr| *addr != from).filter(is_doubtful).collect();
-    let members = mp.hosts.len() + late.len() + 1;
-    late.first().filter(|_| live_hosts(cluster, mp).len() * 2 <= members).map(|it| (*it).clone())
+    let group = || Quorum::new(live_hosts(cluster, mp).len(), mp.hosts.len() + late.len());
+    late.first().filter(|_| !group().with_new_member().holds()).map(|it| (*it).clone())
 }
 
 /// May the partition lose its replica on `addr`? `force`: even while one is missing or recovering.
@@ -138,11 +140,11 @@ pub fn may_lose(
             mp.replica_num
         )
     };
-    if live.len() < usize::from(mp.replica_num) / 2 + 1 {
+    if !Quorum::new(live.len(), mp.replica_num.into()).holds() {
         return Err(errors::NO_ENOUGH_REPLICA.more(too_few()));
     }
     let wanted = usize::from(volume.replica_num);
-    if live.len() == wanted / 2 + 1 && live.contains(&addr) {
+    if Quorum::new(live.len(), wanted).spare() == Some(0) && live.contains(&addr) {
         let text =
             format!("live replicas num will be less than majority after offline nodeAddr: {addr}");
         return Err(ApiError::internal(text).more(too_few()));
