@@ -1,6 +1,8 @@
 //! What the core asks of the features: their work on the leader, and what nodes tell them.
 
-use super::{answers, autopilot, balance, flash, flow_limits, lifecycle, scrub, status, versions};
+use super::{
+    answers, autopilot, flash, flow_limits, lifecycle, meta_plans, scrub, status, versions,
+};
 use crate::ids::PartitionId;
 use crate::master::leadership::Round;
 use crate::master::Master;
@@ -41,10 +43,10 @@ const PLACEMENT_INTERVAL: Duration = Duration::from_secs(10);
 /// What the leader does all the time for the features.
 pub const ROUNDS: &[Round] = &[
     Round::changing("meta node balance", BALANCE_LOOK_INTERVAL, |master, term| {
-        Box::pin(balance::run::carry_out(master, term))
+        Box::pin(meta_plans::run::carry_out(master, term))
     }),
     Round::new("meta node balance plans", BALANCE_PLANS_INTERVAL, |master, _| {
-        Box::pin(balance::run::keep_plan(master))
+        Box::pin(meta_plans::run::keep_plan(master))
     }),
     Round::changing("leaders after a restart", LEADERS_BACK_INTERVAL, |master, _| {
         Box::pin(answers::run::give_leaders_back(master))

@@ -3,10 +3,10 @@
 
 use super::answers::rules::health::{Onsets, Outages};
 use super::answers::rules::leaders::Relieved;
-use super::balance::rules::execution;
 use super::flash::rules::Fleet;
 use super::flow_limits::rules::ByVolume;
 use super::lifecycle::rules::Jobs;
+use super::meta_plans::rules::execution;
 use super::status::rules::{history::History, latency::Latencies};
 use super::versions::rules::VersionWork;
 use super::{autopilot, flash, lifecycle, scrub};

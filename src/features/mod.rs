@@ -12,14 +12,18 @@
 
 pub mod answers;
 pub mod autopilot;
-pub mod balance;
+
 pub mod flash;
 pub mod flow_limits;
 pub mod hooks;
 pub mod lifecycle;
 pub mod memory;
+pub mod meta_plans;
 pub mod quotas;
 pub mod recovery;
 pub mod scrub;
 pub mod status;
 pub mod versions;
+
+// The released name.
+pub use meta_plans as balance;

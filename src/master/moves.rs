@@ -7,31 +7,26 @@
 //! * `decisions.rs`, `requests.rs`, `autopilot.rs`, `tracker.rs`: everything that needs no I/O. The
 //!   simulation of moves runs these.
 //! * `ask.rs`, `members.rs`: requests to nodes. `changes.rs`: changes of the records.
-//! * `adopt.rs`: decommissions that a v3.5.3 master began.
+//! * `import.rs`: decommissions that a v3.5.3 master began.
 //! * `begin.rs`: starting decommissions. `preview.rs`: what they would do.
-//! * `decommission.rs`, `disks.rs`, `nodes.rs`: decommissioning replicas, disks and nodes.
+//! * `decommission.rs`: decommissioning replicas. `drains`: disks and nodes.
 //! * `replicas.rs`: adding, restoring and deleting a replica on request.
-//! * `prime.rs`, `copy.rs`, `verify.rs`, `verify_bytes.rs`, with `target.rs` and `extents.rs`: filling a new
-//!   data replica. `log_growth.rs`: the raft logs meanwhile.
+//! * `filling`: copying and verifying a new replica.
 //! * `displace.rs`: a more urgent move takes the place of a queued one.
 //! * `repairing.rs`: letting a partition take appends again.
 //! * `replica_meta.rs`: records and raft groups that name different hosts.
-//! * `meta.rs`, `ask_meta.rs`, `verify_meta.rs`, `meta_nodes.rs`: the same for meta partitions and meta nodes.
+//! * `meta.rs`, `ask_meta.rs`: the same for meta partitions.
 
 pub mod abandon;
-pub mod adopt;
 pub mod ask;
 pub mod ask_meta;
 pub mod begin;
 pub mod changes;
 pub mod decisions;
 pub mod decommission;
-pub mod disks;
-pub mod extents;
+pub mod import;
 pub mod members;
 pub mod meta;
-pub mod meta_nodes;
-pub mod nodes;
 pub mod preview;
 pub mod repairing;
 pub mod replica_meta;
@@ -39,21 +34,22 @@ pub mod replicas;
 pub mod requests;
 
 mod autopilot;
-mod copy;
 pub(crate) mod displace;
-pub(crate) mod log_growth;
-mod prime;
-mod target;
+mod drains;
+mod filling;
 mod tracker;
-mod verify;
-mod verify_bytes;
-mod verify_meta;
+
+// Released paths.
+pub use drains::{disks, meta_nodes, nodes};
+pub use filling::extents;
+pub(crate) use filling::log_growth;
+pub use import as adopt;
 
 use crate::master::cleanup::still_leads;
-use crate::master::moves::adopt::adopt_decommissions;
 use crate::master::moves::ask::{ask_leftover, ask_nodes, expel_leftover};
 use crate::master::moves::begin::begin_moves;
 use crate::master::moves::changes::{change_move, end_leftover};
+use crate::master::moves::import::adopt_decommissions;
 pub use disks::DiskDecommission;
 pub use meta::MetaMove;
 pub use meta_nodes::MetaNodeDecommission;

@@ -4,7 +4,7 @@ use crate::api::graphql;
 use crate::api::handlers::*;
 use crate::api::route::Route;
 use crate::features::{
-    answers, autopilot, balance, flash, flow_limits, lifecycle, quotas, recovery, scrub, status,
+    answers, autopilot, flash, flow_limits, lifecycle, meta_plans, quotas, recovery, scrub, status,
     versions,
 };
 
@@ -32,7 +32,7 @@ pub static TOPICS: &[(&str, &[Route])] = &[
     ("Users", user::ROUTES),
     ("Mounted clients", client::ROUTES),
     ("Meta nodes", meta_node::ROUTES),
-    ("Meta node balancing", balance::routes::ROUTES),
+    ("Meta node balancing", meta_plans::routes::ROUTES),
     ("Meta partitions", meta_partition::ROUTES),
     ("Meta partition replicas", meta_replica::ROUTES),
     ("Empty meta partitions", empty_meta::ROUTES),

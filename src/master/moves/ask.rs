@@ -1,8 +1,9 @@
 //! Sends the requests of moves to data nodes, each once. Its outcome is done, refused or unknown.
 
+use super::decide;
+use super::filling::target::Target;
+use super::filling::{copy, prime, verify};
 use super::members::{self, Group};
-use super::target::Target;
-use super::{copy, decide, prime, verify};
 use crate::ids::{PartitionId, Term};
 use crate::master::moves::ask_meta::{
     add_meta_member, ask_meta, delete_meta_replica_on, remove_meta_member,

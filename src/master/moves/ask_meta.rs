@@ -21,7 +21,7 @@ pub(crate) async fn ask_meta(master: &Master, mv: &Move, ask: &Ask) -> Answer {
     match ask {
         Ask::Create { on, .. } => create_meta_replica(master, on, id).await,
         Ask::Find { on } => find_meta_replica(master, on, id).await,
-        Ask::Verify { from } => super::verify_meta::verify(master, mv, from).await.into(),
+        Ask::Verify { from } => super::filling::verify_meta::verify(master, mv, from).await.into(),
         Ask::Lead { on } => lead_meta(master, on, id).await,
         Ask::Delete { on, lead, .. } => {
             if let Some(first) = lead {

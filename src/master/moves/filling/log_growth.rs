@@ -2,9 +2,9 @@
 //!
 //! A node keeps all entries that a silent member lacks, on the disk of the replica.
 
-use super::changes::change_move;
 use crate::ids::Term;
 use crate::limits::DATA_NODE_RESERVED;
+use crate::master::moves::changes::change_move;
 use crate::master::replica::Replicas;
 use crate::master::Master;
 use crate::model::{Move, PartitionKind, Phase};

@@ -1,10 +1,10 @@
 //! The new data replica of a move, and the requests that only it gets.
 
 use super::extents::{bytes_up_to, extents};
-use super::tracker::Attempt;
 use crate::go;
 use crate::marks::Branch;
 use crate::master::cleanup::still_leads;
+use crate::master::moves::tracker::Attempt;
 use crate::master::replica::{on, Replicas};
 use crate::master::Master;
 use crate::model::Move;
@@ -24,7 +24,7 @@ use futures::future::try_join_all;
 use serde::Serialize;
 
 #[derive(Clone, Copy)]
-pub(super) struct Target<'a> {
+pub(crate) struct Target<'a> {
     pub master: &'a Master,
     pub mv: &'a Move,
     /// The old hosts that are up.

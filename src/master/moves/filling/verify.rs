@@ -16,7 +16,7 @@ use crate::plan::waits::Reason;
 use crate::wire::reply::ApiError;
 use crate::wire::request::Extent;
 
-pub(super) async fn verify(target: Target<'_>) -> Result<Reached, ApiError> {
+pub(crate) async fn verify(target: Target<'_>) -> Result<Reached, ApiError> {
     let (env, to) = (&target.master.env, target.addr());
     let settling: Settling = target.mv.extra.part();
     let Some(evidence) = settling.evidence else {

@@ -4,8 +4,8 @@ use crate::api::handlers::data_node::unregistered;
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
-use crate::features::balance::run;
-use crate::features::balance::run::{NoPlan, DRAW_UP};
+use crate::features::meta_plans::run;
+use crate::features::meta_plans::run::{NoPlan, DRAW_UP};
 use crate::master;
 use crate::wire::reply::{errors, ApiError};
 

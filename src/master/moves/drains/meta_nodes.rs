@@ -3,10 +3,10 @@
 //! As in v3.5.3 the request waits for the moves. A record makes every leader remove the node once
 //! it is empty: it is no host, no move needs it, and it has confirmed that it holds nothing.
 
-use super::MetaMove;
 use crate::ids::{PartitionId, Term};
 use crate::limits;
 use crate::master::moves::meta::{end_meta_recoveries, migrate_meta_replica, preview_meta_moves};
+use crate::master::moves::MetaMove;
 use crate::master::Master;
 use crate::model::{EmptyNode, Key, MetaNode, PartitionKind};
 use crate::plan::moves::meta::allowed::unknown;

@@ -34,7 +34,7 @@ const BEYOND_ANY_END: i64 = 1 << 42;
 /// The lock that refuses writes.
 const LOCKED_FOR_DELETION: u8 = 2;
 
-pub(super) async fn prime(target: Target<'_>) -> Result<Reached, ApiError> {
+pub(crate) async fn prime(target: Target<'_>) -> Result<Reached, ApiError> {
     let (replicas, from) = (target.replicas(), target.from);
     let target_started = target.started();
     target.pause(true).await?;

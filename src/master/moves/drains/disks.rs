@@ -1,16 +1,16 @@
 //! Drains disks of data nodes: the executor of `plan::moves::drain::{disk, broken}`.
 
-use super::decommission::{
-    cancel_moves, decommission_data_replica, mark_in, pause_move, reset_decommission,
-    resume_repair, Marked,
-};
-use super::displace;
 use super::meta_nodes::look_at_meta_nodes;
 use super::nodes::poll_nodes;
-use super::replicas::is_moving;
 use crate::ids::{PartitionId, Term};
 use crate::limits;
 use crate::marks::Branch;
+use crate::master::moves::decommission::{
+    cancel_moves, decommission_data_replica, mark_in, pause_move, reset_decommission,
+    resume_repair, Marked,
+};
+use crate::master::moves::displace;
+use crate::master::moves::replicas::is_moving;
 use crate::master::Master;
 use crate::model::{DecommissionDisk, DecommissionStatus, IgnoredPartition, PartitionKind};
 use crate::plan::maintenance::maintained;

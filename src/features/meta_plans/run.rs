@@ -2,8 +2,8 @@
 //!
 //! The plan and its status are a record, so a new leader goes on with it.
 
-use crate::features::balance::rules::execution::{self, PlanView, Step};
-use crate::features::balance::rules::{empty, kind, relieve, status, Draft};
+use crate::features::meta_plans::rules::execution::{self, PlanView, Step};
+use crate::features::meta_plans::rules::{empty, kind, relieve, status, Draft};
 use crate::ids::{PartitionId, Term};
 use crate::master::leaders::ask_to_lead;
 use crate::master::moves::meta::migrate_meta_replica;

@@ -24,7 +24,7 @@ const STUCK_PAUSE: Duration = Duration::from_secs(5);
 const GROWTH_INTERVAL: Duration = Duration::from_secs(2);
 const STOPPED_AFTER: Duration = Duration::from_secs(30);
 
-pub(super) async fn copy(target: Target<'_>) -> Result<Reached, ApiError> {
+pub(crate) async fn copy(target: Target<'_>) -> Result<Reached, ApiError> {
     let env = &target.master.env;
     target.pause(false).await?;
     if mutant!("a replica applies the log during the copy") {

@@ -21,7 +21,7 @@ const WAITS_MAX: u32 = 12;
 /// index, so only as many mismatches in a row are real.
 const COUNTS_MAX: u32 = 3;
 
-pub(super) async fn verify(
+pub(crate) async fn verify(
     master: &Master,
     mv: &Move,
     from: &[String],

@@ -1,0 +1,10 @@
+//! Fills a new replica and verifies it.
+
+pub(super) mod copy;
+pub mod extents;
+pub(crate) mod log_growth;
+pub(super) mod prime;
+pub(super) mod target;
+pub(super) mod verify;
+mod verify_bytes;
+pub(super) mod verify_meta;
