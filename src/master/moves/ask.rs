@@ -23,7 +23,6 @@ use crate::wire::request::{
     RecoverBackupDataReplicaRequest, RemoveDataPartitionRaftMemberRequest,
 };
 use crate::wire::task::Subject;
-use bytes::Bytes;
 use serde::Serialize;
 use std::time::Duration;
 
@@ -89,7 +88,7 @@ pub(super) async fn call(
         Err(why @ CallError::Refused { .. }) => {
             Answer::No(ApiError::from(why).more(format!("refused by {node}")))
         }
-        outcome => answer_of(outcome),
+        outcome => Answer::from(outcome),
     }
 }
 
@@ -109,15 +108,14 @@ fn may_still_commit(opcode: Opcode, error: &str) -> bool {
 }
 
 /// A lost response means neither done nor refused.
-pub(crate) fn answer_of(result: Result<Bytes, CallError>) -> Answer {
-    match result {
-        Ok(body) => Answer::Done(String::from_utf8_lossy(&body).into_owned()),
-        Err(why @ CallError::Unknown { .. })
-            if !mutant!("lost answer to a step of a move read as no") =>
-        {
-            Answer::Unknown(why.into())
+impl From<CallError> for Answer {
+    fn from(why: CallError) -> Self {
+        match why {
+            CallError::Unknown { .. } if !mutant!("lost answer to a step of a move read as no") => {
+                Answer::Unknown(why.into())
+            }
+            _ => Answer::No(why.into()),
         }
-        Err(why) => Answer::No(why.into()),
     }
 }
 

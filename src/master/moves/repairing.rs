@@ -3,7 +3,7 @@
 use crate::ids::{PartitionId, Term};
 use crate::limits;
 use crate::master::cleanup::still_leads;
-use crate::master::moves::ask::{answer_of, Hosts};
+use crate::master::moves::ask::Hosts;
 use crate::master::moves::members::ask_each;
 use crate::master::replica::Replicas;
 use crate::master::Master;
@@ -82,7 +82,7 @@ async fn ask(master: &Master, host: &str, id: PartitionId, flag: bool) -> Answer
         SetDataPartitionRepairingStatusRequest { partition_id: id, repairing_status: flag };
     let subject = Subject::DataPartition(id);
     let call = master.call(host, Opcode::SET_REPAIRING_STATUS, subject, request);
-    setting_flag(master, id, flag, call.map(answer_of)).await
+    setting_flag(master, id, flag, call.map(Answer::from)).await
 }
 
 /// Awaits a request that sets the flag to `flag`. No member joins while one that clears it may still be

@@ -25,10 +25,6 @@ use std::sync::Arc;
 /// Tasks by the name of their volume.
 pub type Cleanings = BTreeMap<String, Cleaning>;
 
-/// The tasks of this leader.
-#[derive(Default)]
-pub(crate) struct Tasks(Cleanings);
-
 /// What is being done with the empty partitions of a volume.
 #[derive(Clone, Debug)]
 pub struct Cleaning {
@@ -114,7 +110,6 @@ pub async fn freeze_empty(
     master
         .live()
         .cleanings
-        .0
         .insert(name.to_owned(), Cleaning { volume, stage: Stage::Freezing { due }, busy: false });
     Ok(())
 }
@@ -128,7 +123,6 @@ pub fn clean_empty(master: &Arc<Master>, (volume, name): (VolumeId, &str)) -> Re
     master
         .live()
         .cleanings
-        .0
         .insert(name.to_owned(), Cleaning { volume, stage: Stage::BackingUp, busy: false });
     if let Some(term) = master.ready_term() {
         let (cleaning, name) = (master.clone(), name.to_owned());
@@ -140,7 +134,7 @@ pub fn clean_empty(master: &Arc<Master>, (volume, name): (VolumeId, &str)) -> Re
 }
 
 fn no_task_runs(master: &Master, name: &str) -> Result<(), ApiError> {
-    match master.live().cleanings.0.get(name).filter(|task| task.stage.ended().is_none()) {
+    match master.live().cleanings.get(name).filter(|task| task.stage.ended().is_none()) {
         Some(task) => Err(ApiError::internal(format!(
             "The clean task for volume({name}) is {}",
             task.stage.text()
@@ -158,7 +152,6 @@ pub fn clean_task(master: &Master, name: &str) -> Result<CleanTask, ApiError> {
     let live = master.live();
     let task = live
         .cleanings
-        .0
         .get(name)
         .ok_or_else(|| ApiError::param(format!("Can't find task for volume({name})")))?;
     let volume = state.volume_by_name(name).ok_or_else(|| ApiError::internal("vol not exists"))?;
@@ -172,7 +165,7 @@ pub fn clean_task(master: &Master, name: &str) -> Result<CleanTask, ApiError> {
 
 /// The tasks of all volumes that are there.
 pub fn clean_tasks(master: &Master) -> Vec<CleanTask> {
-    let names: Vec<String> = master.live().cleanings.0.keys().cloned().collect();
+    let names: Vec<String> = master.live().cleanings.keys().cloned().collect();
     names.iter().filter_map(|name| clean_task(master, name).ok()).collect()
 }
 
@@ -196,7 +189,7 @@ pub(crate) async fn clean_round(master: &Master, term: Term) {
     let names: Vec<String> = {
         let mut live = master.live();
         let now = master.env.now();
-        live.cleanings.0.retain(|_, task| {
+        live.cleanings.retain(|_, task| {
             task.stage.ended().is_none_or(|at| now < at + limits::clean_task_kept())
         });
         let freezing = state.meta_partitions.values().filter(|mp| mp.freeze == Freeze::FREEZING);
@@ -207,17 +200,16 @@ pub(crate) async fn clean_round(master: &Master, term: Term) {
             };
             let task = live
                 .cleanings
-                .0
                 .get(&volume.name)
                 .filter(|task| task.volume == volume.id && task.stage.ended().is_none());
             if task.is_none() {
-                live.cleanings.0.insert(
+                live.cleanings.insert(
                     volume.name.clone(),
                     Cleaning { volume: volume.id, stage: Stage::Freezing { due }, busy: false },
                 );
             }
         }
-        live.cleanings.0.keys().cloned().collect()
+        live.cleanings.keys().cloned().collect()
     };
     for name in names {
         work_on_cleaning(master, &name, term).await;
@@ -234,7 +226,7 @@ async fn work_on_cleaning(master: &Master, name: &str, term: Term) {
             stage => stage == Stage::BackingUp,
         };
         let Some(task) =
-            live.cleanings.0.get_mut(name).filter(|task| is_due(task.stage) && !task.busy)
+            live.cleanings.get_mut(name).filter(|task| is_due(task.stage) && !task.busy)
         else {
             return;
         };
@@ -261,7 +253,7 @@ async fn work_on_cleaning(master: &Master, name: &str, term: Term) {
         return;
     }
     let at = master.env.now();
-    if let Some(task) = master.live().cleanings.0.get_mut(name) {
+    if let Some(task) = master.live().cleanings.get_mut(name) {
         task.busy = false;
         task.stage = match task.stage {
             Stage::Freezing { .. } if !open => Stage::FreezeDone { at },

@@ -2,7 +2,7 @@
 
 use crate::env::Mono;
 use crate::ids::{NodeId, PartitionId};
-use crate::master::moves::ask::{answer_of, Hosts};
+use crate::master::moves::ask::Hosts;
 use crate::master::moves::members::ask_each;
 use crate::master::moves::repairing::setting_flag;
 use crate::master::Master;
@@ -153,7 +153,7 @@ impl Replicas<'_> {
             master,
             id,
             repairing_status,
-            master.call(host, opcode, subject, request).map(answer_of),
+            master.call(host, opcode, subject, request).map(Answer::from),
         )
         .await
     }

@@ -46,6 +46,7 @@ use crate::model::{
 use crate::waits::Reason;
 use crate::wire::peer::Peer;
 use crate::wire::reply::ApiError;
+use bytes::Bytes;
 use movable::{Movable, MoveOf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -116,6 +117,13 @@ pub enum Answer {
 impl From<Result<Reached, ApiError>> for Answer {
     fn from(result: Result<Reached, ApiError>) -> Self {
         result.map_or_else(Answer::No, Answer::Reached)
+    }
+}
+
+impl<E: Into<Answer>> From<Result<Bytes, E>> for Answer {
+    fn from(result: Result<Bytes, E>) -> Self {
+        result
+            .map_or_else(E::into, |body| Answer::Done(String::from_utf8_lossy(&body).into_owned()))
     }
 }
 

@@ -14,9 +14,13 @@ pub trait ReplicaReport {
     /// First and last inode of a meta partition.
     fn range(&self) -> (u64, u64);
     /// What it holds and may hold: bytes of a data partition, the highest inode of a meta partition.
-    fn fill(&self) -> (u64, u64);
+    fn fill(&self) -> (u64, u64) {
+        (0, 0)
+    }
     /// A data replica says that it is being repaired.
-    fn is_filling(&self) -> bool;
+    fn is_filling(&self) -> bool {
+        false
+    }
 }
 
 macro_rules! replica_report {
@@ -64,9 +68,5 @@ replica_report!(MetaPartitionReport {
 
     fn fill(&self) -> (u64, u64) {
         (self.max_inode_id, self.end)
-    }
-
-    fn is_filling(&self) -> bool {
-        false
     }
 });
