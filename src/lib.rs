@@ -34,28 +34,32 @@
 pub mod api;
 pub mod config;
 pub mod features;
-pub mod limits;
+
 pub mod master;
 pub mod mutants;
 pub mod nodes;
 pub mod observe;
 mod offline;
+mod released;
+#[path = "limits.rs"]
+mod shared_limits;
 pub mod stand_ins;
 pub mod start;
-pub mod view;
+#[path = "view/mod.rs"]
+mod views;
 
-pub use cfs_master_base::{ids, marks};
-pub use cfs_master_env as env;
-pub use cfs_master_go as go;
-pub use cfs_master_model as model;
-pub use cfs_master_plan as plan;
-pub use cfs_master_raft as raft;
-pub use cfs_master_state as state;
-pub use cfs_master_wire as wire;
 pub use offline::{import, rebuild, restore};
+pub use released::crates::{env, go, ids, marks, model, plan, raft, state, wire};
+pub use released::{limits, view};
 
 /// What the daemon, the simulation and the tests need beyond the released items. It changes without notice.
 #[doc(hidden)]
 pub mod internal {
-    pub use cfs_master_base::quorum::Quorum;
+    pub use cfs_master_base::{marks, quorum::Quorum};
+    pub use cfs_master_env as env;
+    pub use cfs_master_model as model;
+    pub use cfs_master_plan as plan;
+    pub use cfs_master_raft as raft;
+    pub use cfs_master_state as state;
+    pub use cfs_master_wire as wire;
 }

@@ -1,10 +1,8 @@
 //! Limits and intervals that several files of this crate share, and those of the lower layers. One
 //! that a single file uses is defined in that file.
 
-mod released;
-
 pub use cfs_master_raft::limits::*;
-pub use released::*;
+
 use std::time::Duration;
 
 // ---- storage nodes

@@ -5,7 +5,7 @@ use super::node::NodeView;
 use super::pools::{self, PoolStat};
 use super::volume::VolStatInfo;
 use crate::config::Config;
-use crate::features::memory::Memory;
+
 use crate::go::List;
 use crate::go::{self, duration};
 use crate::ids::MasterId;
@@ -260,7 +260,12 @@ impl ClusterInfo {
 impl ClusterView {
     /// The whole cluster. Use by storage class is summed over all volumes only when `classes` asks
     /// for it.
-    pub fn of(cluster: &Cluster<'_>, features: &Memory, about: &About<'_>, classes: bool) -> Self {
+    pub(crate) fn with(
+        cluster: &Cluster<'_>,
+        flash_nodes: Vec<NodeView>,
+        about: &About<'_>,
+        classes: bool,
+    ) -> Self {
         let (state, s) = (cluster.state, &cluster.state.settings);
         let (stat_of_storage_class, stat_migrate_storage_class) =
             if classes { class_sums(cluster) } else { Default::default() };
@@ -320,7 +325,7 @@ impl ClusterView {
             forbid_write_op_of_proto_ver0: s.forbid_write_op_of_proto_ver0,
             legacy_data_media_type: s.legacy_data_media_type.0,
             raft_partition_can_using_different_port_enabled: cluster.rules.different_ports,
-            flash_nodes: features.flash_nodes(cluster),
+            flash_nodes,
             flash_node_handle_read_timeout: s.flash_node_handle_read_timeout,
             flash_node_read_data_node_timeout: s.flash_node_read_data_node_timeout,
             flash_hot_key_miss_count: s.flash_hot_key_miss_count,

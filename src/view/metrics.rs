@@ -6,7 +6,6 @@ mod partitions;
 #[cfg(test)]
 mod tests;
 
-use crate::features::memory::Memory;
 use crate::ids::PartitionId;
 use crate::limits::GIB;
 use crate::model::{StorageClass, Volume};
@@ -20,15 +19,6 @@ use crate::wire::prometheus::Page;
 use std::collections::BTreeMap;
 
 pub use disks::one as disk;
-
-/// What the gauges of a leader are made from.
-pub struct Known<'a> {
-    pub cluster: Cluster<'a>,
-    pub statistics: &'a Statistics,
-    pub features: &'a Memory,
-    /// Meta partitions whose replicas differ.
-    pub unlike: &'a BTreeMap<PartitionId, Differences>,
-}
 
 /// Gauges without labels that tell of the cluster. A follower shows them as 0.
 const OF_THE_LEADER: [&str; 20] = [
@@ -54,12 +44,15 @@ const OF_THE_LEADER: [&str; 20] = [
     "vol_count",
 ];
 
-/// Puts everything that a leader exposes onto the page. `silent`: addresses of masters that it does
-/// not hear.
-pub fn leader(page: &mut Page, known: &Known<'_>, silent: &[String]) {
-    let cluster = &known.cluster;
+/// The gauges of nodes, volumes and partitions. `unlike`: meta partitions whose replicas differ.
+pub(crate) fn of_cluster(
+    page: &mut Page,
+    cluster: &Cluster<'_>,
+    statistics: &Statistics,
+    unlike: &BTreeMap<PartitionId, Differences>,
+) {
     counts(page, cluster);
-    space(page, known.statistics);
+    space(page, statistics);
     let mut sets: BTreeMap<u64, SetSums> =
         cluster.state.node_sets.keys().map(|id| (id.0, SetSums::default())).collect();
     data_nodes(page, cluster, &mut sets);
@@ -70,8 +63,11 @@ pub fn leader(page: &mut Page, known: &Known<'_>, silent: &[String]) {
     disks::of_data_nodes(page, cluster);
     volumes(page, cluster);
     partitions::data(page, cluster);
-    partitions::meta(page, cluster, known.unlike);
-    known.features.gauges(page, cluster);
+    partitions::meta(page, cluster, unlike);
+}
+
+/// The gauges of the masters, as their leader sees them. `silent`: those that it does not hear.
+pub(crate) fn of_leader(page: &mut Page, cluster: &Cluster<'_>, silent: &[String]) {
     masters(page, &cluster.state.settings.name, silent);
     standing(page, false, false);
 }

@@ -3,11 +3,11 @@
 use super::ground::{distinct, machine, Ground};
 use super::placement::first;
 use super::Violation;
+use cfs_master::internal::plan::autopilot::{record_of, Cause, Kept};
+use cfs_master::internal::plan::moves::origin::Origin;
+use cfs_master::internal::plan::moves::settling::is_settling;
 use cfs_master::limits::GIB;
 use cfs_master::model::{Duty, Move, PartitionKind, Phase, Task};
-use cfs_master::plan::autopilot::{record_of, Cause, Kept};
-use cfs_master::plan::moves::origin::Origin;
-use cfs_master::plan::moves::settling::is_settling;
 use cfs_master::state::State;
 
 fn require(holds: bool, invariant: &'static str, mv: &Move, what: &str) -> Result<(), Violation> {

@@ -2,9 +2,9 @@
 
 use super::ground::{distinct, machine, Ground};
 use super::Violation;
+use cfs_master::internal::plan::moves::origin::Origin;
 use cfs_master::model::{Move, PartitionKind};
 use cfs_master::plan::autopilot::{record_of, Cause};
-use cfs_master::plan::moves::origin::Origin;
 
 /// `space` relieves a disk down to 85 %. A report may still count replicas that have left.
 const NEARLY_FULL_PERCENT: u64 = 78;

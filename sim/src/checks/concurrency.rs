@@ -1,10 +1,10 @@
 //! G13: a decommission starts only within the limits of its target's node set, its source and its volume.
 
 use super::Violation;
+use cfs_master::internal::plan::moves::precedence::is_stalled;
+use cfs_master::internal::plan::moves::settling::is_settling;
 use cfs_master::model::{Move, PartitionKind, Phase};
-use cfs_master::plan::moves::precedence::is_stalled;
 use cfs_master::plan::moves::queue::SET_LIMIT_DEFAULT;
-use cfs_master::plan::moves::settling::is_settling;
 use cfs_master::state::State;
 
 /// Judges the state in which `mv` has just got its target. Moves that copy nothing now do not count.

@@ -4,12 +4,12 @@
 
 use super::ground::Ground;
 use super::Violation;
+use cfs_master::internal::plan::autopilot::{record_of, Kept, Obstacle};
+use cfs_master::internal::plan::waits::{Awaits, Reason};
 use cfs_master::limits::GROUP_VERSION;
 use cfs_master::master::moves::LeftoverKey;
 use cfs_master::model::{Brake, Duty, Move, PartitionKey, PartitionKind, Phase, QuietKind};
-use cfs_master::plan::autopilot::{record_of, Kept, Obstacle};
 use cfs_master::plan::moves::queue::is_paused;
-use cfs_master::plan::waits::{Awaits, Reason};
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::{discriminant, Discriminant};
 use std::time::Duration;

@@ -2,12 +2,14 @@
 //! situation.
 
 use super::*;
+use crate::features::memory::Memory;
 use crate::go::GoTime;
 use crate::ids::NodeId;
 use crate::model::{DataNode, FlashNode, MediaType};
 use crate::plan::world::{
     data_addr, data_heartbeat, meta_addr, meta_heartbeat, meta_report, World, WALL,
 };
+use crate::view::metrics::{leader, Known};
 use crate::wire::report::{
     BadDiskStat, DataNodeHeartbeatResponse, FlashNodeDiskCacheStat, FlashNodeHeartbeatResponse,
     StatOfStorageClass,

@@ -4,7 +4,7 @@
 use crate::worker::{Line, CPU_MILLIS};
 use cfs_master::api::route::Effect;
 use cfs_master::api::table;
-use cfs_master::marks::Branch;
+use cfs_master::internal::marks::Branch;
 use cfs_sim::checks::exemptions;
 use cfs_sim::checks::model::Verb;
 use cfs_sim::run::fault::CLASSES;

@@ -26,7 +26,7 @@ impl Ambush {
         let (it, cluster) = (Self::default(), cluster.clone());
         let (stage, luck) =
             (it.0.clone(), Mutex::new((cluster.world().stream(&["ambush"]), BTreeSet::new())));
-        marks::follow(move |mark| {
+        cfs_master::internal::marks::follow(move |mark| {
             tally::count(format!("reached/{mark:?}"));
             let (mut stage, (stream, seen)) =
                 (stage.lock().expect("lock"), &mut *luck.lock().expect("lock"));

@@ -1,4 +1,6 @@
-//! Limits that were released under `limits`, and are defined beside their users.
+//! Limits and intervals: the shared ones, and released ones that are defined beside their users.
+
+pub use crate::shared_limits::*;
 
 pub use crate::api::auth::{AUTH_RETRY_PAUSE, AUTH_TIMEOUT};
 pub use crate::api::bodies::{HTTP_BODY_BYTES_PER_SEC_MIN, HTTP_BODY_TIMEOUT};
