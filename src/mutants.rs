@@ -198,6 +198,7 @@ const AUTOPILOT: &[Mutant] = &[
     Mutant { name: "new partitions ignore racks", caught_by: "G11" },
     Mutant { name: "a decommission ignores racks", caught_by: "G12" },
     Mutant { name: "the autopilot ignores machines", caught_by: "G12" },
+    Mutant { name: "a drain ignores zones", caught_by: "G12" },
     Mutant { name: "every duty fills like a repair", caught_by: "P6" },
     Mutant { name: "balance has no daily budget", caught_by: "P7" },
     Mutant { name: "a window over midnight never closes", caught_by: "P7" },

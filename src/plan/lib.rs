@@ -3,7 +3,7 @@
 //! * `reports`: what nodes reported. `liveness`, `life`: whether a node, or a replica, is alive.
 //! * `cluster`, `rules`: the state, the time and the settings that a decision is based on.
 //! * `changed`: which volumes a round of checks looks at.
-//! * `placement`, `usable`, `node_set`: which nodes take replicas, and which node set takes a node.
+//! * `eligibility`, `usable`: which nodes may take a replica. `placement`: which do. `node_set`: which set takes a node.
 //! * `data_partition`, `meta_partition`, `volume`: their status, creation, splits and deletion.
 //! * `partition`: what data partitions and meta partitions have in common.
 //! * `meta_contents`: whether the replicas of a meta partition have the same contents.
@@ -31,6 +31,7 @@ pub mod cluster;
 pub mod compare;
 pub mod copies;
 pub mod data_partition;
+pub mod eligibility;
 pub mod empty_partitions;
 pub mod leaders;
 pub mod life;

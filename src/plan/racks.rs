@@ -1,18 +1,17 @@
-//! Racks, and the rule that keeps the replicas of a partition in different ones.
+//! Racks, and how strictly replicas are kept in different ones.
 
 pub mod guard;
 #[cfg(test)]
 mod tests;
 
 use crate::cluster::Cluster;
-use crate::copies::is_condemned;
+
 use crate::ids::NodeSetId;
-use crate::life::Life;
+
 use crate::model::nodes::DEFAULT_RACK;
 use crate::model::PartitionKind;
-use crate::partition::{life, Partition};
+use crate::partition::Partition;
 use crate::state::State;
-use crate::wire::reply::{quoted, ApiError};
 
 /// The racks that a partition with the usual replica count needs.
 pub const RACKS_NEEDED: usize = 3;
@@ -71,67 +70,6 @@ pub fn name_or_default(stored: &str) -> &str {
 /// The rack of each host.
 pub fn names<P: Partition>(state: &State, partition: &P) -> Vec<String> {
     partition.hosts().iter().map(|it| Rack::of(state, P::KIND, it).name.to_owned()).collect()
-}
-
-/// Whether a node is in the rack of a replica that stays when the one on `from` leaves.
-pub(crate) fn is_shared<P: Partition>(
-    state: &State,
-    partition: &P,
-    from: &str,
-    node: &str,
-) -> bool {
-    let rack = Rack::of(state, P::KIND, node);
-    partition
-        .hosts()
-        .iter()
-        .any(|it| it != from && it != node && Rack::of(state, P::KIND, it) == rack)
-}
-
-/// Whether the replica on `from` may only move to a rack without other replicas. One that needs repair, or shares its
-/// rack already, cannot make things worse.
-pub(crate) fn must_stay_apart<P: Partition>(
-    cluster: &Cluster<'_>,
-    partition: &P,
-    from: &str,
-) -> bool {
-    RackLevel::of(cluster.state) == RackLevel::Strong
-        && partition.has_host(from)
-        && !needs_repair(cluster, partition, from)
-        && !is_shared(cluster.state, partition, from, from)
-}
-
-fn needs_repair<P: Partition>(cluster: &Cluster<'_>, partition: &P, host: &str) -> bool {
-    let data = cluster
-        .state
-        .data_partitions
-        .get(&partition.id())
-        .filter(|_| P::KIND == PartitionKind::Data);
-    let disk =
-        data.and_then(|it| it.replicas.iter().find(|it| it.addr == host)).map(|it| &it.disk_path);
-    life(cluster, partition, host) == Life::Dead
-        || is_condemned(cluster.state, (P::KIND, partition.id()), host)
-        || cluster
-            .heard_data_node(host)
-            .0
-            .bad_disk_stats
-            .iter()
-            .any(|it| Some(&it.disk_path) == disk)
-}
-
-/// Refuses a target that the strong level forbids.
-pub(crate) fn check_target<P: Partition>(
-    cluster: &Cluster<'_>,
-    partition: &P,
-    from: &str,
-    to: &str,
-) -> Result<(), ApiError> {
-    if must_stay_apart(cluster, partition, from) && is_shared(cluster.state, partition, from, to) {
-        let rack = quoted(Rack::of(cluster.state, P::KIND, to).name);
-        return Err(ApiError::internal(format!(
-            "rack {rack} of {to} already has a replica, and RackAwareLevel is 2"
-        )));
-    }
-    Ok(())
 }
 
 /// The oldest node set with room in which the rack has less than a third of the capacity. Otherwise nodes that register

@@ -1,5 +1,6 @@
 //! Whether a node can take partitions, by its record, its last report and its liveness.
 
+use super::eligibility::Facts;
 use super::liveness::Liveness;
 use super::placement::Fit;
 use super::reports::{DataNodeReport, MetaNodeReport};
@@ -19,11 +20,11 @@ pub fn data_node_has_room(
     liveness: Liveness,
     size: u64,
 ) -> bool {
-    liveness.is_active()
-        && !node.rd_only
-        && report.available > size
-        && report.total > report.used
-        && report.total - report.used > size
+    liveness.is_active() && !node.rd_only && has_space(report, size)
+}
+
+pub(crate) fn has_space(report: &DataNodeReport, size: u64) -> bool {
+    report.available > size && report.total.saturating_sub(report.used) > size
 }
 
 /// The data node is alive and has the room that a data partition needs (`IsWriteAble` of the
@@ -112,11 +113,24 @@ pub fn meta_node_writable(
     liveness: Liveness,
     rules: &Rules,
 ) -> bool {
-    liveness.is_active()
-        && !node.rd_only
-        && report.available() > rules.meta_node_reserved
+    liveness.is_active() && !node.rd_only && has_memory(report, rules)
+}
+
+pub(crate) fn has_memory(report: &MetaNodeReport, rules: &Rules) -> bool {
+    report.available() > rules.meta_node_reserved
         && !meta_node_over_threshold(report, rules)
         && report.partition_count < META_PARTITIONS_PER_NODE_MAX
+}
+
+/// The partitions that a node reports, and how many it may have.
+pub(crate) fn partitions_and_limit(node: Facts<'_>, rules: &Rules) -> (u32, u64) {
+    match node {
+        Facts::Data(node, report, _) => (report.partition_count, data_partition_limit(node, rules)),
+        Facts::Meta(_, report, _) => {
+            (report.partition_count, meta_partition_limit(Some(report), rules))
+        }
+        Facts::Imagined => (0, rules.data_partitions_per_node),
+    }
 }
 
 /// Meta partitions that the node may have: its own limit or the cluster's.
@@ -159,9 +173,8 @@ pub fn meta_node_fit(
     }
 }
 
-/// Replicas without a record know their node by another id. It may get that id back, which would take
-/// it out of the raft groups that it has joined meanwhile.
-fn has_other_id(strays: &[impl ReplicaReport], id: NodeId, addr: &str) -> bool {
+/// Replicas without a record know their node by another id.
+pub(crate) fn has_other_id(strays: &[impl ReplicaReport], id: NodeId, addr: &str) -> bool {
     strays.iter().flat_map(ReplicaReport::members).any(|peer| peer.addr == addr && peer.id != id)
 }
 

@@ -79,7 +79,7 @@ pub fn refusal(
         distinct(near.map(|it| if ground.rack_level() > 1 { it.rack.1 } else { it.addr }))
             >= replicas
     };
-    // As in v3.5.3, hosts that share a machine are refused, and not chosen again.
+    // The search does not try every combination of machines.
     match free.iter().find(|it| ground.rules.several_replicas_per_machine && suffices(it)) {
         Some(it) => Err(Violation::new(
             "G11",
@@ -132,7 +132,7 @@ fn target_flaw(ground: &Ground<'_>, mv: &Move) -> Option<&'static str> {
     let is_measured = mv.kind == PartitionKind::Data || all.iter().all(is_well);
     let spare = ground.spares(key, from).pop().filter(|_| is_measured && mv.to_set.0 == 0);
     let is_ordered = |holds: fn(&Site<'_>, &Site<'_>) -> bool| {
-        duty.is_none() && spare.as_ref().is_some_and(|it| holds(it, &to))
+        !mv.to_given && spare.as_ref().is_some_and(|it| holds(it, &to))
     };
     let is_other = |it: &Site<'_>| {
         it.media != to.media && ![it.media, to.media].contains(&MediaType::UNSPECIFIED)

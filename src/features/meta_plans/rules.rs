@@ -1,7 +1,6 @@
 //! Balance plans: which replicas leave a meta node that is too full, or one that is to be removed.
 //!
-//! A plan lists replicas and their targets. The replicas of a partition stay on different nodes: in
-//! one node set for a volume of one zone, else each in its zone. No target exceeds the high memory
+//! A plan lists replicas and their targets. Each target is eligible (`plan::eligibility`), and none exceeds the high memory
 //! ratio. `msg` says what does not fit; if nothing fits, the plan is refused.
 //!
 //! * `room.rs`: the nodes with memory to give. `execution.rs`: carrying a plan out, one step at a
@@ -15,14 +14,14 @@ mod room;
 mod tests;
 
 use crate::go::List;
-use crate::ids::{NodeSetId, PartitionId};
+use crate::ids::PartitionId;
 use crate::model::{BalancePlan, MetaNode, MetaPartition, PartitionBalance, ReplicaBalance};
 use crate::plan::cluster::Cluster;
+use crate::plan::eligibility::{Chooser, NewReplica, Site, OF_NODES};
 use crate::plan::reports::{sum, MetaNodeReport, Reports};
-use crate::plan::usable::meta_node_can_allocate;
 use crate::state::State;
 use crate::wire::reply::ApiError;
-use room::{Need, Room};
+use room::{Need, Reach, Room};
 use std::cmp::Reverse;
 
 /// Status of a plan or of one of its moves, as stored.
@@ -88,7 +87,7 @@ pub fn relieve(cluster: &Cluster<'_>) -> Draft {
     }
     // The fullest first; v3.5.3 takes them in random order.
     loaded.sort_by(|(a, _), (b, _)| b.total_cmp(a));
-    draw_up(cluster, loaded.into_iter().map(|(_, loaded)| loaded).collect())
+    draw_up(Room::of(cluster, false), loaded.into_iter().map(|(_, loaded)| loaded).collect())
 }
 
 /// A plan that moves all replicas off a node.
@@ -102,7 +101,7 @@ pub fn empty(cluster: &Cluster<'_>, addr: &str) -> Draft {
     };
     let report = cluster.reports.meta_node(addr).unwrap_or(&nothing);
     let estimate = cluster.state.meta_partition_count_on(addr);
-    draw_up(cluster, vec![Loaded { estimate, ..load(cluster, node, report) }])
+    draw_up(Room::of(cluster, true), vec![Loaded { estimate, ..load(cluster, node, report) }])
 }
 
 /// The node that an `offline` plan empties.
@@ -131,16 +130,9 @@ fn unheard(cluster: &Cluster<'_>) -> Option<ApiError> {
     )))
 }
 
-/// May the node take more replicas? Not one that is being emptied itself.
-fn takes_replicas(cluster: &Cluster<'_>, node: &MetaNode, report: &MetaNodeReport) -> bool {
-    let leaves = report.to_be_offline || cluster.state.empty_nodes.contains_key(&node.addr);
-    !leaves
-        && meta_node_can_allocate(
-            node,
-            report,
-            cluster.reports.meta_liveness(&node.addr, cluster.now),
-            cluster.rules,
-        )
+fn takes_replicas(cluster: &Cluster<'_>, node: &MetaNode) -> bool {
+    let any = NewReplica { chooser: Chooser::Drain, ..NewReplica::default() };
+    any.on(cluster, &Site::meta(cluster, node)).passes(OF_NODES)
 }
 
 fn load<'a>(cluster: &Cluster<'_>, node: &'a MetaNode, report: &MetaNodeReport) -> Loaded<'a> {
@@ -155,7 +147,8 @@ fn inodes_of(reports: &Reports, id: PartitionId) -> u64 {
     reports.meta_partition(id).map_or(0, |reported| reported.inode_count())
 }
 
-fn draw_up(cluster: &Cluster<'_>, mut loaded: Vec<Loaded<'_>>) -> Draft {
+fn draw_up(room: Room<'_>, mut loaded: Vec<Loaded<'_>>) -> Draft {
+    let cluster = &room.cluster;
     let mut entries: Vec<PartitionBalance> = Vec::new();
     for at in 0..loaded.len() {
         let mut here: Vec<_> = cluster.state.meta_partitions_on(&loaded[at].node.addr).collect();
@@ -174,7 +167,7 @@ fn draw_up(cluster: &Cluster<'_>, mut loaded: Vec<Loaded<'_>>) -> Draft {
             entries.push(entry(cluster, mp, original, &mut loaded));
         }
     }
-    find_destinations(cluster, entries)
+    find_destinations(room, entries)
 }
 
 fn original(state: &State, mp: &MetaPartition) -> Option<Vec<ReplicaBalance>> {
@@ -223,12 +216,11 @@ fn entry(
 }
 
 /// Chooses destinations until there is no more room; the partitions left are dropped from the plan.
-fn find_destinations(cluster: &Cluster<'_>, mut entries: Vec<PartitionBalance>) -> Draft {
-    let mut room = Room::of(cluster);
+fn find_destinations(mut room: Room<'_>, mut entries: Vec<PartitionBalance>) -> Draft {
     let wanted = entries.len();
     let mut msg = String::new();
     for at in 0..wanted {
-        match destinations(cluster, &mut room, &entries[at]) {
+        match destinations(&mut room, &entries[at]) {
             Some(moves) => entries[at].moves = moves.into(),
             None if at == 0 => {
                 msg = format!("require to migrate ({wanted}) mp, but not create plan");
@@ -251,52 +243,36 @@ fn find_destinations(cluster: &Cluster<'_>, mut entries: Vec<PartitionBalance>) 
 }
 
 /// Reserves room for the replicas of one partition. `None`: not enough; a part may stay reserved.
-fn destinations(
-    cluster: &Cluster<'_>,
-    room: &mut Room<'_>,
-    entry: &PartitionBalance,
-) -> Option<Vec<ReplicaBalance>> {
+fn destinations(room: &mut Room<'_>, entry: &PartitionBalance) -> Option<Vec<ReplicaBalance>> {
     let mut moves: Vec<ReplicaBalance> = Vec::new();
-    let first = entry.over_load.first()?;
-    let size = entry.over_load.iter().map(|replica| replica.src_mem_size).max().unwrap_or(0);
-    if !entry.cross_zone {
-        let some: Vec<&ReplicaBalance> = entry.over_load.iter().collect();
-        let all: Vec<&ReplicaBalance> = entry.original.iter().collect();
-        let need = |leaving| Need { cluster, entry, moves: &[], leaving, size };
-        let found = room.in_set(first.src_node_set_id, &need(&some)).map(|nodes| (&some, nodes));
-        let found = found.or_else(|| {
-            room.elsewhere(first.src_node_set_id, &first.src_zone_name, &need(&all))
-                .map(|nodes| (&all, nodes))
-        });
-        let found = found.or_else(|| {
-            room.in_another_zone(&first.src_zone_name, &need(&all)).map(|nodes| (&all, nodes))
-        });
-        let (leaving, nodes) = found?;
-        moves.extend(room.take(leaving, &nodes, size));
-        return Some(moves);
-    }
+    let size = entry.over_load.iter().map(|replica| replica.src_mem_size).max()?;
     for replica in entry.over_load.iter() {
         if moves.iter().any(|mv| mv.source == replica.source) {
             continue;
         }
-        let set = replica.src_node_set_id;
-        let (some, all) = (of_set(&entry.over_load, set), of_set(&entry.original, set));
-        let found = {
-            let need = |leaving| Need { cluster, entry, moves: &moves, leaving, size };
-            let found = room.in_set(set, &need(&some)).map(|nodes| (&some, nodes));
-            found.or_else(|| {
-                room.elsewhere(set, &replica.src_zone_name, &need(&all)).map(|nodes| (&all, nodes))
-            })
+        let is_beside = |it: &&ReplicaBalance| {
+            !entry.cross_zone || it.src_node_set_id == replica.src_node_set_id
         };
-        let (leaving, nodes) = found?;
-        let taken = room.take(leaving, &nodes, size);
-        moves.extend(taken);
+        let [some, all] = [&entry.over_load, &entry.original]
+            .map(|it| Vec::from_iter(it.iter().filter(is_beside)));
+        // Replicas change their node set together. A drain rather splits them than fails.
+        let ways = [
+            (Reach::Set, &some, true),
+            (Reach::Zone, &all, true),
+            (Reach::Zone, &some, room.is_drain),
+            (Reach::OtherZones, &all, !entry.cross_zone),
+            (Reach::OtherZones, &some, room.is_drain),
+        ];
+        let (leaving, nodes) =
+            ways.into_iter().filter(|it| it.2).find_map(|(reach, leaving, _)| {
+                Some((
+                    leaving,
+                    room.find(replica, reach, &Need { entry, moves: &moves, leaving, size })?,
+                ))
+            })?;
+        moves.extend(room.take(leaving, &nodes, size));
     }
     Some(moves)
-}
-
-fn of_set(replicas: &[ReplicaBalance], set: NodeSetId) -> Vec<&ReplicaBalance> {
-    replicas.iter().filter(|replica| replica.src_node_set_id == set).collect()
 }
 
 /// New destinations for a partition of a plan, by the current reports.
@@ -305,7 +281,8 @@ fn of_set(replicas: &[ReplicaBalance], set: NodeSetId) -> Vec<&ReplicaBalance> {
 /// There is not enough.
 fn other_destinations(
     cluster: &Cluster<'_>,
+    plan: &BalancePlan,
     entry: &PartitionBalance,
 ) -> Result<Vec<ReplicaBalance>, ApiError> {
-    destinations(cluster, &mut Room::of(cluster), entry).ok_or_else(not_enough)
+    destinations(&mut Room::of(cluster, plan.kind == kind::OFFLINE), entry).ok_or_else(not_enough)
 }

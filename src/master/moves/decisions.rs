@@ -229,9 +229,7 @@ impl Decisions<'_> {
                     (&mv.from, given),
                     random,
                 );
-                let to = to.and_then(|to| {
-                    target::fits(&moment.view(&live.reports), mp, &mv.from, &to.addr).map(|()| to)
-                });
+
                 let change = match to {
                     Ok(to) => MoveChange::Begin {
                         to,

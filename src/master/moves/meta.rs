@@ -58,7 +58,7 @@ impl MetaMove {
         let given = (!self.to.is_empty()).then_some(self.to.as_str());
         let to =
             target::choose(cluster, selectors, mp, (&self.from, given), random).map_err(wrapped)?;
-        target::fits(cluster, mp, &self.from, &to.addr)?;
+
         allowed::is_time(mp, cluster.wall_secs).map_err(wrapped)?;
         Ok(to)
     }

@@ -17,12 +17,13 @@ use crate::model::{
 };
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
+use crate::plan::eligibility::{Chooser, NewReplica, Site};
 use crate::plan::life::Life;
 use crate::plan::moves::mark::{self, DecommissionRequest, Verdict};
 use crate::plan::moves::movable::Stamp;
 use crate::plan::moves::precedence::Rank;
 use crate::plan::moves::queue::is_paused;
-use crate::plan::moves::room::{size_of, Incoming};
+use crate::plan::moves::room::Incoming;
 use crate::plan::moves::{allowed, meta, MoveChange};
 use crate::plan::partition::{is_lost, life};
 use crate::state::{State, Txn};
@@ -169,7 +170,11 @@ impl Requests<'_> {
         }
         if backup_disk.is_empty() {
             require_verification(cluster.state)?;
-            Incoming::of(cluster, None).full_disks(cluster, addr, size_of(cluster, id))?;
+            let (incoming, node) =
+                (Incoming::of(cluster, None), Site::of(cluster, PartitionKind::Data, addr));
+            let replica =
+                NewReplica::data(cluster, Chooser::Request, &dp, "").beside(cluster, &incoming);
+            replica.on(cluster, &node.ok_or(errors::DATA_NODE_NOT_EXISTS)?).check()?;
         }
         txn.expect_absent(&Key::Leftover(PartitionKind::Data, id, addr.to_owned()).to_string());
         let node = txn.data_node_by_addr(addr).ok_or(errors::DATA_NODE_NOT_EXISTS)?;
@@ -237,7 +242,7 @@ impl Requests<'_> {
         let mp = txn.meta_partition(id).ok_or(errors::META_PARTITION_NOT_EXISTS)?;
         is_new_host(&mp, addr)?;
         meta::allowed::may_gain(cluster, &mp, addr)?;
-        meta::allowed::stays(cluster, addr)?;
+        meta::target::fits(cluster, &mp, "", addr)?;
         txn.expect_absent(&Key::Leftover(PartitionKind::Meta, id, addr.to_owned()).to_string());
         let node = txn.meta_node_by_addr(addr).ok_or_else(|| meta::allowed::unknown(addr))?;
         let mv = Move {

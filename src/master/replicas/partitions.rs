@@ -85,7 +85,9 @@ async fn build_data_partitions(
     let (mut all, mut failed) = (Vec::new(), Vec::new());
     for _ in 0..count {
         let demand = |live: &Live| Demand::data(&moment.view(&live.reports), record, media);
-        let Ok(mut chosen) = choose(master, &moment, demand).map_err(|why| failed.push(why)) else {
+        let Ok(mut chosen) =
+            choose(master, &moment, record, demand).map_err(|why| failed.push(why))
+        else {
             continue;
         };
         if mutant!("same host twice") && chosen.hosts.len() > 1 {
@@ -189,8 +191,9 @@ pub async fn build_meta_partition(
     prepare_groups(master, volume).await?;
     let moment = master.moment();
     let record = moment.state.volumes.get(&volume).cloned().ok_or(errors::VOL_NOT_EXISTS)?;
-    let chosen =
-        choose(master, &moment, |live| Demand::meta(&moment.view(&live.reports), &record))?;
+    let chosen = choose(master, &moment, &record, |live| {
+        Demand::meta(&moment.view(&live.reports), &record)
+    })?;
     let one = std::slice::from_ref(&chosen);
     let (id, creation) =
         commit_intents(master, PartitionKind::Meta, &record, one, term).await?.remove(0);
@@ -306,13 +309,19 @@ fn remember_silence(master: &Master, host: &str, why: &CallError) {
 fn choose(
     master: &Master,
     moment: &Moment,
+    volume: &Volume,
     demand: impl FnOnce(&Live) -> Demand,
 ) -> Result<Chosen, ApiError> {
     let mut live = master.live();
     let live = &mut *live;
     let demand = demand(live);
     let mut random = || master.env.entropy.next_u64(Purpose::Placement);
-    placement::choose(&moment.view(&live.reports), &mut live.selectors, &demand, &mut random)
+    placement::choose_for(
+        &moment.view(&live.reports),
+        &mut live.selectors,
+        (&demand, Some(volume)),
+        &mut random,
+    )
 }
 
 /// A partition whose intent is committed.

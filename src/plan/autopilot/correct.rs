@@ -10,7 +10,7 @@ use crate::copies::may_hold_only_version;
 use crate::model::{Duty, PartitionKind};
 use crate::moves::meta::allowed::is_time;
 use crate::partition::may_be_loading;
-use crate::placement::domain;
+
 use std::time::Duration;
 
 /// Comparing so many node sets costs as much as examining a partition.
@@ -203,11 +203,16 @@ impl Planner<'_> {
     ) -> Result<Option<(Option<Replica>, Place)>, Obstacle> {
         let fill = |node: usize| self.layout.nodes[node].load.fill();
         let choices = self.choices(duty, part, leaving);
+        let replicas: Vec<_> = leaving
+            .iter()
+            .map(|from| (*from, self.layout.new_replica(duty, part, *from)))
+            .collect();
+        let replica = |from| replicas.iter().find(|it| it.0 == from).map(|it| &it.1);
         for equals in choices.chunk_by(|a, b| a.cost == b.cost) {
             let all = equals.iter().flat_map(|it| it.nodes.iter().map(|to| (it.from, *to)));
             let places = |now| {
                 all.clone().filter_map(move |(from, to)| {
-                    Some((from, self.place(duty, part, (from.map(|it| it.node), to), now)?))
+                    Some((from, self.place(duty, part, (replica(from)?, to), now)?))
                 })
             };
             if places(false).next().is_some() {
@@ -220,25 +225,23 @@ impl Planner<'_> {
         Err(Obstacle::NoTarget)
     }
 
-    /// Cheapest first. Only a repair may break a zone rule.
+    /// Cheapest first.
     fn choices(&self, duty: Duty, part: &Part<'_>, leaving: &[Option<Replica>]) -> Vec<Choice<'_>> {
         let (layout, rule) = (&self.layout, self.layout.rule(part));
         let before = layout.flaws(&rule, layout.staying(part, None));
-        let in_domain = domain::is_used_by(&layout.cluster, part.volume);
+
         let mut choices = Vec::new();
         for from in leaving.iter().copied() {
             let staying = layout.staying(part, from.map(|it| it.node));
             let old = &layout.nodes[from.unwrap_or(part.replicas[0]).node];
             // `place` keeps the new replica off these machines.
             let machines = layout.flaws(&rule, staying.clone()).machines;
-            for ((_, set, _), nodes) in layout.racks.iter().filter(|(of, _)| of.0 == part.key.0) {
+            for (_, nodes) in layout.racks.iter().filter(|(of, _)| of.0 == part.key.0) {
                 let new = &layout.nodes[nodes[0]];
                 let flaws = Flaws { machines, ..layout.flaws(&rule, staying.clone().chain([new])) };
                 let is_allowed = match duty {
-                    _ if in_domain && *set != old.set => false,
                     _ if layout.cluster.rules.fault_domain && new.zone != old.zone => false,
-                    Duty::Heal => true,
-                    Duty::Replicas => flaws.zones <= before.zones,
+                    Duty::Heal | Duty::Replicas => true,
                     Duty::Placement => Flaws { sets: before.sets, ..flaws } < before,
                     _ => flaws < before && new.zone == old.zone,
                 };

@@ -5,21 +5,20 @@ use super::history::History;
 use super::part::Replica;
 use crate::broken;
 use crate::cluster::Cluster;
-use crate::ids::{NodeId, NodeSetId};
+use crate::eligibility::{disk_is_open, Chooser, NewReplica, Site, OF_NODES};
+use crate::ids::NodeSetId;
 use crate::maintenance::is_in_maintenance;
 use crate::model::{
-    Autopilot, DataNode, MediaType, MetaNode, PartitionKey, PartitionKind, PartitionStatus,
+    Autopilot, DataNode, Duty, MetaNode, PartitionKey, PartitionKind, PartitionStatus,
 };
 use crate::moves::meta::size::MetaSizes;
 use crate::overdue::Overdue;
-use crate::placement::{Fit, ZoneMap};
-use crate::racks::{Rack, RackLevel};
-use crate::unrecorded::may_have_other_id;
-use crate::usable::{
-    data_node_fit, data_node_offline, data_partition_limit, meta_node_fit, meta_partition_limit,
-};
+use crate::placement::ZoneMap;
+use crate::racks::Rack;
+use crate::usable::{data_node_offline, partitions_and_limit};
 use crate::wire::report::DiskStat;
 use std::collections::BTreeMap;
+use std::ops::Deref;
 
 /// The bytes of a node or disk, and the copies that write to it and read from it.
 #[derive(Clone, Copy, Debug, Default)]
@@ -64,14 +63,7 @@ pub(super) struct Disk<'a> {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Node<'a> {
-    pub kind: PartitionKind,
-    pub id: NodeId,
-    pub addr: &'a str,
-    pub zone: &'a str,
-    pub set: NodeSetId,
-    /// `None` while racks do not matter, and for the nodes that a preview adds.
-    pub rack: Option<Rack<'a>>,
-    pub media: MediaType,
+    pub site: Site<'a>,
     pub load: Load,
     pub disks: Vec<Disk<'a>>,
     pub broken_disks: Vec<&'a str>,
@@ -91,13 +83,17 @@ pub(super) struct Node<'a> {
     pub is_settled: bool,
 }
 
+impl<'a> Deref for Node<'a> {
+    type Target = Site<'a>;
+
+    fn deref(&self) -> &Site<'a> {
+        &self.site
+    }
+}
+
 impl Node<'_> {
     pub fn disk(&self, path: &str) -> Option<usize> {
         self.disks.iter().position(|it| it.path == path || it.path.is_empty())
-    }
-
-    pub fn shares_rack(&self, other: &Node<'_>) -> bool {
-        self.rack.is_some() && self.rack == other.rack
     }
 
     /// Changes the load of the node and of one of its disks.
@@ -142,17 +138,17 @@ impl<'a> Layout<'a> {
         };
         let data = state.data_nodes.values().map(|it| data_node(&cluster, it));
         for mut node in data.chain(state.meta_nodes.values().map(|it| meta_node(&cluster, it))) {
-            let is_maintained = is_in_maintenance(&cluster, node.addr, node.zone);
-            let is_closed = node.is_withdrawn
-                || is_maintained
-                || history.is_barred(node.addr)
-                || state.zones.get(node.zone).is_some_and(|it| it.closed)
-                || may_have_other_id(&cluster, node.kind, node.id, node.addr);
-            node.vacancies *= u64::from(!is_closed);
-            node.rack = (RackLevel::of(state) != RackLevel::None)
-                .then(|| Rack::of(state, node.kind, node.addr));
+            let any = NewReplica { chooser: Chooser::Duty(Duty::Heal), ..NewReplica::default() };
+            if any.on(&cluster, &node).passes(OF_NODES) && !history.is_barred(node.addr) {
+                let held = match node.kind {
+                    PartitionKind::Data => state.data_partition_count_on(node.addr),
+                    PartitionKind::Meta => state.meta_partition_count_on(node.addr),
+                };
+                node.vacancies =
+                    partitions_and_limit(node.facts, cluster.rules).1.saturating_sub(held as u64);
+            }
             node.is_lost = record.outages.get(node.addr).is_some_and(|it| it.is_lost);
-            node.is_spared = is_maintained || has_gaps(state);
+            node.is_spared = is_in_maintenance(&cluster, node.addr, node.zone) || has_gaps(state);
             node.is_settled = history.is_settled(node.addr);
             if node.disks.is_empty() {
                 node.disks.push(Disk { load: node.load, is_open: true, ..Disk::default() });
@@ -176,29 +172,22 @@ impl<'a> Layout<'a> {
 
 fn data_node<'a>(cluster: &Cluster<'a>, record: &'a DataNode) -> Node<'a> {
     let (report, liveness) = cluster.heard_data_node(&record.addr);
-    let is_fit = data_node_fit(record, Some(report), liveness, cluster.rules) == Fit::Yes;
-    let limit = if is_fit { data_partition_limit(record, cluster.rules) } else { 0 };
+
     let has = |disk: &DiskStat, status: PartitionStatus| disk.status == i64::from(status.0);
-    let closed = [&record.decommissioned_disks, &record.bad_disks, &report.lost_disks];
+
     let disk = |it: &'a DiskStat| Disk {
         path: &it.disk_path,
         load: Load::new(it.total, it.used),
-        is_open: has(it, PartitionStatus::READ_WRITE)
-            && !closed.iter().any(|list| list.contains(&it.disk_path)),
+        is_open: disk_is_open(Some(record), report, it),
         is_full: false,
     };
     let mut node = Node {
-        kind: PartitionKind::Data,
-        id: record.id,
-        addr: &record.addr,
-        zone: record.effective_zone_name(),
-        set: record.node_set_id,
-        media: record.effective_media_type(cluster.rules.legacy_media_type),
+        site: Site::data(cluster, record),
         load: Load::new(report.total, report.used),
         disks: report.disk_stats.iter().map(disk).collect(),
         broken_disks: broken::disks(cluster.state, report).collect(),
         failing: broken::partitions(report).collect(),
-        vacancies: limit.saturating_sub(cluster.state.data_partition_count_on(&record.addr) as u64),
+
         is_up: liveness.is_active(),
         is_withdrawn: data_node_offline(record) || record.rd_only,
         ..Node::default()
@@ -219,16 +208,10 @@ fn data_node<'a>(cluster: &Cluster<'a>, record: &'a DataNode) -> Node<'a> {
 
 fn meta_node<'a>(cluster: &Cluster<'a>, record: &'a MetaNode) -> Node<'a> {
     let (report, liveness) = cluster.heard_meta_node(&record.addr);
-    let is_fit = meta_node_fit(record, Some(report), liveness, cluster.rules) == Fit::Yes;
-    let limit = if is_fit { meta_partition_limit(Some(report), cluster.rules) } else { 0 };
     Node {
-        kind: PartitionKind::Meta,
-        id: record.id,
-        addr: &record.addr,
-        zone: record.effective_zone_name(),
-        set: record.node_set_id,
+        site: Site::meta(cluster, record),
         load: Load::new(report.total, report.used),
-        vacancies: limit.saturating_sub(cluster.state.meta_partition_count_on(&record.addr) as u64),
+
         is_up: liveness.is_active(),
         is_withdrawn: record.rd_only
             || report.to_be_offline

@@ -10,7 +10,7 @@ use super::planner::{Place, Planner};
 use super::status::{Cause, Spread};
 use crate::ids::{NodeSetId, PartitionId};
 use crate::model::{Counter, Duty, PartitionKind, PendingMove};
-use crate::placement::{domain, machine};
+
 use crate::reports::sum;
 use std::collections::BTreeMap;
 
@@ -107,7 +107,7 @@ impl<'a> Planner<'a> {
         for (at, node) in self.layout.nodes.iter_mut().enumerate().filter(|(_, it)| serves(it)) {
             members.entry((node.zone, node.media)).or_default().push(at);
             for disk in node.disks.iter_mut().filter(|it| it.load.fill() > RELIEVED) {
-                let name = format!("disk {} {}", node.addr, disk.path);
+                let name = format!("disk {} {}", node.site.addr, disk.path);
                 disk.is_full = disk.load.fill() > FULL || before.contains(&name);
                 self.record.uneven.extend(disk.is_full.then_some(name));
             }
@@ -190,7 +190,8 @@ impl<'a> Planner<'a> {
             }
             let Some((part, from, to)) = self.resolve(&pending) else { continue };
             self.unreserve(&part, from, to);
-            let place = |now| self.place(duty, &part, (Some(from.node), to), now);
+            let replica = self.layout.new_replica(duty, &part, Some(from));
+            let place = |now| self.place(duty, &part, (&replica, to), now);
             let has_begun = self
                 .layout
                 .staying(&part, Some(from.node))
@@ -346,10 +347,9 @@ impl<'a> Planner<'a> {
         set: NodeSetId,
         takers: &[usize],
     ) -> Option<Vec<Leg>> {
-        let (nodes, cluster) = (&self.layout.nodes, &self.layout.cluster);
+        let nodes = &self.layout.nodes;
         let (giver, disk) = self.at((first.node, first.disk?));
-        if !aim.gives(giver, disk) || (set != giver.set && domain::is_used_by(cluster, part.volume))
-        {
+        if !aim.gives(giver, disk) {
             return None;
         }
         let follows = |it: &Replica| {
@@ -361,24 +361,14 @@ impl<'a> Planner<'a> {
         let mut legs: Vec<Leg> = Vec::new();
         for from in [first].into_iter().chain(part.replicas.iter().copied().filter(follows)) {
             let (source, now) = (self.at((from.node, from.disk?)), legs.is_empty());
-            let is_apart = |a: usize, b: usize| {
-                a != b
-                    && (cluster.rules.several_replicas_per_machine
-                        || machine(nodes[a].addr) != machine(nodes[b].addr))
-            };
-            let keeps_racks = |(old, (new, _)): &Leg, to: usize| {
-                !nodes[*new].shares_rack(&nodes[to])
-                    || nodes[old.node].shares_rack(&nodes[from.node])
-            };
+            let mut replica = self.layout.new_replica(aim.cause.duty(), part, Some(from));
+            replica.staying.extend(legs.iter().map(|(_, (to, _))| nodes[*to].site));
             let may_wait = |to: usize| {
                 nodes[to].pending < PENDING_MAX && self.record.pending.len() < ALL_PENDING_MAX
             };
-            let free = takers.iter().filter(|to| {
-                (now || may_wait(**to))
-                    && legs.iter().all(|leg| is_apart(leg.1 .0, **to) && keeps_racks(leg, **to))
-            });
-            let mut places = free
-                .filter_map(|to| self.place(aim.cause.duty(), part, (Some(from.node), *to), now));
+            let free = takers.iter().filter(|to| now || may_wait(**to));
+            let mut places =
+                free.filter_map(|to| self.place(aim.cause.duty(), part, (&replica, *to), now));
             let place = places.find(|place| {
                 let target = self.at(*place);
                 aim.accepts(source, target, part.size)

@@ -5,11 +5,12 @@ use super::kept::Lowered;
 use super::layout::{Layout, Node};
 use super::status::Cause;
 use crate::copies::is_condemned;
+use crate::eligibility::{Chooser, NewReplica};
 use crate::ids::PartitionId;
 use crate::life::Life;
 use crate::model::{
-    DecommissionStatus, Freeze, MediaType, PartitionKey, PartitionKind, Phase, RestoreReplica,
-    Volume,
+    DecommissionStatus, Duty, Freeze, MediaType, PartitionKey, PartitionKind, Phase,
+    RestoreReplica, Volume,
 };
 use crate::moves::precedence::{yields, Rank};
 use crate::moves::room::size_of;
@@ -264,6 +265,27 @@ impl<'a> Layout<'a> {
 
     pub fn rule(&self, part: &Part<'_>) -> ZoneRule<'a> {
         self.zones.rule(&self.cluster, part.volume, (part.key.0, part.media))
+    }
+
+    /// The replica that a duty would put in the place of `from`.
+    pub fn new_replica<'s>(
+        &'s self,
+        duty: Duty,
+        part: &Part<'s>,
+        from: Option<Replica>,
+    ) -> NewReplica<'s> {
+        let staying = part.replicas.iter().filter(|it| Some(it.node) != from.map(|it| it.node));
+        NewReplica {
+            chooser: Chooser::Duty(duty),
+            volume: Some(part.volume),
+            partition: Some(part.key.1),
+            media: part.media,
+            from: from.map(|it| self.nodes[it.node].site),
+            staying: staying.map(|it| self.nodes[it.node].site).collect(),
+            is_repair: duty == Duty::Heal,
+            room: None,
+            zones: Some(&self.zones),
+        }
     }
 
     /// The hosts besides `leaving`.

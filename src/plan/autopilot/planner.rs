@@ -8,6 +8,7 @@ use super::part::{Part, Replica};
 use super::status::{Cause, Progress, Proposal};
 use super::{DAY_SECS, HOUR_SECS, LOOKS_MAX};
 use crate::copies::{ended_within, is_inherited, VIEWS_RENEWED_SECS};
+use crate::eligibility::{NewReplica, OF_REPLICAS};
 use crate::ids::{PartitionId, VolumeId};
 use crate::limits::{DATA_NODE_RESERVED, GIB};
 use crate::model::{
@@ -16,8 +17,6 @@ use crate::model::{
 use crate::moves::queue::is_paused;
 use crate::moves::settling::is_settling;
 use crate::mutants::mutant;
-use crate::placement::machine;
-use crate::racks::RackLevel;
 use crate::reports::sum;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -301,12 +300,12 @@ impl<'a> Planner<'a> {
         })
     }
 
-    /// The emptiest disk of a node that may take the replica that leaves `from`. `now`: it must have a free slot.
+    /// The emptiest disk of a node that may take the replica. `now`: it must have a free slot.
     pub fn place(
         &self,
         duty: Duty,
         part: &Part<'_>,
-        (from, to): (Option<usize>, usize),
+        (replica, to): (&NewReplica<'_>, usize),
         now: bool,
     ) -> Option<Place> {
         let (node, cluster) = (&self.layout.nodes[to], &self.layout.cluster);
@@ -325,34 +324,13 @@ impl<'a> Planner<'a> {
         let is_free = |disk| !now || self.has_slot(duty, (to, disk), |it| it.writes);
         let is_eligible = node.vacancies > 0
             && is_free(None)
-            && node.media == part.media
             && has_room(&node.load)
             && part.on(to).is_none()
-            && self.keeps_racks(duty, part, (from, to))
             && !(duty == Duty::Balance && self.history.has_left(part.key, node.id))
-            && (cluster.rules.several_replicas_per_machine
-                || mutant!("the autopilot ignores machines")
-                || self
-                    .layout
-                    .staying(part, from)
-                    .all(|it| machine(it.addr) != machine(node.addr)))
-            && !cluster.state.leftovers_of(part.key.0, part.key.1).any(|it| it == node.addr);
+            && replica.on(cluster, node).passes(OF_REPLICAS);
         let disks = is_eligible.then_some(&node.disks)?.iter().enumerate();
         let open = disks.filter(|(at, it)| it.is_open && has_room(&it.load) && is_free(Some(*at)));
         open.min_by(|a, b| a.1.load.fill().total_cmp(&b.1.load.fill())).map(|(disk, _)| (to, disk))
-    }
-
-    /// The move leaves the partition in no fewer racks, or its duty matters more.
-    fn keeps_racks(&self, duty: Duty, part: &Part<'_>, (from, to): (Option<usize>, usize)) -> bool {
-        let layout = &self.layout;
-        let shares =
-            |at: usize| layout.staying(part, from).any(|it| it.shares_rack(&layout.nodes[at]));
-        match (RackLevel::of(layout.cluster.state), duty) {
-            (RackLevel::None, _)
-            | (_, Duty::Heal)
-            | (RackLevel::Weak, Duty::Placement | Duty::Replicas) => true,
-            _ => !shares(to) || from.is_some_and(shares),
-        }
     }
 
     /// What `balance` may copy in 24 hours.

@@ -8,6 +8,7 @@ use super::planner::Planner;
 use super::status::{Progress, Proposal, Spread};
 use super::{record_of, Pilot, LOOKS_MAX, MOVING};
 use crate::cluster::Cluster;
+use crate::eligibility::Site;
 use crate::ids::NodeSetId;
 use crate::model::{Autopilot, Duty, PartitionKind};
 use crate::reports::sum;
@@ -132,12 +133,16 @@ fn join<'a>(layout: &mut Layout<'a>, names: &'a [String], zone: &str) {
             is_open: true,
             is_full: false,
         };
+        let set = open.map_or(NodeSetId(u64::MAX - layout.sets.len() as u64), |(of, _)| of.1);
         layout.add(Node {
-            kind: PartitionKind::Data,
-            addr,
-            zone: model.zone,
-            set: open.map_or(NodeSetId(u64::MAX - layout.sets.len() as u64), |(of, _)| of.1),
-            media: model.media,
+            site: Site {
+                kind: PartitionKind::Data,
+                addr,
+                zone: model.zone,
+                set,
+                media: model.media,
+                ..Site::default()
+            },
             load: Load::new(model.load.total, 0),
             disks: model.disks.iter().map(empty).collect(),
             vacancies: rules.data_partitions_per_node,

@@ -4,6 +4,7 @@ use super::BACK_WITHIN;
 use crate::cluster::Cluster;
 use crate::copies::is_complete;
 use crate::data_partition::{leader, life, live_hosts};
+use crate::eligibility::{Chooser, NewReplica, Site, LEFTOVER, MEDIUM};
 use crate::life::Life;
 use crate::liveness::Liveness;
 use crate::model::{DataPartition, InternedList, Move, PartitionKind, PartitionStatus};
@@ -370,18 +371,11 @@ pub fn keeps_majority(cluster: &Cluster<'_>, dp: &DataPartition) -> Option<bool>
 /// The node is unknown, has other disks, or may still hold an earlier replica; the partition is not
 /// a normal one or has one too many.
 pub fn may_gain(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> Result<(), ApiError> {
-    let (state, legacy) = (cluster.state, cluster.rules.legacy_media_type);
-    let Some(node) = state.data_node_by_addr(addr) else {
+    let Some(node) = Site::of(cluster, PartitionKind::Data, addr) else {
         return Err(ApiError::internal(format!("{addr} not found :: data node[{addr}] not found")));
     };
-    let (theirs, ours) = (node.effective_media_type(legacy), dp.effective_media_type(legacy));
-    if theirs != ours {
-        let (theirs, ours) = (theirs.text(), ours.text());
-        return Err(ApiError::internal(format!(
-            "target datanode mediaType({theirs}) not match datapartition mediaType({ours})"
-        )));
-    }
-    let id = dp.partition_id;
+    let (id, replica) = (dp.partition_id, NewReplica::data(cluster, Chooser::Request, dp, ""));
+    replica.on(cluster, &node).require(&[&MEDIUM])?;
     if dp.partition_type != 0 {
         return Err(ApiError::internal(format!(
             "action[addDataReplica] [{id}] is not normal dp, not support add or delete replica"
@@ -402,13 +396,10 @@ pub fn may_gain(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> Result
             "start the other replicas' nodes, or decommission a replica that is permanently lost",
         ));
     }
-    let left = state.leftovers.contains_key(&(PartitionKind::Data, id, addr.to_owned()));
-    if left && !mutant!("a node hosts again before its old replica is settled") {
-        return Err(ApiError::internal(format!(
-            "action[addDataReplica] [{id}] an earlier replica on {addr} is still being deleted"
-        )));
-    }
-    Ok(())
+    replica
+        .on(cluster, &node)
+        .require(&[&LEFTOVER])
+        .map_err(|why| ApiError::internal(format!("action[addDataReplica] [{id}] {why}")))
 }
 
 #[cfg(test)]

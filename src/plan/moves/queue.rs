@@ -10,20 +10,19 @@ use super::{allowed, mark, MoveChange, BACK_WITHIN, LATE_MAX};
 use crate::autopilot::Cause;
 use crate::cluster::Cluster;
 use crate::ids::{NodeSetId, VolumeId};
-use crate::limits::DATA_NODE_RESERVED;
 use crate::model::{
     DataPartition, DecommissionStatus, DecommissionType, Move, PartitionKind, Phase, Task,
 };
-use crate::mutants::mutant;
+
+use crate::eligibility::{Chooser, NewReplica, Site};
 use crate::overdue::Overdue;
 use crate::partition::live_hosts;
-use crate::placement::{self, data_target, refuse_beside, Random, Selectors};
-use crate::racks;
+use crate::placement::{self, data_target_for, Random, Selectors};
 use crate::state::State;
-use crate::usable::data_node_has_room;
+use crate::usable::data_node_writable;
 use crate::waits::Reason;
 use crate::wire::peer::Peer;
-use crate::wire::reply::{ApiError, Lack};
+use crate::wire::reply::{errors, ApiError, Lack};
 use std::collections::BTreeMap;
 
 pub use super::released::{start, Start};
@@ -330,25 +329,11 @@ fn target(
     mv: &Move,
     random: &mut Random<'_>,
 ) -> Result<String, ApiError> {
-    let to = match mv.to_given {
-        true => {
-            let to = given(cluster, dp, mv)?;
-            // The autopilot has weighed racks against the urgency of a repair.
-            if mv.duty.is_none() {
-                racks::check_target(cluster, dp, &mv.from, &to)?;
-            }
-            incoming.full_disks(cluster, &to, size_of(cluster, dp.partition_id))?;
-            to
-        }
-        false => {
-            let to_set = (mv.to_set != NodeSetId(0)).then_some(mv.to_set);
-            best_target(cluster, selectors, incoming, dp, (&mv.from, to_set), random)?
-        }
-    };
-    if !cluster.rules.several_replicas_per_machine {
-        refuse_beside(dp.hosts.iter().filter(|host| **host != mv.from), &to)?;
+    if mv.to_given {
+        return given(cluster, incoming, dp, mv);
     }
-    Ok(to)
+    let to_set = (mv.to_set != NodeSetId(0)).then_some(mv.to_set);
+    best_target(cluster, selectors, incoming, dp, (&mv.from, to_set), random)
 }
 
 /// The best node with room for the replica that leaves `from`. If that is empty, one is added.
@@ -360,25 +345,17 @@ pub fn best_target(
     (from, to_set): (&str, Option<NodeSetId>),
     random: &mut Random<'_>,
 ) -> Result<String, ApiError> {
-    let left = cluster.state.leftovers_of(PartitionKind::Data, dp.partition_id);
-    let left = left.filter(|_| !mutant!("a node hosts again before its old replica is settled"));
-    let (mut avoid, mut no_room): (Vec<String>, _) = (left.cloned().collect(), None);
-    let volume = cluster.state.volumes.get(&dp.vol_id).map(|volume| &**volume);
-    loop {
-        let step = placement::Move { from, to_set, avoid: &avoid };
-        let to = match data_target(cluster, selectors, dp, volume, step, random) {
-            Ok(to) => to,
-            Err(why) => return Err(no_room.unwrap_or(why)),
-        };
-        match incoming.full_disks(cluster, &to, size_of(cluster, dp.partition_id)) {
-            Ok(_) => return Ok(to),
-            Err(why) => no_room = Some(why),
-        }
-        avoid.push(to);
-    }
+    let replica = NewReplica::data(cluster, Chooser::Drain, dp, from).beside(cluster, incoming);
+    let step = placement::Move { from, to_set, avoid: &[] };
+    data_target_for(cluster, selectors, (dp, &replica), step, random)
 }
 
-fn given(cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move) -> Result<String, ApiError> {
+fn given(
+    cluster: &Cluster<'_>,
+    incoming: &Incoming,
+    dp: &DataPartition,
+    mv: &Move,
+) -> Result<String, ApiError> {
     let to = &mv.to.addr;
     if dp.has_host(to) {
         return Err(ApiError::internal(format!(
@@ -391,27 +368,19 @@ fn given(cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move) -> Result<String,
         then.hosts.retain(|host| *host != mv.from);
     }
     allowed::may_gain(cluster, &then, to)?;
-    let node = cluster.state.data_node_by_addr(to);
-    let room = node.zip(cluster.reports.data_node(to)).is_some_and(|(node, report)| {
-        data_node_has_room(
-            node,
-            report,
-            cluster.reports.data_liveness(to, cluster.now),
-            DATA_NODE_RESERVED,
-        )
-    });
-    if !room {
-        let report = cluster.reports.data_node(to).cloned().unwrap_or_default();
-        let (active, read_only) = (
-            cluster.reports.data_liveness(to, cluster.now).is_active(),
-            node.is_some_and(|node| node.rd_only),
-        );
+    let node = cluster.state.data_node_by_addr(to).ok_or(errors::DATA_NODE_NOT_EXISTS)?;
+    let (report, liveness) = cluster.heard_data_node(to);
+    if !data_node_writable(node, report, liveness) {
         return Err(ApiError::internal(format!(
-            "new datanode {to} is not writable AvailableSpace({}) isActive({active}) RdOnly({read_only}) Total({}) Used({})",
-            report.available, report.total, report.used
-        )));
+        "new datanode {to} is not writable AvailableSpace({}) isActive({}) RdOnly({}) Total({}) Used({})",
+        report.available, liveness.is_active(), node.rd_only, report.total, report.used
+    )));
     }
-    Ok(to.clone())
+    let mut replica =
+        NewReplica::data(cluster, Chooser::Request, dp, &mv.from).beside(cluster, incoming);
+    // The autopilot has weighed racks against the urgency of its move.
+    replica.is_repair |= mv.duty.is_some();
+    replica.on(cluster, &Site::data(cluster, node)).check().map(|()| to.clone())
 }
 
 #[cfg(test)]

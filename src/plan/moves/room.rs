@@ -2,6 +2,7 @@
 
 use crate::cluster::Cluster;
 use crate::copies::ended_within;
+use crate::eligibility::disk_is_open;
 use crate::ids::PartitionId;
 use crate::limits::DATA_NODE_RESERVED;
 use crate::model::{DataPartition, Move, PartitionKind, PartitionStatus, Phase};
@@ -84,7 +85,7 @@ impl Incoming {
         of(None).saturating_add(of(Some(disk.to_owned())))
     }
 
-    /// The disks of a node that must not take a replica of this size for lack of room.
+    /// The disks of a node that must not take a replica of this size.
     ///
     /// # Errors
     /// No disk of it has room.
@@ -96,16 +97,17 @@ impl Incoming {
     ) -> Result<Vec<String>, ApiError> {
         let (report, record) = (cluster.data_node(node), cluster.state.data_node_by_addr(node));
         let needed = bytes.saturating_add(DATA_NODE_RESERVED);
-        let is_open =
-            |path: &String| record.is_none_or(|it| !it.decommissioned_disks.contains(path));
-        let disks = report.disk_stats.iter().filter(|disk| is_open(&disk.disk_path));
-        let writable = disks.filter(|disk| disk.status == i64::from(PartitionStatus::READ_WRITE.0));
+        let (writable, closed): (Vec<_>, Vec<_>) = report
+            .disk_stats
+            .iter()
+            .partition(|it| disk_is_open(record.map(|it| &**it), report, it));
         let free = |path: &str, available: u64| available.saturating_sub(self.to(node, path));
         let free: Vec<(&str, u64)> = match report.disk_stats.is_empty() {
             true => vec![("", free("", report.available))],
-            false => {
-                writable.map(|it| (&*it.disk_path, free(&it.disk_path, it.available))).collect()
-            }
+            false => writable
+                .into_iter()
+                .map(|it| (&*it.disk_path, free(&it.disk_path, it.available)))
+                .collect(),
         };
         let most =
             free.iter().map(|(_, free)| *free).max().unwrap_or_default().min(report.available);
@@ -119,7 +121,10 @@ impl Incoming {
             .for_lack_of(Lack::DiskSpace));
         }
         let full = free.into_iter().filter(|(path, free)| *free <= needed && !path.is_empty());
-        Ok(full.map(|(path, _)| path.to_owned()).collect())
+        // The node avoids those that it does not report as writable by itself.
+        let closed =
+            closed.into_iter().filter(|it| it.status == i64::from(PartitionStatus::READ_WRITE.0));
+        Ok(full.map(|it| it.0).chain(closed.map(|it| &*it.disk_path)).map(str::to_owned).collect())
     }
 }
 

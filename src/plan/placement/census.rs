@@ -6,12 +6,12 @@ use super::node_set_selector::Set;
 use crate::cluster::Cluster;
 use crate::ids::{NodeId, NodeSetId};
 use crate::liveness::Liveness;
-use crate::maintenance::is_in_maintenance;
+
 use crate::model::{MediaType, PartitionKind, Zone};
 use crate::racks::{Rack, RackLevel};
 use crate::reports::sum;
-use crate::unrecorded::may_have_other_id;
-use crate::usable::{data_node_fit, data_node_offline, meta_node_fit};
+
+use crate::eligibility::{Facts, Force, NewReplica, Overrides, Site, DRAINING};
 use crate::wire::peer::Peer;
 
 /// The nodes of one kind at one moment.
@@ -23,6 +23,11 @@ pub(super) struct Census<'a> {
     pub presume: bool,
     /// How the hosts of one choice are kept apart.
     pub racks: RackLevel,
+    /// `None`: the first one of any new partition.
+    pub replica: Option<&'a NewReplica<'a>>,
+    pub overrides: Overrides<'a>,
+    /// Nodes that an earlier pass has ruled out.
+    pub barred: &'a [String],
 }
 
 /// A node, with what only sums over nodes need.
@@ -34,77 +39,65 @@ pub(super) struct Counted<'a> {
 }
 
 impl<'a> Census<'a> {
+    pub fn new(cluster: &'a Cluster<'a>, kind: PartitionKind) -> Self {
+        Self {
+            cluster,
+            kind,
+            presume: true,
+            racks: RackLevel::None,
+            replica: None,
+            overrides: &[],
+            barred: &[],
+        }
+    }
+
     /// The nodes of a set, by id.
     pub fn set_nodes(&self, set: NodeSetId) -> Vec<Counted<'a>> {
-        let (state, reports) = (self.cluster.state, self.cluster.reports);
+        let (cluster, any) = (self.cluster, NewReplica::default());
+        let counted = |site: Site<'a>| self.counted(&site, self.replica.unwrap_or(&any));
         let mut nodes: Vec<Counted<'a>> = match self.kind {
-            PartitionKind::Data => state
+            PartitionKind::Data => cluster
+                .state
                 .data_nodes_of_set(set)
-                .map(|record| {
-                    let report = reports.data_node(&record.addr);
-                    let liveness = reports.data_liveness(&record.addr, self.cluster.now);
-                    let fit = data_node_fit(record, report, liveness, self.cluster.rules);
-                    let sizes = report.map_or((0, 0, 0), |r| (r.total, r.used, r.available));
-                    let node = self.node(
-                        record.id,
-                        (&record.addr, record.effective_zone_name()),
-                        sizes,
-                        fit,
-                        data_node_offline(record),
-                    );
-                    Counted { node, to_be_offline: record.to_be_offline, liveness }
-                })
+                .map(|it| counted(Site::data(cluster, it)))
                 .collect(),
-            PartitionKind::Meta => state
+            PartitionKind::Meta => cluster
+                .state
                 .meta_nodes_of_set(set)
-                .map(|record| {
-                    let liveness = reports.meta_liveness(&record.addr, self.cluster.now);
-                    let report = reports.meta_node(&record.addr);
-                    let leaving = state.empty_nodes.contains_key(&record.addr)
-                        || report.is_some_and(|r| r.to_be_offline);
-                    let fit = match state.empty_nodes.contains_key(&record.addr) {
-                        true => Fit::No,
-                        false => meta_node_fit(record, report, liveness, self.cluster.rules),
-                    };
-                    let sizes = report.map_or((0, 0, 0), |r| (r.total, r.used, r.available()));
-                    Counted {
-                        node: self.node(
-                            record.id,
-                            (&record.addr, record.effective_zone_name()),
-                            sizes,
-                            fit,
-                            leaving,
-                        ),
-                        to_be_offline: leaving,
-                        liveness,
-                    }
-                })
+                .map(|it| counted(Site::meta(cluster, it)))
                 .collect(),
         };
         nodes.sort_by_key(|n| n.node.id);
         nodes
     }
 
-    fn node(
-        &self,
-        id: NodeId,
-        (addr, zone): (&'a str, &str),
-        (total, used, available): (u64, u64, u64),
-        fit: Fit,
-        offline: bool,
-    ) -> Node<'a> {
-        let is_uncertain = (fit == Fit::Presumed && !self.presume)
-            || may_have_other_id(self.cluster, self.kind, id, addr);
-        let fit = if is_uncertain { Fit::No } else { fit };
-        // These are taken only if the others do not suffice.
-        let fit = if self.cluster.reports.leaves_creations_unanswered(addr, self.cluster.now)
-            || is_in_maintenance(self.cluster, addr, zone)
-        {
-            fit.min(Fit::Presumed)
-        } else {
-            fit
+    fn counted(&self, site: &Site<'a>, replica: &NewReplica<'_>) -> Counted<'a> {
+        let (Site { id, addr, .. }, liveness) = (*site, site.liveness());
+        let is_barred = (liveness == Liveness::Unknown && !self.presume)
+            || self.barred.iter().any(|it| it == addr);
+        let fit = match replica.on(self.cluster, site).verdict(self.overrides) {
+            Force::Waived if !is_barred => Fit::Yes,
+            Force::LastResort if !is_barred => Fit::Presumed,
+            _ => Fit::No,
         };
-        Node { id, addr, total, used, available, fit, offline, excluded: false }
+        let (total, used, available, to_be_offline) = match site.facts {
+            Facts::Data(node, it, _) => (it.total, it.used, it.available, node.to_be_offline),
+            Facts::Meta(_, it, _) => (
+                it.total,
+                it.used,
+                it.available(),
+                replica.on(self.cluster, site).force_of(&DRAINING) > Force::Waived,
+            ),
+            Facts::Imagined => Default::default(),
+        };
+        let node = Node { id, addr, total, used, available, fit, offline: false, excluded: false };
+        Counted { node, to_be_offline, liveness }
+    }
+
+    /// The replica that is placed, after these hosts have been chosen.
+    pub fn beside(&self, hosts: &[String]) -> NewReplica<'a> {
+        let staying = hosts.iter().filter_map(|it| Site::of(self.cluster, self.kind, it)).collect();
+        NewReplica { staying, ..self.replica.cloned().unwrap_or_default() }
     }
 
     pub fn zone_nodes(&self, zone: &str) -> Vec<Counted<'a>> {

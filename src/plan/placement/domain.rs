@@ -9,7 +9,6 @@ use super::zones::{self, excluded_zones};
 use crate::cluster::Cluster;
 use crate::ids::NodeSetId;
 use crate::model::{GroupStatus, NodeSetGroup, PartitionKind, Volume, ZoneDomain};
-use crate::racks::RackLevel;
 use crate::reports::sum;
 use crate::wire::peer::Peer;
 use crate::wire::reply::ApiError;
@@ -148,16 +147,12 @@ pub fn group_to_build(
 
 /// What a group can take: data partitions if all its sets can, meta partitions if two of them can.
 pub fn group_status(cluster: &Cluster<'_>, group: &NodeSetGroup) -> GroupStatus {
-    status_of(
-        &Census { cluster, kind: PartitionKind::Data, presume: true, racks: RackLevel::None },
-        group,
-    )
+    status_of(&Census::new(cluster, PartitionKind::Data), group)
 }
 
 /// The kinds of partitions that a domain can take: those that any of its groups can.
 pub fn domain_status(cluster: &Cluster<'_>, domain: u64) -> GroupStatus {
-    let census =
-        Census { cluster, kind: PartitionKind::Data, presume: true, racks: RackLevel::None };
+    let census = Census::new(cluster, PartitionKind::Data);
     combined(groups(cluster, domain).map(|group| status_of(&census, group)))
 }
 
@@ -187,7 +182,7 @@ fn status_of(census: &Census<'_>, group: &NodeSetGroup) -> GroupStatus {
         .zone_domain
         .as_ref()
         .map_or(ZoneDomain::RATIO_DEFAULT, |d| d.effective_data_ratio());
-    let of = |kind| Census { kind, ..*census };
+    let of = |kind| Census { kind, replica: None, barred: &[], ..*census };
     let data_works = |set: &NodeSetId| {
         let nodes = of(PartitionKind::Data).set_nodes(*set);
         let total = sum(nodes.iter().map(|n| n.node.total));
@@ -334,7 +329,7 @@ pub fn upkeep(cluster: &Cluster<'_>) -> Upkeep {
     let limit = record.effective_exclude_zone_use_ratio();
     let full = |zone: &str| {
         [PartitionKind::Data, PartitionKind::Meta].into_iter().any(|kind| {
-            let census = Census { cluster, kind, presume: true, racks: RackLevel::None };
+            let census = Census::new(cluster, kind);
             let nodes = census.zone_nodes(zone);
             let total = sum(nodes.iter().map(|n| n.node.total));
             let counts = |n: &super::census::Counted<'_>| match kind {

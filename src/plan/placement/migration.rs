@@ -1,21 +1,23 @@
 //! Chooses the node that a replica moves to. It must have reported to this leader: the old replica
 //! leaves first, so with a dead node the partition would be one replica short.
 //!
-//! Only the replacement of a dead replica may break its volume's zone rule, or the strong rack rule, as a last resort.
+//! Only a repair may break its volume's zone rule, or the strong rack rule, as a last resort.
 
 use super::census::Census;
 use super::domain;
 use super::node_selector::Random;
 use super::selectors::Selectors;
 use super::zones::{self, Avoid, Wanted};
-use super::{machine, ZoneMap};
+use super::ZoneMap;
 use crate::cluster::Cluster;
+use crate::eligibility::{
+    Chooser, Force, NewReplica, Overrides, Rule, Site, HOST, NODE_SET, RACK, ROOM, ZONE,
+};
 use crate::ids::NodeSetId;
-use crate::life::Life;
-use crate::model::{DataNode, DataPartition, MediaType, MetaPartition, Volume};
+use crate::model::{DataNode, DataPartition, MetaPartition, Volume};
 use crate::mutants::mutant;
-use crate::partition::{life, Partition};
-use crate::racks::{self, RackLevel};
+use crate::partition::Partition;
+use crate::racks::RackLevel;
 use crate::wire::peer::Peer;
 use crate::wire::reply::Lack;
 use crate::wire::reply::{errors, ApiError};
@@ -48,31 +50,33 @@ pub fn data_target(
     step: Move<'_>,
     random: &mut Random<'_>,
 ) -> Result<String, ApiError> {
+    let replica =
+        NewReplica { volume, ..NewReplica::data(cluster, Chooser::Drain, partition, step.from) };
+    data_target_for(cluster, selectors, (partition, &replica), step, random)
+}
+
+pub(crate) fn data_target_for(
+    cluster: &Cluster<'_>,
+    selectors: &mut Selectors,
+    (partition, replica): (&DataPartition, &NewReplica<'_>),
+    step: Move<'_>,
+    random: &mut Random<'_>,
+) -> Result<String, ApiError> {
     let source = match step.from {
-        "" => neighbour(cluster, partition, volume),
-        from => cluster.state.data_node_by_addr(from).map(|it| &**it),
+        "" => neighbour(cluster, partition, replica.volume).map(|it| Site::data(cluster, it)),
+        _ => replica.from,
     };
-    let source = source.ok_or(errors::DATA_NODE_NOT_EXISTS)?;
-    let mut hosts = partition.hosts.to_vec();
-    if !partition.has_host(step.from) {
-        hosts.push(step.from.to_owned());
-    }
-    hosts.extend_from_slice(step.avoid);
     let live = data_partition::live_hosts(cluster, partition);
-    let zones = live
-        .iter()
-        .filter(|host| **host != step.from)
-        .filter_map(|host| cluster.state.data_node_by_addr(host));
+    let zones =
+        replica.staying.iter().filter(|it| live.contains(&it.addr)).map(|it| it.zone.to_owned());
     let search = Search {
-        set: source.node_set_id,
-        zone: source.effective_zone_name(),
-        hosts,
-        zones: zones.map(|node| node.effective_zone_name().to_owned()).collect(),
-        media: partition.effective_media_type(cluster.rules.legacy_media_type),
-        in_domain: volume.is_some_and(|v| domain::is_used_by(cluster, v)),
-        to_set: step.to_set,
+        cluster,
+        replica,
+        source: source.ok_or(errors::DATA_NODE_NOT_EXISTS)?,
+        zones: zones.collect(),
+        step,
     };
-    search.run(cluster, (partition, volume, step.from), selectors, random)
+    search.run(selectors, random)
 }
 
 /// The node beside which a further replica belongs: the first host, unless the partition lacks a zone.
@@ -113,157 +117,168 @@ pub fn meta_target(
     step: Move<'_>,
     random: &mut Random<'_>,
 ) -> Result<String, ApiError> {
-    let source = cluster.state.meta_node_by_addr(step.from).ok_or(errors::META_NODE_NOT_EXISTS)?;
-    let live = meta_partition::live_hosts(cluster, partition);
-    let first = live
-        .iter()
-        .filter(|host| **host != step.from)
-        .find_map(|host| cluster.state.meta_node_by_addr(host));
-    let search = Search {
-        set: source.node_set_id,
-        zone: source.effective_zone_name(),
-        hosts: partition.hosts.iter().chain(step.avoid).cloned().collect(),
-        zones: vec![first.unwrap_or(source).effective_zone_name().to_owned()],
-        media: MediaType::UNSPECIFIED,
-        in_domain: volume.is_none_or(|v| domain::is_used_by(cluster, v)),
-        to_set: step.to_set,
-    };
-    search.run(cluster, (partition, volume, step.from), selectors, random)
+    let replica =
+        NewReplica { volume, ..NewReplica::meta(cluster, Chooser::Drain, partition, step.from) };
+    meta_target_for(cluster, selectors, (partition, &replica), step, random)
 }
 
-#[derive(Clone)]
+pub(crate) fn meta_target_for(
+    cluster: &Cluster<'_>,
+    selectors: &mut Selectors,
+    (partition, replica): (&MetaPartition, &NewReplica<'_>),
+    step: Move<'_>,
+    random: &mut Random<'_>,
+) -> Result<String, ApiError> {
+    let source = replica.from.ok_or(errors::META_NODE_NOT_EXISTS)?;
+    let live = meta_partition::live_hosts(cluster, partition);
+    let first = replica.staying.iter().find(|it| live.contains(&it.addr)).unwrap_or(&source);
+    Search { cluster, replica, source, zones: vec![first.zone.to_owned()], step }
+        .run(selectors, random)
+}
+
 struct Search<'a> {
-    set: NodeSetId,
-    zone: &'a str,
-    hosts: Vec<String>,
+    cluster: &'a Cluster<'a>,
+    replica: &'a NewReplica<'a>,
+    /// The search starts in this node's set.
+    source: Site<'a>,
+    /// Zones that are tried last.
     zones: Vec<String>,
-    media: MediaType,
-    in_domain: bool,
-    to_set: Option<NodeSetId>,
+    step: Move<'a>,
 }
 
 impl Search<'_> {
+    /// If no node is found, the error names a lack of room or of racks.
+    fn run(&self, selectors: &mut Selectors, random: &mut Random<'_>) -> Result<String, ApiError> {
+        let why = match self.by_racks(selectors, random) {
+            Ok(to) => return Ok(to),
+            Err(why) => why,
+        };
+        let without = |rule: &'static Rule| {
+            let to = self
+                .widen(
+                    self.step.to_set,
+                    &[(rule, Force::Waived)],
+                    &mut selectors.clone(),
+                    &mut || 0,
+                )
+                .ok()?;
+            self.replica
+                .on(self.cluster, &Site::of(self.cluster, self.source.kind, &to)?)
+                .require(&[rule])
+                .err()
+        };
+        Err(without(&ROOM).unwrap_or_else(|| match without(&RACK) {
+            Some(_) => why.more("RackAwareLevel 2 excludes the racks of the other replicas"),
+            None => why,
+        }))
+    }
+
     /// Tries the racks without a replica first. The weak level shares a rack rather than leave the node set.
-    fn run<P: Partition>(
-        self,
-        cluster: &Cluster<'_>,
-        replica @ (partition, _, from): (&P, Option<&Volume>, &str),
+    fn by_racks(
+        &self,
         selectors: &mut Selectors,
         random: &mut Random<'_>,
     ) -> Result<String, ApiError> {
-        let (state, level) = (cluster.state, RackLevel::of(cluster.state));
-        if level == RackLevel::None || mutant!("a decommission ignores racks") {
-            return self.widen(cluster, replica, selectors, random);
-        }
-        let mut apart = self.clone();
-        let beside = cluster
-            .nodes()
-            .filter(|it| it.0 == P::KIND && racks::is_shared(state, partition, from, it.1));
-        apart.hosts.extend(beside.map(|it| it.1.to_owned()));
-        let may_leave = self.to_set.is_none() && !self.in_domain;
-        let own = self.to_set.unwrap_or(self.set);
-        let others =
-            state.node_sets_of_zone(self.zone).map(|it| it.id).filter(|it| may_leave && *it != own);
-        let shared = (level == RackLevel::Weak).then_some((&self, own));
-        let found = [(&apart, own)]
-            .into_iter()
-            .chain(shared)
-            .chain(others.map(|set| (&apart, set)))
-            .find_map(|(search, set)| {
-                Self { to_set: Some(set), ..search.clone() }
-                    .widen(cluster, replica, selectors, random)
-                    .ok()
-            });
-        match found {
-            Some(to) => Ok(to),
-            None if racks::must_stay_apart(cluster, partition, from) => {
-                apart.widen(cluster, replica, selectors, random).map_err(|why| {
-                    why.more("RackAwareLevel 2 excludes the racks of the other replicas")
-                })
-            }
-            None => self.widen(cluster, replica, selectors, random),
-        }
+        let (state, to_set) = (self.cluster.state, self.step.to_set);
+        let (level, own) = (RackLevel::of(state), to_set.unwrap_or(self.source.set));
+        let (apart, any): (Overrides<'_>, Overrides<'_>) = (&[(&RACK, Force::Binding)], &[]);
+        let others = state
+            .node_sets_of_zone(self.source.zone)
+            .map(|it| it.id)
+            .filter(|it| self.may_leave_set(to_set) && *it != own);
+        let shared = (level == RackLevel::Weak).then_some((any, own));
+        let passes = [(apart, own)].into_iter().chain(shared).chain(others.map(|set| (apart, set)));
+        let found = passes
+            .take_while(|_| level != RackLevel::None && !mutant!("a decommission ignores racks"))
+            .find_map(|(racks, set)| self.widen(Some(set), racks, selectors, random).ok());
+        found.map_or_else(|| self.widen(to_set, any, selectors, random), Ok)
+    }
+
+    fn may_leave_set(&self, to_set: Option<NodeSetId>) -> bool {
+        to_set.is_none()
+            && !self.replica.volume.is_some_and(|it| domain::is_used_by(self.cluster, it))
     }
 
     /// Searches the node set, then the zone, then other zones.
-    fn widen<P: Partition>(
-        mut self,
-        cluster: &Cluster<'_>,
-        (partition, volume, from): (&P, Option<&Volume>, &str),
+    fn widen(
+        &self,
+        to_set: Option<NodeSetId>,
+        overrides: Overrides<'_>,
         selectors: &mut Selectors,
         random: &mut Random<'_>,
     ) -> Result<String, ApiError> {
-        let census = &Census { cluster, kind: P::KIND, presume: false, racks: RackLevel::None };
-        let nodes = || {
-            cluster
-                .nodes()
-                .filter(|(kind, ..)| *kind == P::KIND)
-                .map(|(_, addr, zone)| (addr, zone))
+        let Self { cluster, replica, source, step, .. } = self;
+        // The order of the search applies these.
+        let overrides =
+            [&[&HOST, &NODE_SET, &ZONE].map(|it| (it, Force::Waived)), overrides].concat();
+        let census = &Census {
+            presume: false,
+            replica: Some(replica),
+            overrides: &overrides,
+            ..Census::new(cluster, source.kind)
         };
-        let stays = |addr: &str| addr != from && partition.has_host(addr);
-        if !cluster.rules.several_replicas_per_machine {
-            let is_taken = |addr: &&str| {
-                partition.hosts().iter().any(|it| stays(it) && machine(it) == machine(addr))
-            };
-            self.hosts.extend(nodes().map(|it| it.0).filter(is_taken).map(str::to_owned));
-        }
-        let first = |mut peers: Vec<Peer>| {
-            Ok(peers.pop().ok_or(errors::NO_DATA_NODE_TO_CREATE_DATA_PARTITION)?.addr)
-        };
-        let avoid = Avoid { hosts: self.hosts, sets: vec![self.set], zones: self.zones };
-        let found = zones::in_set(
-            census,
-            selectors,
-            self.to_set.unwrap_or(self.set),
-            1,
-            &avoid.hosts,
-            random,
-        );
-        if found.is_ok() || self.to_set.is_some() || self.in_domain {
+        let hosts = replica.staying.iter().map(|it| it.addr).chain([step.from]).map(str::to_owned);
+        let hosts = hosts.chain(step.avoid.iter().cloned()).collect();
+        let avoid = Avoid { hosts, sets: vec![source.set], zones: self.zones.clone() };
+        let found =
+            zones::in_set(census, selectors, to_set.unwrap_or(source.set), 1, &avoid.hosts, random);
+        if found.is_ok() || !self.may_leave_set(to_set) {
             return found.and_then(first);
         }
-        let in_zone = match zones::in_zone(census, selectors, self.zone, 1, &avoid, random) {
-            Ok(found) => return first(found),
-            Err(why) => why,
-        };
-        let rule = volume
-            .map(|it| ZoneMap::of(cluster).rule(cluster, it, (P::KIND, self.media)))
-            .unwrap_or_default();
-        let staying: Vec<&str> = nodes().filter(|it| stays(it.0)).map(|it| it.1).collect();
-        let violations = |zone| rule.violations(staying.iter().copied().chain([zone]));
-        let complies = |zone| {
-            violations(zone) <= violations(self.zone) && census.zone_has_media(zone, self.media)
-        };
-        let wanted = Wanted { replicas: 1, zones: 1, zone_name: "", media: self.media, avoid };
-        let anywhere = zones::choose(census, selectors, &wanted, random).and_then(first);
-        if anywhere
-            .as_ref()
-            .is_ok_and(|to| nodes().any(|(addr, zone)| addr == to && complies(zone)))
-        {
-            return anywhere;
+        match zones::in_zone(census, selectors, source.zone, 1, &avoid, random) {
+            Ok(found) => first(found),
+            Err(why) => self.in_other_zones(census, avoid, selectors, random)?.ok_or(why),
         }
-        let open = |zone: &&str| {
+    }
+
+    /// `None`: the zones in which the replica belongs have other nodes, but none that can take it now.
+    fn in_other_zones(
+        &self,
+        census: &Census<'_>,
+        avoid: Avoid,
+        selectors: &mut Selectors,
+        random: &mut Random<'_>,
+    ) -> Result<Option<String>, ApiError> {
+        let Self { cluster, source, .. } = *self;
+        let map = ZoneMap::of(cluster);
+        let replica = NewReplica { from: Some(source), zones: Some(&map), ..self.replica.clone() };
+        let complies = |zone: &str| {
+            replica.on(cluster, &Site { zone, ..source }).force_of(&ZONE) == Force::Waived
+                && census.zone_has_media(zone, replica.media)
+        };
+        let mut nodes = cluster.nodes().filter(|it| it.0 == source.kind);
+        let wanted = Wanted { replicas: 1, zones: 1, zone_name: "", media: replica.media, avoid };
+        let anywhere = zones::choose(census, selectors, &wanted, random).and_then(first);
+        let site = anywhere.as_ref().ok().and_then(|to| Site::of(cluster, source.kind, to));
+        if site.is_some_and(|it| complies(it.zone)) {
+            return anywhere.map(Some);
+        }
+        let is_open = |zone: &&str| {
             !cluster.rules.fault_domain
-                && *zone != self.zone
+                && *zone != source.zone
                 && !cluster.reports.zone_unavailable(zone)
         };
-        let mut others = cluster.state.zone_names().filter(open).filter(|zone| complies(zone));
+        let mut others = cluster.state.zone_names().filter(is_open).filter(|zone| complies(zone));
         match others
             .find_map(|zone| zones::in_zone(census, selectors, zone, 1, &wanted.avoid, random).ok())
         {
-            Some(found) => first(found),
-            None if anywhere.is_err()
-                || !partition.has_host(from)
-                || life(cluster, partition, from) == Life::Dead =>
-            {
-                anywhere
+            Some(found) => first(found).map(Some),
+            None if site.is_none_or(|it| replica.on(cluster, &it).passes(&[&ZONE])) => {
+                anywhere.map(Some)
             }
-            None if nodes().any(|(addr, zone)| complies(zone) && !partition.has_host(addr)) => {
-                Err(in_zone)
+            None if nodes.any(|(_, addr, zone)| {
+                !wanted.avoid.hosts.iter().any(|it| it == addr) && complies(zone)
+            }) =>
+            {
+                Ok(None)
             }
             None => Err(ApiError::internal(NO_SPARE_NODE)
                 .for_lack_of(Lack::SpareNode)
                 .more("add a node, or change the volume's zoneName")),
         }
     }
+}
+
+fn first(mut peers: Vec<Peer>) -> Result<String, ApiError> {
+    Ok(peers.pop().ok_or(errors::NO_DATA_NODE_TO_CREATE_DATA_PARTITION)?.addr)
 }

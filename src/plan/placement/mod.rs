@@ -20,6 +20,7 @@ mod tests;
 
 pub use census::zone_media;
 pub use migration::{data_target, meta_target, Move, NO_SPARE_NODE};
+pub(crate) use migration::{data_target_for, meta_target_for};
 pub use node_selector::{Fit, NodeSelector, Random};
 pub use node_set_selector::NodeSetSelector;
 pub use selectors::Selectors;
@@ -29,12 +30,13 @@ pub use zones::Avoid;
 pub(crate) use zones::{excluded_zones, names, zone_exists};
 
 use crate::cluster::Cluster;
+use crate::eligibility::{NewReplica, Site, OF_REPLICAS};
 use crate::model::{MediaType, PartitionKind, Volume};
 use crate::racks::RackLevel;
 use crate::wire::peer::Peer;
 use crate::wire::reply::ApiError;
 use census::Census;
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use zones::Wanted;
 
 /// What hosts are wanted for.
@@ -104,43 +106,86 @@ pub fn choose(
     demand: &Demand,
     random: &mut Random<'_>,
 ) -> Result<Chosen, ApiError> {
-    let peers = presuming_if_needed(cluster, selectors, demand.kind, |census, selectors| {
-        match demand.domain {
-            Some(id) => domain::choose(census, selectors, id, demand.replicas, random),
-            None => {
-                let wanted = Wanted {
-                    replicas: demand.replicas,
-                    zones: zones::zone_number(
-                        cluster,
-                        demand.cross_zone,
-                        &demand.zone_name,
-                        demand.media,
-                    ),
-                    zone_name: &demand.zone_name,
-                    media: demand.media,
-                    avoid: Avoid::default(),
-                };
-                zones::choose(census, selectors, &wanted, random)
-            }
-        }
-    })
-    .map_err(|why| why.more(shortage(cluster, demand)))?;
-    let chosen = Chosen::new(peers, random);
-    if !cluster.rules.several_replicas_per_machine {
-        refuse_same_machine(&chosen.hosts)?;
+    choose_for(cluster, selectors, (demand, None), random)
+}
+
+/// The same, with the volume that rules may depend on.
+///
+/// # Errors
+/// As [`choose`].
+pub fn choose_for(
+    cluster: &Cluster<'_>,
+    selectors: &mut Selectors,
+    (demand, volume): (&Demand, Option<&Volume>),
+    random: &mut Random<'_>,
+) -> Result<Chosen, ApiError> {
+    let replica = NewReplica { volume, media: demand.media, ..NewReplica::default() };
+    let all = Census {
+        racks: RackLevel::of(cluster.state),
+        replica: Some(&replica),
+        ..Census::new(cluster, demand.kind)
+    };
+    // Selectors pick several hosts at once. One that may not stand beside the others is ruled out, and they pick again.
+    let (mut barred, mut refusal) = (Vec::new(), None);
+    loop {
+        let found = presuming_if_needed(
+            &Census { barred: &barred, ..all },
+            selectors,
+            |census, selectors| search(census, selectors, demand, random),
+        );
+        let peers = found
+            .map_err(|why| refusal.take().unwrap_or_else(|| why.more(shortage(&all, demand))))?;
+        let Some((host, why)) = misfit(&all, &peers) else { return Ok(Chosen::new(peers, random)) };
+        barred.push(host);
+        refusal.get_or_insert(why);
     }
-    Ok(chosen)
+}
+
+fn search(
+    census: &Census<'_>,
+    selectors: &mut Selectors,
+    demand: &Demand,
+    random: &mut Random<'_>,
+) -> Result<Vec<Peer>, ApiError> {
+    if let Some(id) = demand.domain {
+        return domain::choose(census, selectors, id, demand.replicas, random);
+    }
+    let wanted = Wanted {
+        replicas: demand.replicas,
+        zones: zones::zone_number(
+            census.cluster,
+            demand.cross_zone,
+            &demand.zone_name,
+            demand.media,
+        ),
+        zone_name: &demand.zone_name,
+        media: demand.media,
+        avoid: Avoid::default(),
+    };
+    zones::choose(census, selectors, &wanted, random)
+}
+
+/// The first host that may not stand beside those before it.
+fn misfit(census: &Census<'_>, peers: &[Peer]) -> Option<(String, ApiError)> {
+    let mut replica = census.beside(&[]);
+    for site in peers.iter().filter_map(|it| Site::of(census.cluster, census.kind, &it.addr)) {
+        if let Err(why) = replica.on(census.cluster, &site).require(OF_REPLICAS) {
+            return Some((site.addr.to_owned(), why));
+        }
+        replica.staying.push(site);
+    }
+    None
 }
 
 /// How many nodes could take a replica, for the text of a refusal.
-fn shortage(cluster: &Cluster<'_>, demand: &Demand) -> String {
+fn shortage(census: &Census<'_>, demand: &Demand) -> String {
+    let cluster = census.cluster;
     let named: Vec<&str> =
         if demand.domain.is_some() { Vec::new() } else { names(&demand.zone_name).collect() };
     if named.iter().any(|zone| !zone_exists(cluster, zone)) {
         return String::new();
     }
-    let census =
-        Census { cluster, kind: demand.kind, presume: true, racks: RackLevel::of(cluster.state) };
+
     let wanted = |zone: &&str| {
         (named.is_empty() || named.contains(zone)) && census.zone_has_media(zone, demand.media)
     };
@@ -150,8 +195,7 @@ fn shortage(cluster: &Cluster<'_>, demand: &Demand) -> String {
         .filter(wanted)
         .flat_map(|zone| census.zone_nodes(zone))
         .collect();
-    let fit =
-        nodes.iter().filter(|counted| counted.node.fit > Fit::No && !counted.node.offline).count();
+    let fit = nodes.iter().filter(|counted| counted.node.fit > Fit::No).count();
     let kind = match (demand.kind, demand.media) {
         (PartitionKind::Meta, _) => "meta nodes".to_owned(),
         (PartitionKind::Data, MediaType::UNSPECIFIED) => "data nodes".to_owned(),
@@ -176,12 +220,11 @@ fn shortage(cluster: &Cluster<'_>, demand: &Demand) -> String {
 
 /// Chooses among the active nodes. A new leader tries again with those that have not reported yet.
 fn presuming_if_needed<T>(
-    cluster: &Cluster<'_>,
+    all: &Census<'_>,
     selectors: &mut Selectors,
-    kind: PartitionKind,
     mut choice: impl FnMut(&Census<'_>, &mut Selectors) -> Result<T, ApiError>,
 ) -> Result<T, ApiError> {
-    let census = Census { cluster, kind, presume: false, racks: RackLevel::of(cluster.state) };
+    let (census, cluster) = (Census { presume: false, ..*all }, all.cluster);
     if !cluster.reports.presumes(cluster.now) {
         return choice(&census, selectors);
     }
@@ -191,7 +234,7 @@ fn presuming_if_needed<T>(
         *selectors = tried;
         return Ok(chosen);
     }
-    choice(&Census { presume: true, ..census }, selectors)
+    choice(all, selectors)
 }
 
 /// The machine of a node's address: its ip.
@@ -204,22 +247,11 @@ pub fn machine(addr: &str) -> &str {
 /// # Errors
 /// Two hosts have the same ip.
 pub fn refuse_same_machine(hosts: &[String]) -> Result<(), ApiError> {
-    let mut machines = BTreeMap::new();
-    for host in hosts {
-        let ip = machine(host);
-        if machines.insert(ip, ()).is_some() {
-            return Err(ApiError::internal(format!(
-                "Don't allow multiple replicas on same machine while create dp/mp. Multiple replicas locate on [{ip}] "
-            )));
-        }
-    }
-    Ok(())
+    let mut machines = BTreeSet::new();
+    hosts.iter().find(|it| !machines.insert(machine(it))).map_or(Ok(()), |it| Err(same_machine(it)))
 }
 
-/// The same for a new host alone. Those that stay may share a machine from before the setting.
-pub(crate) fn refuse_beside<'a>(
-    mut stay: impl Iterator<Item = &'a String>,
-    to: &str,
-) -> Result<(), ApiError> {
-    stay.try_for_each(|host| refuse_same_machine(&[host.clone(), to.to_owned()]))
+pub(crate) fn same_machine(addr: &str) -> ApiError {
+    let ip = machine(addr);
+    ApiError::internal(format!("Don't allow multiple replicas on same machine while create dp/mp. Multiple replicas locate on [{ip}] "))
 }

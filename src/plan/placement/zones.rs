@@ -8,8 +8,8 @@ use crate::cluster::Cluster;
 use crate::ids::NodeSetId;
 use crate::model::topology::{DEFAULT_NODE_SELECTOR, DEFAULT_NODE_SET_SELECTOR};
 use crate::model::{MediaType, NodeSet, PartitionKind};
-use crate::mutants::mutant;
-use crate::racks::{Rack, RackLevel};
+
+use crate::racks::RackLevel;
 use crate::wire::peer::Peer;
 use crate::wire::reply::{errors, ApiError};
 use crate::zone_check;
@@ -270,21 +270,20 @@ pub(super) fn in_set(
     avoid: &[String],
     random: &mut Random<'_>,
 ) -> Result<Vec<Peer>, ApiError> {
-    if census.racks == RackLevel::None || mutant!("new partitions ignore racks") {
+    if census.racks == RackLevel::None {
         return select(census, selectors, set, n, avoid, random);
     }
-    let (nodes, mut taken, mut peers) = (census.set_nodes(set), avoid.to_vec(), Vec::new());
+    let (mut taken, mut peers) = (avoid.to_vec(), Vec::new());
     for _ in 0..n {
-        let racks: Vec<Rack<'_>> = taken.iter().map(|it| census.rack(it)).collect();
-        let beside =
-            nodes.iter().map(|it| it.node.addr).filter(|it| racks.contains(&census.rack(it)));
-        let beside: Vec<String> = beside.map(str::to_owned).collect();
-        let found = match select(census, selectors, set, 1, &beside, random) {
-            Err(_) if census.racks == RackLevel::Weak => {
-                select(census, selectors, set, 1, &taken, random)?
-            }
-            found => found?,
-        };
+        let replica = census.beside(&taken);
+        let found = select(
+            &Census { replica: Some(&replica), ..*census },
+            selectors,
+            set,
+            1,
+            &taken,
+            random,
+        )?;
         taken.extend(found.iter().map(|it| it.addr.clone()));
         peers.extend(found);
     }

@@ -1,7 +1,10 @@
 use super::*;
+use crate::eligibility::{Chooser, NewReplica, Site};
+use crate::model::DataPartition;
 use crate::model::{ClusterValue, MediaType};
 use crate::model::{Damage, Finding, ReplicaDisk};
 use crate::placement::{choose, data_target, distinct, Demand, Move, Selectors};
+use crate::wire::reply::ApiError;
 use crate::wire::report::BadDiskStat;
 use crate::world::{data_addr, data_heartbeat, data_report, random, World};
 
@@ -14,6 +17,20 @@ fn racked(racks: &str, level: u8) -> World {
     world.put(ClusterValue::new("test", 0));
     world.rack(&racks.replace(' ', ""), level);
     world
+}
+
+fn check_target(
+    cluster: &Cluster<'_>,
+    dp: &DataPartition,
+    from: &str,
+    to: &str,
+) -> Result<(), ApiError> {
+    let node = Site::of(cluster, PartitionKind::Data, to).unwrap();
+    NewReplica::data(cluster, Chooser::Request, dp, from).on(cluster, &node).check()
+}
+
+fn must_stay_apart(cluster: &Cluster<'_>, dp: &DataPartition, from: &str) -> bool {
+    check_target(cluster, dp, from, &data_addr(1, 4)).is_err()
 }
 
 #[test]

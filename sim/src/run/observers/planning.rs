@@ -219,6 +219,8 @@ fn chosen(
 ) -> Result<(), Violation> {
     let has_begun = matches!(mv.phase, Phase::Joining | Phase::Leaving)
         && old.is_none_or(|it| it.phase == Phase::Waiting);
+    // A meta plan names the targets that the master has chosen for it.
+    let is_chosen = !mv.to_given || mv.actor == "balance meta nodes";
     if mv.duty.is_some() && old.is_none() {
         let is_paid = record_of(last).pending.iter().any(|it| it.partition == mv.partition);
         if mv.duty == Some(Duty::Balance) {
@@ -228,7 +230,7 @@ fn chosen(
         causes::check(&Ground { state: last, ..*ground }, mv)?;
         autopilot::limits(ground, mv)?;
         placement::target(ground, mv)?;
-    } else if has_begun && !mv.to_given && (old.is_some() || mv.kind == PartitionKind::Meta) {
+    } else if has_begun && is_chosen && (old.is_some() || mv.kind == PartitionKind::Meta) {
         placement::target(ground, mv)?;
     }
     match has_begun && old.is_some() {

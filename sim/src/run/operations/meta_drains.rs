@@ -1,6 +1,6 @@
 //! O1 for meta nodes: a drain empties and removes its node, and a balance plan relieves an overloaded one.
 
-use super::desk::Desk;
+use super::desk::{Desk, REPORTED_WITHIN};
 use super::Judged;
 use crate::nodes::Kind;
 use cfs_master::limits::GIB;
@@ -18,6 +18,9 @@ impl Desk {
 
     pub(super) async fn drain_meta_node(&mut self) -> Judged {
         self.any_may_move().await?;
+        if self.options.zones > 1 && !self.is_set("faultDomain") && self.stream.chance(500) {
+            return self.drain_in_full_zone().await;
+        }
         let node = self.any_host(Kind::Meta);
         let (addr, count) = (node.addr.as_str(), node.parts.len());
         self.is_refused(&format!("/metaNode/update?addr={addr}&id=9999")).await?;
@@ -33,6 +36,30 @@ impl Desk {
             self.plan_ends().await?;
         }
         self.rejoin(addr).await
+    }
+
+    /// The zone of a volume has no spare meta node, but others have. G12 judges where its replicas go.
+    async fn drain_in_full_zone(&mut self) -> Judged {
+        const OWN: &str = "confined";
+        self.create(OWN, &self.zones(false)).await?;
+        self.pass(REPORTED_WITHIN).await?;
+        let addr = self.holders(Kind::Meta, OWN).into_values().flatten().next().unwrap_or_default();
+        let mut near = self.nodes(Kind::Meta);
+        near.retain(|it| it.zone == self.fleet().zone_of(&addr));
+        let set =
+            |addr: &str, on| format!("/admin/setNodeRdOnly?addr={addr}&nodeType=1&rdOnly={on}");
+        for node in &near {
+            self.order(&set(&node.addr, true)).await?;
+        }
+        if self.ask(&format!("/metaNode/offline?addr={addr}")).await["code"] == 0 {
+            self.plan_ends().await?;
+        }
+        self.until("the drain is abandoned", |it| it.state().empty_nodes.is_empty()).await?;
+        self.expect(self.is_registered(&addr), "a node with replicas stays")?;
+        for node in &near {
+            self.order(&set(&node.addr, false)).await?;
+        }
+        self.delete(OWN).await
     }
 
     pub(super) async fn balance(&mut self) -> Judged {

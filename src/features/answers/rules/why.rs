@@ -2,20 +2,20 @@
 
 use super::age;
 use super::health::Outages;
-use crate::limits::GIB;
 use crate::model::PartitionKey;
 use crate::model::{
     DataNode, DataPartition, Ending, MetaNode, MetaPartition, Move, PartitionKind, PartitionStatus,
     PastMove, Phase, Volume,
 };
 use crate::plan::cluster::Cluster;
+use crate::plan::eligibility::{NewReplica, Site};
 use crate::plan::life::Life;
 use crate::plan::liveness::Liveness;
 use crate::plan::partition::{life, Assessment, Partition};
-use crate::plan::placement::{choose, Demand, Selectors};
+use crate::plan::placement::{choose_for, Demand, Selectors};
 use crate::plan::volume::Facts;
 use crate::plan::waits::Reason;
-use crate::plan::{data_partition, meta_partition, usable};
+use crate::plan::{data_partition, meta_partition};
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -287,7 +287,7 @@ pub fn volume(cluster: &Cluster<'_>, volume: &Volume) -> Answer {
     let demands = media.map(|media| ("data", Demand::data(cluster, volume, media)));
     for (what, demand) in demands.chain([("meta", Demand::meta(cluster, volume))]) {
         let mut selectors = Selectors::default();
-        if let Err(why) = choose(cluster, &mut selectors, &demand, &mut || 0) {
+        if let Err(why) = choose_for(cluster, &mut selectors, (&demand, Some(volume)), &mut || 0) {
             because.push(format!("no new {what} partition can be placed: {}", why.text()));
         }
     }
@@ -302,78 +302,27 @@ pub fn volume(cluster: &Cluster<'_>, volume: &Volume) -> Answer {
 
 /// About a data node: whether it takes new partitions.
 pub fn data_node(cluster: &Cluster<'_>, node: &DataNode) -> Answer {
-    let (report, liveness) = cluster.heard_data_node(&node.addr);
-    let rules = cluster.rules;
     let held = cluster.state.data_partition_count_on(&node.addr);
-    let is_measured = report.heard_at.is_some() && report.total > 0;
-    let is_full = is_measured && usable::data_node_is_full(report);
-    let is_withheld = is_measured && report.available <= crate::limits::DATA_NODE_RESERVED;
-    let reasons = [
-        (node.rd_only, "it is set read-only".to_owned()),
-        (report.total == 0, "it has not reported any usable space yet".to_owned()),
-        (is_full, format!("only {} GiB free, and 10 GiB are reserved", report.available / GIB)),
-        (
-            is_withheld && !is_full,
-            "its free space is reserved, or on disks marked for decommission".to_owned(),
-        ),
-        (
-            usable::data_node_offline(node),
-            format!("it is being decommissioned, and holds {held} partitions"),
-        ),
-        (
-            !usable::data_count_ok(node, report, rules),
-            format!(
-                "it has {} partitions, and the limit is {}",
-                report.partition_count,
-                usable::data_partition_limit(node, rules)
-            ),
-        ),
-        (!node.bad_disks.is_empty(), format!("broken disks: {}", node.bad_disks.join(", "))),
-    ];
-    let takes = usable::data_node_can_allocate(node, report, liveness, rules);
-    about_node(cluster, (PartitionKind::Data, &node.addr), takes, held, &reasons)
+    let mut answer = about_node(cluster, &Site::data(cluster, node), held);
+    answer.because.extend(
+        (!node.bad_disks.is_empty())
+            .then(|| format!("broken disks: {}", node.bad_disks.join(", "))),
+    );
+    answer
 }
 
 /// About a meta node.
 pub fn meta_node(cluster: &Cluster<'_>, node: &MetaNode) -> Answer {
-    let (report, liveness) = cluster.heard_meta_node(&node.addr);
-    let rules = cluster.rules;
-    let reasons = [
-        (node.rd_only, "it is set read-only".to_owned()),
-        (
-            usable::meta_node_over_threshold(report, rules),
-            format!(
-                "it uses {:.0} % of its memory, and the limit is {:.0} %",
-                report.ratio() * 100.0,
-                rules.meta_threshold * 100.0
-            ),
-        ),
-        (
-            report.heard_at.is_some() && report.available() <= rules.meta_node_reserved,
-            format!("only {} MiB of memory free", report.available() >> 20),
-        ),
-        (report.to_be_offline, "it is being decommissioned".to_owned()),
-        (
-            !usable::meta_count_ok(report, rules),
-            format!(
-                "it has {} partitions, and the limit is {}",
-                report.partition_count,
-                usable::meta_partition_limit(Some(report), rules)
-            ),
-        ),
-    ];
-    let takes = usable::meta_node_can_allocate(node, report, liveness, rules);
-    let held = cluster.state.meta_partition_count_on(&node.addr);
-    about_node(cluster, (PartitionKind::Meta, &node.addr), takes, held, &reasons)
+    about_node(
+        cluster,
+        &Site::meta(cluster, node),
+        cluster.state.meta_partition_count_on(&node.addr),
+    )
 }
 
-fn about_node(
-    cluster: &Cluster<'_>,
-    (of, addr): (PartitionKind, &str),
-    takes: bool,
-    held: usize,
-    reasons: &[(bool, String)],
-) -> Answer {
+fn about_node(cluster: &Cluster<'_>, node: &Site<'_>, held: usize) -> Answer {
+    let (of, addr, any) = (node.kind, node.addr, NewReplica::default());
+    let takes = any.on(cluster, node).check().is_ok();
     let (heard, liveness) = cluster.reports.heard(of, addr, cluster.now);
     let state = match (liveness, heard) {
         (Liveness::Active, _) if takes => "accepts new partitions".to_owned(),
@@ -398,12 +347,9 @@ fn about_node(
         liveness == Liveness::Inactive && held == 0,
         format!("it holds no replicas; to remove it: cfs-master ctl node drain {addr}"),
     );
-    let holding = reasons.iter().chain([&unrepaired, &healed]).filter(|(holds, _)| *holds);
-    Answer {
-        about: format!("{kind} {addr} with {held} partitions"),
-        state,
-        because: holding.map(|(_, why)| why.clone()).collect(),
-    }
+    let mut because = any.on(cluster, node).objections();
+    because.extend([unrepaired, healed].into_iter().filter(|it| it.0).map(|it| it.1));
+    Answer { about: format!("{kind} {addr} with {held} partitions"), state, because }
 }
 
 /// About a flash node or an lc node.

@@ -157,7 +157,7 @@ impl PlanView<'_> {
                 return Step::Wait;
             }
             if entry.moves.iter().any(|mv| !self.takes_more(entry, mv)) {
-                return record(match other_destinations(&self.cluster, entry) {
+                return record(match other_destinations(&self.cluster, plan, entry) {
                     Ok(moves) if moves != *entry.moves => replanned(plan, i, moves),
                     Ok(_) => failed_entry(plan, i, &not_enough()),
                     Err(why) => failed_entry(plan, i, &why),
@@ -192,7 +192,7 @@ impl PlanView<'_> {
         let left =
             cluster.state.leftovers.contains_key(&(PartitionKind::Meta, entry.id, addr.to_owned()));
         let has_room = report.ratio().max(report.system_ratio()) < mid;
-        has_room && !left && takes_replicas(cluster, node, report)
+        has_room && !left && takes_replicas(cluster, node)
     }
 
     /// Starts the move, after the leader has left the source.

@@ -5,9 +5,8 @@ use crate::ids::{NodeId, NodeSetId};
 use crate::limits::GIB;
 use crate::model::{MetaNode, PartitionBalance, PartitionKind, ReplicaBalance};
 use crate::plan::cluster::Cluster;
-use crate::plan::liveness::Liveness;
-use crate::plan::placement::machine;
-use crate::plan::racks::{Rack, RackLevel};
+use crate::plan::eligibility::{Chooser, Force, NewReplica, Site};
+use crate::plan::placement::ZoneMap;
 use crate::plan::reports::MetaNodeReport;
 use std::collections::BTreeMap;
 
@@ -71,7 +70,6 @@ impl<'a> Spare<'a> {
 
 /// Replicas of one partition that need target nodes.
 pub(super) struct Need<'a> {
-    pub cluster: &'a Cluster<'a>,
     pub entry: &'a PartitionBalance,
     /// Moves found for this partition before.
     pub moves: &'a [ReplicaBalance],
@@ -80,49 +78,20 @@ pub(super) struct Need<'a> {
     pub size: u64,
 }
 
-impl Need<'_> {
-    /// May the node take one of the replicas? `chosen` take others.
-    fn takes(&self, spare: &Spare<'_>, chosen: &[&Spare<'_>]) -> bool {
-        let addr = &spare.node.addr;
-        let known = self.entry.original.iter().any(|replica| replica.source == *addr);
-        let planned = self.moves.iter().any(|mv| mv.destination == *addr);
-        let left = self.cluster.state.leftovers.contains_key(&(
-            PartitionKind::Meta,
-            self.entry.id,
-            addr.clone(),
-        ));
-        !known && !planned && !left && self.has_a_machine_of_its_own(addr, chosen)
-    }
-
-    /// Whether this node, and whether the next leaving replica, is in the rack of another replica once the earlier moves are done.
-    fn shared_racks(&self, addr: &str, chosen: &[&Spare<'_>]) -> [bool; 2] {
-        let rack = |addr: &str| Rack::of(self.cluster.state, PartitionKind::Meta, addr);
-        let gone = self.moves.iter().chain(self.leaving[..=chosen.len()].iter().copied());
-        let old = self
-            .entry
-            .original
-            .iter()
-            .map(|it| &it.source)
-            .filter(|old| gone.clone().all(|it| it.source != **old));
-        let others = old
-            .chain(self.moves.iter().map(|it| &it.destination))
-            .chain(chosen.iter().map(|it| &it.node.addr));
-        [addr, &self.leaving[chosen.len()].source]
-            .map(|node| others.clone().any(|it| rack(it) == rack(node)))
-    }
-
-    fn has_a_machine_of_its_own(&self, addr: &str, chosen: &[&Spare<'_>]) -> bool {
-        let old = self.entry.original.iter().map(|replica| replica.source.as_str());
-        let planned = self.moves.iter().map(|mv| mv.destination.as_str());
-        let mut others =
-            old.chain(planned).chain(chosen.iter().map(|spare| spare.node.addr.as_str()));
-        self.cluster.rules.several_replicas_per_machine
-            || others.all(|other| machine(other) != machine(addr))
-    }
+/// Where targets are looked for, seen from a replica.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Reach {
+    Set,
+    /// The other node sets of its zone.
+    Zone,
+    OtherZones,
 }
 
 /// The nodes that use little of their memory.
 pub(super) struct Room<'a> {
+    pub cluster: Cluster<'a>,
+    pub is_drain: bool,
+    zones: ZoneMap<'a>,
     /// By zone and node set.
     sets: BTreeMap<(String, NodeSetId), BTreeMap<NodeId, Spare<'a>>>,
     mid: f64,
@@ -130,14 +99,14 @@ pub(super) struct Room<'a> {
 }
 
 impl<'a> Room<'a> {
-    pub(super) fn of(cluster: &Cluster<'a>) -> Self {
+    pub(super) fn of(cluster: &Cluster<'a>, is_drain: bool) -> Self {
         let state = cluster.state;
         let low = state.settings.meta_node_memory_low_per;
         let mut sets: BTreeMap<_, BTreeMap<NodeId, Spare<'a>>> = BTreeMap::new();
         for node in state.meta_nodes.values() {
             let Some(report) = cluster.reports.meta_node(&node.addr) else { continue };
             let spare = Spare::of(node, report);
-            if takes_replicas(cluster, node, report) && spare.ratio(0) <= low {
+            if takes_replicas(cluster, node) && spare.ratio(0) <= low {
                 sets.entry((node.zone_name.clone(), node.node_set_id))
                     .or_default()
                     .insert(node.id, spare);
@@ -147,61 +116,59 @@ impl<'a> Room<'a> {
             state.settings.effective_meta_node_memory_mid_per(),
             state.settings.meta_node_memory_high_per,
         );
-        Self { sets, mid, high }
+        Self { cluster: *cluster, is_drain, zones: ZoneMap::of(cluster), sets, mid, high }
     }
 
-    /// A node of the set for each replica that leaves.
-    pub(super) fn in_set(&self, set: NodeSetId, need: &Need<'_>) -> Option<Vec<NodeId>> {
-        self.sets
-            .iter()
-            .filter(|((_, id), _)| *id == set)
-            .find_map(|(_, nodes)| self.of_nodes(nodes, need))
-    }
-
-    /// The same in another set of the zone.
-    pub(super) fn elsewhere(
+    /// A node for each replica that leaves, all of one node set.
+    pub(super) fn find(
         &self,
-        set: NodeSetId,
-        zone: &str,
+        from: &ReplicaBalance,
+        reach: Reach,
         need: &Need<'_>,
     ) -> Option<Vec<NodeId>> {
-        let mut others = self.sets.iter().filter(|((name, id), _)| name == zone && *id != set);
-        others.find_map(|(_, nodes)| self.of_nodes(nodes, need))
+        let reach_of = |(zone, set): &(String, NodeSetId)| match () {
+            () if *set == from.src_node_set_id => Reach::Set,
+            () if *zone == from.src_zone_name => Reach::Zone,
+            () => Reach::OtherZones,
+        };
+        let sets = self.sets.iter().filter(|it| reach_of(it.0) == reach);
+        sets.filter_map(|(_, nodes)| self.of_nodes(nodes, need))
+            .min_by_key(|it| it.0)
+            .map(|it| it.1)
     }
 
-    /// The same in a set of another zone.
-    pub(super) fn in_another_zone(&self, zone: &str, need: &Need<'_>) -> Option<Vec<NodeId>> {
-        self.sets
-            .iter()
-            .filter(|((name, _), _)| name != zone)
-            .find_map(|(_, nodes)| self.of_nodes(nodes, need))
-    }
-
+    /// The least used eligible nodes, and the strongest objection to them.
     fn of_nodes(
         &self,
         nodes: &BTreeMap<NodeId, Spare<'a>>,
         need: &Need<'_>,
-    ) -> Option<Vec<NodeId>> {
-        let mut spares: Vec<&Spare<'a>> =
-            nodes.values().filter(|spare| spare.has_room(need.size, self.high)).collect();
+    ) -> Option<(Force, Vec<NodeId>)> {
+        let (cluster, entry) = (&self.cluster, need.entry);
+        let mp = cluster.state.meta_partitions.get(&entry.id)?;
+        let is_new = |it: &&Spare<'_>| entry.original.iter().all(|old| old.source != it.node.addr);
+        let mut spares: Vec<_> =
+            nodes.values().filter(is_new).filter(|it| it.has_room(need.size, self.high)).collect();
         spares.sort_by(|a, b| a.ratio(a.counted()).total_cmp(&b.ratio(b.counted())));
-        let mut chosen: Vec<&Spare<'a>> = Vec::new();
-        let level = RackLevel::of(need.cluster.state);
-        while chosen.len() < need.leaving.len() {
-            let shares = |it: &Spare<'_>| match level {
-                RackLevel::None => [false; 2],
-                _ => need.shared_racks(&it.node.addr, &chosen),
-            };
-            let able = spares.iter().enumerate().filter(|it| need.takes(it.1, &chosen));
-            let (shared, at) = able.map(|(at, it)| (shares(it), at)).min()?;
-            let is_repair = need.cluster.heard_meta_node(&need.leaving[chosen.len()].source).1
-                == Liveness::Inactive;
-            if level == RackLevel::Strong && shared == [true, false] && !is_repair {
-                return None;
-            }
-            chosen.push(spares.remove(at));
+        // The hosts once the earlier moves are done.
+        let host = |old: &ReplicaBalance| {
+            let moved = need.moves.iter().find(|it| it.source == old.source);
+            Site::of(cluster, PartitionKind::Meta, moved.map_or(&old.source, |it| &it.destination))
+        };
+        let mut hosts: Vec<Site<'_>> = entry.original.iter().filter_map(host).collect();
+        let (mut worst, mut chosen) = (Force::Waived, Vec::new());
+        for old in need.leaving {
+            hosts.retain(|it| it.addr != old.source);
+            let base = NewReplica::meta(cluster, Chooser::Drain, mp, &old.source);
+            let replica = NewReplica { staying: hosts.clone(), zones: Some(&self.zones), ..base };
+            let sites = spares.iter().map(|it| Site::meta(cluster, it.node));
+            let (force, site) = sites
+                .map(|it| (replica.on(cluster, &it).verdict(&[]), it))
+                .min_by_key(|it| it.0)?;
+            worst = worst.max(force);
+            chosen.push(site.id);
+            hosts.push(site);
         }
-        Some(chosen.iter().map(|spare| spare.node.id).collect())
+        (worst < Force::Binding).then_some((worst, chosen))
     }
 
     /// Makes the moves to these nodes and reserves the room there.

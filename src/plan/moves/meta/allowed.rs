@@ -1,6 +1,7 @@
 //! Whether a meta partition may lose or gain a replica.
 
 use crate::cluster::Cluster;
+use crate::eligibility::{Chooser, NewReplica, Site, DRAINING, LEFTOVER};
 use crate::meta_partition::{leader, live_hosts};
 use crate::model::{MetaPartition, PartitionKind};
 use crate::moves::{BACK_WITHIN, LATE_MAX};
@@ -205,9 +206,7 @@ pub fn is_time(mp: &MetaPartition, wall_secs: i64) -> Result<(), ApiError> {
 /// # Errors
 /// The node is unknown or may still hold an earlier replica; the partition has one too many.
 pub fn may_gain(cluster: &Cluster<'_>, mp: &MetaPartition, addr: &str) -> Result<(), ApiError> {
-    if cluster.state.meta_node_by_addr(addr).is_none() {
-        return Err(unknown(addr));
-    }
+    let node = site(cluster, addr)?;
     let (vol, id) = (&mp.vol_name, mp.partition_id);
     if mp.hosts.len() > usize::from(mp.replica_num) {
         let hosts = mp.hosts.join(" ");
@@ -215,12 +214,11 @@ pub fn may_gain(cluster: &Cluster<'_>, mp: &MetaPartition, addr: &str) -> Result
             "vol[{vol}],mp[{id}] already has hosts[[{hosts}]], one more than its replica count"
         )));
     }
-    if cluster.state.leftovers.contains_key(&(PartitionKind::Meta, id, addr.to_owned())) {
-        return Err(ApiError::internal(format!(
-            "vol[{vol}],mp[{id}] an earlier replica on {addr} is still being deleted"
-        )));
-    }
-    Ok(())
+    let replica = NewReplica::meta(cluster, Chooser::Request, mp, "");
+    replica
+        .on(cluster, &node)
+        .require(&[&LEFTOVER])
+        .map_err(|why| ApiError::internal(format!("vol[{vol}],mp[{id}] {why}")))
 }
 
 /// A node that is being emptied takes no further replica.
@@ -228,12 +226,12 @@ pub fn may_gain(cluster: &Cluster<'_>, mp: &MetaPartition, addr: &str) -> Result
 /// # Errors
 /// It is being emptied.
 pub fn stays(cluster: &Cluster<'_>, addr: &str) -> Result<(), ApiError> {
-    match cluster.state.empty_nodes.contains_key(addr) {
-        true => Err(ApiError::internal(format!(
-            "meta node {addr} is being drained: choose another one"
-        ))),
-        false => Ok(()),
-    }
+    let Ok(node) = site(cluster, addr) else { return Ok(()) };
+    NewReplica::default().on(cluster, &node).require(&[&DRAINING])
+}
+
+pub(super) fn site<'a>(cluster: &Cluster<'a>, addr: &str) -> Result<Site<'a>, ApiError> {
+    Site::of(cluster, PartitionKind::Meta, addr).ok_or_else(|| unknown(addr))
 }
 
 /// v3.5.3's text about a meta node that it does not know.

@@ -1,0 +1,70 @@
+use super::*;
+use crate::model::{Leftover, MetaNode, Volume};
+use crate::moves::meta::target;
+use crate::placement::{choose, Demand, Selectors};
+use crate::world::{data_addr, meta_addr, random, World};
+
+#[test]
+fn only_a_repair_leaves_the_zone_of_its_volume() {
+    let mut world = World::one_zone(3);
+    world.zone("other", MediaType::SSD, 2, 3, 3);
+    let volume = Volume { zone_name: "default".into(), ..world.volume(1) };
+    world.put(volume.clone());
+    let (mp, from) = (world.meta_partition(&volume, 1, 0, 100), meta_addr(1, 1));
+    world.hear_meta_partitions(&[&mp], 1);
+    let finds = |world: &World| {
+        target::choose(&world.view(), &mut Selectors::default(), &mp, (&from, None), &mut random(1))
+            .is_ok()
+    };
+    assert!(!finds(&world));
+    world.pass(600);
+    world.hear_all_but(&from);
+    assert!(finds(&world));
+}
+
+#[test]
+fn a_request_may_name_a_read_only_node_but_none_with_a_leftover() {
+    let mut world = World::one_zone(4);
+    let volume = world.volume(1);
+    let (mp, to) = (world.meta_partition(&volume, 1, 0, 100), meta_addr(1, 4));
+    let record = MetaNode::clone(world.state.meta_node_by_addr(&to).unwrap());
+    world.put(MetaNode { rd_only: true, ..record });
+    let check = |world: &World, chooser| {
+        let (view, from) = (world.view(), meta_addr(1, 1));
+        let node = Site::of(&view, PartitionKind::Meta, &to).unwrap();
+        NewReplica::meta(&view, chooser, &mp, &from)
+            .on(&view, &node)
+            .check()
+            .map_err(|it| it.to_string())
+    };
+    assert_eq!(check(&world, Chooser::Request), Ok(()));
+    assert_eq!(
+        check(&world, Chooser::Drain),
+        Err(format!("{to} cannot take a replica: it is set read-only"))
+    );
+    world.put(Leftover {
+        kind: PartitionKind::Meta,
+        partition: mp.partition_id,
+        addr: to.clone(),
+        ..Leftover::default()
+    });
+    assert!(check(&world, Chooser::Request).unwrap_err().contains("still being deleted"));
+}
+
+#[test]
+fn a_new_partition_finds_hosts_on_different_machines() {
+    let mut world = World::one_zone(4);
+    world.rules.several_replicas_per_machine = false;
+    let second = DataNode::clone(world.state.data_node_by_addr(&data_addr(1, 2)).unwrap());
+    world.delete(&second);
+    world.put(DataNode { addr: data_addr(1, 1).replace(":17310", ":17311"), ..second });
+    world.hear_all();
+    let volume = world.volume(1);
+    let (demand, mut selectors) =
+        (Demand::data(&world.view(), &volume, MediaType::SSD), Selectors::default());
+    for seed in 0..8 {
+        let hosts =
+            choose(&world.view(), &mut selectors, &demand, &mut random(seed)).unwrap().hosts;
+        assert_eq!(crate::placement::refuse_same_machine(&hosts), Ok(()));
+    }
+}
