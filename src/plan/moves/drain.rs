@@ -6,6 +6,7 @@
 
 pub mod broken;
 pub mod disk;
+pub mod meta;
 pub mod node;
 #[cfg(test)]
 mod tests;

@@ -1,24 +1,18 @@
-//! Decommissions meta nodes, and moves their partitions to another node.
-//!
-//! As in v3.5.3 the request waits for the moves. A record makes every leader remove the node once
-//! it is empty: it is no host, no move needs it, and it has confirmed that it holds nothing.
+//! Drains meta nodes: the executor of `plan::moves::drain::meta`. As in v3.5.3 the request waits for the moves.
 
-use crate::ids::{PartitionId, Term};
+use crate::ids::Term;
 use crate::limits;
 use crate::master::moves::meta::{end_meta_recoveries, migrate_meta_replica, preview_meta_moves};
 use crate::master::moves::MetaMove;
 use crate::master::Master;
-use crate::model::{EmptyNode, Key, MetaNode, PartitionKind};
+use crate::model::{EmptyNode, Key, PartitionKind};
+use crate::plan::moves::drain::meta::{self as drain, Known, Step};
 use crate::plan::moves::meta::allowed::unknown;
 use crate::plan::moves::ASK_AGAIN_AFTER;
 use crate::state::{State, Txn};
 use crate::view::moves::PlannedMove;
 use crate::wire::reply::{errors, ApiError};
 use futures::future::join_all;
-use std::collections::BTreeSet;
-
-/// Partitions that move when the request does not say how many.
-pub(crate) const COUNT_DEFAULT: usize = 3;
 
 /// A meta node of which partitions are to move away.
 #[derive(Clone, Debug, Default)]
@@ -26,7 +20,7 @@ pub struct MetaNodeDecommission {
     pub addr: String,
     /// The node that takes the replicas; empty: any.
     pub to: String,
-    /// Partitions to move; 0 or less is [`COUNT_DEFAULT`]. The node is removed when it has no more
+    /// Partitions to move; 0 or less is 3. The node is removed when it has no more
     /// than that.
     pub count: i32,
 }
@@ -40,24 +34,9 @@ struct Leavers {
 
 impl MetaNodeDecommission {
     fn leavers(&self, state: &State) -> Result<Leavers, ApiError> {
-        let (addr, to) = (&self.addr, &self.to);
-        let here: Vec<PartitionId> =
-            state.meta_partitions_on(addr).map(|mp| mp.partition_id).collect();
-        let stays = |id: &PartitionId| {
-            !to.is_empty() && state.meta_partitions.get(id).is_some_and(|mp| mp.has_host(to))
-        };
-        let movable: Vec<PartitionId> = here.iter().copied().filter(|id| !stays(id)).collect();
-        if movable.is_empty() && !here.is_empty() {
-            let limit = self.count;
-            return Err(ApiError::internal(format!(
-                "migrateMataNode no partition can migrate from [{addr}] to [{to}] limit [{limit}]"
-            )));
-        }
-        let count =
-            usize::try_from(self.count).ok().filter(|count| *count > 0).unwrap_or(COUNT_DEFAULT);
-        let all = count >= here.len() && movable.len() == here.len();
-        let one = |partition| MetaMove { partition, from: addr.clone(), to: to.clone() };
-        Ok(Leavers { moves: movable.into_iter().take(count).map(one).collect(), all })
+        let (ids, all) = drain::leavers(state, &self.addr, &self.to, self.count)?;
+        let one = |partition| MetaMove { partition, from: self.addr.clone(), to: self.to.clone() };
+        Ok(Leavers { moves: ids.into_iter().map(one).collect(), all })
     }
 }
 
@@ -155,24 +134,11 @@ pub fn preview_meta_node(
 /// # Errors
 /// It is unknown, or nothing could be committed.
 pub async fn remove_meta_node_if_empty(master: &Master, addr: &str) -> Result<bool, ApiError> {
-    // Partitions whose replicas the node has confirmed to be deleted.
-    let (down, confirmed) = {
-        let live = master.live();
-        let confirmed = live
-            .moves
-            .leftovers
-            .iter()
-            .filter(|((_, _, on), known)| on == addr && known.confirmed.is_some());
-        let confirmed: BTreeSet<PartitionId> = confirmed
-            .filter(|((kind, ..), _)| *kind == PartitionKind::Meta)
-            .map(|(key, _)| key.1)
-            .collect();
-        (live.is_inactive(PartitionKind::Meta, addr, master.env.now()), confirmed)
-    };
+    let known = known(master, addr);
     let removed = master
         .commit("remove meta node", |state, txn| {
             let node = txn.meta_node_by_addr(addr).ok_or(errors::META_NODE_NOT_EXISTS)?;
-            if is_needed(state, &node, down, &confirmed) {
+            if drain::next(state, addr, &known) != Step::Remove {
                 return Ok(false);
             }
             txn.remove(&*node);
@@ -210,12 +176,10 @@ pub(crate) async fn look_at_meta_nodes(master: &Master, term: Term) {
         if master.live().moves.emptied_by_request.contains(addr) {
             continue;
         }
-        let leaves =
-            state.moves.values().any(|mv| mv.kind == PartitionKind::Meta && mv.from == *addr);
-        let given_up = state.meta_partition_count_on(addr) > 0 && !leaves;
-        let done = match state.meta_node_by_addr(addr) {
-            Some(_) if !given_up => remove_meta_node_if_empty(master, addr).await.map(drop),
-            _ => keep_meta_node(master, addr).await,
+        let done = match drain::next(&state, addr, &known(master, addr)) {
+            Step::Wait => Ok(()),
+            Step::Remove => remove_meta_node_if_empty(master, addr).await.map(drop),
+            Step::Abandon => keep_meta_node(master, addr).await,
         };
         if let Err(why) = done {
             tracing::info!(addr, %why, "meta node decommission cannot proceed: will retry");
@@ -223,28 +187,17 @@ pub(crate) async fn look_at_meta_nodes(master: &Master, term: Term) {
     }
 }
 
-/// Is the node a host, may it become one, or may it hold a replica that it has not `confirmed` to
-/// be deleted? Such replicas do not count if the node is down.
-fn is_needed(
-    state: &State,
-    node: &MetaNode,
-    down: bool,
-    confirmed: &BTreeSet<PartitionId>,
-) -> bool {
-    let addr = node.addr.as_str();
-    let moves = state
+fn known(master: &Master, addr: &str) -> Known {
+    let live = master.live();
+    let here = live
         .moves
-        .values()
-        .any(|mv| mv.kind == PartitionKind::Meta && (mv.from == addr || mv.to.addr == addr));
-    let mut here = state
         .leftovers
-        .values()
-        .filter(|left| left.kind == PartitionKind::Meta && left.addr == addr);
-    let holds = here.any(|left| left.doubtful || !confirmed.contains(&left.partition));
-    let begins = state.create_intents.values().any(|intent| {
-        intent.kind == PartitionKind::Meta && intent.hosts.iter().any(|host| host == addr)
-    });
-    state.meta_partition_count_on(addr) > 0 || moves || begins || (holds && !down)
+        .iter()
+        .filter(|((kind, _, on), _)| *kind == PartitionKind::Meta && on == addr);
+    Known {
+        is_down: live.is_inactive(PartitionKind::Meta, addr, master.env.now()),
+        deleted: here.filter(|it| it.1.confirmed.is_some()).map(|(key, _)| key.1).collect(),
+    }
 }
 
 fn forget(txn: &mut Txn, addr: &str) {
