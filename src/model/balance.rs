@@ -22,6 +22,13 @@ record! {
     }
 }
 
+impl BalancePlan {
+    #[doc(hidden)]
+    pub fn is_running(&self) -> bool {
+        self.status == "running"
+    }
+}
+
 record! {
     /// The moves of one meta partition.
     pub struct PartitionBalance {

@@ -152,7 +152,7 @@ pub async fn run_plan(master: &Master, actor: &str) -> Result<(), ApiError> {
     master.commit(actor, |_, txn| {
         let missing = "can't find meta partition balance task in raft storage: no meta partition migrate plan";
         let plan = stored_plan(txn).ok_or_else(|| ApiError::internal(missing).more(DRAW_UP))?;
-        if plan.status != status::RUNNING {
+        if !plan.is_running() {
             txn.put(execution::run(&plan));
         }
         Ok(())
@@ -167,7 +167,7 @@ pub async fn run_plan(master: &Master, actor: &str) -> Result<(), ApiError> {
 pub async fn stop_plan(master: &Master, actor: &str) -> Result<(), ApiError> {
     master
         .commit(actor, |_, txn| {
-            let plan = stored_plan(txn).filter(|plan| plan.status == status::RUNNING);
+            let plan = stored_plan(txn).filter(|plan| plan.is_running());
             let plan = plan.ok_or_else(|| ApiError::internal("Balance task is not running"))?;
             txn.put(execution::stop(&plan));
             Ok(())
@@ -183,7 +183,7 @@ pub async fn delete_plan(master: &Master, actor: &str) -> Result<(), ApiError> {
     master
         .commit(actor, |_, txn| {
             let Some(plan) = stored_plan(txn) else { return Ok(()) };
-            if plan.status == status::RUNNING {
+            if plan.is_running() {
                 return Err(ApiError::internal("Please stop the running task before deleting it.")
                     .more("stop the plan with /metaNode/stopBalanceTask"));
             }
@@ -197,8 +197,7 @@ pub async fn delete_plan(master: &Master, actor: &str) -> Result<(), ApiError> {
 pub(crate) async fn carry_out(master: &Master, term: Term) {
     while master.ready_term() == Some(term) {
         let state = master.state();
-        let Some(plan) = state.balance_plan.as_ref().filter(|plan| plan.status == status::RUNNING)
-        else {
+        let Some(plan) = state.balance_plan.as_ref().filter(|plan| plan.is_running()) else {
             master.live().features.balance = execution::Memory::default();
             return;
         };

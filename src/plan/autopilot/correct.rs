@@ -181,7 +181,7 @@ impl Planner<'_> {
         }
     }
 
-    fn check_pauses(&self, part: &Part<'_>, duty: Duty) -> Result<(), Obstacle> {
+    pub(super) fn check_pauses(&self, part: &Part<'_>, duty: Duty) -> Result<(), Obstacle> {
         let (cluster, (kind, id)) = (&self.layout.cluster, part.key);
         let meta = cluster.state.meta_partitions.get(&id).filter(|_| kind == PartitionKind::Meta);
         let is_early = self.history.backs_off(part.key, duty)

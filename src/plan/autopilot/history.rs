@@ -5,12 +5,14 @@ use crate::changed::changes;
 use crate::cluster::Cluster;
 use crate::ids::NodeId;
 use crate::limits::GIB;
-use crate::model::{Duty, Ending, PartitionKey, PastMove};
+use crate::model::{Duty, Ending, PartitionKey, PartitionKind, PastMove};
 use crate::state::State;
 use std::collections::BTreeMap;
 
 /// A node's reports show a deleted replica's space as free by then, at the longest report interval.
 pub(super) const SETTLES_SECS: u64 = 75;
+/// A meta node's process returns freed memory to the system only over several garbage collections.
+const MEMORY_SETTLES_SECS: u64 = 600;
 /// The pause after a request that has not become a move, and after a repair that has failed.
 const RETRY_SECS: u64 = 60;
 /// The pause after a cancelled repair, and of a target with [`FAILURES_MAX`] failed attempts in an hour.
@@ -30,7 +32,7 @@ pub(super) struct History {
     partitions: BTreeMap<PartitionKey, (i64, Option<Ending>)>,
     /// When `balance` took a partition from a node.
     left: BTreeMap<(PartitionKey, NodeId), i64>,
-    /// When each node last lost a replica.
+    /// Until when the use of each node may include a replica that it has lost.
     relieved: BTreeMap<String, i64>,
     failures: Vec<(i64, String)>,
     rate: Option<u64>,
@@ -50,7 +52,7 @@ impl History {
             self.note(past, now - age);
         }
         self.failures.retain(|(at, _)| now.abs_diff(*at) < HOUR_SECS);
-        self.relieved.retain(|_, at| now.abs_diff(*at) < SETTLES_SECS);
+        self.relieved.retain(|_, until| now < *until);
         if now.abs_diff(self.pruned_at) >= HOUR_SECS {
             self.pruned_at = now;
             self.left.retain(|_, at| now.abs_diff(*at) < NO_RETURN_SECS);
@@ -64,7 +66,10 @@ impl History {
         if (mv.duty, past.ending) == (Some(Duty::Balance), Ending::Done) {
             self.left.insert(((past.kind, past.partition), mv.from_id), at);
         }
-        self.relieved.insert(mv.from.clone(), at);
+        let frees_memory = past.kind == PartitionKind::Meta
+            && matches!(mv.duty, Some(Duty::Space | Duty::Balance));
+        let until = at + if frees_memory { MEMORY_SETTLES_SECS } else { SETTLES_SECS } as i64;
+        self.relieved.entry(mv.from.clone()).and_modify(|it| *it = until.max(*it)).or_insert(until);
         self.failures.extend(mv.attempts.first().map(|it| (at, it.to.clone())));
         if mv.duty.is_some() && mv.attempts.is_empty() && mv.transfer.bytes_copied >= GIB {
             let rate = mv.transfer.bytes_copied / past.ended.abs_diff(mv.asked).max(1);

@@ -1,8 +1,10 @@
-//! `space` and `balance`: moves data replicas from fuller nodes and disks to emptier ones of the same zone.
+//! `space` and `balance`: moves replicas from fuller nodes and disks to emptier ones of the same zone. A meta node
+//! counts as one disk, its memory.
 //!
 //! A balancing move leaves its source at least as full as its target, so moves end and none is undone.
 //! A node holds only one replica of a partition, so its disks are evened out through its neighbours.
-//! All replicas in a zone change their node set together: one starts, and the others are recorded to follow.
+//! All data replicas in a zone change their node set together: one starts, and the others are recorded to follow.
+//! Meta replicas stay in theirs.
 
 use super::layout::{Disk, Load, Node};
 use super::part::{Part, Replica};
@@ -10,16 +12,32 @@ use super::planner::{Place, Planner};
 use super::status::{Cause, Spread};
 use crate::ids::{NodeSetId, PartitionId};
 use crate::model::{Counter, Duty, PartitionKind, PendingMove};
+use crate::state::State;
 
 use crate::reports::sum;
 use std::collections::BTreeMap;
 
-/// `space` starts above the first fill of a disk, and stops at the second.
-const FULL: f64 = 0.9;
-const RELIEVED: f64 = 0.85;
-/// `balance` starts when a node is further than the first from the mean, and stops when all are within the second.
-const UNEVEN: f64 = 0.025;
-const EVEN: f64 = 0.014;
+/// `space` starts above the fill `full`, and stops at `relieved`. `balance` starts when a node is further than `uneven`
+/// from the mean, and stops when all are within `even`.
+#[derive(Clone, Copy)]
+struct Marks {
+    full: f64,
+    relieved: f64,
+    uneven: f64,
+    even: f64,
+}
+
+impl Marks {
+    fn of(state: &State, kind: PartitionKind) -> Self {
+        let full = state.settings.meta_node_memory_high_per;
+        match kind {
+            PartitionKind::Data => Self { full: 0.9, relieved: 0.85, uneven: 0.025, even: 0.014 },
+            // The size of a meta replica is an estimate, and a process's memory varies by itself.
+            PartitionKind::Meta => Self { full, relieved: full - 0.05, uneven: 0.1, even: 0.05 },
+        }
+    }
+}
+
 /// A disk holds few partitions, so it may be further from the mean.
 const DISK_UNEVEN: f64 = 0.05;
 /// A smaller partition is not worth a move.
@@ -32,9 +50,11 @@ const ALL_PENDING_MAX: usize = 256;
 /// Other node sets that are considered for a partition.
 const SETS_MAX: usize = 3;
 
-/// The data nodes of one zone and medium that are in service.
+/// The nodes of one kind, zone and medium that are in service.
 #[derive(Clone)]
 pub(super) struct Group {
+    pub kind: PartitionKind,
+    marks: Marks,
     pub nodes: Vec<usize>,
     pub load: Load,
     is_uneven: bool,
@@ -45,6 +65,7 @@ pub(super) struct Group {
 struct Aim {
     cause: Cause,
     mean: f64,
+    marks: Marks,
 }
 
 type Leg = (Replica, Place);
@@ -59,8 +80,8 @@ impl Aim {
     /// It is why the duty works.
     fn is_off(self, node: &Node<'_>, disk: &Disk<'_>) -> bool {
         match self.cause {
-            Cause::DiskFull => disk.is_full && disk.load.fill() > RELIEVED,
-            Cause::UnevenNodes => self.excess(node, disk).abs() > EVEN,
+            Cause::DiskFull => disk.is_full && disk.load.fill() > self.marks.relieved,
+            Cause::UnevenNodes => self.excess(node, disk).abs() > self.marks.even,
             _ => disk.is_open && self.excess(node, disk).abs() > DISK_UNEVEN,
         }
     }
@@ -83,14 +104,15 @@ impl Aim {
         let less = |it: &Load| it.fill() - it.share(bytes) - self.mean;
         let more = |it: &Load| it.fill() + it.share(bytes) - self.mean;
         match self.cause {
-            Cause::DiskFull => true,
+            Cause::DiskFull => more(&to.1.load) + self.mean <= self.marks.relieved,
             Cause::UnevenNodes => {
-                less(&from.0.load) >= more(&to.0.load) && self.excess(from.0, from.1) > -EVEN / 2.0
+                less(&from.0.load) >= more(&to.0.load)
+                    && self.excess(from.0, from.1) > -self.marks.even / 2.0
             }
             _ => {
                 less(&from.1.load) >= more(&to.1.load)
-                    && less(&from.0.load) >= -EVEN
-                    && more(&to.0.load) <= EVEN
+                    && less(&from.0.load) >= -self.marks.even
+                    && more(&to.0.load) <= self.marks.even
             }
         }
     }
@@ -101,29 +123,37 @@ impl<'a> Planner<'a> {
     pub(super) fn find_uneven(&mut self) {
         let (mut members, before) =
             (BTreeMap::<_, Vec<usize>>::new(), std::mem::take(&mut self.record.uneven));
+        let state = self.layout.cluster.state;
+        // Beside a meta plan, both would relieve the same node.
+        let has_plan = state.balance_plan.as_ref().is_some_and(|it| it.is_running());
         let serves = |it: &Node<'_>| {
-            it.kind == PartitionKind::Data && it.is_up && !it.is_withdrawn && it.load.total > 0
+            (it.kind == PartitionKind::Data || !has_plan)
+                && it.is_up
+                && !it.is_withdrawn
+                && it.load.total > 0
         };
         for (at, node) in self.layout.nodes.iter_mut().enumerate().filter(|(_, it)| serves(it)) {
-            members.entry((node.zone, node.media)).or_default().push(at);
-            for disk in node.disks.iter_mut().filter(|it| it.load.fill() > RELIEVED) {
+            members.entry((node.kind, node.zone, node.media)).or_default().push(at);
+            let marks = Marks::of(state, node.kind);
+            for disk in node.disks.iter_mut().filter(|it| it.load.fill() > marks.relieved) {
                 let name = format!("disk {} {}", node.site.addr, disk.path);
-                disk.is_full = disk.load.fill() > FULL || before.contains(&name);
+                disk.is_full = disk.load.fill() > marks.full || before.contains(&name);
                 self.record.uneven.extend(disk.is_full.then_some(name));
             }
         }
         self.groups.clear();
-        for ((zone, media), nodes) in members {
+        for ((kind, zone, media), nodes) in members {
             let loads = || nodes.iter().map(|at| self.layout.nodes[*at].load);
             let load = Load::new(sum(loads().map(|it| it.total)), sum(loads().map(|it| it.used)));
-            let name = format!("zone {zone} {}", media.text());
-            let limit = if before.contains(&name) { EVEN } else { UNEVEN };
+            let of = if kind == PartitionKind::Meta { "meta" } else { media.text() };
+            let (name, marks) = (format!("zone {zone} {of}"), Marks::of(state, kind));
+            let limit = if before.contains(&name) { marks.even } else { marks.uneven };
             let is_uneven = loads().any(|it| (it.fill() - load.fill()).abs() > limit);
             // The figures are final only when the last move has ended.
             let is_open =
                 before.contains(&name) && nodes.iter().any(|at| !self.layout.nodes[*at].is_settled);
             self.record.uneven.extend((is_uneven || is_open).then_some(name));
-            self.groups.push(Group { nodes, load, is_uneven });
+            self.groups.push(Group { kind, marks, nodes, load, is_uneven });
         }
         if self.layout.cluster.reports.presumes(self.layout.cluster.now) {
             self.record.uneven = before;
@@ -143,7 +173,7 @@ impl<'a> Planner<'a> {
                 highest: fills().fold(0.0, f64::max),
             }
         };
-        self.groups.iter().map(of).collect()
+        self.groups.iter().filter(|it| it.kind == PartitionKind::Data).map(of).collect()
     }
 
     /// The bytes that the duty has to move at least, besides the backlog and the moves in flight.
@@ -160,13 +190,17 @@ impl<'a> Planner<'a> {
                 (group.nodes.iter().map(|at| &self.layout.nodes[*at]), group.load.fill());
             let disks = nodes.clone().flat_map(|it| &it.disks);
             match duty {
-                Duty::Space => {
-                    beyond(&mut disks.filter(|it| it.is_full).map(|it| it.load), 0.0, RELIEVED)
-                }
-                Duty::Balance if group.is_uneven => {
-                    beyond(&mut nodes.map(|it| it.load), mean - EVEN, mean + EVEN)
-                }
-                Duty::Balance => beyond(
+                Duty::Space => beyond(
+                    &mut disks.filter(|it| it.is_full).map(|it| it.load),
+                    0.0,
+                    group.marks.relieved,
+                ),
+                Duty::Balance if group.is_uneven => beyond(
+                    &mut nodes.map(|it| it.load),
+                    mean - group.marks.even,
+                    mean + group.marks.even,
+                ),
+                Duty::Balance if group.kind == PartitionKind::Data => beyond(
                     &mut disks.filter(|it| it.is_open).map(|it| it.load),
                     mean - DISK_UNEVEN,
                     mean + DISK_UNEVEN,
@@ -218,10 +252,10 @@ impl<'a> Planner<'a> {
             let cause = match duty {
                 Duty::Space => Cause::DiskFull,
                 Duty::Balance if group.is_uneven => Cause::UnevenNodes,
-                Duty::Balance => Cause::UnevenDisks,
-                _ => return,
+                Duty::Balance if group.kind == PartitionKind::Data => Cause::UnevenDisks,
+                _ => continue,
             };
-            self.level_group(&group, Aim { cause, mean: group.load.fill() });
+            self.level_group(&group, Aim { cause, mean: group.load.fill(), marks: group.marks });
         }
     }
 
@@ -290,7 +324,10 @@ impl<'a> Planner<'a> {
             .iter()
             .filter(|it| it.1.iter().any(is_useful))
             .partition(|it| it.0 == nodes[giver].set);
-        let sets: Vec<_> = own.into_iter().chain(others.into_iter().take(SETS_MAX)).collect();
+        let (kind, addr) = (nodes[giver].kind, nodes[giver].addr);
+        let others =
+            others.into_iter().take(if kind == PartitionKind::Data { SETS_MAX } else { 0 });
+        let sets: Vec<_> = own.into_iter().chain(others).collect();
         sets.first()?;
         // Each search begins at another partition.
         let draw = state
@@ -299,11 +336,18 @@ impl<'a> Planner<'a> {
         let first = PartitionId(
             draw.wrapping_mul(0x9e37_79b9_7f4a_7c15) % state.counter(Counter::DataPartition).max(1),
         );
-        let (held, mut found) = (state.data_partitions_by_id_on(nodes[giver].addr), Vec::new());
+        let (held, mut found) = (state.data_partitions_by_id_on(addr), Vec::new());
+        let data = held
+            .range(first..)
+            .chain(held.range(..first))
+            .map(|(id, _)| *id)
+            .filter(|_| kind == PartitionKind::Data);
+        let meta = state
+            .meta_partitions_on(addr)
+            .map(|it| it.partition_id)
+            .filter(|_| kind == PartitionKind::Meta);
         let size_max = if duty == Duty::Balance { self.daily_bytes() } else { u64::MAX };
-        for key in
-            held.range(first..).chain(held.range(..first)).map(|(id, _)| (PartitionKind::Data, *id))
-        {
+        for key in data.chain(meta).map(|id| (kind, id)) {
             if self.looks == 0 || found.len() >= CANDIDATES {
                 break;
             }
@@ -317,6 +361,7 @@ impl<'a> Planner<'a> {
                 .layout
                 .part(key)
                 .filter(|it| it.size >= SIZE_MIN && it.may_move() && !it.volume.is_deleted())
+                .filter(|it| kind == PartitionKind::Data || self.check_pauses(it, duty).is_ok())
             else {
                 continue;
             };

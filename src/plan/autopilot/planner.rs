@@ -337,7 +337,8 @@ impl<'a> Planner<'a> {
     pub fn daily_bytes(&self) -> u64 {
         match self.record.settings.balance_gib {
             0 => {
-                (sum(self.groups.iter().map(|it| it.load.used)) / DAILY_ONE_IN).max(DAILY_BYTES_MIN)
+                let data = self.groups.iter().filter(|it| it.kind == PartitionKind::Data);
+                (sum(data.map(|it| it.load.used)) / DAILY_ONE_IN).max(DAILY_BYTES_MIN)
             }
             gib => gib.saturating_mul(GIB),
         }

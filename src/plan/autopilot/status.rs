@@ -48,7 +48,7 @@ impl Cause {
             Self::Damaged => "a replica is damaged",
             Self::TooFewReplicas => "the partition has too few hosts",
             Self::MoreReplicas => "the volume's replica count was changed",
-            Self::DiskFull => "a disk is nearly full",
+            Self::DiskFull => "a disk or a meta node's memory is nearly full",
             Self::WrongZones => "the replicas are in the wrong zones or in too few",
             Self::SameMachine => "two replicas share a machine",
             Self::SameRack => "two replicas share a rack",

@@ -2,12 +2,14 @@ use super::*;
 use crate::ids::{NodeId, NodeSetId, PartitionId};
 use crate::limits::GIB;
 use crate::model::{
-    Brake, ClusterValue, Damage, DataNode, DataPartition, Finding, GroupVersion, MediaType, Move,
-    PartitionKind, PastMove, Phase, ReplicaDisk, Restored, Task, Volume,
+    BalancePlan, Brake, ClusterValue, Damage, DataNode, DataPartition, Finding, GroupVersion,
+    MediaType, Move, PartitionKind, PastMove, Phase, ReplicaDisk, Restored, Task, Volume,
 };
 use crate::reports::Reports;
-use crate::wire::report::DiskStat;
-use crate::world::{data_addr, data_heartbeat, data_report, World};
+use crate::wire::report::{DiskStat, MetaPartitionReport};
+use crate::world::{
+    data_addr, data_heartbeat, data_report, meta_addr, meta_heartbeat, meta_report, World,
+};
 use std::collections::BTreeSet;
 
 /// Data nodes with two disks of 500 GiB, and partitions of 1 GiB on their first disks. No move is carried out.
@@ -115,6 +117,46 @@ impl Lab {
     fn progress(&self, duty: Duty) -> Progress {
         self.pilot.status().duties[&duty].clone()
     }
+}
+
+/// The first move of a duty, if the first of four meta nodes uses so many of its 64 GiB, and the others 8.
+fn first_meta_move(duty: Duty, gib: u64, plan: Option<&str>) -> Option<(Cause, String, String)> {
+    let (mut world, mut pilot) = (World::one_zone(4), Pilot::default());
+    world.put(ClusterValue::new("test", 0));
+    let mut record = Autopilot::clone(&record_of(&world.state));
+    record.settings.set_mode(&[duty], DutyMode::On);
+    world.put(record);
+    plan.into_iter()
+        .for_each(|it| world.put(BalancePlan { status: it.into(), ..BalancePlan::default() }));
+    let volume = world.volume(8);
+    let all: Vec<_> =
+        (1..=4).map(|id| world.meta_partition(&volume, id, id * 100, id * 100 + 99)).collect();
+    (0..20).find_map(|_| {
+        world.pass(30);
+        world.hear_all();
+        for n in 1..=4 {
+            let report =
+                |mp| MetaPartitionReport { inode_cnt: 1_000, ..meta_report(mp, n == 2, 1) };
+            let reports: Vec<_> = all.iter().filter(|_| n < 4).map(report).collect();
+            world.hear_meta(
+                &meta_addr(1, n),
+                meta_heartbeat(64, if n == 1 { gib } else { 8 }, &reports),
+            );
+        }
+        let decision = pilot.round(&world.view(), &Senses::default());
+        decision.record.into_iter().for_each(|it| world.put(it));
+        decision.moves.into_iter().next().map(|it| (it.cause, it.from, it.to))
+    })
+}
+
+#[test]
+fn memory_is_relieved_and_evened_out_unless_a_meta_plan_runs() {
+    let moves = |cause| Some((cause, meta_addr(1, 1), meta_addr(1, 4)));
+    assert_eq!(first_meta_move(Duty::Space, 50, Some("done")), moves(Cause::DiskFull));
+    assert_eq!(first_meta_move(Duty::Space, 50, Some("running")), None);
+    assert_eq!(first_meta_move(Duty::Space, 40, None), None);
+    assert_eq!(first_meta_move(Duty::Balance, 40, None), moves(Cause::UnevenNodes));
+    assert_eq!(first_meta_move(Duty::Balance, 14, None), None);
 }
 
 fn uneven() -> Lab {
