@@ -1,14 +1,13 @@
 //! Which partitions cannot go on without the lost nodes, and what is left of them.
 
 use crate::ids::{PartitionId, VolumeId};
-use crate::model::{
-    DataPartition, DecommissionStatus, Move, PartitionKey, PartitionKind, PastMove, Phase,
-};
+use crate::model::{DataPartition, Move, PartitionKey, PartitionKind, PastMove, Phase};
 use crate::plan::cluster::Cluster;
 use crate::plan::copies::unverified;
 use crate::plan::life::Life;
 use crate::plan::margin::quorum;
 use crate::plan::moves::allowed::lacks_replica;
+use crate::plan::moves::attempts::Paused;
 use crate::plan::partition::{is_lost, is_reported, life, Partition};
 use crate::state::State;
 use std::collections::BTreeMap;
@@ -109,8 +108,7 @@ pub(super) fn possible_survivor<'a>(cluster: &Cluster<'a>, broken: &Broken) -> O
 /// The move keeps a partition that works from getting its missing replica.
 pub fn holds_up(dp: &DataPartition, mv: &Move, lost: &[String]) -> bool {
     let is_in_vain = mv.phase == Phase::Waiting && mv.failures > 0 && mv.task.is_decommission();
-    dp.decommission_status == DecommissionStatus::PAUSE
-        || (is_in_vain && (lost.contains(&mv.to.addr) || !dp.has_host(&mv.from)))
+    Paused::is(mv) || (is_in_vain && (lost.contains(&mv.to.addr) || !dp.has_host(&mv.from)))
 }
 
 /// The recovery has taken a replica off this node.

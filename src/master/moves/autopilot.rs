@@ -10,6 +10,7 @@ use crate::model::{
 };
 use crate::plan::autopilot::{record_of, Cause, Decision, Kept, Proposal};
 use crate::plan::life::Life;
+use crate::plan::moves::drain::generation;
 use crate::plan::moves::mark::DecommissionRequest;
 use crate::plan::moves::origin::Origin;
 use crate::plan::moves::precedence::Rank;
@@ -134,7 +135,7 @@ impl Requests<'_> {
             raft_force,
             // The type for automatic moves would force a raft group that has no leader.
             kind: DecommissionType::MANUAL,
-            term: wall.max(0).unsigned_abs(),
+            term: generation(wall),
             condition: format!("autopilot_dp({id})"),
             verifies_bytes: matches!(it.cause, Cause::DiskBroken | Cause::Damaged),
             ..DecommissionRequest::default()

@@ -1,15 +1,12 @@
 //! Decommissions replicas of data partitions on request.
 
-use super::requests::Requests;
+use super::requests::{put_derived, Requests};
 use crate::ids::{PartitionId, Term};
 use crate::limits;
 use crate::master::Master;
-use crate::model::{
-    DataPartition, DecommissionStatus, Key, Move, PartitionKey, PartitionKind, Phase,
-    RestoreReplica,
-};
+use crate::model::{DataPartition, Key, Move, PartitionKey, PartitionKind, Phase, RestoreReplica};
+use crate::plan::moves::attempts::Paused;
 use crate::plan::moves::mark::DecommissionRequest;
-use crate::plan::moves::queue::is_paused;
 use crate::state::{State, Txn};
 use crate::wire::opcode::Opcode;
 use crate::wire::reply::{errors, ApiError};
@@ -138,14 +135,8 @@ pub(crate) async fn pause_move(
             let now = txn.read::<Move>(&Key::Move(PartitionKind::Data, id).to_string());
             if let (Some(now), Some(dp)) = (now, txn.data_partition(id)) {
                 if now.phase == mv.phase {
-                    let restore_replica = RestoreReplica::STOP;
-                    let status = DecommissionStatus::PAUSE;
-                    txn.put(DataPartition {
-                        decommission_status: status,
-                        restore_replica,
-                        is_recover: false,
-                        ..DataPartition::clone(&dp)
-                    });
+                    txn.put(DataPartition { is_recover: false, ..DataPartition::clone(&dp) });
+                    put_derived(txn, Paused::set(&now, true));
                 }
             }
             Ok(())
@@ -190,7 +181,9 @@ pub async fn cancel_moves_of(
     master.moves.tell();
     let after = master.state();
     for mv in keys.iter().filter_map(|key| after.moves.get(key)) {
-        if mv.phase == Phase::Repairing && is_paused(&before, mv) && !is_paused(&after, mv) {
+        let was_paused =
+            before.moves.get(&(mv.kind, mv.partition)).is_some_and(|it| Paused::is(it));
+        if mv.phase == Phase::Repairing && was_paused && !Paused::is(mv) {
             // On failure the copy times out, and the move tries another node.
             let _ = stop_repair(master, mv.partition, &mv.to.addr, false).await;
         }

@@ -1,4 +1,5 @@
-//! Decommissions that a v3.5.3 master began: a new leader creates the moves that they lack.
+//! Decommissions that other masters have stored: a new leader creates the moves that those of v3.5.3 lack, and
+//! completes the moves of earlier releases.
 
 use super::replicas::{asked, start, stray};
 use crate::ids::Term;
@@ -6,9 +7,10 @@ use crate::limits;
 use crate::master::Master;
 use crate::model::{
     DataPartition, DecommissionStatus, DecommissionType, Leftover, Move, PartitionKind, Phase,
-    RestoreReplica, Task,
+    Record, RestoreReplica, Task,
 };
 use crate::mutants::mutant;
+use crate::plan::moves::fields;
 use crate::state::State;
 use crate::wire::peer::Peer;
 
@@ -18,6 +20,33 @@ enum Adopted {
     Move(Box<Move>),
     /// The decommission is over: its fields are reset.
     Over,
+}
+
+/// Brings every move up to date with its partition's fields. No move may take a step before that.
+pub(crate) async fn import_moves(master: &Master, term: Term) {
+    let imported = |state: &State, mv: &Move| {
+        let dp =
+            state.data_partitions.get(&mv.partition).filter(|_| mv.kind == PartitionKind::Data)?;
+        Some(fields::import(dp, mv)).filter(|it| it != mv)
+    };
+    while master.ready_term() == Some(term)
+        && master.state().moves.values().any(|mv| imported(&master.state(), mv).is_some())
+    {
+        let done = master.commit("import moves", |state, txn| {
+            let outdated = state.moves.values().filter_map(|mv| imported(state, mv));
+            for mv in outdated.take(limits::records_per_commit_max()) {
+                // Both are read, so that a concurrent pause is a conflict.
+                txn.data_partition(mv.partition);
+                txn.read::<Move>(&mv.key());
+                txn.put(mv);
+            }
+            Ok(())
+        });
+        if let Err(why) = done.await {
+            tracing::info!(%why, "failed to import the moves of an earlier release: will retry");
+            master.env.sleep(limits::MOVES_REST).await;
+        }
+    }
 }
 
 /// Creates a move for every decommission under way.
@@ -116,20 +145,24 @@ fn adopt(state: &State, dp: &DataPartition, wall: i64, term: Term) -> Option<Ado
         false => Phase::Waiting,
     };
     let from = if adds { String::new() } else { dp.decommission_src_addr.to_string() };
-    Some(Adopted::Move(Box::new(Move {
-        task,
-        phase,
-        from_id: node(&from).map(|node| node.id).unwrap_or_default(),
-        from,
-        to_given: dp.decommission_dst_addr_specify,
-        to,
-        to_set: dp.decommission_dst_node_set,
-        raft_force: dp.decommission_raft_force,
-        weight: dp.decommission_weight,
-        why: "inherited from another master".into(),
-        doubtful: true,
-        ..asked(dp, "adopted", wall, term)
-    })))
+    Some(Adopted::Move(Box::new(fields::import(
+        dp,
+        &Move {
+            task,
+            phase,
+            failures: dp.decommission_retry.try_into().unwrap_or(0),
+            from_id: node(&from).map(|node| node.id).unwrap_or_default(),
+            from,
+            to_given: dp.decommission_dst_addr_specify,
+            to,
+            to_set: dp.decommission_dst_node_set,
+            raft_force: dp.decommission_raft_force,
+            weight: dp.decommission_weight,
+            why: "inherited from another master".into(),
+            doubtful: true,
+            ..asked(dp, "adopted", wall, term)
+        },
+    ))))
 }
 
 #[cfg(test)]

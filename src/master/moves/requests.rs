@@ -12,19 +12,20 @@ use crate::ids::{PartitionId, Term};
 use crate::master::version::require_verification;
 use crate::master::Master;
 use crate::model::{
-    DataPartition, DecommissionStatus, Ending, Key, MetaPartition, Move, PartitionKey,
-    PartitionKind, Phase, RestoreReplica, Task,
+    DataPartition, Ending, Key, MetaPartition, Move, PartitionKey, PartitionKind, Phase,
+    RestoreReplica, Task,
 };
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
 use crate::plan::eligibility::{Chooser, NewReplica, Site};
 use crate::plan::life::Life;
+use crate::plan::moves::attempts::Paused;
 use crate::plan::moves::mark::{self, DecommissionRequest, Verdict};
 use crate::plan::moves::movable::Stamp;
+use crate::plan::moves::origin::Origin;
 use crate::plan::moves::precedence::Rank;
-use crate::plan::moves::queue::is_paused;
 use crate::plan::moves::room::Incoming;
-use crate::plan::moves::{allowed, meta, MoveChange};
+use crate::plan::moves::{allowed, fields, meta, MoveChange};
 use crate::plan::partition::{is_lost, life};
 use crate::state::{State, Txn};
 use crate::wire::peer::Peer;
@@ -95,11 +96,7 @@ impl Requests<'_> {
             Verdict::Refuse(why) => Marked::Refused(why),
             Verdict::Performing { heavier, same_source, why } => {
                 if let Some((weight, mv)) = heavier.zip(under_way) {
-                    txn.put(Move { weight, ..Move::clone(&mv) });
-                    txn.put(DataPartition {
-                        decommission_weight: weight,
-                        ..DataPartition::clone(&dp)
-                    });
+                    put_derived(txn, Move { weight, ..Move::clone(&mv) });
                 }
                 Marked::Performing { same_source, why }
             }
@@ -107,16 +104,20 @@ impl Requests<'_> {
                 let mut repairs_on = None;
                 if let Some(mv) = under_way {
                     repairs_on = (mv.phase == Phase::Repairing).then(|| mv.to.addr.clone());
-                    let changed = DataPartition {
-                        decommission_retry: 0,
-                        decommission_term: request.term,
-                        decommission_weight: request.weight,
-                        decommission_type: request.kind,
-                        ..resumed(&dp, &mv)
-                    };
-                    txn.put(changed);
+                    let origin = Origin { kind: request.kind, ..Origin::of(&mv) };
                     let verifies_bytes = mv.verifies_bytes || request.verifies_bytes;
-                    txn.put(Move { weight: request.weight, verifies_bytes, ..Move::clone(&mv) });
+                    let mut mv = Move {
+                        weight: request.weight,
+                        verifies_bytes,
+                        failures: 0,
+                        ..Paused::set(&mv, false)
+                    };
+                    mv.extra.set_part(&origin);
+                    txn.put(DataPartition {
+                        decommission_term: request.term,
+                        ..DataPartition::clone(&dp)
+                    });
+                    put_derived(txn, mv);
                 }
                 Marked::Resumed { repairs_on }
             }
@@ -332,20 +333,21 @@ impl Requests<'_> {
             let change =
                 MoveChange::Finish { ending: Ending::Cancelled, why: None, confirmed: false };
             make(self.cluster.state, txn, &change, &mv, &self.stamp());
+        } else if !has_source && Paused::is(&mv) {
+            put_derived(txn, Move { cancelled: true, ..Paused::set(&mv, false) });
         } else if !mv.cancelled {
             txn.put(Move { cancelled: true, ..Move::clone(&mv) });
-        }
-        if !has_source && is_paused(self.cluster.state, &mv) {
-            txn.data_partition(id).into_iter().for_each(|dp| txn.put(resumed(&dp, &mv)));
         }
     }
 }
 
-/// The partition after the pause of its move.
-fn resumed(dp: &DataPartition, mv: &Move) -> DataPartition {
-    let decommission_status =
-        if mv.phase.fills() { DecommissionStatus::RUNNING } else { DecommissionStatus::MARKED };
-    DataPartition { decommission_status, restore_replica: RestoreReplica::FORBIDDEN, ..dp.clone() }
+/// Stores a changed decommission, and the fields that its partition derives from it.
+pub(super) fn put_derived(txn: &mut Txn, mv: Move) {
+    if let Some(mut dp) = txn.data_partition(mv.partition).as_deref().cloned() {
+        fields::derive(&mut dp, &mv);
+        txn.put(dp);
+    }
+    txn.put(mv);
 }
 
 /// A new move of a replica of a meta partition.

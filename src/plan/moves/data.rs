@@ -6,6 +6,7 @@
 mod filling;
 mod records;
 
+use super::attempts::{self, Paused};
 use super::movable::{is_relieved, Effect, Movable, MoveOf, Stamp};
 use super::origin::Origin;
 use super::precedence::is_automatic;
@@ -14,15 +15,13 @@ use super::{
     MoveChange, Reached,
 };
 use super::{
-    BACK_WITHIN, BEGIN_AFTER_SECS, ELECTED_WITHIN, ELECTIONS_MAX, ELECTION_INTERVAL, FAILURES_MAX,
-    JOIN_TRIES, LATE_MAX, PATIENCE_SECS, RETRY_AFTER_SECS, RETRY_LACKING_AFTER, UPGRADE_FIRST,
+    BACK_WITHIN, BEGIN_AFTER_SECS, ELECTED_WITHIN, ELECTIONS_MAX, ELECTION_INTERVAL, JOIN_TRIES,
+    LATE_MAX, PATIENCE_SECS, RETRY_AFTER_SECS, RETRY_LACKING_AFTER, UPGRADE_FIRST,
 };
 use crate::autopilot::Cause;
 use crate::copies::{is_complete, may_hold_only_version, VIEWS_RENEWED_SECS};
 use crate::life::Life;
-use crate::model::{
-    DataPartition, DecommissionStatus, Duty, Ending, Move, PartitionKind, Phase, Task,
-};
+use crate::model::{DataPartition, Duty, Ending, Move, PartitionKind, Phase, Task};
 use crate::mutants::mutant;
 use crate::partition::{is_lost, life, may_be_loading};
 use crate::quorum::Quorum;
@@ -117,7 +116,7 @@ fn waiting(view: &View<'_>, dp: &DataPartition) -> Action {
     if mv.task != Task::Add && from_is_gone && dp.hosts.len() >= usize::from(dp.replica_num) {
         return finish(Ending::Done, None);
     }
-    if dp.decommission_status == DecommissionStatus::PAUSE {
+    if Paused::is(mv) {
         return wait(Reason::Paused);
     }
     if !cluster.state.verifies() {
@@ -127,7 +126,7 @@ fn waiting(view: &View<'_>, dp: &DataPartition) -> Action {
     if let Some(end) = withdrawn(view, dp) {
         return end;
     }
-    if is_automatic(dp, mv) && may_hold_only_version(cluster.state, dp, &mv.from) {
+    if is_automatic(mv) && may_hold_only_version(cluster.state, dp, &mv.from) {
         let reason = Reason::OnlyVersion { from: mv.from.clone() };
         return match mv.duty {
             Some(_) => finish(Ending::Cancelled, Some(ApiError::internal(reason.to_string()))),
@@ -139,7 +138,8 @@ fn waiting(view: &View<'_>, dp: &DataPartition) -> Action {
     }
     let between =
         if from_is_gone { RETRY_LACKING_AFTER.as_secs() as i64 } else { RETRY_AFTER_SECS };
-    let again = secs_left(dp.decommission_retry_time, between, cluster.wall_secs);
+    let failed_at = attempts::failed_at(mv);
+    let again = failed_at.map_or(0, |at| secs_left(at, between, cluster.wall_secs));
     if again > 0 {
         let blocker =
             allowed::may_be_replaced(cluster, dp, &mv.from, true).err().filter(|_| !mv.raft_force);
@@ -165,11 +165,8 @@ fn waiting(view: &View<'_>, dp: &DataPartition) -> Action {
         return wait(Reason::SourceDown { from: mv.from.clone() });
     }
     if !mv.raft_force && !from_is_gone {
-        if let Err(why) =
-            allowed::may_be_replaced(cluster, dp, &mv.from, dp.decommission_retry >= 1)
-        {
-            let due =
-                if mv.failures == 0 { mv.asked } else { dp.decommission_retry_time + between };
+        if let Err(why) = allowed::may_be_replaced(cluster, dp, &mv.from, mv.failures > 0) {
+            let due = failed_at.map_or(mv.asked, |at| at + between);
             return match secs_left(due, PATIENCE_SECS, cluster.wall_secs) {
                 0 => Action::Change(failed(view, why)),
                 _ => wait_to_remove(&mv.from, &why),
@@ -447,17 +444,9 @@ fn retracting(view: &View<'_>, dp: &DataPartition) -> Action {
 /// An attempt failed and left nothing behind.
 fn failed(view: &View<'_>, why: ApiError) -> MoveChange {
     let mv = view.mv;
-    let gives_up = |dp: &DataPartition| {
-        (mv.cancelled || dp.decommission_retry + 1 >= FAILURES_MAX) && dp.has_host(&mv.from)
-    };
-    let finally = view.partition.is_none_or(gives_up);
-    match mv.task {
-        Task::Add | Task::Remove => {
-            MoveChange::Finish { ending: Ending::Failed, why: Some(why), confirmed: false }
-        }
-        _ if finally => {
-            MoveChange::Finish { ending: Ending::Failed, why: Some(why), confirmed: false }
-        }
-        _ => MoveChange::Later { why },
+    let is_over = |dp: &DataPartition| attempts::is_last(mv) && dp.has_host(&mv.from);
+    match !mv.task.is_decommission() || view.partition.is_none_or(is_over) {
+        true => MoveChange::Finish { ending: Ending::Failed, why: Some(why), confirmed: false },
+        false => MoveChange::Later { why },
     }
 }

@@ -2,6 +2,7 @@
 //!
 //! Invariant: progress is counted from the partitions' records, never kept.
 
+use super::attempts::Paused;
 use super::precedence::{is_stalled, Displaced};
 use crate::ids::PartitionId;
 use crate::liveness::Liveness;
@@ -52,10 +53,12 @@ impl Tally {
             count.failed += usize::from(has_failed(state, dp));
         }
         for (_, it) in Displaced::all(state) {
-            let count =
-                tally.counts.entry((it.queued().from.clone(), it.disk, it.term)).or_default();
+            let count = tally
+                .counts
+                .entry((it.queued().from.clone(), it.disk.clone(), it.term))
+                .or_default();
             count.left += 1;
-            count.paused += usize::from(it.is_paused);
+            count.paused += usize::from(Paused::is(it.queued()));
         }
         tally
     }

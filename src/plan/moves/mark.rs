@@ -1,13 +1,15 @@
 //! Marks a replica for decommission.
 
+use super::attempts::Paused;
+use super::fields;
 use super::movable::Stamp;
 use super::origin::Origin;
 use crate::cluster::Cluster;
 use crate::data_partition::lost_its_leader;
 use crate::ids::NodeSetId;
 use crate::model::{
-    DataPartition, DecommissionStatus, DecommissionStatusRecord, DecommissionType, MediaType, Move,
-    PartitionKind, Phase, RestoreReplica, StepTaken, Task,
+    DataPartition, DecommissionStatus, DecommissionType, MediaType, Move, PartitionKind, Phase,
+    StepTaken, Task,
 };
 use crate::partition::Partition;
 use crate::reports::Reports;
@@ -115,11 +117,11 @@ pub fn judge(
         return Verdict::Refuse(why);
     }
     if let Some(mv) = under_way {
-        if dp.decommission_status == DecommissionStatus::PAUSE && mv.from == request.from {
+        if Paused::is(mv) && mv.from == request.from {
             return Verdict::Resume;
         }
         let heavier = mv.task.is_decommission()
-            && dp.decommission_type == DecommissionType::MANUAL
+            && Origin::of(mv).kind == DecommissionType::MANUAL
             && request.weight > mv.weight;
         return Verdict::Performing {
             heavier: heavier.then_some(request.weight),
@@ -298,37 +300,10 @@ pub fn mark(
         steps: vec![StepTaken { step: "requested".into(), at: stamp.secs, error: String::new() }],
         ..Move::default()
     };
-    set_marks(dp, &mv, &disk, (request.kind, request.term));
-    mv.extra.set_part(&Origin { cause: None, from_disk: disk });
-    dp.decommission_dst_addr = request.to.as_str().into();
-    dp.decommission_status_update_records.push(DecommissionStatusRecord {
-        condition: request.condition.clone(),
-        status: DecommissionStatus::MARKED.text(),
-        time: stamp.text.clone(),
-        ..DecommissionStatusRecord::default()
-    });
+    mv.extra.set_part(&Origin { cause: None, from_disk: disk, kind: request.kind });
+    fields::queued(dp, &mv, request.term);
+    fields::log(dp, DecommissionStatus::MARKED, (&request.condition, ""), stamp);
     mv
-}
-
-/// Writes a queued decommission into the partition's record, as v3.5.3 has it.
-pub(super) fn set_marks(
-    dp: &mut DataPartition,
-    mv: &Move,
-    disk: &str,
-    (kind, term): (DecommissionType, u64),
-) {
-    dp.reset_decommission();
-    dp.restore_replica = RestoreReplica::FORBIDDEN;
-    dp.decommission_type = kind;
-    dp.decommission_status = DecommissionStatus::MARKED;
-    dp.decommission_src_addr = mv.from.as_str().into();
-    dp.decommission_src_disk_path = disk.into();
-    dp.decommission_dst_addr = mv.to.addr.as_str().into();
-    dp.decommission_dst_addr_specify = mv.to_given;
-    dp.decommission_dst_node_set = mv.to_set;
-    dp.decommission_raft_force = mv.raft_force;
-    dp.decommission_term = term;
-    dp.decommission_weight = mv.weight;
 }
 
 #[cfg(test)]
@@ -365,10 +340,10 @@ mod tests {
     fn a_repeated_request_only_raises_the_weight() {
         let mut world = World::one_zone(4);
         let volume = world.volume(8);
-        let mut dp = world.data_partition(&volume, 7);
-        dp.decommission_type = DecommissionType::MANUAL;
+        let dp = world.data_partition(&volume, 7);
         let from = dp.hosts[0].clone();
-        let mv = Move { task: Task::Relay, from: from.clone(), weight: 4, ..Move::default() };
+        let mut mv = Move { task: Task::Relay, from: from.clone(), weight: 4, ..Move::default() };
+        mv.extra.set_part(&Origin { kind: DecommissionType::MANUAL, ..Origin::default() });
         let raised = [2, 4, 6].map(|weight| {
             let request = DecommissionRequest { from: from.clone(), weight, ..Default::default() };
             match judge(&world.view(), &dp, Some(&mv), &request) {

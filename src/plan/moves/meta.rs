@@ -17,8 +17,8 @@ mod tests;
 
 use super::movable::{is_relieved, leftover, Effect, Movable, MoveOf, Stamp};
 use super::{
-    advance, finish, source, wait, wait_to_remove, wait_until, Action, AfterAnswer, Answer, Ask,
-    MoveChange,
+    advance, attempts, finish, source, wait, wait_to_remove, wait_until, Action, AfterAnswer,
+    Answer, Ask, MoveChange,
 };
 use super::{BACK_WITHIN, JOIN_TRIES, LATE_MAX, RETRY_LACKING_AFTER};
 use crate::life::Life;
@@ -27,7 +27,7 @@ use crate::partition::{life, Partition};
 use crate::quorum::Quorum;
 use crate::volume::may_be_removed;
 use crate::waits::Reason;
-use crate::wire::peer::Peer;
+
 use crate::wire::reply::{errors, ApiError};
 use std::time::Duration;
 
@@ -146,9 +146,7 @@ impl Movable for MetaPartition {
                 mp.remove_host(&mv.to.addr);
                 mp.is_recover = false;
                 effect.left = Some(leftover(mv, &mv.to.addr, mv.doubtful, stamp));
-                let is_retried = std::mem::take(&mut mv.is_retried)
-                    && !mv.cancelled
-                    && mv.failures + 1 < GIVEN_TRIES;
+                let is_retried = std::mem::take(&mut mv.is_retried) && !attempts::is_last(mv);
                 if !is_retried && (mv.task == Task::Add || mp.has_host(&mv.from)) {
                     effect.ending =
                         Some(if mv.cancelled { Ending::Cancelled } else { Ending::Failed });
@@ -388,14 +386,8 @@ fn failed(view: &View<'_>, why: ApiError) -> MoveChange {
 
 /// Puts the move back to the start: it tries another target later.
 fn later(mv: &mut Move, why: Option<&ApiError>) {
-    mv.failures += 1;
     if let Some(why) = why {
         mv.error = why.to_string();
     }
-    mv.doubtful = false;
-    if !mv.to_given || mv.failures >= GIVEN_TRIES {
-        mv.to_given = false;
-        mv.to = Peer::default();
-    }
-    advance(mv, Phase::Waiting);
+    attempts::retry(mv, mv.failures + 1 < GIVEN_TRIES);
 }

@@ -15,9 +15,11 @@
 //! Invariant: pure, as all of plan. A lost answer means neither done nor refused.
 
 pub mod allowed;
+pub mod attempts;
 pub mod data;
 pub mod disks;
 pub mod drain;
+pub mod fields;
 pub mod leftover;
 pub mod mark;
 pub mod meta;
@@ -358,7 +360,7 @@ pub const ELECTED_WITHIN: Duration = Duration::from_secs(3);
 pub const JOIN_TRIES: u32 = 5;
 /// Attempts of a decommission that may fail while the old replica is still there.
 pub const FAILURES_MAX: i64 = 5;
-/// Targets that a decommission may give up before it fails.
+/// The same for a replica that is only added, and for a meta move. v3.5.3 has this limit for rollbacks.
 pub const ROLLBACKS_MAX: u32 = 3;
 /// A node that restarts is back by then. Only after that does its replica leave before the new one
 /// is verified.

@@ -3,7 +3,7 @@
 use super::released::{cause_in, disk_in};
 use crate::autopilot::Cause;
 use crate::model::record::Extension;
-use crate::model::Move;
+use crate::model::{DecommissionType, Move};
 use serde::{Deserialize, Serialize};
 
 /// Part of a move.
@@ -14,6 +14,8 @@ pub struct Origin {
     pub cause: Option<Cause>,
     /// Empty unless it is the decommission of a data replica.
     pub from_disk: String,
+    /// Of a data replica's decommission: whether an operator or a broken disk has started it.
+    pub kind: DecommissionType,
 }
 
 impl Extension for Origin {
@@ -24,9 +26,11 @@ impl Origin {
     pub fn of(mv: &Move) -> Self {
         match mv.extra.part() {
             stored if stored != Self::default() => stored,
-            _ => {
-                Self { cause: cause_in(&mv.why), from_disk: disk_in(mv).unwrap_or_default().into() }
-            }
+            _ => Self {
+                cause: cause_in(&mv.why),
+                from_disk: disk_in(mv).unwrap_or_default().into(),
+                ..Self::default()
+            },
         }
     }
 }

@@ -3,8 +3,9 @@
 //! A partition has one move at a time. A queued one makes way for a more urgent request. It is kept in
 //! the record of the move that has displaced it, and is queued again when that ends.
 
-use super::mark::set_marks;
-use super::queue::is_paused;
+use super::attempts::Paused;
+use super::fields;
+use super::origin::Origin;
 use crate::model::record::Extension;
 use crate::model::{
     DataPartition, DecommissionDisk, DecommissionStatus, DecommissionType, Duty, Move,
@@ -45,8 +46,8 @@ impl Rank {
 }
 
 /// The master has chosen the replica that this move removes.
-pub fn is_automatic(dp: &DataPartition, mv: &Move) -> bool {
-    mv.duty.is_some() || mv.actor == SCRUB_REPAIR || dp.decommission_type == DecommissionType::AUTO
+pub fn is_automatic(mv: &Move) -> bool {
+    mv.duty.is_some() || mv.actor == SCRUB_REPAIR || Origin::of(mv).kind == DecommissionType::AUTO
 }
 
 /// Whether the move makes way for a request of this rank that replaces the replica on `replaced`, if any.
@@ -57,7 +58,7 @@ pub fn yields(state: &State, mv: &Move, rank: Rank, replaced: &str) -> bool {
         return false;
     };
     let is_beside = dp.has_host(&mv.from) && mv.from != replaced;
-    (is_beside || mv.failures > 0 || is_paused(state, mv) || Rank::of_move(mv) == Rank::Duty)
+    (is_beside || mv.failures > 0 || Paused::is(mv) || Rank::of_move(mv) == Rank::Duty)
         && !mutant!("a queued move holds up healing")
 }
 
@@ -68,7 +69,7 @@ pub fn is_stalled(state: &State, mv: &Move) -> bool {
     let is_down =
         |host: &&String| state.autopilot.as_ref().is_some_and(|it| it.outages.contains_key(*host));
     let mut down = dp.hosts.iter().filter(is_down);
-    is_paused(state, mv)
+    Paused::is(mv)
         || match mv.phase {
             _ if mv.raft_force => mv.phase == Phase::Waiting && mv.failures > 0,
             Phase::Waiting => mv.failures > 0 || down.any(|host| *host != mv.from),
@@ -84,8 +85,6 @@ pub struct Displaced {
     pub disk: String,
     /// The generation of its drain.
     pub term: u64,
-    kind: DecommissionType,
-    pub is_paused: bool,
 }
 
 impl Extension for Displaced {
@@ -99,8 +98,6 @@ impl Displaced {
             mv: mv.clone(),
             disk: dp.decommission_src_disk_path.to_string(),
             term: dp.decommission_term,
-            kind: dp.decommission_type,
-            is_paused: dp.decommission_status == DecommissionStatus::PAUSE,
         };
         dp.reset_decommission();
         dp.restore_replica = RestoreReplica::STOP;
@@ -145,7 +142,7 @@ impl Displaced {
     /// Marks the partition again, and returns the move. Its attempts and waits are reset.
     pub fn restore(self, state: &State, dp: &mut DataPartition, wall_secs: i64) -> Move {
         let drain = state.decommission_disks_of(&self.mv.from).find(|it| self.is_of(it));
-        let is_paused = self.is_paused
+        let is_paused = Paused::is(&self.mv)
             || drain.is_some_and(|it| it.decommission_status == DecommissionStatus::PAUSE);
         let mv = Move {
             failures: 0,
@@ -154,13 +151,10 @@ impl Displaced {
             since: wall_secs,
             ..self.mv
         };
+        let mv = Paused::set(&mv, is_paused && mv.task.is_decommission());
         dp.restore_replica = RestoreReplica::FORBIDDEN;
         if mv.task != Task::Add {
-            set_marks(dp, &mv, &self.disk, (self.kind, self.term));
-        }
-        if is_paused {
-            (dp.decommission_status, dp.restore_replica) =
-                (DecommissionStatus::PAUSE, RestoreReplica::STOP);
+            fields::queued(dp, &mv, self.term);
         }
         mv
     }

@@ -2,6 +2,7 @@
 //!
 //! The use of each limit is counted from the moves themselves, so there are no tokens to release.
 
+use super::attempts::{self, Paused};
 use super::origin::Origin;
 use super::precedence::{is_automatic, is_stalled};
 use super::room::{has_free_space, may_be_reserved, size_of, Incoming};
@@ -10,9 +11,7 @@ use super::{allowed, mark, MoveChange, BACK_WITHIN, LATE_MAX};
 use crate::autopilot::Cause;
 use crate::cluster::Cluster;
 use crate::ids::{NodeSetId, VolumeId};
-use crate::model::{
-    DataPartition, DecommissionStatus, DecommissionType, Move, PartitionKind, Phase, Task,
-};
+use crate::model::{DataPartition, DecommissionType, Move, PartitionKind, Phase, Task};
 
 use crate::eligibility::{Chooser, NewReplica, Site};
 use crate::overdue::Overdue;
@@ -138,7 +137,7 @@ impl Loads {
             && live_hosts(cluster, dp).len() == dp.hosts.len()
             && mark::bad_hosts(cluster.reports, dp).is_empty()
             && !mv.raft_force
-            && match is_automatic(dp, mv) {
+            && match is_automatic(mv) {
                 true => Origin::of(mv).cause != Some(Cause::DiskBroken),
                 false => {
                     mv.asked.abs_diff(cluster.wall_secs) < SCRUB_AWAITED_SECS
@@ -149,9 +148,8 @@ impl Loads {
 }
 
 /// The move of a data partition is paused until an operator resumes it.
-pub fn is_paused(state: &State, mv: &Move) -> bool {
-    let dp = state.data_partitions.get(&mv.partition).filter(|_| mv.kind == PartitionKind::Data);
-    dp.is_some_and(|dp| dp.decommission_status == DecommissionStatus::PAUSE)
+pub fn is_paused(_: &State, mv: &Move) -> bool {
+    Paused::is(mv)
 }
 
 /// The first change of a decommission that may begin. What it takes of the limits is added to `loads`.
@@ -181,7 +179,7 @@ pub fn admit(
             format!("dp({id}) can not find first host({first}) replica"),
         );
     };
-    if dp.decommission_type == DecommissionType::AUTO
+    if Origin::of(mv).kind == DecommissionType::AUTO
         && !cluster.state.settings.enable_auto_decommission_disk
     {
         return fail("begin", "disable auto  decommission".into());
@@ -254,10 +252,7 @@ pub fn admit(
         Err(why) if !mv.to_given && frees_a_node_soon(cluster, dp, |_| true) => {
             return Err(Reason::Leftover { why: why.to_string() })
         }
-        Err(why)
-            if (dp.decommission_retry + 1 >= super::FAILURES_MAX || why.lacks(Lack::SpareNode))
-                && may_end =>
-        {
+        Err(why) if (attempts::is_last(mv) || why.lacks(Lack::SpareNode)) && may_end => {
             return fail("acquireNsDecommissionToken", why.to_string());
         }
         Err(why) => return Ok(MoveChange::Later { why }),
@@ -401,11 +396,11 @@ mod tests {
             task: Task::Replace,
             ..Move::default()
         };
-        world.put(Move { phase: Phase::Repairing, ..mv });
-        world.put(dp.clone());
-        assert_ne!(Loads::of(&world.state), Loads::default());
-        dp.decommission_status = DecommissionStatus::PAUSE;
+        let mv = Move { phase: Phase::Repairing, ..mv };
+        world.put(mv.clone());
         world.put(dp);
+        assert_ne!(Loads::of(&world.state), Loads::default());
+        world.put(Paused::set(&mv, true));
         assert_eq!(Loads::of(&world.state), Loads::default());
     }
 

@@ -389,7 +389,7 @@ fn a_cancelled_relay_of_the_only_replica_leaves_no_member_without_one() {
 fn a_paused_repair_is_resumed_but_a_member_without_a_replica_is_taken_back() {
     for has_replica in [true, false] {
         let mut stage = Stage::new(3).ask_for(Task::Replace, Phase::Repairing, &node(4), &node(3));
-        stage.record.decommission_status = DecommissionStatus::PAUSE;
+        stage.mv = stage.mv.as_ref().map(|it| super::attempts::Paused::set(it, true));
         stage.save();
         if !has_replica {
             stage.held.remove(&node(3));

@@ -7,9 +7,8 @@ use super::View;
 use crate::broken::is_broken;
 use crate::copies::is_complete;
 use crate::life::Life;
-use crate::model::{
-    DataPartition, DecommissionStatus, Ending, PartitionKind, PartitionStatus, Phase,
-};
+use crate::model::{DataPartition, Ending, PartitionKind, PartitionStatus, Phase};
+use crate::moves::attempts::Paused;
 use crate::moves::room::{lacks_room, may_be_reserved, RESERVED_WITHIN};
 use crate::moves::{allowed, finish, wait, Action, Ask, MoveChange, UPGRADE_FIRST};
 use crate::mutants::mutant;
@@ -96,7 +95,7 @@ pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Action {
             return wait(Reason::NotAvailable { to: to.to_owned() });
         }
     }
-    if dp.decommission_status == DecommissionStatus::PAUSE {
+    if Paused::is(mv) {
         if from.len() < all && old.holds() {
             return give_up(
                 "a replica is down, and the paused copy would hold up its repair".into(),

@@ -54,10 +54,10 @@ pub fn leavers(
 /// The node stays while it is a host, may become one, or is up and may hold an old replica.
 pub fn next(state: &State, addr: &str, known: &Known) -> Step {
     let is_meta = |kind| kind == PartitionKind::Meta;
-    let mut moves = state.moves.values().filter(|mv| is_meta(mv.kind));
+    let moves = || state.moves.values().filter(|mv| is_meta(mv.kind));
     let (is_host, is_leaving) =
-        (state.meta_partition_count_on(addr) > 0, moves.clone().any(|mv| mv.from == addr));
-    let is_joining = moves.any(|mv| mv.to.addr == addr)
+        (state.meta_partition_count_on(addr) > 0, moves().any(|mv| mv.from == addr));
+    let is_joining = moves().any(|mv| mv.to.addr == addr)
         || state
             .create_intents
             .values()

@@ -1,0 +1,63 @@
+//! The attempts of a move: when the next one starts, and when none follows. [`Move::failures`] counts them.
+
+use super::{advance, FAILURES_MAX, ROLLBACKS_MAX};
+use crate::model::record::Extension;
+use crate::model::{Move, PartitionKind, Phase};
+use crate::wire::peer::Peer;
+use serde::{Deserialize, Serialize};
+
+/// Part of a data move: it takes no step until an operator resumes it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Paused(pub bool);
+
+impl Extension for Paused {
+    const NAME: &'static str = "paused";
+}
+
+impl Paused {
+    pub fn is(mv: &Move) -> bool {
+        mv.extra.part::<Self>().0
+    }
+
+    pub fn set(mv: &Move, is_paused: bool) -> Move {
+        let mut mv = mv.clone();
+        mv.extra.set_part(&Self(is_paused));
+        mv
+    }
+}
+
+/// If this attempt fails, the move does. That holds only while the old replica is still there: without it, a move
+/// is retried until it succeeds.
+pub(super) fn is_last(mv: &Move) -> bool {
+    let is_patient = mv.kind == PartitionKind::Data && mv.task.is_decommission();
+    let most = if is_patient { FAILURES_MAX } else { ROLLBACKS_MAX.into() };
+    mv.cancelled || i64::from(mv.failures) + 1 >= most
+}
+
+/// When the last attempt of a queued move has failed, unix seconds. A restart is no failure.
+pub(super) fn failed_at(mv: &Move) -> Option<i64> {
+    match mv.transfer.skips_priming {
+        _ if mv.failures == 0 => None,
+        true => mv.attempts.last().map(|it| it.at),
+        false => Some(mv.since),
+    }
+}
+
+/// Ends an attempt that has failed, and queues the move again.
+pub(super) fn retry(mv: &mut Move, keeps_target: bool) {
+    mv.failures += 1;
+    if !keeps_target {
+        mv.to_given = false;
+        mv.to_disk.clear();
+    }
+    requeue(mv);
+}
+
+pub(super) fn requeue(mv: &mut Move) {
+    mv.doubtful = false;
+    (mv.repaired_from, mv.repaired_from_disk) = Default::default();
+    if !mv.to_given {
+        mv.to = Peer::default();
+    }
+    advance(mv, Phase::Waiting);
+}
