@@ -1,6 +1,6 @@
 //! Runs in a process of their own, which prints one line for its parent.
 
-use crate::replay::{capsule, with};
+use super::replay::{capsule, with};
 use cfs_sim::run::options::{Options, Profile};
 use cfs_sim::run::{cpu_limit, execute, seed};
 use std::io::Write as _;

@@ -1,7 +1,7 @@
 //! What a sweep covered: the share of the seeds that had each class of faults, and how often each
 //! crash point was hit.
 
-use crate::worker::{Line, CPU_MILLIS};
+use super::worker::{Line, CPU_MILLIS};
 use cfs_master::api::route::Effect;
 use cfs_master::api::table;
 use cfs_master::internal::marks::Branch;

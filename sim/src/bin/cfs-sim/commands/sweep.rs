@@ -1,8 +1,8 @@
 //! Runs many seeds on all cores, and prints their results.
 
-use crate::again;
-use crate::coverage;
-use crate::worker::{self, Line};
+use super::again;
+use super::coverage;
+use super::worker::{self, Line};
 use cfs_sim::run::options::Profile;
 use cfs_sim::run::report::NOT_DETERMINISTIC;
 use cfs_sim::run::seed;

@@ -1,8 +1,8 @@
 //! Planted bugs: how many seeds it takes to find each.
 
-use crate::again;
-use crate::sweep::spread;
-use crate::worker::{self, Line};
+use super::again;
+use super::sweep::spread;
+use super::worker::{self, Line};
 use cfs_master::mutants::{Mutant, DIRECTIONS};
 use cfs_sim::run::options::{Options, Profile};
 use cfs_sim::run::variants::directions;
@@ -82,7 +82,7 @@ pub fn run(limit: Option<&str>, only: Option<&str>) -> u8 {
         eprintln!("built without the feature `mutants`: use ci/sim mutants");
         return 2;
     }
-    let seeds_max = limit.map_or(SEEDS_MAX, crate::number);
+    let seeds_max = limit.map_or(SEEDS_MAX, super::number);
     let all = DIRECTIONS.iter().flat_map(|(of, mutants)| mutants.iter().map(move |it| (*of, it)));
     let hunted: Vec<(&str, &Mutant)> = all
         .filter(|(of, mutant)| match only {

@@ -1,7 +1,7 @@
 //! Replays one run for a person: prints options, story and verdict, and writes the capsule of a
 //! failed run.
 
-use crate::again;
+use super::again;
 use cfs_sim::run::glimpse::{self, Column};
 use cfs_sim::run::options::{Options, Profile};
 use cfs_sim::run::{cpu_limit, execute, scenario as text, Finished};
