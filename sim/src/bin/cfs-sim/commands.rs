@@ -11,6 +11,7 @@ mod worker;
 
 use cfs_sim::run::options::{Options, Profile};
 use cfs_sim::run::seed;
+use clap::{Args, Parser, Subcommand};
 
 /// A run allocates all the time, on one thread. What it holds is counted.
 #[global_allocator]
@@ -36,63 +37,117 @@ ci/sim replay …            run any of these from an incremental build, which c
 With RUST_LOG=cfs_master=info a replay shows the program's log lines too; SIM_TRACE=FILE writes every event to FILE.
 A seed is a number or any word, such as a commit hash. KIND is survivable (the default), storm, swarm, moves, raft or operations; in a sweep the last digit of a seed selects it.";
 
+#[derive(Parser)]
+#[command(args_conflicts_with_subcommands = true)]
+struct Arguments {
+    #[command(subcommand)]
+    command: Option<Command>,
+    #[command(flatten)]
+    run: Option<Run>,
+}
+
+#[derive(Args)]
+struct Run {
+    #[arg(value_parser = parse_seed)]
+    seed: u64,
+    #[arg(value_parser = parse_kind, default_value = "survivable")]
+    kind: Profile,
+}
+
+#[derive(Subcommand)]
+enum Command {
+    One { kind: String, seed: String },
+    OneScenario { file: String },
+    Shrink(Shrink),
+    Scenario { file: String },
+    Show(Run),
+    Sweep { count: u64, from_or_kind: Option<String> },
+    Check(Check),
+    Stored,
+    Renew { count: Option<u64> },
+    Mutants { count: Option<u64>, name: Option<String> },
+    Autopilot { count: u64, name: Option<String> },
+    Costs,
+}
+
+#[derive(Args)]
+struct Check {
+    count: u64,
+    #[arg(allow_hyphen_values = true)]
+    _ignored: Vec<String>,
+}
+
+#[derive(Args)]
+#[command(args_conflicts_with_subcommands = true)]
+struct Shrink {
+    #[command(subcommand)]
+    from: Option<Saved>,
+    #[command(flatten)]
+    run: Option<Run>,
+}
+
+#[derive(Subcommand)]
+enum Saved {
+    Scenario { file: String },
+}
+
+fn parse_seed(word: &str) -> Result<u64, &'static str> {
+    (word != "help").then(|| seed::parse(word)).ok_or("not a seed")
+}
+
+fn parse_kind(word: &str) -> Result<Profile, &'static str> {
+    Profile::of_word(word).ok_or("not a kind of run")
+}
+
 pub fn main() -> u8 {
     cfs_sim::world::memory::count_by(|| alloc_metrics::thread_metrics().allocated_bytes);
-    let args: Vec<String> = std::env::args().skip(1).collect();
-    let words: Vec<&str> = args.iter().map(String::as_str).collect();
-    match words.as_slice() {
-        ["one", profile, seed] => worker::one(profile, seed),
-        ["one-scenario", file] => worker::scenario(file),
-        ["shrink", "scenario", file] => replay::with(file, shrink::run),
-        ["shrink", run @ ..] => {
-            with_seed(run, |seed, profile| shrink::run(Options::draw(seed, profile)))
+    match Arguments::try_parse() {
+        Ok(Arguments { command: Some(command), .. }) => dispatch(command),
+        Ok(Arguments { run, .. }) => {
+            let run = run.expect("clap requires a seed");
+            replay::seed(run.seed, run.kind)
         }
-        ["autopilot", count] => scale::run(number(count), None),
-        ["autopilot", count, name] => scale::run(number(count), Some(name)),
-        ["scenario", file] => replay::scenario(file),
-        ["show", run @ ..] => with_seed(run, replay::show),
-        ["sweep", count, word] if Profile::of_word(word).is_some() => {
-            sweep::run(&sweep::fresh_seeds(number(count)), word).code
+        // The usage text and the exit code of `help` are released, so clap only names the mistake.
+        Err(error) => {
+            if error.use_stderr() {
+                eprintln!("{}\n", error.to_string().split("\n\n").next().unwrap_or_default());
+            }
+            eprintln!("{USAGE}");
+            2
         }
-        ["sweep", count] => sweep::run(&sweep::fresh_seeds(number(count)), "mixed").code,
-        ["sweep", count, from] => {
-            sweep::run(
-                &(0..number(count)).map(|n| seed::parse(from).wrapping_add(n)).collect::<Vec<_>>(),
-                "mixed",
-            )
-            .code
-        }
-        ["check", count, ..] => sweep::run(&Vec::from_iter(1..=number(count)), "mixed").code,
-        ["stored"] => stored::run(),
-        ["renew"] => stored::renew(RENEWED_FROM),
-        ["renew", count] => stored::renew(number(count)),
-        ["costs"] => {
-            cfs_sim::costs::run(count_as);
-            0
-        }
-        ["mutants"] => mutants::run(None, None),
-        ["mutants", limit] => mutants::run(Some(limit), None),
-        ["mutants", limit, name] => mutants::run(Some(limit), Some(name)),
-        run => with_seed(run, replay::seed),
     }
 }
 
-/// Runs `then` on the seed and the profile that these words name.
-fn with_seed(words: &[&str], then: impl FnOnce(u64, Profile) -> u8) -> u8 {
-    let named = match words {
-        [text] if !text.starts_with('-') && *text != "help" => Some((text, Profile::Survivable)),
-        [text, word] => Profile::of_word(word).map(|profile| (text, profile)),
-        _ => None,
-    };
-    let Some((text, profile)) = named else {
-        eprintln!("{USAGE}");
-        return 2;
-    };
-    then(seed::parse(text), profile)
-}
-
-fn number(text: &str) -> u64 {
-    text.parse().unwrap_or_else(|_| panic!("{text} is not a number"))
+fn dispatch(command: Command) -> u8 {
+    match command {
+        Command::One { kind, seed } => worker::one(&kind, &seed),
+        Command::OneScenario { file } => worker::scenario(&file),
+        Command::Shrink(Shrink { from: Some(Saved::Scenario { file }), .. }) => {
+            replay::with(&file, shrink::run)
+        }
+        Command::Shrink(Shrink { run, .. }) => {
+            let run = run.expect("clap requires a seed");
+            shrink::run(Options::draw(run.seed, run.kind))
+        }
+        Command::Scenario { file } => replay::scenario(&file),
+        Command::Show(run) => replay::show(run.seed, run.kind),
+        Command::Sweep { count, from_or_kind } => match from_or_kind.as_deref() {
+            Some(from) if Profile::of_word(from).is_none() => {
+                let seeds = (0..count).map(|n| seed::parse(from).wrapping_add(n));
+                sweep::run(&Vec::from_iter(seeds), "mixed").code
+            }
+            kind => sweep::run(&sweep::fresh_seeds(count), kind.unwrap_or("mixed")).code,
+        },
+        Command::Check(it) => sweep::run(&Vec::from_iter(1..=it.count), "mixed").code,
+        Command::Stored => stored::run(),
+        Command::Renew { count } => stored::renew(count.unwrap_or(RENEWED_FROM)),
+        Command::Mutants { count, name } => mutants::run(count, name.as_deref()),
+        Command::Autopilot { count, name } => scale::run(count, name.as_deref()),
+        Command::Costs => {
+            cfs_sim::costs::run(count_as);
+            0
+        }
+    }
 }
 
 /// The command that runs a seed again.

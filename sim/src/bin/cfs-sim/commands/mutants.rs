@@ -77,12 +77,12 @@ fn hunt_by_scenario(mutant: &Mutant) -> Option<String> {
     })
 }
 
-pub fn run(limit: Option<&str>, only: Option<&str>) -> u8 {
+pub fn run(limit: Option<u64>, only: Option<&str>) -> u8 {
     if !cfg!(feature = "mutants") {
         eprintln!("built without the feature `mutants`: use ci/sim mutants");
         return 2;
     }
-    let seeds_max = limit.map_or(SEEDS_MAX, super::number);
+    let seeds_max = limit.unwrap_or(SEEDS_MAX);
     let all = DIRECTIONS.iter().flat_map(|(of, mutants)| mutants.iter().map(move |it| (*of, it)));
     let hunted: Vec<(&str, &Mutant)> = all
         .filter(|(of, mutant)| match only {
