@@ -6,6 +6,7 @@ use bytes::Bytes;
 use futures::future::select;
 use http::{Method, Request, StatusCode};
 use http_body_util::{BodyExt, Full};
+use percent_encoding::{utf8_percent_encode, AsciiSet, NON_ALPHANUMERIC};
 use std::io;
 use std::mem::MaybeUninit;
 use std::net::SocketAddr;
@@ -100,27 +101,12 @@ pub async fn call_with(
 
 /// `key=value` pairs as a query string with everything but unreserved characters escaped.
 pub fn query(pairs: &[(&str, &str)]) -> String {
-    let mut out = String::new();
-    for (key, value) in pairs {
-        if !out.is_empty() {
-            out.push('&');
-        }
-        escape(key, &mut out);
-        out.push('=');
-        escape(value, &mut out);
-    }
-    out
-}
-
-fn escape(text: &str, out: &mut String) {
-    for byte in text.bytes() {
-        match byte {
-            b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'_' | b'.' | b'~' => {
-                out.push(char::from(byte))
-            }
-            _ => out.push_str(&format!("%{byte:02X}")),
-        }
-    }
+    const ESCAPED: &AsciiSet =
+        &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
+    let pairs = pairs.iter().map(|(key, value)| {
+        format!("{}={}", utf8_percent_encode(key, ESCAPED), utf8_percent_encode(value, ESCAPED))
+    });
+    pairs.collect::<Vec<_>>().join("&")
 }
 
 /// A stream of ours as hyper wants it.
@@ -167,8 +153,8 @@ mod tests {
     #[test]
     fn what_is_not_unreserved_is_escaped() {
         assert_eq!(
-            super::query(&[("addr", "1.2.3.4:5"), ("n", "a b&c=ü")]),
-            "addr=1.2.3.4%3A5&n=a%20b%26c%3D%C3%BC"
+            super::query(&[("addr", "1.2.3.4:5"), ("n", "a b&c=ü-_.~")]),
+            "addr=1.2.3.4%3A5&n=a%20b%26c%3D%C3%BC-_.~"
         );
     }
 }
