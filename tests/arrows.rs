@@ -33,7 +33,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "master", "observe", "mutants",
         ],
     ),
-    ("stand_ins", &["ids", "limits", "go", "wire", "env", "api"]),
+    ("stand_ins", &["ids", "limits", "go", "wire", "env", "nodes", "api"]),
     ("offline", &["ids", "limits", "wire", "model", "state", "env", "nodes", "master", "api"]),
     (
         "start",

@@ -1,17 +1,18 @@
 //! The few requests that lc nodes and flash nodes take by HTTP, on the port after that of their
 //! packets: to stop a scan, or to empty a cache. They have no body, and a short text comes back.
-//!
-//! HTTP/1.0, so that a reply is not chunked and ends with its connection.
 
-use crate::env::{Elapsed, Env};
+use super::one_shot;
+use crate::env::Env;
+use http::Request;
+use http_body_util::Full;
+use std::error::Error;
 use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 /// One request by HTTP to an lc node or a flash node.
 pub const NODE_HTTP_TIMEOUT: Duration = Duration::from_secs(5);
-/// A reply by HTTP of an lc node or a flash node, bytes.
+/// The head, and the body, of a reply by HTTP of an lc node or a flash node, bytes.
 pub const NODE_HTTP_BYTES_MAX: usize = 64 << 10;
 
 /// What a node answered.
@@ -29,17 +30,29 @@ pub struct Answer {
 pub async fn ask(env: &Env, addr: &str, method: &str, target: &str) -> io::Result<Answer> {
     let deadline = env.now() + NODE_HTTP_TIMEOUT;
     let to = http_addr(addr).ok_or_else(|| invalid(format!("{addr} has no HTTP port")))?;
-    let exchange = async {
-        let mut stream = env.network.connect(to, deadline).await?;
-        let request =
-            format!("{method} {target} HTTP/1.0\r\nHost: {to}\r\nContent-Length: 0\r\n\r\n");
-        stream.write_all(request.as_bytes()).await?;
-        stream.flush().await?;
-        let mut reply = Vec::new();
-        stream.take(NODE_HTTP_BYTES_MAX as u64).read_to_end(&mut reply).await?;
-        parse(&reply).ok_or_else(|| invalid("the response is not valid HTTP".into()))
-    };
-    env.until(deadline, exchange).await.unwrap_or_else(|elapsed: Elapsed| Err(elapsed.into()))
+    let request = Request::builder()
+        .method(method)
+        .uri(target)
+        .header("Host", to.to_string())
+        .header("Connection", "close")
+        .header("Content-Length", "0")
+        .body(Full::default())
+        .map_err(|error| invalid(error.to_string()))?;
+    let stream = env.network.connect(to, deadline).await?;
+    let exchange = one_shot::exchange(stream, request, NODE_HTTP_BYTES_MAX);
+    let reply = env.until(deadline, exchange).await?.map_err(cause)?;
+    Ok(Answer {
+        status: reply.status().as_u16(),
+        body: String::from_utf8_lossy(reply.body()).into(),
+    })
+}
+
+/// hyper's own text would hide the error of the connection.
+fn cause(error: hyper::Error) -> io::Error {
+    match error.source().and_then(|it| it.downcast_ref::<io::Error>()) {
+        Some(broken) => io::Error::new(broken.kind(), broken.to_string()),
+        None => invalid("the response is not valid HTTP".into()),
+    }
 }
 
 fn invalid(text: String) -> io::Error {
@@ -52,23 +65,39 @@ fn http_addr(addr: &str) -> Option<SocketAddr> {
     Some(SocketAddr::new(addr.ip(), addr.port().checked_add(1)?))
 }
 
-fn parse(reply: &[u8]) -> Option<Answer> {
-    let end = reply.windows(4).position(|bytes| bytes == b"\r\n\r\n")?;
-    let head = std::str::from_utf8(&reply[..end]).ok()?;
-    let status = head.strip_prefix("HTTP/1.")?.split(' ').nth(1)?.get(..3)?.parse().ok()?;
-    Some(Answer { status, body: String::from_utf8_lossy(&reply[end + 4..]).into_owned() })
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::env::tokio::production;
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-    #[test]
-    fn status_and_body_are_found_and_anything_else_is_refused() {
-        let answer =
-            parse(b"HTTP/1.0 404 Not Found\r\nContent-Type: text/plain\r\n\r\nnot exist").unwrap();
-        assert_eq!(answer, Answer { status: 404, body: "not exist".into() });
-        assert_eq!(parse(b"HTTP/1.1 200\r\n\r\n").unwrap().status, 200);
+    /// Asks a node that sends this reply.
+    async fn answer_of(reply: &str) -> io::Result<Answer> {
+        let env = production();
+        let mut listener = env.network.listen("127.0.0.1:0".parse().unwrap()).await.unwrap();
+        let addr = format!("127.0.0.1:{}", listener.local_addr().port() - 1);
+        let node = async {
+            let (mut stream, _) = listener.accept().await.unwrap();
+            let mut head = [0_u8; 1_024];
+            let length = stream.read(&mut head).await.unwrap();
+            assert!(head[..length].starts_with(b"POST /evictAll HTTP/1.1\r\n"));
+            // The master may stop reading.
+            let _ = stream.write_all(reply.as_bytes()).await;
+        };
+        futures::future::join(ask(&env, &addr, "POST", "/evictAll"), node).await.0
+    }
+
+    #[tokio::test]
+    async fn status_and_body_are_found_and_anything_else_is_refused() {
+        for reply in [
+            "HTTP/1.0 404 Not Found\r\nContent-Type: text/plain\r\n\r\nnot exist",
+            "HTTP/1.1 404\r\nTransfer-Encoding: chunked\r\n\r\n9\r\nnot exist\r\n0\r\n\r\n",
+        ] {
+            let answer = answer_of(reply).await.unwrap();
+            assert_eq!(answer, Answer { status: 404, body: "not exist".into() });
+        }
+        let long = format!("HTTP/1.0 200 OK\r\n\r\n{}", "x".repeat(NODE_HTTP_BYTES_MAX + 1));
+        assert_eq!(answer_of(&long).await.unwrap().body.len(), NODE_HTTP_BYTES_MAX);
         for bad in [
             "",
             "HTTP/1.0 200 OK\r\n",
@@ -76,7 +105,8 @@ mod tests {
             "HTTP/1.0 x\r\n\r\n",
             "HTTP/1.0 2\u{e9}0\r\n\r\n",
         ] {
-            assert_eq!(parse(bad.as_bytes()), None, "{bad}");
+            let error = answer_of(bad).await.unwrap_err();
+            assert_eq!(error.to_string(), "the response is not valid HTTP", "{bad}");
         }
     }
 

@@ -1,22 +1,17 @@
 //! A small HTTP client over the Network seam, for stand-in nodes and simulated clients.
 
 use crate::api::follower_views::VIEW_AGE_MS;
-use crate::env::{Elapsed, Env, Mono, Stream};
+use crate::env::{Elapsed, Env, Mono};
+use crate::nodes::one_shot;
 use bytes::Bytes;
-use futures::future::select;
 use http::{Method, Request, StatusCode};
-use http_body_util::{BodyExt, Full};
+use http_body_util::Full;
 use percent_encoding::{utf8_percent_encode, AsciiSet, NON_ALPHANUMERIC};
 use std::io;
-use std::mem::MaybeUninit;
 use std::net::SocketAddr;
-use std::pin::{pin, Pin};
-use std::task::{Context, Poll};
 use std::time::Duration;
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// Bytes read from a stream at a time.
-const READ_BYTES: usize = 16 << 10;
+pub use crate::nodes::one_shot::HyperIo;
 
 /// The error of a call, and whether the server can have acted on it.
 #[derive(Debug, thiserror::Error)]
@@ -64,14 +59,6 @@ pub async fn call_with(
     let addr: SocketAddr =
         server.parse().map_err(|_| not_sent(io::ErrorKind::InvalidInput.into()))?;
     let stream = env.network.connect(addr, connect_by).await.map_err(not_sent)?;
-    let no_answer = |error: hyper::Error| CallError::NoAnswer(error.to_string());
-    let (mut sender, connection) =
-        hyper::client::conn::http1::handshake(HyperIo(stream)).await.map_err(no_answer)?;
-    let drives = async move {
-        // The exchange learns of its end.
-        let _ = connection.await;
-        std::future::pending().await
-    };
     let request = headers
         .iter()
         .fold(Request::builder(), |it, (name, value)| it.header(*name, *value))
@@ -84,19 +71,14 @@ pub async fn call_with(
         .header("_user_key", "root")
         .body(Full::new(body))
         .map_err(|error| not_sent(io::Error::new(io::ErrorKind::InvalidInput, error)))?;
-    let exchange = async {
-        let reply = sender.send_request(request).await.map_err(no_answer)?;
-        let status = reply.status();
-        let view_age =
-            reply.headers().get(VIEW_AGE_MS).and_then(|age| age.to_str().ok()?.parse().ok());
-        let view_age = Duration::from_millis(view_age.unwrap_or_default());
-        let body = reply.into_body().collect().await.map_err(no_answer)?.to_bytes();
-        Ok(Answer { status, body, view_age })
-    };
-    let (exchange, drives) = (pin!(exchange), pin!(drives));
-    let answer = env.until(answer_by, select(exchange, drives)).await;
-    let answer = answer.map(|first| first.factor_first().0);
-    answer.unwrap_or_else(|Elapsed| Err(CallError::NoAnswer("i/o timeout".into())))
+    let reply = env
+        .until(answer_by, one_shot::exchange(stream, request, usize::MAX))
+        .await
+        .map_err(|Elapsed| CallError::NoAnswer("i/o timeout".into()))?
+        .map_err(|error| CallError::NoAnswer(error.to_string()))?;
+    let view_age = reply.headers().get(VIEW_AGE_MS).and_then(|age| age.to_str().ok()?.parse().ok());
+    let view_age = Duration::from_millis(view_age.unwrap_or_default());
+    Ok(Answer { status: reply.status(), body: reply.into_body(), view_age })
 }
 
 /// `key=value` pairs as a query string with everything but unreserved characters escaped.
@@ -107,45 +89,6 @@ pub fn query(pairs: &[(&str, &str)]) -> String {
         format!("{}={}", utf8_percent_encode(key, ESCAPED), utf8_percent_encode(value, ESCAPED))
     });
     pairs.collect::<Vec<_>>().join("&")
-}
-
-/// A stream of ours as hyper wants it.
-pub struct HyperIo(pub Stream);
-
-impl hyper::rt::Read for HyperIo {
-    fn poll_read(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        mut buf: hyper::rt::ReadBufCursor<'_>,
-    ) -> Poll<io::Result<()>> {
-        let mut bytes = [const { MaybeUninit::uninit() }; READ_BYTES];
-        let mut read = ReadBuf::uninit(&mut bytes[..READ_BYTES.min(buf.remaining())]);
-        match Pin::new(&mut self.0).poll_read(cx, &mut read) {
-            Poll::Ready(Ok(())) => {
-                buf.put_slice(read.filled());
-                Poll::Ready(Ok(()))
-            }
-            other => other,
-        }
-    }
-}
-
-impl hyper::rt::Write for HyperIo {
-    fn poll_write(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        bytes: &[u8],
-    ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.0).poll_write(cx, bytes)
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_flush(cx)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_shutdown(cx)
-    }
 }
 
 #[cfg(test)]
