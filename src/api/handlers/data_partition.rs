@@ -19,6 +19,7 @@ use crate::model::{
     DataPartition, DecommissionType, MediaType, PartitionStatus, RestoreReplica, Volume,
 };
 use crate::mutants::mutant;
+use crate::plan::moves::drain::generation;
 use crate::plan::moves::mark::DecommissionRequest;
 use crate::plan::partition::Partition;
 use crate::plan::volume::{used_bytes, writable_by_media};
@@ -402,7 +403,7 @@ pub async fn decommission(ctx: Ctx) -> Result<Reply, ApiError> {
         raft_force,
         weight,
         kind,
-        term: ctx.master.env.wall().secs().max(0).unsigned_abs(),
+        term: generation(ctx.master.env.wall().secs()),
         verifies_bytes: p.verifies_bytes()?,
         condition: format!("manualDecommission_dp({id})"),
         actor: ctx.route.path.to_owned(),

@@ -10,6 +10,7 @@ use crate::master::moves::replicas::makes_way;
 use crate::master::Master;
 use crate::model::{Damage, DecommissionType, Key, PartitionKind};
 use crate::plan::copies::{is_complete, may_hold_only_version};
+use crate::plan::moves::drain::generation;
 use crate::plan::moves::mark::DecommissionRequest;
 use crate::plan::moves::precedence::SCRUB_REPAIR;
 use crate::plan::partition::{leader, live_hosts};
@@ -67,7 +68,7 @@ async fn replace_one(master: &Master, id: PartitionId, term: Term) -> Result<(),
             from: damage.repairs.remove(0),
             weight: REPAIR_WEIGHT,
             kind: DecommissionType::MANUAL,
-            term: wall.max(0).unsigned_abs(),
+            term: generation(wall),
             condition: format!("scrubRepair_dp({id})"),
             verifies_bytes: true,
             actor: SCRUB_REPAIR.into(),
