@@ -4,7 +4,7 @@
 use crate::model::{PartitionKey, PartitionKind, Restored};
 use crate::plan::adoption::{Doubt, Group, Open, Plan, Step};
 use crate::plan::cluster::Cluster;
-use crate::wire::reply::{printable, quoted};
+use crate::wire::reply::{abridged, printable, quoted};
 use serde::Serialize;
 use std::fmt::Write;
 
@@ -169,13 +169,8 @@ fn decision(name: &str, doubt: Doubt) -> String {
     }
 }
 
-fn some(names: impl ExactSizeIterator<Item = String>) -> String {
-    let more = if names.len() > NAMED_MAX { ", …" } else { "" };
-    format!("{}{more}", names.take(NAMED_MAX).collect::<Vec<_>>().join(", "))
-}
-
 fn open(open: &Open) -> String {
-    let nodes = |nodes: &[String]| some(nodes.iter().map(|it| printable(it)));
+    let nodes = |nodes: &[String]| abridged(nodes.iter().map(|it| printable(it)), NAMED_MAX);
     match open {
         Open::Nodes(all) => format!("{} nodes are unreachable; start them: {}", all.len(), nodes(all)),
         Open::Starting(all) => format!(
@@ -190,7 +185,7 @@ fn open(open: &Open) -> String {
             "{} partitions of volume {} have no reachable raft leader, or have just been moved: {}. Start or restart their nodes, or specify unknown nodes with --data-node and --meta-node. If the volume was being deleted: --delete {}",
             all.len(),
             quoted(volume),
-            some(all.iter().copied().map(name)),
+            abridged(all.iter().copied().map(name), NAMED_MAX),
             word(volume),
         ),
         Open::Ranges(volume) => format!(
@@ -204,7 +199,7 @@ fn open(open: &Open) -> String {
         ),
         Open::Unseen(ids) => format!(
             "unknown nodes are requesting data partitions {}: specify one of these nodes with --data-node",
-            some(ids.iter().map(ToString::to_string))
+            abridged(ids.iter(), NAMED_MAX)
         ),
         Open::Clash(of, volume, on) => format!(
             "{} holds {} for volume {}, but another volume uses that partition id: the replica stays on the node",

@@ -140,6 +140,14 @@ pub fn quoted(text: &str) -> String {
     }
 }
 
+/// The first `most` names with commas between them, and an ellipsis if there are more.
+#[doc(hidden)]
+pub fn abridged(names: impl IntoIterator<Item = impl ToString>, most: usize) -> String {
+    let mut names = names.into_iter();
+    let shown: Vec<String> = names.by_ref().take(most).map(|it| it.to_string()).collect();
+    shown.join(", ") + if names.next().is_some() { ", …" } else { "" }
+}
+
 /// A text of a caller or a node as one line for a terminal: control characters are escaped, and the
 /// rest of a long text is cut.
 pub fn printable(text: &str) -> String {

@@ -7,7 +7,7 @@ use crate::api::request::Ctx;
 use crate::api::route::{Effect, Role, Route, DRY_RUN, TICKET};
 use crate::go::number::parse_bool;
 use crate::limits;
-use crate::wire::reply::{quoted, ApiError};
+use crate::wire::reply::{abridged, quoted, ApiError};
 use said::{Item, Place};
 
 /// The parameter by which some routes show what they would do.
@@ -129,9 +129,7 @@ pub fn examine(ctx: &Ctx) -> Result<Option<String>, ApiError> {
         ignored.push(described(route, &item));
     }
     ignored.dedup();
-    let more = if ignored.len() > NAMED_MAX { ", …" } else { "" };
-    ignored.truncate(NAMED_MAX);
-    Ok((!ignored.is_empty()).then(|| format!("ignored: {}{more}", ignored.join(", "))))
+    Ok((!ignored.is_empty()).then(|| format!("ignored: {}", abridged(&ignored, NAMED_MAX))))
 }
 
 fn declares(route: &Route, name: &str) -> bool {

@@ -16,6 +16,7 @@ use crate::state::State;
 use crate::view::masters::MasterView;
 use crate::wire::reply::printable;
 use cfs_master_base::quorum::Quorum;
+use crate::wire::reply::{abridged, printable};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
@@ -269,9 +270,8 @@ impl StopView {
             let _ = writeln!(text, "  and {} more", self.blocked.len() - NAMED_MAX);
         }
         if !self.unwritable.is_empty() {
-            let more = if self.unwritable.len() > NAMED_MAX { ", …" } else { "" };
-            let names = self.unwritable[..self.unwritable.len().min(NAMED_MAX)].join(", ");
-            let _ = writeln!(text, "volumes left without a writable partition: {names}{more}");
+            let names = abridged(&self.unwritable, NAMED_MAX);
+            let _ = writeln!(text, "volumes left without a writable partition: {names}");
         }
         self.starting
             .iter()

@@ -14,7 +14,7 @@ use crate::master::Master;
 use crate::model::{AccessKey, Key, User, UserType, Volume, VolumeUsers};
 use crate::mutants::mutant;
 use crate::state::Txn;
-use crate::wire::reply::{errors, quoted, ApiError};
+use crate::wire::reply::{abridged, errors, quoted, ApiError};
 use sha1::{Digest, Sha1};
 use std::sync::Arc;
 
@@ -217,11 +217,9 @@ fn root_stays(id: &str) -> ApiError {
 /// Names the volumes that a user owns, ten at most.
 fn owns_volumes(volumes: &[String]) -> ApiError {
     const NAMED_MAX: usize = 10;
-    let named: Vec<&str> = volumes.iter().take(NAMED_MAX).map(String::as_str).collect();
-    let rest = if volumes.len() > NAMED_MAX { ", …" } else { "" };
     errors::OWN_VOL_EXISTS.more(format!(
-        "delete these volumes first, or transfer them with /user/transferVol: {}{rest}",
-        named.join(", ")
+        "delete these volumes first, or transfer them with /user/transferVol: {}",
+        abridged(volumes, NAMED_MAX)
     ))
 }
 

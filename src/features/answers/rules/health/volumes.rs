@@ -7,6 +7,7 @@ use crate::plan::cluster::Cluster;
 use crate::plan::margin::Margins;
 use crate::plan::partition::Found;
 use crate::plan::volume::{is_writable_soon, used_bytes, Facts};
+use crate::wire::reply::abridged;
 
 /// Volumes that one line about the margins names.
 const NAMED_MAX: usize = 3;
@@ -92,10 +93,6 @@ pub(super) fn problems(
 /// Says which volumes keep the margins low. A node that every writable partition of a volume needs
 /// cannot fail without downtime, even if all quorums survive.
 pub(super) fn limits(cluster: &Cluster<'_>, found: &Found, data: &mut Margins) -> Vec<String> {
-    let some = |names: &[&str]| {
-        let more = if names.len() > NAMED_MAX { ", …" } else { "" };
-        format!("{}{more}", names[..names.len().min(NAMED_MAX)].join(", "))
-    };
     let mut limits = Vec::new();
     for (kind, nodes) in [(PartitionKind::Data, "data"), (PartitionKind::Meta, "meta")] {
         let all = found.iter().filter(|((of, _), it)| *of == kind && it.checked > 0);
@@ -104,7 +101,7 @@ pub(super) fn limits(cluster: &Cluster<'_>, found: &Found, data: &mut Margins) -
         limits.extend((!names.is_empty()).then(|| {
             format!(
                 "one more {nodes} node failure can cost quorum in these volumes: {}",
-                some(&names)
+                abridged(&names, NAMED_MAX)
             )
         }));
     }
@@ -117,7 +114,7 @@ pub(super) fn limits(cluster: &Cluster<'_>, found: &Found, data: &mut Margins) -
         (data.nodes.working, data.zones.working) = (0, 0);
         limits.push(format!(
             "one data node failure would leave no writable partition in volumes: {}",
-            some(&names)
+            abridged(&names, NAMED_MAX)
         ));
     }
     limits
