@@ -31,26 +31,22 @@ const LOOKS_AGAIN_AFTER: Duration = Duration::from_secs(2);
 /// What needs care now, and since when.
 pub fn health(master: &Master) -> Health {
     let moment = master.moment();
-    let (reports, found) = {
-        let live = master.live();
-        (live.reports.clone(), live.checks.found().clone())
-    };
-    let clocks = master.members().into_iter().filter_map(|it| Some((it.addr, it.clock_ahead?)));
-    let old = master.live().old_masters.reasons().to_vec();
-    let others = Masters { silent: master.silent_masters(), clocks: clocks.collect(), old };
-    let (cluster, own) = (moment.view(&reports), (master.own_addr(), master.safeguards()));
+    // These take other locks, so they come first.
     let shared = master.live().features.autopilot.clone();
-    let autopilot = shared.status();
-    let known = {
-        let live = master.live();
-        Known {
-            safeguards: live.safeguards.by_address().clone().into_iter().chain([own]).collect(),
-            outages: live.features.outages(&cluster),
-            misplaced: live.features.misplaced.clone(),
-            had_unrecorded: live.survey.had_unrecorded(),
-            autopilot,
-        }
+    let (autopilot, own) = (shared.status(), (master.own_addr(), master.safeguards()));
+    let live = master.live();
+    let (reports, found) = (live.reports.clone(), live.checks.found().clone());
+    let (cluster, old) = (moment.view(&reports), live.old_masters.reasons().to_vec());
+    let known = Known {
+        safeguards: live.safeguards.by_address().clone().into_iter().chain([own]).collect(),
+        outages: live.features.outages(&cluster),
+        misplaced: live.features.misplaced.clone(),
+        had_unrecorded: live.survey.had_unrecorded(),
+        autopilot,
     };
+    drop(live);
+    let clocks = master.members().into_iter().filter_map(|it| Some((it.addr, it.clock_ahead?)));
+    let others = Masters { silent: master.silent_masters(), clocks: clocks.collect(), old };
     let mut health = health::with(&cluster, &found, &others, &known);
     master.live().features.onsets.date(&mut health.problems, moment.now);
     health
