@@ -31,13 +31,14 @@ pub fn has_asked_for(master: &Master, id: PartitionId) {
 /// # Errors
 /// A named node does not answer.
 pub async fn search(master: &Master, named: &BTreeSet<NodeKey>) -> Result<(), ApiError> {
-    let (state, known) = (master.state(), master.reports().newcomers);
-    let ports: BTreeSet<(PartitionKind, u16)> = {
+    let state = master.state();
+    let (ports, known) = {
         let (moment, reports) = (master.moment(), master.reports());
         let nodes = moment.view(&reports).nodes();
-        nodes
+        let ports: BTreeSet<(PartitionKind, u16)> = nodes
             .filter_map(|(kind, addr, _)| Some((kind, addr.rsplit_once(':')?.1.parse().ok()?)))
-            .collect()
+            .collect();
+        (ports, reports.newcomers)
     };
     let callers: Vec<IpAddr> =
         known.callers.iter().filter(|(_, done)| !**done).map(|(ip, _)| *ip).collect();
