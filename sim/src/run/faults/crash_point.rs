@@ -10,10 +10,21 @@ pub const STATE_DIR: &str = "/cfs/store";
 pub const RAFT_PORT: u16 = 5902;
 pub const HTTP_PORT: u16 = 17010;
 
-/// A step.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum CrashPoint {
+macro_rules! crash_points {
+    ($($(#[$doc:meta])* $name:ident,)*) => {
+        /// A step.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+        #[serde(rename_all = "kebab-case")]
+        pub enum CrashPoint {
+            $($(#[$doc])* $name,)*
+        }
+
+        /// All of them.
+        pub const ALL: &[CrashPoint] = &[$(CrashPoint::$name),*];
+    };
+}
+
+crash_points! {
     BeforeLogOpens,
     AfterLogOpens,
     BeforeLogWrite,
@@ -38,31 +49,7 @@ pub enum CrashPoint {
     AfterTask,
 }
 
-use CrashPoint::*;
-
-/// All of them.
-pub const ALL: [CrashPoint; 20] = [
-    BeforeLogOpens,
-    AfterLogOpens,
-    BeforeLogWrite,
-    BeforeLogSync,
-    AfterLogSync,
-    BeforeStateOpens,
-    AfterStateOpens,
-    BeforeApply,
-    AfterApply,
-    BeforeStateSync,
-    AfterStateSync,
-    BeforeSnapshot,
-    BeforeInstall,
-    AfterInstall,
-    BeforeRaftSend,
-    AfterRaftSend,
-    BeforeReply,
-    AfterReply,
-    BeforeTask,
-    AfterTask,
-];
+use self::CrashPoint::*;
 
 impl CrashPoint {
     /// The crash point that a step of the world means for a master.

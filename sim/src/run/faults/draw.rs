@@ -207,7 +207,7 @@ fn crash(stream: &mut Stream, who: Target) -> (Fault, Duration) {
             CrashPoint::AfterInstall,
             CrashPoint::BeforeSnapshot,
         ]),
-        _ => *stream.pick(&crash_point::ALL),
+        _ => *stream.pick(crash_point::ALL),
     };
     // A master needs a snapshot only after a long absence.
     let (after, lasts) = match point {
