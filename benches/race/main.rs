@@ -86,6 +86,11 @@ impl Size {
         self.partitions / self.multiply.map_or(1, NonZeroUsize::get)
     }
 
+    /// With so many partitions, a leader's periodic checks show in the cost of a request.
+    fn is_large(&self) -> bool {
+        self.partitions > 10_000
+    }
+
     fn selects(&self, name: impl Display) -> bool {
         self.only.is_empty() || self.only.iter().any(|text| name.to_string().contains(text))
     }

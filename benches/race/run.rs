@@ -17,8 +17,6 @@ const ASKS_FOR: Duration = Duration::from_secs(2);
 const WATCHES_FOR: Duration = Duration::from_secs(18);
 /// A leader checks partitions more closely for so long after their first report.
 const CALMS_DOWN_FOR: Duration = Duration::from_secs(36);
-/// With more partitions those checks would show in the cost of a read.
-const CHECKS_ARE_CHEAP_UP_TO: usize = 10_000;
 /// The mixed requests and the restart must not count against the writes of a large Go master.
 const GO_RECOVERS_FOR: Duration = Duration::from_secs(15);
 const SNAPSHOT: &str = "writes during a snapshot transfer";
@@ -66,7 +64,7 @@ impl Run<'_> {
             self.cluster.enable_autopilot().await?;
             self.baselines().await?;
         }
-        if size.partitions > CHECKS_ARE_CHEAP_UP_TO {
+        if size.is_large() {
             sleep_until(asked + CALMS_DOWN_FOR).await;
         }
         self.ask(READS).await?;
@@ -89,7 +87,7 @@ impl Run<'_> {
         if size.selects(HUSHED) {
             self.note([self.cluster.idle_without_reports().await?]);
         }
-        if !self.is_ours && size.partitions > CHECKS_ARE_CHEAP_UP_TO {
+        if !self.is_ours && size.is_large() {
             sleep(GO_RECOVERS_FOR).await;
         }
         self.ask(WRITES).await?;
@@ -132,8 +130,7 @@ impl Run<'_> {
     async fn ask(&mut self, rows: &[Row]) -> Result<(), String> {
         let size = self.size;
         // In a large cluster, a burst of periodic work can fill a shorter sample.
-        let lasts =
-            if size.partitions > CHECKS_ARE_CHEAP_UP_TO { HEARTBEAT_INTERVAL } else { ASKS_FOR };
+        let lasts = if size.is_large() { HEARTBEAT_INTERVAL } else { ASKS_FOR };
         for row in rows.iter().filter(|row| size.selects(row)) {
             let figure = load::ask(&self.cluster.server()?, size, row, sleep(lasts)).await?;
             let unknown = self.figures.iter().find(|it| it.name == UNKNOWN.to_string());
