@@ -330,6 +330,14 @@ impl Desk {
 /// The capacity of every new volume, GiB.
 pub const CAPACITY: u64 = 100;
 
+/// The request that sets a node read-only, or writable. It lacks the final `true` or `false`.
+pub fn read_only(kind: Kind, addr: &str) -> String {
+    format!(
+        "/admin/setNodeRdOnly?addr={addr}&nodeType={}&rdOnly=",
+        1 + u8::from(kind == Kind::Data)
+    )
+}
+
 /// The request that creates a volume.
 pub fn creation(volume: &str, params: &str) -> String {
     format!("/admin/createVol?name={volume}&owner={OWNER}&capacity={CAPACITY}&{params}")

@@ -1,6 +1,6 @@
 //! O4 in a zone of two node sets: each partition lies in one, which is chosen as the selector says.
 
-use super::desk::{Desk, REPORTED_WITHIN};
+use super::desk::{read_only, Desk, REPORTED_WITHIN};
 use super::Judged;
 use crate::nodes::Kind;
 use cfs_master::limits::{GIB, NODE_TIMEOUT};
@@ -19,7 +19,7 @@ impl Desk {
 
     async fn set_read_only(&mut self, nodes: &[String], is: bool) -> Judged {
         for addr in nodes {
-            self.order(&format!("/admin/setNodeRdOnly?addr={addr}&nodeType=2&rdOnly={is}")).await?;
+            self.order(&format!("{}{is}", read_only(Kind::Data, addr))).await?;
         }
         Ok(())
     }

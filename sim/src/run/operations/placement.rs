@@ -1,7 +1,7 @@
 //! O4: a volume is created exactly if enough nodes can take it. Its replicas lie only on those, in the zones
 //! and on the media that it asks for, and as the node selector says.
 
-use super::desk::{creation, Desk, CHECKED_WITHIN, REPORTED_WITHIN};
+use super::desk::{creation, read_only, Desk, CHECKED_WITHIN, REPORTED_WITHIN};
 use super::Judged;
 use crate::nodes::{Kind, Mishap, NodeView};
 use crate::run::request::AUTH_KEY;
@@ -74,13 +74,9 @@ impl Desk {
 
     /// A new leader that no node has reported to goes by the records, and creates nothing by itself.
     pub(super) async fn place_unheard(&mut self) -> Judged {
-        let barred = [(Kind::Meta, 1), (Kind::Data, 2)]
-            .map(|(kind, n)| (kind, n, self.nodes(kind).remove(0).addr));
-        let set = |(_, n, addr): &(Kind, u8, String), is: bool| {
-            format!("/admin/setNodeRdOnly?addr={addr}&nodeType={n}&rdOnly={is}")
-        };
-        for node in &barred {
-            self.order(&set(node, true)).await?;
+        let barred = [Kind::Meta, Kind::Data].map(|kind| (kind, self.nodes(kind).remove(0).addr));
+        for (kind, addr) in &barred {
+            self.order(&(read_only(*kind, addr) + "true")).await?;
         }
         for opcode in [Opcode::DATA_NODE_HEARTBEAT, Opcode::META_NODE_HEARTBEAT] {
             self.fleet().mishap(None, opcode.0, Mishap::LoseReport, u32::MAX);
@@ -89,10 +85,10 @@ impl Desk {
         self.pass(REPORTED_WITHIN / 2).await?;
         self.create(PLACED, &format!("dpCount=6&{}", self.zones(false))).await?;
         self.fleet().heal();
-        for node @ (kind, _, addr) in &barred {
+        for (kind, addr) in &barred {
             let mut hosts = self.holders(*kind, PLACED).into_values().flatten();
             self.expect(hosts.all(|it| it != *addr), format!("{addr} gets no replica"))?;
-            self.order(&set(node, false)).await?;
+            self.order(&(read_only(*kind, addr) + "false")).await?;
         }
         self.pass(CHECKED_WITHIN).await?;
         self.expect(self.holders(Kind::Data, PLACED).len() == 6, "a new leader adds no partition")?;
@@ -144,14 +140,7 @@ impl Desk {
             0 if node.parts.len() > 1 => {
                 (format!("/metaNode/setMpCntLimit?addr={addr}&maxMpCntLimit="), "1", "3000")
             }
-            0 | 1 => (
-                format!(
-                    "/admin/setNodeRdOnly?addr={addr}&nodeType={}&rdOnly=",
-                    1 + u8::from(is_data)
-                ),
-                "true",
-                "false",
-            ),
+            0 | 1 => (read_only(node.kind, addr), "true", "false"),
             way => {
                 // A data node keeps 10 GiB free, a meta node a quarter of its memory.
                 let report = match (is_data, way) {

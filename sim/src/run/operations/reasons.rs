@@ -1,6 +1,6 @@
 //! O14: `why` names the cause that makes a partition read-only, and no other.
 
-use super::desk::Desk;
+use super::desk::{read_only, Desk};
 use super::{Judged, VOLUME};
 use crate::nodes::Kind;
 use serde_json::{json, Value};
@@ -20,10 +20,7 @@ impl Desk {
         self.shows(&why, "that it is writable", is_writable).await?;
         self.says(&why, "is writable", None).await?;
         let switches = [
-            (
-                format!("/admin/setNodeRdOnly?addr={host}&nodeType=2&rdOnly="),
-                "its node is set read-only",
-            ),
+            (read_only(Kind::Data, &host), "its node is set read-only"),
             (format!("/admin/setDpRdOnly?id={id}&rdOnly="), "the partition is set read-only"),
             (format!("/vol/forbidden?name={VOLUME}&forbidden="), "its volume is forbidden"),
         ];
