@@ -3,6 +3,7 @@
 
 use super::answers::rules::health::{Onsets, Outages};
 use super::answers::rules::leaders::Relieved;
+use super::answers::rules::tolerance::Tolerance;
 use super::flash::rules::Fleet;
 use super::flow_limits::rules::ByVolume;
 use super::lifecycle::rules::Jobs;
@@ -60,6 +61,7 @@ pub struct Memory {
     /// Partitions that break the zones of their volumes, and when each volume was checked for that.
     pub misplaced: BTreeMap<VolumeId, Vec<PartitionKey>>,
     pub zones_checked: Checked,
+    pub(crate) tolerance: BTreeMap<VolumeId, Tolerance>,
     /// Since when each thing needs care.
     pub onsets: Onsets,
     /// Nodes from which raft leaders were moved before a restart.

@@ -1,9 +1,14 @@
-//! How many nodes and zones may fail before a partition stands still, or is lost.
+//! How many nodes, racks and zones may fail before a partition is unavailable, or is lost.
 
 use super::cluster::Cluster;
-use super::partition::Partition;
-use crate::model::PartitionKind;
+use super::partition::{lives, Partition};
+use crate::copies::is_complete;
+use crate::data_partition::assess;
+use crate::life::Life;
+use crate::model::{InternedList, PartitionKind, PartitionStatus, Volume};
 use crate::quorum::Quorum;
+use crate::racks::Rack;
+use crate::volume::Facts;
 use std::cmp::Reverse;
 
 /// So many may fail at the same time, whichever they are.
@@ -31,39 +36,91 @@ impl Default for Margins {
 }
 
 impl Margin {
-    fn min(self, other: Self) -> Self {
+    #[doc(hidden)]
+    pub fn min(self, other: Self) -> Self {
         Self { working: self.working.min(other.working), whole: self.whole.min(other.whole) }
     }
+
+    fn of_nodes<P: Partition>(partition: &P, live: usize) -> Self {
+        Self {
+            working: quorum(partition, live).spare().unwrap_or(0),
+            whole: live.saturating_sub(1),
+        }
+    }
+
+    /// This margin of nodes as one of racks or zones. `places` has that of each host.
+    fn among<T: PartialEq>(self, places: impl Iterator<Item = T>) -> Self {
+        let mut counts: Vec<(T, usize)> = Vec::new();
+        for place in places {
+            match counts.iter_mut().find(|it| it.0 == place) {
+                Some((_, replicas)) => *replicas += 1,
+                None => counts.push((place, 1)),
+            }
+        }
+        // At worst those with the most replicas fail.
+        counts.sort_by_key(|it| Reverse(it.1));
+        let within = |room: usize| {
+            let lost = counts.iter().scan(0, |lost, it| {
+                *lost += it.1;
+                Some(*lost)
+            });
+            lost.take_while(|lost| *lost <= room).count()
+        };
+        Self { working: within(self.working), whole: within(self.whole) }
+    }
+}
+
+/// The margin of a volume in the racks or zones that `place` names. Like a node, one that every writable partition
+/// needs cannot fail without downtime. The partitions are examined only until the margin `is_final`.
+pub fn of_volume<'a, T: PartialEq>(
+    cluster: &Cluster<'a>,
+    volume: &Volume,
+    place: impl Fn(Rack<'a>) -> T,
+    is_final: impl Fn(Margin) -> bool,
+) -> Margin {
+    let (state, facts) = (cluster.state, Facts::of(cluster, volume));
+    let places = |kind, hosts: &InternedList<String>| -> Vec<T> {
+        hosts.iter().map(|it| place(Rack::of(state, kind, it))).collect()
+    };
+    let (mut least, mut needed) = (Margins::default().zones, None::<Vec<T>>);
+    for mp in state.meta_partitions_of_volume(volume.id) {
+        least = least
+            .min(of_copies(cluster, &**mp).among(places(PartitionKind::Meta, &mp.hosts).iter()));
+    }
+    for dp in state.data_partitions_of_volume(volume.id).filter(|it| !it.is_discard) {
+        if is_final(least) {
+            return least;
+        }
+        let places = places(PartitionKind::Data, &dp.hosts);
+        least = least.min(of_copies(cluster, &**dp).among(places.iter()));
+        if needed.as_ref().is_none_or(|it| !it.is_empty())
+            && assess(cluster, dp, &facts).status == PartitionStatus::READ_WRITE
+        {
+            match &mut needed {
+                Some(needed) => needed.retain(|it| places.contains(it)),
+                None => needed = Some(places),
+            }
+        }
+    }
+    Margin {
+        working: if needed.is_some_and(|it| !it.is_empty()) { 0 } else { least.working },
+        ..least
+    }
+}
+
+fn of_copies<P: Partition>(cluster: &Cluster<'_>, partition: &P) -> Margin {
+    let is_copy = |(host, life): &(&str, Life)| {
+        *life != Life::Dead && is_complete(cluster.state, (P::KIND, partition.id()), host)
+    };
+    Margin::of_nodes(partition, lives(cluster, partition).filter(is_copy).count())
 }
 
 impl Margins {
     /// Those of a partition of which so many replicas live.
     pub fn of<P: Partition>(cluster: &Cluster<'_>, partition: &P, live: usize) -> Self {
-        let nodes = Margin {
-            working: quorum(partition, live).spare().unwrap_or(0),
-            whole: live.saturating_sub(1),
-        };
-        let mut zones: Vec<(&str, usize)> = Vec::with_capacity(partition.hosts().len());
-        for host in partition.hosts() {
-            let zone = zone_of(cluster, P::KIND, host);
-            match zones.iter_mut().find(|(known, _)| *known == zone) {
-                Some((_, replicas)) => *replicas += 1,
-                None => zones.push((zone, 1)),
-            }
-        }
-        // At worst the zones with the most replicas fail.
-        zones.sort_by_key(|(_, replicas)| Reverse(*replicas));
-        let zones_within = |room: usize| {
-            let mut lost = 0;
-            let fits = |(_, replicas): &&(&str, usize)| {
-                lost += replicas;
-                lost <= room
-            };
-            zones.iter().take_while(fits).count()
-        };
-        let zones =
-            Margin { working: zones_within(nodes.working), whole: zones_within(nodes.whole) };
-        Self { nodes, zones }
+        let nodes = Margin::of_nodes(partition, live);
+        let zones = partition.hosts().iter().map(|it| Rack::of(cluster.state, P::KIND, it).zone);
+        Self { nodes, zones: nodes.among(zones) }
     }
 
     /// What both survive.
@@ -86,20 +143,37 @@ fn members<P: Partition>(partition: &P) -> usize {
     partition.peers().len().max(partition.hosts().len())
 }
 
-fn zone_of<'a>(cluster: &Cluster<'a>, kind: PartitionKind, host: &str) -> &'a str {
-    let state = cluster.state;
-    let zone = match kind {
-        PartitionKind::Data => state.data_node_by_addr(host).map(|node| node.effective_zone_name()),
-        PartitionKind::Meta => state.meta_node_by_addr(host).map(|node| node.effective_zone_name()),
-    };
-    zone.unwrap_or_default()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::MediaType;
-    use crate::world::{data_addr, World};
+    use crate::model::{DataPartition, MediaType};
+    use crate::world::{data_addr, data_heartbeat, data_report, World};
+
+    #[test]
+    fn a_rack_that_all_writable_partitions_need_cannot_fail_without_downtime() {
+        for (racks, spread, margin) in
+            [("aab", false, [0, 1]), ("abc", false, [0, 2]), ("abcdef", true, [1, 2])]
+        {
+            let mut world = World::one_zone(racks.len() as u64);
+            world.rack(racks, 1);
+            let volume = world.volume(1);
+            let mut all = vec![world.data_partition(&volume, 1)];
+            if spread {
+                let hosts = (4..=6).map(|n| data_addr(1, n)).collect::<Vec<_>>().into();
+                all.push(DataPartition { hosts, ..world.data_partition(&volume, 2) });
+                world.put(all[1].clone());
+            }
+            for (dp, host) in all.iter().flat_map(|dp| dp.hosts.iter().map(move |host| (dp, host)))
+            {
+                world.hear_data(
+                    host,
+                    data_heartbeat(1000, 0, &[data_report(dp, dp.hosts[0] == *host)]),
+                );
+            }
+            let found = of_volume(&world.view(), &volume, |it| it, |_| false);
+            assert_eq!([found.working, found.whole], margin, "{racks}");
+        }
+    }
 
     #[test]
     fn a_partition_survives_what_leaves_it_a_majority_or_a_replica() {

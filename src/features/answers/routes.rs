@@ -102,6 +102,7 @@ const QUIET_SECS_MAX: i64 = 30 * 86_400;
 pub async fn health(ctx: Ctx) -> Result<Reply, ApiError> {
     let (health, masters) = (run::health(&ctx.master), ctx.master.members());
     let mut view = look(&ctx, |cluster| HealthView::of(cluster, health, &masters));
+    view.tolerate(ctx.master.live().features.tolerance.values().copied());
     view.node_versions = ctx.master.node_releases.counts(ctx.master.env.wall().secs());
     view.client_versions = ctx.master.client_releases.counts(ctx.master.env.wall().secs());
     ctx.verdict(&view, view.text())

@@ -4,14 +4,17 @@ use super::rules::health::{self, Health, Known, Masters};
 use super::rules::leaders::led_by;
 use super::rules::stops;
 use super::rules::zones::Zones;
+use crate::features::answers::rules::tolerance::Tolerance;
 use crate::master::fresh::report_now;
 use crate::master::heartbeat::send_heartbeat_now;
 use crate::master::leaders::ask_to_lead;
+use crate::master::live::Live;
 use crate::master::Master;
 use crate::model::{Autopilot, GroupVersion, Key, PartitionKind, Silence};
 use crate::mutants::mutant;
 use crate::plan::autopilot::Kept;
 use crate::plan::liveness::Liveness;
+use crate::plan::racks::RackLevel;
 use crate::plan::reports::NodeKey;
 use crate::wire::reply::ApiError;
 use futures::stream::{self, StreamExt};
@@ -52,15 +55,19 @@ pub fn health(master: &Master) -> Health {
     health
 }
 
-/// Finds the partitions of changed volumes that break their zones.
+/// Finds the partitions of changed volumes that break their zones, and the failures that those volumes tolerate.
 pub(crate) async fn check_zones(master: &Master) {
     let (moment, reports) = (master.moment(), master.reports());
-    if moment.state.zone_names().nth(1).is_none() && master.live().features.misplaced.is_empty() {
+    let is_flat = moment.state.zone_names().nth(1).is_none()
+        && RackLevel::of(&moment.state) == RackLevel::None;
+    let has_none = |it: &Live| it.features.misplaced.is_empty() && it.features.tolerance.is_empty();
+    if is_flat && has_none(&master.live()) {
         return;
     }
     let due = {
         let live = &mut *master.live();
         live.features.misplaced.retain(|id, _| moment.state.volumes.contains_key(id));
+        live.features.tolerance.retain(|id, _| !is_flat && moment.state.volumes.contains_key(id));
         live.features.zones_checked.due(&moment, &live.changed)
     };
     let cluster = moment.view(&reports);
@@ -70,6 +77,8 @@ pub(crate) async fn check_zones(master: &Master) {
             none if none.is_empty() => drop(master.live().features.misplaced.remove(&volume.id)),
             some => drop(master.live().features.misplaced.insert(volume.id, some)),
         }
+        let tolerance = Tolerance::of(&cluster, volume);
+        master.live().features.tolerance.insert(volume.id, tolerance);
         master.env.give_way().await;
     }
 }

@@ -5,6 +5,7 @@ use super::rules::fsck::Mismatch;
 use super::rules::health::{Health, Problem, Severity, Subject};
 use super::rules::stops::Blocked;
 use super::rules::why::Answer;
+use crate::features::answers::rules::tolerance::Tolerance;
 use crate::ids::PartitionId;
 use crate::model::PartitionKind;
 use crate::plan::cluster::Cluster;
@@ -14,9 +15,9 @@ use crate::plan::margin::{Margin, Margins};
 use crate::plan::overdue::Overdue;
 use crate::state::State;
 use crate::view::masters::MasterView;
-use crate::wire::reply::printable;
-use cfs_master_base::quorum::Quorum;
+
 use crate::wire::reply::{abridged, printable};
+use cfs_master_base::quorum::Quorum;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
@@ -54,6 +55,8 @@ pub struct HealthView {
     masters: MayFail,
     data_nodes: MayFail,
     meta_nodes: MayFail,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    racks: Option<MayFail>,
     zones: MayFail,
     /// The volumes that keep these numbers low.
     limits: Vec<String>,
@@ -115,6 +118,7 @@ impl HealthView {
             },
             data_nodes: within(data.nodes, count(PartitionKind::Data)),
             meta_nodes: within(meta.nodes, count(PartitionKind::Meta)),
+            racks: None,
             zones: within(zones, alive_zones.len()),
             limits,
             autopilot,
@@ -137,12 +141,27 @@ impl HealthView {
         }
     }
 
+    /// Adds what the volumes tolerate of racks and zones.
+    pub(crate) fn tolerate(&mut self, volumes: impl Iterator<Item = Tolerance>) {
+        let least = volumes.fold(Tolerance::default(), Tolerance::min);
+        self.racks = least
+            .racks
+            .filter(|it| it.whole < usize::MAX)
+            .map(|it| MayFail { working: it.working, whole: it.whole });
+        if least.needs_a_zone && self.zones.working > 0 {
+            self.zones.working = 0;
+            self.limits
+                .push("one zone failure would leave a volume without a writable partition".into());
+        }
+    }
+
     /// For people: the summary, then a paragraph for each problem.
     pub fn text(&self) -> String {
         let all = [self.masters, self.data_nodes, self.meta_nodes, self.zones];
         let line = |of: fn(&MayFail) -> usize| {
             let [masters, data, meta, zones] = all.each_ref().map(of);
-            format!("masters {masters}, data nodes {data}, meta nodes {meta}, zones {zones}")
+            let racks = self.racks.map(|it| format!(", racks {}", of(&it))).unwrap_or_default();
+            format!("masters {masters}, data nodes {data}, meta nodes {meta}, zones {zones}{racks}")
         };
         let mut text = format!(
             "{}: {}\nfailures tolerated without downtime:  {}\nfailures tolerated without data loss: {}\n",

@@ -85,12 +85,16 @@ impl Desk {
         let zones = |hosts: &Vec<String>| {
             BTreeSet::from_iter(hosts.iter().map(|it| self.fleet().zone_of(it))).len()
         };
+        let zone = |host: &String| self.fleet().zone_of(host);
+        let needs_zone = open()
+            .flatten()
+            .any(|host| open().all(|it| it.iter().any(|it| zone(it) == zone(host))));
         let zones = data.values().chain(meta.values()).map(zones).min().unwrap_or(1);
         let wanted = json!([
             {"Working": if stops_appends { 0 } else { (fewest(&data) - 1) / 2 }, "Whole": fewest(&data) - 1},
             {"Working": (fewest(&meta) - 1) / 2, "Whole": fewest(&meta) - 1},
             // Of at most three replicas, a majority survives only if each has its own zone.
-            {"Working": usize::from(zones == 3), "Whole": zones - 1},
+            {"Working": usize::from(zones == 3 && !needs_zone), "Whole": zones - 1},
         ]);
         let is_true = |it: &Value| json!([it["DataNodes"], it["MetaNodes"], it["Zones"]]) == wanted;
         self.shows(HEALTH, &wanted, is_true).await
