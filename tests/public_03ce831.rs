@@ -2,17 +2,12 @@
 
 #![allow(deprecated, dead_code, reason = "being there is all that is checked")]
 
-use cfs_master::api::{guard::Guard, request::Ctx};
 use cfs_master::ids::PartitionId;
 use cfs_master::master::live::Live;
-use cfs_master::model::{Mode, Role};
+
 use cfs_master::nodes::CallError;
 use cfs_master::plan::moves::Answer;
 use cfs_master::wire::{peer::Peer, report::ReplicaReport};
-
-fn count(guard: &Guard, ctx: &Ctx) {
-    guard.count(ctx, Role::Admin, Mode::Enforce);
-}
 
 fn fields(live: Live) {
     let Live {

@@ -268,26 +268,9 @@ struct Unentitled {
     needed: (Role, String),
 }
 
-/// A role, and the volume that it is needed for, if any.
-#[doc(hidden)]
-pub struct Needed<'a>(Role, &'a str);
-
-impl From<Role> for Needed<'_> {
-    fn from(role: Role) -> Self {
-        Self(role, "")
-    }
-}
-
-impl<'a> From<(Role, &'a str)> for Needed<'a> {
-    fn from((role, volume): (Role, &'a str)) -> Self {
-        Self(role, volume)
-    }
-}
-
 impl Guard {
     /// Counts a request that needs more than its caller may do, and logs it once a minute.
-    pub fn count<'a>(&self, ctx: &Ctx, needed: impl Into<Needed<'a>>, mode: Mode) -> ApiError {
-        let Needed(needed, volume) = needed.into();
+    pub fn count(&self, ctx: &Ctx, (needed, volume): (Role, &str), mode: Mode) -> ApiError {
         let (route, caller) = (ctx.route.path, ctx.asker.text());
         let mut why =
             format!("{route} requires the {} role, which {caller} does not have", needed.text());

@@ -61,7 +61,7 @@ impl Service {
             if ctx.route.ticket.is_some() && has_ticket {
                 return self.check_ticket(ctx).await.map(Some);
             }
-            let refused = self.guard.count(ctx, (role, &*volume), mode);
+            let refused = self.guard.count(ctx, (role, &volume), mode);
             if mode == Mode::Enforce && !mutant!("rights are not asked for") {
                 return Err(refused);
             }

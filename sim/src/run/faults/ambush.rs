@@ -2,7 +2,7 @@
 
 use crate::run::cluster::Cluster;
 use crate::tally;
-use cfs_master::marks;
+use cfs_master::internal::marks;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
@@ -26,7 +26,7 @@ impl Ambush {
         let (it, cluster) = (Self::default(), cluster.clone());
         let (stage, luck) =
             (it.0.clone(), Mutex::new((cluster.world().stream(&["ambush"]), BTreeSet::new())));
-        cfs_master::internal::marks::follow(move |mark| {
+        marks::follow(move |mark| {
             tally::count(format!("reached/{mark:?}"));
             let (mut stage, (stream, seen)) =
                 (stage.lock().expect("lock"), &mut *luck.lock().expect("lock"));
