@@ -68,3 +68,16 @@ fn a_new_partition_finds_hosts_on_different_machines() {
         assert_eq!(crate::placement::refuse_same_machine(&hosts), Ok(()));
     }
 }
+
+#[test]
+fn a_new_host_is_refused_only_for_a_machine_that_it_would_share_itself() {
+    let mut world = World::new();
+    world.rules.several_replicas_per_machine = false;
+    let site = |addr| Site { addr, ..Site::default() };
+    let replica = NewReplica {
+        staying: vec![site("10.0.0.1:17310"), site("10.0.0.1:17311")],
+        ..NewReplica::default()
+    };
+    let may_take = |addr| replica.on(&world.view(), &site(addr)).passes(OF_REPLICAS);
+    assert!(may_take("10.0.0.2:17310") && !may_take("10.0.0.1:17312"));
+}

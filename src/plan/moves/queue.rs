@@ -388,7 +388,7 @@ mod tests {
     fn a_paused_repair_holds_up_no_other_move() {
         let mut world = World::one_zone(5);
         let volume = world.volume(8);
-        let mut dp = world.data_partition(&volume, 1);
+        let dp = world.data_partition(&volume, 1);
         let mv = Move {
             kind: PartitionKind::Data,
             partition: dp.partition_id,

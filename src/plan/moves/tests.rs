@@ -7,8 +7,8 @@ use super::{Answer, Ask, MoveChange, Next, PATIENCE_SECS};
 use crate::cluster::Cluster;
 use crate::ids::{NodeId, VolumeId};
 use crate::model::{
-    DataPartition, DecommissionStatus, Ending, GroupVersion, PartitionStatus, Phase, ReplicaDisk,
-    RestoreReplica, Task, Volume, VolumeStatus,
+    DataPartition, Ending, GroupVersion, PartitionStatus, Phase, ReplicaDisk, RestoreReplica, Task,
+    Volume, VolumeStatus,
 };
 use crate::partition::Partition;
 use crate::wire::peer::Peer;

@@ -520,13 +520,6 @@ fn more_replicas_than_zones_lie_on_different_hosts() {
 }
 
 #[test]
-fn a_new_host_is_refused_only_for_a_machine_that_it_would_share_itself() {
-    let stay = ["10.0.0.1:17310".to_owned(), "10.0.0.1:17311".to_owned()];
-    assert!(super::refuse_beside(stay.iter(), "10.0.0.2:17310").is_ok());
-    assert!(super::refuse_beside(stay.iter(), "10.0.0.1:17312").is_err());
-}
-
-#[test]
 fn two_replicas_on_one_machine_are_refused_where_that_is_not_allowed() {
     let hosts = ["10.0.0.1:1", "10.0.0.2:1", "10.0.0.1:2"].map(String::from);
     assert_eq!(
