@@ -1,5 +1,6 @@
 //! Decommissions replicas of data partitions on request.
 
+use super::import::read_move;
 use super::requests::{put_derived, Requests};
 use crate::ids::{PartitionId, Term};
 use crate::limits;
@@ -132,8 +133,7 @@ pub(crate) async fn pause_move(
     }
     master
         .commit(actor, |_, txn| {
-            let now = txn.read::<Move>(&Key::Move(PartitionKind::Data, id).to_string());
-            if let (Some(now), Some(dp)) = (now, txn.data_partition(id)) {
+            if let (Some(now), Some(dp)) = (read_move(txn, id), txn.data_partition(id)) {
                 if now.phase == mv.phase {
                     txn.put(DataPartition { is_recover: false, ..DataPartition::clone(&dp) });
                     put_derived(txn, Paused::set(&now, true));

@@ -1,6 +1,7 @@
 //! Lets a request take the place of a queued move (`plan::moves::precedence`), within a transaction.
 
 use super::changes::remember;
+use super::import::read_move;
 use crate::ids::PartitionId;
 use crate::model::{DataPartition, Ending, Key, Move, PartitionKind};
 use crate::plan::moves::precedence::{yields, Displaced, Rank};
@@ -27,8 +28,7 @@ pub(super) fn displacing<T>(
     request: impl FnOnce(&mut Txn) -> T,
 ) -> T {
     let id = claim.partition;
-    let queued =
-        txn.read::<Move>(&key(id)).filter(|mv| yields(state, mv, claim.rank, claim.replaced));
+    let queued = read_move(txn, id).filter(|mv| yields(state, mv, claim.rank, claim.replaced));
     let Some((queued, before)) = queued.zip(txn.data_partition(id)) else { return request(txn) };
     let mut dp = DataPartition::clone(&before);
     let mut displaced = Displaced::take(&mut dp, &queued);

@@ -2,16 +2,16 @@
 //! completes the moves of earlier releases.
 
 use super::replicas::{asked, start, stray};
-use crate::ids::Term;
+use crate::ids::{PartitionId, Term};
 use crate::limits;
 use crate::master::Master;
 use crate::model::{
-    DataPartition, DecommissionStatus, DecommissionType, Leftover, Move, PartitionKind, Phase,
-    Record, RestoreReplica, Task,
+    DataPartition, DecommissionStatus, DecommissionType, Key, Leftover, Move, PartitionKind, Phase,
+    RestoreReplica, Task,
 };
 use crate::mutants::mutant;
 use crate::plan::moves::fields;
-use crate::state::State;
+use crate::state::{State, Txn};
 use crate::wire::peer::Peer;
 
 /// What becomes of a marked partition without a move.
@@ -22,23 +22,25 @@ enum Adopted {
     Over,
 }
 
+/// Reads the move of a data partition for a request, which may come before [`import_moves`] has reached it.
+pub(super) fn read_move(txn: &mut Txn, id: PartitionId) -> Option<Move> {
+    let mv = txn.read::<Move>(&Key::Move(PartitionKind::Data, id).to_string())?;
+    Some(txn.data_partition(id).map_or_else(|| Move::clone(&mv), |dp| fields::import(&dp, &mv)))
+}
+
 /// Brings every move up to date with its partition's fields. No move may take a step before that.
 pub(crate) async fn import_moves(master: &Master, term: Term) {
-    let imported = |state: &State, mv: &Move| {
+    let is_outdated = |state: &State, mv: &Move| {
         let dp =
-            state.data_partitions.get(&mv.partition).filter(|_| mv.kind == PartitionKind::Data)?;
-        Some(fields::import(dp, mv)).filter(|it| it != mv)
+            state.data_partitions.get(&mv.partition).filter(|_| mv.kind == PartitionKind::Data);
+        dp.is_some_and(|dp| fields::import(dp, mv) != *mv)
     };
-    while master.ready_term() == Some(term)
-        && master.state().moves.values().any(|mv| imported(&master.state(), mv).is_some())
-    {
+    let has_work = |state: &State| state.moves.values().any(|mv| is_outdated(state, mv));
+    while master.ready_term() == Some(term) && has_work(&master.state()) {
         let done = master.commit("import moves", |state, txn| {
-            let outdated = state.moves.values().filter_map(|mv| imported(state, mv));
+            let outdated = state.moves.values().filter(|mv| is_outdated(state, mv));
             for mv in outdated.take(limits::records_per_commit_max()) {
-                // Both are read, so that a concurrent pause is a conflict.
-                txn.data_partition(mv.partition);
-                txn.read::<Move>(&mv.key());
-                txn.put(mv);
+                read_move(txn, mv.partition).into_iter().for_each(|it| txn.put(it));
             }
             Ok(())
         });
@@ -151,6 +153,7 @@ fn adopt(state: &State, dp: &DataPartition, wall: i64, term: Term) -> Option<Ado
             task,
             phase,
             failures: dp.decommission_retry.try_into().unwrap_or(0),
+            error: dp.decommission_error_message.to_string(),
             from_id: node(&from).map(|node| node.id).unwrap_or_default(),
             from,
             to_given: dp.decommission_dst_addr_specify,

@@ -5,6 +5,7 @@
 use super::changes::{make, stamp_at};
 use super::decommission::Marked;
 use super::displace::{displacing, Claim};
+use super::import::read_move;
 use super::meta::{is_new_host, moving};
 use super::replicas::{asked, asked_now, check_deletion, performing, start, taken};
 use super::{Deletion, MetaMove};
@@ -88,15 +89,14 @@ impl Requests<'_> {
         let Some(dp) = txn.data_partition(id) else {
             return Marked::Refused(errors::DATA_PARTITION_NOT_EXISTS);
         };
-        let under_way = txn.read::<Move>(&Key::Move(PartitionKind::Data, id).to_string());
-        let under_way = under_way.filter(|_| !mutant!("two moves of a partition at once"));
+        let under_way = read_move(txn, id).filter(|_| !mutant!("two moves of a partition at once"));
         let cluster = self.cluster;
-        let verdict = mark::judge(&cluster, &dp, under_way.as_deref(), request);
+        let verdict = mark::judge(&cluster, &dp, under_way.as_ref(), request);
         match verdict {
             Verdict::Refuse(why) => Marked::Refused(why),
             Verdict::Performing { heavier, same_source, why } => {
                 if let Some((weight, mv)) = heavier.zip(under_way) {
-                    put_derived(txn, Move { weight, ..Move::clone(&mv) });
+                    put_derived(txn, Move { weight, ..mv });
                 }
                 Marked::Performing { same_source, why }
             }
@@ -106,12 +106,12 @@ impl Requests<'_> {
                     repairs_on = (mv.phase == Phase::Repairing).then(|| mv.to.addr.clone());
                     let origin = Origin { kind: request.kind, ..Origin::of(&mv) };
                     let verifies_bytes = mv.verifies_bytes || request.verifies_bytes;
-                    let mut mv = Move {
-                        weight: request.weight,
-                        verifies_bytes,
-                        failures: 0,
-                        ..Paused::set(&mv, false)
-                    };
+                    let mut mv =
+                        Move { weight: request.weight, verifies_bytes, ..Paused::set(&mv, false) };
+                    // An attempt in progress keeps its number: the executor's doubts are filed under it.
+                    if mv.phase == Phase::Waiting && mv.failures > 0 {
+                        (mv.failures, mv.asked) = (0, cluster.wall_secs);
+                    }
                     mv.extra.set_part(&origin);
                     txn.put(DataPartition {
                         decommission_term: request.term,
@@ -324,7 +324,13 @@ impl Requests<'_> {
 
     /// Cancels the move of a partition, if it has one. One whose old replica has left has to complete, even if paused.
     pub fn cancel(&self, txn: &mut Txn, (kind, id): PartitionKey) {
-        let Some(mv) = txn.read::<Move>(&Key::Move(kind, id).to_string()) else { return };
+        let mv = match kind {
+            PartitionKind::Data => read_move(txn, id),
+            PartitionKind::Meta => {
+                txn.read::<Move>(&Key::Move(kind, id).to_string()).as_deref().cloned()
+            }
+        };
+        let Some(mv) = mv else { return };
         let has_source = match kind {
             PartitionKind::Data => txn.data_partition(id).is_some_and(|dp| dp.has_host(&mv.from)),
             PartitionKind::Meta => txn.meta_partition(id).is_some_and(|mp| mp.has_host(&mv.from)),
