@@ -43,11 +43,20 @@ pub static OF_NODES: &[&Rule] = &[
 pub static OF_REPLICAS: &[&Rule] =
     &[&HOST, &MEDIUM, &ROOM, &LEFTOVER, &RACK, &MACHINE, &NODE_SET, &ZONE];
 
-/// Whether a disk may take the replica of a move. For a new partition the data node picks the disk.
-pub fn disk_is_open(node: Option<&DataNode>, report: &DataNodeReport, disk: &DiskStat) -> bool {
-    let marked = node.into_iter().flat_map(|it| [&it.decommissioned_disks, &it.bad_disks]);
-    disk.status == i64::from(PartitionStatus::READ_WRITE.0)
-        && !marked.chain([&report.lost_disks]).any(|list| list.contains(&disk.disk_path))
+/// What speaks against a disk for the replica of a move. For a new partition the data node picks the disk.
+pub fn of_disk(node: Option<&DataNode>, report: &DataNodeReport, disk: &DiskStat) -> Force {
+    let path = &disk.disk_path;
+    if disk.status != i64::from(PartitionStatus::READ_WRITE.0)
+        || report.lost_disks.contains(path)
+        || node.is_some_and(|it| it.decommissioned_disks.contains(path))
+    {
+        Binding
+    } else if node.is_some_and(|it| it.bad_disks.contains(path)) {
+        // A node lists a disk after a single I/O error. The autopilot does not use it.
+        LastResort
+    } else {
+        Waived
+    }
 }
 
 fn always(_: &Case<'_>) -> Force {
@@ -179,11 +188,15 @@ static UNRESPONSIVE: Rule = Rule {
     },
 };
 
-/// Other choosers skip a closed zone when they pick zones, but use it if it is the only one, as v3.5.3 does.
+/// A creation skips a closed zone when it picks zones, but uses it if it is the only one, as v3.5.3 does.
 static ZONE_CLOSED: Rule = Rule {
-    is_broken: |case| {
-        matches!(case.replica.chooser, Chooser::Duty(_))
-            && case.cluster.state.zones.get(case.node.zone).is_some_and(|it| it.closed)
+    is_broken: |&Case { cluster, node, replica }| {
+        let is_judged = match replica.chooser {
+            Chooser::Duty(_) => true,
+            Chooser::Drain => replica.from.is_some_and(|it| it.zone != node.zone),
+            Chooser::Creation | Chooser::Request => false,
+        };
+        is_judged && cluster.state.zones.get(node.zone).is_some_and(|it| it.closed)
     },
     force: always,
     text: |_| ApiError::internal("its zone is closed"),
@@ -197,7 +210,8 @@ pub(crate) static HOST: Rule = Rule {
 
 pub(crate) static MEDIUM: Rule = Rule {
     is_broken: |&Case { node, replica, .. }| {
-        node.media != replica.media
+        node.kind == PartitionKind::Data
+            && node.media != replica.media
             && (replica.chooser, replica.media) != (Chooser::Creation, MediaType::UNSPECIFIED)
     },
     force: always,
@@ -240,7 +254,8 @@ pub(crate) static LEFTOVER: Rule = Rule {
     },
 };
 
-pub(crate) static RACK: Rule = Rule {
+/// Where it is waived, searches still try the racks without a replica first.
+pub static RACK: Rule = Rule {
     is_broken: |case| case.replica.staying.iter().any(|it| it.shares_rack(case.node)),
     force: |&Case { cluster, replica, .. }| {
         let is_no_worse =
@@ -248,9 +263,9 @@ pub(crate) static RACK: Rule = Rule {
         match (replica.chooser, RackLevel::of(cluster.state)) {
             (Chooser::Creation, _) if mutant!("new partitions ignore racks") => Waived,
             (Chooser::Drain, _) if mutant!("a decommission ignores racks") => Waived,
-            _ if replica.is_repair || is_no_worse => LastResort,
+            _ if replica.is_repair || is_no_worse => Waived,
             (_, RackLevel::Strong) | (Chooser::Duty(Duty::Space | Duty::Balance), _) => Binding,
-            _ => LastResort,
+            _ => Waived,
         }
     },
     text: |&Case { node, .. }| {

@@ -61,7 +61,7 @@ struct Loaded<'a> {
 /// No node has room.
 fn not_enough() -> ApiError {
     ApiError::internal("not enough resource")
-        .more("no other meta node has room for the replicas to be moved")
+        .more("no other meta node in the volumes' zones has room for the replicas to be moved")
 }
 
 /// A plan for all nodes whose process or machine uses too much memory; empty if there are none.
@@ -215,27 +215,25 @@ fn entry(
     }
 }
 
-/// Chooses destinations until there is no more room; the partitions left are dropped from the plan.
+/// Chooses destinations. Partitions that find none are dropped from the plan.
 fn find_destinations(mut room: Room<'_>, mut entries: Vec<PartitionBalance>) -> Draft {
-    let wanted = entries.len();
-    let mut msg = String::new();
-    for at in 0..wanted {
-        match destinations(&mut room, &entries[at]) {
-            Some(moves) => entries[at].moves = moves.into(),
-            None if at == 0 => {
-                msg = format!("require to migrate ({wanted}) mp, but not create plan");
-                return Draft {
-                    plan: BalancePlan { plan: entries.into(), msg, ..blank() },
-                    refused: Some(not_enough()),
-                };
-            }
-            None => {
-                msg = format!("require to migrate ({wanted}) mp, only create ({at}) plan");
-                entries.truncate(at);
-                break;
-            }
-        }
+    for entry in &mut entries {
+        entry.moves = destinations(&mut room, entry).map_or(List::EMPTY, List::from);
     }
+    let (wanted, found) = (entries.len(), entries.iter().filter(|it| !it.moves.is_empty()).count());
+    if found == 0 && wanted > 0 {
+        let msg = format!("require to migrate ({wanted}) mp, but not create plan");
+        return Draft {
+            plan: BalancePlan { plan: entries.into(), msg, ..blank() },
+            refused: Some(not_enough()),
+        };
+    }
+    entries.retain(|it| !it.moves.is_empty());
+    let msg = if found < wanted {
+        format!("require to migrate ({wanted}) mp, only create ({found}) plan")
+    } else {
+        String::new()
+    };
     Draft {
         plan: BalancePlan { total: entries.len() as i64, plan: entries.into(), msg, ..blank() },
         refused: None,

@@ -212,7 +212,7 @@ async fn create_replica(master: &Master, on: &str, disk: &str, dp: &DataPartitio
         .data_node_by_addr(on)
         .map(|node| node.decommissioned_disks.clone())
         .unwrap_or_default();
-    avoided.retain(|it| !decommissioned.contains(it));
+
     avoided.extend(decommissioned.iter().cloned());
     // A node takes any disk but those that it is told to avoid.
     if !disk.is_empty() && !avoided.iter().any(|it| it == disk) {

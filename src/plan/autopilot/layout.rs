@@ -5,7 +5,7 @@ use super::history::History;
 use super::part::Replica;
 use crate::broken;
 use crate::cluster::Cluster;
-use crate::eligibility::{disk_is_open, Chooser, NewReplica, Site, OF_NODES};
+use crate::eligibility::{of_disk, Chooser, Force, NewReplica, Site, OF_NODES};
 use crate::ids::NodeSetId;
 use crate::maintenance::is_in_maintenance;
 use crate::model::{
@@ -178,7 +178,7 @@ fn data_node<'a>(cluster: &Cluster<'a>, record: &'a DataNode) -> Node<'a> {
     let disk = |it: &'a DiskStat| Disk {
         path: &it.disk_path,
         load: Load::new(it.total, it.used),
-        is_open: disk_is_open(Some(record), report, it),
+        is_open: of_disk(Some(record), report, it) == Force::Waived,
         is_full: false,
     };
     let mut node = Node {

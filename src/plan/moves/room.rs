@@ -2,10 +2,10 @@
 
 use crate::cluster::Cluster;
 use crate::copies::ended_within;
-use crate::eligibility::disk_is_open;
+use crate::eligibility::{of_disk, Force};
 use crate::ids::PartitionId;
 use crate::limits::DATA_NODE_RESERVED;
-use crate::model::{DataPartition, Move, PartitionKind, PartitionStatus, Phase};
+use crate::model::{DataPartition, Move, PartitionKind, Phase};
 use crate::wire::reply::{ApiError, Lack};
 use crate::wire::report::DiskStat;
 use std::collections::BTreeMap;
@@ -97,17 +97,14 @@ impl Incoming {
     ) -> Result<Vec<String>, ApiError> {
         let (report, record) = (cluster.data_node(node), cluster.state.data_node_by_addr(node));
         let needed = bytes.saturating_add(DATA_NODE_RESERVED);
-        let (writable, closed): (Vec<_>, Vec<_>) = report
-            .disk_stats
-            .iter()
-            .partition(|it| disk_is_open(record.map(|it| &**it), report, it));
+        let force = |disk| of_disk(record.map(|it| &**it), report, disk);
+        let writable = report.disk_stats.iter().filter(|it| force(it) < Force::Binding);
         let free = |path: &str, available: u64| available.saturating_sub(self.to(node, path));
         let free: Vec<(&str, u64)> = match report.disk_stats.is_empty() {
             true => vec![("", free("", report.available))],
-            false => writable
-                .into_iter()
-                .map(|it| (&*it.disk_path, free(&it.disk_path, it.available)))
-                .collect(),
+            false => {
+                writable.map(|it| (&*it.disk_path, free(&it.disk_path, it.available))).collect()
+            }
         };
         let most =
             free.iter().map(|(_, free)| *free).max().unwrap_or_default().min(report.available);
@@ -120,11 +117,14 @@ impl Incoming {
             ))
             .for_lack_of(Lack::DiskSpace));
         }
-        let full = free.into_iter().filter(|(path, free)| *free <= needed && !path.is_empty());
-        // The node avoids those that it does not report as writable by itself.
-        let closed =
-            closed.into_iter().filter(|it| it.status == i64::from(PartitionStatus::READ_WRITE.0));
-        Ok(full.map(|it| it.0).chain(closed.map(|it| &*it.disk_path)).map(str::to_owned).collect())
+        let is_clean = |path: &str| {
+            report.disk_stats.iter().any(|it| it.disk_path == path && force(it) == Force::Waived)
+        };
+        let has_clean = free.iter().any(|(path, free)| *free > needed && is_clean(path));
+        let avoided = free.into_iter().filter(|(path, free)| {
+            !path.is_empty() && (*free <= needed || (has_clean && !is_clean(path)))
+        });
+        Ok(avoided.map(|it| it.0.to_owned()).collect())
     }
 }
 

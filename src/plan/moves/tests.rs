@@ -650,7 +650,7 @@ fn a_host_that_dies_during_the_verification_is_left_out_of_it() {
 }
 
 #[test]
-fn a_flawed_copy_is_taken_back_three_times_with_the_old_replica_in_place() {
+fn a_flawed_copy_is_taken_back_five_times_with_the_old_replica_in_place() {
     for (task, phase, from, to) in [
         (Task::Replace, Phase::Waiting, node(2), String::new()),
         (Task::Add, Phase::Joining, String::new(), node(4)),

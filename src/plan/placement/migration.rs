@@ -75,6 +75,7 @@ pub(crate) fn data_target_for(
         source: source.ok_or(errors::DATA_NODE_NOT_EXISTS)?,
         zones: zones.collect(),
         step,
+        barred: Vec::new(),
     };
     search.run(selectors, random)
 }
@@ -132,8 +133,15 @@ pub(crate) fn meta_target_for(
     let source = replica.from.ok_or(errors::META_NODE_NOT_EXISTS)?;
     let live = meta_partition::live_hosts(cluster, partition);
     let first = replica.staying.iter().find(|it| live.contains(&it.addr)).unwrap_or(&source);
-    Search { cluster, replica, source, zones: vec![first.zone.to_owned()], step }
-        .run(selectors, random)
+    Search {
+        cluster,
+        replica,
+        source,
+        zones: vec![first.zone.to_owned()],
+        step,
+        barred: Vec::new(),
+    }
+    .run(selectors, random)
 }
 
 struct Search<'a> {
@@ -144,33 +152,47 @@ struct Search<'a> {
     /// Zones that are tried last.
     zones: Vec<String>,
     step: Move<'a>,
+    /// Nodes that were found and have no room.
+    barred: Vec<String>,
 }
 
 impl Search<'_> {
-    /// If no node is found, the error names a lack of room or of racks.
-    fn run(&self, selectors: &mut Selectors, random: &mut Random<'_>) -> Result<String, ApiError> {
-        let why = match self.by_racks(selectors, random) {
-            Ok(to) => return Ok(to),
-            Err(why) => why,
-        };
-        let without = |rule: &'static Rule| {
+    /// Room costs most to judge, so only the node that is found is asked for it.
+    fn run(
+        mut self,
+        selectors: &mut Selectors,
+        random: &mut Random<'_>,
+    ) -> Result<String, ApiError> {
+        let mut no_room = None;
+        loop {
             let to = self
-                .widen(
-                    self.step.to_set,
-                    &[(rule, Force::Waived)],
-                    &mut selectors.clone(),
-                    &mut || 0,
-                )
-                .ok()?;
-            self.replica
-                .on(self.cluster, &Site::of(self.cluster, self.source.kind, &to)?)
-                .require(&[rule])
-                .err()
+                .by_racks(selectors, random)
+                .map_err(|why| no_room.take().unwrap_or_else(|| self.explained(why, selectors)))?;
+            let Err(why) = self.require(&ROOM, &to) else { return Ok(to) };
+            no_room = Some(why);
+            self.barred.push(to);
+        }
+    }
+
+    fn require(&self, rule: &Rule, addr: &str) -> Result<(), ApiError> {
+        let node = Site::of(self.cluster, self.source.kind, addr);
+        node.map_or(Ok(()), |it| self.replica.on(self.cluster, &it).require(&[rule]))
+    }
+
+    fn explained(&self, why: ApiError, selectors: &Selectors) -> ApiError {
+        let is_strong = RackLevel::of(self.cluster.state) == RackLevel::Strong;
+        let in_any_rack = || {
+            self.widen(
+                self.step.to_set,
+                &[(&RACK, Force::Waived)],
+                &mut selectors.clone(),
+                &mut || 0,
+            )
         };
-        Err(without(&ROOM).unwrap_or_else(|| match without(&RACK) {
-            Some(_) => why.more("RackAwareLevel 2 excludes the racks of the other replicas"),
-            None => why,
-        }))
+        match is_strong && in_any_rack().is_ok() {
+            true => why.more("RackAwareLevel 2 excludes the racks of the other replicas"),
+            false => why,
+        }
     }
 
     /// Tries the racks without a replica first. The weak level shares a rack rather than leave the node set.
@@ -208,9 +230,9 @@ impl Search<'_> {
         random: &mut Random<'_>,
     ) -> Result<String, ApiError> {
         let Self { cluster, replica, source, step, .. } = self;
-        // The order of the search applies these.
+        // The search itself applies these.
         let overrides =
-            [&[&HOST, &NODE_SET, &ZONE].map(|it| (it, Force::Waived)), overrides].concat();
+            [&[&HOST, &NODE_SET, &ZONE, &ROOM].map(|it| (it, Force::Waived)), overrides].concat();
         let census = &Census {
             presume: false,
             replica: Some(replica),
@@ -218,7 +240,7 @@ impl Search<'_> {
             ..Census::new(cluster, source.kind)
         };
         let hosts = replica.staying.iter().map(|it| it.addr).chain([step.from]).map(str::to_owned);
-        let hosts = hosts.chain(step.avoid.iter().cloned()).collect();
+        let hosts = hosts.chain(step.avoid.iter().chain(&self.barred).cloned()).collect();
         let avoid = Avoid { hosts, sets: vec![source.set], zones: self.zones.clone() };
         let found =
             zones::in_set(census, selectors, to_set.unwrap_or(source.set), 1, &avoid.hosts, random);

@@ -5,9 +5,11 @@ use super::node_selector::{self, NodeSelector, Random};
 use super::node_set_selector::{self, NodeSetSelector};
 use super::selectors::Selectors;
 use crate::cluster::Cluster;
+use crate::eligibility::{Force, RACK};
 use crate::ids::NodeSetId;
 use crate::model::topology::{DEFAULT_NODE_SELECTOR, DEFAULT_NODE_SET_SELECTOR};
 use crate::model::{MediaType, NodeSet, PartitionKind};
+use crate::mutants::mutant;
 
 use crate::racks::RackLevel;
 use crate::wire::peer::Peer;
@@ -270,20 +272,16 @@ pub(super) fn in_set(
     avoid: &[String],
     random: &mut Random<'_>,
 ) -> Result<Vec<Peer>, ApiError> {
-    if census.racks == RackLevel::None {
+    if census.racks == RackLevel::None || mutant!("new partitions ignore racks") {
         return select(census, selectors, set, n, avoid, random);
     }
     let (mut taken, mut peers) = (avoid.to_vec(), Vec::new());
     for _ in 0..n {
         let replica = census.beside(&taken);
-        let found = select(
-            &Census { replica: Some(&replica), ..*census },
-            selectors,
-            set,
-            1,
-            &taken,
-            random,
-        )?;
+        let any = Census { replica: Some(&replica), ..*census };
+        let apart = Census { overrides: &[(&RACK, Force::Binding)], ..any };
+        let found = select(&apart, selectors, set, 1, &taken, random)
+            .or_else(|_| select(&any, selectors, set, 1, &taken, random))?;
         taken.extend(found.iter().map(|it| it.addr.clone()));
         peers.extend(found);
     }

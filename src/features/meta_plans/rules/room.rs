@@ -5,7 +5,7 @@ use crate::ids::{NodeId, NodeSetId};
 use crate::limits::GIB;
 use crate::model::{MetaNode, PartitionBalance, PartitionKind, ReplicaBalance};
 use crate::plan::cluster::Cluster;
-use crate::plan::eligibility::{Chooser, Force, NewReplica, Site};
+use crate::plan::eligibility::{Chooser, Force, NewReplica, Site, RACK};
 use crate::plan::placement::ZoneMap;
 use crate::plan::reports::MetaNodeReport;
 use std::collections::BTreeMap;
@@ -161,9 +161,11 @@ impl<'a> Room<'a> {
             let base = NewReplica::meta(cluster, Chooser::Drain, mp, &old.source);
             let replica = NewReplica { staying: hosts.clone(), zones: Some(&self.zones), ..base };
             let sites = spares.iter().map(|it| Site::meta(cluster, it.node));
-            let (force, site) = sites
-                .map(|it| (replica.on(cluster, &it).verdict(&[]), it))
-                .min_by_key(|it| it.0)?;
+            let rank = |it: &Site<'_>| {
+                let case = replica.on(cluster, it);
+                (case.verdict(&[(&RACK, Force::Binding)]), case.verdict(&[]))
+            };
+            let ((_, force), site) = sites.map(|it| (rank(&it), it)).min_by_key(|it| it.0)?;
             worst = worst.max(force);
             chosen.push(site.id);
             hosts.push(site);
