@@ -4,7 +4,7 @@
 //! operation, [`plan`] decides, [`raft`] replicates the change, [`state`] applies it to the records
 //! of [`model`], and [`view`] makes the reply.
 //!
-//! The lower layers are crates of their own, re-exported here. ARCHITECTURE.md explains the layers.
+//! The lower layers are crates of their own; their released items are re-exported here. ARCHITECTURE.md explains the layers.
 //!
 //! * [`ids`], [`limits`]: typed IDs, and the limits that several files share.
 //! * [`go`]: how Go reads and writes JSON, numbers, forms and times. Knows nothing of CubeFS.
@@ -51,6 +51,10 @@ mod views;
 pub use offline::{import, rebuild, restore};
 pub use released::crates::{env, go, ids, marks, model, plan, raft, state, wire};
 pub use released::{limits, view};
+
+#[cfg(doctest)]
+#[doc = include_str!("../docs/reference/library.md")]
+struct LibraryPage;
 
 /// What the daemon, the simulation and the tests need beyond the released items. It changes without notice.
 #[doc(hidden)]

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 
 /// A node's reports show a deleted replica's space as free by then, at the longest report interval.
 pub(super) const SETTLES_SECS: u64 = 75;
-/// A meta node's process returns freed memory to the system only over several garbage collections.
+/// A meta node frees all its garbage when it deletes a replica. Its use is typical again after several collections.
 const MEMORY_SETTLES_SECS: u64 = 600;
 /// The pause after a request that has not become a move, and after a repair that has failed.
 const RETRY_SECS: u64 = 60;

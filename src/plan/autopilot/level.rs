@@ -10,6 +10,7 @@ use super::layout::{Disk, Load, Node};
 use super::part::{Part, Replica};
 use super::planner::{Place, Planner};
 use super::status::{Cause, Spread};
+use crate::eligibility::Facts;
 use crate::ids::{NodeSetId, PartitionId};
 use crate::model::{Counter, Duty, PartitionKind, PendingMove};
 use crate::state::State;
@@ -50,7 +51,7 @@ const ALL_PENDING_MAX: usize = 256;
 /// Other node sets that are considered for a partition.
 const SETS_MAX: usize = 3;
 
-/// The nodes of one kind, zone and medium that are in service.
+/// The data nodes of one zone and medium that are in service, or the meta nodes of one node set.
 #[derive(Clone)]
 pub(super) struct Group {
     pub kind: PartitionKind,
@@ -94,7 +95,15 @@ impl Aim {
     }
 
     fn takes(self, node: &Node<'_>, disk: &Disk<'_>) -> bool {
-        node.vacancies > 0
+        let has_memory = match node.facts {
+            // A process that has just lost a replica looks emptier than it is.
+            Facts::Meta(_, report, _) => {
+                node.is_settled && report.system_ratio() < self.marks.relieved
+            }
+            _ => true,
+        };
+        has_memory
+            && node.vacancies > 0
             && disk.is_open
             && (self.cause == Cause::DiskFull || self.excess(node, disk) < 0.0)
     }
@@ -133,7 +142,8 @@ impl<'a> Planner<'a> {
                 && it.load.total > 0
         };
         for (at, node) in self.layout.nodes.iter_mut().enumerate().filter(|(_, it)| serves(it)) {
-            members.entry((node.kind, node.zone, node.media)).or_default().push(at);
+            let set = (node.kind == PartitionKind::Meta).then_some(node.set);
+            members.entry((node.kind, node.zone, node.media, set)).or_default().push(at);
             let marks = Marks::of(state, node.kind);
             for disk in node.disks.iter_mut().filter(|it| it.load.fill() > marks.relieved) {
                 let name = format!("disk {} {}", node.site.addr, disk.path);
@@ -142,10 +152,10 @@ impl<'a> Planner<'a> {
             }
         }
         self.groups.clear();
-        for ((kind, zone, media), nodes) in members {
+        for ((kind, zone, media, set), nodes) in members {
             let loads = || nodes.iter().map(|at| self.layout.nodes[*at].load);
             let load = Load::new(sum(loads().map(|it| it.total)), sum(loads().map(|it| it.used)));
-            let of = if kind == PartitionKind::Meta { "meta" } else { media.text() };
+            let of = set.map_or(media.text().to_owned(), |it| format!("meta {it}"));
             let (name, marks) = (format!("zone {zone} {of}"), Marks::of(state, kind));
             let limit = if before.contains(&name) { marks.even } else { marks.uneven };
             let is_uneven = loads().any(|it| (it.fill() - load.fill()).abs() > limit);
@@ -325,9 +335,7 @@ impl<'a> Planner<'a> {
             .filter(|it| it.1.iter().any(is_useful))
             .partition(|it| it.0 == nodes[giver].set);
         let (kind, addr) = (nodes[giver].kind, nodes[giver].addr);
-        let others =
-            others.into_iter().take(if kind == PartitionKind::Data { SETS_MAX } else { 0 });
-        let sets: Vec<_> = own.into_iter().chain(others).collect();
+        let sets: Vec<_> = own.into_iter().chain(others.into_iter().take(SETS_MAX)).collect();
         sets.first()?;
         // Each search begins at another partition.
         let draw = state
@@ -353,7 +361,8 @@ impl<'a> Planner<'a> {
             }
             self.looks -= 1;
             let rests = self.history.backs_off(key, duty)
-                || (duty == Duty::Balance && self.history.has_moved_today(key));
+                || ((duty == Duty::Balance || kind == PartitionKind::Meta)
+                    && self.history.has_moved_today(key));
             if rests || self.is_moving(key) || self.following.contains(&key) {
                 continue;
             }
@@ -416,7 +425,10 @@ impl<'a> Planner<'a> {
                 free.filter_map(|to| self.place(aim.cause.duty(), part, (&replica, *to), now));
             let place = places.find(|place| {
                 let target = self.at(*place);
-                aim.accepts(source, target, part.size)
+                // The estimate of a meta replica leaves out its dentries and its garbage.
+                let bytes =
+                    part.size.saturating_mul(if part.key.0 == PartitionKind::Meta { 2 } else { 1 });
+                aim.accepts(source, target, bytes)
                     && (!now || aim.is_off(giver, disk) || aim.is_off(target.0, target.1))
             })?;
             legs.push((from, place));

@@ -76,8 +76,8 @@ function capacityCard({ Space, Memory }) {
 
 /** @type {(health: Object) => Element} */
 function marginsCard(health) {
-  const kinds = { Masters: "Masters", DataNodes: "Data nodes", MetaNodes: "Meta nodes", Zones: "Zones" };
-  const rows = Object.entries(kinds).map(([key, name]) => el("tr", el("td", name), el("td.number", health[key].Working), el("td.number", health[key].Whole)));
+  const kinds = { Masters: "Masters", DataNodes: "Data nodes", MetaNodes: "Meta nodes", Racks: "Racks", Zones: "Zones" };
+  const rows = Object.entries(kinds).filter(([key]) => health[key]).map(([key, name]) => el("tr", el("td", name), el("td.number", health[key].Working), el("td.number", health[key].Whole)));
   return card("Failures tolerated",
     el("table", el("tr", el("th", "Without"), el("th.number", "downtime"), el("th.number", "data loss")), rows),
     health.Limits.map(it => el("small", it)));
