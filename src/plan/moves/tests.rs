@@ -650,10 +650,10 @@ fn a_host_that_dies_during_the_verification_is_left_out_of_it() {
 }
 
 #[test]
-fn a_flawed_copy_is_taken_back_five_times_with_the_old_replica_in_place() {
-    for (task, phase, from, to) in [
-        (Task::Replace, Phase::Waiting, node(2), String::new()),
-        (Task::Add, Phase::Joining, String::new(), node(4)),
+fn flawed_copies_are_taken_back_up_to_a_limit_with_the_old_replica_in_place() {
+    for (task, phase, from, to, limit) in [
+        (Task::Replace, Phase::Waiting, node(2), String::new(), 5),
+        (Task::Add, Phase::Joining, String::new(), node(4), 3),
     ] {
         let mut stage = Stage::new(3).ask_for(task, phase, &from, &to);
         let mut attempts = 0;
@@ -667,7 +667,7 @@ fn a_flawed_copy_is_taken_back_five_times_with_the_old_replica_in_place() {
         }
         assert_eq!(
             (stage.ending, attempts, stage.hosts()),
-            (Some(Ending::Failed), 3, nodes(&[1, 2, 3]))
+            (Some(Ending::Failed), limit, nodes(&[1, 2, 3]))
         );
     }
 }

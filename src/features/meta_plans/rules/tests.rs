@@ -289,7 +289,7 @@ fn build(shape: &Shape) -> Stage {
     stage
 }
 
-fn check_entry(stage: &Stage, entry: &PartitionBalance) {
+fn check_entry(stage: &Stage, entry: &PartitionBalance, is_drain: bool) {
     let mp = stage.mp(entry.id);
     let sources: BTreeSet<&str> = entry.moves.iter().map(|mv| mv.source.as_str()).collect();
     assert_eq!(sources.len(), entry.moves.len(), "a replica moves twice");
@@ -309,14 +309,25 @@ fn check_entry(stage: &Stage, entry: &PartitionBalance) {
             (mv.dst_id, mv.dst_node_set_id, &mv.dst_zone_name),
             (node.id, node.node_set_id, &node.zone_name)
         );
-        assert!(!entry.cross_zone || mv.dst_zone_name == mv.src_zone_name, "a zone is left");
+        assert!(
+            is_drain || !entry.cross_zone || mv.dst_zone_name == mv.src_zone_name,
+            "a zone is left"
+        );
     }
+    let zones = |hosts: Vec<&str>| {
+        BTreeSet::from_iter(hosts.into_iter().map(|it| stage.node(it).zone_name.clone()))
+            .len()
+            .min(2)
+    };
+    let (before, after) =
+        (zones(mp.hosts.iter().map(String::as_str).collect()), zones(hosts.into_iter().collect()));
+    assert!(!entry.cross_zone || after >= before, "a partition no longer spans zones");
     let sets: BTreeSet<NodeSetId> = entry.moves.iter().map(|mv| mv.dst_node_set_id).collect();
     if !entry.cross_zone {
         assert_eq!(sets.len(), 1);
         let all = entry.moves.len() == entry.original.len();
         assert!(
-            all || sets.contains(&entry.over_load[0].src_node_set_id),
+            all || is_drain || sets.contains(&entry.over_load[0].src_node_set_id),
             "part of a partition leaves its set"
         );
     }
@@ -332,7 +343,7 @@ fn check(stage: &Stage, draft: &Draft, emptied: Option<&str>) {
     let mut takes: BTreeMap<&str, u64> = BTreeMap::new();
     let mut loses: BTreeMap<&str, (usize, u64)> = BTreeMap::new();
     for entry in plan.plan.iter() {
-        check_entry(stage, entry);
+        check_entry(stage, entry, emptied.is_some());
         let size = entry.over_load.iter().map(|replica| replica.src_mem_size).max().unwrap_or(0);
         for mv in entry.moves.iter() {
             *takes.entry(&mv.destination).or_default() += size;
