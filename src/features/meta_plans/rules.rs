@@ -215,10 +215,13 @@ fn entry(
     }
 }
 
-/// Chooses destinations. Partitions that find none are dropped from the plan.
+/// Chooses destinations. Partitions that find none are dropped from the plan. As in v3.5.3, a drain ends at the first.
 fn find_destinations(mut room: Room<'_>, mut entries: Vec<PartitionBalance>) -> Draft {
     for entry in &mut entries {
         entry.moves = destinations(&mut room, entry).map_or(List::EMPTY, List::from);
+        if entry.moves.is_empty() && room.is_drain {
+            break;
+        }
     }
     let (wanted, found) = (entries.len(), entries.iter().filter(|it| !it.moves.is_empty()).count());
     if found == 0 && wanted > 0 {
