@@ -18,12 +18,14 @@ pub mod flow_limits;
 pub mod hooks;
 pub mod lifecycle;
 pub mod memory;
-pub mod meta_plans;
+pub(crate) mod meta_plans;
 pub mod quotas;
 pub mod recovery;
 pub mod scrub;
 pub mod status;
 pub mod versions;
 
-// The released name.
-pub use meta_plans as balance;
+/// Plans that relieve full meta nodes, or drain one.
+pub mod balance {
+    pub use super::meta_plans::{routes, rules, run};
+}

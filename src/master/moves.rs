@@ -24,7 +24,7 @@ pub mod begin;
 pub mod changes;
 pub mod decisions;
 pub mod decommission;
-pub mod import;
+
 pub mod members;
 pub mod meta;
 pub mod preview;
@@ -37,13 +37,14 @@ mod autopilot;
 pub(crate) mod displace;
 mod drains;
 mod filling;
+mod import;
 mod tracker;
 
 // Released paths.
 pub use drains::{disks, meta_nodes, nodes};
 pub use filling::extents;
 pub(crate) use filling::log_growth;
-pub use import as adopt;
+pub mod adopt {}
 
 use crate::master::cleanup::still_leads;
 use crate::master::moves::ask::{ask_leftover, ask_nodes, expel_leftover};
