@@ -15,7 +15,9 @@ mod tests;
 
 use crate::go::List;
 use crate::ids::PartitionId;
-use crate::model::{BalancePlan, MetaNode, MetaPartition, PartitionBalance, ReplicaBalance};
+use crate::model::{
+    BalancePlan, MetaNode, MetaPartition, PartitionBalance, PartitionKind, ReplicaBalance,
+};
 use crate::plan::cluster::Cluster;
 use crate::plan::eligibility::{Chooser, NewReplica, Site, OF_NODES};
 use crate::plan::reports::{sum, MetaNodeReport, Reports};
@@ -101,7 +103,19 @@ pub fn empty(cluster: &Cluster<'_>, addr: &str) -> Draft {
     };
     let report = cluster.reports.meta_node(addr).unwrap_or(&nothing);
     let estimate = cluster.state.meta_partition_count_on(addr);
-    draw_up(Room::of(cluster, true), vec![Loaded { estimate, ..load(cluster, node, report) }])
+    let mut draft =
+        draw_up(Room::of(cluster, true), vec![Loaded { estimate, ..load(cluster, node, report) }]);
+    // After an undrain, the only spare node may still hold the replica of a cancelled move.
+    let (state, kind) = (cluster.state, PartitionKind::Meta);
+    let is_busy = |id: &PartitionId| {
+        state.moves.contains_key(&(kind, *id)) || state.leftovers_of(kind, *id).next().is_some()
+    };
+    if let (Some(why), Some(id)) =
+        (&mut draft.refused, draft.plan.plan.first().map(|it| it.id).filter(is_busy))
+    {
+        *why = ApiError::internal(why.msg.clone()).more(format!("meta partition {id} has a move, or an old replica that is being deleted: retry when that has ended"));
+    }
+    draft
 }
 
 /// The node that an `offline` plan empties.

@@ -66,6 +66,11 @@ def _wipe(cluster: Cluster, address: str, *directories: str) -> None:
 def _drain(cluster: Cluster, node: str) -> None:
     _ctl(cluster, "node", "drain", node)
     _ctl(cluster, "node", "undrain", node, "--yes")
+    wait_for(
+        "the rollback of the cancelled moves",
+        lambda: "retry when" not in cluster.ctl("node", "drain", node, "--dry-run")[1],
+        300,
+    )
     _ctl(cluster, "node", "drain", node, "--wait")
     _wipe(cluster, node, "disk", "meta", "raft")
 
