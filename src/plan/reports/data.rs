@@ -1,5 +1,5 @@
 //! Takes in the heartbeat of a data node. What follows from a bad disk is done by
-//! `src/master/moves/disks.rs`.
+//! `src/master/moves/drains/disks.rs`.
 
 use super::change::{Change, Correction};
 use super::data_partition::{DataContents, DataReplica};
