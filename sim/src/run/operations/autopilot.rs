@@ -244,8 +244,25 @@ impl Desk {
         let duties = [(Duty::Space, used * 21 / 20), (Duty::Balance, 40 * GIB)];
         let (duty, total) = *self.stream.pick(&duties[..if has_moved { 1 } else { 2 }]);
         self.fleet().resize(&node.addr, Some(total));
-        let goal = if duty == Duty::Space { total * 17 / 20 } else { used * 3 / 4 };
-        self.let_work(duty, |it| it.fleet().space(&node.addr).1 <= goal).await?;
+        // `space` judges each disk: one that was never above 90 % may stay above 85 %.
+        let disks = self.fleet().disks(&node.addr);
+        let limits: Vec<u64> =
+            disks.iter().map(|it| if it.used * 10 > it.total * 9 { 85 } else { 90 }).collect();
+        let is_relieved = |it: &Self| {
+            it.fleet()
+                .disks(&node.addr)
+                .iter()
+                .zip(&limits)
+                .all(|(disk, limit)| disk.used * 100 <= disk.total * limit)
+        };
+        let is_even = |it: &Self| it.fleet().space(&node.addr).1 <= used * 3 / 4;
+        self.say(format!(
+            "disks of {}: {:?}",
+            node.addr,
+            Vec::from_iter(disks.iter().map(|it| it.used * 100 / it.total.max(1)))
+        ));
+        self.let_work(duty, |it| if duty == Duty::Space { is_relieved(it) } else { is_even(it) })
+            .await?;
         self.fleet().resize(&node.addr, None);
         self.takes_partitions(&node.addr).await
     }
