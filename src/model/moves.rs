@@ -132,7 +132,7 @@ pub struct Transfer {
 
 record! {
     /// `~move#<kind>#<partition>`: a replica of the partition is being moved.
-    pub struct Move keyed(kind: PartitionKind, partition: PartitionId) {
+    pub struct Move at Key::Move keyed(kind: PartitionKind, partition: PartitionId) {
         /// Unique among all moves, past ones included.
         number: u64 = "number";
         volume: VolumeId = "volume";
@@ -230,18 +230,6 @@ impl Move {
     }
 }
 
-impl JsonRecord for Move {
-    fn place(&self) -> Key {
-        Key::Move(self.kind, self.partition)
-    }
-
-    fn adopt(&mut self, key: &Key) {
-        if let Key::Move(kind, partition) = key {
-            (self.kind, self.partition) = (*kind, *partition);
-        }
-    }
-}
-
 record! {
     /// `~moved#<number>`: a move that has ended. The oldest are deleted.
     pub struct PastMove keyed(number: u64) {
@@ -272,7 +260,9 @@ record! {
     /// `~left#<kind>#<partition>#<addr>`: the node is no longer a host of the partition but may
     /// hold a replica. Until that is settled it cannot become a host again: a late deletion may
     /// come.
-    pub struct Leftover keyed(kind: PartitionKind, partition: PartitionId, addr: String) {
+    pub struct Leftover at Key::Leftover
+        keyed(kind: PartitionKind, partition: PartitionId, addr: String)
+    {
         volume: VolumeId = "volume";
         /// Delete even what the node thinks is in use.
         force: bool = "force";
@@ -287,40 +277,16 @@ record! {
     }
 }
 
-impl JsonRecord for Leftover {
-    fn place(&self) -> Key {
-        Key::Leftover(self.kind, self.partition, self.addr.clone())
-    }
-
-    fn adopt(&mut self, key: &Key) {
-        if let Key::Leftover(kind, partition, addr) = key {
-            (self.kind, self.partition, self.addr) = (*kind, *partition, addr.clone());
-        }
-    }
-}
-
 record! {
     /// `~empty#<addr>`: the meta node is being emptied and is removed when it is empty. It takes no
     /// replica meanwhile.
-    pub struct EmptyNode keyed(addr: String) {
+    pub struct EmptyNode at Key::EmptyNode keyed(addr: String) {
         /// The requester.
         actor: String = "actor";
         /// Unix seconds.
         asked: i64 = "asked";
         /// The term in which it was requested.
         term: Term = "term";
-    }
-}
-
-impl JsonRecord for EmptyNode {
-    fn place(&self) -> Key {
-        Key::EmptyNode(self.addr.clone())
-    }
-
-    fn adopt(&mut self, key: &Key) {
-        if let Key::EmptyNode(addr) = key {
-            self.addr = addr.clone();
-        }
     }
 }
 

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 record! {
     /// `~create#<kind>#<id>`: nodes are being asked to create a partition that has no record yet.
     /// The next leader completes it or deletes what the nodes may hold.
-    pub struct CreateIntent keyed(kind: PartitionKind, id: PartitionId) {
+    pub struct CreateIntent at Key::CreateIntent keyed(kind: PartitionKind, id: PartitionId) {
         volume: VolumeId = "volume";
         hosts: Vec<String> = "hosts";
         /// The leader's term in which it was decided.
@@ -18,21 +18,9 @@ record! {
     }
 }
 
-impl JsonRecord for CreateIntent {
-    fn place(&self) -> Key {
-        Key::CreateIntent(self.kind, self.id)
-    }
-
-    fn adopt(&mut self, key: &Key) {
-        if let Key::CreateIntent(kind, id) = key {
-            (self.kind, self.id) = (*kind, *id);
-        }
-    }
-}
-
 record! {
     /// `~create#vol#<id>`: a volume that is not complete yet. The next leader marks it deleted.
-    pub struct VolumeIntent keyed(volume: VolumeId) {
+    pub struct VolumeIntent at Key::VolumeIntent keyed(volume: VolumeId) {
         name: String = "name";
         /// The leader's term in which it was decided.
         term: Term = "term";
@@ -41,59 +29,23 @@ record! {
     }
 }
 
-impl JsonRecord for VolumeIntent {
-    fn place(&self) -> Key {
-        Key::VolumeIntent(self.volume)
-    }
-
-    fn adopt(&mut self, key: &Key) {
-        if let Key::VolumeIntent(volume) = key {
-            self.volume = *volume;
-        }
-    }
-}
-
 record! {
     /// `~evict#<addr>`: a flash node has left its group, and its cache is to be emptied.
-    pub struct FlashEviction keyed(addr: String) {
+    pub struct FlashEviction at Key::FlashEviction keyed(addr: String) {
         /// Unix seconds.
         asked: i64 = "asked";
-    }
-}
-
-impl JsonRecord for FlashEviction {
-    fn place(&self) -> Key {
-        Key::FlashEviction(self.addr.clone())
-    }
-
-    fn adopt(&mut self, key: &Key) {
-        if let Key::FlashEviction(addr) = key {
-            self.addr.clone_from(addr);
-        }
     }
 }
 
 record! {
     /// `~gone#<kind>#<id>`: a partition, or replicas of one, that nodes may still hold and have to
     /// delete.
-    pub struct Tombstone keyed(kind: PartitionKind, id: PartitionId) {
+    pub struct Tombstone at Key::Tombstone keyed(kind: PartitionKind, id: PartitionId) {
         volume: VolumeId = "volume";
         /// Nodes that have not confirmed yet.
         hosts: Vec<String> = "hosts";
         /// Delete even what a node thinks is in use.
         force: bool = "force";
-    }
-}
-
-impl JsonRecord for Tombstone {
-    fn place(&self) -> Key {
-        Key::Tombstone(self.kind, self.id)
-    }
-
-    fn adopt(&mut self, key: &Key) {
-        if let Key::Tombstone(kind, id) = key {
-            (self.kind, self.id) = (*kind, *id);
-        }
     }
 }
 
@@ -133,21 +85,9 @@ impl JsonRecord for Survey {
 
 record! {
     /// `~admit#<addr>`: a node with this address may register, although unknown nodes are held.
-    pub struct Admission keyed(addr: String) {
+    pub struct Admission at Key::Admission keyed(addr: String) {
         /// Unix seconds.
         at: i64 = "at";
-    }
-}
-
-impl JsonRecord for Admission {
-    fn place(&self) -> Key {
-        Key::Admission(self.addr.clone())
-    }
-
-    fn adopt(&mut self, key: &Key) {
-        if let Key::Admission(addr) = key {
-            self.addr.clone_from(addr);
-        }
     }
 }
 
@@ -192,7 +132,7 @@ impl QuietKind {
 
 record! {
     /// `~quiet#<kind>#<name>`: what operators know of, and need not be told for a while.
-    pub struct Silence keyed(kind: QuietKind, name: String) {
+    pub struct Silence at Key::Quiet keyed(kind: QuietKind, name: String) {
         /// Unix seconds, as the next one.
         since: i64 = "since";
         until: i64 = "until";
@@ -205,21 +145,9 @@ record! {
 /// The released name of [`Silence`].
 pub type Quiet = Silence;
 
-impl JsonRecord for Silence {
-    fn place(&self) -> Key {
-        Key::Quiet(self.kind, self.name.clone())
-    }
-
-    fn adopt(&mut self, key: &Key) {
-        if let Key::Quiet(kind, name) = key {
-            (self.kind, self.name) = (*kind, name.clone());
-        }
-    }
-}
-
 record! {
     /// `~changed#<number>`: a setting of the cluster was changed.
-    pub struct SettingChange keyed(number: u64) {
+    pub struct SettingChange at Key::SettingChange keyed(number: u64) {
         /// Its name in the cluster record.
         setting: String = "setting";
         /// As JSON; "" when the record had none.
@@ -231,17 +159,5 @@ record! {
         route: String = "route";
         /// Address of the caller.
         by: String = "by";
-    }
-}
-
-impl JsonRecord for SettingChange {
-    fn place(&self) -> Key {
-        Key::SettingChange(self.number)
-    }
-
-    fn adopt(&mut self, key: &Key) {
-        if let Key::SettingChange(number) = key {
-            self.number = *number;
-        }
     }
 }

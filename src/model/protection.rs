@@ -122,7 +122,7 @@ impl JsonRecord for Protection {
 
 record! {
     /// `~grant#<proof>#<name>`: who shows this has a role.
-    pub struct Right keyed(proof: Proof, name: String) {
+    pub struct Right at Key::Right keyed(proof: Proof, name: String) {
         role: String = "role";
         /// That of an owner.
         volume: String = "volume";
@@ -133,18 +133,6 @@ record! {
         since: i64 = "since";
         /// Who gave it.
         by: String = "by";
-    }
-}
-
-impl JsonRecord for Right {
-    fn place(&self) -> Key {
-        Key::Right(self.proof, self.name.clone())
-    }
-
-    fn adopt(&mut self, key: &Key) {
-        if let Key::Right(proof, name) = key {
-            (self.proof, self.name) = (*proof, name.clone());
-        }
     }
 }
 
@@ -184,7 +172,7 @@ pub fn contains(range: &str, addr: IpAddr) -> Option<bool> {
 
 record! {
     /// `~audit#<number>`: somebody changed something.
-    pub struct Audited keyed(number: u64) {
+    pub struct Audited at Key::Audited keyed(number: u64) {
         /// Unix seconds.
         at: i64 = "at";
         /// The caller's credential, such as `token anna`; "" if only its address is known.
@@ -195,18 +183,6 @@ record! {
         /// The parameters, without secrets.
         asked: String = "asked";
         volume: String = "volume";
-    }
-}
-
-impl JsonRecord for Audited {
-    fn place(&self) -> Key {
-        Key::Audited(self.number)
-    }
-
-    fn adopt(&mut self, key: &Key) {
-        if let Key::Audited(number) = key {
-            self.number = *number;
-        }
     }
 }
 

@@ -163,10 +163,15 @@ pub(super) fn is_unset<T: Default + PartialEq>(field: &T) -> bool {
 /// (`From<&Type>`, `Into<Type>`), `unless test` leaves it out when `test` holds (Go's omitempty),
 /// `or number` is what a 0 stands for, `set by …` makes it an [`Attribute`](super::attribute), and
 /// fields `keyed(…)` come from the key.
+///
+/// `at Key::Kind keyed(…)` makes it a [`JsonRecord`] whose key consists of those fields.
 macro_rules! record {
     (
         $(#[$meta:meta])*
-        pub struct $Name:ident $(keyed( $($kfield:ident : $KType:ty),* ))? {
+        pub struct $Name:ident
+            $(at Key::$Key:ident)?
+            $(keyed( $($kfield:ident : $KType:ty),* ))?
+        {
             $(
                 $(#[$fmeta:meta])* $field:ident : $Type:ty = $name:literal $(as $Form:ty)?
                 $(, unless $empty:expr)? $(, or $default:expr)?
@@ -182,6 +187,8 @@ macro_rules! record {
             /// Fields of a newer release.
             pub extra: $crate::record::Extra,
         }
+
+        $crate::record::record!(@place $Name $(at $Key)? $(keyed($($kfield),*))?);
 
         /// JSON has no NaN. With this, two states compare a record that they share by its address.
         impl Eq for $Name {}
@@ -272,6 +279,20 @@ macro_rules! record {
             }
         }
     };
+    (@place $Name:ident at $Key:ident keyed($($part:ident),*)) => {
+        impl $crate::record::JsonRecord for $Name {
+            fn place(&self) -> $crate::Key {
+                $crate::Key::$Key($(Clone::clone(&self.$part)),*)
+            }
+
+            fn adopt(&mut self, key: &$crate::Key) {
+                if let $crate::Key::$Key($($part),*) = key {
+                    $( self.$part.clone_from($part); )*
+                }
+            }
+        }
+    };
+    (@place $Name:ident $(keyed $parts:tt)?) => {};
     (@form $self:ident . $field:ident) => { &$self.$field };
     (@form $self:ident . $field:ident, $Form:ty) => { &<$Form>::from(&$self.$field) };
     (@read $Type:ty) => { $Type };

@@ -105,7 +105,7 @@ pub struct Finding {
 
 record! {
     /// `~damage#<partition>`: the replicas of a data partition differ.
-    pub struct Damage keyed(partition: PartitionId) {
+    pub struct Damage at Key::Damage keyed(partition: PartitionId) {
         findings: Vec<Finding> = "findings";
         /// Unix seconds of the first finding.
         since: i64 = "since";
@@ -125,17 +125,5 @@ impl Damage {
         self.findings.iter_mut().for_each(|finding| finding.nodes.retain(|node| node != addr));
         self.findings.retain(|finding| !finding.nodes.is_empty());
         self.repairs.retain(|node| node != addr);
-    }
-}
-
-impl JsonRecord for Damage {
-    fn place(&self) -> Key {
-        Key::Damage(self.partition)
-    }
-
-    fn adopt(&mut self, key: &Key) {
-        if let Key::Damage(partition) = key {
-            self.partition = *partition;
-        }
     }
 }

@@ -9,7 +9,7 @@ use crate::ids::VolumeId;
 
 record! {
     /// `#acl#<volume>`: addresses that may not mount the volume.
-    pub struct Acl keyed(volume: VolumeId) {
+    pub struct Acl at Key::Acl keyed(volume: VolumeId) {
         addresses: List<AclAddress> = "AclIpArr";
     }
 }
@@ -23,21 +23,9 @@ record! {
     }
 }
 
-impl JsonRecord for Acl {
-    fn place(&self) -> Key {
-        Key::Acl(self.volume)
-    }
-
-    fn adopt(&mut self, key: &Key) {
-        if let Key::Acl(volume) = key {
-            self.volume = *volume;
-        }
-    }
-}
-
 record! {
     /// `#uid#<volume>`: space limits per user id.
-    pub struct UidSpace keyed(volume: VolumeId) {
+    pub struct UidSpace at Key::UidSpace keyed(volume: VolumeId) {
         limits: List<UidLimit> = "UidSpaceArr";
     }
 }
@@ -59,21 +47,9 @@ record! {
     }
 }
 
-impl JsonRecord for UidSpace {
-    fn place(&self) -> Key {
-        Key::UidSpace(self.volume)
-    }
-
-    fn adopt(&mut self, key: &Key) {
-        if let Key::UidSpace(volume) = key {
-            self.volume = *volume;
-        }
-    }
-}
-
 record! {
     /// `#multiVer#<volume>`: the snapshot versions of a volume.
-    pub struct VersionList keyed(volume: VolumeId) {
+    pub struct VersionList at Key::VersionList keyed(volume: VolumeId) {
         versions: List<VolumeVersion> = "MultiVersionList";
         strategy: VersionStrategy = "Strategy";
         /// The newest version.
@@ -101,18 +77,6 @@ record! {
         enable: bool = "Enable";
         force_update: bool = "ForceUpdate";
         update_time: Time = "UTime";
-    }
-}
-
-impl JsonRecord for VersionList {
-    fn place(&self) -> Key {
-        Key::VersionList(self.volume)
-    }
-
-    fn adopt(&mut self, key: &Key) {
-        if let Key::VersionList(volume) = key {
-            self.volume = *volume;
-        }
     }
 }
 
