@@ -1,7 +1,6 @@
 //! The autopilot's record: its settings, and what must survive a change of leader.
 
-use super::key::Key;
-use super::record::{record, JsonRecord};
+use super::record::record;
 use crate::ids::PartitionId;
 use crate::limits::autopilot_wait_secs;
 use serde::{Deserialize, Serialize};
@@ -156,7 +155,7 @@ pub struct PendingMove {
 
 record! {
     /// `~autopilot`.
-    pub struct Autopilot {
+    pub struct Autopilot at Key::Autopilot {
         settings: AutopilotSettings = "settings";
         hold: Option<Hold> = "hold";
         /// Duties that run until nothing is left to do, whatever their mode.
@@ -188,11 +187,5 @@ impl Autopilot {
     /// The duty may start moves, as far as operators are concerned.
     pub fn allows(&self, duty: Duty) -> bool {
         self.mode(duty) == DutyMode::On && self.hold.is_none()
-    }
-}
-
-impl JsonRecord for Autopilot {
-    fn place(&self) -> Key {
-        Key::Autopilot
     }
 }

@@ -1,14 +1,13 @@
 //! The plan for balancing meta partitions, `#balanceTask`. v3.5.3 deletes it on the leader alone,
 //! so the imported stores of one cluster may differ in it.
 
-use super::key::Key;
-use super::record::{record, JsonRecord};
+use super::record::record;
 use crate::go::{List, Time};
 use crate::ids::{NodeId, NodeSetId, PartitionId};
 
 record! {
     /// The moves of a whole cluster. At most one at a time.
-    pub struct BalancePlan {
+    pub struct BalancePlan at Key::BalancePlan {
         plan: List<PartitionBalance> = "plan";
         done_count: i64 = "doneCount";
         total: i64 = "total";
@@ -67,11 +66,5 @@ impl BalancePlan {
     pub fn drained_node(&self) -> Option<&str> {
         let first = self.plan.first()?.over_load.first()?;
         (self.kind == "offline").then_some(&first.source)
-    }
-}
-
-impl JsonRecord for BalancePlan {
-    fn place(&self) -> Key {
-        Key::BalancePlan
     }
 }

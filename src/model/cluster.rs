@@ -1,14 +1,13 @@
 //! The cluster record `#c#<name>`: the settings of the whole cluster.
 
 use super::codes::MediaType;
-use super::key::Key;
-use super::record::{is_unset, record, JsonRecord};
+use super::record::{is_unset, record};
 use crate::go::List;
 use std::time::Duration;
 
 record! {
     /// The settings of the cluster as stored. [`ClusterValue::effective`] is what they mean.
-    pub struct ClusterValue {
+    pub struct ClusterValue at Key::Cluster(name) {
         name: String = "Name";
         /// Unix seconds.
         create_time: i64 = "CreateTime";
@@ -86,12 +85,6 @@ record! {
         rack_aware_level: u8 = "RackAwareLevel", unless is_unset;
         /// Seconds; 0 is the default.
         follower_read_lease_time: u64 = "FollowerReadLeaseTime", unless is_unset;
-    }
-}
-
-impl JsonRecord for ClusterValue {
-    fn place(&self) -> Key {
-        Key::Cluster(self.name.clone())
     }
 }
 

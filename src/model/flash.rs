@@ -1,14 +1,13 @@
 //! The flash cache: nodes, the groups they serve in, and tasks started by hand.
 
 use super::codes::{FlashGroupStatus, FlashTaskStatus, SlotStatus};
-use super::key::Key;
-use super::record::{record, JsonRecord};
+use super::record::record;
 use crate::go::{List, Time};
 use crate::ids::NodeId;
 
 record! {
     /// `#fn#<id>#<addr>`.
-    pub struct FlashNode {
+    pub struct FlashNode at Key::FlashNode(id, addr) {
         id: NodeId = "ID";
         addr: String = "Addr";
         zone_name: String = "ZoneName";
@@ -28,15 +27,9 @@ impl FlashNode {
     pub const TASK_WORKER: &'static str = "task";
 }
 
-impl JsonRecord for FlashNode {
-    fn place(&self) -> Key {
-        Key::FlashNode(self.id, self.addr.clone())
-    }
-}
-
 record! {
     /// `#fg#<id>`: flash nodes that serve the same slots.
-    pub struct FlashGroup {
+    pub struct FlashGroup at Key::FlashGroup(id) {
         id: u64 = "ID";
         /// Ascending.
         slots: List<u32> = "Slots";
@@ -53,15 +46,9 @@ record! {
     }
 }
 
-impl JsonRecord for FlashGroup {
-    fn place(&self) -> Key {
-        Key::FlashGroup(self.id)
-    }
-}
-
 record! {
     /// `#flt#<id>`: warming up or clearing the cache.
-    pub struct FlashTask {
+    pub struct FlashTask at Key::FlashTask(id) {
         id: String = "Id";
         /// `warmup`, `check` or `clear`.
         action: String = "Action";
@@ -101,11 +88,5 @@ record! {
         total_cache_size: i64 = "TotalCacheSize";
         last_cache_size: i64 = "LastCacheSize";
         flash_node: String = "FlashNode";
-    }
-}
-
-impl JsonRecord for FlashTask {
-    fn place(&self) -> Key {
-        Key::FlashTask(self.id.clone())
     }
 }

@@ -1,35 +1,22 @@
 //! Lifecycle of files: the nodes that scan, a volume's rules, tasks and results.
 
-use super::key::Key;
-use super::record::{record, JsonRecord};
+use super::record::record;
 use crate::go::{List, Time};
 use crate::ids::NodeId;
 
 record! {
     /// `#ln#<addr>`.
-    pub struct LcNode {
+    pub struct LcNode at Key::LcNode(addr) {
         id: NodeId = "ID";
         addr: String = "Addr";
     }
 }
 
-impl JsonRecord for LcNode {
-    fn place(&self) -> Key {
-        Key::LcNode(self.addr.clone())
-    }
-}
-
 record! {
     /// `#lc#<volume>`.
-    pub struct LcConfiguration {
+    pub struct LcConfiguration at Key::LcConfiguration(vol_name) {
         vol_name: String = "VolName";
         rules: List<LcRule> = "Rules";
-    }
-}
-
-impl JsonRecord for LcConfiguration {
-    fn place(&self) -> Key {
-        Key::LcConfiguration(self.vol_name.clone())
     }
 }
 
@@ -79,7 +66,7 @@ record! {
 
 record! {
     /// `#lct#<volume>:<rule>`: a scan to be done.
-    pub struct LcTask {
+    pub struct LcTask at Key::LcTask(id) {
         /// `volume:rule`.
         id: String = "Id";
         vol_name: String = "VolName";
@@ -87,15 +74,9 @@ record! {
     }
 }
 
-impl JsonRecord for LcTask {
-    fn place(&self) -> Key {
-        Key::LcTask(self.id.clone())
-    }
-}
-
 record! {
     /// `#lcr#<volume>:<rule>`: how far a scan is, or how it ended.
-    pub struct LcResult {
+    pub struct LcResult at Key::LcResult(id) {
         /// `volume:rule`.
         id: String = "ID";
         /// Address of the node that scans.
@@ -122,11 +103,5 @@ record! {
         error_m_to_hdd_num: i64 = "ErrorMToHddNum";
         error_m_to_blobstore_num: i64 = "ErrorMToBlobstoreNum";
         error_read_dir_num: i64 = "ErrorReadDirNum";
-    }
-}
-
-impl JsonRecord for LcResult {
-    fn place(&self) -> Key {
-        Key::LcResult(self.id.clone())
     }
 }

@@ -3,8 +3,7 @@
 use super::codes::{Freeze, PartitionStatus};
 use super::hosts::Joined;
 use super::interned::InternedList;
-use super::key::Key;
-use super::record::{record, JsonRecord};
+use super::record::record;
 use super::volume::Volume;
 use crate::ids::{PartitionId, VolumeId};
 use crate::limits::INODE_MAX;
@@ -12,7 +11,7 @@ use crate::wire::peer::Peer;
 
 record! {
     /// A meta partition: a range of a volume's inodes on a few meta nodes.
-    pub struct MetaPartition {
+    pub struct MetaPartition at Key::MetaPartition(vol_id, partition_id) {
         partition_id: PartitionId = "PartitionID";
         /// First inode of the range.
         start: u64 = "Start";
@@ -32,12 +31,6 @@ record! {
         freeze: Freeze = "Freeze";
         /// Unix seconds.
         last_del_replica_time: i64 = "LastDelReplicaTime";
-    }
-}
-
-impl JsonRecord for MetaPartition {
-    fn place(&self) -> Key {
-        Key::MetaPartition(self.vol_id, self.partition_id)
     }
 }
 

@@ -1,8 +1,7 @@
 //! Data nodes and meta nodes, and disks that are decommissioned.
 
 use super::codes::{DecommissionStatus, DecommissionType, MediaType};
-use super::key::Key;
-use super::record::{record, JsonRecord};
+use super::record::record;
 use super::topology::zone_or_default;
 use crate::go::List;
 use crate::ids::{NodeId, NodeSetId, PartitionId};
@@ -13,7 +12,7 @@ pub const DEFAULT_RACK: &str = "default";
 
 record! {
     /// `#dn#<id>#<addr>`.
-    pub struct DataNode {
+    pub struct DataNode at Key::DataNode(id, addr) {
         id: NodeId = "ID";
         node_set_id: NodeSetId = "NodeSetID";
         /// `ip:port`.
@@ -53,12 +52,6 @@ record! {
         max_dp_cnt_limit: u64 = "MaxDpCntLimit";
         /// Empty: [`DEFAULT_RACK`].
         rack: String = "Rack", unless String::is_empty;
-    }
-}
-
-impl JsonRecord for DataNode {
-    fn place(&self) -> Key {
-        Key::DataNode(self.id, self.addr.clone())
     }
 }
 
@@ -105,7 +98,7 @@ impl DataNode {
 
 record! {
     /// `#mn#<id>#<addr>`.
-    pub struct MetaNode {
+    pub struct MetaNode at Key::MetaNode(id, addr) {
         id: NodeId = "ID";
         node_set_id: NodeSetId = "NodeSetID";
         /// `ip:port`.
@@ -121,12 +114,6 @@ record! {
         partition_limit: u64 = "PartitionLimit", unless super::record::is_unset;
         /// Empty: [`DEFAULT_RACK`].
         rack: String = "Rack", unless String::is_empty;
-    }
-}
-
-impl JsonRecord for MetaNode {
-    fn place(&self) -> Key {
-        Key::MetaNode(self.id, self.addr.clone())
     }
 }
 
@@ -167,7 +154,7 @@ record! {
 
 record! {
     /// `#dd#<addr>#<disk>`: the decommission of a disk.
-    pub struct DecommissionDisk {
+    pub struct DecommissionDisk at Key::DecommissionDisk(src_addr, disk_path) {
         src_addr: String = "SrcAddr";
         dst_addr: String = "DstAddr";
         disk_path: String = "DiskPath";
@@ -188,12 +175,6 @@ record! {
         ignore_decommission_dps: List<IgnoredPartition> = "IgnoreDecommissionDps";
         residual_decommission_dps: List<IgnoredPartition> = "ResidualDecommissionDps";
         disk_disable: bool = "DiskDisable";
-    }
-}
-
-impl JsonRecord for DecommissionDisk {
-    fn place(&self) -> Key {
-        Key::DecommissionDisk(self.src_addr.clone(), self.disk_path.clone())
     }
 }
 

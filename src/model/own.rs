@@ -1,7 +1,7 @@
 //! Records that v3.5.3 has no form for, under keys that it does not read (prefix `~`).
 
-use super::key::{Key, PartitionKind};
-use super::record::{record, JsonRecord};
+use super::key::PartitionKind;
+use super::record::record;
 use crate::ids::{PartitionId, Term, VolumeId};
 use std::collections::BTreeSet;
 
@@ -52,7 +52,7 @@ record! {
 record! {
     /// `~restored`: the records come from a backup, and nodes have gone on since. As long as it is
     /// there, the leader moves, repairs and deletes nothing.
-    pub struct Restored {
+    pub struct Restored at Key::Restored {
         /// When the backup was made, unix seconds; 0 when that is not known.
         made: i64 = "made";
         /// The last ids that the backup knew.
@@ -61,25 +61,13 @@ record! {
     }
 }
 
-impl JsonRecord for Restored {
-    fn place(&self) -> Key {
-        Key::Restored
-    }
-}
-
 record! {
     /// `~restored#survey`: the records came from a backup once, so nodes may hold replicas that they lack.
-    pub struct Survey {
+    pub struct Survey at Key::Survey {
         /// Addresses of the nodes that are known to hold none.
         surveyed: BTreeSet<String> = "surveyed";
         /// The adoption has given up something, and not all nodes have been surveyed since.
         has_gaps: bool = "hasGaps";
-    }
-}
-
-impl JsonRecord for Survey {
-    fn place(&self) -> Key {
-        Key::Survey
     }
 }
 
@@ -93,15 +81,9 @@ record! {
 
 record! {
     /// `~imported`: the cluster was taken over from Go masters, and keeps their defaults.
-    pub struct Imported {
+    pub struct Imported at Key::Imported {
         /// Unix seconds.
         at: i64 = "at";
-    }
-}
-
-impl JsonRecord for Imported {
-    fn place(&self) -> Key {
-        Key::Imported
     }
 }
 

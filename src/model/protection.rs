@@ -1,7 +1,6 @@
 //! Who may do what, and who did it. Our own records.
 
-use super::key::Key;
-use super::record::{record, JsonRecord};
+use super::record::record;
 use std::net::IpAddr;
 
 /// Declares an enum whose values have names.
@@ -99,7 +98,7 @@ named! {
 
 record! {
     /// `~protection`: whether rights are asked for.
-    pub struct Protection {
+    pub struct Protection at Key::Protection {
         /// A [`Mode`].
         mode: String = "mode";
         /// By which masters know each other's requests.
@@ -111,12 +110,6 @@ impl Protection {
     pub fn mode(&self) -> Mode {
         // That of a newer release asks for more, not for less.
         Mode::parse(&self.mode).unwrap_or(Mode::Enforce)
-    }
-}
-
-impl JsonRecord for Protection {
-    fn place(&self) -> Key {
-        Key::Protection
     }
 }
 

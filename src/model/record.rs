@@ -164,12 +164,13 @@ pub(super) fn is_unset<T: Default + PartialEq>(field: &T) -> bool {
 /// `or number` is what a 0 stands for, `set by …` makes it an [`Attribute`](super::attribute), and
 /// fields `keyed(…)` come from the key.
 ///
-/// `at Key::Kind keyed(…)` makes it a [`JsonRecord`] whose key consists of those fields.
+/// `at Key::Kind keyed(…)` makes it a [`JsonRecord`] whose key consists of those fields. With
+/// `at Key::Kind(field, …)` the key repeats fields of the value.
 macro_rules! record {
     (
         $(#[$meta:meta])*
         pub struct $Name:ident
-            $(at Key::$Key:ident)?
+            $(at Key::$Key:ident $(( $($part:ident),* ))?)?
             $(keyed( $($kfield:ident : $KType:ty),* ))?
         {
             $(
@@ -188,7 +189,7 @@ macro_rules! record {
             pub extra: $crate::record::Extra,
         }
 
-        $crate::record::record!(@place $Name $(at $Key)? $(keyed($($kfield),*))?);
+        $crate::record::record!(@place $Name $(at $Key $(($($part),*))?)? $(keyed($($kfield),*))?);
 
         /// JSON has no NaN. With this, two states compare a record that they share by its address.
         impl Eq for $Name {}
@@ -289,6 +290,13 @@ macro_rules! record {
                 if let $crate::Key::$Key($($part),*) = key {
                     $( self.$part.clone_from($part); )*
                 }
+            }
+        }
+    };
+    (@place $Name:ident at $Key:ident $(($($part:ident),*))?) => {
+        impl $crate::record::JsonRecord for $Name {
+            fn place(&self) -> $crate::Key {
+                $crate::Key::$Key $(($(Clone::clone(&self.$part)),*))?
             }
         }
     };

@@ -1,7 +1,6 @@
 //! The scrubber's records: its settings, its runs, and what it has found.
 
-use super::key::Key;
-use super::record::{record, JsonRecord};
+use super::record::record;
 use crate::ids::{PartitionId, VolumeId};
 use serde::{Deserialize, Serialize};
 
@@ -62,7 +61,7 @@ pub struct ScrubRun {
 
 record! {
     /// `~integrity`.
-    pub struct Scrub {
+    pub struct Scrub at Key::Scrub {
         settings: ScrubSettings = "settings";
         /// Those under way and the last ones that have ended, oldest first.
         runs: Vec<ScrubRun> = "runs";
@@ -70,12 +69,6 @@ record! {
         /// Unix seconds at which the last scheduled runs started.
         scheduled: i64 = "scheduled";
         deep_scheduled: i64 = "deep-scheduled";
-    }
-}
-
-impl JsonRecord for Scrub {
-    fn place(&self) -> Key {
-        Key::Scrub
     }
 }
 

@@ -31,19 +31,13 @@ fn or<'a>(text: &'a str, default: &'a str) -> &'a str {
 
 record! {
     /// `#s#<id>`: nodes among which the replicas of a partition are placed.
-    pub struct NodeSet {
+    pub struct NodeSet at Key::NodeSet(id) {
         id: NodeSetId = "ID";
         /// Nodes of each kind.
         capacity: u64 = "Capacity";
         zone_name: String = "ZoneName";
         data_node_selector: String = "DataNodeSelector";
         meta_node_selector: String = "MetaNodeSelector";
-    }
-}
-
-impl JsonRecord for NodeSet {
-    fn place(&self) -> Key {
-        Key::NodeSet(self.id)
     }
 }
 
@@ -86,7 +80,7 @@ impl NodeSet {
 
 record! {
     /// `#g#<id>`: node sets of different zones that together hold the replicas of a partition.
-    pub struct NodeSetGroup {
+    pub struct NodeSetGroup at Key::NodeSetGroup(id) {
         domain_id: u64 = "DomainId";
         id: u64 = "ID";
         node_sets_ids: List<NodeSetId> = "NodeSetsIds";
@@ -94,27 +88,15 @@ record! {
     }
 }
 
-impl JsonRecord for NodeSetGroup {
-    fn place(&self) -> Key {
-        Key::NodeSetGroup(self.id)
-    }
-}
-
 record! {
     /// `#zoneDomain#`: which zones stay outside fault domains, and when the domains are used.
-    pub struct ZoneDomain {
+    pub struct ZoneDomain at Key::ZoneDomain {
         /// A set: the values are always 0.
         exclude_zone_map: BTreeMap<String, i64> = "ExcludeZoneMap";
         need_fault_domain: bool = "NeedFaultDomain";
         data_ratio: f64 = "DataRatio";
         domain_zone_name_2_id_map: BTreeMap<String, u64> = "DomainZoneName2IdMap";
         exclude_zone_use_ratio: f64 = "ExcludeZoneUseRatio";
-    }
-}
-
-impl JsonRecord for ZoneDomain {
-    fn place(&self) -> Key {
-        Key::ZoneDomain
     }
 }
 

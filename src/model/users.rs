@@ -1,13 +1,12 @@
 //! Users, their access keys, and which users a volume has.
 
 use super::codes::UserType;
-use super::key::Key;
-use super::record::{record, JsonRecord};
+use super::record::record;
 use std::collections::BTreeMap;
 
 record! {
     /// `#user#<id>`.
-    pub struct User {
+    pub struct User at Key::User(user_id) {
         user_id: String = "user_id";
         access_key: String = "access_key";
         secret_key: String = "secret_key";
@@ -29,15 +28,9 @@ record! {
     }
 }
 
-impl JsonRecord for User {
-    fn place(&self) -> Key {
-        Key::User(self.user_id.clone())
-    }
-}
-
 record! {
     /// `#ak#<access key>`: whose key it is.
-    pub struct AccessKey {
+    pub struct AccessKey at Key::AccessKey(access_key) {
         access_key: String = "access_key";
         user_id: String = "user_id";
         /// SHA-1 of the password, hexadecimal.
@@ -45,22 +38,10 @@ record! {
     }
 }
 
-impl JsonRecord for AccessKey {
-    fn place(&self) -> Key {
-        Key::AccessKey(self.access_key.clone())
-    }
-}
-
 record! {
     /// `#voluser#<volume>`: the users that own or may use a volume.
-    pub struct VolumeUsers {
+    pub struct VolumeUsers at Key::VolumeUsers(volume) {
         volume: String = "vol";
         user_ids: Vec<String> = "user_id";
-    }
-}
-
-impl JsonRecord for VolumeUsers {
-    fn place(&self) -> Key {
-        Key::VolumeUsers(self.volume.clone())
     }
 }

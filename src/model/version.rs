@@ -1,11 +1,10 @@
 //! The version of the group of masters: what all of them can read, and so what may be stored.
 
-use super::key::Key;
-use super::record::{record, JsonRecord};
+use super::record::record;
 
 record! {
     /// `~group#version`: rises when every master supports the new version, and never falls.
-    pub struct GroupVersion {
+    pub struct GroupVersion at Key::GroupVersion {
         version: u32 = "version";
         /// Unix seconds at which it first reached [`GroupVersion::VERIFIED_MOVES`].
         since: i64 = "since";
@@ -23,10 +22,4 @@ impl GroupVersion {
     pub const PROVEN_MASTERS: u32 = 4;
     /// Every leader keeps the autopilot's record up to date.
     pub const AUTOPILOT: u32 = 4;
-}
-
-impl JsonRecord for GroupVersion {
-    fn place(&self) -> Key {
-        Key::GroupVersion
-    }
 }
