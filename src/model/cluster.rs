@@ -1,7 +1,7 @@
 //! The cluster record `#c#<name>`: the settings of the whole cluster.
 
 use super::codes::MediaType;
-use super::record::{is_unset, record};
+use super::record::{is_unset, record, set_or};
 use crate::go::List;
 use std::time::Duration;
 
@@ -195,7 +195,7 @@ impl ClusterValue {
 
     /// How long the repair of a data partition may take; 0 means 2 hours.
     pub fn effective_dp_repair_time_out(&self) -> Duration {
-        or_default(self.dp_repair_time_out, Duration::from_secs(2 * 3600))
+        set_or(Duration::from_nanos(self.dp_repair_time_out), Duration::from_secs(2 * 3600))
     }
 
     /// Are all settings that are fractions finite numbers?
@@ -212,49 +212,33 @@ impl ClusterValue {
 
     /// How long nodes keep the backup of a deleted data partition; 0 means 168 hours.
     pub fn effective_dp_backup_time_out(&self) -> Duration {
-        or_default(self.dp_backup_time_out, Duration::from_secs(168 * 3600))
+        set_or(Duration::from_nanos(self.dp_backup_time_out), Duration::from_secs(168 * 3600))
     }
 
     /// Period of the automatic decommission of bad disks; 0 means 10 s.
     pub fn effective_auto_decommission_disk_interval(&self) -> Duration {
-        or_default(self.auto_decommission_disk_interval.max(0) as u64, AUTO_DECOMMISSION_INTERVAL)
+        let nanos = self.auto_decommission_disk_interval.max(0) as u64;
+        set_or(Duration::from_nanos(nanos), AUTO_DECOMMISSION_INTERVAL)
     }
 
     /// Data partitions whose metadata is repaired at a time; 0 means 100.
     pub fn effective_auto_dp_meta_repair_parallel_cnt(&self) -> u32 {
-        match self.auto_dp_meta_repair_parallel_cnt {
-            0 => 100,
-            count => count,
-        }
+        set_or(self.auto_dp_meta_repair_parallel_cnt, 100)
     }
 
     /// A data replica that is silent for longer is unavailable, seconds; 0 means 300.
     pub fn effective_data_partition_timeout_sec(&self) -> i64 {
-        match self.data_partition_timeout_sec {
-            0 => 300,
-            secs => secs,
-        }
+        set_or(self.data_partition_timeout_sec, 300)
     }
 
     /// A meta replica that is silent for longer is unavailable, seconds; 0 means 60.
     pub fn effective_meta_partition_timeout_sec(&self) -> i64 {
-        match self.meta_partition_timeout_sec {
-            0 => 60,
-            secs => secs,
-        }
+        set_or(self.meta_partition_timeout_sec, 60)
     }
 
     /// Share of memory that balancing aims at for a meta node: the middle of the two bounds.
     pub fn effective_meta_node_memory_mid_per(&self) -> f64 {
         let effective = self.effective();
         (effective.meta_node_memory_high_per + effective.meta_node_memory_low_per) / 2.0
-    }
-}
-
-fn or_default(nanos: u64, default: Duration) -> Duration {
-    if nanos == 0 {
-        default
-    } else {
-        Duration::from_nanos(nanos)
     }
 }

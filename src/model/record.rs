@@ -159,6 +159,15 @@ pub(super) fn is_unset<T: Default + PartialEq>(field: &T) -> bool {
     *field == T::default()
 }
 
+/// `field`, or what it stands for when it is zero or empty.
+pub fn set_or<T: Default + PartialEq>(field: T, default: T) -> T {
+    if is_unset(&field) {
+        default
+    } else {
+        field
+    }
+}
+
 /// Declares a JSON object: `field: Type = "Name";`. `as Form` stores a field in another form
 /// (`From<&Type>`, `Into<Type>`), `unless test` leaves it out when `test` holds (Go's omitempty),
 /// `or number` is what a 0 stands for, `set by …` makes it an [`Attribute`](super::attribute), and

@@ -2,7 +2,7 @@
 
 use super::codes::{GroupStatus, MediaType};
 use super::key::Key;
-use super::record::{record, JsonRecord};
+use super::record::{record, set_or, JsonRecord};
 use crate::go::List;
 use crate::ids::NodeSetId;
 use std::collections::BTreeMap;
@@ -18,15 +18,7 @@ pub const NODE_SET_CAPACITY_MIN: u64 = 3;
 
 /// `name`, or the default zone when it is empty.
 pub fn zone_or_default(name: &str) -> &str {
-    or(name, DEFAULT_ZONE)
-}
-
-fn or<'a>(text: &'a str, default: &'a str) -> &'a str {
-    if text.is_empty() {
-        default
-    } else {
-        text
-    }
+    set_or(name, DEFAULT_ZONE)
 }
 
 record! {
@@ -69,12 +61,12 @@ impl NodeSet {
 
     /// How data nodes are chosen; empty means the default.
     pub fn effective_data_node_selector(&self) -> &str {
-        or(&self.data_node_selector, DEFAULT_NODE_SELECTOR)
+        set_or(self.data_node_selector.as_str(), DEFAULT_NODE_SELECTOR)
     }
 
     /// How meta nodes are chosen; empty means the default.
     pub fn effective_meta_node_selector(&self) -> &str {
-        or(&self.meta_node_selector, DEFAULT_NODE_SELECTOR)
+        set_or(self.meta_node_selector.as_str(), DEFAULT_NODE_SELECTOR)
     }
 }
 
@@ -168,12 +160,12 @@ impl Zone {
 
     /// How node sets are chosen for data; empty means the default.
     pub fn effective_data_nodeset_selector(&self) -> &str {
-        or(&self.data_nodeset_selector, DEFAULT_NODE_SET_SELECTOR)
+        set_or(self.data_nodeset_selector.as_str(), DEFAULT_NODE_SET_SELECTOR)
     }
 
     /// How node sets are chosen for metadata; empty means the default.
     pub fn effective_meta_nodeset_selector(&self) -> &str {
-        or(&self.meta_nodeset_selector, DEFAULT_NODE_SET_SELECTOR)
+        set_or(self.meta_nodeset_selector.as_str(), DEFAULT_NODE_SET_SELECTOR)
     }
 
     /// The disks of the zone's data nodes; an invalid value means the cluster's legacy media type.

@@ -9,6 +9,7 @@ use crate::cluster::Cluster;
 use crate::ids::NodeSetId;
 
 use crate::model::nodes::DEFAULT_RACK;
+use crate::model::record::set_or;
 use crate::model::PartitionKind;
 use crate::partition::Partition;
 use crate::state::State;
@@ -60,11 +61,7 @@ impl<'a> Rack<'a> {
 }
 
 pub fn name_or_default(stored: &str) -> &str {
-    if stored.is_empty() {
-        DEFAULT_RACK
-    } else {
-        stored
-    }
+    set_or(stored, DEFAULT_RACK)
 }
 
 /// The rack of each host.

@@ -7,6 +7,7 @@ use super::reports::{DataNodeReport, MetaNodeReport};
 use super::rules::Rules;
 use crate::ids::NodeId;
 use crate::limits::DATA_NODE_RESERVED;
+use crate::model::record::set_or;
 use crate::model::{DataNode, MetaNode};
 use crate::wire::report::ReplicaReport;
 
@@ -45,7 +46,7 @@ pub fn data_node_is_full(report: &DataNodeReport) -> bool {
 
 /// Data partitions that the node may have: its own limit or the cluster's.
 pub fn data_partition_limit(node: &DataNode, rules: &Rules) -> u64 {
-    or(node.max_dp_cnt_limit, rules.data_partitions_per_node)
+    set_or(node.max_dp_cnt_limit, rules.data_partitions_per_node)
 }
 
 /// The node is not over its limit of data partitions. At the limit counts as below, as in v3.5.3.
@@ -135,7 +136,7 @@ pub(crate) fn partitions_and_limit(node: Facts<'_>, rules: &Rules) -> (u32, u64)
 
 /// Meta partitions that the node may have: its own limit or the cluster's.
 pub fn meta_partition_limit(report: Option<&MetaNodeReport>, rules: &Rules) -> u64 {
-    or(report.map_or(0, |r| r.partition_limit), rules.meta_partitions_per_node)
+    set_or(report.map_or(0, |r| r.partition_limit), rules.meta_partitions_per_node)
 }
 
 /// The node is not over its limit of meta partitions. At the limit counts as below, as in v3.5.3.
@@ -176,14 +177,6 @@ pub fn meta_node_fit(
 /// Replicas without a record know their node by another id.
 pub(crate) fn has_other_id(strays: &[impl ReplicaReport], id: NodeId, addr: &str) -> bool {
     strays.iter().flat_map(ReplicaReport::members).any(|peer| peer.addr == addr && peer.id != id)
-}
-
-fn or(own: u64, cluster: u64) -> u64 {
-    if own == 0 {
-        cluster
-    } else {
-        own
-    }
 }
 
 #[cfg(test)]
