@@ -1,10 +1,11 @@
 //! The hosts of a partition as records hold them: one text, addresses joined with `_`.
 
 use super::InternedList;
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::{Deserialize, Serialize};
 
 /// The text form of a list of addresses.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(transparent)]
 pub(super) struct Joined(String);
 
 impl From<&InternedList<String>> for Joined {
@@ -20,17 +21,5 @@ impl From<Joined> for InternedList<String> {
         } else {
             joined.0.split('_').map(str::to_owned).collect()
         }
-    }
-}
-
-impl Serialize for Joined {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        self.0.serialize(serializer)
-    }
-}
-
-impl<'de> Deserialize<'de> for Joined {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        String::deserialize(deserializer).map(Self)
     }
 }
