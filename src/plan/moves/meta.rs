@@ -85,6 +85,9 @@ impl Movable for MetaPartition {
 
     fn change(&mut self, change: &MoveChange, mv: &mut Move, stamp: &Stamp, effect: &mut Effect) {
         let mp = self;
+        if let Some(why) = change.why() {
+            mv.error = why.to_string();
+        }
         match change {
             MoveChange::Begin { to, .. } => {
                 mv.to = to.clone();
@@ -131,13 +134,12 @@ impl Movable for MetaPartition {
                     effect.ending = Some(Ending::Done);
                 }
             }
-            MoveChange::Reject { why } => {
-                (mv.error, mv.is_retried) = (why.to_string(), true);
+            MoveChange::Reject { .. } => {
+                mv.is_retried = true;
                 (mv.transfer.evidence, mp.offline_peer_id) = (None, 0);
                 advance(mv, Phase::Retracting);
             }
-            MoveChange::Retract { why, doubtful } => {
-                mv.error = why.to_string();
+            MoveChange::Retract { doubtful, .. } => {
                 mv.doubtful |= *doubtful;
                 (mv.transfer.evidence, mp.offline_peer_id) = (None, 0);
                 advance(mv, Phase::Retracting);
@@ -151,21 +153,15 @@ impl Movable for MetaPartition {
                     effect.ending =
                         Some(if mv.cancelled { Ending::Cancelled } else { Ending::Failed });
                 } else {
-                    later(mv, None);
+                    later(mv);
                 }
             }
-            MoveChange::Later { why } => later(mv, Some(why)),
-            MoveChange::Fail { why, .. } => {
-                mv.error = why.to_string();
+            MoveChange::Later { .. } => later(mv),
+            MoveChange::Fail { .. } => {
                 mp.offline_peer_id = 0;
                 effect.ending = Some(Ending::Failed);
             }
-            MoveChange::Finish { why, .. } => {
-                if let Some(why) = why {
-                    mv.error = why.to_string();
-                }
-                mp.offline_peer_id = 0;
-            }
+            MoveChange::Finish { .. } => mp.offline_peer_id = 0,
         }
     }
 }
@@ -385,9 +381,6 @@ fn failed(view: &View<'_>, why: ApiError) -> MoveChange {
 }
 
 /// Puts the move back to the start: it tries another target later.
-fn later(mv: &mut Move, why: Option<&ApiError>) {
-    if let Some(why) = why {
-        mv.error = why.to_string();
-    }
+fn later(mv: &mut Move) {
     attempts::retry(mv, mv.failures + 1 < GIVEN_TRIES);
 }

@@ -198,6 +198,20 @@ pub enum MoveChange {
     Finish { ending: Ending, why: Option<ApiError>, confirmed: bool },
 }
 
+impl MoveChange {
+    /// The error that has led to it.
+    fn why(&self) -> Option<&ApiError> {
+        match self {
+            Self::Retract { why, .. }
+            | Self::Reject { why }
+            | Self::Later { why }
+            | Self::Fail { why, .. } => Some(why),
+            Self::Finish { why, .. } => why.as_ref(),
+            _ => None,
+        }
+    }
+}
+
 /// What follows from an answer.
 #[derive(Clone, Debug, PartialEq)]
 pub enum AfterAnswer {

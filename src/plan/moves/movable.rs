@@ -326,45 +326,37 @@ pub fn apply_change<P: Movable>(
 
 /// Adds a change to the steps of its move.
 fn note(change: &MoveChange, mv: &mut Move, stamp: &Stamp) {
-    let (step, error) = match change {
-        MoveChange::Begin { to, .. } if to.addr.is_empty() => ("begun".to_owned(), String::new()),
-        MoveChange::Begin { to, .. } => (format!("{} was selected", to.addr), String::new()),
-        MoveChange::Left => (format!("{} has left", mv.from), String::new()),
-        MoveChange::Joined => (format!("{} has joined", mv.to.addr), String::new()),
-        MoveChange::Created { disk, .. } => (
-            format!("{} has created its replica {disk}", mv.to.addr).trim_end().to_owned(),
-            String::new(),
-        ),
-        MoveChange::RepairedFrom { host } => (format!("repairing from {host}"), String::new()),
-        MoveChange::Primed { .. } => (format!("{} started copying", mv.to.addr), String::new()),
-        MoveChange::Copied { bytes, .. } => {
-            (format!("{} has copied {bytes} bytes", mv.to.addr), String::new())
+    let step = match change {
+        MoveChange::Begin { to, .. } if to.addr.is_empty() => "begun".to_owned(),
+        MoveChange::Begin { to, .. } => format!("{} was selected", to.addr),
+        MoveChange::Left => format!("{} has left", mv.from),
+        MoveChange::Joined => format!("{} has joined", mv.to.addr),
+        MoveChange::Created { disk, .. } => {
+            format!("{} has created its replica {disk}", mv.to.addr).trim_end().to_owned()
         }
-        MoveChange::CaughtUp => (format!("{} has caught up", mv.to.addr), String::new()),
+        MoveChange::RepairedFrom { host } => format!("repairing from {host}"),
+        MoveChange::Primed { .. } => format!("{} started copying", mv.to.addr),
+        MoveChange::Copied { bytes, .. } => format!("{} has copied {bytes} bytes", mv.to.addr),
+        MoveChange::CaughtUp => format!("{} has caught up", mv.to.addr),
         MoveChange::Verified { evidence, .. } => {
             let by =
                 if *evidence == Evidence::Bytes { "byte comparison" } else { "applied indexes" };
-            (format!("{} was verified by {by}", mv.to.addr), String::new())
+            format!("{} was verified by {by}", mv.to.addr)
         }
-        MoveChange::Doubted => (format!("{} is not verified yet", mv.to.addr), String::new()),
-        MoveChange::Restart => (
-            "the raft log has never been truncated: restarting the move without priming".to_owned(),
-            String::new(),
-        ),
-        MoveChange::Elected => ("the raft group has a leader".to_owned(), String::new()),
-        MoveChange::Retract { why, .. } | MoveChange::Reject { why } => {
-            (format!("{} was abandoned", mv.to.addr), why.to_string())
+        MoveChange::Doubted => format!("{} is not verified yet", mv.to.addr),
+        MoveChange::Restart => {
+            "the raft log has never been truncated: restarting the move without priming".to_owned()
         }
-        MoveChange::Retracted => (format!("{} has left again", mv.to.addr), String::new()),
-        MoveChange::Later { why } => ("this attempt failed".to_owned(), why.to_string()),
-        MoveChange::Fail { condition, why } => {
-            (format!("the move cannot be completed: {condition}"), why.to_string())
+        MoveChange::Elected => "the raft group has a leader".to_owned(),
+        MoveChange::Retract { .. } | MoveChange::Reject { .. } => {
+            format!("{} was abandoned", mv.to.addr)
         }
-        MoveChange::Finish { ending, why, .. } => (
-            format!("ended: {ending:?}").to_lowercase(),
-            why.as_ref().map(ApiError::to_string).unwrap_or_default(),
-        ),
+        MoveChange::Retracted => format!("{} has left again", mv.to.addr),
+        MoveChange::Later { .. } => "this attempt failed".to_owned(),
+        MoveChange::Fail { condition, .. } => format!("the move cannot be completed: {condition}"),
+        MoveChange::Finish { ending, .. } => format!("ended: {ending:?}").to_lowercase(),
     };
+    let error = change.why().map(ApiError::to_string).unwrap_or_default();
     let has_failed = match change {
         MoveChange::Retract { .. } | MoveChange::Reject { .. } => !mv.cancelled,
         MoveChange::Finish { ending, .. } => *ending == Ending::Failed,

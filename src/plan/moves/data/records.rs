@@ -16,13 +16,10 @@ pub(super) fn change(
     stamp: &Stamp,
     effect: &mut Effect,
 ) {
-    let (condition, why) = match change {
-        MoveChange::Fail { condition, why } => (condition.as_str(), Some(why)),
-        MoveChange::Retract { why, .. }
-        | MoveChange::Reject { why }
-        | MoveChange::Later { why } => ("failed", Some(why)),
-        MoveChange::Finish { why, .. } => ("failed", why.as_ref()),
-        _ => ("failed", None),
+    let why = change.why();
+    let condition = match change {
+        MoveChange::Fail { condition, .. } => condition.as_str(),
+        _ => "failed",
     };
     mv.error = why.map_or_else(|| mv.error.clone(), ApiError::to_string);
     effect.ending = step(dp, change, mv, stamp, &mut effect.left);
