@@ -307,6 +307,27 @@ pub fn leader<P: Partition>(cluster: &Cluster<'_>, partition: &P) -> Option<Arc<
         .map(|r| r.addr.clone())
 }
 
+/// The raft members that the replica on `host` reported; `None`: none, or the record has changed.
+pub(crate) fn members<'a, P: Partition>(
+    reports: &'a Reports,
+    partition: &'a P,
+    host: &str,
+) -> Option<&'a InternedList<Peer>> {
+    partition.replica(reports, host)?.local_peers.list(partition.peers())
+}
+
+/// Does the replica on `host` count `addr` among the raft members? `None`: no such report after `since`.
+pub(crate) fn counts_since<P: Partition>(
+    reports: &Reports,
+    partition: &P,
+    host: &str,
+    addr: &str,
+    since: Duration,
+) -> Option<bool> {
+    let replica = partition.replica(reports, host).filter(|it| it.heard_at() > since)?;
+    Some(replica.local_peers.list(partition.peers())?.iter().any(|peer| peer.addr == addr))
+}
+
 /// No replica has been leader for `dpNoLeaderReportIntervalSec` or `mpNoLeaderReportIntervalSec`.
 pub fn lost_its_leader<P: Partition>(cluster: &Cluster<'_>, partition: &P) -> bool {
     let Cluster { reports, rules, now, .. } = *cluster;

@@ -5,7 +5,7 @@
 //! moved away. Where records were never lost, their absence says so.
 
 use super::cluster::Cluster;
-use super::partition::{leader, Partition};
+use super::partition::{leader, members, Partition};
 use super::strays::{live_strays, strays, strays_on, Stray};
 use crate::ids::{NodeId, PartitionId};
 use crate::limits::{ids_since_backup_max, IDS_LEFT_OUT, NODE_LOADS_WITHIN};
@@ -64,9 +64,8 @@ fn is_accounted_for(state: &State, of: PartitionKey, addr: &str) -> bool {
 pub fn has_moved_away(cluster: &Cluster<'_>, (kind, id): PartitionKey, addr: &str) -> bool {
     fn has<P: Partition>(cluster: &Cluster<'_>, partition: &P, addr: &str) -> bool {
         let told =
-            leader(cluster, partition).and_then(|on| partition.replica(cluster.reports, &on));
-        let members = told.and_then(|replica| replica.local_peers.list(partition.peers()));
-        !partition.has_host(addr) && members.is_some_and(|all| all.iter().all(|it| it.addr != addr))
+            leader(cluster, partition).and_then(|on| members(cluster.reports, partition, &on));
+        !partition.has_host(addr) && told.is_some_and(|all| all.iter().all(|it| it.addr != addr))
     }
     let state = cluster.state;
     match kind {
@@ -135,9 +134,7 @@ fn id_in<'a>(members: impl Iterator<Item = &'a Peer>, addr: &str) -> Option<Node
 /// The id by which a node's own replicas know it.
 pub fn own_id(cluster: &Cluster<'_>, kind: PartitionKind, addr: &str) -> Option<NodeId> {
     fn told<P: Partition>(cluster: &Cluster<'_>, partition: &P, addr: &str) -> Option<NodeId> {
-        let members =
-            partition.replica(cluster.reports, addr)?.local_peers.list(partition.peers())?;
-        id_in(members.iter(), addr)
+        id_in(members(cluster.reports, partition, addr)?.iter(), addr)
     }
     let state = cluster.state;
     let recorded = match kind {

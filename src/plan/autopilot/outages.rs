@@ -9,9 +9,8 @@ use crate::liveness::Liveness;
 use crate::maintenance::is_in_maintenance;
 use crate::model::nodes::DEFAULT_RACK;
 use crate::model::{Autopilot, Brake, Outage, PartitionKind};
-use crate::moves::allowed::members;
 use crate::mutants::mutant;
-use crate::partition::{leader, live_hosts, Partition};
+use crate::partition::{leader, live_hosts, members, Partition};
 use crate::placement::machine;
 use crate::quorum::Quorum;
 use crate::racks::name_or_default;
@@ -194,7 +193,7 @@ fn still_votes(cluster: &Cluster<'_>, addr: &str) -> bool {
     let pairs = cluster.state.data_partitions_on(addr).filter(|it| it.hosts.len() == 2);
     pairs.take(WITNESSES_MAX).any(|dp| {
         leader(cluster, &**dp).is_some_and(|it| {
-            members(cluster.reports, dp, &it)
+            members(cluster.reports, &**dp, &it)
                 .is_some_and(|all| all.len() == 2 && all.iter().any(|peer| peer.addr == addr))
         })
     })

@@ -10,9 +10,8 @@ use crate::liveness::Liveness;
 use crate::model::{DataPartition, InternedList, Move, PartitionKind, PartitionStatus};
 use crate::mutants::mutant;
 pub use crate::partition::has_unheard_hosts;
-use crate::partition::{count_hosts, spread, Partition};
+use crate::partition::{count_hosts, counts_since, members, spread, Partition};
 use crate::quorum::Quorum;
-use crate::reports::Reports;
 use crate::wire::peer::Peer;
 use crate::wire::reply::{errors, ApiError};
 use std::time::Duration;
@@ -54,15 +53,6 @@ pub(crate) fn leaves_first(cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move)
         || mutant!("the old replica leaves first")
 }
 
-/// The raft members that the replica on `host` reported; `None`: none, or the record has changed.
-pub(crate) fn members<'a>(
-    reports: &'a Reports,
-    dp: &'a DataPartition,
-    host: &str,
-) -> Option<&'a InternedList<Peer>> {
-    dp.replica(reports, host)?.local_peers.list(&dp.peers)
-}
-
 /// Does the replica on `host` count `addr` among the raft members?
 fn counts(cluster: &Cluster<'_>, dp: &DataPartition, host: &str, addr: &str) -> Option<bool> {
     Some(members(cluster.reports, dp, host)?.iter().any(|peer| peer.addr == addr))
@@ -82,10 +72,7 @@ pub fn is_member(
     addr: &str,
     since: Duration,
 ) -> Option<bool> {
-    let counts = |host: &str| {
-        dp.replica(cluster.reports, host).filter(|replica| replica.heard_at() > since)?;
-        counts(cluster, dp, host, addr)
-    };
+    let counts = |host: &str| counts_since(cluster.reports, dp, host, addr, since);
     let any =
         live_hosts(cluster, dp).into_iter().filter_map(counts).reduce(|one, other| one || other);
     match leader(cluster, dp) {

@@ -6,7 +6,7 @@ use crate::meta_partition::{leader, live_hosts};
 use crate::model::{MetaPartition, PartitionKind};
 use crate::moves::{BACK_WITHIN, LATE_MAX};
 pub use crate::partition::has_unheard_hosts;
-use crate::partition::{spread, Partition};
+use crate::partition::{counts_since, members, spread, Partition};
 use crate::quorum::Quorum;
 use crate::wire::reply::{errors, ApiError};
 use std::collections::BTreeSet;
@@ -25,11 +25,7 @@ pub fn is_member(
     addr: &str,
     since: Duration,
 ) -> Option<bool> {
-    let leader = leader(cluster, mp)?;
-    let replica =
-        mp.replica(cluster.reports, &leader).filter(|replica| replica.heard_at() > since)?;
-    let members = replica.local_peers.list(&mp.peers)?;
-    Some(members.iter().any(|peer| peer.addr == addr))
+    counts_since(cluster.reports, mp, &leader(cluster, mp)?, addr, since)
 }
 
 /// The hosts to ask to remove the raft member `addr`, which is no host: the leader. If no host leads, that
@@ -40,17 +36,11 @@ pub fn expelled_by(
     addr: &str,
     since: Duration,
 ) -> Vec<String> {
-    let counts = |host: &&str| {
-        let replica = mp.replica(cluster.reports, host).filter(|it| it.heard_at() > since);
-        let members = replica.and_then(|it| it.local_peers.list(&mp.peers));
-        members.is_some_and(|all| all.iter().any(|peer| peer.addr == addr))
-    };
+    let counts = |host: &&str| counts_since(cluster.reports, mp, host, addr, since) == Some(true);
     let (leader, live) = (leader(cluster, mp), live_hosts(cluster, mp));
     // Beside a dead host its vote may be needed.
-    let members =
-        |host: &&str| Some(mp.replica(cluster.reports, host)?.local_peers.list(&mp.peers)?.len());
-    let has_quorum =
-        live.iter().filter_map(members).all(|all| Quorum::new(live.len(), all).holds());
+    let mut lists = live.iter().filter_map(|host| members(cluster.reports, mp, host));
+    let has_quorum = lists.all(|all| Quorum::new(live.len(), all.len()).holds());
     let all_live = live.len() == mp.hosts.len() && has_quorum;
     let is_asked = |host: &&str| leader.as_deref().map_or(all_live, |it| it == *host);
     live.into_iter().filter(is_asked).filter(counts).map(str::to_owned).collect()
@@ -87,8 +77,7 @@ pub fn may_join(
     from: &str,
     to: &str,
 ) -> Result<(), ApiError> {
-    let leader = leader(cluster, mp).and_then(|leader| mp.replica(cluster.reports, &leader));
-    let reported = leader.and_then(|replica| replica.local_peers.list(&mp.peers));
+    let reported = leader(cluster, mp).and_then(|leader| members(cluster.reports, mp, &leader));
     let mut members: BTreeSet<&str> =
         reported.into_iter().flatten().chain(&mp.peers).map(|peer| peer.addr.as_str()).collect();
     if !mp.has_host(from) {
