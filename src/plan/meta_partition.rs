@@ -13,6 +13,7 @@ use crate::ids::{PartitionId, VolumeId};
 use crate::limits::INODE_MAX;
 use crate::model::{Freeze, MetaPartition, PartitionStatus, Volume};
 use crate::mutants::mutant;
+use crate::quorum::Quorum;
 use crate::state::State;
 use crate::wire::reply::{errors, ApiError};
 use std::sync::Arc;
@@ -51,7 +52,7 @@ pub fn assess(
     let mut wants_split = false;
     let status = if partition.freeze != Freeze::NONE {
         partition.status
-    } else if live + unknown <= usize::from(partition.replica_num / 2) {
+    } else if !Quorum::new(live + unknown, partition.replica_num.into()).holds() {
         PartitionStatus::UNAVAILABLE
     } else {
         // The leader's status, else the stored one under a new master, else the last replica's.
