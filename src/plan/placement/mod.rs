@@ -152,12 +152,7 @@ fn search(
     }
     let wanted = Wanted {
         replicas: demand.replicas,
-        zones: zones::zone_number(
-            census.cluster,
-            demand.cross_zone,
-            &demand.zone_name,
-            demand.media,
-        ),
+        zones: zones::zone_number(census, demand),
         zone_name: &demand.zone_name,
         media: demand.media,
         avoid: Avoid::default(),

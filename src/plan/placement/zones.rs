@@ -4,6 +4,7 @@ use super::census::Census;
 use super::node_selector::{self, NodeSelector, Random};
 use super::node_set_selector::{self, NodeSetSelector};
 use super::selectors::Selectors;
+use super::Demand;
 use crate::cluster::Cluster;
 use crate::eligibility::{Force, RACK};
 use crate::ids::NodeSetId;
@@ -38,24 +39,16 @@ pub(super) struct Wanted<'a> {
 
 /// The number of zones for the replicas of a volume. Three zones give 0, as in v3.5.3; that has the
 /// same effect as 2.
-pub(super) fn zone_number(
-    cluster: &Cluster<'_>,
-    cross_zone: bool,
-    zone_name: &str,
-    media: MediaType,
-) -> usize {
-    if !cross_zone {
+pub(super) fn zone_number(census: &Census<'_>, demand: &Demand) -> usize {
+    if !demand.cross_zone {
         return 1;
     }
+    let cluster = census.cluster;
     let zones = if cluster.rules.fault_domain {
         excluded_zones(cluster).len()
     } else {
-        let named = names(zone_name).filter(|zone| zone_exists(cluster, zone));
-        let fitting = named
-            .filter(|zone| {
-                media == MediaType::UNSPECIFIED || super::zone_media(cluster, zone) == media
-            })
-            .count();
+        let named = names(&demand.zone_name).filter(|zone| zone_exists(cluster, zone));
+        let fitting = named.filter(|zone| census.zone_has_media(zone, demand.media)).count();
         if fitting == 0 {
             2
         } else {
