@@ -14,7 +14,7 @@ pub type Random<'a> = dyn FnMut() -> u64 + 'a;
 
 const GIB: f64 = (1u64 << 30) as f64;
 /// Most weight that a node can save up.
-const CARRY_MAX: f64 = 10.0;
+pub(super) const CARRY_MAX: f64 = 10.0;
 
 /// How nodes of a set are chosen.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -156,7 +156,7 @@ fn pick(
 }
 
 /// `part / whole`; 1 if no sizes are known.
-fn share(part: u64, whole: u64) -> f64 {
+pub(super) fn share(part: u64, whole: u64) -> f64 {
     if whole == 0 {
         1.0
     } else {
@@ -259,22 +259,20 @@ pub(super) fn straw(available_gib: f64, random: &mut Random<'_>) -> f64 {
     }
 }
 
+/// The holder of the longest straw; among equals the first.
+pub(super) fn longest<T>(straws: impl Iterator<Item = (f64, T)>) -> Option<T> {
+    straws.reduce(|best, next| if next.0 > best.0 { next } else { best }).map(|it| it.1)
+}
+
 fn by_straw(candidates: &[Node<'_>], n: usize, random: &mut Random<'_>) -> Vec<NodeId> {
     let mut left: Vec<Node<'_>> = candidates.to_vec();
-    let mut machines = BTreeSet::new();
+    let mut machines: BTreeSet<&str> = BTreeSet::new();
     let mut chosen = Vec::new();
     while chosen.len() < n {
-        let mut best: Option<(f64, usize)> = None;
-        for (at, node) in
-            left.iter().enumerate().filter(|(_, node)| !machines.contains(machine(node.addr)))
-        {
-            let length = straw(node.available as f64 / GIB, random);
-            if best.is_none_or(|(longest, _)| length > longest) {
-                best = Some((length, at));
-            }
-        }
+        let open = left.iter().enumerate().filter(|(_, it)| !machines.contains(machine(it.addr)));
+        let best = longest(open.map(|(at, it)| (straw(it.available as f64 / GIB, random), at)));
         match best {
-            Some((_, at)) => {
+            Some(at) => {
                 let node = left.remove(at);
                 machines.insert(machine(node.addr));
                 chosen.push(node.id);

@@ -1,11 +1,9 @@
 //! Choosing one node set of a zone.
 
-use super::node_selector::{nth_least, straw, Random};
+use super::node_selector::{longest, nth_least, share, straw, Random, CARRY_MAX};
 use crate::ids::NodeSetId;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-
-const CARRY_MAX: f64 = 10.0;
 
 /// How the node sets of a zone are chosen.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -105,7 +103,7 @@ fn in_turn(
 
 fn by_carry(sets: &[Set], carry: &mut BTreeMap<NodeSetId, f64>) -> Option<NodeSetId> {
     let largest = sets.iter().map(|set| set.total).max().unwrap_or(0);
-    let weight = |set: &Set| if largest == 0 { 1.0 } else { set.available as f64 / largest as f64 };
+    let weight = |set: &Set| share(set.available, largest);
     carry.retain(|id, _| sets.iter().any(|set| set.id == *id));
     for set in sets {
         carry.entry(set.id).or_insert_with(|| weight(set));
@@ -128,12 +126,6 @@ fn by_carry(sets: &[Set], carry: &mut BTreeMap<NodeSetId, f64>) -> Option<NodeSe
 }
 
 fn by_straw(sets: &[Set], random: &mut Random<'_>) -> Option<NodeSetId> {
-    let mut best: Option<(f64, NodeSetId)> = None;
-    for set in sets.iter().filter(|set| set.usable) {
-        let length = straw((set.available >> 30) as f64, random);
-        if best.is_none_or(|(longest, _)| length > longest) {
-            best = Some((length, set.id));
-        }
-    }
-    best.map(|(_, id)| id)
+    let usable = sets.iter().filter(|set| set.usable);
+    longest(usable.map(|set| (straw((set.available >> 30) as f64, random), set.id)))
 }
