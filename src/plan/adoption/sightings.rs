@@ -1,7 +1,7 @@
 //! Partitions as the nodes report them, whatever the records say.
 
 use crate::cluster::Cluster;
-use crate::model::{DataPartition, MetaPartition, PartitionKey, PartitionKind};
+use crate::model::{PartitionKey, PartitionKind};
 use crate::partition::{is_reported, Partition};
 use crate::reports::Replica;
 use crate::strays::live_strays;
@@ -76,28 +76,15 @@ impl Sightings {
     pub fn of(cluster: &Cluster<'_>) -> Self {
         let (state, mut seen) = (cluster.state, Self::default());
         for dp in state.data_partitions.values() {
-            seen.add_recorded(
-                cluster,
-                &**dp,
-                &dp.vol_name,
-                |it: &Replica<<DataPartition as Partition>::Contents>| {
-                    ((0, 0), (it.contents.used, it.contents.total), !it.is_repaired())
-                },
-            );
+            seen.add_recorded(cluster, &**dp, &dp.vol_name, |it| {
+                ((0, 0), (it.contents.used, it.contents.total), !it.is_repaired())
+            });
         }
         for mp in state.meta_partitions.values() {
-            seen.add_recorded(
-                cluster,
-                &**mp,
-                &mp.vol_name,
-                |it: &Replica<<MetaPartition as Partition>::Contents>| {
-                    (
-                        (it.contents.start, it.contents.end),
-                        (it.contents.max_inode_id, it.contents.end),
-                        false,
-                    )
-                },
-            );
+            seen.add_recorded(cluster, &**mp, &mp.vol_name, |it| {
+                let held = &it.contents;
+                ((held.start, held.end), (held.max_inode_id, held.end), false)
+            });
         }
         // A replica that has just got its record is among the strays until its node reports again.
         let is_new = |it: &Stray<'_>| record_of(state, it.of, it.on) == Some((it.vol_name, true));
