@@ -257,41 +257,13 @@ mod tests {
     #[test]
     fn an_unheard_node_is_presumed_fit_unless_its_record_forbids_it() {
         let rules = Rules::default();
-        assert_eq!(
-            data_node_fit(&DataNode::default(), None, Liveness::Unknown, &rules),
-            Fit::Presumed
-        );
-        assert_eq!(
-            data_node_fit(
-                &DataNode { rd_only: true, ..Default::default() },
-                None,
-                Liveness::Unknown,
-                &rules
-            ),
-            Fit::No
-        );
-        assert_eq!(
-            data_node_fit(
-                &DataNode { to_be_offline: true, ..Default::default() },
-                None,
-                Liveness::Unknown,
-                &rules
-            ),
-            Fit::No
-        );
+        let data_fit = |node: DataNode| data_node_fit(&node, None, Liveness::Unknown, &rules);
+        assert_eq!(data_fit(DataNode::default()), Fit::Presumed);
+        assert_eq!(data_fit(DataNode { rd_only: true, ..Default::default() }), Fit::No);
+        assert_eq!(data_fit(DataNode { to_be_offline: true, ..Default::default() }), Fit::No);
         assert_eq!(data_node_fit(&DataNode::default(), None, Liveness::Inactive, &rules), Fit::No);
-        assert_eq!(
-            meta_node_fit(&MetaNode::default(), None, Liveness::Unknown, &rules),
-            Fit::Presumed
-        );
-        assert_eq!(
-            meta_node_fit(
-                &MetaNode { rd_only: true, ..Default::default() },
-                None,
-                Liveness::Unknown,
-                &rules
-            ),
-            Fit::No
-        );
+        let meta_fit = |node: MetaNode| meta_node_fit(&node, None, Liveness::Unknown, &rules);
+        assert_eq!(meta_fit(MetaNode::default()), Fit::Presumed);
+        assert_eq!(meta_fit(MetaNode { rd_only: true, ..Default::default() }), Fit::No);
     }
 }

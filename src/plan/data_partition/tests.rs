@@ -254,12 +254,7 @@ fn in_a_volume_of_a_few_seconds_every_heard_partition_is_read_write() {
 #[test]
 fn the_check_reports_a_change_once_and_missing_replicas_as_long_as_they_are() {
     let (mut world, volume, partition) = one_partition();
-    let check = |world: &mut World| {
-        let state = world.state.clone();
-        let rules = world.rules.clone();
-        let moment = Moment { state: state.into(), rules, now: world.now, wall_secs: world.wall() };
-        check_volume(&moment, &mut world.reports, &volume)
-    };
+    let check = |world: &mut World| check_volume(&world.moment(), &mut world.reports, &volume);
     assert_eq!(check(&mut world).changed, [partition.partition_id]);
     let same = check(&mut world);
     let (margins, writable) = (same.margins, same.writable.clone());

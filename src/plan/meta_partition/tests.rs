@@ -288,11 +288,7 @@ fn a_new_leader_takes_the_record_at_its_word_for_what_it_has_not_heard() {
 #[test]
 fn the_check_names_a_change_once() {
     let (mut world, volume, partitions) = volume_of_three();
-    let check = |world: &mut World| {
-        let (state, rules) = (world.state.clone(), world.rules.clone());
-        let moment = Moment { state: state.into(), rules, now: world.now, wall_secs: world.wall() };
-        check_volume(&moment, &mut world.reports, &volume)
-    };
+    let check = |world: &mut World| check_volume(&world.moment(), &mut world.reports, &volume);
     assert_eq!(check(&mut world).changed.len(), 3);
     let same = check(&mut world);
     assert_eq!(

@@ -305,6 +305,18 @@ impl<P: Staged> Stage<P> {
         self.step(done(), true)
     }
 
+    pub fn phase(&self) -> Option<Phase> {
+        self.mv.as_ref().map(|mv| mv.phase)
+    }
+
+    /// Lets everything go well until the move is in this phase. No time passes.
+    pub fn go_well_until(&mut self, phase: Phase) {
+        while self.phase() != Some(phase) {
+            self.hear();
+            self.well();
+        }
+    }
+
     /// Lets everything go well until the move ends.
     pub fn finish(&mut self) {
         for _ in 0..400 {

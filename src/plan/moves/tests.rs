@@ -98,16 +98,9 @@ impl Stage<DataPartition> {
     fn moved_up_to(phase: Phase) -> Self {
         let mut stage = Self::new(3).ask_for(Task::Replace, Phase::Waiting, &node(2), "");
         stage.pass(6);
-        while stage.phase() != Some(phase) {
-            stage.hear();
-            stage.well();
-        }
+        stage.go_well_until(phase);
         stage.memory.since = Some(stage.world.now);
         stage
-    }
-
-    fn phase(&self) -> Option<Phase> {
-        self.mv.as_ref().map(|mv| mv.phase)
     }
 
     /// These nodes have been down for so many seconds.
@@ -455,10 +448,7 @@ fn a_member_without_a_replica_is_expelled_before_the_only_replica_gives_way() {
     stage.pass(131);
     stage.hear();
     stage.well();
-    assert_eq!(
-        (stage.mv.as_ref().map(|mv| mv.phase), stage.members.len()),
-        (Some(Phase::Leaving), 3)
-    );
+    assert_eq!((stage.phase(), stage.members.len()), (Some(Phase::Leaving), 3));
     assert!(matches!(stage.next(), Next::Wait(_)));
     stage.rest(1);
 }

@@ -319,6 +319,11 @@ fn chosen(world: &World, selectors: &mut Selectors, demand: &Demand) -> Result<C
     choose(&world.view(), selectors, demand, &mut random(5))
 }
 
+/// The choice of selectors that remember nothing.
+fn first_choice(world: &World, demand: &Demand) -> Result<Chosen, ApiError> {
+    chosen(world, &mut Selectors::default(), demand)
+}
+
 fn zones_of(chosen: &Chosen) -> Vec<String> {
     let mut zones: Vec<String> =
         chosen.hosts.iter().map(|h| h.split('.').nth(1).unwrap().to_owned()).collect();
@@ -391,7 +396,7 @@ fn a_refusal_counts_the_nodes_that_could_take_a_replica() {
     let node = world.state.data_node_by_addr(&data_addr(1, 2)).expect("it is there").clone();
     world.put(DataNode { to_be_offline: true, ..(*node).clone() });
     let more = |demand: &Demand| {
-        let refused = chosen(&world, &mut Selectors::default(), demand).unwrap_err();
+        let refused = first_choice(&world, demand).unwrap_err();
         refused.text().split_once("; ").map(|(_, more)| more.to_owned())
     };
     let ssd = Demand { media: MediaType::SSD, ..demand(false, "default", 3) };
@@ -470,7 +475,7 @@ fn the_emptier_of_two_zones_gets_two() {
         world.hear_data(&data_addr(1, i), data_heartbeat(1000, 900, &[]));
     }
     assert_eq!(
-        zones_of(&chosen(&world, &mut Selectors::default(), &demand(true, "z1,z2", 3)).unwrap()),
+        zones_of(&first_choice(&world, &demand(true, "z1,z2", 3)).unwrap()),
         ["1", "2", "2"]
     );
 }
@@ -479,18 +484,12 @@ fn the_emptier_of_two_zones_gets_two() {
 fn an_unavailable_zone_is_left_out_unless_it_is_the_only_one() {
     let mut world = three_zones();
     world.reports.set_zone_unavailable("z1", true);
-    assert_eq!(
-        zones_of(&chosen(&world, &mut Selectors::default(), &demand(true, "z1,z2,z3", 2)).unwrap()),
-        ["2", "3"]
-    );
-    assert_eq!(
-        zones_of(&chosen(&world, &mut Selectors::default(), &demand(false, "z1", 2)).unwrap()),
-        ["1", "1"]
-    );
+    assert_eq!(zones_of(&first_choice(&world, &demand(true, "z1,z2,z3", 2)).unwrap()), ["2", "3"]);
+    assert_eq!(zones_of(&first_choice(&world, &demand(false, "z1", 2)).unwrap()), ["1", "1"]);
     for zone in ["z2", "z3"] {
         world.reports.set_zone_unavailable(zone, true);
     }
-    let refused = chosen(&world, &mut Selectors::default(), &demand(true, "z1,z2,z3", 3));
+    let refused = first_choice(&world, &demand(true, "z1,z2,z3", 3));
     assert_eq!(refused, Err(errors::NO_ZONE_TO_CREATE_DATA_PARTITION));
 }
 
@@ -503,7 +502,7 @@ fn a_dead_zone_is_replaced_without_taking_a_host_twice() {
             world.hear_data(&data_addr(zone, i), data_heartbeat(1000, 0, &[]));
         }
     }
-    let found = chosen(&world, &mut Selectors::default(), &demand(true, "", 3)).unwrap();
+    let found = first_choice(&world, &demand(true, "", 3)).unwrap();
     assert_eq!(found.hosts.iter().collect::<BTreeSet<_>>().len(), 3);
     assert!(!zones_of(&found).contains(&"1".to_owned()));
 }
@@ -515,7 +514,7 @@ fn more_replicas_than_zones_lie_on_different_hosts() {
         let set = NodeSet::new(NodeSetId(id), 18, format!("z{id}"));
         world.put(NodeSet { data_node_selector: "AvailableSpaceFirst".into(), ..set });
     }
-    let found = chosen(&world, &mut Selectors::default(), &demand(true, "", 5)).unwrap();
+    let found = first_choice(&world, &demand(true, "", 5)).unwrap();
     assert_eq!(found.hosts.iter().collect::<BTreeSet<_>>().len(), 5);
 }
 
@@ -573,9 +572,9 @@ fn a_node_that_registers_under_a_new_leader_waits_for_its_heartbeat() {
     for i in 1..=3 {
         world.reports.data_node_registered(&data_addr(1, i), WALL);
     }
-    assert!(chosen(&world, &mut Selectors::default(), &demand(false, "default", 3)).is_err());
+    assert!(first_choice(&world, &demand(false, "default", 3)).is_err());
     world.hear_all();
-    assert!(chosen(&world, &mut Selectors::default(), &demand(false, "default", 3)).is_ok());
+    assert!(first_choice(&world, &demand(false, "default", 3)).is_ok());
 }
 
 // ---- moves
@@ -727,20 +726,14 @@ fn excluded_zones_build_no_groups_and_hold_normal_volumes() {
     volume.zone_name = "old".into();
     let wanted = Demand::data(&world.view(), &volume, MediaType::SSD);
     assert_eq!(wanted.domain, None);
-    assert_eq!(
-        zones_of(&chosen(&world, &mut Selectors::default(), &wanted).unwrap()),
-        ["4", "4", "4"]
-    );
+    assert_eq!(zones_of(&first_choice(&world, &wanted).unwrap()), ["4", "4", "4"]);
 }
 
 #[test]
 fn hosts_of_a_domain_come_from_the_three_sets_of_a_group() {
     let mut world = domains(3);
     let wanted = Demand { domain: Some(0), ..demand(false, "default", 3) };
-    assert_eq!(
-        &*chosen(&world, &mut Selectors::default(), &wanted).unwrap_err().msg,
-        "no usable group"
-    );
+    assert_eq!(&*first_choice(&world, &wanted).unwrap_err().msg, "no usable group");
     group(&mut world, 11, &[1, 2, 3]);
     let mut selectors = Selectors::default();
     for _ in 0..4 {
@@ -768,12 +761,8 @@ fn a_domain_that_lacks_a_set_still_gives_what_it_can() {
         }
     }
     assert_eq!(domain::domain_status(&world.view(), 0), GroupStatus::UNAVAILABLE);
-    let found = chosen(
-        &world,
-        &mut Selectors::default(),
-        &Demand { domain: Some(0), ..demand(false, "default", 3) },
-    )
-    .unwrap();
+    let found =
+        first_choice(&world, &Demand { domain: Some(0), ..demand(false, "default", 3) }).unwrap();
     assert_eq!(found.hosts.iter().collect::<BTreeSet<_>>().len(), 3);
 }
 

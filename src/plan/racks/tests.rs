@@ -19,6 +19,13 @@ fn racked(racks: &str, level: u8) -> World {
     world
 }
 
+/// The node that a drain of `from` chooses.
+fn drained_to(world: &World, dp: &DataPartition, from: &str) -> Result<String, ApiError> {
+    let volume = &*world.state.volumes[&dp.vol_id];
+    let step = Move { from, to_set: None, avoid: &[] };
+    data_target(&world.view(), &mut Selectors::default(), dp, Some(volume), step, &mut random(1))
+}
+
 fn check_target(
     cluster: &Cluster<'_>,
     dp: &DataPartition,
@@ -73,18 +80,10 @@ fn at_the_strong_level_only_a_repair_joins_the_rack_of_another_replica() {
             world.pass(600);
             world.hear_all_but(&from);
         }
-        let (view, step) = (world.view(), Move { from: &from, to_set: None, avoid: &[] });
-        let found = data_target(
-            &view,
-            &mut Selectors::default(),
-            &partition,
-            Some(&volume),
-            step,
-            &mut random(1),
-        );
+        let found = drained_to(&world, &partition, &from);
         assert_eq!(found.ok(), target.map(|n| data_addr(1, n)), "{racks} at level {level}");
         assert_eq!(
-            check_target(&view, &partition, &from, &data_addr(1, 4)).is_ok(),
+            check_target(&world.view(), &partition, &from, &data_addr(1, 4)).is_ok(),
             target.is_some()
         );
     }
@@ -102,16 +101,7 @@ fn a_drain_that_leaves_its_node_set_keeps_its_racks() {
     let (mut world, from) = (racked("abc bcbca", 1), data_addr(1, 1));
     let volume = world.volume(1);
     let partition = world.data_partition(&volume, 1);
-    let step = Move { from: &from, to_set: None, avoid: &[] };
-    let found = data_target(
-        &world.view(),
-        &mut Selectors::default(),
-        &partition,
-        Some(&volume),
-        step,
-        &mut random(1),
-    );
-    assert_eq!(found, Ok(data_addr(2, 5)));
+    assert_eq!(drained_to(&world, &partition, &from), Ok(data_addr(2, 5)));
 }
 
 #[test]

@@ -32,6 +32,13 @@ fn settled(world: &mut World) -> crate::model::DataPartition {
     partition
 }
 
+/// So many nodes, with such a partition.
+fn with_settled(nodes: u64) -> (World, DataPartition) {
+    let mut world = World::one_zone(nodes);
+    let partition = settled(&mut world);
+    (world, partition)
+}
+
 #[test]
 fn a_failed_heartbeat_and_an_unknown_node_change_nothing() {
     let mut world = World::new();
@@ -95,8 +102,7 @@ fn a_reservation_outlives_heartbeats_for_eighteen_seconds() {
 
 #[test]
 fn an_equal_report_causes_nothing() {
-    let mut world = World::one_zone(3);
-    let partition = settled(&mut world);
+    let (mut world, partition) = with_settled(3);
     let addr = partition.hosts[0].clone();
     let first = world.hear_data(&addr, data_heartbeat(1000, 0, &[data_report(&partition, true)]));
     assert_eq!(first, [Change::DataPartition(PartitionId(7))]);
@@ -112,8 +118,7 @@ fn an_equal_report_causes_nothing() {
 
 #[test]
 fn a_replica_on_another_disk_is_to_be_committed_until_the_record_says_so() {
-    let mut world = World::one_zone(3);
-    let partition = settled(&mut world);
+    let (mut world, partition) = with_settled(3);
     let addr = partition.hosts[0].clone();
     let mut report = data_report(&partition, false);
     report.disk_path = "/disk2".into();
@@ -137,8 +142,7 @@ fn a_replica_on_another_disk_is_to_be_committed_until_the_record_says_so() {
 
 #[test]
 fn a_report_of_a_node_that_is_no_host_is_kept_for_display_only() {
-    let mut world = World::one_zone(4);
-    let partition = settled(&mut world);
+    let (mut world, partition) = with_settled(4);
     let stranger = data_addr(1, 4);
     let mut foreign = data_report(&partition, true);
     foreign.vol_name = "other".into();
@@ -151,8 +155,7 @@ fn a_report_of_a_node_that_is_no_host_is_kept_for_display_only() {
 
 #[test]
 fn numbers_of_files_change_when_all_replicas_are_loaded() {
-    let mut world = World::one_zone(3);
-    let partition = settled(&mut world);
+    let (mut world, partition) = with_settled(3);
     world.hear_data_partitions(&[&partition]);
     let reported = world.reports.data_partition_mut(partition.partition_id);
     let before: Vec<u32> = reported.replicas.iter().map(|r| r.contents.file_count).collect();
@@ -378,8 +381,7 @@ fn a_node_that_is_taken_off_is_not_heard() {
 
 #[test]
 fn growing_repair_progress_is_remembered() {
-    let mut world = World::one_zone(3);
-    let partition = settled(&mut world);
+    let (mut world, partition) = with_settled(3);
     let mut report = data_report(&partition, false);
     report.decommission_repair_progress = 0.5;
     world.hear_data(&partition.hosts[0], data_heartbeat(1000, 0, &[report.clone()]));
@@ -395,8 +397,7 @@ fn growing_repair_progress_is_remembered() {
 
 #[test]
 fn a_created_replica_is_assumed_read_write_until_it_is_reported() {
-    let mut world = World::one_zone(3);
-    let partition = settled(&mut world);
+    let (mut world, partition) = with_settled(3);
     let id = partition.partition_id;
     let replicas: Vec<(&str, &str)> =
         partition.hosts.iter().map(|h| (h.as_str(), "/disk1")).collect();
@@ -447,8 +448,7 @@ fn hear_posted(world: &mut World, addr: &str, heartbeat: DataNodeHeartbeatRespon
 
 #[test]
 fn a_report_is_read_again_only_after_a_change() {
-    let mut world = World::one_zone(3);
-    let partition = settled(&mut world);
+    let (mut world, partition) = with_settled(3);
     let (id, addr) = (partition.partition_id, partition.hosts[0].clone());
     let heartbeat = |used| {
         data_heartbeat(1000, 0, &[DataPartitionReport { used, ..data_report(&partition, true) }])
@@ -474,8 +474,7 @@ fn a_report_is_read_again_only_after_a_change() {
 
 #[test]
 fn a_replica_that_the_master_changes_while_a_heartbeat_is_read_is_still_there() {
-    let mut world = World::one_zone(3);
-    let partition = settled(&mut world);
+    let (mut world, partition) = with_settled(3);
     let (id, addr) = (partition.partition_id, partition.hosts[0].clone());
     let heartbeat = data_heartbeat(1000, 0, &[data_report(&partition, true)]);
     hear_posted(&mut world, &addr, heartbeat.clone());
@@ -503,8 +502,7 @@ fn what_is_not_recorded_yet_is_said_again() {
 
 #[test]
 fn a_partition_that_is_reported_no_more_has_changed() {
-    let mut world = World::one_zone(3);
-    let partition = settled(&mut world);
+    let (mut world, partition) = with_settled(3);
     let addr = partition.hosts[0].clone();
     world.hear_data(&addr, data_heartbeat(1000, 0, &[data_report(&partition, true)]));
     let changes = world.hear_data(&addr, data_heartbeat(1000, 0, &[]));
@@ -514,8 +512,7 @@ fn a_partition_that_is_reported_no_more_has_changed() {
 
 #[test]
 fn a_reader_of_old_reports_does_not_hide_a_change_of_a_replica() {
-    let mut world = World::one_zone(3);
-    let partition = settled(&mut world);
+    let (mut world, partition) = with_settled(3);
     let (id, addr) = (partition.partition_id, partition.hosts[0].clone());
     let heartbeat = data_heartbeat(1000, 0, &[data_report(&partition, true)]);
     hear_posted(&mut world, &addr, heartbeat.clone());
@@ -527,8 +524,7 @@ fn a_reader_of_old_reports_does_not_hide_a_change_of_a_replica() {
 
 #[test]
 fn a_report_is_read_again_after_another_heartbeat_has_overtaken_it() {
-    let mut world = World::one_zone(3);
-    let partition = settled(&mut world);
+    let (mut world, partition) = with_settled(3);
     let addr = partition.hosts[0].clone();
     let heartbeat = |leads| data_heartbeat(1000, 0, &[data_report(&partition, leads)]);
     hear_posted(&mut world, &addr, heartbeat(true));
@@ -541,8 +537,7 @@ fn a_report_is_read_again_after_another_heartbeat_has_overtaken_it() {
 
 #[test]
 fn of_many_reports_only_that_of_a_changed_record_is_read_again() {
-    let mut world = World::one_zone(3);
-    let first = settled(&mut world);
+    let (mut world, first) = with_settled(3);
     let with_id = |id| DataPartition { partition_id: PartitionId(id), ..first.clone() };
     (100..400).for_each(|id| world.put(with_id(id)));
     let reports: Vec<_> = (100..400).map(|id| data_report(&with_id(id), true)).collect();
@@ -557,8 +552,7 @@ fn of_many_reports_only_that_of_a_changed_record_is_read_again() {
 
 #[test]
 fn the_use_of_a_volume_follows_reports_and_replicas_that_leave() {
-    let mut world = World::one_zone(3);
-    let one = settled(&mut world);
+    let (mut world, one) = with_settled(3);
     let mut other = DataPartition { partition_id: PartitionId(8), ..one.clone() };
     world.put(other.clone());
     let hear = |world: &mut World, host: usize, used: [u64; 2]| {

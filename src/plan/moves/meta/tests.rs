@@ -85,6 +85,14 @@ impl Stage<MetaPartition> {
         Self::of(world, mp, 3)
     }
 
+    /// The node has been down for 100 s.
+    fn lose_node(&mut self, lost: u64) {
+        for _ in 0..5 {
+            self.pass(20);
+            self.hear_but(&nodes(&[lost]));
+        }
+    }
+
     fn relay(from: u64, to: u64) -> Self {
         Self::new().ask_for(Task::Relay, Phase::Joining, &node(from), &node(to))
     }
@@ -98,10 +106,7 @@ impl Stage<MetaPartition> {
 #[test]
 fn the_old_replica_stays_when_the_verified_one_dies() {
     let mut stage = Stage::relay(2, 4);
-    while stage.mv.as_ref().is_some_and(|mv| mv.phase != Phase::Leaving) {
-        stage.hear();
-        stage.well();
-    }
+    stage.go_well_until(Phase::Leaving);
     let dead = nodes(&[4]);
     stage.pass(70);
     stage.hear_but(&dead);
@@ -139,10 +144,7 @@ fn a_former_target_that_leads_is_removed_through_the_hosts() {
 #[test]
 fn a_leader_hands_over_before_it_leaves_beside_a_dead_member() {
     let mut stage = Stage::relay(1, 4);
-    while stage.mv.as_ref().is_some_and(|mv| mv.phase != Phase::Leaving) {
-        stage.hear();
-        stage.well();
-    }
+    stage.go_well_until(Phase::Leaving);
     stage.outwait_late_requests(&nodes(&[3]));
     assert_eq!(stage.well(), Next::Ask(Ask::Lead { on: node(4) }));
     stage.pass(6);
@@ -228,11 +230,7 @@ fn once_the_old_replica_is_off_another_node_takes_it_in_the_end() {
     stage.well();
     stage.well();
     stage.step(no(), false);
-    assert_eq!(
-        stage.mv.as_ref().map(|mv| mv.phase),
-        Some(Phase::Retracting),
-        "the node does not create its replica"
-    );
+    assert_eq!(stage.phase(), Some(Phase::Retracting), "the node does not create its replica");
     stage.rest(3);
     assert_eq!((stage.ending, stage.record.hosts.len()), (Some(Ending::Done), 3));
 }
@@ -337,10 +335,7 @@ fn the_next_leader_asks_whether_a_replica_was_created_and_believes_no_report() {
 fn the_majority_stays() {
     for task in [Task::Replace, Task::Remove] {
         let mut stage = Stage::new().ask_for(task, Phase::Leaving, &node(1), &node(4));
-        for _ in 0..5 {
-            stage.pass(20);
-            stage.hear_but(&nodes(&[2]));
-        }
+        stage.lose_node(2);
         let next = stage.well();
         assert!(
             matches!(next, Next::Change(MoveChange::Finish { ending: Ending::Failed, .. })),
@@ -349,10 +344,7 @@ fn the_majority_stays() {
         assert_eq!(stage.hosts(), nodes(&[1, 2, 3]));
     }
     let mut stage = Stage::new().ask_for(Task::Replace, Phase::Leaving, &node(2), &node(4));
-    for _ in 0..5 {
-        stage.pass(20);
-        stage.hear_but(&nodes(&[2]));
-    }
+    stage.lose_node(2);
     stage.well();
     assert_eq!(stage.hosts(), nodes(&[1, 3]), "the one that is down may go");
 }
@@ -360,10 +352,7 @@ fn the_majority_stays() {
 #[test]
 fn a_fourth_replica_needs_a_majority_without_it() {
     let mut stage = Stage::new().ask_for(Task::Add, Phase::Joining, "", &node(4));
-    for _ in 0..5 {
-        stage.pass(20);
-        stage.hear_but(&nodes(&[2]));
-    }
+    stage.lose_node(2);
     let next = stage.well();
     assert!(
         matches!(next, Next::Change(MoveChange::Finish { ending: Ending::Failed, .. })),
@@ -462,10 +451,7 @@ fn a_leader_that_is_no_host_is_expelled_only_if_the_hosts_are_a_quorum() {
 #[test]
 fn leadership_transfers_beside_a_dead_member_back_off() {
     let mut stage = Stage::relay(1, 4);
-    while stage.mv.as_ref().is_some_and(|mv| mv.phase != Phase::Leaving) {
-        stage.hear();
-        stage.well();
-    }
+    stage.go_well_until(Phase::Leaving);
     (stage.memory.asked, stage.memory.asked_at) = (3, Some(stage.world.now));
     for (secs, is_due) in [(70, false), (10, true)] {
         stage.pass(secs);
