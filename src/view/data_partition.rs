@@ -1,6 +1,7 @@
 //! Data partitions as replies show them.
 
 use super::held;
+use super::node::inactive_nodes;
 use super::pools::PoolStat;
 use super::replica_report::ReplicaReport;
 use crate::go::{self, json::uint_keys, GoTime, List};
@@ -20,7 +21,7 @@ use crate::wire::peer::Peer;
 use crate::wire::report::StatOfStorageClass;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::sync::{Arc, LazyLock};
+use std::sync::LazyLock;
 
 /// Reply of `/dataPartition/get`.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -467,17 +468,8 @@ fn named(names: &[&str], number: u32) -> String {
 impl DataPartitionDiagnosis {
     /// Data partitions in trouble, of volumes that are not marked deleted.
     pub fn of(cluster: &Cluster<'_>, ignore_discarded: bool) -> Self {
-        let inactive = |node: &&Arc<DataNode>| {
-            !cluster.reports.data_liveness(&node.addr, cluster.now).is_active()
-        };
         let mut found = Self {
-            inactive_data_nodes: cluster
-                .state
-                .data_nodes
-                .values()
-                .filter(inactive)
-                .map(|node| node.addr.clone())
-                .collect(),
+            inactive_data_nodes: inactive_nodes(cluster, PartitionKind::Data),
             disk_error: DiskErrPartitionView::of(cluster),
             ..Self::default()
         };

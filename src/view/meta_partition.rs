@@ -1,10 +1,11 @@
 //! Meta partitions as replies show them.
 
 use super::client;
+use super::node::inactive_nodes;
 use crate::go::List;
 use crate::ids::PartitionId;
 use crate::model::pools::{DEFAULT_REGION, MEMORY_STORE};
-use crate::model::{DataPartition, Freeze, MetaNode, MetaPartition, PartitionKind, Volume};
+use crate::model::{DataPartition, Freeze, MetaPartition, PartitionKind, Volume};
 use crate::plan::cluster::Cluster;
 use crate::plan::empty_partitions::is_empty;
 use crate::plan::meta_contents::Differences;
@@ -19,7 +20,7 @@ use crate::wire::peer::Peer;
 use crate::wire::report::{MetaPartitionLoadResponse, StatOfStorageClass};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::sync::{Arc, LazyLock};
+use std::sync::LazyLock;
 
 /// A meta partition as clients see it. Without a leader only id, range, status and members are
 /// filled.
@@ -283,24 +284,20 @@ impl MetaPartitionInfo {
     }
 }
 
-/// Meta partitions in trouble, by kind of trouble.
-#[derive(Default)]
-struct Troubles {
-    no_leader: Vec<u64>,
-    lack_replica: Vec<u64>,
-    bad_replica: Vec<u64>,
-    excess_replica: Vec<u64>,
-    inode_count_differs: Vec<u64>,
-    max_inode_differs: Vec<u64>,
-    dentry_count_differs: Vec<u64>,
-}
-
 /// Meta partitions whose replicas were found to differ.
 type Unlike = BTreeMap<PartitionId, Differences>;
 
-impl Troubles {
-    fn of(cluster: &Cluster<'_>, unlike: &Unlike) -> Self {
-        let mut found = Self::default();
+impl MetaPartitionDiagnosis {
+    /// Meta partitions in trouble.
+    pub fn of(cluster: &Cluster<'_>, unlike: &Unlike) -> Self {
+        let bad = BadPartitionView::recovering_meta_partitions(cluster);
+        Self { bad, ..Self::troubles(cluster, unlike) }
+    }
+
+    /// Meta partitions by kind of trouble: what both forms of the reply show.
+    fn troubles(cluster: &Cluster<'_>, unlike: &Unlike) -> Self {
+        let inactive_meta_nodes = inactive_nodes(cluster, PartitionKind::Meta);
+        let mut found = Self { inactive_meta_nodes, ..Self::default() };
         let volumes = cluster.state.volumes.values().filter(|volume| !volume.is_deleted());
         for partition in
             volumes.flat_map(|volume| cluster.state.meta_partitions_of_volume(volume.id))
@@ -309,7 +306,7 @@ impl Troubles {
             let seen = assessment(cluster, partition);
             let wanted = usize::from(partition.replica_num);
             if lost_its_leader(cluster, &**partition) {
-                found.no_leader.push(id);
+                found.corrupt.push(id);
             }
             if partition.hosts.len() < wanted || seen.live < wanted {
                 found.lack_replica.push(id);
@@ -326,50 +323,28 @@ impl Troubles {
                 (differences.max_inode, &mut found.max_inode_differs),
                 (differences.dentry_count, &mut found.dentry_count_differs),
             ] {
-                list.extend(differs.then_some(id));
+                if differs {
+                    list.push(id);
+                }
             }
         }
         found
     }
 }
 
-fn inactive_nodes(cluster: &Cluster<'_>) -> Vec<String> {
-    let inactive =
-        |node: &&Arc<MetaNode>| !cluster.reports.meta_liveness(&node.addr, cluster.now).is_active();
-    cluster.state.meta_nodes.values().filter(inactive).map(|node| node.addr.clone()).collect()
-}
-
-impl MetaPartitionDiagnosis {
-    /// Meta partitions in trouble.
-    pub fn of(cluster: &Cluster<'_>, unlike: &Unlike) -> Self {
-        let found = Troubles::of(cluster, unlike);
-        Self {
-            inactive_meta_nodes: inactive_nodes(cluster),
-            corrupt: found.no_leader,
-            lack_replica: found.lack_replica,
-            bad: BadPartitionView::recovering_meta_partitions(cluster),
-            bad_replica: found.bad_replica,
-            excess_replica: found.excess_replica,
-            inode_count_differs: found.inode_count_differs.into_iter().collect(),
-            max_inode_differs: found.max_inode_differs.into_iter().collect(),
-            dentry_count_differs: found.dentry_count_differs.into_iter().collect(),
-        }
-    }
-}
-
 impl MetaPartitionDiagnosisV1 {
     /// The same in the newer form.
     pub fn of(cluster: &Cluster<'_>, unlike: &Unlike) -> Self {
-        let found = Troubles::of(cluster, unlike);
+        let found = MetaPartitionDiagnosis::troubles(cluster, unlike);
         Self {
-            inactive_meta_nodes: inactive_nodes(cluster),
-            no_leader: found.no_leader.into_iter().collect(),
+            inactive_meta_nodes: found.inactive_meta_nodes,
+            no_leader: found.corrupt.into_iter().collect(),
             lack_replica: found.lack_replica.into_iter().collect(),
             unavailable: found.bad_replica.into_iter().collect(),
             excess_replica: found.excess_replica.into_iter().collect(),
-            inode_count_differs: found.inode_count_differs.into_iter().collect(),
-            max_inode_differs: found.max_inode_differs.into_iter().collect(),
-            dentry_count_differs: found.dentry_count_differs.into_iter().collect(),
+            inode_count_differs: found.inode_count_differs,
+            max_inode_differs: found.max_inode_differs,
+            dentry_count_differs: found.dentry_count_differs,
             ..Self::default()
         }
     }

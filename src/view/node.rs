@@ -211,6 +211,13 @@ impl NodeView {
     }
 }
 
+/// The addresses of the nodes of a kind that are not active, by id.
+pub(super) fn inactive_nodes(cluster: &Cluster<'_>, kind: PartitionKind) -> Vec<String> {
+    let addrs = cluster.nodes().filter(|it| it.0 == kind).map(|it| it.1);
+    let is_active = |addr: &str| cluster.reports.liveness(kind, addr, cluster.now).is_active();
+    addrs.filter(|addr| !is_active(addr)).map(str::to_owned).collect()
+}
+
 impl NodeStatView {
     /// A data node with its space.
     pub fn of_data_node(cluster: &Cluster<'_>, node: &DataNode) -> Self {
