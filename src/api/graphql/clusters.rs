@@ -3,21 +3,20 @@
 use super::routes::{text, value};
 use super::{nodes, volumes};
 use crate::api::graphql::schema::{Call, Resolve, Root, Schema};
-use crate::api::handlers::cluster;
-use crate::api::handlers::look;
+use crate::api::handlers::data_node::not_found;
 use crate::api::handlers::meta_replica::allowed;
+use crate::api::handlers::{cluster, look, settings};
 use crate::api::params::Params;
 use crate::api::request::Ctx;
 use crate::go;
 use crate::ids::{MasterId, PartitionId};
 use crate::master;
-use crate::master::leadership::Leadership;
 use crate::master::moves::{DiskDecommission, MetaMove, MetaNodeDecommission, NodeDecommission};
-use crate::model::{DecommissionType, PartitionKind};
+use crate::model::{DataNode, DecommissionType, PartitionKind};
 use crate::view::topology::TopologyView;
 use serde_json::{json, Value};
 use std::collections::BTreeSet;
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 
 pub static SCHEMA: LazyLock<Schema> =
     LazyLock::new(|| Schema::new(include_str!("cluster.graphql"), ROOTS));
@@ -80,15 +79,15 @@ async fn cluster_view(call: Call) -> Result<Value, String> {
         for node in shown[field].as_array_mut().into_iter().flatten() {
             let addr = node["Addr"].as_str().unwrap_or_default().to_owned();
             if data_node {
-                node["ToDataNode"] =
-                    nodes::data_node(&call.ctx, &addr, 0).ok_or_else(|| no_data_node(&addr))?;
+                node["ToDataNode"] = nodes::data_node(&call.ctx, &addr, 0)
+                    .ok_or_else(|| not_found("data", &addr))?;
             }
             if meta_node {
-                node["ToMetaNode"] =
-                    nodes::meta_node(&call.ctx, &addr, 0).ok_or_else(|| no_meta_node(&addr))?;
+                node["ToMetaNode"] = nodes::meta_node(&call.ctx, &addr, 0)
+                    .ok_or_else(|| not_found("meta", &addr))?;
             }
             if disks {
-                state.data_node_by_addr(&addr).ok_or_else(|| no_data_node(&addr))?;
+                state.data_node_by_addr(&addr).ok_or_else(|| not_found("data", &addr))?;
                 node["ReportDisks"] = report_disks(&call.ctx, &addr);
             }
         }
@@ -125,17 +124,9 @@ async fn data_nodes_of_nowhere(call: Call) -> Result<Value, String> {
         .collect())
 }
 
-fn no_data_node(addr: &str) -> String {
-    format!("{addr} not found :: data node[{addr}] not found")
-}
-
-fn no_meta_node(addr: &str) -> String {
-    format!("{addr} not found :: meta node[{addr}] not found")
-}
-
 fn data_node_at(ctx: &Ctx, addr: &str) -> Result<Value, String> {
     let selected = ctx.master.live().selectors.times_chosen(PartitionKind::Data, addr);
-    nodes::data_node(ctx, addr, selected).ok_or_else(|| no_data_node(addr))
+    nodes::data_node(ctx, addr, selected).ok_or_else(|| not_found("data", addr))
 }
 
 async fn data_node(call: Call) -> Result<Value, String> {
@@ -158,10 +149,7 @@ async fn meta_node(call: Call) -> Result<Value, String> {
 }
 
 async fn masters(call: Call) -> Result<Value, String> {
-    let leader = match call.ctx.master.leadership() {
-        Leadership::Leader { .. } => Some(call.ctx.master.own_addr()),
-        Leadership::Follower { leader } => leader,
-    };
+    let leader = cluster::leader_addr(&call.ctx);
     let shown = master::masters::masters(&call.ctx.master).into_iter().map(|(id, addr)| {
         let ip = addr.split(':').next().unwrap_or_default();
         json!({"index": id.0.to_string(), "addr": ip, "isLeader": leader.as_deref() == Some(addr.as_str())})
@@ -181,12 +169,7 @@ async fn alarms(_: Call) -> Result<Value, String> {
 
 async fn freeze(call: Call) -> Result<Value, String> {
     let on = call.flag("status");
-    let frozen =
-        master::settings::change_settings(&call.ctx.master, call.ctx.route.path, |settings| {
-            settings.disable_auto_allocate = on;
-            Ok(())
-        });
-    frozen.await.map_err(text)?;
+    settings::set(&call.ctx, |c| c.disable_auto_allocate = on).await.map_err(text)?;
     done("success")
 }
 
@@ -233,25 +216,17 @@ async fn decommission_meta_partition(call: Call) -> Result<Value, String> {
     done("success")
 }
 
-fn known_node(call: &Call, kind: PartitionKind) -> Result<(), String> {
-    let (addr, state) = (call.text("offLineAddr"), call.ctx.master.state());
-    match kind {
-        PartitionKind::Data => {
-            state.data_node_by_addr(addr).map(drop).ok_or_else(|| no_data_node(addr))
-        }
-        PartitionKind::Meta => {
-            state.meta_node_by_addr(addr).map(drop).ok_or_else(|| no_meta_node(addr))
-        }
-    }
+/// The data node that a decommission names.
+fn leaving_data_node(call: &Call) -> Result<Arc<DataNode>, String> {
+    let addr = call.text("offLineAddr");
+    call.ctx.master.state().data_node_by_addr(addr).cloned().ok_or_else(|| not_found("data", addr))
 }
 
 async fn decommission_meta_node(call: Call) -> Result<Value, String> {
-    known_node(&call, PartitionKind::Meta)?;
+    let addr = call.text("offLineAddr").to_owned();
+    call.ctx.master.state().meta_node_by_addr(&addr).ok_or_else(|| not_found("meta", &addr))?;
     allowed(&call.ctx).map_err(text)?;
-    let request = MetaNodeDecommission {
-        addr: call.text("offLineAddr").to_owned(),
-        ..MetaNodeDecommission::default()
-    };
+    let request = MetaNodeDecommission { addr, ..MetaNodeDecommission::default() };
     master::moves::meta_nodes::migrate_meta_node(&call.ctx.master, call.ctx.route.path, &request)
         .await
         .map_err(text)?;
@@ -259,20 +234,16 @@ async fn decommission_meta_node(call: Call) -> Result<Value, String> {
 }
 
 async fn decommission_disk(call: Call) -> Result<Value, String> {
-    known_node(&call, PartitionKind::Data)?;
+    let node = leaving_data_node(&call)?;
     let request = DiskDecommission {
-        addr: call.text("offLineAddr").to_owned(),
+        addr: node.addr.clone(),
         disk: call.text("diskPath").to_owned(),
         disable: true,
         kind: DecommissionType::MANUAL,
         weight: Params::WEIGHT_DEFAULT,
         ..DiskDecommission::default()
     };
-    let state = call.ctx.master.state();
-    if state
-        .data_node_by_addr(&request.addr)
-        .is_some_and(|node| !node.all_disks.contains(&request.disk))
-    {
+    if !node.all_disks.contains(&request.disk) {
         return Err(format!(
             "node[{}] disk[{}] does not have any data partition",
             request.addr, request.disk
@@ -285,8 +256,7 @@ async fn decommission_disk(call: Call) -> Result<Value, String> {
 }
 
 async fn decommission_data_node(call: Call) -> Result<Value, String> {
-    known_node(&call, PartitionKind::Data)?;
-    let addr = call.text("offLineAddr").to_owned();
+    let addr = leaving_data_node(&call)?.addr.clone();
     let request =
         NodeDecommission { addr, weight: Params::WEIGHT_DEFAULT, ..NodeDecommission::default() };
     master::moves::nodes::decommission_data_node(&call.ctx.master, call.ctx.route.path, &request)

@@ -97,12 +97,16 @@ pub async fn get_cluster(ctx: Ctx) -> Result<Reply, ApiError> {
     })
 }
 
+pub(crate) fn leader_addr(ctx: &Ctx) -> Option<String> {
+    match ctx.master.leadership() {
+        Leadership::Leader { .. } => Some(ctx.master.own_addr()),
+        Leadership::Follower { leader } => leader,
+    }
+}
+
 /// The cluster as it is now. `classes` adds the use by storage class.
 pub fn view(ctx: &Ctx, classes: bool) -> ClusterView {
-    let leader_addr = match ctx.master.leadership() {
-        Leadership::Leader { .. } => ctx.master.own_addr(),
-        Leadership::Follower { leader } => leader.unwrap_or_default(),
-    };
+    let leader_addr = leader_addr(ctx).unwrap_or_default();
     let masters = master::masters::masters(&ctx.master);
     let statistics = ctx.master.live().checks.statistics().clone();
     let about =

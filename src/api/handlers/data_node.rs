@@ -198,7 +198,7 @@ pub const ROUTES: &[Route] = &[
 ];
 
 /// The text for an unknown node, where v3.5.3 does not answer its predefined error.
-pub(super) fn not_found(kind: &str, addr: &str) -> String {
+pub(crate) fn not_found(kind: &str, addr: &str) -> String {
     format!("{addr} not found :: {kind} node[{addr}] not found")
 }
 

@@ -84,7 +84,7 @@ pub async fn restore(ctx: Ctx) -> Result<Reply, ApiError> {
     let dp =
         state.data_partitions.get(&PartitionId(id)).ok_or(errors::DATA_PARTITION_NOT_EXISTS)?;
     if state.data_node_by_addr(&addr).is_none() {
-        return Err(ApiError::internal(format!("{addr} not found :: data node[{addr}] not found")));
+        return Err(ApiError::internal(data_node::not_found("data", &addr)));
     }
     let refused = |why: &str| {
         Err(ApiError::internal(format!("action[recoverBackupDataReplica] [{id}] {why}")))

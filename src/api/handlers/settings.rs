@@ -349,7 +349,10 @@ const FILE_STATS_DEFAULT: [u64; 7] =
     [1 << 10, 1 << 20, 16 << 20, 32 << 20, 64 << 20, 128 << 20, 256 << 20];
 
 /// Changes the cluster record.
-async fn set(ctx: &Ctx, change: impl Fn(&mut ClusterValue) + Sync) -> Result<(), ApiError> {
+pub(crate) async fn set(
+    ctx: &Ctx,
+    change: impl Fn(&mut ClusterValue) + Sync,
+) -> Result<(), ApiError> {
     let change = |c: &mut ClusterValue| {
         change(c);
         Ok(())
