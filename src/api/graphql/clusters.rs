@@ -79,11 +79,11 @@ async fn cluster_view(call: Call) -> Result<Value, String> {
         for node in shown[field].as_array_mut().into_iter().flatten() {
             let addr = node["Addr"].as_str().unwrap_or_default().to_owned();
             if data_node {
-                node["ToDataNode"] = nodes::data_node(&call.ctx, &addr, 0)
+                node["ToDataNode"] = look(&call.ctx, |it| nodes::data_node(it, &addr, 0))
                     .ok_or_else(|| not_found("data", &addr))?;
             }
             if meta_node {
-                node["ToMetaNode"] = nodes::meta_node(&call.ctx, &addr, 0)
+                node["ToMetaNode"] = look(&call.ctx, |it| nodes::meta_node(it, &addr, 0))
                     .ok_or_else(|| not_found("meta", &addr))?;
             }
             if disks {
@@ -126,7 +126,7 @@ async fn data_nodes_of_nowhere(call: Call) -> Result<Value, String> {
 
 fn data_node_at(ctx: &Ctx, addr: &str) -> Result<Value, String> {
     let selected = ctx.master.live().selectors.times_chosen(PartitionKind::Data, addr);
-    nodes::data_node(ctx, addr, selected).ok_or_else(|| not_found("data", addr))
+    look(ctx, |it| nodes::data_node(it, addr, selected)).ok_or_else(|| not_found("data", addr))
 }
 
 async fn data_node(call: Call) -> Result<Value, String> {
@@ -140,7 +140,7 @@ async fn meta_nodes(call: Call) -> Result<Value, String> {
 
 fn meta_node_at(ctx: &Ctx, addr: &str) -> Result<Value, String> {
     let selected = ctx.master.live().selectors.times_chosen(PartitionKind::Meta, addr);
-    nodes::meta_node(ctx, addr, selected)
+    look(ctx, |it| nodes::meta_node(it, addr, selected))
         .ok_or_else(|| format!("not found meta_node by add:[{addr}]"))
 }
 

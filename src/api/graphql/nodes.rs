@@ -2,24 +2,16 @@
 //! `/dataNode/get` and `/metaNode/get`, and from their heartbeats.
 
 use super::routes::value;
-use crate::api::handlers::look;
-use crate::api::request::Ctx;
 use crate::go::GoTime;
+use crate::plan::cluster::Cluster;
 use crate::view::node::{DataNodeInfo, MetaNodeInfo};
 use serde::Serialize;
 use serde_json::{json, Value};
 
 /// The type `DataNode`; `None` for an unknown address. `selected`: how often placement chose it.
-pub fn data_node(ctx: &Ctx, addr: &str, selected: u64) -> Option<Value> {
-    let (node, info, report, heard) = look(ctx, |cluster| {
-        let (node, report) = (cluster.state.data_node_by_addr(addr)?, cluster.data_node(addr));
-        Some((
-            node.clone(),
-            shown(&DataNodeInfo::of(cluster, node, |_| true, selected)),
-            report.clone(),
-            GoTime::of_secs(report.heard_wall_secs),
-        ))
-    })?;
+pub fn data_node(cluster: &Cluster<'_>, addr: &str, selected: u64) -> Option<Value> {
+    let (node, report) = (cluster.state.data_node_by_addr(addr)?, cluster.data_node(addr));
+    let info = DataNodeInfo::of(cluster, node, |_| true, selected);
     let more = json!({
         "DpCntLimit": node.max_dp_cnt_limit,
         "StartTime": report.start_time,
@@ -27,35 +19,28 @@ pub fn data_node(ctx: &Ctx, addr: &str, selected: u64) -> Option<Value> {
         "DiskStats": shown(&report.disk_stats),
         "BadDiskStats": shown(&report.bad_disk_stats),
         "BackupDataPartitions": shown(&report.backup_partitions),
-        "LastUpdateTime": heard,
+        "LastUpdateTime": GoTime::of_secs(report.heard_wall_secs),
         "ReceivedForbidWriteOpOfProtoVer0": report.forbids_proto_0,
         "DecommissionSyncMutex": {},
         "MigrateLock": {},
     });
-    Some(joined([shown(&*node), info, more], "DataPartitionReports"))
+    Some(joined([shown(&**node), shown(&info), more], "DataPartitionReports"))
 }
 
 /// The type `metaNode`, likewise.
-pub fn meta_node(ctx: &Ctx, addr: &str, selected: u64) -> Option<Value> {
-    let (node, info, report, partitions) = look(ctx, |cluster| {
-        let (node, report) = (cluster.state.meta_node_by_addr(addr)?, cluster.meta_node(addr));
-        Some((
-            node.clone(),
-            MetaNodeInfo::of(cluster, node, selected),
-            report.clone(),
-            MetaNodeInfo::partition_reports(cluster, addr),
-        ))
-    })?;
+pub fn meta_node(cluster: &Cluster<'_>, addr: &str, selected: u64) -> Option<Value> {
+    let (node, report) = (cluster.state.meta_node_by_addr(addr)?, cluster.meta_node(addr));
+    let info = MetaNodeInfo::of(cluster, node, selected);
     let more = json!({
         "MpCntLimit": report.partition_limit,
         "NodeMemTotal": report.node_memory_total,
         "NodeMemUsed": report.node_memory_used,
-        "MetaPartitionInfos": shown(&partitions),
+        "MetaPartitionInfos": shown(&MetaNodeInfo::partition_reports(cluster, addr)),
         "ToBeOffline": report.to_be_offline,
         "ReceivedForbidWriteOpOfProtoVer0": report.forbids_proto_0,
         "MigrateLock": {},
     });
-    Some(joined([shown(&*node), shown(&info), more], "MetaPartitionInfos"))
+    Some(joined([shown(&**node), shown(&info), more], "MetaPartitionInfos"))
 }
 
 /// A view as JSON; null if that fails, which none of these does.
