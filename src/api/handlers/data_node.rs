@@ -29,6 +29,23 @@ use std::sync::Arc;
 /// The highest id that an operator may give to a node: ids above it are left to the cluster.
 pub const NODE_ID_MAX: u64 = u64::MAX / 2;
 
+/// What [`registration`] reads.
+pub(super) const REGISTRATION: &[Input] = &[
+    must("addr", Text),
+    may("zoneName", Text),
+    may("mediaType", U32),
+    may("id", U64),
+    may("heartbeatPort", Text),
+    may("replicaPort", Text),
+    may("rack", Text),
+];
+/// What [`migration`] reads.
+pub(super) const MIGRATION: &[Input] =
+    &[must("srcAddr", Text), must("targetAddr", Text), may("count", I32)];
+/// How a data node or a disk is drained.
+pub(super) const DRAIN: &[Input] =
+    &[may("raftForceDel", Bool), may("verify", Text), may("weight", I64), may("plan", Bool)];
+
 pub const ROUTES: &[Route] = &[
     open(
         "/admin/updateDecommissionFirstHostParallelLimit",
@@ -67,27 +84,13 @@ pub const ROUTES: &[Route] = &[
         .ticket(0xd0100, "master:adddatannode")
         .limiter("adddatanode")
         .asked_at_start()
-        .reads(&[
-            must("addr", Text),
-            may("zoneName", Text),
-            may("mediaType", U32),
-            may("id", U64),
-            may("heartbeatPort", Text),
-            may("replicaPort", Text),
-            may("rack", Text),
-        ])
+        .reads(REGISTRATION)
         .to(&add),
     route("/dataNode/decommission", GET_POST, Leader, Change, Operator, "decommission a data node")
         .ticket(0xd0200, "master:decommissiondatannode")
         .limiter("decommissiondatanode")
-        .reads(&[
-            must("addr", Text),
-            may("count", I32),
-            may("raftForceDel", Bool),
-            may("verify", Text),
-            may("weight", I64),
-            may("plan", Bool),
-        ])
+        .reads(&[must("addr", Text), may("count", I32)])
+        .reads(DRAIN)
         .awaited()
         .strict()
         .dry_runs()
@@ -105,15 +108,8 @@ pub const ROUTES: &[Route] = &[
     route("/dataNode/migrate", GET_POST, Leader, Change, Operator, "migrate a data node")
         .ticket(0xd0300, "master:migratedatannode")
         .limiter("migratedatanode")
-        .reads(&[
-            must("srcAddr", Text),
-            must("targetAddr", Text),
-            may("count", I32),
-            may("raftForceDel", Bool),
-            may("verify", Text),
-            may("weight", I64),
-            may("plan", Bool),
-        ])
+        .reads(MIGRATION)
+        .reads(DRAIN)
         .awaited()
         .strict()
         .dry_runs()

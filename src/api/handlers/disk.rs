@@ -1,7 +1,7 @@
 //! Routes of the disks of data nodes: views, decommission, and recovery of bad ones.
 
 use super::addr::check_ip;
-use super::data_node::known;
+use super::data_node::{known, DRAIN};
 use super::look;
 use crate::api::params::{parse, Params};
 use crate::api::reply::Reply;
@@ -89,12 +89,7 @@ pub const ROUTES: &[Route] = &[
         .ticket(0xd0500, "master:decommissiondisk")
         .limiter("decommissiondisk")
         .reads(OPTIONS)
-        .reads(&[
-            may("raftForceDel", Bool),
-            may("verify", Text),
-            may("weight", I64),
-            may("plan", Bool),
-        ])
+        .reads(DRAIN)
         .strict()
         .dry_runs()
         .to(&decommission),

@@ -2,7 +2,7 @@
 
 use super::data_node::{
     id_known_to_partitions, keep_counter_above, migration, not_found, other_node_set, registration,
-    unregistered, unusable_target,
+    unregistered, unusable_target, MIGRATION, REGISTRATION,
 };
 use super::look;
 use super::meta_replica::allowed;
@@ -27,15 +27,7 @@ pub const ROUTES: &[Route] = &[
         .ticket(0xc0100, "master:addmetanode")
         .limiter("addmetanode")
         .asked_at_start()
-        .reads(&[
-            must("addr", Text),
-            may("zoneName", Text),
-            may("mediaType", U32),
-            may("id", U64),
-            may("heartbeatPort", Text),
-            may("replicaPort", Text),
-            may("rack", Text),
-        ])
+        .reads(REGISTRATION)
         .to(&add),
     route("/metaNode/decommission", GET_POST, Leader, Change, Operator, "decommission a meta node")
         .ticket(0xc0200, "master:decommissionmetanode")
@@ -47,12 +39,8 @@ pub const ROUTES: &[Route] = &[
     route("/metaNode/migrate", GET_POST, Leader, Change, Operator, "migrate a meta node")
         .ticket(0xc0300, "master:migratemetanode")
         .limiter("migratemetanode")
-        .reads(&[
-            must("srcAddr", Text),
-            must("targetAddr", Text),
-            may("count", I32),
-            may("plan", Bool),
-        ])
+        .reads(MIGRATION)
+        .reads(&[may("plan", Bool)])
         .awaited()
         .strict()
         .to(&migrate),

@@ -1,7 +1,7 @@
 //! `/admin/setNodeInfo` and `/admin/getNodeInfo`.
 
 use crate::api::handlers::racks;
-use crate::api::handlers::topology::selectors;
+use crate::api::handlers::topology::{selectors, SELECTORS};
 use crate::api::params::{Params, Value};
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
@@ -127,13 +127,7 @@ pub async fn set_node_info(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let mut named = ClusterValue::default();
     let mut shown = read_node_info(&p, &mut named)?;
-    for key in [
-        "clusterCreateTime",
-        "dataNodesetSelector",
-        "metaNodesetSelector",
-        "dataNodeSelector",
-        "metaNodeSelector",
-    ] {
+    for key in SELECTORS.iter().map(|input| input.name).chain(["clusterCreateTime"]) {
         shown.extend(p.optional(key).map(|text| (key, text.to_owned())));
     }
     if shown.is_empty() {
