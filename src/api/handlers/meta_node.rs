@@ -13,13 +13,12 @@ use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::ids::{NodeId, PartitionId};
 use crate::master;
-use crate::master::moves::{MetaMove, MetaNodeDecommission};
+use crate::master::moves::{meta_nodes, MetaMove, MetaNodeDecommission};
 use crate::model::{MetaNode, PartitionKind};
-use crate::plan::cluster::Cluster;
 use crate::plan::usable::meta_node_can_allocate;
 use crate::state::State;
 use crate::view::node::MetaNodeInfo;
-use crate::wire::reply::{code, errors, ApiError};
+use crate::wire::reply::{errors, ApiError};
 use std::sync::Arc;
 
 pub const ROUTES: &[Route] = &[
@@ -151,24 +150,32 @@ pub async fn decommission(ctx: Ctx) -> Result<Reply, ApiError> {
     let addr = ctx.addr(&p).await?;
     let count = p.legal_i32("count")?;
     known(&ctx.master.state(), &addr)?;
-    allowed(&ctx)?;
-    let request = MetaNodeDecommission { addr, to: String::new(), count };
-    if p.bool_val_or("plan", false)? {
-        return Ok(Reply::ok(&master::moves::meta_nodes::preview_meta_node(
-            &ctx.master,
-            &request,
-        )?));
-    }
-    master::moves::meta_nodes::migrate_meta_node(&ctx.master, ctx.route.path, &request).await?;
-    Ok(Reply::text(format!(
-        "decommissionMetaNode metaNode [{}] limit {count} has offline successfully",
-        request.addr
-    )))
+    let done =
+        format!("decommissionMetaNode metaNode [{addr}] limit {count} has offline successfully");
+    drain(&ctx, MetaNodeDecommission { addr, to: String::new(), count }, done).await
 }
 
-fn usable(cluster: &Cluster<'_>, node: &MetaNode) -> bool {
-    let (report, liveness) = cluster.heard_meta_node(&node.addr);
-    meta_node_can_allocate(node, report, liveness, cluster.rules)
+/// Moves the node's replicas and answers `done`, or only shows the plan.
+async fn drain(ctx: &Ctx, request: MetaNodeDecommission, done: String) -> Result<Reply, ApiError> {
+    allowed(ctx)?;
+    if ctx.form()?.bool_val_or("plan", false)? {
+        return Ok(Reply::ok(&meta_nodes::preview_meta_node(&ctx.master, &request)?));
+    }
+    meta_nodes::migrate_meta_node(&ctx.master, ctx.route.path, &request).await?;
+    Ok(Reply::text(done))
+}
+
+/// As [`known`], with the refusal of migrations.
+fn migrating(state: &State, addr: &str) -> Result<Arc<MetaNode>, ApiError> {
+    known(state, addr).map_err(|why| ApiError::new(why.code, not_found("meta", addr)))
+}
+
+fn check_target(ctx: &Ctx, node: &MetaNode) -> Result<(), ApiError> {
+    let is_usable = look(ctx, |cluster| {
+        let (report, liveness) = cluster.heard_meta_node(&node.addr);
+        meta_node_can_allocate(node, report, liveness, cluster.rules)
+    });
+    is_usable.then_some(()).ok_or_else(|| unusable_target(&node.addr))
 }
 
 /// `/metaNode/migrate`.
@@ -181,30 +188,15 @@ pub async fn migrate(ctx: Ctx) -> Result<Reply, ApiError> {
         )));
     }
     let state = ctx.master.state();
-    let find = |addr: &str| {
-        let unknown = || ApiError::new(code::META_NODE_NOT_EXISTS, not_found("meta", addr));
-        state.meta_node_by_addr(addr).cloned().ok_or_else(unknown)
-    };
-    let (from, to) = (find(&source)?, find(&target)?);
+    let (from, to) = (migrating(&state, &source)?, migrating(&state, &target)?);
     if from.node_set_id != to.node_set_id {
         return Err(other_node_set((&source, from.node_set_id), (&target, to.node_set_id)));
     }
-    if !look(&ctx, |cluster| usable(cluster, &to)) {
-        return Err(unusable_target(&target));
-    }
-    allowed(&ctx)?;
-    let request = MetaNodeDecommission { addr: source, to: target, count };
-    if p.bool_val_or("plan", false)? {
-        return Ok(Reply::ok(&master::moves::meta_nodes::preview_meta_node(
-            &ctx.master,
-            &request,
-        )?));
-    }
-    master::moves::meta_nodes::migrate_meta_node(&ctx.master, ctx.route.path, &request).await?;
-    let MetaNodeDecommission { addr, to, .. } = request;
-    Ok(Reply::text(format!(
-        "migrateMetaNodeHandler from src [{addr}] to targaet[{to}] has migrate successfully"
-    )))
+    check_target(&ctx, &to)?;
+    let done = format!(
+        "migrateMetaNodeHandler from src [{source}] to targaet[{target}] has migrate successfully"
+    );
+    drain(&ctx, MetaNodeDecommission { addr: source, to: target, count }, done).await
 }
 
 /// `/metaNode/migratePartition`.
@@ -223,12 +215,8 @@ pub async fn migrate_partition(ctx: Ctx) -> Result<Reply, ApiError> {
     let id = p.optional("id").ok_or_else(|| wrong("meta partition id is needed"))?;
     let id = parse::<u64>("id", id).map_err(ApiError::into_internal)?;
     let state = ctx.master.state();
-    let to = state.meta_node_by_addr(&target).cloned();
-    let to =
-        to.ok_or_else(|| ApiError::new(code::META_NODE_NOT_EXISTS, not_found("meta", &target)))?;
-    if !look(&ctx, |cluster| usable(cluster, &to)) {
-        return Err(unusable_target(&target));
-    }
+    let to = migrating(&state, &target)?;
+    check_target(&ctx, &to)?;
     if !state.meta_partitions.contains_key(&PartitionId(id)) {
         return Err(ApiError::internal(format!("Failed to get meta partition ({id})")));
     }
