@@ -202,21 +202,16 @@ pub const ROUTES: &[Route] = &[
 ];
 
 /// The data partition of that id.
-fn known(ctx: &Ctx, id: u64) -> Result<Arc<DataPartition>, ApiError> {
-    ctx.master
-        .state()
-        .data_partitions
-        .get(&PartitionId(id))
-        .cloned()
-        .ok_or(errors::DATA_PARTITION_NOT_EXISTS)
+pub(super) fn known(ctx: &Ctx, id: PartitionId) -> Result<Arc<DataPartition>, ApiError> {
+    ctx.master.state().data_partitions.get(&id).cloned().ok_or(errors::DATA_PARTITION_NOT_EXISTS)
 }
 
 /// The partition that `id` names.
 pub(crate) fn named(ctx: &Ctx, p: &Params) -> Result<Arc<DataPartition>, ApiError> {
-    known(ctx, p.value::<u64>("id")?)
+    known(ctx, p.partition_id()?)
 }
 
-fn unknown_text(id: u64) -> String {
+fn unknown_text(id: PartitionId) -> String {
     format!("data partition[{id}] not found")
 }
 
@@ -241,10 +236,10 @@ async fn change(
 pub async fn get(ctx: Ctx) -> Result<Reply, ApiError> {
     cached(&ctx, || {
         let p = ctx.form()?;
-        let id = p.value::<u64>("id")?;
+        let id = p.partition_id()?;
         let partition = known(&ctx, id).inspect_err(|_| {
             if p.has("name") {
-                master::adoption::has_asked_for(&ctx.master, PartitionId(id));
+                master::adoption::has_asked_for(&ctx.master, id);
             }
         })?;
         if p.optional("name").is_some_and(|name| name != *partition.vol_name) {
@@ -381,7 +376,7 @@ pub async fn change_leader(ctx: Ctx) -> Result<Reply, ApiError> {
 /// `/dataPartition/decommission`.
 pub async fn decommission(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
-    let id = p.value::<u64>("id")?;
+    let id = p.partition_id()?;
     let addr = ctx.addr(&p).await?;
     known(&ctx, id)?;
     let to_set = NodeSetId(p.dst_node_set()?);
@@ -412,12 +407,11 @@ pub async fn decommission(ctx: Ctx) -> Result<Reply, ApiError> {
     if p.bool_val_or("plan", false)? {
         return Ok(Reply::ok(&master::moves::preview::preview_decommission(
             &ctx.master,
-            &[PartitionId(id)],
+            &[id],
             &request,
         )));
     }
-    master::moves::decommission::decommission_data_replica(&ctx.master, PartitionId(id), &request)
-        .await?;
+    master::moves::decommission::decommission_data_replica(&ctx.master, id, &request).await?;
     Ok(Reply::text(format!(
         "/dataPartition/decommission dataPartitionID :{id}  on node:{} successfully",
         request.from
@@ -495,13 +489,12 @@ pub async fn recover_replica_meta(ctx: Ctx) -> Result<Reply, ApiError> {
 /// `/admin/resetDataPartitionRestoreStatus`: stops a running restore. Answers whether one ran.
 pub async fn reset_restore(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form().map_err(ApiError::into_internal)?;
-    let id = p.value::<u64>("id").map_err(ApiError::into_internal)?;
+    let id = p.partition_id().map_err(ApiError::into_internal)?;
     let stopped = ctx
         .master
         .commit(ctx.route.path, |_, txn| {
-            let partition = txn
-                .data_partition(PartitionId(id))
-                .ok_or_else(|| ApiError::internal(unknown_text(id)))?;
+            let partition =
+                txn.data_partition(id).ok_or_else(|| ApiError::internal(unknown_text(id)))?;
             let running = partition.restore_replica == RestoreReplica::RUNNING;
             if running {
                 txn.put(DataPartition {
@@ -513,6 +506,12 @@ pub async fn reset_restore(ctx: Ctx) -> Result<Reply, ApiError> {
         })
         .await?;
     Ok(Reply::ok(&stopped))
+}
+
+/// The parameter `id`, refused in the name of v3.5.3's `parser`.
+fn id_of(p: &Params, parser: &str) -> Result<PartitionId, ApiError> {
+    let wrong = |e: ApiError| ApiError::param(format!("{parser} get dpid error {e}")).more_of(&e);
+    p.partition_id().map_err(wrong)
 }
 
 /// A required parameter that must be a bool.
@@ -528,9 +527,7 @@ fn word(p: &Params, parser: &str, key: &str) -> Result<bool, ApiError> {
 pub async fn set_read_only(ctx: Ctx) -> Result<Reply, ApiError> {
     const PARSER: &str = "parseSetDpRdOnlyParam";
     let p = ctx.form()?;
-    let id = p
-        .value::<u64>("id")
-        .map_err(|e| ApiError::param(format!("{PARSER} get dpid error {e}")).more_of(&e))?;
+    let id = id_of(&p, PARSER)?;
     let on = word(&p, PARSER, "rdOnly")?;
     let unknown = || {
         ApiError::param(format!(
@@ -539,7 +536,7 @@ pub async fn set_read_only(ctx: Ctx) -> Result<Reply, ApiError> {
         ))
     };
     known(&ctx, id).map_err(|_| unknown())?;
-    change(&ctx, PartitionId(id), |dp| dp.rd_only = on).await.map_err(|why| {
+    change(&ctx, id, |dp| dp.rd_only = on).await.map_err(|why| {
         if why.code == errors::DATA_PARTITION_NOT_EXISTS.code {
             unknown()
         } else {
@@ -553,9 +550,7 @@ pub async fn set_read_only(ctx: Ctx) -> Result<Reply, ApiError> {
 pub async fn set_discard(ctx: Ctx) -> Result<Reply, ApiError> {
     const PARSER: &str = "parseSetDpDiscardParam";
     let p = ctx.form()?;
-    let id = p
-        .value::<u64>("id")
-        .map_err(|e| ApiError::param(format!("{PARSER} get dpid error {e}")).more_of(&e))?;
+    let id = id_of(&p, PARSER)?;
     let on = word(&p, PARSER, "dpDiscard")?;
     let force = if p.has("force") { word(&p, PARSER, "force")? } else { false };
     let unknown = || {
@@ -573,8 +568,7 @@ pub async fn set_discard(ctx: Ctx) -> Result<Reply, ApiError> {
         );
     }
     let term = ctx.master.ready_term();
-    let _undiscarding =
-        (!on).then(|| ctx.master.live().in_flight.undiscards.begin(PartitionId(id)));
+    let _undiscarding = (!on).then(|| ctx.master.live().in_flight.undiscards.begin(id));
     // A reply that was kept for a starting node does not list the partition.
     ctx.service.cache.outdate();
     if !on && partition.is_discard && !mutant!("a discard is taken back without replicas") {
@@ -584,7 +578,7 @@ pub async fn set_discard(ctx: Ctx) -> Result<Reply, ApiError> {
             return Err(errors::NO_LEADER);
         }
     }
-    change(&ctx, PartitionId(id), |dp| dp.is_discard = on).await?;
+    change(&ctx, id, |dp| dp.is_discard = on).await?;
     let done = format!("[setDpDiscardHandler] set dpid {id} to discard({on}) success");
     Ok(Reply::text(if on {
         format!(

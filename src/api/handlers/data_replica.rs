@@ -1,15 +1,15 @@
 //! Replicas of data partitions: adding, restoring and deleting one.
 
+use super::data_partition::known;
 use super::{data_node, look};
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
-use crate::ids::PartitionId;
 use crate::master;
 use crate::master::moves::Deletion;
 use crate::plan::placement::refuse_same_machine;
 use crate::view::decommission_text::decommission_text;
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::ApiError;
 
 pub const ROUTES: &[Route] = &[
     open(
@@ -46,12 +46,10 @@ pub const ROUTES: &[Route] = &[
 /// `/dataReplica/add`.
 pub async fn add(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
-    let id = p.value::<u64>("id")?;
+    let id = p.partition_id()?;
     let addr = ctx.addr(&p).await?;
-    let state = ctx.master.state();
-    data_node::known(&state, &addr)?;
-    let dp =
-        state.data_partitions.get(&PartitionId(id)).ok_or(errors::DATA_PARTITION_NOT_EXISTS)?;
+    data_node::known(&ctx.master.state(), &addr)?;
+    let dp = known(&ctx, id)?;
     if !ctx.master.config.allow_multiple_replicas_on_same_machine && !dp.has_host(&addr) {
         let hosts: Vec<String> = dp.hosts.iter().cloned().chain([addr.clone()]).collect();
         refuse_same_machine(&hosts)?;
@@ -59,17 +57,9 @@ pub async fn add(ctx: Ctx) -> Result<Reply, ApiError> {
     let (master, actor) = (&ctx.master, ctx.route.path);
     match p.verifies_bytes()? {
         true => {
-            master::moves::replicas::add_compared_data_replica(
-                master,
-                actor,
-                PartitionId(id),
-                &addr,
-            )
-            .await?
+            master::moves::replicas::add_compared_data_replica(master, actor, id, &addr).await?
         }
-        false => {
-            master::moves::replicas::add_data_replica(master, actor, PartitionId(id), &addr).await?
-        }
+        false => master::moves::replicas::add_data_replica(master, actor, id, &addr).await?,
     }
     Ok(Reply::text(format!("data partitionID :{id}  add replica [{addr}] successfully")))
 }
@@ -78,12 +68,10 @@ pub async fn add(ctx: Ctx) -> Result<Reply, ApiError> {
 /// restores one all the same; ours changes nothing.
 pub async fn restore(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
-    let id = p.value::<u64>("id")?;
+    let id = p.partition_id()?;
     let addr = ctx.addr(&p).await?;
-    let state = ctx.master.state();
-    let dp =
-        state.data_partitions.get(&PartitionId(id)).ok_or(errors::DATA_PARTITION_NOT_EXISTS)?;
-    if state.data_node_by_addr(&addr).is_none() {
+    let dp = known(&ctx, id)?;
+    if ctx.master.state().data_node_by_addr(&addr).is_none() {
         return Err(ApiError::internal(data_node::not_found("data", &addr)));
     }
     let refused = |why: &str| {
@@ -95,15 +83,11 @@ pub async fn restore(ctx: Ctx) -> Result<Reply, ApiError> {
     if dp.replicas.len() == usize::from(dp.replica_num) {
         return refused(&format!("already have {} replicas", dp.replicas.len()));
     }
-    let disk = master::moves::replicas::restore_data_replica(
-        &ctx.master,
-        ctx.route.path,
-        PartitionId(id),
-        &addr,
-    )
-    .await?;
+    let disk =
+        master::moves::replicas::restore_data_replica(&ctx.master, ctx.route.path, id, &addr)
+            .await?;
     let info = look(&ctx, |cluster| {
-        cluster.state.data_partitions.get(&PartitionId(id)).map(|dp| decommission_text(cluster, dp))
+        cluster.state.data_partitions.get(&id).map(|dp| decommission_text(cluster, dp))
     });
     let info = info.unwrap_or_default();
     Ok(Reply::text(format!(
@@ -114,17 +98,15 @@ pub async fn restore(ctx: Ctx) -> Result<Reply, ApiError> {
 /// `/dataReplica/delete`.
 pub async fn delete(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
-    let id = p.value::<u64>("id")?;
+    let id = p.partition_id()?;
     let addr = ctx.addr(&p).await?;
-    if !ctx.master.state().data_partitions.contains_key(&PartitionId(id)) {
-        return Err(errors::DATA_PARTITION_NOT_EXISTS);
-    }
+    known(&ctx, id)?;
     let raft_force = p.raft_force()?;
     let force = p.bool_val_or("force", false)?;
     master::moves::replicas::delete_data_replica(
         &ctx.master,
         ctx.route.path,
-        PartitionId(id),
+        id,
         &addr,
         Deletion { raft_force, force },
     )

@@ -90,17 +90,12 @@ pub const ROUTES: &[Route] = &[
 /// Meta partitions that one request may create.
 const COUNT_MAX: i64 = 10;
 
-pub(super) fn known(ctx: &Ctx, id: u64) -> Result<Arc<MetaPartition>, ApiError> {
-    ctx.master
-        .state()
-        .meta_partitions
-        .get(&PartitionId(id))
-        .cloned()
-        .ok_or(errors::META_PARTITION_NOT_EXISTS)
+pub(super) fn known(ctx: &Ctx, id: PartitionId) -> Result<Arc<MetaPartition>, ApiError> {
+    ctx.master.state().meta_partitions.get(&id).cloned().ok_or(errors::META_PARTITION_NOT_EXISTS)
 }
 
 pub(crate) fn named(ctx: &Ctx, p: &Params) -> Result<Arc<MetaPartition>, ApiError> {
-    known(ctx, p.value::<u64>("id")?)
+    known(ctx, p.partition_id()?)
 }
 
 /// `/metaPartition/get`.

@@ -5,7 +5,6 @@ use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::go::number::parse_bool;
-use crate::ids::PartitionId;
 use crate::master;
 use crate::master::moves::MetaMove;
 use crate::plan::placement::refuse_same_machine;
@@ -44,34 +43,26 @@ pub const ROUTES: &[Route] = &[
 /// `/metaReplica/add`.
 pub async fn add(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
-    let id = p.value::<u64>("id")?;
+    let id = p.partition_id()?;
     let addr = ctx.addr(&p).await?;
     let partition = known(&ctx, id)?;
     if !ctx.master.config.allow_multiple_replicas_on_same_machine && !partition.has_host(&addr) {
         let hosts: Vec<String> = partition.hosts.iter().cloned().chain([addr.clone()]).collect();
         refuse_same_machine(&hosts).map_err(|why| why.with_code(code::PARAM_ERROR))?;
     }
-    master::moves::meta::add_meta_replica(&ctx.master, ctx.route.path, PartitionId(id), &addr)
-        .await?;
+    master::moves::meta::add_meta_replica(&ctx.master, ctx.route.path, id, &addr).await?;
     Ok(Reply::text(format!("meta partitionID :{id}  add replica [{addr}] successfully")))
 }
 
 /// `/metaReplica/delete`.
 pub async fn delete(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
-    let id = p.value::<u64>("id")?;
+    let id = p.partition_id()?;
     let addr = ctx.addr(&p).await?;
     known(&ctx, id)?;
     // A bad value counts as false.
     let force = parse_bool(p.get("force")).unwrap_or(false);
-    master::moves::meta::delete_meta_replica(
-        &ctx.master,
-        ctx.route.path,
-        PartitionId(id),
-        &addr,
-        force,
-    )
-    .await?;
+    master::moves::meta::delete_meta_replica(&ctx.master, ctx.route.path, id, &addr, force).await?;
     Ok(Reply::text(format!("meta partitionID :{id}  delete replica [{addr}] successfully")))
 }
 
@@ -89,11 +80,11 @@ pub fn allowed(ctx: &Ctx) -> Result<(), ApiError> {
 /// `/metaPartition/decommission`. Our own `plan=true` only shows what it would do.
 pub async fn decommission(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
-    let id = p.value::<u64>("id")?;
+    let id = p.partition_id()?;
     let addr = ctx.addr(&p).await?;
     known(&ctx, id)?;
     allowed(&ctx)?;
-    let request = MetaMove { partition: PartitionId(id), from: addr, to: String::new() };
+    let request = MetaMove { partition: id, from: addr, to: String::new() };
     if p.bool_val_or("plan", false)? {
         return Ok(Reply::ok(&master::moves::meta::preview_meta_moves(&ctx.master, &[request])));
     }

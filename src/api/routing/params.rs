@@ -15,6 +15,7 @@
 use crate::api::route::{must_be, Route, Type};
 use crate::go::form::Form;
 use crate::go::number::{atoi, parse_bool, parse_float, parse_int, parse_uint, NumError};
+use crate::ids::PartitionId;
 use crate::wire::reply::{quoted, ApiError};
 use std::fmt::Display;
 use std::sync::Arc;
@@ -99,6 +100,11 @@ impl Params {
                 .more(why_no_volume_name(name)));
         }
         Ok(name)
+    }
+
+    /// The parameter `id`, of a partition.
+    pub(crate) fn partition_id(&self) -> Result<PartitionId, ApiError> {
+        self.value("id").map(PartitionId)
     }
 
     /// The parameter `enable`.
