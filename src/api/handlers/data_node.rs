@@ -7,7 +7,7 @@ use crate::api::params::{parse, Params};
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
-use crate::go::number::{parse_bool, parse_uint};
+use crate::go::number::parse_uint;
 use crate::go::{self, List};
 use crate::ids::{NodeId, NodeSetId, PartitionId};
 use crate::master;
@@ -361,11 +361,11 @@ pub async fn set_read_only(ctx: Ctx) -> Result<Reply, ApiError> {
     let kind =
         parse_uint(kind, 64).map_err(|e| wrong(&format!("nodeType is not number, err {e}")))?;
     if kind != DATA && kind != META {
-        return Err(wrong("nodeType is not legal, must be 2 or 1")
-            .more("nodeType must be 1 (meta node) or 2 (data node)"));
+        return Err(
+            wrong("nodeType is not legal, must be 2 or 1").more(super::topology::NODE_TYPES)
+        );
     }
-    let word = p.optional("rdOnly").ok_or_else(|| empty("rdOnly"))?;
-    let on = parse_bool(word).map_err(|_| wrong(&format!("rdOnly is not bool value {word}")))?;
+    let on = super::data_partition::word(&p, "parseSetNodeRdOnlyParam", "rdOnly")?;
     let unknown =
         |kind: &str| ApiError::param(format!("[setNodeRdOnly] {kind} node {addr} is not exist"));
     ctx.master

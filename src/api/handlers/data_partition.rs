@@ -8,16 +8,14 @@ use crate::api::params::Params;
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
-use crate::go::number::{atoi, parse_bool};
+use crate::go::number::parse_bool;
 use crate::ids::{NodeSetId, PartitionId};
 use crate::limits::DATA_PARTITIONS_PER_REQUEST_MAX;
 use crate::master;
 use crate::master::moves::extents::last_extent;
 use crate::master::partitions::create_data_partitions;
 use crate::master::settings::UNFREEZE;
-use crate::model::{
-    DataPartition, DecommissionType, MediaType, PartitionStatus, RestoreReplica, Volume,
-};
+use crate::model::{DataPartition, MediaType, PartitionStatus, RestoreReplica, Volume};
 use crate::mutants::mutant;
 use crate::plan::moves::drain::generation;
 use crate::plan::moves::mark::DecommissionRequest;
@@ -255,10 +253,7 @@ pub async fn get(ctx: Ctx) -> Result<Reply, ApiError> {
 /// `/dataPartition/create`.
 pub async fn create(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
-    let count = match atoi(p.required("count")?) {
-        Ok(count) if count != 0 => count,
-        _ => return Err(ApiError::bad_key("count").more("count must be a non-zero integer")),
-    };
+    let count = p.partition_count()?;
     let name = p.name()?;
     let media = MediaType(p.value_or("mediaType", 0)?);
     let force = p.bool_val_or("force", false)?;
@@ -382,16 +377,12 @@ pub async fn decommission(ctx: Ctx) -> Result<Reply, ApiError> {
     let to_set = NodeSetId(p.dst_node_set()?);
     let raft_force = p.raft_force()?;
     let weight = p.weight()?;
-    let kind = p.legal_i32("decommissionType")?;
+    let kind = p.decommission_type()?;
     if ctx.master.state().data_node_by_addr(&addr).is_none() {
         return Err(ApiError::param(format!(
             " dataPartitionID :{id} not find datanode for addr {addr}"
         )));
     }
-    let kind = u32::try_from(kind)
-        .ok()
-        .filter(|kind| *kind != 0)
-        .map_or(DecommissionType::MANUAL, DecommissionType);
     let request = DecommissionRequest {
         from: addr,
         to_set,
@@ -515,7 +506,7 @@ fn id_of(p: &Params, parser: &str) -> Result<PartitionId, ApiError> {
 }
 
 /// A required parameter that must be a bool.
-fn word(p: &Params, parser: &str, key: &str) -> Result<bool, ApiError> {
+pub(super) fn word(p: &Params, parser: &str, key: &str) -> Result<bool, ApiError> {
     let text = p.optional(key).ok_or_else(|| {
         ApiError::param(format!("{parser} {key} is empty")).more(p.also_missing(key))
     })?;

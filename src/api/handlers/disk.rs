@@ -260,12 +260,8 @@ impl Place {
     async fn read_request(ctx: &Ctx, p: &Params) -> Result<(Self, DiskDecommission), ApiError> {
         let place = Self::named(ctx, p).await?;
         let disable = p.value_or("diskDisable", true)?;
-        let kind = p.legal_i32("decommissionType")?;
+        let kind = p.decommission_type()?;
         let count = i64::from(p.legal_i32("count")?);
-        let kind = u32::try_from(kind)
-            .ok()
-            .filter(|kind| *kind != 0)
-            .map_or(DecommissionType::MANUAL, DecommissionType);
         let request = DiskDecommission {
             addr: place.addr.clone(),
             disk: place.disk.clone(),

@@ -7,7 +7,6 @@ use crate::api::params::{parse, Params};
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
-use crate::go::number::atoi;
 use crate::ids::PartitionId;
 use crate::master;
 use crate::model::MetaPartition;
@@ -111,10 +110,7 @@ pub async fn get(ctx: Ctx) -> Result<Reply, ApiError> {
 /// `/metaPartition/create`.
 pub async fn create(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
-    let count = match atoi(p.required("count")?) {
-        Ok(count) if count != 0 => count,
-        _ => return Err(ApiError::bad_key("count").more("count must be a non-zero integer")),
-    };
+    let count = p.partition_count()?;
     if count > COUNT_MAX {
         return Err(ApiError::param(format!("count[{count}] exceeds maximum limit[{COUNT_MAX}]")));
     }

@@ -155,7 +155,7 @@ pub const ROUTES: &[Route] = &[
 ];
 
 /// What `nodeType` says.
-const NODE_TYPES: &str = "nodeType must be 1 (meta node) or 2 (data node)";
+pub(super) const NODE_TYPES: &str = "nodeType must be 1 (meta node) or 2 (data node)";
 /// Range of a node set's capacity, in nodes of each kind.
 const NODE_SET_CAPACITY: std::ops::RangeInclusive<u64> = 3..=100;
 

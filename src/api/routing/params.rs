@@ -16,6 +16,7 @@ use crate::api::route::{must_be, Route, Type};
 use crate::go::form::Form;
 use crate::go::number::{atoi, parse_bool, parse_float, parse_int, parse_uint, NumError};
 use crate::ids::PartitionId;
+use crate::model::DecommissionType;
 use crate::wire::reply::{quoted, ApiError};
 use std::fmt::Display;
 use std::sync::Arc;
@@ -228,6 +229,18 @@ impl Params {
             Ok(n) => Ok(n),
             Err(e) => Err(ApiError::param(format!("parse weight int val err, err {e}"))),
         }
+    }
+
+    /// The parameter `decommissionType`; missing, 0 or less gives a manual one.
+    pub(crate) fn decommission_type(&self) -> Result<DecommissionType, ApiError> {
+        let kind = self.legal_i32("decommissionType")?;
+        Ok(if kind > 0 { DecommissionType(kind.unsigned_abs()) } else { DecommissionType::MANUAL })
+    }
+
+    /// The parameter `count`, of partitions to create.
+    pub(crate) fn partition_count(&self) -> Result<i64, ApiError> {
+        let count = atoi(self.required("count")?).ok().filter(|count| *count != 0);
+        count.ok_or_else(|| ApiError::bad_key("count").more("count must be a non-zero integer"))
     }
 
     /// The parameter `dstNodeSet`; missing gives 0.
