@@ -112,12 +112,7 @@ async fn validate(call: Call) -> Result<Value, String> {
 
 async fn list(call: Call) -> Result<Value, String> {
     let state = call.ctx.master.state();
-    state
-        .users
-        .values()
-        .map(|user| shown(&call, user))
-        .collect::<Result<Vec<_>, _>>()
-        .map(Value::Array)
+    state.users.values().map(|user| shown(&call, user)).collect()
 }
 
 /// The users with the most data, and their shares of all.

@@ -594,10 +594,10 @@ pub async fn backups(ctx: Ctx) -> Result<Reply, ApiError> {
             .backup_partitions
             .iter()
             .filter(|backup| backup.disk == place.disk);
-        backups.map(|backup| backup.partition_id.to_string()).collect::<Vec<_>>().join(" ")
+        go::text::list(backups.map(|backup| backup.partition_id))
     });
     Ok(Reply::text(format!(
-        "There are backup directoires for([{ids}]) left on disk({}) datanode({})",
+        "There are backup directoires for({ids}) left on disk({}) datanode({})",
         place.addr, place.disk
     )))
 }

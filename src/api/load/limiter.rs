@@ -50,12 +50,7 @@ impl Limiter {
 impl Inner {
     /// Makes buckets for new and changed limits, drops removed ones, and keeps all others.
     fn follow(&mut self, table: Option<&Arc<ApiLimits>>, now: Mono) {
-        let same = match (&self.table, table) {
-            (Some(old), Some(new)) => Arc::ptr_eq(old, new),
-            (None, None) => true,
-            _ => false,
-        };
-        if same {
+        if self.table.as_ref().map(Arc::as_ptr) == table.map(Arc::as_ptr) {
             return;
         }
         self.table = table.cloned();

@@ -196,9 +196,7 @@ fn example(input: &Input) -> Value {
 
 fn responses(route: &Route) -> Value {
     let success = match route.path {
-        "/metrics" => {
-            json!({"description": "Metrics in the Prometheus text format.", "content": {PLAIN: {"schema": {"type": "string"}}}})
-        }
+        "/metrics" => plain_response("Metrics in the Prometheus text format."),
         "/api/cluster" | "/api/user" => {
             json!({"description": "A GraphQL response with `data` and `errors`.", "content": {JSON: {"schema": {"type": "object"}}}})
         }

@@ -41,21 +41,14 @@ struct Capabilities {
 }
 
 /// Why a ticket is refused.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TicketError {
     /// Answered with code 43.
+    #[error("expired ticket")]
     Expired,
     /// The text says why.
+    #[error("{0}")]
     Invalid(String),
-}
-
-impl std::fmt::Display for TicketError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::Expired => f.write_str("expired ticket"),
-            Self::Invalid(text) => f.write_str(text),
-        }
-    }
 }
 
 impl Ticket {

@@ -342,13 +342,11 @@ pub fn with_class(
     class: StorageClass,
     block_size: u32,
 ) -> Result<Volume, ApiError> {
-    let numbers: Vec<String> =
-        present.allowed_storage_class.iter().map(|c| c.0.to_string()).collect();
     if present.allowed_storage_class.contains(&class) {
         return Err(ApiError::param(format!(
-            "storageClass({}) already in vol allowedStorageClass([{}])",
+            "storageClass({}) already in vol allowedStorageClass({})",
             class.0,
-            numbers.join(" ")
+            crate::go::text::list(present.allowed_storage_class.iter().map(|c| c.0))
         )));
     }
     let mut all = present.allowed_storage_class.clone();
