@@ -391,20 +391,20 @@ impl VolEmptyMpStats {
     pub fn all(cluster: &Cluster<'_>) -> Vec<Self> {
         let volumes = cluster.state.volumes.values().filter(|volume| !volume.is_deleted());
         volumes
-            .filter_map(|volume| Self::of(cluster, volume))
+            .map(|volume| Self::of(cluster, volume))
             .filter(|stats| stats.empty_count > 2)
             .collect()
     }
 
-    fn of(cluster: &Cluster<'_>, volume: &Volume) -> Option<Self> {
+    fn of(cluster: &Cluster<'_>, volume: &Volume) -> Self {
         let is_empty =
             |mp: &MetaPartition| mp.freeze != Freeze::NONE || is_empty(cluster.reports, mp);
         let empty = client::meta_partitions_where(cluster, volume, is_empty);
-        Some(Self {
+        Self {
             name: volume.name.clone(),
             total: cluster.state.meta_partitions_of_volume(volume.id).count(),
             empty_count: empty.len(),
             meta_partitions: empty,
-        })
+        }
     }
 }

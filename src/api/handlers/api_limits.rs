@@ -109,11 +109,8 @@ async fn change(
 ) -> Result<(), ApiError> {
     let cluster = &ctx.master.config.cluster_name;
     let changed = ctx.master.commit("api limits", |_, txn| {
-        let key = ApiLimits { cluster: cluster.clone(), ..ApiLimits::default() }.key();
-        let mut table = match txn.read::<ApiLimits>(&key) {
-            Some(table) => (*table).clone(),
-            None => ApiLimits { cluster: cluster.clone(), ..ApiLimits::default() },
-        };
+        let empty = ApiLimits { cluster: cluster.clone(), ..ApiLimits::default() };
+        let mut table = txn.read::<ApiLimits>(&empty.key()).map_or(empty, |it| (*it).clone());
         let before = table.limits.clone();
         change(&mut table.limits);
         if table.limits != before {

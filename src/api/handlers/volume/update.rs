@@ -231,12 +231,7 @@ fn possible_hosts(state: &State, volume: &Volume) -> usize {
 
 /// The paths of a comma list, shortest first, without those inside another one.
 fn outermost(list: &str) -> String {
-    let mut paths: Vec<&str> = Vec::new();
-    for path in list.split(',') {
-        if !paths.contains(&path) {
-            paths.push(path);
-        }
-    }
+    let mut paths: Vec<&str> = list.split(',').collect();
     paths.sort_by_key(|path| path.len());
     if paths.contains(&"/") {
         return "/".into();
