@@ -2,7 +2,6 @@
 
 use super::node::{DataNodeInfo, MetaNodeInfo};
 use crate::go::List;
-use crate::ids::NodeSetId;
 use crate::model::{NodeSet, NodeSetGroup, PartitionKind, ZoneDomain};
 use crate::plan::cluster::Cluster;
 use crate::plan::placement::{domain, Selectors};
@@ -120,8 +119,15 @@ fn ratio(used: u64, total: u64) -> f64 {
 
 impl NodeSetInfo {
     fn of(cluster: &Cluster<'_>, set: &NodeSet, selectors: &Selectors, capacity: u64) -> Self {
-        let data = Self::data_nodes(cluster, set.id, selectors);
-        let meta = Self::meta_nodes(cluster, set.id, selectors);
+        let data = cluster.state.data_nodes_of_set(set.id).map(|node| {
+            let chosen = selectors.times_chosen(PartitionKind::Data, &node.addr);
+            DataNodeInfo::brief(cluster, node, chosen)
+        });
+        let meta = cluster.state.meta_nodes_of_set(set.id).map(|node| {
+            let chosen = selectors.times_chosen(PartitionKind::Meta, &node.addr);
+            MetaNodeInfo::brief(cluster, node, chosen)
+        });
+        let (data, meta): (List<_>, List<_>) = (data.collect(), meta.collect());
         // A node that cannot be written counts as full.
         let used = |node: &DataNodeInfo| {
             if node.is_write_able {
@@ -144,37 +150,18 @@ impl NodeSetInfo {
             meta_use_ratio: ratio(meta_used, meta_total),
             meta_used,
             meta_total,
-            meta_nodes: meta.into_iter().collect(),
+            meta_nodes: meta,
             data_used,
             data_total,
-            data_nodes: data.into_iter().collect(),
+            data_nodes: data,
         }
-    }
-
-    fn data_nodes(
-        cluster: &Cluster<'_>,
-        set: NodeSetId,
-        selectors: &Selectors,
-    ) -> Vec<DataNodeInfo<'static>> {
-        let chosen = |addr| selectors.times_chosen(PartitionKind::Data, addr);
-        let nodes = cluster.state.data_nodes_of_set(set);
-        nodes.map(|node| DataNodeInfo::brief(cluster, node, chosen(&node.addr))).collect()
-    }
-
-    fn meta_nodes(
-        cluster: &Cluster<'_>,
-        set: NodeSetId,
-        selectors: &Selectors,
-    ) -> Vec<MetaNodeInfo> {
-        let chosen = |addr| selectors.times_chosen(PartitionKind::Meta, addr);
-        let nodes = cluster.state.meta_nodes_of_set(set);
-        nodes.map(|node| MetaNodeInfo::brief(cluster, node, chosen(&node.addr))).collect()
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::ids::NodeSetId;
     use crate::limits::GIB;
     use crate::model::{GroupStatus, MediaType};
     use crate::plan::world::{data_addr, data_heartbeat, meta_addr, meta_heartbeat, World};
