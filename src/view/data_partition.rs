@@ -3,7 +3,7 @@
 use super::held;
 use super::node::inactive_nodes;
 use super::pools::PoolStat;
-use super::replica_report::ReplicaReport;
+use super::replica_report::{local_peers, ReplicaReport};
 use crate::go::{self, json::uint_keys, GoTime, List};
 use crate::ids::PartitionId;
 use crate::model::pools;
@@ -341,10 +341,7 @@ impl DataReplica {
             needs_to_compare: replica.contents.needs_compare && !replica.assumed,
             disk_path: replica.contents.disk.to_string(),
             decommission_repair_progress: replica.contents.repair_progress,
-            local_peers: replica
-                .local_peers
-                .list(&partition.peers)
-                .map_or(List::NIL, |peers| peers.to_vec().into()),
+            local_peers: local_peers(&replica.local_peers, &partition.peers),
             trigger_disk_error: replica.contents.trigger_disk_error,
             forbid_write_op_of_proto_ver0: replica.forbids_proto_0,
             is_missing_tiny_extent: replica.contents.is_missing_tiny_extent,
@@ -382,10 +379,7 @@ impl BadReplicaMetaResponse {
                 infos.push(BadReplicaMetaInfo {
                     partition_id: partition.partition_id.0,
                     replica: format!("{}_{}", replica.addr, replica.contents.disk),
-                    bad_peer: replica
-                        .local_peers
-                        .list(&partition.peers)
-                        .map_or(List::NIL, |peers| peers.to_vec().into()),
+                    bad_peer: local_peers(&replica.local_peers, &partition.peers),
                     expect_peer: partition.peers.to_vec(),
                 });
             }

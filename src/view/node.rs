@@ -2,7 +2,7 @@
 
 use super::held::{self, PartitionOnDisk};
 use super::pools::InPool;
-use super::replica_report::ReplicaReport;
+use super::replica_report::{local_peers, ReplicaReport};
 use crate::go::{GoTime, List};
 use crate::ids::{NodeId, PartitionId};
 use crate::model::pools::DEFAULT_REGION;
@@ -440,10 +440,7 @@ fn meta_partition_report(
         },
         stat_by_storage_class: replica.contents.stats.clone().into(),
         stat_by_migrate_storage_class: replica.contents.migrate_stats.clone().into(),
-        local_peers: replica
-            .local_peers
-            .list(&record.peers)
-            .map_or(List::NIL, |peers| peers.to_vec().into()),
+        local_peers: local_peers(&replica.local_peers, &record.peers),
         read_only_reasons: replica.read_only_reasons,
     })
 }

@@ -5,7 +5,7 @@ use crate::go::List;
 use crate::ids::PartitionId;
 use crate::model::{DataPartition, InternedList};
 use crate::plan::cluster::Cluster;
-use crate::plan::reports::DataReplica;
+use crate::plan::reports::{DataReplica, LocalPeers};
 use crate::wire::peer::Peer;
 use crate::wire::report::DataPartitionReport;
 use serde::Serialize;
@@ -100,6 +100,11 @@ impl<'a> ReplicaReport<'a> {
             Self::Stray(stray) => &stray.disk_path,
         }
     }
+}
+
+/// A copy of the members that a replica reported; nil if they are not known.
+pub(super) fn local_peers(reported: &LocalPeers, recorded: &InternedList<Peer>) -> List<Peer> {
+    reported.list(recorded).map_or(List::NIL, |peers| peers.to_vec().into())
 }
 
 /// Loads what `read` touches into the cache. A node's replicas lie scattered over a gigabyte, and only
