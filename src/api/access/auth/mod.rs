@@ -50,12 +50,13 @@ pub struct AuthNodes<'a> {
     pub service_key: &'a [u8],
 }
 
+/// What the master sends in each message. The verifier is encrypted in a request, a number in a reply.
 #[derive(Serialize)]
-struct TicketRequest<'a> {
+struct Head<'a, V> {
     r#type: u32,
     client_id: &'a str,
-    service_id: &'static str,
-    verifier: String,
+    service_id: &'a str,
+    verifier: V,
 }
 
 #[derive(Default, Deserialize)]
@@ -89,16 +90,8 @@ struct AccessRequest {
 
 #[derive(Serialize)]
 struct AccessReply<'a> {
-    api_resp: AccessReplyHead<'a>,
+    api_resp: Head<'a, i64>,
     data: String,
-}
-
-#[derive(Serialize)]
-struct AccessReplyHead<'a> {
-    r#type: u32,
-    client_id: &'a str,
-    service_id: &'a str,
-    verifier: i64,
 }
 
 impl AuthNodes<'_> {
@@ -141,8 +134,7 @@ impl AuthNodes<'_> {
         let key = go::base64::decode(key)?;
         let now = self.env.wall().secs();
         let verifier = encoded(self.env, &now.to_le_bytes(), &key)?;
-        let request =
-            TicketRequest { r#type: GET_TICKET, client_id: client, service_id: SERVICE, verifier };
+        let request = Head { r#type: GET_TICKET, client_id: client, service_id: SERVICE, verifier };
         let token = STANDARD.encode(go::json::to_vec(&request).map_err(|e| e.to_string())?);
         let form = format!("Token={}", utf8_percent_encode(&token, NON_ALPHANUMERIC));
         let mut last = "no auth node is configured".to_owned();
@@ -254,7 +246,7 @@ pub fn volume_reply(
             TicketError::Expired => errors::EXPIRED_TICKET,
             TicketError::Invalid(text) => invalid(text),
         })?;
-    let head = AccessReplyHead {
+    let head = Head {
         r#type: request.r#type.wrapping_add(1),
         client_id: &request.client_id,
         service_id: &request.service_id,
