@@ -329,10 +329,14 @@ fn why_no_volume_name(name: &str) -> String {
 mod tests {
     use super::*;
 
-    fn params(value: &str) -> Params {
+    fn named(key: &str, value: &str) -> Params {
         let mut params = Params::default();
-        Arc::make_mut(&mut params.form).push("k".into(), value.into());
+        Arc::make_mut(&mut params.form).push(key.into(), value.into());
         params
+    }
+
+    fn params(value: &str) -> Params {
+        named("k", value)
     }
 
     fn text<T: Display>(result: Result<T, ApiError>) -> String {
@@ -415,11 +419,6 @@ mod tests {
 
     #[test]
     fn error_texts_of_the_partition_and_node_routes() {
-        let named = |key: &str, value: &str| {
-            let mut params = Params::default();
-            Arc::make_mut(&mut params.form).push(key.into(), value.into());
-            params
-        };
         assert_eq!(
             text(named("raftForceDel", "x").raft_force()),
             "parse raftForceDel bool val err, err strconv.ParseBool: parsing \"x\": invalid syntax"
@@ -482,11 +481,7 @@ mod tests {
 
     #[test]
     fn a_refused_name_says_what_is_wrong_with_it() {
-        let why = |name: &str| {
-            let mut params = Params::default();
-            Arc::make_mut(&mut params.form).push("name".into(), name.into());
-            params.name().unwrap_err().text().into_owned()
-        };
+        let why = |name: &str| named("name", name).name().unwrap_err().text().into_owned();
         assert_eq!(why("ab"), "name can only be number and letters; \"ab\" is too short: a name must have 3 to 63 characters");
         assert!(why(&"a".repeat(64)).ends_with("is too long: a name must have 3 to 63 characters"));
         assert!(why("_ab").ends_with("\"_ab\" must begin and end with a letter or a digit"));
