@@ -5,9 +5,7 @@ use super::filling::target::Target;
 use super::filling::{copy, prime, verify};
 use super::members::{self, Group};
 use crate::ids::{PartitionId, Term};
-use crate::master::moves::ask_meta::{
-    add_meta_member, ask_meta, delete_meta_replica_on, remove_meta_member,
-};
+use crate::master::moves::ask_meta::ask_meta;
 use crate::master::replica::Replicas;
 use crate::master::Master;
 use crate::model::{DataPartition, Leftover, Move, PartitionKey, PartitionKind};
@@ -19,8 +17,10 @@ use crate::wire::opcode::Opcode;
 use crate::wire::peer::Peer;
 use crate::wire::reply::ApiError;
 use crate::wire::request::{
-    AddDataPartitionRaftMemberRequest, CreateDataPartitionRequest, DeleteDataPartitionRequest,
+    AddDataPartitionRaftMemberRequest, AddMetaPartitionRaftMemberRequest,
+    CreateDataPartitionRequest, DeleteDataPartitionRequest, MetaPartitionRequest,
     RecoverBackupDataReplicaRequest, RemoveDataPartitionRaftMemberRequest,
+    RemoveMetaPartitionRaftMemberRequest,
 };
 use crate::wire::task::Subject;
 use serde::Serialize;
@@ -28,7 +28,7 @@ use std::time::Duration;
 
 /// The hosts of a partition. `of`: the move on whose behalf they are asked.
 pub(crate) struct Hosts<'a> {
-    master: &'a Master,
+    pub(super) master: &'a Master,
     key: PartitionKey,
     of: Option<&'a Move>,
 }
@@ -36,6 +36,60 @@ pub(crate) struct Hosts<'a> {
 impl<'a> Hosts<'a> {
     pub(crate) fn of_data(master: &'a Master, id: PartitionId) -> Self {
         Self { master, key: (PartitionKind::Data, id), of: None }
+    }
+
+    fn of_leftover(master: &'a Master, left: &Leftover) -> Self {
+        Self { master, key: (left.kind, left.partition), of: None }
+    }
+
+    /// Sends one request. A refusal names the node, as the other errors do by themselves.
+    pub(super) async fn call(&self, node: &str, opcode: Opcode, request: impl Serialize) -> Answer {
+        let subject = match self.key {
+            (PartitionKind::Data, id) => Subject::DataPartition(id),
+            (PartitionKind::Meta, id) => Subject::MetaPartition(id),
+        };
+        match self.master.call(node, opcode, subject, request).await {
+            Err(CallError::Refused { code, message }) if may_still_commit(opcode, &message) => {
+                let why = ApiError::from(CallError::Refused { code, message });
+                Answer::Unknown(why.more(format!("{node} does not know the outcome")))
+            }
+            Err(why @ CallError::Refused { .. }) => {
+                Answer::No(ApiError::from(why).more(format!("refused by {node}")))
+            }
+            outcome => Answer::from(outcome),
+        }
+    }
+
+    /// Has a node restore its replica from the backup on `disk`.
+    pub(super) async fn restore(&self, on: &str, disk: &str) -> Answer {
+        let request =
+            RecoverBackupDataReplicaRequest { partition_id: self.key.1, disk: disk.to_owned() };
+        self.call(on, Opcode::RECOVER_BACKUP_DATA_REPLICA, request).await
+    }
+
+    pub(super) async fn lead(&self, on: &str) -> Answer {
+        let opcode = match self.key.0 {
+            PartitionKind::Data => Opcode::DATA_PARTITION_TRY_TO_LEADER,
+            PartitionKind::Meta => Opcode::META_PARTITION_TRY_TO_LEADER,
+        };
+        self.call(on, opcode, ()).await
+    }
+
+    pub(super) async fn delete(&self, on: &str, force: bool) -> Answer {
+        let (kind, id) = self.key;
+        if kind == PartitionKind::Meta {
+            let request = MetaPartitionRequest { partition_id: id };
+            return self.call(on, Opcode::DELETE_META_PARTITION, request).await;
+        }
+        let decommission_type =
+            self.master.state().data_partitions.get(&id).map_or(0, |dp| dp.decommission_type.0);
+        let request = DeleteDataPartitionRequest {
+            partition_id: id,
+            force,
+            decommission_type,
+            ..Default::default()
+        };
+        self.call(on, Opcode::DELETE_DATA_PARTITION, request).await
     }
 }
 
@@ -53,42 +107,38 @@ impl Group for Hosts<'_> {
     }
 
     async fn add(&self, host: &str, peer: &Peer) -> Answer {
-        match self.key {
-            (PartitionKind::Data, id) => {
-                // A restored backup needs no repair.
-                let repairing = !self.of.is_some_and(Move::restores)
-                    || Replicas { master: self.master, id }.refuse_appends();
-                add_member(self.master, host, id, peer, repairing).await
-            }
-            (PartitionKind::Meta, id) => add_meta_member(self.master, host, id, peer).await,
+        let Self { master, key: (kind, id), of } = *self;
+        let add_peer = peer.clone();
+        if kind == PartitionKind::Meta {
+            let request = AddMetaPartitionRaftMemberRequest { partition_id: id, add_peer };
+            return self.call(host, Opcode::ADD_META_PARTITION_RAFT_MEMBER, request).await;
         }
+        // A restored backup needs no repair.
+        let repairing_status =
+            !of.is_some_and(Move::restores) || Replicas { master, id }.refuse_appends();
+        let request =
+            AddDataPartitionRaftMemberRequest { partition_id: id, add_peer, repairing_status };
+        let addition = self.call(host, Opcode::ADD_DATA_PARTITION_RAFT_MEMBER, request);
+        super::repairing::setting_flag(master, id, repairing_status, addition).await
     }
 
     async fn remove(&self, host: &str, peer: &Peer, force: bool) -> Answer {
-        match self.key {
-            (PartitionKind::Data, id) => remove_member(self.master, host, id, peer, force).await,
-            (PartitionKind::Meta, id) => remove_meta_member(self.master, host, id, peer).await,
+        let Self { master, key: (kind, id), .. } = *self;
+        let remove_peer = peer.clone();
+        if kind == PartitionKind::Meta {
+            let request = RemoveMetaPartitionRaftMemberRequest { partition_id: id, remove_peer };
+            return self.call(host, Opcode::REMOVE_META_PARTITION_RAFT_MEMBER, request).await;
         }
-    }
-}
-
-/// Sends one request. A refusal names the node, as the other errors do by themselves.
-pub(super) async fn call(
-    master: &Master,
-    node: &str,
-    opcode: Opcode,
-    subject: Subject<'_>,
-    request: impl Serialize,
-) -> Answer {
-    match master.call(node, opcode, subject, request).await {
-        Err(CallError::Refused { code, message }) if may_still_commit(opcode, &message) => {
-            let why = ApiError::from(CallError::Refused { code, message });
-            Answer::Unknown(why.more(format!("{node} does not know the outcome")))
-        }
-        Err(why @ CallError::Refused { .. }) => {
-            Answer::No(ApiError::from(why).more(format!("refused by {node}")))
-        }
-        outcome => Answer::from(outcome),
+        let repairing_status = Replicas { master, id }.refuse_appends();
+        let request = RemoveDataPartitionRaftMemberRequest {
+            partition_id: id,
+            remove_peer,
+            repairing_status,
+            force,
+            auto_remove: false,
+        };
+        let removal = self.call(host, Opcode::REMOVE_DATA_PARTITION_RAFT_MEMBER, request);
+        super::repairing::setting_flag(master, id, repairing_status, removal).await
     }
 }
 
@@ -126,7 +176,8 @@ pub(crate) async fn ask_nodes(master: &Master, mv: &Move, ask: &Ask) -> Answer {
     match ask {
         Ask::AddMember { via, peer } => members::add(&hosts, via, peer).await,
         Ask::RemoveMember { via, peer, force } => members::remove(&hosts, via, peer, *force).await,
-        _ if mv.kind == PartitionKind::Meta => ask_meta(master, mv, ask).await,
+        Ask::Lead { on } => hosts.lead(on).await,
+        _ if mv.kind == PartitionKind::Meta => ask_meta(&hosts, mv, ask).await,
         Ask::Forget { via, peer } => members::forget(&hosts, via, peer).await,
         Ask::Create { on } => match master.state().data_partitions.get(&id) {
             Some(dp) => create_replica(master, on, &mv.to_disk, dp).await,
@@ -135,7 +186,7 @@ pub(crate) async fn ask_nodes(master: &Master, mv: &Move, ask: &Ask) -> Answer {
         Ask::Find { .. } => {
             Answer::No(ApiError::internal("data replicas are created again instead of looked up"))
         }
-        Ask::Restore { on, disk } => restore_replica(master, on, id, disk).await,
+        Ask::Restore { on, disk } => hosts.restore(on, disk).await,
         Ask::Prime { from } => prime::prime(Target { master, mv, from }).await.into(),
         Ask::Copy { from } => copy::copy(Target { master, mv, from }).await.into(),
         Ask::Verify { from } => verify::verify(Target { master, mv, from }).await.into(),
@@ -146,54 +197,16 @@ pub(crate) async fn ask_nodes(master: &Master, mv: &Move, ask: &Ask) -> Answer {
             super::repairing::end_repairing(master, id).await;
             Answer::Done(String::new())
         }
-        Ask::Lead { on } => lead(master, on, id).await,
         Ask::Delete { on, force, lead: first } => {
-            let answer = delete_one(master, on, id, *force).await;
+            let answer = hosts.delete(on, *force).await;
             if let Some(first) = first {
-                if let Answer::No(why) | Answer::Unknown(why) = lead(master, first, id).await {
+                if let Answer::No(why) | Answer::Unknown(why) = hosts.lead(first).await {
                     tracing::info!(partition = id.0, host = first.as_str(), %why, "data node did not accept leadership of a partition");
                 }
             }
             answer
         }
     }
-}
-
-async fn add_member(
-    master: &Master,
-    host: &str,
-    id: PartitionId,
-    peer: &Peer,
-    repairing: bool,
-) -> Answer {
-    let request = AddDataPartitionRaftMemberRequest {
-        partition_id: id,
-        add_peer: peer.clone(),
-        repairing_status: repairing,
-    };
-    let opcode = Opcode::ADD_DATA_PARTITION_RAFT_MEMBER;
-    let addition = call(master, host, opcode, Subject::DataPartition(id), request);
-    super::repairing::setting_flag(master, id, repairing, addition).await
-}
-
-async fn remove_member(
-    master: &Master,
-    host: &str,
-    id: PartitionId,
-    peer: &Peer,
-    force: bool,
-) -> Answer {
-    let repairing_status = Replicas { master, id }.refuse_appends();
-    let request = RemoveDataPartitionRaftMemberRequest {
-        partition_id: id,
-        remove_peer: peer.clone(),
-        repairing_status,
-        force,
-        auto_remove: false,
-    };
-    let opcode = Opcode::REMOVE_DATA_PARTITION_RAFT_MEMBER;
-    let removal = call(master, host, opcode, Subject::DataPartition(id), request);
-    super::repairing::setting_flag(master, id, repairing_status, removal).await
 }
 
 /// Has a node create its replica, on a disk that has room for it. It does not start raft.
@@ -231,33 +244,7 @@ async fn create_replica(master: &Master, on: &str, disk: &str, dp: &DataPartitio
         decommissioned_disks: if avoided.is_empty() { decommissioned } else { avoided.into() },
         ..Default::default()
     };
-    call(master, on, Opcode::CREATE_DATA_PARTITION, Subject::DataPartition(id), request).await
-}
-
-/// Has a node restore its replica from the backup on `disk`.
-pub(crate) async fn restore_replica(
-    master: &Master,
-    on: &str,
-    id: PartitionId,
-    disk: &str,
-) -> Answer {
-    let request = RecoverBackupDataReplicaRequest { partition_id: id, disk: disk.to_owned() };
-    call(master, on, Opcode::RECOVER_BACKUP_DATA_REPLICA, Subject::DataPartition(id), request).await
-}
-
-async fn lead(master: &Master, on: &str, id: PartitionId) -> Answer {
-    call(master, on, Opcode::DATA_PARTITION_TRY_TO_LEADER, Subject::DataPartition(id), ()).await
-}
-
-async fn delete_one(master: &Master, on: &str, id: PartitionId, force: bool) -> Answer {
-    let kind = master.state().data_partitions.get(&id).map_or(0, |dp| dp.decommission_type.0);
-    let request = DeleteDataPartitionRequest {
-        partition_id: id,
-        force,
-        decommission_type: kind,
-        ..Default::default()
-    };
-    call(master, on, Opcode::DELETE_DATA_PARTITION, Subject::DataPartition(id), request).await
+    Hosts::of_data(master, id).call(on, Opcode::CREATE_DATA_PARTITION, request).await
 }
 
 /// Removes a member that is no host from the raft group.
@@ -265,8 +252,7 @@ pub(crate) async fn expel_leftover(master: &Master, left: &Leftover, term: Term)
     let Some((via, force, peer)) = decide(master, term, |it| it.expulsion(left)) else {
         return false;
     };
-    let hosts = Hosts { master, key: (left.kind, left.partition), of: None };
-    let answer = members::expel(&hosts, &via, &peer, force).await;
+    let answer = members::expel(&Hosts::of_leftover(master, left), &via, &peer, force).await;
     decide(master, term, |it| it.expelled(left, force, &answer));
     if let Answer::No(why) | Answer::Unknown(why) = answer {
         tracing::info!(partition = left.partition.0, host = left.addr.as_str(), %why, "failed to remove a former host from the partition's raft group: will retry");
@@ -276,10 +262,7 @@ pub(crate) async fn expel_leftover(master: &Master, left: &Leftover, term: Term)
 
 /// Has a node delete a leftover, and remembers the outcome.
 pub(crate) async fn ask_leftover(master: &Master, left: &Leftover, term: Term) -> bool {
-    let answer = match left.kind {
-        PartitionKind::Data => delete_one(master, &left.addr, left.partition, left.force).await,
-        PartitionKind::Meta => delete_meta_replica_on(master, &left.addr, left.partition).await,
-    };
+    let answer = Hosts::of_leftover(master, left).delete(&left.addr, left.force).await;
     decide(master, term, |it| it.deleted(left, &answer));
     if let Answer::No(why) | Answer::Unknown(why) = answer {
         tracing::debug!(partition = left.partition.0, host = left.addr.as_str(), %why, "node did not confirm the deletion of its former replica: will retry");

@@ -6,7 +6,7 @@
 use crate::ids::{PartitionId, Term};
 use crate::limits;
 use crate::master::cleanup::still_leads;
-use crate::master::moves::ask::restore_replica;
+use crate::master::moves::ask::Hosts;
 use crate::master::moves::requests::Requests;
 use crate::master::Master;
 use crate::model::{
@@ -95,7 +95,7 @@ pub async fn restore_data_replica(
     if !still_leads(master, term).await {
         return Err(errors::NO_LEADER);
     }
-    match restore_replica(master, addr, id, &disk).await {
+    match Hosts::of_data(master, id).restore(addr, &disk).await {
         Answer::No(why) | Answer::Unknown(why) => Err(why),
         _ => Ok(disk),
     }
