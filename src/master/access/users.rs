@@ -46,6 +46,12 @@ pub fn random_text(count: usize, random: &mut impl FnMut() -> u64) -> String {
     (0..count).map(draw).collect()
 }
 
+/// An access key and a secret key, for a user or a volume.
+pub(crate) fn random_key_pair(master: &Master) -> (String, String) {
+    let mut random = || master.env.entropy.next_u64(Purpose::Secret);
+    (random_text(ACCESS_KEY_CHARS, &mut random), random_text(SECRET_KEY_CHARS, &mut random))
+}
+
 /// How a password is stored: the hexadecimal SHA-1 of it.
 pub fn password_hash(password: &str) -> String {
     go::text::hex(&Sha1::digest(password.as_bytes()))
@@ -62,15 +68,7 @@ pub struct NewKeys {
 impl NewKeys {
     /// Draws from the master's source of secrets.
     pub fn draw(master: &Master) -> Self {
-        let mut random = || master.env.entropy.next_u64(Purpose::Secret);
-        let pairs = (0..SPARE_KEYS)
-            .map(|_| {
-                (
-                    random_text(ACCESS_KEY_CHARS, &mut random),
-                    random_text(SECRET_KEY_CHARS, &mut random),
-                )
-            })
-            .collect();
+        let pairs = (0..SPARE_KEYS).map(|_| random_key_pair(master)).collect();
         Self { pairs, created: go::date::date_time(master.env.wall().secs()) }
     }
 
@@ -80,8 +78,24 @@ impl NewKeys {
         keys.find(|key| access_key(txn, key).is_none()).ok_or(errors::DUPLICATE_ACCESS_KEY)
     }
 
-    fn secret_key(&self) -> &str {
-        &self.pairs[0].1
+    /// The records of a new user that gets this access key.
+    fn records(&self, new: &NewUser, access: &str) -> (User, AccessKey) {
+        let user = User {
+            user_id: new.id.clone(),
+            access_key: access.to_owned(),
+            secret_key: new.secret_key.as_ref().unwrap_or(&self.pairs[0].1).clone(),
+            user_type: new.kind,
+            create_time: self.created.clone(),
+            description: new.description.clone(),
+            ..User::default()
+        };
+        let key = AccessKey {
+            access_key: access.to_owned(),
+            user_id: new.id.clone(),
+            password: password_hash(new.password.as_deref().unwrap_or(DEFAULT_PASSWORD)),
+            ..AccessKey::default()
+        };
+        (user, key)
     }
 }
 
@@ -145,43 +159,9 @@ fn is_key(text: &str, chars: usize) -> bool {
 /// The root user of a new cluster, with its key record.
 pub fn new_root(master: &Master) -> (User, AccessKey) {
     let keys = NewKeys::draw(master);
-    let (access, secret) = &keys.pairs[0];
-    records(
-        ROOT_ID,
-        access,
-        secret,
-        UserType::ROOT,
-        "",
-        &keys.created,
-        &password_hash(ROOT_PASSWORD),
-    )
-}
-
-fn records(
-    id: &str,
-    access: &str,
-    secret: &str,
-    kind: UserType,
-    description: &str,
-    created: &str,
-    hash: &str,
-) -> (User, AccessKey) {
-    let user = User {
-        user_id: id.to_owned(),
-        access_key: access.to_owned(),
-        secret_key: secret.to_owned(),
-        user_type: kind,
-        create_time: created.to_owned(),
-        description: description.to_owned(),
-        ..User::default()
-    };
-    let key = AccessKey {
-        access_key: access.to_owned(),
-        user_id: id.to_owned(),
-        password: hash.to_owned(),
-        ..AccessKey::default()
-    };
-    (user, key)
+    let password = Some(ROOT_PASSWORD.to_owned());
+    let root = NewUser { id: ROOT_ID.into(), password, kind: UserType::ROOT, ..NewUser::default() };
+    keys.records(&root, &keys.pairs[0].0)
 }
 
 fn access_key(txn: &mut Txn, key: &str) -> Option<Arc<AccessKey>> {
@@ -236,17 +216,8 @@ pub fn add_own_volume(
     let mut user = match txn.user(owner) {
         Some(user) => (*user).clone(),
         None => {
-            let access = keys.free_access_key(txn)?;
-            let hash = password_hash(DEFAULT_PASSWORD);
-            let (user, key) = records(
-                owner,
-                access,
-                keys.secret_key(),
-                UserType::NORMAL,
-                "",
-                &keys.created,
-                &hash,
-            );
+            let new = NewUser { id: owner.into(), kind: UserType::NORMAL, ..NewUser::default() };
+            let (user, key) = keys.records(&new, keys.free_access_key(txn)?);
             txn.put(key);
             user
         }
@@ -318,7 +289,6 @@ pub async fn create_user(master: &Master, new: NewUser) -> Result<User, ApiError
     }
     check_keys(new.access_key.as_deref(), new.secret_key.as_deref())?;
     let keys = NewKeys::draw(master);
-    let hash = password_hash(new.password.as_deref().unwrap_or(DEFAULT_PASSWORD));
     master
         .commit("create user", |_, txn| {
             if txn.user(&new.id).is_some() {
@@ -329,9 +299,7 @@ pub async fn create_user(master: &Master, new: NewUser) -> Result<User, ApiError
                 Some(key) => key,
                 None => keys.free_access_key(txn)?,
             };
-            let secret = new.secret_key.as_deref().unwrap_or(keys.secret_key());
-            let (user, key) =
-                records(&new.id, access, secret, new.kind, &new.description, &keys.created, &hash);
+            let (user, key) = keys.records(&new, access);
             txn.put(user.clone());
             txn.put(key);
             Ok(user)

@@ -1,6 +1,5 @@
 //! Carries out an operator's decisions about volumes after a restore.
 
-use crate::env::Purpose;
 use crate::go::Time;
 use crate::ids::VolumeId;
 use crate::limits;
@@ -21,9 +20,7 @@ const ACTOR: &str = "adopt volume";
 
 /// Makes the record of a volume, with the settings of a new one.
 pub(super) async fn create(master: &Master, new: &NewVolume) -> Result<(), ApiError> {
-    let mut random = || master.env.entropy.next_u64(Purpose::Secret);
-    let (access, secret) =
-        (users::random_text(16, &mut random), users::random_text(32, &mut random));
+    let (access, secret) = users::random_key_pair(master);
     let (keys, now) = (NewKeys::draw(master), master.env.wall().secs());
     let made = master.commit(ACTOR, |state, txn| {
         if state.volume_by_name(&new.name).is_some() {

@@ -3,7 +3,6 @@
 //! The record comes first, because meta nodes ask for the volume while they create its partitions.
 //! An intent exists until the volume is complete: if its creation breaks off, a leader deletes it.
 
-use crate::env::Purpose;
 use crate::ids::VolumeId;
 use crate::limits;
 use crate::master::adoption::survey::make_room;
@@ -93,9 +92,7 @@ async fn commit_volume(
     record: &Volume,
 ) -> Result<(VolumeId, Doing<VolumeId>), ApiError> {
     let term = master.ready_term().ok_or(errors::NO_LEADER)?;
-    let mut random = || master.env.entropy.next_u64(Purpose::Secret);
-    let (access, secret) =
-        (users::random_text(16, &mut random), users::random_text(32, &mut random));
+    let (access, secret) = users::random_key_pair(master);
     let (wall, creations) = (master.env.wall().secs(), master.live().in_flight.new_volumes.clone());
     master
         .commit("create volume", |state, txn| {
