@@ -206,11 +206,7 @@ pub(crate) async fn scan_answered(master: &Master, addr: &str, said: LcNodeRuleT
         return;
     }
     let Some(result) = result_of(&said) else { return };
-    let committed = master.commit("scan ended", |_, txn| {
-        txn.put(result.clone());
-        Ok(())
-    });
-    match committed.await {
+    match master.commit_record("scan ended", |_| Some(result.clone())).await {
         Ok(()) => master.live().features.lifecycle.scan_closed(&said.id),
         // Without news for twenty minutes the scan counts as lost, and is repeated.
         Err(why) => {
@@ -243,27 +239,16 @@ pub(crate) async fn version_deletion_answered(
 /// Removes a version whose files are deleted from the list of its volume.
 async fn drop_version(master: &Master, task: &SnapshotVerDelTask) -> Result<(), ApiError> {
     let wanted = task.vol_version_info.unwrap_or_default().ver;
-    master
-        .commit("version deleted", |_, txn| {
-            let Some(volume) = txn.volume_by_name(&task.vol_name) else { return Ok(()) };
-            let Some(list) = txn.read::<VersionList>(&Key::VersionList(volume.id).to_string())
-            else {
-                return Ok(());
-            };
-            let gone =
-                |status| status == VersionStatus::DELETING || status == VersionStatus::ABNORMAL;
-            let left: Vec<_> = list
-                .versions
-                .iter()
-                .filter(|v| v.ver != wanted || !gone(v.status))
-                .cloned()
-                .collect();
-            if left.len() < list.versions.len() {
-                txn.put(VersionList { versions: left.into(), ..(*list).clone() });
-            }
-            Ok(())
-        })
-        .await
+    let dropped = master.commit_record("version deleted", |txn| {
+        let volume = txn.volume_by_name(&task.vol_name)?;
+        let list = txn.read::<VersionList>(&Key::VersionList(volume.id).to_string())?;
+        let gone = |status| status == VersionStatus::DELETING || status == VersionStatus::ABNORMAL;
+        let left: Vec<_> =
+            list.versions.iter().filter(|v| v.ver != wanted || !gone(v.status)).cloned().collect();
+        (left.len() < list.versions.len())
+            .then(|| VersionList { versions: left.into(), ..(*list).clone() })
+    });
+    dropped.await
 }
 
 /// Starts the scans in `scope`. Deletes old results, and for all volumes also waiting scans.

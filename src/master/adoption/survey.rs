@@ -52,11 +52,9 @@ pub(crate) async fn survey_nodes(master: &Master) {
     if surveyed == survey.surveyed && has_gaps == survey.has_gaps {
         return;
     }
-    let stored = master.commit("survey nodes", |_, txn| {
-        if let Some(before) = txn.read::<Survey>(&Key::Survey.to_string()) {
-            txn.put(Survey { surveyed: surveyed.clone(), has_gaps, ..Survey::clone(&before) });
-        }
-        Ok(())
+    let stored = master.commit_record("survey nodes", |txn| {
+        let before = txn.read::<Survey>(&Key::Survey.to_string())?;
+        Some(Survey { surveyed: surveyed.clone(), has_gaps, ..Survey::clone(&before) })
     });
     if let Err(why) = stored.await {
         tracing::warn!(%why, "failed to commit the node survey: will retry");
@@ -65,11 +63,9 @@ pub(crate) async fn survey_nodes(master: &Master) {
 
 /// Records that forced steps follow, for a later call that ends the adoption without force.
 pub(super) async fn note_gaps(master: &Master) -> Result<(), ApiError> {
-    let noted = master.commit("force adoption", |_, txn| {
-        if txn.read::<Restored>(&Key::Restored.to_string()).is_some() {
-            txn.put(Survey { has_gaps: true, ..Survey::default() });
-        }
-        Ok(())
+    let noted = master.commit_record("force adoption", |txn| {
+        txn.read::<Restored>(&Key::Restored.to_string())?;
+        Some(Survey { has_gaps: true, ..Survey::default() })
     });
     noted.await
 }

@@ -12,7 +12,7 @@ use crate::master::Master;
 use crate::master::{audit, caller, setting_history};
 use crate::mutants::mutant;
 use crate::raft::{Draft, ProposeError, Refusal};
-use crate::state::{Outcome, State, Txn};
+use crate::state::{Outcome, State, Stored, Txn};
 use crate::wire::reply::{errors, ApiError};
 use std::time::Duration;
 use tokio::sync::{Semaphore, SemaphorePermit};
@@ -67,6 +67,21 @@ impl Master {
         })
         .await?;
         Ok(value.expect("a committed transaction was built"))
+    }
+
+    /// [`Master::commit`] for a change that cannot be refused. Puts the record that `build` returns.
+    pub(crate) async fn commit_record<R: Stored>(
+        &self,
+        actor: &str,
+        mut build: impl FnMut(&mut Txn) -> Option<R> + Send,
+    ) -> Result<(), ApiError> {
+        let committed = self.commit(actor, |_, txn| {
+            if let Some(record) = build(txn) {
+                txn.put(record);
+            }
+            Ok(())
+        });
+        committed.await
     }
 
     /// [`Master::commit`] without the value: compiled once, not for each caller.

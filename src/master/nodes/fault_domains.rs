@@ -91,15 +91,11 @@ pub(crate) async fn check_fault_domains(master: &Master) {
         found
     };
     let Some(need_fault_domain) = found.need_fault_domain else { return };
-    let recorded = master
-        .commit("need of fault domains", |_, txn| {
-            if let Some(record) = txn.read::<ZoneDomain>(&Key::ZoneDomain.to_string()) {
-                txn.put(ZoneDomain { need_fault_domain, ..(*record).clone() });
-            }
-            Ok(())
-        })
-        .await;
-    if let Err(why) = recorded {
+    let recorded = master.commit_record("need of fault domains", |txn| {
+        let record = txn.read::<ZoneDomain>(&Key::ZoneDomain.to_string())?;
+        Some(ZoneDomain { need_fault_domain, ..(*record).clone() })
+    });
+    if let Err(why) = recorded.await {
         tracing::warn!(need_fault_domain, %why, "failed to commit whether fault domains are needed: will retry");
     }
 }

@@ -295,14 +295,11 @@ async fn open_end(master: &Master, id: VolumeId, partition: PartitionId) -> Resu
     {
         return go_on_far_behind(master, id, partition).await;
     }
-    master
-        .commit("open range end", |_, txn| {
-            if let Some(last) = txn.meta_partition(partition) {
-                txn.put(MetaPartition { end: limits::INODE_MAX, ..(*last).clone() });
-            }
-            Ok(())
-        })
-        .await?;
+    let opened = master.commit_record("open range end", |txn| {
+        let last = txn.meta_partition(partition)?;
+        Some(MetaPartition { end: limits::INODE_MAX, ..(*last).clone() })
+    });
+    opened.await?;
     tell_new_end(master, id, partition, limits::INODE_MAX);
     Ok(())
 }

@@ -368,17 +368,12 @@ async fn ask_to_freeze(
 }
 
 async fn set_freeze(master: &Master, id: PartitionId, from: Freeze, to: Freeze) -> Outcome {
-    let done = master
-        .commit("freeze meta partition", |_, txn| {
-            if let Some(mp) = txn.meta_partition(id).filter(|mp| mp.freeze == from) {
-                let status =
-                    if to == Freeze::NONE { PartitionStatus::READ_WRITE } else { mp.status };
-                txn.put(MetaPartition { freeze: to, status, ..MetaPartition::clone(&mp) });
-            }
-            Ok(())
-        })
-        .await;
-    match done {
+    let done = master.commit_record("freeze meta partition", |txn| {
+        let mp = txn.meta_partition(id).filter(|mp| mp.freeze == from)?;
+        let status = if to == Freeze::NONE { PartitionStatus::READ_WRITE } else { mp.status };
+        Some(MetaPartition { freeze: to, status, ..MetaPartition::clone(&mp) })
+    });
+    match done.await {
         Ok(()) => Outcome::Settled,
         Err(_) => Outcome::Again,
     }

@@ -133,27 +133,15 @@ pub(crate) async fn release_due_deletions(master: &Master) {
     for volume in state.volumes.values().filter(|volume| volume.waits_for_deletion()) {
         let since = *master.live().delays.0.entry(volume.id).or_insert(now);
         let Some(step) = deletion_step(volume, wall, delay, now.since(since)) else { continue };
-        let done = master
-            .commit("delayed deletion", |_, txn| {
-                let Some(volume) =
-                    txn.volume(volume.id).filter(|volume| volume.waits_for_deletion())
-                else {
-                    return Ok(());
-                };
-                if let DeletionStep::Remember(left) = step {
-                    txn.put(Volume { deletion_remaining_secs: Some(left), ..(*volume).clone() });
-                    return Ok(());
-                }
-                users::drop_volume_if_used(txn, &volume.name);
-                txn.put(Volume {
-                    forbidden: false,
-                    deletion_remaining_secs: None,
-                    ..(*volume).clone()
-                });
-                Ok(())
-            })
-            .await;
-        match done {
+        let done = master.commit_record("delayed deletion", |txn| {
+            let volume = txn.volume(volume.id).filter(|volume| volume.waits_for_deletion())?;
+            if let DeletionStep::Remember(left) = step {
+                return Some(Volume { deletion_remaining_secs: Some(left), ..(*volume).clone() });
+            }
+            users::drop_volume_if_used(txn, &volume.name);
+            Some(Volume { forbidden: false, deletion_remaining_secs: None, ..(*volume).clone() })
+        });
+        match done.await {
             Ok(()) => drop(master.live().delays.0.insert(volume.id, now)),
             Err(why) => {
                 tracing::warn!(volume = volume.id.0, %why, "progress of a delayed deletion not recorded: will retry")

@@ -10,7 +10,6 @@ use crate::wire::reply::ApiError;
 use crate::wire::report::FlashNodeManualTaskResponse;
 use crate::wire::request::{FlashNodeManualTaskCommand, FlashNodeManualTaskRequest};
 use crate::wire::task::{uuid_text, Subject};
-use std::sync::Arc;
 
 /// A command for a running task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -166,15 +165,8 @@ async fn change_task(
     id: &str,
     change: impl Fn(&FlashTask) -> Option<FlashTask> + Sync,
 ) -> Result<(), ApiError> {
-    master
-        .commit(actor, |_, txn| {
-            let task: Option<Arc<FlashTask>> = txn.read(&Key::FlashTask(id.to_owned()).to_string());
-            if let Some(changed) = task.and_then(|task| change(&task)) {
-                txn.put(changed);
-            }
-            Ok(())
-        })
-        .await
+    let key = Key::FlashTask(id.to_owned()).to_string();
+    master.commit_record(actor, |txn| change(&*txn.read::<FlashTask>(&key)?)).await
 }
 
 /// Takes in how a task began or ended. Flash nodes send every response three times.

@@ -52,13 +52,11 @@ fn may_be_unsynced(target: Target<'_>) -> bool {
 
 /// Changes the move's record, which ends this step.
 async fn store(target: Target<'_>, settling: Settling) -> Result<Reached, ApiError> {
-    let stored = target.master.commit(&target.mv.actor, |_, txn| {
-        let now = txn.read::<Move>(&target.mv.key()).filter(|now| **now == *target.mv);
-        if let Some(mut mv) = now.as_deref().cloned() {
-            mv.extra.set_part(&settling);
-            txn.put(mv);
-        }
-        Ok(())
+    let stored = target.master.commit_record(&target.mv.actor, |txn| {
+        let now = txn.read::<Move>(&target.mv.key()).filter(|now| **now == *target.mv)?;
+        let mut mv = Move::clone(&now);
+        mv.extra.set_part(&settling);
+        Some(mv)
     });
     stored.await?;
     std::future::pending().await
