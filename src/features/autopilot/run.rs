@@ -3,7 +3,7 @@
 use crate::ids::Term;
 use crate::master::cleanup::still_leads;
 use crate::master::leaders::ask_to_lead;
-use crate::master::moves::requests::Requests;
+use crate::master::moves::replicas::commit_request;
 use crate::master::{probe, Master};
 use crate::model::{Autopilot, Key};
 use crate::plan::autopilot::{record_of, Kept, Preview, Senses, WhatIf};
@@ -28,10 +28,8 @@ pub(crate) async fn round(master: &Master, term: Term) {
         pilot.lock().round(&moment.view(&reports), &Senses { probed, is_restart_planned })
     };
     if decision.record.is_some() {
-        let committed = master.commit(ACTOR, |state, txn| {
-            Requests::now(master, state, ACTOR, term, |it| {
-                it.autopilot(txn, &moment.state, &decision)
-            })
+        let committed = commit_request(master, ACTOR, term, |it, txn| {
+            it.autopilot(txn, &moment.state, &decision)
         });
         match committed.await {
             Ok(refusals) => {

@@ -1,6 +1,7 @@
 //! Decommissions replicas of data partitions on request.
 
 use super::import::read_move;
+use super::replicas::commit_request;
 use super::requests::{put_derived, Requests};
 use crate::ids::{PartitionId, Term};
 use crate::limits;
@@ -45,12 +46,11 @@ pub async fn decommission_data_replica(
     request: &DecommissionRequest,
 ) -> Result<(), ApiError> {
     let term = master.ready_term().ok_or(errors::NO_LEADER)?;
-    let marked = master
-        .commit(&request.actor, |state, txn| {
-            txn.data_partition(id).ok_or(errors::DATA_PARTITION_NOT_EXISTS)?;
-            Ok(mark_in(master, state, txn, id, request, term))
-        })
-        .await?;
+    let marked = commit_request(master, &request.actor, term, |it, txn| {
+        txn.data_partition(id).ok_or(errors::DATA_PARTITION_NOT_EXISTS)?;
+        Ok(it.decommission(txn, id, request))
+    })
+    .await?;
     master.moves.tell();
     match marked {
         Marked::Queued(None) => Ok(()),
@@ -201,24 +201,21 @@ pub async fn reset_decommission(
     id: PartitionId,
 ) -> Result<(), ApiError> {
     let term = master.ready_term().ok_or(errors::NO_LEADER)?;
-    master
-        .commit(actor, |state, txn| {
-            txn.data_partition(id).ok_or(errors::DATA_PARTITION_NOT_EXISTS)?;
-            Requests::now(master, state, actor, term, |it| {
-                it.cancel(txn, (PartitionKind::Data, id))
-            });
-            let key = Key::Move(PartitionKind::Data, id).to_string();
-            if txn.read::<Move>(&key).is_none() {
-                if let Some(dp) = txn.data_partition(id) {
-                    let mut dp = DataPartition::clone(&dp);
-                    dp.reset_decommission();
-                    dp.restore_replica = RestoreReplica::STOP;
-                    txn.put(dp);
-                }
+    commit_request(master, actor, term, |it, txn| {
+        txn.data_partition(id).ok_or(errors::DATA_PARTITION_NOT_EXISTS)?;
+        it.cancel(txn, (PartitionKind::Data, id));
+        let key = Key::Move(PartitionKind::Data, id).to_string();
+        if txn.read::<Move>(&key).is_none() {
+            if let Some(dp) = txn.data_partition(id) {
+                let mut dp = DataPartition::clone(&dp);
+                dp.reset_decommission();
+                dp.restore_replica = RestoreReplica::STOP;
+                txn.put(dp);
             }
-            Ok(())
-        })
-        .await?;
+        }
+        Ok(())
+    })
+    .await?;
     master.moves.tell();
     Ok(())
 }

@@ -3,11 +3,10 @@
 //! As with data replicas, the request waits for its move, which goes on after a time-out.
 
 use super::decide;
-use super::requests::Requests;
 use crate::env::Purpose;
 use crate::ids::PartitionId;
 use crate::limits;
-use crate::master::moves::replicas::{same_move, wait_for_move, wait_until_free};
+use crate::master::moves::replicas::{commit_request, same_move, wait_for_move, wait_until_free};
 use crate::master::Master;
 use crate::model::{MetaPartition, Move, PartitionKey, PartitionKind, Task};
 use crate::plan::cluster::Cluster;
@@ -128,11 +127,7 @@ pub async fn add_meta_replica(
     let mp = meta_partition_record(master, id)?;
     is_new_host(&mp, addr)?;
     wait_until_meta_free(master, id).await?;
-    let number = master
-        .commit(actor, |state, txn| {
-            Requests::now(master, state, actor, term, |it| it.add_meta(txn, id, addr))
-        })
-        .await?;
+    let number = commit_request(master, actor, term, |it, txn| it.add_meta(txn, id, addr)).await?;
     wait_for_move(master, (PartitionKind::Meta, id), number, term).await
 }
 
@@ -156,11 +151,8 @@ pub async fn delete_meta_replica(
     let mp = meta_partition_record(master, id)?;
     allowed::is_time(&mp, master.env.wall().secs())?;
     wait_until_meta_free(master, id).await?;
-    let number = master
-        .commit(actor, |state, txn| {
-            Requests::now(master, state, actor, term, |it| it.delete_meta(txn, id, addr, force))
-        })
-        .await?;
+    let number =
+        commit_request(master, actor, term, |it, txn| it.delete_meta(txn, id, addr, force)).await?;
     wait_for_move(master, (PartitionKind::Meta, id), number, term).await
 }
 
@@ -186,11 +178,8 @@ pub async fn migrate_meta_replica(
     wait_until_meta_free(master, id).await?;
     let mut random = || master.env.entropy.next_u64(Purpose::Placement);
     let to = decide(master, term, |it| it.meta_target(request, &mut random))?;
-    let number = master
-        .commit(actor, |state, txn| {
-            Requests::now(master, state, actor, term, |it| it.migrate_meta(txn, request, &to))
-        })
-        .await?;
+    let number =
+        commit_request(master, actor, term, |it, txn| it.migrate_meta(txn, request, &to)).await?;
     let done = wait_for_move(master, (PartitionKind::Meta, id), number, term).await;
     let state = master.state();
     done.map_err(|why| {

@@ -1,6 +1,6 @@
 //! Repairs data partitions whose record and raft group name different hosts, if switched on.
 
-use super::replicas::{asked, is_moving, start, stray};
+use super::replicas::{asked, commit_request, is_moving, start, stray};
 use super::requests::Requests;
 use crate::env::Purpose;
 use crate::ids::{PartitionId, Term};
@@ -132,10 +132,8 @@ fn replica_meta_repairs(master: &Master) -> Vec<(PartitionId, Repair)> {
 pub(crate) async fn add_one(master: &Master, actor: &str, id: PartitionId) -> Result<(), ApiError> {
     let term = master.ready_term().ok_or(errors::NO_LEADER)?;
     let to = choose_target(master, id)?;
-    let added = master.commit(actor, |state, txn| {
-        Requests::now(master, state, actor, term, |it| {
-            it.claiming(txn, (id, Rank::of(actor, None), ""), |txn| start_adding(it, txn, id, &to))
-        })
+    let added = commit_request(master, actor, term, |it, txn| {
+        it.claiming(txn, (id, Rank::of(actor, None), ""), |txn| start_adding(it, txn, id, &to))
     });
     added.await?;
     master.moves.wake();

@@ -131,13 +131,10 @@ async fn join(
         (unmarked && !is_moving(state, id)) || makes_way(state, id, actor)
     };
     wait_until_free(master, MOVE_WAIT_TIMEOUT, free).await.map_err(|_| taken())?;
-    let number = master
-        .commit(actor, |state, txn| {
-            Requests::now(master, state, actor, term, |it| {
-                it.add_data(txn, id, addr, (backup_disk, verifies_bytes))
-            })
-        })
-        .await?;
+    let number = commit_request(master, actor, term, |it, txn| {
+        it.add_data(txn, id, addr, (backup_disk, verifies_bytes))
+    })
+    .await?;
     match number {
         Some(number) => wait_for_move(master, (PartitionKind::Data, id), number, term).await,
         None => Ok(()),
@@ -170,12 +167,22 @@ pub async fn delete_data_replica(
     }
     let free = |state: &State| !is_moving(state, id) || makes_way(state, id, actor);
     wait_until_free(master, MOVE_WAIT_TIMEOUT, free).await.map_err(|_| performing())?;
-    let number = master
-        .commit(actor, |state, txn| {
-            Requests::now(master, state, actor, term, |it| it.delete_data(txn, id, addr, how))
-        })
-        .await?;
+    let number =
+        commit_request(master, actor, term, |it, txn| it.delete_data(txn, id, addr, how)).await?;
     wait_for_move(master, (PartitionKind::Data, id), number, term).await
+}
+
+/// Commits what `request` writes. It is checked against the present reports.
+pub(crate) async fn commit_request<T: Send>(
+    master: &Master,
+    actor: &str,
+    term: Term,
+    request: impl Fn(&Requests<'_>, &mut Txn) -> Result<T, ApiError> + Send + Sync,
+) -> Result<T, ApiError> {
+    let committed = master.commit(actor, |state, txn| {
+        Requests::now(master, state, actor, term, |it| request(it, txn))
+    });
+    committed.await
 }
 
 /// Waits for a move under way that does the same: clients and masters repeat slow requests.
