@@ -1,7 +1,7 @@
 //! Repairs data partitions whose record and raft group name different hosts, if switched on.
 
 use super::replicas::{asked, commit_request, is_moving, start, stray};
-use super::requests::Requests;
+use super::requests::{member_id, removal, Requests};
 use crate::env::Purpose;
 use crate::ids::{PartitionId, Term};
 use crate::limits;
@@ -199,24 +199,12 @@ async fn repair_one(
             let left = |addr: &str| unwanted_member(&dp, addr, wall, term);
             match repair {
                 Repair::TakeOff(addr) => {
-                    let peer = dp
-                        .peers
-                        .iter()
-                        .find(|peer| peer.addr == *addr)
-                        .cloned()
-                        .unwrap_or_default();
+                    let from_id = member_id(&dp.peers, addr).unwrap_or_default();
                     if dp.decommission_status == DecommissionStatus::FAIL {
                         changed.reset_decommission();
                     }
-                    changed.offline_peer_id = peer.id.0;
-                    let from = addr.clone();
-                    let mv = Move {
-                        task: Task::Remove,
-                        phase: Phase::Leaving,
-                        from,
-                        from_id: peer.id,
-                        ..asked(&dp, ACTOR, wall, term)
-                    };
+                    changed.offline_peer_id = from_id.0;
+                    let mv = removal(addr, from_id, asked(&dp, ACTOR, wall, term));
                     start(txn, mv).map_err(|()| busy())?;
                 }
                 Repair::Expel(addr) => {

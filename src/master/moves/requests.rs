@@ -9,12 +9,12 @@ use super::import::read_move;
 use super::meta::{is_new_host, moving};
 use super::replicas::{asked, asked_now, check_deletion, performing, start, taken};
 use super::{Deletion, MetaMove};
-use crate::ids::{PartitionId, Term};
+use crate::ids::{NodeId, PartitionId, Term};
 use crate::master::version::require_verification;
 use crate::master::Master;
 use crate::model::{
-    DataPartition, Ending, Key, MetaPartition, Move, PartitionKey, PartitionKind, Phase,
-    RestoreReplica, Task,
+    DataPartition, Ending, InternedList, Key, MetaPartition, Move, PartitionKey, PartitionKind,
+    Phase, RestoreReplica, Task,
 };
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
@@ -223,18 +223,10 @@ impl Requests<'_> {
                 "[{id}] is not normal dp, not support add or delete replica"
             )));
         }
-        let peer = dp.peers.iter().find(|peer| peer.addr == addr);
-        let from_id = peer.map_or(node.id, |peer| peer.id);
-        let mv = Move {
-            task: Task::Remove,
-            phase: Phase::Leaving,
-            from: addr.to_owned(),
-            from_id,
-            raft_force: how.raft_force,
-            ..asked(&dp, actor, wall, term)
-        };
+        let from_id = member_id(&dp.peers, addr).unwrap_or(node.id);
+        let base = Move { raft_force: how.raft_force, ..asked(&dp, actor, wall, term) };
         txn.put(DataPartition { offline_peer_id: from_id.0, ..(*dp).clone() });
-        start(txn, mv).map_err(|_| performing())
+        start(txn, removal(addr, from_id, base)).map_err(|_| performing())
     }
 
     /// Adds a meta replica.
@@ -269,16 +261,8 @@ impl Requests<'_> {
         meta::allowed::is_time(&mp, wall)?;
         meta::allowed::may_lose(cluster, &mp, addr, force)?;
         let node = txn.meta_node_by_addr(addr).ok_or_else(|| meta::allowed::unknown(addr))?;
-        let from_id =
-            mp.peers.iter().find(|peer| peer.addr == addr).map_or(node.id, |peer| peer.id);
-        let base = asked_meta(&mp, actor, wall, term);
-        let mv = Move {
-            task: Task::Remove,
-            phase: Phase::Leaving,
-            from: addr.to_owned(),
-            from_id,
-            ..base
-        };
+        let from_id = member_id(&mp.peers, addr).unwrap_or(node.id);
+        let mv = removal(addr, from_id, asked_meta(&mp, actor, wall, term));
         txn.put(MetaPartition { offline_peer_id: from_id.0, ..MetaPartition::clone(&mp) });
         start(txn, mv).map_err(|()| moving())
     }
@@ -301,8 +285,7 @@ impl Requests<'_> {
         let node = txn
             .meta_node_by_addr(&request.from)
             .ok_or_else(|| meta::allowed::unknown(&request.from))?;
-        let from_id =
-            mp.peers.iter().find(|peer| peer.addr == request.from).map_or(node.id, |peer| peer.id);
+        let from_id = member_id(&mp.peers, &request.from).unwrap_or(node.id);
         let old_first = life(cluster, &*mp, &request.from) == Life::Dead
             || mutant!("the old replica leaves first");
         if old_first {
@@ -354,6 +337,16 @@ pub(super) fn put_derived(txn: &mut Txn, mv: Move) {
         txn.put(dp);
     }
     txn.put(mv);
+}
+
+/// The ID by which a raft group knows a host.
+pub(super) fn member_id(peers: &InternedList<Peer>, addr: &str) -> Option<NodeId> {
+    peers.iter().find(|peer| peer.addr == addr).map(|peer| peer.id)
+}
+
+/// The move that deletes the replica on `from`.
+pub(super) fn removal(from: &str, from_id: NodeId, base: Move) -> Move {
+    Move { task: Task::Remove, phase: Phase::Leaving, from: from.to_owned(), from_id, ..base }
 }
 
 /// A new move of a replica of a meta partition.
