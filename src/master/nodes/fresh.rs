@@ -1,11 +1,10 @@
 //! Reports that are newer than a question. A node that has just stopped counts as live for 18 s more.
 
-use crate::master::heartbeat::heartbeat_for;
+use crate::master::heartbeat::{heartbeat_for, heartbeat_opcode};
 use crate::master::Master;
 use crate::model::PartitionKind;
 use crate::nodes::{new_task, CallError};
 use crate::plan::reports::{NodeKey, Visitor};
-use crate::wire::opcode::Opcode;
 use crate::wire::report::Response;
 use crate::wire::task::Subject;
 use futures::stream::{self, StreamExt};
@@ -60,12 +59,8 @@ pub(crate) async fn report_now(
 }
 
 async fn ask(master: &Master, (kind, addr): &NodeKey) -> Result<(), String> {
-    let opcode = match kind {
-        PartitionKind::Data => Opcode::DATA_NODE_HEARTBEAT,
-        PartitionKind::Meta => Opcode::META_NODE_HEARTBEAT,
-    };
-    let task =
-        new_task(&master.env, addr, opcode, Subject::Node, heartbeat_for(master, *kind, addr));
+    let request = heartbeat_for(master, &master.state(), *kind, addr);
+    let task = new_task(&master.env, addr, heartbeat_opcode(*kind), Subject::Node, request);
     let (tell, told) = oneshot::channel();
     master.awaited.0.lock().insert(task.request_id.clone(), tell);
     let _waiting = Waiting(&master.awaited, task.request_id.clone());

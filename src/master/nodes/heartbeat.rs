@@ -12,7 +12,7 @@ use crate::features::hooks;
 use crate::ids::{NodeId, PartitionId};
 use crate::limits;
 use crate::master::Master;
-use crate::model::{DataNode, MetaNode, PartitionKind};
+use crate::model::{DataNode, PartitionKind};
 use crate::nodes::encode;
 use crate::state::State;
 use crate::wire::opcode::Opcode;
@@ -61,7 +61,7 @@ pub(crate) async fn heartbeat_round(master: &Arc<Master>) {
                     let alike = (node.zone_name.clone(), node.decommissioned_disks.to_vec());
                     let request =
                         encoded.entry(alike).or_insert_with(|| for_node(&state, node, &common));
-                    send_data_heartbeat(master, node, request.clone());
+                    send_heartbeat(master, PartitionKind::Data, &node.addr, request.clone());
                 }
                 None => {}
             }
@@ -71,7 +71,7 @@ pub(crate) async fn heartbeat_round(master: &Arc<Master>) {
         let request = encode(&meta_heartbeat(master, &state));
         move |id| {
             if let Some(node) = state.meta_nodes.get(&id) {
-                send_meta_heartbeat(master, node, request.clone());
+                send_heartbeat(master, PartitionKind::Meta, &node.addr, request.clone());
             }
         }
     });
@@ -138,25 +138,18 @@ fn ask_for_sign_of_life(master: &Arc<Master>, node: &DataNode, replica: Partitio
 /// Sends a node a heartbeat before the next round.
 pub(crate) fn send_heartbeat_now(master: &Master, kind: PartitionKind, addr: &str) {
     let state = master.state();
-    match kind {
-        PartitionKind::Data => {
-            if let Some(node) = state.data_node_by_addr(addr) {
-                let request = for_node(&state, node, &data_heartbeat(master, &state));
-                send_data_heartbeat(master, node, request);
-            }
-        }
-        PartitionKind::Meta => {
-            if let Some(node) = state.meta_node_by_addr(addr) {
-                send_meta_heartbeat(master, node, encode(&meta_heartbeat(master, &state)));
-            }
-        }
+    if state.peer(kind, addr).is_some() {
+        send_heartbeat(master, kind, addr, heartbeat_for(master, &state, kind, addr));
     }
 }
 
-fn send_data_heartbeat(master: &Master, node: &DataNode, request: Arc<RawValue>) {
-    master.enqueue_encoded(&node.addr, Opcode::DATA_NODE_HEARTBEAT, Subject::Node, request);
+fn send_heartbeat(master: &Master, kind: PartitionKind, addr: &str, request: Arc<RawValue>) {
+    master.enqueue_encoded(addr, heartbeat_opcode(kind), Subject::Node, request);
 }
 
-fn send_meta_heartbeat(master: &Master, node: &MetaNode, request: Arc<RawValue>) {
-    master.enqueue_encoded(&node.addr, Opcode::META_NODE_HEARTBEAT, Subject::Node, request);
+pub(crate) fn heartbeat_opcode(kind: PartitionKind) -> Opcode {
+    match kind {
+        PartitionKind::Data => Opcode::DATA_NODE_HEARTBEAT,
+        PartitionKind::Meta => Opcode::META_NODE_HEARTBEAT,
+    }
 }

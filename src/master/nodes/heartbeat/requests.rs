@@ -15,14 +15,16 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The heartbeat of a node, also of one without a record.
-pub(crate) fn heartbeat_for(master: &Master, kind: PartitionKind, addr: &str) -> Arc<RawValue> {
-    let state = master.state();
+pub(crate) fn heartbeat_for(
+    master: &Master,
+    state: &State,
+    kind: PartitionKind,
+    addr: &str,
+) -> Arc<RawValue> {
     match (kind, state.data_node_by_addr(addr)) {
-        (PartitionKind::Data, Some(node)) => {
-            for_node(&state, node, &data_heartbeat(master, &state))
-        }
-        (PartitionKind::Data, None) => encode(&data_heartbeat(master, &state)),
-        (PartitionKind::Meta, _) => encode(&meta_heartbeat(master, &state)),
+        (PartitionKind::Data, Some(node)) => for_node(state, node, &data_heartbeat(master, state)),
+        (PartitionKind::Data, None) => encode(&data_heartbeat(master, state)),
+        (PartitionKind::Meta, _) => encode(&meta_heartbeat(master, state)),
     }
 }
 
