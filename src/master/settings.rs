@@ -33,9 +33,7 @@ impl Selectors {
         if self.data_node_set.is_none() && self.meta_node_set.is_none() {
             return;
         }
-        let mut zone = txn
-            .zone(name)
-            .map_or_else(|| Zone::new(name, MediaType::UNSPECIFIED), |zone| (*zone).clone());
+        let mut zone = zone_or_new(txn, name);
         let before = zone.clone();
         if let Some(wanted) = &self.data_node_set {
             zone.data_nodeset_selector = NodeSetSelector::named(wanted).name().to_owned();
@@ -76,6 +74,11 @@ pub const UNFREEZE: &str = "to unfreeze the cluster, call /cluster/freeze with e
 /// There is no record yet.
 pub fn present(txn: &mut Txn) -> Result<ClusterValue, ApiError> {
     txn.cluster().map(|cluster| cluster.effective()).ok_or(errors::INTERNAL_ERROR)
+}
+
+/// The record of a zone, for changing it. A zone has none before its first setting is stored.
+pub(crate) fn zone_or_new(txn: &mut Txn, name: &str) -> Zone {
+    txn.zone(name).map_or_else(|| Zone::new(name, MediaType::UNSPECIFIED), |zone| (*zone).clone())
 }
 
 /// Changes the cluster record.

@@ -8,9 +8,9 @@ use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::go::number::parse_uint;
 use crate::ids::NodeSetId;
-use crate::master::settings::Selectors;
+use crate::master::settings::{zone_or_new, Selectors};
 use crate::model::topology::DEFAULT_ZONE;
-use crate::model::{DataNode, Key, MediaType, MetaNode, NodeSet, Zone, ZoneDomain};
+use crate::model::{DataNode, Key, MetaNode, NodeSet, Zone, ZoneDomain};
 use crate::plan::cluster::Cluster;
 use crate::plan::placement::Selectors as Chosen;
 use crate::state::State;
@@ -203,9 +203,7 @@ pub async fn update_zone(ctx: Ctx) -> Result<Reply, ApiError> {
     ctx.master
         .commit(ctx.route.path, |state, txn| {
             selectors.apply_to_zone(state, txn, name);
-            let zone = txn
-                .zone(name)
-                .map_or_else(|| Zone::new(name, MediaType::UNSPECIFIED), |it| Zone::clone(&it));
+            let zone = zone_or_new(txn, name);
             if zone.closed == on {
                 txn.put(Zone { closed: !on, ..zone });
             }

@@ -12,7 +12,7 @@ use crate::features::flow_limits::views::{self, ClientInfoOutput, QosStatus, Qos
 use crate::go;
 use crate::go::number::{parse_bool, parse_uint};
 use crate::master::settings;
-use crate::model::{ClusterValue, MediaType, Volume, Zone};
+use crate::model::{ClusterValue, Volume, Zone};
 use crate::wire::qos::ClientReportLimitInfo;
 use crate::wire::reply::{errors, ApiError};
 use std::sync::Arc;
@@ -312,9 +312,7 @@ pub async fn update_zone_limit(ctx: Ctx) -> Result<Reply, ApiError> {
     zone(&ctx, name)?;
     ctx.master
         .commit(ctx.route.path, |_, txn| {
-            let present = txn
-                .zone(name)
-                .map_or_else(|| Zone::new(name, MediaType::UNSPECIFIED), |zone| (*zone).clone());
+            let present = settings::zone_or_new(txn, name);
             let mut changed = present.clone();
             limits.apply(&mut changed);
             if changed != present {

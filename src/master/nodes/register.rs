@@ -6,6 +6,7 @@ use crate::ids::{NodeId, NodeSetId};
 use crate::master::admission::admit;
 use crate::master::adoption::survey::raise_ids;
 use crate::master::heartbeat::send_heartbeat_now;
+use crate::master::settings::zone_or_new;
 use crate::master::Master;
 use crate::model::nodes::DEFAULT_RACK;
 use crate::model::topology::zone_or_default;
@@ -43,6 +44,20 @@ impl Registration {
     fn has_ports(&self) -> bool {
         !self.heartbeat_port.is_empty() && !self.replica_port.is_empty()
     }
+
+    /// Gives a known node the ports that it lacks, and its new rack. False: there is no change.
+    fn update(&self, heartbeat: &mut String, replica: &mut String, rack: &mut String) -> bool {
+        let gains_ports = self.has_ports() && (heartbeat.is_empty() || replica.is_empty());
+        if gains_ports {
+            heartbeat.clone_from(&self.heartbeat_port);
+            replica.clone_from(&self.replica_port);
+        }
+        let changes_rack = !self.rack.is_empty() && self.rack != *rack;
+        if changes_rack {
+            rack.clone_from(&self.rack);
+        }
+        gains_ports || changes_rack
+    }
 }
 
 /// Registers a data node and returns its id. A known address keeps its id.
@@ -77,24 +92,15 @@ pub async fn register_data_node(master: &Master, mut r: Registration) -> Result<
                 if media != known {
                     return Err(ApiError::internal(format!("mediaType not equalt old, new {}, old {}", media.0, known.0)));
                 }
-                if r.has_ports() && (node.heartbeat_port.is_empty() || node.replica_port.is_empty()) {
-                    node.heartbeat_port = r.heartbeat_port.clone();
-                    node.replica_port = r.replica_port.clone();
-                    txn.put(node.clone());
-                }
-                if !r.rack.is_empty() && r.rack != node.rack {
-                    node.rack = r.rack.clone();
+                if r.update(&mut node.heartbeat_port, &mut node.replica_port, &mut node.rack) {
                     txn.put(node.clone());
                 }
                 return Ok(renumber(txn, PartitionKind::Data, &r.addr, former.unwrap_or(node.id)));
             }
-            ports_needed(master, &r, "datanode", "datanode")?;
+            ports_needed(master, &r, "datanode")?;
             welcome(master, state, txn, &r.addr);
-            let zone = txn.zone(&r.zone).map_or_else(|| Zone::new(&r.zone, MediaType::UNSPECIFIED), |z| (*z).clone());
-            let of_zone = zone.effective_media_type(legacy);
-            if !of_zone.is_valid() {
-                txn.put(Zone { data_media_type: media, ..zone });
-            } else if of_zone != media {
+            let of_zone = claim_zone(txn, &r.zone, media, legacy);
+            if of_zone != media {
                 let text = format!("zone mediaType not equalt old, new {}, old {}", media.0, of_zone.0);
                 let why = format!("the data nodes in zone {} have {} disks: assign this node to another zone", r.zone, of_zone.text());
                 return Err(ApiError::internal(text).more(why));
@@ -137,19 +143,12 @@ pub async fn register_meta_node(master: &Master, mut r: Registration) -> Result<
                     ))
                     .more(why));
                 }
-                if r.has_ports() && (node.heartbeat_port.is_empty() || node.replica_port.is_empty())
-                {
-                    node.heartbeat_port = r.heartbeat_port.clone();
-                    node.replica_port = r.replica_port.clone();
-                    txn.put(node.clone());
-                }
-                if !r.rack.is_empty() && r.rack != node.rack {
-                    node.rack = r.rack.clone();
+                if r.update(&mut node.heartbeat_port, &mut node.replica_port, &mut node.rack) {
                     txn.put(node.clone());
                 }
                 return Ok(renumber(txn, PartitionKind::Meta, &r.addr, former.unwrap_or(node.id)));
             }
-            ports_needed(master, &r, "metanode", "metanode")?;
+            ports_needed(master, &r, "metanode")?;
             welcome(master, state, txn, &r.addr);
             let set =
                 join_set(master, state, txn, PartitionKind::Meta, (&r.zone, &r.rack), r.node_set)?;
@@ -172,6 +171,17 @@ pub async fn register_meta_node(master: &Master, mut r: Registration) -> Result<
 fn welcome(master: &Master, state: &State, txn: &mut Txn<'_>, addr: &str) {
     raise_ids(master, state, txn);
     state.admissions.get(addr).into_iter().for_each(|admission| txn.remove(&**admission));
+}
+
+/// The media type of a zone that a data node enters. A zone without one takes the node's `media`.
+fn claim_zone(txn: &mut Txn<'_>, name: &str, media: MediaType, legacy: MediaType) -> MediaType {
+    let zone = zone_or_new(txn, name);
+    let present = zone.effective_media_type(legacy);
+    if present.is_valid() {
+        return present;
+    }
+    txn.put(Zone { data_media_type: media, ..zone });
+    media
 }
 
 /// Gives the record of a node this id, and returns it.
@@ -220,10 +230,7 @@ pub(crate) async fn adopt_node(
                     let beside = state.data_nodes.values().next().cloned().unwrap_or_default();
                     let zone = said.unwrap_or(beside.effective_zone_name());
                     let legacy = state.settings.legacy_data_media_type;
-                    let record = txn.zone(zone).map_or_else(
-                        || Zone::new(zone, MediaType::UNSPECIFIED),
-                        |it| Zone::clone(&it),
-                    );
+                    let record = zone_or_new(txn, zone);
                     let mut media = record.effective_media_type(legacy);
                     if !media.is_valid() || (hdd.contains(zone) && !state.zones.contains_key(zone))
                     {
@@ -328,15 +335,9 @@ pub(crate) async fn move_data_node(
             else {
                 return Ok(());
             };
-            let record = txn
-                .zone(zone)
-                .map_or_else(|| Zone::new(zone, MediaType::UNSPECIFIED), |z| (*z).clone());
             let legacy = state.settings.legacy_data_media_type;
-            let (of_node, of_zone) =
-                (node.effective_media_type(legacy), record.effective_media_type(legacy));
-            if !of_zone.is_valid() {
-                txn.put(Zone { data_media_type: of_node, ..record });
-            } else if of_zone != of_node {
+            let media = node.effective_media_type(legacy);
+            if claim_zone(txn, zone, media, legacy) != media {
                 return Err(ApiError::internal(format!(
                     "the media type of zone {zone} differs from that of {addr}"
                 )));
@@ -370,12 +371,12 @@ pub(crate) async fn move_meta_node(
         .await
 }
 
-fn ports_needed(master: &Master, r: &Registration, kind: &str, new: &str) -> Result<(), ApiError> {
+fn ports_needed(master: &Master, r: &Registration, kind: &str) -> Result<(), ApiError> {
     if !master.config.raft_partition_can_use_different_port || r.has_ports() {
         return Ok(());
     }
     Err(ApiError::internal(format!(
-        "when master enable raftPartitionCanUseDifferentPort, only allow new {new} with valid heartbeatPort and replicaPort to register. \
+        "when master enable raftPartitionCanUseDifferentPort, only allow new {kind} with valid heartbeatPort and replicaPort to register. \
          {kind}({}, heartbeatPort:{}, replicaPort:{}) may need to upgrade",
         r.addr, r.heartbeat_port, r.replica_port
     )))
