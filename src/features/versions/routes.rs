@@ -4,14 +4,15 @@ use crate::api::handlers::volume::named;
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
+use crate::features::versions::rules::version_info;
 use crate::features::versions::run;
 use crate::go::number::{parse_bool, parse_uint};
 use crate::go::{GoTime, List};
-use crate::model::{Key, VersionList, VersionStrategy, Volume, VolumeType, VolumeVersion};
+use crate::model::{VersionStrategy, Volume, VolumeType};
 use crate::wire::reply::{code, errors, ApiError};
+use crate::wire::request::VolVersionInfo;
 use serde::Serialize;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 pub const ROUTES: &[Route] = &[
     open("/multiVer/del", GET, Leader, Change, Owner, "delete a snapshot version")
@@ -58,21 +59,6 @@ pub const ROUTES: &[Route] = &[
     .to(&set_strategy),
 ];
 
-/// A version as clients and nodes see it.
-#[derive(Serialize)]
-#[serde(rename_all = "PascalCase")]
-struct VersionView {
-    ver: u64,
-    del_time: i64,
-    status: u8,
-}
-
-impl From<&VolumeVersion> for VersionView {
-    fn from(v: &VolumeVersion) -> Self {
-        Self { ver: v.ver, del_time: v.delete_time, status: v.status.0 }
-    }
-}
-
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
 struct StrategyView {
@@ -86,7 +72,7 @@ struct StrategyView {
 #[derive(Serialize)]
 struct ListView {
     #[serde(rename = "VerList")]
-    versions: List<VersionView>,
+    versions: List<VolVersionInfo>,
     #[serde(rename = "Strategy")]
     strategy: StrategyView,
     #[serde(rename = "TemporaryVerMap")]
@@ -105,15 +91,6 @@ struct VolumeVerInfo {
     enabled: bool,
 }
 
-fn versions(ctx: &Ctx, volume: &Volume) -> Arc<VersionList> {
-    ctx.master
-        .state()
-        .version_lists
-        .get(&volume.id)
-        .cloned()
-        .unwrap_or_else(|| Arc::new(VersionList::new(volume.id)))
-}
-
 fn hot(volume: &Volume, code: i32) -> Result<(), ApiError> {
     let cold = || {
         ApiError::new(code, "vol need be hot one")
@@ -128,9 +105,9 @@ pub async fn get(ctx: Ctx) -> Result<Reply, ApiError> {
     let (name, wanted) = (p.name()?, p.legal_u64("verSeq")?);
     let volume = named(&ctx, name)?;
     hot(&volume, code::VERSION_OP_ERROR)?;
-    let list = versions(&ctx, &volume);
+    let list = run::list_of(&ctx.master, volume.id);
     match list.versions.iter().find(|v| v.ver == wanted) {
-        Some(version) => Ok(Reply::ok(&VersionView::from(version))),
+        Some(version) => Ok(Reply::ok(&version_info(version))),
         None => Err(ApiError::new(code::VERSION_OP_ERROR, format!("ver [{wanted}] not found"))
             .more("/multiVer/getAll lists the volume's versions")),
     }
@@ -140,10 +117,10 @@ pub async fn get(ctx: Ctx) -> Result<Reply, ApiError> {
 pub async fn get_all(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let volume = named(&ctx, p.name()?)?;
-    let list = versions(&ctx, &volume);
+    let list = run::list_of(&ctx.master, volume.id);
     let s = &list.strategy;
     Ok(Reply::ok(&ListView {
-        versions: list.versions.iter().map(VersionView::from).collect(),
+        versions: list.versions.iter().map(version_info).collect(),
         strategy: StrategyView {
             keep_ver_cnt: s.keep_ver_cnt,
             periodic: s.periodic,
@@ -161,7 +138,7 @@ pub async fn of_volume(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let volume = named(&ctx, p.name()?)?;
     hot(&volume, code::VOL_NOT_EXISTS)?;
-    let list = versions(&ctx, &volume);
+    let list = run::list_of(&ctx.master, volume.id);
     let ver_seq = list.ver_seq;
     // `enabled` says whether a version was ever created, not whether the strategy is on.
     Ok(Reply::ok(&VolumeVerInfo {
@@ -192,10 +169,7 @@ pub async fn set_strategy(ctx: Ctx) -> Result<Reply, ApiError> {
     let id = volume.id;
     ctx.master
         .commit(ctx.route.path, |_, txn| {
-            let key = Key::VersionList(id).to_string();
-            let mut list = txn
-                .read::<VersionList>(&key)
-                .map_or_else(|| VersionList::new(id), |l| (*l).clone());
+            let mut list = run::read_list(txn, id);
             let kept = |wanted: i32, present: i64| {
                 if enable && wanted != 0 {
                     i64::from(wanted)

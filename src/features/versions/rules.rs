@@ -5,6 +5,7 @@ use crate::ids::VolumeId;
 use crate::model::{PartitionKind, VersionList, VersionStatus, Volume, VolumeType, VolumeVersion};
 use crate::plan::cluster::Cluster;
 use crate::wire::report::MultiVersionOpResponse;
+use crate::wire::request::VolVersionInfo;
 use crate::wire::task::status;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -88,14 +89,16 @@ pub fn nodes(cluster: &Cluster<'_>, volume: VolumeId) -> Vec<(String, bool)> {
         .state
         .meta_partitions_of_volume(volume)
         .flat_map(|partition| partition.hosts.iter().cloned());
-    let alive = |kind, addr: &str| match kind {
-        PartitionKind::Data => cluster.reports.data_liveness(addr, cluster.now).is_active(),
-        PartitionKind::Meta => cluster.reports.meta_liveness(addr, cluster.now).is_active(),
-    };
+    let alive = |kind, addr: &str| cluster.reports.liveness(kind, addr, cluster.now).is_active();
     let of = |kind, hosts: BTreeSet<String>| {
         hosts.into_iter().map(move |addr| (addr.clone(), alive(kind, &addr)))
     };
     of(PartitionKind::Data, data.collect()).chain(of(PartitionKind::Meta, meta.collect())).collect()
+}
+
+/// A version as clients and nodes see it.
+pub(super) fn version_info(version: &VolumeVersion) -> VolVersionInfo {
+    VolVersionInfo { ver: version.ver, del_time: version.delete_time, status: version.status.0 }
 }
 
 /// Whether a version may be deleted now.

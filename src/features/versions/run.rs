@@ -1,7 +1,7 @@
 //! Snapshot versions of volumes: created and deleted with every node that serves the volume.
 
 use crate::features::versions::rules::{
-    deleting, deletion_due, may_delete, nodes, version_due, Standing,
+    deleting, deletion_due, may_delete, nodes, version_due, version_info, Standing,
 };
 use crate::go::Time;
 use crate::ids::{Term, VolumeId};
@@ -9,11 +9,13 @@ use crate::limits;
 use crate::master::volume::volume_name;
 use crate::master::Master;
 use crate::model::{Key, VersionList, VersionStatus, VersionStrategy, VolumeVersion};
+use crate::state::Txn;
 use crate::wire::opcode::Opcode;
 use crate::wire::reply::{code, errors, ApiError};
 use crate::wire::report::MultiVersionOpResponse;
-use crate::wire::request::{version_op, MultiVersionOpRequest, VolVersionInfo};
+use crate::wire::request::{version_op, MultiVersionOpRequest};
 use crate::wire::task::{task_id, Subject};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Every node answers a phase of the work on a version within this.
@@ -53,12 +55,15 @@ fn work_on(master: &Master, volume: VolumeId) -> Result<Working<'_>, ApiError> {
     Ok(Working { master, volume })
 }
 
-fn list_of(master: &Master, volume: VolumeId) -> VersionList {
-    master
-        .state()
-        .version_lists
-        .get(&volume)
-        .map_or_else(|| VersionList::new(volume), |list| (**list).clone())
+pub(super) fn list_of(master: &Master, volume: VolumeId) -> Arc<VersionList> {
+    let stored = master.state().version_lists.get(&volume).cloned();
+    stored.unwrap_or_else(|| Arc::new(VersionList::new(volume)))
+}
+
+/// The same within a transaction, for changing it.
+pub(super) fn read_list(txn: &mut Txn<'_>, volume: VolumeId) -> VersionList {
+    let stored = txn.read::<VersionList>(&Key::VersionList(volume).to_string());
+    stored.map_or_else(|| VersionList::new(volume), Arc::unwrap_or_clone)
 }
 
 /// Deletes a version: tells the nodes and marks it. Lc nodes delete its files later.
@@ -103,8 +108,7 @@ async fn create(master: &Master, volume: VolumeId, ver: u64) -> Result<(), ApiEr
             if !state.volumes.contains_key(&volume) {
                 return Err(errors::VOL_NOT_EXISTS);
             }
-            let present = txn.read::<VersionList>(&Key::VersionList(volume).to_string());
-            let mut list = present.map_or_else(|| VersionList::new(volume), |list| (*list).clone());
+            let mut list = read_list(txn, volume);
             if list.ver_seq >= ver {
                 return Err(failed("a newer version exists"));
             }
@@ -138,13 +142,8 @@ async fn ask_nodes(master: &Master, volume: VolumeId, phase: Phase<'_>) -> Resul
     // v3.5.3 names the task after the node only, and so drops one for another volume.
     let name = volume_name(master, volume);
     let job = format!("{name}:{ver}_{op}");
-    let known = |v: &VolumeVersion| VolVersionInfo {
-        ver: v.ver,
-        del_time: v.delete_time,
-        status: v.status.0,
-    };
     for addr in &asked {
-        let vol_ver_list = list.versions.iter().map(known).collect();
+        let vol_ver_list = list.versions.iter().map(version_info).collect();
         let request = MultiVersionOpRequest {
             volume_id: name.clone(),
             ver_seq: ver,
