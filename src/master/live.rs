@@ -152,10 +152,6 @@ impl Live {
 
     /// Is the host known to be down? Unknown is not down.
     pub fn is_inactive(&self, kind: PartitionKind, host: &str, now: Mono) -> bool {
-        let liveness = match kind {
-            PartitionKind::Data => self.reports.data_liveness(host, now.0),
-            PartitionKind::Meta => self.reports.meta_liveness(host, now.0),
-        };
-        liveness == Liveness::Inactive
+        self.reports.liveness(kind, host, now.0) == Liveness::Inactive
     }
 }

@@ -203,18 +203,11 @@ impl Decisions<'_> {
 
     /// Decides which waiting decommissions start, by rank and then by weight.
     pub fn beginnings(&mut self, random: &mut Random<'_>) -> Vec<(Arc<Move>, MoveChange)> {
-        let (moment, live, term) = (self.moment, &mut *self.live, self.term);
+        let moment = self.moment;
         let state = &moment.state;
-        let mut waiting: Vec<&Arc<Move>> = Vec::new();
-        for mv in state.moves.values() {
-            let memory = live.moves.progress(mv).memory.clone();
-            if (MoveView { cluster: moment.view(&live.reports), mv, memory: &memory, term })
-                .action()
-                == Action::Begin
-            {
-                waiting.push(mv);
-            }
-        }
+        let mut waiting: Vec<&Arc<Move>> = state.moves.values().collect();
+        waiting.retain(|mv| self.view(mv, |view| view.action()) == Action::Begin);
+        let live = &mut *self.live;
         waiting.sort_by_key(|mv| (Reverse((Rank::of_move(mv), mv.weight)), mv.number));
         let mut loads = Loads::of(state);
         let mut changes = Vec::new();

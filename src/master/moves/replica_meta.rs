@@ -21,6 +21,7 @@ use crate::plan::moves::precedence::Rank;
 use crate::plan::moves::queue::best_target;
 use crate::plan::moves::replica_meta::Repair;
 use crate::plan::moves::room::Incoming;
+use crate::plan::partition::Partition;
 use crate::state::{State, Txn};
 use crate::wire::reply::{errors, ApiError};
 
@@ -99,7 +100,7 @@ pub fn unwanted_member(dp: &DataPartition, addr: &str, wall: i64, term: Term) ->
 }
 
 /// A move is under way, and does not just wait for its next attempt.
-fn changes_members(state: &State, id: PartitionId) -> bool {
+pub(crate) fn changes_members(state: &State, id: PartitionId) -> bool {
     state.moves.get(&(PartitionKind::Data, id)).is_some_and(|mv| mv.phase != Phase::Waiting)
 }
 
@@ -220,8 +221,7 @@ async fn repair_one(
                         &dp,
                         addr,
                     )?;
-                    changed.hosts.retain(|host| host != addr);
-                    changed.peers.retain(|peer| peer.addr != *addr);
+                    changed.remove_host(addr);
                     changed.replicas.retain(|replica| replica.addr != *addr);
                     txn.put(left(addr));
                 }

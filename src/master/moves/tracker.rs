@@ -117,6 +117,10 @@ impl MoveTracker {
         progress
     }
 
+    fn get(&self, mv: &Move) -> Option<&MoveProgress> {
+        self.moves.get(&(mv.kind, mv.partition)).filter(|progress| progress.number == mv.number)
+    }
+
     /// A long step has got further.
     pub(super) fn progressed(&mut self, mv: &Move, how_far: Reason) {
         let progress = self.progress(mv);
@@ -146,20 +150,11 @@ impl MoveTracker {
     }
 
     fn wait(&self, mv: &Move) -> Option<&(Reason, Wait)> {
-        self.moves
-            .get(&(mv.kind, mv.partition))
-            .filter(|progress| progress.number == mv.number)?
-            .wait
-            .as_ref()
+        self.get(mv)?.wait.as_ref()
     }
 
     /// Why the last request of the move failed.
     pub(super) fn fault(&self, mv: &Move) -> Option<ApiError> {
-        self.moves
-            .get(&(mv.kind, mv.partition))
-            .filter(|progress| progress.number == mv.number)?
-            .memory
-            .fault
-            .clone()
+        self.get(mv)?.memory.fault.clone()
     }
 }

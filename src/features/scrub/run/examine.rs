@@ -10,9 +10,10 @@ use crate::ids::PartitionId;
 use crate::master::compare::{compare, crc_of, Difference, Span, Use};
 use crate::master::fresh::report_now;
 use crate::master::moves::extents::extents;
+use crate::master::moves::replica_meta::changes_members;
 use crate::master::replica::{on, Replicas};
 use crate::master::Master;
-use crate::model::{DataPartition, Finding, FindingKind, PartitionKind, Phase};
+use crate::model::{DataPartition, Finding, FindingKind, PartitionKind};
 use crate::mutants::mutant;
 use crate::plan::compare::PAGE;
 use crate::plan::life::Life;
@@ -73,8 +74,7 @@ impl<'a> Examiner<'a> {
         let dp = moment.state.data_partitions.get(&id);
         let dp = dp.filter(|dp| !dp.is_discard && !dp.hosts.is_empty());
         let dp = dp.ok_or_else(|| refuse("it is deleted or discarded"))?.clone();
-        let mv = moment.state.moves.get(&(PartitionKind::Data, id));
-        if mv.is_some_and(|mv| mv.phase != Phase::Waiting) {
+        if changes_members(&moment.state, id) {
             return Err(refuse("a replica is being moved"));
         }
         let down = lives(&moment.view(&master.live().reports), &*dp).find(|it| it.1 != Life::Live);

@@ -6,10 +6,11 @@ use crate::features::scrub::rules::FINDINGS_MAX;
 use crate::ids::PartitionId;
 use crate::marks::Branch;
 use crate::master::moves::repairing::protect_hidden;
+use crate::master::moves::replica_meta::changes_members;
 use crate::master::replica::Replicas;
 use crate::master::Master;
 use crate::model::record::Extension;
-use crate::model::{Damage, DataPartition, Finding, FindingKind, Key, PartitionKind, Phase};
+use crate::model::{Damage, DataPartition, Finding, FindingKind, Key};
 use crate::wire::reply::ApiError;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -68,10 +69,7 @@ pub(super) async fn record(
     }
     let key = Key::Damage(id).to_string();
     let committed = master.commit("scrub", |state, txn| {
-        let is_moving = state
-            .moves
-            .get(&(PartitionKind::Data, id))
-            .is_some_and(|mv| mv.phase != Phase::Waiting);
+        let is_moving = changes_members(state, id);
         let dp = txn.data_partition(id).filter(|dp| dp.peers == examined.peers && !is_moving);
         let dp = dp.ok_or_else(|| ApiError::internal("its hosts changed during the scrub"))?;
         let before = txn.read::<Damage>(&key);
