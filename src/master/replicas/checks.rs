@@ -7,6 +7,7 @@ use crate::ids::{PartitionId, Term, VolumeId};
 use crate::limits;
 use crate::marks::Branch;
 use crate::master::heartbeat::tell_end;
+use crate::master::inode_ranges::end_range;
 use crate::master::partitions::{
     build_meta_partition, commit_meta_partitions, create_data_partitions,
 };
@@ -276,12 +277,7 @@ pub(crate) async fn split(master: &Master, id: VolumeId, split: Split) -> Result
     let range = meta_partition::Range { start: split.end + 1, end: limits::INODE_MAX };
     let built = build_meta_partition(master, id, range, version).await?;
     commit_meta_partitions(master, "split meta partition", id, vec![built], |_, txn| {
-        let old = txn
-            .meta_partition(split.partition)
-            .filter(|p| p.is_open())
-            .ok_or(errors::META_PARTITION_NOT_EXISTS)?;
-        txn.put(MetaPartition { end: split.end, ..(*old).clone() });
-        Ok(())
+        end_range(txn, split.partition, split.end)
     })
     .await?;
     tell_new_end(master, id, split.partition, split.end);

@@ -1,7 +1,6 @@
 //! Adds meta partitions to a volume on request.
 
-use crate::ids::VolumeId;
-use crate::limits;
+use crate::ids::{PartitionId, VolumeId};
 use crate::master::heartbeat::tell_end;
 use crate::master::partitions::{
     build_meta_partition, commit_meta_partitions, discard_meta_partitions,
@@ -9,6 +8,7 @@ use crate::master::partitions::{
 use crate::master::Master;
 use crate::model::MetaPartition;
 use crate::plan::meta_partition::{last_of_volume, leader, new_end_allowed, ranges_after};
+use crate::state::Txn;
 use crate::wire::reply::{errors, ApiError};
 
 /// Ends the last meta partition of a volume above its inodes and adds `count` partitions behind
@@ -50,18 +50,18 @@ pub async fn add_meta_partitions(
             }
         }
     }
-    commit_meta_partitions(master, actor, volume, built, |_, txn| {
-        let old = txn
-            .meta_partition(id)
-            .filter(|p| p.end == limits::INODE_MAX)
-            .ok_or(errors::META_PARTITION_NOT_EXISTS)?;
-        txn.put(MetaPartition { end, ..(*old).clone() });
-        Ok(())
-    })
-    .await?;
+    commit_meta_partitions(master, actor, volume, built, |_, txn| end_range(txn, id, end)).await?;
     if let Some(leader) = told {
         tell_end(master, &leader, volume, id, end);
     }
     master.cached.refresh_volume(master, volume);
+    Ok(())
+}
+
+/// Gives the last meta partition of a volume an end. Fails if another split came first.
+pub(crate) fn end_range(txn: &mut Txn<'_>, id: PartitionId, end: u64) -> Result<(), ApiError> {
+    let open = txn.meta_partition(id).filter(|mp| mp.is_open());
+    let open = open.ok_or(errors::META_PARTITION_NOT_EXISTS)?;
+    txn.put(MetaPartition { end, ..(*open).clone() });
     Ok(())
 }
