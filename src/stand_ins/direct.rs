@@ -3,7 +3,7 @@
 
 use super::fleet::{Fleet, Kind, Mishap, Node, Part, State};
 use super::replica::Entry;
-use super::report::{heartbeat, leads, memory, DISKS};
+use super::report::{data_partition, heartbeat, leads, memory, DISKS};
 use crate::go::json;
 use crate::ids::PartitionId;
 use crate::wire::peer::Peer;
@@ -137,16 +137,10 @@ impl Fleet {
 fn of_data_node(state: &State, node: &Node) -> DataNodeHeartbeatResponse {
     let (total, used) = state.space(node);
     let replica = |(pid, part): (&u64, &Part)| DataPartitionReport {
-        vol_name: part.vol.clone(),
-        partition_id: PartitionId(*pid),
-        partition_status: state.status(*pid, part).into(),
-        total: part.total,
-        used: state.usage(*pid).0,
-        disk_path: part.disk.clone(),
-        is_leader: leads(state, node, *pid, part),
-        decommission_repair_progress: if part.is_stopped { 0.0 } else { 1.0 },
-        local_peers: part.peers.clone().into(),
-        ..Default::default()
+        extent_count: 0,
+        need_compare: false,
+        is_repairing: false,
+        ..data_partition(state, node, (pid, part))
     };
     DataNodeHeartbeatResponse {
         total,

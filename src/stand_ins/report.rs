@@ -2,9 +2,8 @@
 
 use super::files::LIMITED_VOLUME;
 use super::fleet::{Kind, Node, Part, State};
-use crate::go::List;
-use crate::wire::peer::Peer;
-use crate::wire::report::{DiskStat, QuotaReportInfo, UidReportSpaceInfo};
+use crate::ids::PartitionId;
+use crate::wire::report::{DataPartitionReport, DiskStat, MetaPartitionReport};
 use serde::ser::SerializeMap;
 use serde::{Serialize, Serializer};
 use serde_json::value::{to_raw_value, RawValue};
@@ -18,12 +17,12 @@ const DATA_NODE_BYTES: u64 = 4_096 * GIB;
 const REPLICAS_OF_A_NODE: u64 = 1_000;
 pub(super) const DISKS: [&str; 2] = ["/disk1", "/disk2"];
 
-/// What a node reports of a partition.
+/// What a node reports of a partition. There are many in each heartbeat, so it is serialized directly.
 #[derive(Serialize)]
 #[serde(untagged)]
-enum Report<'a> {
-    Data(DataPartition<'a>),
-    Meta(MetaPartition<'a>),
+enum Report {
+    Data(DataPartitionReport),
+    Meta(MetaPartitionReport),
     /// With the members that [`super::Fleet::report`] has set.
     Changed(Value),
 }
@@ -34,57 +33,6 @@ pub(super) struct Said {
     leader: Option<u64>,
     cursor: Option<u64>,
     text: Box<RawValue>,
-}
-
-/// The report of a replica. There are many in each heartbeat, so it is serialized directly.
-#[derive(Serialize)]
-#[serde(rename_all = "PascalCase")]
-struct DataPartition<'a> {
-    vol_name: &'a str,
-    #[serde(rename = "PartitionID")]
-    partition_id: u64,
-    partition_status: u8,
-    total: u64,
-    used: u64,
-    disk_path: &'a str,
-    is_leader: bool,
-    extent_count: u64,
-    need_compare: bool,
-    decommission_repair_progress: f64,
-    local_peers: &'a [Peer],
-    trigger_disk_error: bool,
-    forbid_write_op_of_proto_ver0: bool,
-    read_only_reasons: u32,
-    is_missing_tiny_extent: bool,
-    is_repairing: bool,
-}
-
-#[derive(Serialize)]
-#[serde(rename_all = "PascalCase")]
-struct MetaPartition<'a> {
-    #[serde(rename = "PartitionID")]
-    partition_id: u64,
-    start: u64,
-    end: u64,
-    status: i8,
-    size: u64,
-    #[serde(rename = "MaxInodeID")]
-    max_inode_id: u64,
-    is_leader: bool,
-    vol_name: &'a str,
-    inode_cnt: u64,
-    dentry_cnt: u64,
-    tx_cnt: u64,
-    tx_rb_ino_cnt: u64,
-    tx_rb_den_cnt: u64,
-    free_list_len: u64,
-    forbid_write_op_of_proto_ver0: bool,
-    uid_info: List<UidReportSpaceInfo>,
-    quota_report_infos: List<QuotaReportInfo>,
-    stat_by_storage_class: (),
-    stat_by_migrate_storage_class: (),
-    local_peers: &'a [Peer],
-    read_only_reasons: u32,
 }
 
 /// An object with one member more, unless it has that already.
@@ -145,7 +93,7 @@ pub(super) fn inode_count(state: &State, addr: &str, pid: u64) -> u64 {
     report.and_then(|report| report["InodeCnt"].as_u64()).unwrap_or_default()
 }
 
-fn report<'a>(state: &State, node: &'a Node, part: (&u64, &'a Part)) -> Report<'a> {
+fn report(state: &State, node: &Node, part: (&u64, &Part)) -> Report {
     let plain = match node.view.kind {
         Kind::Data => Report::Data(data_partition(state, node, part)),
         Kind::Meta => Report::Meta(meta_partition(state, node, part)),
@@ -203,7 +151,7 @@ impl State {
     }
 
     /// What a data replica reports: 0 recovering, 1 read-only, 2 writable.
-    pub(super) fn status(&self, pid: u64, part: &Part) -> u8 {
+    fn status(&self, pid: u64, part: &Part) -> u8 {
         match part.is_recovering {
             true => 0,
             false => 2 - u8::from(self.usage(pid).1),
@@ -224,28 +172,25 @@ fn data(state: &State, node: &Node) -> Value {
     })
 }
 
-fn data_partition<'a>(
+pub(super) fn data_partition(
     state: &State,
     node: &Node,
-    (pid, part): (&u64, &'a Part),
-) -> DataPartition<'a> {
-    DataPartition {
-        vol_name: &part.vol,
-        partition_id: *pid,
-        partition_status: state.status(*pid, part),
+    (pid, part): (&u64, &Part),
+) -> DataPartitionReport {
+    DataPartitionReport {
+        vol_name: part.vol.clone(),
+        partition_id: PartitionId(*pid),
+        partition_status: state.status(*pid, part).into(),
         total: part.total,
         used: state.usage(*pid).0,
-        disk_path: &part.disk,
+        disk_path: part.disk.clone(),
         is_leader: leads(state, node, *pid, part),
         extent_count: 64,
         need_compare: true,
         decommission_repair_progress: if part.is_stopped { 0.0 } else { 1.0 },
-        local_peers: &part.peers,
-        trigger_disk_error: false,
-        forbid_write_op_of_proto_ver0: false,
-        read_only_reasons: 0,
-        is_missing_tiny_extent: false,
+        local_peers: part.peers.clone().into(),
         is_repairing: part.is_repairing,
+        ..Default::default()
     }
 }
 
@@ -262,15 +207,11 @@ fn meta(node: &Node) -> Value {
     })
 }
 
-fn meta_partition<'a>(
-    state: &State,
-    node: &Node,
-    (pid, part): (&u64, &'a Part),
-) -> MetaPartition<'a> {
+fn meta_partition(state: &State, node: &Node, (pid, part): (&u64, &Part)) -> MetaPartitionReport {
     let (uid_info, quota_report_infos) = state.files.usage(&part.vol);
     let cursor = state.files.cursor(*pid);
-    MetaPartition {
-        partition_id: *pid,
+    MetaPartitionReport {
+        partition_id: PartitionId(*pid),
         start: part.start,
         end: part.end,
         // Unavailable without a leader, read-only when no inode number is left.
@@ -282,19 +223,11 @@ fn meta_partition<'a>(
         size: if part.vol == super::EMPTY_VOLUME { 0 } else { 100 },
         max_inode_id: cursor.unwrap_or(part.start.max(1)),
         is_leader: leads(state, node, *pid, part),
-        vol_name: &part.vol,
+        vol_name: part.vol.clone(),
         inode_cnt: 1,
-        dentry_cnt: 0,
-        tx_cnt: 0,
-        tx_rb_ino_cnt: 0,
-        tx_rb_den_cnt: 0,
-        free_list_len: 0,
-        forbid_write_op_of_proto_ver0: false,
         uid_info,
         quota_report_infos,
-        stat_by_storage_class: (),
-        stat_by_migrate_storage_class: (),
-        local_peers: &part.peers,
-        read_only_reasons: 0,
+        local_peers: part.peers.clone().into(),
+        ..Default::default()
     }
 }
