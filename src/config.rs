@@ -375,25 +375,12 @@ impl Config {
             log_rotate_size_mib: r.ranged(
                 "logRotateSize",
                 r.lenient("logRotateSize").filter(|n| *n != 0),
-                1,
-                1 << 20,
+                1..=1 << 20,
                 1024,
             ),
-            log_head_room_mib: r.ranged(
-                "logRotateHeadRoom",
-                r.lenient("logRotateHeadRoom"),
-                0,
-                1 << 30,
-                0,
-            ),
+            log_head_room_mib: r.lenient_in("logRotateHeadRoom", 0..=1 << 30, 0),
             log_left_space_ratio: log_left_space_ratio(r),
-            retain_logs: r.ranged(
-                "retainLogs",
-                r.integer("retainLogs")?,
-                1,
-                i64::MAX,
-                RETAIN_LOGS_DEFAULT,
-            ),
+            retain_logs: r.integer_in("retainLogs", 1..=i64::MAX, RETAIN_LOGS_DEFAULT)?,
             tick_interval: if tick_ms > tick_floor {
                 Duration::from_millis(tick_ms as u64)
             } else {
@@ -404,55 +391,33 @@ impl Config {
             } else {
                 election_tick as usize
             },
-            heartbeat_port: r.ranged(
-                "heartbeatPort",
-                r.lenient("heartbeatPort"),
-                1025,
-                65535,
-                5901,
-            ),
-            replica_port: r.ranged("replicaPort", r.lenient("replicaPort"), 1025, 65535, 5902),
-            node_set_cap: r.ranged("nodeSetCap", r.integer("nodeSetCap")?, 3, i64::MAX, 18),
-            meta_node_reserved_mem: r.ranged(
+            heartbeat_port: r.lenient_in("heartbeatPort", 1025..=65535, 5901),
+            replica_port: r.lenient_in("replicaPort", 1025..=65535, 5902),
+            node_set_cap: r.integer_in("nodeSetCap", 3..=i64::MAX, 18)?,
+            meta_node_reserved_mem: r.integer_in(
                 "metaNodeReservedMem",
-                r.integer("metaNodeReservedMem")?,
-                32 << 20,
-                i64::MAX,
+                32 << 20..=i64::MAX,
                 1 << 30,
-            ),
+            )?,
             fault_domain: r.flag("faultDomain", false),
-            fault_domain_zones: r.ranged(
-                "faultDomainGrpBatchCnt",
-                r.integer("faultDomainGrpBatchCnt")?,
-                1,
-                3,
-                3,
-            ),
+            fault_domain_zones: r.integer_in("faultDomainGrpBatchCnt", 1..=3, 3)?,
             fault_domain_build_as_possible: r.flag("faultDomainBuildAsPossible", false),
-            http_reverse_pool_size: r.ranged(
-                "httpReversePoolSize",
-                r.lenient("httpReversePoolSize"),
-                1024,
-                1 << 20,
-                1024,
-            ),
+            http_reverse_pool_size: r.lenient_in("httpReversePoolSize", 1024..=1 << 20, 1024),
             http_pool_size: r.ranged(
                 "httpPoolSize",
                 r.lenient("httpPoolSize").map(|n| n.max(128)),
-                128,
-                1 << 20,
+                128..=1 << 20,
                 128,
             ),
             enable_follower_cache: r.flag("enableFollowerCache", true),
             enable_snapshot: r.flag("enableSnapshot", false),
             disable_auto_create: r.flag("disableAutoCreate", false),
-            data_node_report_interval: Duration::from_secs(r.ranged(
+            data_node_report_interval: Duration::from_secs(r.integer_in(
                 "dataNodeReportInterval",
-                r.integer("dataNodeReportInterval")?,
-                limits::HEARTBEAT_INTERVAL.as_secs() as i64,
-                DATA_NODE_REPORT_INTERVAL_MAX.as_secs() as i64,
+                limits::HEARTBEAT_INTERVAL.as_secs() as i64
+                    ..=DATA_NODE_REPORT_INTERVAL_MAX.as_secs() as i64,
                 limits::HEARTBEAT_INTERVAL.as_secs(),
-            )),
+            )?),
             missing_data_partition_interval: r.seconds("missingDataPartitionInterval", 86_400)?,
             data_partition_no_leader_interval: r.seconds("dpNoLeaderReportIntervalSec", 10)?,
             meta_partition_no_leader_interval: r.seconds("mpNoLeaderReportIntervalSec", 5)?,
@@ -460,20 +425,8 @@ impl Config {
             meta_partition_timeout: r.seconds("metaPartitionTimeOutSec", 60)?,
             free_data_partition_after_load: r
                 .seconds("secondsToFreeDataPartitionAfterLoad", 300)?,
-            lifecycle_scan_hour: r.ranged(
-                "startLcScanTime",
-                r.lenient("startLcScanTime"),
-                1,
-                14,
-                1,
-            ),
-            quotas_per_volume_max: r.ranged(
-                "maxQuotaNumPerVol",
-                r.integer("maxQuotaNumPerVol")?,
-                0,
-                i64::MAX,
-                100,
-            ),
+            lifecycle_scan_hour: r.lenient_in("startLcScanTime", 1..=14, 1),
+            quotas_per_volume_max: r.integer_in("maxQuotaNumPerVol", 0..=i64::MAX, 100)?,
             monitor_push_addr: r.text("monitorPushAddr").unwrap_or_default(),
             volume_force_deletion: r.flag("volForceDeletion", true),
             volume_deletion_dentry_threshold,
@@ -498,8 +451,7 @@ impl Config {
             writable_data_partitions_max: r.ranged(
                 "maxWritableDataPartitionCnt",
                 r.lenient("maxWritableDataPartitionCnt").filter(|n| *n != 0),
-                1,
-                i64::from(i32::MAX),
+                1..=i64::from(i32::MAX),
                 1000,
             ),
             blobstore_addr: first(r.text("bStoreAddr"), r.text("ebsAddr")),
@@ -554,16 +506,15 @@ fn port(r: &Reader<'_>, key: &'static str) -> Result<u16, ConfigError> {
 
 /// The keys are read even without `backupDir`, so that they are known.
 fn backups(r: &Reader<'_>) -> Result<Option<Backups>, ConfigError> {
-    let interval = r.integer("backupInterval")?;
-    let interval = r.ranged("backupInterval", interval, 1, i64::from(u32::MAX), 86_400_u32);
-    let kept = r.ranged("backupsKept", r.integer("backupsKept")?, 1, 1 << 20, 7);
+    let interval = r.integer_in("backupInterval", 1..=i64::from(u32::MAX), 86_400_u32)?;
+    let kept = r.integer_in("backupsKept", 1..=1 << 20, 7)?;
     let interval = Duration::from_secs(interval.into());
     Ok(r.text("backupDir").map(|dir| Backups { dir: dir.into(), interval, kept }))
 }
 
 /// An optional port: none if it is missing, 0 or invalid.
 fn side_port(r: &Reader<'_>, key: &'static str) -> Option<u16> {
-    let port: u16 = r.ranged(key, r.lenient(key), 0, 65535, 0);
+    let port: u16 = r.lenient_in(key, 0..=65535, 0);
     (port != 0).then_some(port)
 }
 

@@ -1,5 +1,6 @@
 //! Names everything that is wrong with a configuration file at once.
 
+use super::reader::line_at;
 use super::{Config, ConfigError, SMALLEST};
 use serde_json::{Map, Value};
 use std::fmt;
@@ -86,7 +87,7 @@ fn line_of(text: &str, key: &str) -> Option<usize> {
     let name = Value::from(key).to_string();
     let is_key = |at: &usize| text[at + name.len()..].trim_start().starts_with(':');
     let at = text.match_indices(&name).map(|(at, _)| at).find(is_key)?;
-    Some(text[..at].matches('\n').count() + 1)
+    Some(line_at(text, at))
 }
 
 #[cfg(test)]

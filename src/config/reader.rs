@@ -5,6 +5,8 @@ use super::{ConfigError, Warning};
 use serde_json::{Map, Value};
 use std::cell::RefCell;
 use std::collections::BTreeSet;
+use std::fmt::Display;
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 /// Explains a JSON syntax error, for operators who write JSON by hand.
@@ -26,7 +28,7 @@ fn explained(text: &str, error: &serde_json::Error) -> String {
 }
 
 /// The number of the line in which the byte `at` is.
-fn line_at(text: &str, at: usize) -> usize {
+pub(super) fn line_at(text: &str, at: usize) -> usize {
     text[..at].matches('\n').count() + 1
 }
 
@@ -92,7 +94,7 @@ impl<'a> Reader<'a> {
     }
 
     /// An error about `key`; `expected` says what its value should be.
-    pub(super) fn error(&self, key: &str, expected: impl std::fmt::Display) -> ConfigError {
+    pub(super) fn error(&self, key: &str, expected: impl Display) -> ConfigError {
         ConfigError {
             file: self.file.into(),
             key: key.into(),
@@ -205,26 +207,41 @@ impl<'a> Reader<'a> {
         }
     }
 
+    /// [`Self::integer`], and then [`Self::ranged`].
+    pub(super) fn integer_in<T: TryFrom<i64> + Display>(
+        &self,
+        key: &'static str,
+        range: RangeInclusive<i64>,
+        default: T,
+    ) -> Result<T, ConfigError> {
+        Ok(self.ranged(key, self.integer(key)?, range, default))
+    }
+
+    /// [`Self::lenient`], and then [`Self::ranged`].
+    pub(super) fn lenient_in<T: TryFrom<i64> + Display>(
+        &self,
+        key: &'static str,
+        range: RangeInclusive<i64>,
+        default: T,
+    ) -> T {
+        self.ranged(key, self.lenient(key), range, default)
+    }
+
     /// `value` when it is in range, else `default` with a warning. Missing: `default`, no warning.
-    pub(super) fn ranged<T>(
+    pub(super) fn ranged<T: TryFrom<i64> + Display>(
         &self,
         key: &str,
         value: Option<i64>,
-        min: i64,
-        max: i64,
+        range: RangeInclusive<i64>,
         default: T,
-    ) -> T
-    where
-        T: TryFrom<i64> + std::fmt::Display,
-    {
+    ) -> T {
         let Some(value) = value else { return default };
         match T::try_from(value) {
-            Ok(fit) if (min..=max).contains(&value) => fit,
+            Ok(fit) if range.contains(&value) => fit,
             _ => {
-                let range = if max == i64::MAX {
-                    format!("at least {min}")
-                } else {
-                    format!("{min} to {max}")
+                let range = match range.into_inner() {
+                    (min, i64::MAX) => format!("at least {min}"),
+                    (min, max) => format!("{min} to {max}"),
                 };
                 self.warn(
                     key,
