@@ -104,7 +104,7 @@ fn options() -> Options {
 }
 
 struct RocksStore {
-    reads: Reads<Arc<DB>>,
+    reads: Reads,
     writer: Writer,
     /// The caller has a thread of its own, and makes buffered writes on it.
     may_block: bool,
@@ -133,7 +133,7 @@ impl RocksStore {
                 .map_err(|e| failed(e.to_string()))?;
         }
         let writer = Writer::start(db.clone(), path.clone()).map_err(|e| failed(e.to_string()))?;
-        Ok(Self { reads: Reads { db, path }, writer, may_block })
+        Ok(Self { reads: Reads { db, snapshot: None, path }, writer, may_block })
     }
 }
 
@@ -157,8 +157,9 @@ impl Store for RocksStore {
     }
 
     fn view(&self) -> Arc<dyn View> {
-        let snapshot = OwnedSnapshot::new(self.reads.db.clone(), |db| db.snapshot());
-        Arc::new(Reads { db: snapshot, path: self.reads.path.clone() })
+        let (db, path) = (self.reads.db.clone(), self.reads.path.clone());
+        let snapshot = Some(OwnedSnapshot::new(db.clone(), |db| db.snapshot()));
+        Arc::new(Reads { db, snapshot, path })
     }
 
     fn install(&self, pairs: Vec<Pair>) -> BoxFuture<'_, Result<(), StoreError>> {
@@ -178,66 +179,33 @@ self_cell::self_cell!(
 );
 
 /// What can be read: the database as it is now, or a snapshot of it.
-struct Reads<T> {
-    db: T,
+struct Reads {
+    db: Arc<DB>,
+    snapshot: Option<OwnedSnapshot>,
     path: Arc<str>,
 }
 
-trait Readable: Send + Sync {
-    fn read(&self, key: &[u8]) -> Result<Option<Vec<u8>>, rocksdb::Error>;
-    fn walk(
-        &self,
-        options: ReadOptions,
-        mode: IteratorMode<'_>,
-        limit: usize,
-    ) -> Result<Vec<Pair>, rocksdb::Error>;
-}
-
-impl Readable for Arc<DB> {
-    fn read(&self, key: &[u8]) -> Result<Option<Vec<u8>>, rocksdb::Error> {
-        self.get(key)
+impl Reads {
+    fn options(&self) -> ReadOptions {
+        let mut options = ReadOptions::default();
+        if let Some(snapshot) = &self.snapshot {
+            options.set_snapshot(snapshot.borrow_dependent());
+        }
+        options
     }
 
-    fn walk(
-        &self,
-        options: ReadOptions,
-        mode: IteratorMode<'_>,
-        limit: usize,
-    ) -> Result<Vec<Pair>, rocksdb::Error> {
-        self.iterator_opt(mode, options).take(limit).map(owned).collect()
+    fn error(&self, why: rocksdb::Error) -> StoreError {
+        StoreError { path: self.path.to_string(), reason: why.to_string() }
     }
 }
 
-impl Readable for OwnedSnapshot {
-    fn read(&self, key: &[u8]) -> Result<Option<Vec<u8>>, rocksdb::Error> {
-        self.borrow_dependent().get(key)
-    }
-
-    fn walk(
-        &self,
-        options: ReadOptions,
-        mode: IteratorMode<'_>,
-        limit: usize,
-    ) -> Result<Vec<Pair>, rocksdb::Error> {
-        self.borrow_dependent().iterator_opt(mode, options).take(limit).map(owned).collect()
-    }
-}
-
-type BorrowedPair = (Box<[u8]>, Box<[u8]>);
-
-fn owned(item: Result<BorrowedPair, rocksdb::Error>) -> Result<Pair, rocksdb::Error> {
-    item.map(|(key, value)| (key.into_vec(), value.into_vec()))
-}
-
-impl<T: Readable> View for Reads<T> {
+impl View for Reads {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
-        self.db
-            .read(key)
-            .map_err(|e| StoreError { path: self.path.to_string(), reason: e.to_string() })
+        self.db.get_opt(key, &self.options()).map_err(|why| self.error(why))
     }
 
     fn scan(&self, from: Bound<&[u8]>, to: &[u8], limit: usize) -> Result<Vec<Pair>, StoreError> {
-        let mut options = ReadOptions::default();
+        let mut options = self.options();
         if !to.is_empty() {
             options.set_iterate_upper_bound(to);
         }
@@ -248,9 +216,9 @@ impl<T: Readable> View for Reads<T> {
             Bound::Unbounded => Vec::new(),
         };
         let mode = IteratorMode::From(&start, Direction::Forward);
-        self.db
-            .walk(options, mode, limit)
-            .map_err(|e| StoreError { path: self.path.to_string(), reason: e.to_string() })
+        let found = self.db.iterator_opt(mode, options).take(limit);
+        let pairs = found.map(|pair| pair.map(|(key, value)| (key.into_vec(), value.into_vec())));
+        pairs.collect::<Result<Vec<Pair>, _>>().map_err(|why| self.error(why))
     }
 }
 

@@ -19,7 +19,7 @@ const CURRENT: &str = "CURRENT";
 
 /// The store of a stopped master.
 pub struct StoppedStore {
-    reads: Reads<Arc<DB>>,
+    reads: Reads,
     /// Held as long as the store is read; a copied directory may have none.
     _lock: Option<File>,
 }
@@ -42,7 +42,7 @@ impl StoppedStore {
         options.set_wal_recovery_mode(DBRecoveryMode::TolerateCorruptedTailRecords);
         let db =
             DB::open_for_read_only(&options, dir, false).map_err(|why| failed(why.to_string()))?;
-        Ok(Self { reads: Reads { db: Arc::new(db), path: path.clone() }, _lock: lock })
+        Ok(Self { reads: Reads { db: Arc::new(db), snapshot: None, path }, _lock: lock })
     }
 }
 
