@@ -1,93 +1,48 @@
 //! Base64 as Go's `encoding/base64` decodes it, with its error text, because that reaches clients.
 //! Pure.
 
+use base64::engine::general_purpose::{GeneralPurpose, PAD};
+use base64::{alphabet, Engine};
+
+static LENIENT: GeneralPurpose =
+    GeneralPurpose::new(&alphabet::STANDARD, PAD.with_decode_allow_trailing_bits(true));
+
 /// `base64.StdEncoding.DecodeString`: padded, line breaks skipped, spare bits ignored.
 ///
 /// # Errors
 /// Go's text, with the position it names.
 pub fn decode(text: &str) -> Result<Vec<u8>, String> {
-    let src = text.as_bytes();
-    let mut out = Vec::with_capacity(src.len() / 4 * 3);
-    let mut at = 0;
-    while let Some((bits, count)) =
-        quantum(src, &mut at).map_err(|at| format!("illegal base64 data at input byte {at}"))?
-    {
-        out.extend_from_slice(&bits.to_be_bytes()[1..count]);
-        if count < 4 {
-            break;
-        }
+    if let Some(at) = illegal_at(text) {
+        return Err(format!("illegal base64 data at input byte {at}"));
     }
-    Ok(out)
+    LENIENT.decode(text.replace(['\r', '\n'], "")).map_err(|why| why.to_string())
 }
 
-/// Four characters as 24 bits, and how many of them were no padding; `None` at the end. The error
-/// is the position.
-fn quantum(src: &[u8], at: &mut usize) -> Result<Option<(u32, usize)>, usize> {
-    let mut bits = 0;
+/// The position that Go names if it refuses the text. The library would name other ones.
+fn illegal_at(text: &str) -> Option<usize> {
+    let mut rest = text.bytes().enumerate().filter(|(_, byte)| !matches!(byte, b'\r' | b'\n'));
+    // Characters of the current group of four.
     let mut count = 0;
-    while count < 4 {
-        let Some(byte) = src.get(*at) else {
-            return if count == 0 { Ok(None) } else { Err(*at - count) };
-        };
-        *at += 1;
-        match byte {
-            b'\r' | b'\n' => continue,
-            b'=' => {
-                end_of_padding(src, at, count)?;
-                return Ok(Some((bits << (6 * (4 - count)), count)));
-            }
-            _ => {
-                bits = bits << 6 | value(*byte).ok_or(*at - 1)?;
-                count += 1;
-            }
+    while let Some((at, byte)) = rest.next() {
+        match (byte, count) {
+            (b'A'..=b'Z' | b'a'..=b'z' | b'0'..=b'9' | b'+' | b'/', _) => count = (count + 1) % 4,
+            // After two characters a second `=` must follow. Then only line breaks may.
+            (b'=', 2) => match rest.next() {
+                Some((_, b'=')) => return rest.next().map(|(at, _)| at),
+                Some((at, _)) => return Some(at - 1),
+                None => return Some(text.len()),
+            },
+            (b'=', 3) => return rest.next().map(|(at, _)| at),
+            _ => return Some(at),
         }
     }
-    Ok(Some((bits, 4)))
-}
-
-/// Checks what follows the first `=`: a second one after two characters, then only line breaks.
-fn end_of_padding(src: &[u8], at: &mut usize, count: usize) -> Result<(), usize> {
-    let skip_breaks = |at: &mut usize| {
-        while matches!(src.get(*at), Some(b'\r' | b'\n')) {
-            *at += 1;
-        }
-    };
-    match count {
-        0 | 1 => return Err(*at - 1),
-        2 => {
-            skip_breaks(at);
-            match src.get(*at) {
-                None => return Err(src.len()),
-                Some(b'=') => *at += 1,
-                Some(_) => return Err(*at - 1),
-            }
-        }
-        _ => {}
-    }
-    skip_breaks(at);
-    if *at < src.len() {
-        return Err(*at);
-    }
-    Ok(())
-}
-
-fn value(byte: u8) -> Option<u32> {
-    let value = match byte {
-        b'A'..=b'Z' => byte - b'A',
-        b'a'..=b'z' => byte - b'a' + 26,
-        b'0'..=b'9' => byte - b'0' + 52,
-        b'+' => 62,
-        b'/' => 63,
-        _ => return None,
-    };
-    Some(u32::from(value))
+    (count > 0).then(|| text.len() - count)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use base64::engine::general_purpose::STANDARD;
-    use base64::Engine;
     use proptest::prelude::*;
 
     /// Each line was printed by Go 1.19.
