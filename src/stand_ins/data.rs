@@ -16,7 +16,8 @@ const BLOCK: u64 = 128 << 10;
 const CRC_AFTER: i64 = 600 * SECOND;
 
 pub(super) type Refusal = (ResultCode, &'static str);
-type Handler = fn(&mut State, &str, &Packet, &Value) -> Result<Vec<Packet>, Refusal>;
+type Replies = Result<Vec<Packet>, Refusal>;
+type Handler = fn(&mut State, &str, &Packet, &Value) -> Replies;
 
 pub(super) const NO_PARTITION: Refusal = (ResultCode::TRY_OTHER_ADDR, "data partition not exists");
 const NO_EXTENT: Refusal = (ResultCode::NOT_EXIST_ERR, "extent does not exist");
@@ -52,16 +53,11 @@ pub fn answer(state: &mut State, addr: &str, packet: &Packet, body: &Value) -> O
     Some(replies.unwrap_or_else(|(code, text)| vec![packet.reply(code, text.into())]))
 }
 
-fn ok(packet: &Packet, data: impl Into<Bytes>) -> Result<Vec<Packet>, Refusal> {
+fn ok(packet: &Packet, data: impl Into<Bytes>) -> Replies {
     Ok(vec![packet.reply(ResultCode::OK, data.into())])
 }
 
-fn describe(
-    state: &mut State,
-    addr: &str,
-    packet: &Packet,
-    body: &Value,
-) -> Result<Vec<Packet>, Refusal> {
+fn describe(state: &mut State, addr: &str, packet: &Packet, body: &Value) -> Replies {
     let (header, now) = (&packet.header, state.now);
     let (replica, _) = state.replica(addr, header.partition_id.0).ok_or(NO_PARTITION)?;
     let numbers =
@@ -103,7 +99,7 @@ fn piece(packet: &Packet, offset: u64, data: &[u8]) -> Packet {
     reply
 }
 
-fn read(state: &mut State, addr: &str, packet: &Packet, _: &Value) -> Result<Vec<Packet>, Refusal> {
+fn read(state: &mut State, addr: &str, packet: &Packet, _: &Value) -> Replies {
     let (header, now) = (&packet.header, state.now);
     let (replica, part) = state.replica(addr, header.partition_id.0).ok_or(NO_PARTITION)?;
     if replica.vanished.remove(&header.extent_id) {
@@ -130,12 +126,7 @@ fn read(state: &mut State, addr: &str, packet: &Packet, _: &Value) -> Result<Vec
 }
 
 /// Nothing is answered beyond the end of the file.
-fn read_with_holes(
-    state: &mut State,
-    addr: &str,
-    packet: &Packet,
-    _: &Value,
-) -> Result<Vec<Packet>, Refusal> {
+fn read_with_holes(state: &mut State, addr: &str, packet: &Packet, _: &Value) -> Replies {
     let header = &packet.header;
     let (replica, _) = state.replica(addr, header.partition_id.0).ok_or(NO_PARTITION)?;
     let extent =
@@ -168,12 +159,7 @@ fn hosts(addr: &str, packet: &Packet) -> Vec<String> {
         .collect()
 }
 
-fn append(
-    state: &mut State,
-    addr: &str,
-    packet: &Packet,
-    _: &Value,
-) -> Result<Vec<Packet>, Refusal> {
+fn append(state: &mut State, addr: &str, packet: &Packet, _: &Value) -> Replies {
     let (header, hosts) = (&packet.header, hosts(addr, packet));
     let pid = header.partition_id.0;
     let (mut id, mut offset) = (header.extent_id, header.extent_offset as u64);
@@ -194,12 +180,7 @@ fn append(
     Ok(vec![reply])
 }
 
-fn overwrite(
-    state: &mut State,
-    addr: &str,
-    packet: &Packet,
-    _: &Value,
-) -> Result<Vec<Packet>, Refusal> {
+fn overwrite(state: &mut State, addr: &str, packet: &Packet, _: &Value) -> Replies {
     let header = &packet.header;
     let (pid, offset) = (header.partition_id.0, header.extent_offset as u64);
     if offset.saturating_add(header.size.into()) > FILE_BYTES_MAX {
@@ -213,12 +194,7 @@ fn overwrite(
     ok(packet, "")
 }
 
-fn delete(
-    state: &mut State,
-    addr: &str,
-    packet: &Packet,
-    body: &Value,
-) -> Result<Vec<Packet>, Refusal> {
+fn delete(state: &mut State, addr: &str, packet: &Packet, body: &Value) -> Replies {
     let (header, hosts) = (&packet.header, hosts(addr, packet));
     let is_batch = header.opcode == Opcode::BATCH_DELETE_EXTENT;
     let keys = body.as_array().map_or(std::slice::from_ref(body), Vec::as_slice);
@@ -231,12 +207,7 @@ fn delete(
     ok(packet, "")
 }
 
-fn lock(
-    state: &mut State,
-    addr: &str,
-    packet: &Packet,
-    body: &Value,
-) -> Result<Vec<Packet>, Refusal> {
+fn lock(state: &mut State, addr: &str, packet: &Packet, body: &Value) -> Replies {
     let (replica, _) = state.replica(addr, packet.header.partition_id.0).ok_or(NO_PARTITION)?;
     let keys = body["Eks"].as_array().into_iter().flatten().filter(|_| body["Flag"] == 2);
     replica.locked.extend(keys.filter_map(|key| key["ExtentId"].as_u64()));
