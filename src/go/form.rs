@@ -163,39 +163,19 @@ fn parse_pairs(text: &[u8], form: &mut Form) -> Option<String> {
 
 /// Go's `url.QueryUnescape`.
 fn unescape(text: &[u8]) -> Result<String, String> {
+    // The library would let a bad escape stand for itself.
+    for at in (0..text.len()).filter(|at| text[*at] == b'%') {
+        let escape = &text[at..text.len().min(at + 3)];
+        if escape.len() < 3 || !escape[1..].iter().all(u8::is_ascii_hexdigit) {
+            return Err(format!("invalid URL escape {}", quote(&text_of(escape))));
+        }
+    }
     let mut out = Vec::with_capacity(text.len());
-    let mut rest = text;
-    while let [byte, tail @ ..] = rest {
-        rest = match (byte, tail) {
-            (b'%', [high, low, tail @ ..])
-                if high.is_ascii_hexdigit() && low.is_ascii_hexdigit() =>
-            {
-                out.push(hex(*high) << 4 | hex(*low));
-                tail
-            }
-            (b'%', _) => {
-                let shown = text_of(&rest[..rest.len().min(3)]);
-                return Err(format!("invalid URL escape {}", quote(&shown)));
-            }
-            (b'+', _) => {
-                out.push(b' ');
-                tail
-            }
-            _ => {
-                out.push(*byte);
-                tail
-            }
-        };
+    for (n, word) in text.split(|byte| *byte == b'+').enumerate() {
+        out.extend((n > 0).then_some(b' '));
+        out.extend(percent_encoding::percent_decode(word));
     }
     Ok(text_of(&out).into_owned())
-}
-
-fn hex(digit: u8) -> u8 {
-    match digit {
-        b'0'..=b'9' => digit - b'0',
-        b'a'..=b'f' => digit - b'a' + 10,
-        _ => digit - b'A' + 10,
-    }
 }
 
 #[cfg(test)]
