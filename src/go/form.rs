@@ -93,41 +93,35 @@ pub fn read(source: Source<'_>) -> Forms {
 
 /// The body; empty for a form, which parsing consumes.
 pub fn unread<'a>(source: Source<'a>) -> &'a [u8] {
-    let reads_body = matches!(*source.method, Method::POST | Method::PUT | Method::PATCH);
-    let is_form = |media: &str| media == "application/x-www-form-urlencoded";
-    let form = source.content_type.filter(|value| !value.is_empty()).is_some_and(|value| {
-        match MediaType::parse(value) {
-            Ok(media) => is_form(&media.name),
-            Err(error) => is_form(&error.media_type),
-        }
-    });
-    if reads_body && form {
-        &[]
-    } else {
-        source.body
+    match has_form_body(source) {
+        (true, _) => &[],
+        (false, _) => source.body,
     }
+}
+
+/// Whether the body is read as a form, and what is wrong with its content type.
+fn has_form_body(source: Source<'_>) -> (bool, Option<String>) {
+    let reads_body = matches!(*source.method, Method::POST | Method::PUT | Method::PATCH);
+    let content_type = source.content_type.filter(|value| reads_body && !value.is_empty());
+    let (media, error) = match content_type.map(MediaType::parse) {
+        None => return (false, None),
+        Some(Ok(media)) => (media.name, None),
+        Some(Err(error)) => (error.media_type, Some(error.text.to_owned())),
+    };
+    (media == "application/x-www-form-urlencoded", error)
 }
 
 fn parse(source: Source<'_>) -> (Form, Option<String>) {
     let mut form = Form::default();
-    let mut error = None;
-    if matches!(*source.method, Method::POST | Method::PUT | Method::PATCH) {
-        error = parse_body(source, &mut form);
-    }
+    let error = parse_body(source, &mut form);
     let query_error = parse_pairs(source.query.as_bytes(), &mut form);
     (form, error.or(query_error))
 }
 
 /// Reads a form-encoded body, also after a bad parameter of the content type. Returns the error.
 fn parse_body(source: Source<'_>, form: &mut Form) -> Option<String> {
-    let (media, error) = match source.content_type.filter(|value| !value.is_empty()) {
-        None => return None,
-        Some(value) => match MediaType::parse(value) {
-            Ok(media) => (media.name, None),
-            Err(error) => (error.media_type, Some(error.text.to_owned())),
-        },
-    };
-    if media != "application/x-www-form-urlencoded" {
+    let (is_form, error) = has_form_body(source);
+    if !is_form {
         return error;
     }
     if source.body.len() > BODY_BYTES_MAX {
