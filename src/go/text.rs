@@ -8,6 +8,10 @@ use std::fmt::Write as _;
 /// `%v` of a float64: the shortest digits that read back, with an exponent below 0.0001 and from a
 /// million on (`1e+06`).
 pub fn float(v: f64) -> String {
+    if v == 0.0 || (1e-4..1e6).contains(&v.abs()) {
+        return v.to_string();
+    }
+
     general(v, format!("{v:e}"), v.to_string())
 }
 

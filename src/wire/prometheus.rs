@@ -3,6 +3,7 @@
 //!
 //! Must not know: which metrics there are.
 
+use crate::go::text::float;
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
@@ -86,7 +87,7 @@ impl Page {
             _ => format!("{{{labels},{bucket}}}"),
         };
         let name = format!("{}{name}", self.prefix);
-        let line = format!("{name}{suffix}{braced} {}", number(value));
+        let line = format!("{name}{suffix}{braced} {}", float(value));
         let lines = self
             .families
             .entry(name)
@@ -119,28 +120,6 @@ fn escaped(value: &str) -> String {
     value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n")
 }
 
-/// Go's `strconv.FormatFloat(value, 'g', -1, 64)`: the shortest text, with an exponent below 1e-4
-/// and from 1e6.
-fn number(value: f64) -> String {
-    if value.is_nan() {
-        return "NaN".into();
-    }
-    if value.is_infinite() {
-        return if value > 0.0 { "+Inf".into() } else { "-Inf".into() };
-    }
-    if value == 0.0 || (1e-4..1e6).contains(&value.abs()) {
-        return format!("{value}");
-    }
-    let text = format!("{value:e}");
-    match text.split_once('e') {
-        Some((digits, exponent)) => match exponent.strip_prefix('-') {
-            Some(exponent) => format!("{digits}e-{exponent:0>2}"),
-            None => format!("{digits}e+{exponent:0>2}"),
-        },
-        None => text,
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -160,7 +139,7 @@ mod tests {
             (f64::NAN, "NaN"),
             (f64::NEG_INFINITY, "-Inf"),
         ] {
-            assert_eq!(number(value), text);
+            assert_eq!(float(value), text);
         }
     }
 
