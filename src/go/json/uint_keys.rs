@@ -3,7 +3,6 @@
 //!
 //! Must not know: what the values are.
 
-use serde::ser::SerializeMap;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::collections::BTreeMap;
 
@@ -15,11 +14,7 @@ pub fn serialize<V: Serialize, S: Serializer>(
     let Some(map) = map else { return serializer.serialize_unit() };
     let sorted: BTreeMap<String, &V> =
         map.iter().map(|(key, value)| (key.to_string(), value)).collect();
-    let mut out = serializer.serialize_map(Some(sorted.len()))?;
-    for (key, value) in &sorted {
-        out.serialize_entry(key, value)?;
-    }
-    out.end()
+    sorted.serialize(serializer)
 }
 
 /// Reads keys that are decimal text.
