@@ -1,7 +1,7 @@
 //! One request and its reply on one connection. Any error means that the connection must not be
 //! used again.
 
-use crate::env::{Elapsed, Env, Io, Mono};
+use crate::env::{Env, Io, Mono};
 use crate::limits;
 use crate::mutants::mutant;
 use crate::wire::packet::{decode_versions, versions_len, Header, Packet, PacketError, HEADER_LEN};
@@ -58,13 +58,13 @@ pub async fn exchange(
     let written = env
         .until(env.now() + NODE_WRITE_TIMEOUT, write_packet(stream, request, leads, &mut taken))
         .await;
-    if let Err(why) = written.map_err(timed_out).and_then(|r| r) {
+    if let Err(why) = written.map_err(io::Error::from).and_then(|r| r) {
         return Err(if taken { ExchangeError::NoReply(why) } else { ExchangeError::Unsent(why) });
     }
     let deadline: Mono = env.now() + reply_timeout;
     let reply = match env.until(deadline, read_packet(stream)).await {
         Ok(reply) => reply?,
-        Err(elapsed) => return Err(ExchangeError::NoReply(timed_out(elapsed))),
+        Err(elapsed) => return Err(ExchangeError::NoReply(elapsed.into())),
     };
     let answers = (reply.header.req_id, reply.header.opcode)
         == (request.header.req_id, request.header.opcode);
@@ -77,10 +77,6 @@ pub async fn exchange(
         });
     }
     Ok(reply)
-}
-
-fn timed_out(elapsed: Elapsed) -> io::Error {
-    elapsed.into()
 }
 
 /// Sets `taken` when the last byte is written: the packet may arrive even if the flush fails.

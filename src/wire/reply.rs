@@ -5,10 +5,10 @@
 
 use crate::go;
 use std::borrow::Cow;
-use std::fmt;
 
-/// A refusal: the code and the text that the client gets.
-#[derive(Clone, Debug)]
+/// A refusal: the code and the text that the client gets. It displays as v3.5.3's text alone.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("{msg}")]
 pub struct ApiError {
     /// Code of the reply envelope, never 0.
     pub code: i32,
@@ -171,15 +171,6 @@ pub fn inert(text: &str) -> Cow<'_, str> {
         .map(|c| if acts(c) { c.escape_default().to_string() } else { c.to_string() })
         .collect()
 }
-
-/// v3.5.3's text alone.
-impl fmt::Display for ApiError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.msg)
-    }
-}
-
-impl std::error::Error for ApiError {}
 
 /// Code 2: a body that cannot be read, in Go's words.
 impl From<go::json::Error> for ApiError {
