@@ -19,7 +19,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
-use stream::{Arriving, Begun, Open};
+use stream::{Arriving, Begun};
 use tokio_rustls::{TlsConnector, TlsStream};
 
 /// How often the files are looked at.
@@ -234,7 +234,7 @@ impl Network for Outgoing {
                 TlsConnector::from(trust).connect(self.name(addr.ip()), Begun::new(stream));
             let stream =
                 TlsStream::from(self.env.until(deadline, shaking).await?.map_err(pem::explained)?);
-            Ok(Box::new(Open(stream)) as Stream)
+            Ok(Box::new(stream) as Stream)
         })
     }
 

@@ -52,53 +52,40 @@ impl AsyncRead for Begun {
     }
 }
 
-/// Hands all writing on to a field.
-macro_rules! writes_to {
-    ($Name:ident, $($field:tt)+) => {
-        impl AsyncWrite for $Name {
-            fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-                Pin::new(&mut self.$($field)+).poll_write(cx, bytes)
-            }
-
-            fn poll_write_vectored(mut self: Pin<&mut Self>, cx: &mut Context<'_>, parts: &[IoSlice<'_>]) -> Poll<io::Result<usize>> {
-                Pin::new(&mut self.$($field)+).poll_write_vectored(cx, parts)
-            }
-
-            fn is_write_vectored(&self) -> bool {
-                self.$($field)+.is_write_vectored()
-            }
-
-            fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-                Pin::new(&mut self.$($field)+).poll_flush(cx)
-            }
-
-            fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-                Pin::new(&mut self.$($field)+).poll_shutdown(cx)
-            }
-        }
-    };
-}
-
-writes_to!(Begun, stream);
-
-/// An open TLS connection.
-pub struct Open(pub TlsStream<Begun>);
-
-writes_to!(Open, 0);
-
-impl AsyncRead for Open {
-    fn poll_read(
+impl AsyncWrite for Begun {
+    fn poll_write(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
-        buf: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_read(cx, buf)
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.stream).poll_write(cx, bytes)
+    }
+
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        parts: &[IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.stream).poll_write_vectored(cx, parts)
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        self.stream.is_write_vectored()
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_flush(cx)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_shutdown(cx)
     }
 }
 
-impl Io for Open {
+/// An open TLS connection.
+impl Io for TlsStream<Begun> {
     fn abort(&mut self) {
-        self.0.get_mut().0.stream.abort();
+        self.get_mut().0.stream.abort();
     }
 }
 
@@ -109,7 +96,7 @@ enum State {
     /// Nothing has come yet.
     Silent(Option<Stream>),
     Shaking(Shaking),
-    Secret(Box<Open>),
+    Secret(Box<TlsStream<Begun>>),
     Plain(Begun),
 }
 
@@ -182,7 +169,7 @@ impl Arriving {
                     }
                     // They are known before the first request is read.
                     let _ = self.names.set(names);
-                    self.state = State::Secret(Box::new(Open(stream.into())));
+                    self.state = State::Secret(Box::new(TlsStream::from(stream)));
                 }
                 State::Secret(_) | State::Plain(_) => break,
             }
