@@ -6,6 +6,7 @@ use super::PacketError;
 use crate::ids::PartitionId;
 use crate::opcode::Opcode;
 use crate::result_code::ResultCode;
+use bytes::Buf;
 
 /// The largest reply of a node that is read, bytes: far above anything that a node sends.
 pub const PACKET_BODY_BYTES_MAX: usize = 256 << 20;
@@ -73,19 +74,20 @@ impl Header {
         if fixed[0] != MAGIC {
             return Err(PacketError::BadMagic(fixed[0]));
         }
+        let mut rest = &fixed[1..];
         Ok(Self {
-            extent_type: fixed[1],
-            opcode: Opcode(fixed[2]),
-            result_code: ResultCode(fixed[3]),
-            remaining_followers: fixed[4],
-            crc: u32_at(fixed, 5),
-            size: u32_at(fixed, 9),
-            arg_len: u32_at(fixed, 13),
-            partition_id: PartitionId(u64_at(fixed, 17)),
-            extent_id: u64_at(fixed, 25),
-            extent_offset: u64_at(fixed, 33) as i64,
-            req_id: u64_at(fixed, 41) as i64,
-            kernel_offset: u64_at(fixed, 49),
+            extent_type: rest.get_u8(),
+            opcode: Opcode(rest.get_u8()),
+            result_code: ResultCode(rest.get_u8()),
+            remaining_followers: rest.get_u8(),
+            crc: rest.get_u32(),
+            size: rest.get_u32(),
+            arg_len: rest.get_u32(),
+            partition_id: PartitionId(rest.get_u64()),
+            extent_id: rest.get_u64(),
+            extent_offset: rest.get_i64(),
+            req_id: rest.get_i64(),
+            kernel_offset: rest.get_u64(),
             ver_seq: 0,
             proto_version: 0,
         })
@@ -164,12 +166,4 @@ impl Header {
         };
         EncodedHeader { bytes, len: HEADER_LEN + extra }
     }
-}
-
-fn u32_at(fixed: &[u8; HEADER_LEN], at: usize) -> u32 {
-    u32::from_be_bytes([fixed[at], fixed[at + 1], fixed[at + 2], fixed[at + 3]])
-}
-
-fn u64_at(fixed: &[u8; HEADER_LEN], at: usize) -> u64 {
-    u64::from(u32_at(fixed, at)) << 32 | u64::from(u32_at(fixed, at + 4))
 }

@@ -3,6 +3,7 @@
 //! Must not know: what a volume does with versions.
 
 use super::PacketError;
+use bytes::Buf;
 
 /// Bytes of one item.
 pub(super) const ITEM_LEN: usize = 17;
@@ -33,10 +34,8 @@ pub fn decode_versions(items: &[u8]) -> Vec<Version> {
     items.chunks_exact(ITEM_LEN).map(decode_item).collect()
 }
 
-fn decode_item(item: &[u8]) -> Version {
-    let word =
-        |at: usize| item[at..at + 8].iter().fold(0, |word, byte| word << 8 | u64::from(*byte));
-    Version { ver: word(0), del_time: word(8) as i64, status: item[16] }
+fn decode_item(mut item: &[u8]) -> Version {
+    Version { ver: item.get_u64(), del_time: item.get_i64(), status: item.get_u8() }
 }
 
 pub(super) fn encode(versions: &[Version], out: &mut Vec<u8>) {
