@@ -189,7 +189,7 @@ fn scan_float(text: &str) -> Option<Scan> {
         [] if !scan.hex => {}
         _ => return None,
     }
-    (!number.contains(&b'_') || underscores_ok(number)).then_some(scan)
+    underscores_ok(number, scan.hex).then_some(scan)
 }
 
 fn exponent(text: &[u8]) -> Option<i64> {
@@ -212,23 +212,13 @@ fn exponent(text: &[u8]) -> Option<i64> {
 }
 
 /// An underscore stands only between digits, or between a base prefix and a digit.
-fn underscores_ok(number: &[u8]) -> bool {
-    let (hex, mut before, rest) = match number {
-        [b'0', b'x' | b'X', rest @ ..] => (true, b'0', rest),
-        [b'0', b'b' | b'B' | b'o' | b'O', rest @ ..] => (false, b'0', rest),
-        _ => (false, b'!', number),
-    };
-    for byte in rest {
-        before = match byte {
-            b'0'..=b'9' => b'0',
-            b'a'..=b'f' | b'A'..=b'F' if hex => b'0',
-            b'_' if before == b'0' => b'_',
-            b'_' => return false,
-            _ if before == b'_' => return false,
-            _ => b'!',
-        };
-    }
-    before != b'_'
+fn underscores_ok(number: &[u8], hex: bool) -> bool {
+    let is_digit = |byte: &u8| if hex { byte.is_ascii_hexdigit() } else { byte.is_ascii_digit() };
+    (0..number.len()).filter(|at| number[*at] == b'_').all(|at| {
+        let follows_prefix = hex && at == "0x".len();
+        (follows_prefix || number[..at].last().is_some_and(is_digit))
+            && number.get(at + 1).is_some_and(is_digit)
+    })
 }
 
 fn decimal(text: &str) -> Option<f64> {
