@@ -188,8 +188,6 @@ pub(super) struct Node {
     pub replicas: BTreeMap<u64, Replica>,
     pub answers: BTreeMap<u8, Bytes>,
     pub mishaps: Mishaps,
-    /// Meta partitions of which a backup is kept.
-    pub backups: BTreeSet<u64>,
     pub server: Option<Server>,
     /// When its last heartbeat came, as [`State::now`].
     pub heard: i64,
@@ -739,7 +737,6 @@ impl Node {
             heartbeats: 0,
             answers: BTreeMap::new(),
             mishaps: Mishaps::default(),
-            backups: BTreeSet::new(),
             server: None,
             heard: 0,
             silence: 0,

@@ -164,16 +164,8 @@ pub(super) fn handle(
             if wanted && inodes > 0 {
                 return refuse(format!("inodeCount({inodes}) or dentryCount(0) is not zero"));
             }
-            if let Some(node) = state.node(addr).filter(|_| backs_up) {
-                node.view.parts.remove(&pid);
-                node.backups.insert(pid);
-                node.changed.notify_one();
-            }
-            ok("")
-        }
-        Opcode::REMOVE_BACKUP_META_PARTITION => {
-            if let Some(node) = state.node(addr) {
-                node.backups.clear();
+            if backs_up {
+                state.delete_replica(addr, pid);
             }
             ok("")
         }
