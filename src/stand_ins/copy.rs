@@ -22,7 +22,7 @@ impl State {
     /// The next piece that `to` lacks of an extent, below `end`.
     fn fetch(&mut self, from: &str, to: &str, pid: u64, extent: u64, end: u64) -> Option<Piece> {
         let offset = self.replica(to, pid)?.0.extent(extent)?.size;
-        self.node(from).filter(|node| node.view.up && !node.is_cut_off)?;
+        self.node(from).filter(|node| node.is_reachable())?;
         let source = self.replica(from, pid)?.0.extent(extent)?;
         let (range, is_data) = match is_tiny(extent) {
             true => source.run_at(offset, PAGE),

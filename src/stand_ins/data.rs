@@ -217,10 +217,8 @@ fn lock(state: &mut State, addr: &str, packet: &Packet, body: &Value) -> Replies
 impl State {
     /// The node leads the raft group of the data partition.
     pub fn leads(&self, addr: &str, pid: u64) -> bool {
-        self.nodes.iter().filter(|node| node.view.addr == addr).any(|node| {
-            let leader = |part: &super::Part| self.leader(Kind::Data, pid, &part.peers);
-            node.view.parts.get(&pid).and_then(leader) == Some(node.view.id)
-        })
+        let mut nodes = self.nodes.iter().filter(|node| node.view.kind == Kind::Data);
+        nodes.any(|node| node.view.addr == addr && self.is_leader(node, pid))
     }
 
     /// Appends and deletions go to each host that the sender knows, not through raft.
@@ -231,7 +229,7 @@ impl State {
         minds_flag: bool,
     ) -> Result<(), Refusal> {
         hosts.iter().try_for_each(|host| {
-            self.node(host).filter(|node| node.view.up && !node.is_cut_off).ok_or(NO_PARTITION)?;
+            self.node(host).filter(|node| node.is_reachable()).ok_or(NO_PARTITION)?;
             let (_, part) = self.replica(host, pid).ok_or(NO_PARTITION)?;
             if minds_flag && part.is_repairing {
                 return Err(UNDER_REPAIR);

@@ -55,7 +55,7 @@ impl Fleet {
 
     /// Whether the node runs, and its network works.
     pub fn is_reachable(&self, addr: &str) -> bool {
-        self.lock().node(addr).is_some_and(|node| node.view.up && !node.is_cut_off)
+        self.lock().node(addr).is_some_and(|node| node.is_reachable())
     }
 
     /// Whether a data replica runs raft, and its leader reaches it.

@@ -81,10 +81,8 @@ impl Files {
 impl State {
     /// The end of a meta partition's range as its raft leader knows it.
     fn end_at_the_leader(&self, pid: u64) -> Option<u64> {
-        self.nodes.iter().filter(|node| node.view.kind == Kind::Meta).find_map(|node| {
-            let part = node.view.parts.get(&pid)?;
-            (self.leader(Kind::Meta, pid, &part.peers)? == node.view.id).then_some(part.end)
-        })
+        let mut nodes = self.nodes.iter().filter(|node| node.view.kind == Kind::Meta);
+        nodes.find(|node| self.is_leader(node, pid)).map(|node| node.view.parts[&pid].end)
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::files::Files;
 use super::replica::{Group, Replica};
-use super::report::Said;
+use super::report::{leads, Said};
 use super::serve::Server;
 use crate::env::Env;
 use crate::wire::peer::Peer;
@@ -292,6 +292,11 @@ impl State {
         self.nodes.iter_mut().find(|node| node.view.addr == addr)
     }
 
+    /// The node leads the raft group of its replica of this partition.
+    pub(super) fn is_leader(&self, node: &Node, pid: u64) -> bool {
+        node.view.parts.get(&pid).is_some_and(|part| leads(self, node, pid, part))
+    }
+
     /// Remembers a packet.
     pub fn note(&mut self, entry: LogEntry) {
         if self.log.len() == LOG_MAX {
@@ -489,13 +494,8 @@ impl Fleet {
     /// The node that leads a partition's raft group.
     pub fn leader_of(&self, kind: Kind, pid: u64) -> Option<String> {
         let state = self.lock();
-        let mut nodes = state.nodes.iter().map(|node| &node.view).filter(|view| view.kind == kind);
-        let leads = |view: &&NodeView| {
-            view.parts
-                .get(&pid)
-                .is_some_and(|part| state.leader(kind, pid, &part.peers) == Some(view.id))
-        };
-        nodes.find(leads).map(|view| view.addr.clone())
+        let mut nodes = state.nodes.iter().filter(|node| node.view.kind == kind);
+        nodes.find(|node| state.is_leader(node, pid)).map(|node| node.view.addr.clone())
     }
 
     /// Every node as it is now. At the end the metadata must agree with it.
@@ -723,6 +723,11 @@ impl Fleet {
 }
 
 impl Node {
+    /// It runs, and its network works.
+    pub(super) fn is_reachable(&self) -> bool {
+        self.view.up && !self.is_cut_off
+    }
+
     fn new(kind: Kind, addr: String, zone: String, media: &'static str) -> Self {
         Self {
             view: NodeView { addr, kind, id: 0, up: false, zone, parts: BTreeMap::new() },

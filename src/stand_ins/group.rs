@@ -33,7 +33,7 @@ impl State {
         members.iter().map(|peer| peer.id.0).filter(move |id| {
             self.nodes.iter().any(|node| {
                 let view = &node.view;
-                let is_up = view.id == *id && view.kind == kind && view.up && !node.is_cut_off;
+                let is_up = view.id == *id && view.kind == kind && node.is_reachable();
                 is_up
                     && !node.unloaded.contains(&pid)
                     && view.parts.get(&pid).is_some_and(Part::is_member)
@@ -161,10 +161,9 @@ impl State {
     /// The node has the replica, and no master can know yet that it is silent.
     fn seems_up(&self, pid: u64, addr: &str) -> bool {
         self.nodes.iter().any(|node| {
-            let reachable = node.view.up && !node.is_cut_off;
             node.view.addr == addr
                 && node.view.parts.contains_key(&pid)
-                && (reachable || self.now < node.heard + NOTICED_AFTER)
+                && (node.is_reachable() || self.now < node.heard + NOTICED_AFTER)
         })
     }
 

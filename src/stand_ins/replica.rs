@@ -225,7 +225,7 @@ impl State {
 
     /// A new replica gets the extents of another one with their place in the log, and starts raft.
     pub(super) fn copy_at_once(&mut self, from: &str, to: &str, pid: u64) -> Option<()> {
-        self.node(from).filter(|node| node.view.up && !node.is_cut_off)?;
+        self.node(from).filter(|node| node.is_reachable())?;
         self.advance(pid);
         let (source, _) = self.replica(from, pid)?;
         let copy = Replica::of(source.extents.clone(), source.passed);
@@ -303,7 +303,7 @@ impl State {
     pub fn follows(&self, addr: &str, pid: u64) -> bool {
         let data_nodes = || self.nodes.iter().filter(|node| node.view.kind == Kind::Data);
         let runs = data_nodes().any(|node| {
-            let is_reached = node.view.addr == addr && node.view.up && !node.is_cut_off;
+            let is_reached = node.view.addr == addr && node.is_reachable();
             is_reached && node.view.parts.get(&pid).is_some_and(Part::is_member)
         });
         runs && data_nodes().any(|node| {

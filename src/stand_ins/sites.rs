@@ -44,7 +44,7 @@ impl Fleet {
         let mut state = self.lock();
         let node = state.node(addr)?;
         let is_true = node.over.is_empty() && node.over_part.values().all(|it| it.is_empty());
-        (is_true && node.view.up && !node.is_cut_off && !node.is_loading).then_some((
+        (is_true && node.is_reachable() && !node.is_loading).then_some((
             node.started,
             node.lies,
             node.capacity,
