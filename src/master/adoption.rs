@@ -16,7 +16,6 @@ use crate::master::register::adopt_node;
 use crate::model::{Key, Restored, Survey};
 use crate::plan::adoption::{plan_with, Orders, Plan, Step};
 use crate::state::invariants::meta_ranges_leave_no_gap;
-use crate::state::State;
 use crate::wire::reply::ApiError;
 use std::collections::BTreeSet;
 
@@ -53,7 +52,7 @@ pub(crate) async fn catch_up(
         if plan.steps.is_empty() {
             break;
         }
-        if orders.force && master.is_restored() && !has_gaps(&master.state()) {
+        if orders.force && master.is_restored() && !master.state().has_gaps() {
             survey::note_gaps(master).await?;
         }
         take(master, &plan.steps, hdd).await?;
@@ -65,15 +64,11 @@ pub(crate) async fn catch_up(
     if has_ended && master.is_restored() {
         // Once recorded, a forced gap between inode ranges looks like that of a cleanup.
         let state = master.state();
-        let was_forced = orders.force || has_gaps(&state);
+        let was_forced = orders.force || state.has_gaps();
         let may_lack_range = was_forced && meta_ranges_leave_no_gap(&state).is_err();
         finish(master, may_lack_range || !plan.is_complete(false)).await?;
     }
     Ok(Plan { steps: taken, has_ended, ..plan })
-}
-
-fn has_gaps(state: &State) -> bool {
-    state.survey.as_ref().is_some_and(|it| it.has_gaps)
 }
 
 /// Takes the steps of a plan.

@@ -174,8 +174,7 @@ pub fn plan_with(cluster: &Cluster<'_>, orders: &Orders) -> Plan {
         .iter()
         .for_each(|(of, it)| held.entry(&it.group.vol_name).or_default().push((*of, it)));
     held.retain(|name, _| is_restored || late.contains(name));
-    let has_gaps = state.survey.as_ref().is_some_and(|it| it.has_gaps);
-    let is_early = ((is_comparing || has_gaps) && cluster.reports.presumes(cluster.now))
+    let is_early = ((is_comparing || state.has_gaps()) && cluster.reports.presumes(cluster.now))
         || cluster.nodes().any(|(kind, addr, _)| {
             cluster.reports.liveness(kind, addr, cluster.now).is_active()
                 && is_outdated(cluster, kind, addr)

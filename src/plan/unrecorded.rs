@@ -198,11 +198,10 @@ pub(crate) fn may_have_other_id(
     addr: &str,
 ) -> bool {
     let Cluster { state, reports, now, .. } = *cluster;
-    let has_gaps = state.restored.is_some() || state.survey.as_ref().is_some_and(|it| it.has_gaps);
     let started = || {
         reports.newcomers.starts.get(&(kind, addr.to_owned())).map_or(reports.since(), |it| it.at)
     };
-    has_gaps
+    state.may_lack_replicas()
         && id.0 >= IDS_LEFT_OUT
         && !is_surveyed(state, addr)
         && now < started() + NODE_LOADS_WITHIN

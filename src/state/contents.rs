@@ -134,6 +134,18 @@ impl Contents {
             && self.group_version() >= GroupVersion::PROVEN_MASTERS
     }
 
+    /// An adoption after a restore has left something out, and not all nodes have been surveyed since.
+    #[doc(hidden)]
+    pub fn has_gaps(&self) -> bool {
+        self.survey.as_ref().is_some_and(|it| it.has_gaps)
+    }
+
+    /// Nodes may hold replicas that the records lack since a restore.
+    #[doc(hidden)]
+    pub fn may_lack_replicas(&self) -> bool {
+        self.restored.is_some() || self.has_gaps()
+    }
+
     /// The last id that a counter handed out.
     pub fn counter(&self, counter: Counter) -> u64 {
         self.counters.get(&counter).map_or(0, |value| value.last)

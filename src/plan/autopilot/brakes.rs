@@ -39,11 +39,6 @@ pub(super) fn is_new_leader(cluster: &Cluster<'_>) -> bool {
         || cluster.reports.presumes(cluster.now)
 }
 
-/// Nodes may hold replicas that the records lack since a restore.
-pub(super) fn has_gaps(state: &State) -> bool {
-    state.restored.is_some() || state.survey.as_ref().is_some_and(|it| it.has_gaps)
-}
-
 pub(super) struct Conditions {
     /// Holds every duty.
     all: Option<Brake>,
@@ -65,7 +60,7 @@ impl Conditions {
             (!is_supported(cluster.state), Brake::Upgrade),
         ]);
         let others = first([
-            (has_gaps(cluster.state), Brake::Restore),
+            (cluster.state.may_lack_replicas(), Brake::Restore),
             (
                 senses.is_restart_planned || quiet(cluster).any(|it| it.kind != QuietKind::Code),
                 Brake::Maintenance,

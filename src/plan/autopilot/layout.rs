@@ -1,6 +1,5 @@
 //! Nodes and disks as they will be when the moves in flight have ended.
 
-use super::brakes::has_gaps;
 use super::history::History;
 use super::part::Replica;
 use crate::broken;
@@ -148,7 +147,8 @@ impl<'a> Layout<'a> {
                     partitions_and_limit(node.facts, cluster.rules).1.saturating_sub(held as u64);
             }
             node.is_lost = record.outages.get(node.addr).is_some_and(|it| it.is_lost);
-            node.is_spared = is_in_maintenance(&cluster, node.addr, node.zone) || has_gaps(state);
+            node.is_spared =
+                is_in_maintenance(&cluster, node.addr, node.zone) || state.may_lack_replicas();
             node.is_settled = history.is_settled(node.addr);
             if node.disks.is_empty() {
                 node.disks.push(Disk { load: node.load, is_open: true, ..Disk::default() });

@@ -2,7 +2,7 @@
 //!
 //! Brakes count machines, and data nodes apart from meta nodes.
 
-use super::brakes::{has_gaps, is_new_leader};
+use super::brakes::is_new_leader;
 use crate::cluster::Cluster;
 use crate::ids::NodeSetId;
 use crate::liveness::Liveness;
@@ -141,7 +141,7 @@ fn judge(
             _ if outage.is_lost => None,
             _ if is_planned => Some(Brake::Maintenance),
             _ if together.contains(addr) => Some(Brake::CommonCause),
-            _ if has_gaps(cluster.state) => Some(Brake::Restore),
+            _ if cluster.state.may_lack_replicas() => Some(Brake::Restore),
             _ if !is_due(cluster, outage, wait_secs, clock) => None,
             _ if given_up.len() >= fuse && !given_up.contains(machine(addr)) => Some(Brake::Fuse),
             None => outage.brake.filter(|it| *it == Brake::SecondOpinion),

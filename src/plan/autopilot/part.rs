@@ -1,6 +1,5 @@
 //! A data or meta partition as the autopilot sees it, and what it needs.
 
-use super::brakes::has_gaps;
 use super::kept::Lowered;
 use super::layout::{Layout, Node};
 use super::status::Cause;
@@ -232,7 +231,7 @@ impl<'a> Layout<'a> {
         if part.volume.is_deleted() {
             None
         } else if part.replicas.len() < part.count.min(wanted) {
-            (!has_gaps(self.cluster.state)).then_some(Cause::TooFewReplicas)
+            (!self.cluster.state.may_lack_replicas()).then_some(Cause::TooFewReplicas)
         } else if part.count < wanted || (part.count > wanted && Lowered::holds_for(part.volume)) {
             Some(Cause::MoreReplicas)
         } else if flaws.zones > 0 {
