@@ -1,7 +1,7 @@
 //! What the core asks of the features: their work on the leader, and what nodes tell them.
 
 use super::{
-    answers, autopilot, flash, flow_limits, lifecycle, meta_plans, scrub, status, versions,
+    autopilot, diagnostics, flash, flow_limits, lifecycle, meta_plans, scrub, status, versions,
 };
 use crate::ids::PartitionId;
 use crate::master::leadership::Round;
@@ -49,13 +49,13 @@ pub const ROUNDS: &[Round] = &[
         Box::pin(meta_plans::run::keep_plan(master))
     }),
     Round::changing("leaders after a restart", LEADERS_BACK_INTERVAL, |master, _| {
-        Box::pin(answers::run::give_leaders_back(master))
+        Box::pin(diagnostics::run::give_leaders_back(master))
     }),
     Round::new("health", HEALTH_INTERVAL, |master, _| {
-        Box::pin(async { drop(answers::run::health(master)) })
+        Box::pin(async { drop(diagnostics::run::health(master)) })
     }),
     Round::new("zones", PLACEMENT_INTERVAL, |master, _| {
-        Box::pin(answers::run::check_zones(master))
+        Box::pin(diagnostics::run::check_zones(master))
     }),
     Round::new("flow limits", FLOW_LIMITS_INTERVAL, |master, _| {
         Box::pin(async { flow_limits::run::tick(master) })
@@ -112,7 +112,7 @@ pub(crate) async fn compare_replicas(master: &Master, actor: &str, id: Partition
 
 /// Puts what needs care onto the page.
 pub fn problems(page: &mut Page, master: &Master) {
-    answers::gauges::problems(page, &answers::run::health(master));
+    diagnostics::gauges::problems(page, &diagnostics::run::health(master));
 }
 
 /// How much of its flow limits the clients of a volume use.

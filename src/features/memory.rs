@@ -1,9 +1,9 @@
 //! What a leader knows for the features besides the state. Memory only, as all of
 //! [`Live`](crate::master::live::Live).
 
-use super::answers::rules::health::{Onsets, Outages};
-use super::answers::rules::leaders::Relieved;
-use super::answers::rules::tolerance::Tolerance;
+use super::diagnostics::rules::health::{Onsets, Outages};
+use super::diagnostics::rules::leaders::Relieved;
+use super::diagnostics::rules::tolerance::Tolerance;
 use super::flash::rules::Fleet;
 use super::flow_limits::rules::ByVolume;
 use super::lifecycle::rules::Jobs;

@@ -10,9 +10,8 @@
 //! The core names two files here, [`memory`] and [`hooks`], and the routes in `api/routing/table.rs`. No
 //! feature names another. `tests/arrows.rs` checks both.
 
-pub mod answers;
 pub mod autopilot;
-
+pub(crate) mod diagnostics;
 pub mod flash;
 pub mod flow_limits;
 pub mod hooks;
@@ -24,6 +23,15 @@ pub mod recovery;
 pub mod scrub;
 pub mod status;
 pub mod versions;
+
+/// Health, `ok-to-stop`, `why` and `fsck`.
+pub mod answers {
+    pub use super::diagnostics::{gauges, rules, run, views};
+
+    pub mod routes {
+        pub use super::super::{diagnostics::routes::*, status::routes::console::page};
+    }
+}
 
 /// Plans that relieve full meta nodes, or drain one.
 pub mod balance {

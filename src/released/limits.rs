@@ -19,7 +19,7 @@ pub use crate::config::{
     DATA_NODE_REPORT_INTERVAL_MAX, ELECTION_TICK_DEFAULT, RETAIN_LOGS_DEFAULT,
     TICK_INTERVAL_DEFAULT, TICK_INTERVAL_FLOOR,
 };
-pub use crate::features::answers::run::QUIETS_MAX;
+pub use crate::features::diagnostics::run::QUIETS_MAX;
 pub use crate::features::flash::routes::groups::{FLASH_SLOTS_NAMED_MAX, FLASH_WEIGHT_MAX};
 pub use crate::features::flash::rules::groups::{
     FLASH_REDUCE_INTERVAL, FLASH_RESTORE_INTERVAL, FLASH_SLOTS_PER_WEIGHT, FLASH_STEP_INTERVAL,

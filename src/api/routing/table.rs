@@ -4,14 +4,14 @@ use crate::api::graphql;
 use crate::api::handlers::*;
 use crate::api::route::Route;
 use crate::features::{
-    answers, autopilot, flash, flow_limits, lifecycle, meta_plans, quotas, recovery, scrub, status,
-    versions,
+    autopilot, diagnostics, flash, flow_limits, lifecycle, meta_plans, quotas, recovery, scrub,
+    status, versions,
 };
 
 /// The routes of each file, under their heading in docs/reference/routes.md.
 pub static TOPICS: &[(&str, &[Route])] = &[
     ("Cluster", cluster::ROUTES),
-    ("Health and diagnostics", answers::routes::ROUTES),
+    ("Health and diagnostics", diagnostics::routes::ROUTES),
     ("Status for ctl and the console", status::routes::ROUTES),
     ("Autopilot", autopilot::routes::ROUTES),
     ("Scrubber", scrub::routes::ROUTES),

@@ -1,4 +1,4 @@
-//! What `ctl` and the console show: capacity, running work, lists of nodes, volumes and partitions, and
+//! The console, and what it and `ctl` show: capacity, running work, lists of nodes, volumes and partitions, and
 //! the last 24 hours. It only reads.
 
 pub(crate) mod routes;

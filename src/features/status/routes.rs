@@ -1,5 +1,7 @@
 //! The routes under `/status`. They reply with JSON only; `ctl` and the console render it.
 
+pub(crate) mod console;
+
 use super::views::{
     DiskRow, NodeDetails, NodeRow, Order, PartitionList, PartitionRow, Selection, Summary,
     VolumeRow, Work,
@@ -16,6 +18,7 @@ use crate::plan::partition::Found;
 use crate::wire::reply::{code, quoted, ApiError};
 
 pub const ROUTES: &[Route] = &[
+    open("/", GET, Any, Read, Anyone, "the console for browsers").to(&console::page),
     read(
         "/status",
         "masters, capacity, counts and running work; `probe` waits for a reply from each master",

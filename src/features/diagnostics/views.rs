@@ -5,7 +5,7 @@ use super::rules::fsck::Mismatch;
 use super::rules::health::{Health, Problem, Severity, Subject};
 use super::rules::stops::Blocked;
 use super::rules::why::Answer;
-use crate::features::answers::rules::tolerance::Tolerance;
+use crate::features::diagnostics::rules::tolerance::Tolerance;
 use crate::ids::PartitionId;
 use crate::model::PartitionKind;
 use crate::plan::cluster::Cluster;

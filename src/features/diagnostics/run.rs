@@ -4,7 +4,7 @@ use super::rules::health::{self, Health, Known, Masters};
 use super::rules::leaders::led_by;
 use super::rules::stops;
 use super::rules::zones::Zones;
-use crate::features::answers::rules::tolerance::Tolerance;
+use crate::features::diagnostics::rules::tolerance::Tolerance;
 use crate::master::fresh::report_now;
 use crate::master::heartbeat::send_heartbeat_now;
 use crate::master::leaders::ask_to_lead;

@@ -1,4 +1,4 @@
-//! The answers, from what the leader knows.
+//! The diagnoses, from what the leader knows.
 
 pub mod fsck;
 pub mod health;

@@ -1,7 +1,7 @@
 //! What is wrong with the masters themselves.
 
 use super::{Cases, Known, Masters, Problem, Severity};
-use crate::features::answers::rules::age;
+use crate::features::diagnostics::rules::age;
 use crate::plan::cluster::Cluster;
 
 /// A certificate is named so many seconds before it expires.

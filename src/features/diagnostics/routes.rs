@@ -1,10 +1,8 @@
-//! The routes of the answers. Each gives text, or JSON with `format=json` or a header `Accept` for
+//! The diagnostic routes. Each gives text, or JSON with `format=json` or a header `Accept` for
 //! JSON.
 
-mod console;
 mod stopping;
 
-pub use console::page;
 pub use stopping::{ok_to_stop, prepare_restart};
 
 use super::rules::why::Answer;
@@ -85,7 +83,6 @@ pub const ROUTES: &[Route] = &[
         .dry_runs()
         .to(&mute),
     open("/overview", GET, Leader, Read, Reader, "masters, zones and nodes").to(&overview),
-    open("/", GET, Any, Read, Anyone, "the console for browsers").to(&page),
 ];
 
 /// With `keepWritable` the answer is no where a volume would be left without a writable partition.
