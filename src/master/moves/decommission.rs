@@ -6,8 +6,9 @@ use super::requests::{put_derived, Requests};
 use crate::ids::{PartitionId, Term};
 use crate::limits;
 use crate::master::Master;
-use crate::model::{DataPartition, Key, Move, PartitionKey, PartitionKind, Phase, RestoreReplica};
+use crate::model::{DataPartition, Key, Move, PartitionKey, PartitionKind, Phase};
 use crate::plan::moves::attempts::Paused;
+use crate::plan::moves::fields;
 use crate::plan::moves::mark::DecommissionRequest;
 use crate::state::{State, Txn};
 use crate::wire::opcode::Opcode;
@@ -208,8 +209,7 @@ pub async fn reset_decommission(
         if txn.read::<Move>(&key).is_none() {
             if let Some(dp) = txn.data_partition(id) {
                 let mut dp = DataPartition::clone(&dp);
-                dp.reset_decommission();
-                dp.restore_replica = RestoreReplica::STOP;
+                fields::clear(&mut dp);
                 txn.put(dp);
             }
         }

@@ -79,8 +79,7 @@ pub(crate) async fn adopt_decommissions(master: &Master, term: Term) {
                             }
                         }
                         Some(Adopted::Over) => {
-                            changed.reset_decommission();
-                            changed.restore_replica = RestoreReplica::STOP;
+                            fields::clear(&mut changed);
                             txn.put(changed);
                         }
                         None => continue,

@@ -14,7 +14,7 @@ use crate::limits::{DATA_NODE_RESERVED, GIB};
 use crate::model::{
     Autopilot, Brake, Duty, DutyMode, Move, PartitionKey, PartitionKind, PendingMove, Phase,
 };
-use crate::moves::queue::is_paused;
+use crate::moves::attempts::Paused;
 use crate::moves::settling::is_settling;
 use crate::mutants::mutant;
 use crate::reports::sum;
@@ -132,7 +132,7 @@ impl<'a> Planner<'a> {
             running.bytes_left = running.bytes_left.saturating_add(left);
         }
         from.and_then(|at| part.on(at)).into_iter().for_each(|from| self.release(from, part.size));
-        let Some(to) = to.filter(|_| !is_paused(cluster.state, mv)) else { return };
+        let Some(to) = to.filter(|_| !Paused::is(mv)) else { return };
         let disk = part.on(to).and_then(|it| it.disk).or(self.layout.nodes[to].disk(&mv.to_disk));
         if is_settling(mv) {
             self.take_room(&part, (to, disk), left);

@@ -8,9 +8,10 @@ use super::movable::{is_relieved, Stamp};
 use super::origin::Origin;
 use super::{MoveChange, ROLLBACKS_MAX};
 use crate::model::{
-    DataPartition, DecommissionStatus as Status, DecommissionStatusRecord, DecommissionType,
-    Ending, Move, Phase, RestoreReplica, Task, NEVER,
+    DataPartition, DecommissionDisk, DecommissionStatus as Status, DecommissionStatusRecord,
+    DecommissionType, Ending, Move, Phase, RestoreReplica, Task,
 };
+use crate::wire::reply::ApiError;
 
 /// Sets the fields that follow the course of a move.
 pub fn derive(dp: &mut DataPartition, mv: &Move) {
@@ -136,12 +137,31 @@ pub(super) fn ended(
         }
         _ => {
             dp.reset_decommission();
-            dp.recover_update_time = NEVER;
             if ending == Ending::Done {
                 dp.decommission_disk_retry_map.remove(&disk);
             }
         }
     }
+    dp.restore_replica = RestoreReplica::STOP;
+}
+
+/// Sets the fields of a partition whose move a disk's drain could not queue.
+pub(super) fn refused(dp: &mut DataPartition, disk: &DecommissionDisk, why: &ApiError) {
+    dp.reset_decommission();
+    dp.decommission_src_addr = disk.src_addr.as_str().into();
+    dp.decommission_src_disk_path = disk.disk_path.as_str().into();
+    dp.decommission_term = disk.decommission_term;
+    dp.decommission_type = disk.decommission_type;
+    dp.decommission_weight = disk.decommission_weight;
+    dp.decommission_status = Status::FAIL;
+    dp.decommission_need_rollback_times = ROLLBACKS_MAX;
+    dp.decommission_error_message = why.to_string().into();
+    *dp.decommission_disk_retry_map.entry(disk.name()).or_default() += 1;
+}
+
+/// Clears the fields of a partition that has no move, so that another one may start.
+pub fn clear(dp: &mut DataPartition) {
+    dp.reset_decommission();
     dp.restore_replica = RestoreReplica::STOP;
 }
 

@@ -99,8 +99,7 @@ impl Displaced {
             disk: dp.decommission_src_disk_path.to_string(),
             term: dp.decommission_term,
         };
-        dp.reset_decommission();
-        dp.restore_replica = RestoreReplica::STOP;
+        fields::clear(dp);
         displaced
     }
 

@@ -5,11 +5,11 @@ use crate::ids::PartitionId;
 use crate::limits;
 use crate::model::{
     DataNode, DataPartition, DecommissionDisk, DecommissionStatus, DecommissionType,
-    IgnoredPartition, Key, Record, NEVER,
+    IgnoredPartition, Key, Record,
 };
 use crate::moves::disks::{on_disk, skipped_on, standing, Tally};
+use crate::moves::fields;
 use crate::moves::mark::DecommissionRequest;
-use crate::moves::ROLLBACKS_MAX;
 use crate::state::{State, Txn};
 use crate::wire::reply::ApiError;
 use std::sync::Arc;
@@ -139,17 +139,7 @@ pub fn request_for(disk: &DecommissionDisk, id: PartitionId) -> DecommissionRequ
 pub fn fail_partition(txn: &mut Txn, disk: &DecommissionDisk, id: PartitionId, why: &ApiError) {
     let Some(dp) = txn.data_partition(id) else { return };
     let mut dp = DataPartition::clone(&dp);
-    dp.reset_decommission();
-    dp.decommission_src_addr = disk.src_addr.as_str().into();
-    dp.decommission_src_disk_path = disk.disk_path.as_str().into();
-    dp.decommission_term = disk.decommission_term;
-    dp.decommission_type = disk.decommission_type;
-    dp.decommission_weight = disk.decommission_weight;
-    dp.decommission_status = DecommissionStatus::FAIL;
-    dp.decommission_need_rollback_times = ROLLBACKS_MAX;
-    dp.decommission_error_message = why.to_string().into();
-    dp.recover_update_time = NEVER;
-    *dp.decommission_disk_retry_map.entry(disk.name()).or_default() += 1;
+    fields::refused(&mut dp, disk, why);
     txn.put(dp);
 }
 
