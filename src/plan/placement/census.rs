@@ -90,7 +90,7 @@ impl<'a> Census<'a> {
             ),
             Facts::Imagined => Default::default(),
         };
-        let node = Node { id, addr, total, used, available, fit, offline: false, excluded: false };
+        let node = Node { id, addr, total, used, available, fit, excluded: false };
         Counted { node, to_be_offline, liveness }
     }
 

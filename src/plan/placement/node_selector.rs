@@ -61,8 +61,6 @@ pub struct Node<'a> {
     pub available: u64,
     /// Whether it can take a partition.
     pub fit: Fit,
-    /// It is being decommissioned; only [`NodeSelector::CarryWeight`] looks at this.
-    pub offline: bool,
     /// It is among the hosts to avoid.
     pub excluded: bool,
 }
@@ -104,11 +102,8 @@ pub fn select(
     if n == 0 {
         return Ok(Vec::new());
     }
-    let wanted = |node: &&Node<'_>| {
-        !node.excluded && (selector != NodeSelector::CarryWeight || !node.offline)
-    };
     let of = |fit: Fit| -> Vec<Node<'_>> {
-        nodes.iter().filter(wanted).filter(|node| node.fit == fit).copied().collect()
+        nodes.iter().filter(|node| !node.excluded && node.fit == fit).copied().collect()
     };
     let (known, presumed) = (of(Fit::Yes), of(Fit::Presumed));
     if known.len() + presumed.len() < n {

@@ -29,7 +29,6 @@ fn node(id: u64, addr: &str, total: u64, used: u64) -> Node<'_> {
         used: used * GIB,
         available: (total - used) * GIB,
         fit: Fit::Yes,
-        offline: false,
         excluded: false,
     }
 }
@@ -78,16 +77,6 @@ fn too_few_nodes_are_refused_with_the_text_of_the_selector() {
         "action[RoundRobinNodeSelector-Select] no enough writable hosts,replicaNum:2  MatchNodeCount:1  "
     );
     assert_eq!(refused(NodeSelector::Straw), "action[StrawNodeSelector-Select] no enough writable hosts,replicaNum:2  MatchNodeCount:1  ");
-}
-
-#[test]
-fn only_carry_weight_spares_nodes_that_leave() {
-    let mut leaving = node(1, "10.0.0.1:1", 100, 0);
-    leaving.offline = true;
-    for selector in ALL {
-        let chosen = picked(selector, &[leaving], 1, &mut NodeMemory::default());
-        assert_eq!(chosen.is_ok(), selector != NodeSelector::CarryWeight, "{selector:?}");
-    }
 }
 
 #[test]
@@ -202,10 +191,10 @@ fn nodes_known_to_be_good_go_before_presumed_ones() {
     }
 }
 
-fn arbitrary_nodes() -> impl Strategy<Value = Vec<(u64, u64, u64, u8, bool, bool, u8)>> {
+fn arbitrary_nodes() -> impl Strategy<Value = Vec<(u64, u64, u64, u8, bool, u8)>> {
     let size = prop_oneof![Just(0), 1..100u64, Just(u64::MAX / 64)];
     proptest::collection::vec(
-        (size.clone(), size.clone(), size, 0..3u8, any::<bool>(), any::<bool>(), 0..4u8),
+        (size.clone(), size.clone(), size, 0..3u8, any::<bool>(), 0..4u8),
         0..12,
     )
 }
@@ -213,16 +202,16 @@ fn arbitrary_nodes() -> impl Strategy<Value = Vec<(u64, u64, u64, u8, bool, bool
 proptest! {
     #[test]
     fn every_selector_takes_exactly_n_distinct_fit_nodes_or_refuses(specs in arbitrary_nodes(), n in 0..5usize, seed: u64, rounds in 1..6) {
-        let addrs: Vec<String> = specs.iter().map(|spec| format!("10.0.0.{}:1", spec.6)).collect();
-        let nodes: Vec<Node<'_>> = specs.iter().zip(&addrs).enumerate().map(|(i, ((total, used, available, fit, offline, excluded, _), addr))| Node {
+        let addrs: Vec<String> = specs.iter().map(|spec| format!("10.0.0.{}:1", spec.5)).collect();
+        let nodes: Vec<Node<'_>> = specs.iter().zip(&addrs).enumerate().map(|(i, ((total, used, available, fit, excluded, _), addr))| Node {
             id: NodeId(i as u64), addr, total: *total, used: *used, available: *available,
-            fit: [Fit::No, Fit::Presumed, Fit::Yes][usize::from(*fit)], offline: *offline, excluded: *excluded,
+            fit: [Fit::No, Fit::Presumed, Fit::Yes][usize::from(*fit)], excluded: *excluded,
         }).collect();
         for selector in ALL {
             let mut memory = NodeMemory::default();
             let mut random = random(seed);
             for _ in 0..rounds {
-                let fits = |n: &&Node<'_>| n.fit > Fit::No && !n.excluded && !(n.offline && selector == NodeSelector::CarryWeight);
+                let fits = |n: &&Node<'_>| n.fit > Fit::No && !n.excluded;
                 let fit: BTreeSet<NodeId> = nodes.iter().filter(fits).map(|n| n.id).collect();
                 match node_selector::select(selector, &nodes, n, &mut memory, &mut random) {
                     Ok(chosen) => {
