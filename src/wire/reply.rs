@@ -172,6 +172,11 @@ pub fn inert(text: &str) -> Cow<'_, str> {
         .collect()
 }
 
+/// v3.5.3's text for an address that is no registered node of this kind, `data` or `meta`.
+pub fn no_node(kind: &str, addr: &str) -> String {
+    format!("{addr} not found :: {kind} node[{addr}] not found")
+}
+
 /// Code 2: a body that cannot be read, in Go's words.
 impl From<go::json::Error> for ApiError {
     fn from(error: go::json::Error) -> Self {

@@ -3,7 +3,6 @@
 use super::routes::{text, value};
 use super::{nodes, volumes};
 use crate::api::graphql::schema::{Call, Resolve, Root, Schema};
-use crate::api::handlers::data_node::not_found;
 use crate::api::handlers::meta_replica::allowed;
 use crate::api::handlers::{cluster, look, settings};
 use crate::api::params::Params;
@@ -14,6 +13,7 @@ use crate::master;
 use crate::master::moves::{DiskDecommission, MetaMove, MetaNodeDecommission, NodeDecommission};
 use crate::model::{DataNode, DecommissionType, PartitionKind};
 use crate::view::topology::TopologyView;
+use crate::wire::reply::no_node;
 use serde_json::{json, Value};
 use std::collections::BTreeSet;
 use std::sync::{Arc, LazyLock};
@@ -80,14 +80,14 @@ async fn cluster_view(call: Call) -> Result<Value, String> {
             let addr = node["Addr"].as_str().unwrap_or_default().to_owned();
             if data_node {
                 node["ToDataNode"] = look(&call.ctx, |it| nodes::data_node(it, &addr, 0))
-                    .ok_or_else(|| not_found("data", &addr))?;
+                    .ok_or_else(|| no_node("data", &addr))?;
             }
             if meta_node {
                 node["ToMetaNode"] = look(&call.ctx, |it| nodes::meta_node(it, &addr, 0))
-                    .ok_or_else(|| not_found("meta", &addr))?;
+                    .ok_or_else(|| no_node("meta", &addr))?;
             }
             if disks {
-                state.data_node_by_addr(&addr).ok_or_else(|| not_found("data", &addr))?;
+                state.data_node_by_addr(&addr).ok_or_else(|| no_node("data", &addr))?;
                 node["ReportDisks"] = report_disks(&call.ctx, &addr);
             }
         }
@@ -126,7 +126,7 @@ async fn data_nodes_of_nowhere(call: Call) -> Result<Value, String> {
 
 fn data_node_at(ctx: &Ctx, addr: &str) -> Result<Value, String> {
     let selected = ctx.master.live().selectors.times_chosen(PartitionKind::Data, addr);
-    look(ctx, |it| nodes::data_node(it, addr, selected)).ok_or_else(|| not_found("data", addr))
+    look(ctx, |it| nodes::data_node(it, addr, selected)).ok_or_else(|| no_node("data", addr))
 }
 
 async fn data_node(call: Call) -> Result<Value, String> {
@@ -219,12 +219,12 @@ async fn decommission_meta_partition(call: Call) -> Result<Value, String> {
 /// The data node that a decommission names.
 fn leaving_data_node(call: &Call) -> Result<Arc<DataNode>, String> {
     let addr = call.text("offLineAddr");
-    call.ctx.master.state().data_node_by_addr(addr).cloned().ok_or_else(|| not_found("data", addr))
+    call.ctx.master.state().data_node_by_addr(addr).cloned().ok_or_else(|| no_node("data", addr))
 }
 
 async fn decommission_meta_node(call: Call) -> Result<Value, String> {
     let addr = call.text("offLineAddr").to_owned();
-    call.ctx.master.state().meta_node_by_addr(&addr).ok_or_else(|| not_found("meta", &addr))?;
+    call.ctx.master.state().meta_node_by_addr(&addr).ok_or_else(|| no_node("meta", &addr))?;
     allowed(&call.ctx).map_err(text)?;
     let request = MetaNodeDecommission { addr, ..MetaNodeDecommission::default() };
     master::moves::meta_nodes::migrate_meta_node(&call.ctx.master, call.ctx.route.path, &request)

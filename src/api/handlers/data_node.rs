@@ -22,7 +22,7 @@ use crate::state::{State, Txn};
 use crate::view::disk::{DataDecommissionProgress, DecommissionedDisks, FirstHostRepairInfo};
 use crate::view::node::DataNodeInfo;
 use crate::wire::peer::Peer;
-use crate::wire::reply::{code, errors, quoted, ApiError};
+use crate::wire::reply::{code, errors, no_node, quoted, ApiError};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -192,11 +192,6 @@ pub const ROUTES: &[Route] = &[
         .reads(&[must("addr", Text), must("nodeType", U32), must("rdOnly", Bool)])
         .to(&set_read_only),
 ];
-
-/// The text for an unknown node, where v3.5.3 does not answer its predefined error.
-pub(crate) fn not_found(kind: &str, addr: &str) -> String {
-    format!("{addr} not found :: {kind} node[{addr}] not found")
-}
 
 /// Why an address is unknown: no node has it, or its port is missing.
 pub(crate) fn unregistered(addr: &str) -> String {
@@ -479,7 +474,7 @@ pub async fn migrate(ctx: Ctx) -> Result<Reply, ApiError> {
     let weight = p.weight()?;
     let state = ctx.master.state();
     let find = |addr: &str| {
-        let unknown = || ApiError::new(code::DATA_NODE_NOT_EXISTS, not_found("data", addr));
+        let unknown = || ApiError::new(code::DATA_NODE_NOT_EXISTS, no_node("data", addr));
         state.data_node_by_addr(addr).cloned().ok_or_else(unknown)
     };
     let (from, to) = (find(&source)?, find(&target)?);
@@ -535,7 +530,7 @@ pub async fn cancel_decommission(ctx: Ctx) -> Result<Reply, ApiError> {
     let addr = ctx.addr(&ctx.form()?).await?;
     let state = ctx.master.state();
     if state.data_node_by_addr(&addr).is_none() {
-        return Err(ApiError::internal(not_found("data", &addr)));
+        return Err(ApiError::internal(no_node("data", &addr)));
     }
     master::moves::nodes::cancel_data_node(&ctx.master, ctx.route.path, &addr).await?;
     Ok(Reply::text(format!("cancel decommission data node [{addr}] success")))
@@ -584,7 +579,7 @@ pub async fn update_first_host_limit(ctx: Ctx) -> Result<Reply, ApiError> {
     let limit = p.value::<u64>("decommissionFirstHostParallelLimit")?;
     let failed = |why: &str| ApiError::internal(format!("set master not worked {why}"));
     if ctx.master.state().data_node_by_addr(addr).is_none() {
-        return Err(failed(&not_found("data", addr)));
+        return Err(failed(&no_node("data", addr)));
     }
     change(&ctx, addr, |node| node.decommission_first_host_parallel_limit = limit)
         .await
@@ -598,7 +593,7 @@ pub async fn query_first_host_limit(ctx: Ctx) -> Result<Reply, ApiError> {
     let addr = p.required("addr")?;
     let state = ctx.master.state();
     let node =
-        state.data_node_by_addr(addr).ok_or_else(|| ApiError::param(not_found("data", addr)))?;
+        state.data_node_by_addr(addr).ok_or_else(|| ApiError::param(no_node("data", addr)))?;
     let limit = node.decommission_first_host_parallel_limit;
     Ok(Reply::text(format!("dataNode({addr}) decommission first host parallel limit is {limit}")))
 }

@@ -9,7 +9,7 @@ use crate::master;
 use crate::master::moves::Deletion;
 use crate::plan::placement::refuse_same_machine;
 use crate::view::decommission_text::decommission_text;
-use crate::wire::reply::ApiError;
+use crate::wire::reply::{no_node, ApiError};
 
 pub const ROUTES: &[Route] = &[
     open(
@@ -72,7 +72,7 @@ pub async fn restore(ctx: Ctx) -> Result<Reply, ApiError> {
     let addr = ctx.addr(&p).await?;
     let dp = known(&ctx, id)?;
     if ctx.master.state().data_node_by_addr(&addr).is_none() {
-        return Err(ApiError::internal(data_node::not_found("data", &addr)));
+        return Err(ApiError::internal(no_node("data", &addr)));
     }
     let refused = |why: &str| {
         Err(ApiError::internal(format!("action[recoverBackupDataReplica] [{id}] {why}")))

@@ -1,7 +1,7 @@
 //! Routes of meta nodes: registration, views, limits, decommission and migration.
 
 use super::data_node::{
-    id_known_to_partitions, keep_counter_above, migration, not_found, other_node_set, registration,
+    id_known_to_partitions, keep_counter_above, migration, other_node_set, registration,
     unregistered, unusable_target, MIGRATION, REGISTRATION,
 };
 use super::look;
@@ -18,7 +18,7 @@ use crate::model::{MetaNode, PartitionKind};
 use crate::plan::usable::meta_node_can_allocate;
 use crate::state::State;
 use crate::view::node::MetaNodeInfo;
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{errors, no_node, ApiError};
 use std::sync::Arc;
 
 pub const ROUTES: &[Route] = &[
@@ -167,7 +167,7 @@ async fn drain(ctx: &Ctx, request: MetaNodeDecommission, done: String) -> Result
 
 /// As [`known`], with the refusal of migrations.
 fn migrating(state: &State, addr: &str) -> Result<Arc<MetaNode>, ApiError> {
-    known(state, addr).map_err(|why| ApiError::new(why.code, not_found("meta", addr)))
+    known(state, addr).map_err(|why| ApiError::new(why.code, no_node("meta", addr)))
 }
 
 fn check_target(ctx: &Ctx, node: &MetaNode) -> Result<(), ApiError> {

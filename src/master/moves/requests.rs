@@ -30,7 +30,7 @@ use crate::plan::moves::{allowed, fields, meta, MoveChange};
 use crate::plan::partition::{is_lost, life};
 use crate::state::{State, Txn};
 use crate::wire::peer::Peer;
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{errors, no_node, ApiError};
 
 /// Who asks which leader, and the cluster that the transaction is built on.
 pub struct Requests<'a> {
@@ -215,9 +215,7 @@ impl Requests<'_> {
         let dp = txn.data_partition(id).ok_or(errors::DATA_PARTITION_NOT_EXISTS)?;
         check_deletion(cluster, &dp, addr, how)?;
         let node = txn.data_node_by_addr(addr);
-        let node = node.ok_or_else(|| {
-            ApiError::internal(format!("{addr} not found :: data node[{addr}] not found"))
-        })?;
+        let node = node.ok_or_else(|| ApiError::internal(no_node("data", addr)))?;
         if dp.partition_type != 0 {
             return Err(ApiError::internal(format!(
                 "[{id}] is not normal dp, not support add or delete replica"

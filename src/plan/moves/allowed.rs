@@ -13,7 +13,7 @@ pub use crate::partition::has_unheard_hosts;
 use crate::partition::{count_hosts, counts_since, members, spread, Partition};
 use crate::quorum::Quorum;
 use crate::wire::peer::Peer;
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{errors, no_node, ApiError};
 use std::time::Duration;
 
 /// A recovering partition loses no replica while the used sizes of live ones differ by this, bytes.
@@ -359,7 +359,7 @@ pub fn keeps_majority(cluster: &Cluster<'_>, dp: &DataPartition) -> Option<bool>
 /// a normal one or has one too many.
 pub fn may_gain(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> Result<(), ApiError> {
     let Some(node) = Site::of(cluster, PartitionKind::Data, addr) else {
-        return Err(ApiError::internal(format!("{addr} not found :: data node[{addr}] not found")));
+        return Err(ApiError::internal(no_node("data", addr)));
     };
     let (id, replica) = (dp.partition_id, NewReplica::data(cluster, Chooser::Request, dp, ""));
     replica.on(cluster, &node).require(&[&MEDIUM])?;

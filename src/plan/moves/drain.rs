@@ -16,7 +16,7 @@ use crate::go::List;
 use crate::model::{DataNode, DataPartition, DecommissionStatus, MediaType};
 use crate::state::State;
 use crate::volume::may_be_removed;
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{errors, no_node, ApiError};
 
 /// Why a drain cannot start or pause. Its `ApiError` has the text of v3.5.3.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -60,7 +60,7 @@ impl From<DrainError> for ApiError {
         ApiError::internal(match error {
             DrainError::NoSuchNode => return errors::DATA_NODE_NOT_EXISTS,
             DrainError::UnknownAddress(addr) => {
-                format!("{addr} not found :: data node[{addr}] not found")
+                no_node("data", &addr)
             }
             DrainError::UpgradeFirst => UPGRADE_FIRST.to_owned(),
             DrainError::NodeMediaDiffer { source, target } => media("targetNode", source, target),

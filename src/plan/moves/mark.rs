@@ -14,7 +14,7 @@ use crate::model::{
 use crate::partition::Partition;
 use crate::reports::Reports;
 use crate::wire::peer::Peer;
-use crate::wire::reply::ApiError;
+use crate::wire::reply::{no_node, ApiError};
 
 /// v3.5.3 tells these refusals apart by their texts.
 const PERFORMING: &str = "one replica is performing decommission";
@@ -155,7 +155,7 @@ pub fn judge(
 /// The target has the same disks as the source.
 fn media_fit(cluster: &Cluster<'_>, request: &DecommissionRequest) -> Result<(), ApiError> {
     let (state, legacy) = (cluster.state, cluster.rules.legacy_media_type);
-    let unknown = |addr: &str| text(format!("{addr} not found :: data node[{addr}] not found"));
+    let unknown = |addr: &str| text(no_node("data", addr));
     let node = |addr: &str| state.data_node_by_addr(addr).ok_or_else(|| unknown(addr));
     if !request.to.is_empty() {
         let (from, to) = (

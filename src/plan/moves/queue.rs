@@ -21,7 +21,7 @@ use crate::state::State;
 use crate::usable::data_node_writable;
 use crate::waits::Reason;
 use crate::wire::peer::Peer;
-use crate::wire::reply::{errors, ApiError, Lack};
+use crate::wire::reply::{errors, no_node, ApiError, Lack};
 use std::collections::BTreeMap;
 
 pub use super::released::{start, Start};
@@ -258,9 +258,7 @@ pub fn admit(
         Err(why) => return Ok(MoveChange::Later { why }),
     };
     let Some(node) = cluster.state.data_node_by_addr(&to) else {
-        return Ok(MoveChange::Later {
-            why: ApiError::internal(format!("{to} not found :: data node[{to}] not found")),
-        });
+        return Ok(MoveChange::Later { why: ApiError::internal(no_node("data", &to)) });
     };
     let limit = usize::try_from(cluster.state.settings.decommission_limit).unwrap_or(usize::MAX);
     let used = loads.sets.get(&node.node_set_id).copied().unwrap_or(0);

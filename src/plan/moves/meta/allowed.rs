@@ -8,7 +8,7 @@ use crate::moves::{BACK_WITHIN, LATE_MAX};
 pub use crate::partition::has_unheard_hosts;
 use crate::partition::{counts_since, members, spread, Partition};
 use crate::quorum::Quorum;
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{errors, no_node, ApiError};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -225,5 +225,5 @@ pub(super) fn site<'a>(cluster: &Cluster<'a>, addr: &str) -> Result<Site<'a>, Ap
 
 /// v3.5.3's text about a meta node that it does not know.
 pub fn unknown(addr: &str) -> ApiError {
-    ApiError::internal(format!("{addr} not found :: meta node[{addr}] not found"))
+    ApiError::internal(no_node("meta", addr))
 }
