@@ -46,14 +46,7 @@ pub mod wire {
     pub mod gojson {
         pub(crate) use cfs_master_wire::gojson::*; pub use cfs_master_wire::gojson::{Error, GoTime, Lenient, List, Time,
             from_slice, from_start_of, from_str, text_of, text_of_f32, text_of_f64, to_string, to_vec};
-        pub mod duration {
-            pub(crate) use cfs_master_wire::gojson::duration::*; pub use cfs_master_wire::gojson::duration::{parse,
-                to_text};
-        }
-        pub mod uint_keys {
-            pub(crate) use cfs_master_wire::gojson::uint_keys::*; pub use
-                cfs_master_wire::gojson::uint_keys::{deserialize, serialize};
-        }
+        pub use super::super::go::{duration, json::uint_keys};
     }
     pub mod gzip { pub(crate) use cfs_master_wire::gzip::*; pub use cfs_master_wire::gzip::{Ready, gzip}; }
     pub mod opcode { pub(crate) use cfs_master_wire::opcode::*; pub use cfs_master_wire::opcode::{Opcode}; }
@@ -103,21 +96,7 @@ pub mod wire {
                 SNAPSHOT_NOT_ENABLED, USER_NOT_EXISTS, VERSION_OP_ERROR, VOL_AUTH_KEY_NOT_MATCH, VOL_HAS_DELETED,
                 VOL_NOT_DELETE, VOL_NOT_EXISTS, VOL_NO_AVAILABLE_SPACE, ZONE_NOT_EXISTS, of_code};
         }
-        pub mod fault {
-            pub(crate) use cfs_master_wire::reply::fault::*; pub use
-                cfs_master_wire::reply::fault::{ACCESS_KEY_NOT_EXISTS, CANNOT_BE_OFF_LINE, CODED, DATA_NODE_NOT_EXISTS,
-                DATA_PARTITION_NOT_EXISTS, DUPLICATE_ACCESS_KEY, DUPLICATE_USER_ID, DUPLICATE_VOL, EXPIRED_TICKET,
-                HAS_ONE_MISSING_REPLICA, HAVE_NO_POLICY, INTERNAL_ERROR, INVALID_ACCESS_KEY, INVALID_CFG,
-                INVALID_CLIENT_ID_KEY, INVALID_SECRET_KEY, INVALID_TICKET, INVALID_USER_ID, INVALID_USER_TYPE, IS_OWNER,
-                KEY_NOT_EXISTS, MARSHAL_DATA, MASTER_API_GEN_RESP_ERROR, META_NODE_NOT_EXISTS,
-                META_PARTITION_NOT_EXISTS, NODE_SET_NOT_EXISTS, NO_AVAIL_DATA_PARTITION,
-                NO_DATA_NODE_TO_CREATE_DATA_PARTITION, NO_ENOUGH_REPLICA, NO_LEADER,
-                NO_NODE_SET_TO_CREATE_DATA_PARTITION, NO_NODE_SET_TO_CREATE_META_PARTITION, NO_PERMISSION,
-                NO_SUCH_LIFECYCLE_CONFIGURATION, NO_SUPPORT_STORAGE_CLASS, NO_ZONE_TO_CREATE_DATA_PARTITION,
-                NO_ZONE_TO_CREATE_META_PARTITION, OWN_VOL_EXISTS, PARAM_ERROR, PERSISTENCE_BY_RAFT,
-                SNAPSHOT_NOT_ENABLED, USER_NOT_EXISTS, VERSION_OP_ERROR, VOL_AUTH_KEY_NOT_MATCH, VOL_HAS_DELETED,
-                VOL_NOT_DELETE, VOL_NOT_EXISTS, VOL_NO_AVAILABLE_SPACE, ZONE_NOT_EXISTS, of_code};
-        }
+        pub use self::errors as fault;
     }
     pub mod report {
         pub(crate) use cfs_master_wire::report::*; pub use cfs_master_wire::report::{BackupDataPartitionInfo,
