@@ -14,11 +14,10 @@ use crate::env::{Env, Listener, Stream};
 use crate::limits;
 use std::io;
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::BufReader;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{mpsc, watch, OwnedSemaphorePermit, Semaphore};
 
 /// Input for the driver from other masters.
 pub enum Incoming {
@@ -38,19 +37,10 @@ pub struct Server {
     pub closing: watch::Receiver<bool>,
 }
 
-/// A place among the open connections, free again when it is dropped.
-struct Slot(Arc<AtomicUsize>);
-
-impl Drop for Slot {
-    fn drop(&mut self) {
-        self.0.fetch_sub(1, Ordering::Relaxed);
-    }
-}
-
 impl Server {
     pub async fn run(self, mut listener: Box<dyn Listener>) {
         let server = Arc::new(self);
-        let open = Arc::new(AtomicUsize::new(0));
+        let slots = Arc::new(Semaphore::new(limits::RAFT_CONNECTIONS_MAX));
         let mut closing = server.closing.clone();
         loop {
             let accepted = tokio::select! {
@@ -60,8 +50,7 @@ impl Server {
             };
             match accepted {
                 Ok((stream, peer)) => {
-                    let slot = Slot(open.clone());
-                    if open.fetch_add(1, Ordering::Relaxed) < limits::RAFT_CONNECTIONS_MAX {
+                    if let Ok(slot) = slots.clone().try_acquire_owned() {
                         let server = server.clone();
                         server.env.clone().spawn("raft connection", async move {
                             server.serve(stream, peer, slot).await
@@ -76,7 +65,7 @@ impl Server {
         }
     }
 
-    async fn serve(&self, stream: Stream, peer: SocketAddr, _slot: Slot) {
+    async fn serve(&self, stream: Stream, peer: SocketAddr, _slot: OwnedSemaphorePermit) {
         let mut closing = self.closing.clone();
         tokio::select! {
             biased;
