@@ -291,12 +291,7 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
             Input::Event(event) => self.take_event(event),
             Input::Incoming(Incoming::Message(envelope)) => self.take_message(*envelope),
             Input::Incoming(Incoming::Snapshot(received)) => {
-                let index = received
-                    .envelope
-                    .message
-                    .as_ref()
-                    .map_or(0, |message| message.get_snapshot().get_metadata().index);
-                self.received = Some((index, received.pairs));
+                self.received = Some((received.envelope.snapshot_index(), received.pairs));
                 self.step(*received.envelope);
             }
             Input::Incoming(Incoming::Hello(hello)) => self.take_hello(&hello),
@@ -416,11 +411,7 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
 
     fn take_message(&mut self, envelope: Envelope) {
         // Snapshots arrive with their contents, as `Incoming::Snapshot`.
-        if envelope
-            .message
-            .as_ref()
-            .is_some_and(|message| message.msg_type() != MessageType::MsgSnapshot)
-        {
+        if !envelope.is_snapshot() {
             self.step(envelope);
         }
     }

@@ -37,6 +37,17 @@ pub struct Envelope {
     pub token: u64,
 }
 
+impl Envelope {
+    pub(crate) fn is_snapshot(&self) -> bool {
+        self.message.as_ref().is_some_and(|message| message.msg_type() == MessageType::MsgSnapshot)
+    }
+
+    /// 0 if it holds no snapshot.
+    pub(crate) fn snapshot_index(&self) -> u64 {
+        self.message.as_ref().map_or(0, |message| message.get_snapshot().get_metadata().index)
+    }
+}
+
 /// A master asks another one for its identity.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct Hello {

@@ -308,10 +308,7 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
     }
 
     fn send_snapshot(&mut self, to: MasterId, addr: String, envelope: Envelope) {
-        let index = envelope
-            .message
-            .as_ref()
-            .map_or(0, |message| message.get_snapshot().get_metadata().index);
+        let index = envelope.snapshot_index();
         let Some(pairs) = self.outgoing.begin(to, index) else {
             self.outgoing.failed.push(to);
             return;

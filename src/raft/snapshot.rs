@@ -9,7 +9,6 @@ use crate::env::storage::Pair;
 use crate::env::Env;
 use crate::limits;
 use crate::mutants::mutant;
-use raft::eraftpb::MessageType;
 use std::io;
 use tokio::io::{AsyncRead, AsyncWrite};
 
@@ -95,11 +94,7 @@ pub async fn receive(
     let bad = |what: &'static str| io::Error::new(io::ErrorKind::InvalidData, what);
     let envelope =
         begin.envelope.filter(is_sound).ok_or_else(|| bad("snapshot has no raft message"))?;
-    let is_snapshot = envelope
-        .message
-        .as_ref()
-        .is_some_and(|message| message.msg_type() == MessageType::MsgSnapshot);
-    if !is_snapshot
+    if !envelope.is_snapshot()
         || (envelope.to, envelope.to_incarnation) != (identity.id.0, identity.incarnation)
     {
         return Err(bad("snapshot is not addressed to this master's disk"));
