@@ -305,7 +305,7 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
     /// leadership, answers the callers that waited for it as leader.
     pub(super) fn settle(&mut self) {
         self.election.settle(&mut self.node);
-        let leading = (self.node.raft.state == StateRole::Leader).then_some(self.node.raft.term);
+        let leading = self.leads().then_some(self.node.raft.term);
         if leading == self.leading {
             return;
         }
@@ -350,7 +350,7 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
     fn take_hello(&mut self, hello: &Hello) {
         let id = MasterId(hello.from);
         // Only its reply to a question tells its version.
-        if self.membership.members.get(&id).is_some_and(|it| it.incarnation.is_none()) {
+        if self.membership.is_unbound(id) {
             self.next_look = self.env.now();
         }
         // The sender has just learnt that it is a member: now it can vote for the founder.
@@ -371,12 +371,7 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
             }
             Event::SnapshotSent { to, arrived } => self.snapshot_sent(to, arrived),
             Event::Met { id, incarnation } => {
-                let unbound = self
-                    .membership
-                    .members
-                    .get(&id)
-                    .is_some_and(|member| member.incarnation.is_none());
-                if unbound && self.leads_ready() {
+                if self.membership.is_unbound(id) && self.leads_ready() {
                     self.propose_own(Change::Bind { id, incarnation });
                 }
             }

@@ -150,7 +150,12 @@ impl Membership {
         self.members.get(&id).is_some_and(|member| member.incarnation == Some(incarnation))
     }
 
-    /// The same in the library's form.
+    /// `id` is a member whose disk is not known yet.
+    pub(super) fn is_unbound(&self, id: MasterId) -> bool {
+        self.members.get(&id).is_some_and(|member| member.incarnation.is_none())
+    }
+
+    /// Voters and learners in the library's form.
     pub(super) fn conf_state(&self) -> ConfState {
         let mut state = ConfState::default();
         for (id, member) in &self.members {

@@ -53,10 +53,9 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
     pub(super) fn take_request(&mut self, request: Request<O>) {
         let now = self.env.now();
         match request {
-            Request::Propose { reply, .. } if !self.leads() || self.leaving.is_some() => {
-                reply.fail(self.not_leader().into())
-            }
-            Request::Change { reply, .. } if !self.leads() || self.leaving.is_some() => {
+            Request::Propose { reply, .. } | Request::Change { reply, .. }
+                if !self.leads() || self.leaving.is_some() =>
+            {
                 reply.fail(self.not_leader().into())
             }
             Request::Propose { deadline, reply, .. } | Request::Change { deadline, reply, .. }

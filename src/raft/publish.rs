@@ -44,7 +44,7 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
         };
         self.shared.role.send_if_modified(|shown| std::mem::replace(shown, role) != role);
         let log = &self.node.raft.raft_log;
-        let timeout = self.options.tick * self.options.election_ticks as u32;
+        let timeout = self.shared.pulse.lasts;
         let is_recent = |at: &Mono| self.env.now().since(*at) <= timeout;
         let progress = |id: &MasterId| {
             let progress = self.node.raft.prs().get(id.0).filter(|_| role.leads())?;

@@ -14,7 +14,7 @@ use crate::limits;
 use crate::marks::Branch;
 use crate::mutants::mutant;
 use raft::eraftpb::{self, EntryType, Message, MessageType, SnapshotMetadata};
-use raft::{SnapshotStatus, StateRole, Storage};
+use raft::{SnapshotStatus, Storage};
 use tokio::sync::{mpsc, oneshot};
 
 /// A snapshot on its way. Tells the driver when it has ended, even after a panic: until then the
@@ -214,7 +214,7 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
         tracing::info!("master membership changed: {change:?}");
         let gone = !membership.members.contains_key(&self.options.id);
         self.set_membership(membership);
-        if gone && self.node.raft.state == StateRole::Leader {
+        if gone && self.leads() {
             // The others know by now that it is committed, and elect a leader among themselves.
             let term = self.node.raft.term;
             self.node.raft.become_follower(term, 0);
