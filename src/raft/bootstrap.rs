@@ -203,12 +203,12 @@ impl Complaints {
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use super::super::hello::Own;
     use super::*;
     use std::time::Duration;
 
-    fn options(id: u64) -> Options {
+    pub(crate) fn options(id: u64) -> Options {
         Options {
             id: MasterId(id),
             peers: (1..=3).map(|id| (MasterId(id), format!("10.0.0.{id}:17010"))).collect(),

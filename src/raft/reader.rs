@@ -235,10 +235,10 @@ impl Link {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::bootstrap::tests::options;
     use crate::env::tokio::production;
     use crate::hello::{Identity, Own};
     use crate::message::HelloReply;
-    use crate::Options;
     use futures::FutureExt;
 
     #[tokio::test]
@@ -263,17 +263,8 @@ mod tests {
     /// Whether a follower in term 5 confirms that term, if its reply is changed so.
     async fn confirms(change: fn(&mut HelloReply)) -> bool {
         let (env, id, tick) = (production(), MasterId(2), Duration::from_secs(60));
-        let peers = [(id, "127.0.0.1:1".into())].into();
-        let options = Options {
-            id,
-            peers,
-            bind: None,
-            replica_port: 0,
-            tick,
-            election_ticks: 2,
-            retain_logs: 1,
-        };
-        let follower = Identity { term: 5.into(), ..Identity::new(&options, 7, Own::Waiting) };
+        let follower =
+            Identity { term: 5.into(), ..Identity::new(&options(id.0), 7, Own::Waiting) };
         let mut listener = env.network.listen("127.0.0.1:0".parse().unwrap()).await.unwrap();
         let near = env.network.connect(listener.local_addr(), env.now() + tick).await.unwrap();
         let mut far = listener.accept().await.unwrap().0;
