@@ -377,10 +377,7 @@ fn new_leader(cluster: &Cluster<'_>) -> Option<Problem> {
 }
 
 fn restored(cluster: &Cluster<'_>) -> Option<Problem> {
-    let mut backup = Cases::default();
-    if cluster.state.restored.is_some() {
-        backup.add("backup", None);
-    }
+    let backup = Cases::of(cluster.state.restored.iter().map(|_| "backup"));
     backup.problem(
         "RESTORED",
         Severity::Error,

@@ -8,24 +8,21 @@ use crate::plan::cluster::Cluster;
 const CERTIFICATE_NOTICE_SECS: i64 = 14 * 86_400;
 
 pub(super) fn problems(others: &Masters) -> [Option<Problem>; 3] {
-    let (mut silent, mut clocks, mut old) = (Cases::default(), Cases::default(), Cases::default());
-    others.old.iter().for_each(|why| old.add(why, None));
-    others.silent.iter().for_each(|addr| silent.add(addr, None));
-    others.clocks.iter().for_each(|(addr, by)| clocks.add(format!("{addr} by {by:+} s"), None));
+    let clocks = others.clocks.iter().map(|(addr, by)| format!("{addr} by {by:+} s"));
     [
-        silent.problem(
+        Cases::of(others.silent.iter()).problem(
             "MASTER_DOWN",
             Severity::Warning,
             "masters that the leader cannot reach",
             "start them, or replace them",
         ),
-        clocks.problem(
+        Cases::of(clocks).problem(
             "MASTER_CLOCK",
             Severity::Warning,
             "masters whose clock differs from the leader's",
             "synchronize the clocks of all masters, for example with NTP",
         ),
-        old.problem(
+        Cases::of(others.old.iter()).problem(
             "MASTER_VERSION",
             Severity::Warning,
             "masters that are older than the group or block its upgrade, which can disable verified moves and raft port authentication",
