@@ -185,14 +185,12 @@ pub async fn fsck(ctx: Ctx) -> Result<Reply, ApiError> {
     };
     let moment = ctx.master.moment();
     let cluster = moment.view(&reports);
-    let (partitions, found) = match p.optional("volume") {
-        Some(name) => {
-            let volume = moment.state.volume_by_name(name).ok_or(errors::VOL_NOT_EXISTS)?;
-            fsck::of_volume(&cluster, volume)
-        }
+    let by_name = |name| moment.state.volume_by_name(name).ok_or(errors::VOL_NOT_EXISTS);
+    let volume = p.optional("volume").map(by_name).transpose()?;
+    let (partitions, found) = match volume {
+        Some(volume) => fsck::of_volume(&cluster, volume),
         None => fsck::of_all(&cluster, &checked),
     };
-    let volume = p.optional("volume").and_then(|name| moment.state.volume_by_name(name));
     let skipped = fsck::skipped(&moment.state, volume.map(|it| it.id));
     let checked =
         FsckView::of(partitions.saturating_sub(skipped), found).with_volumes(&moment.state);

@@ -2,7 +2,7 @@
 
 use super::rules::age;
 use super::rules::fsck::Mismatch;
-use super::rules::health::{Health, Problem, Severity, Subject};
+use super::rules::health::{volume_name, Health, Problem, Severity, Subject};
 use super::rules::stops::Blocked;
 use super::rules::why::Answer;
 use crate::features::diagnostics::rules::tolerance::Tolerance;
@@ -217,11 +217,10 @@ pub struct BlockedView {
 
 impl BlockedView {
     pub fn of(cluster: &Cluster<'_>, blocked: Blocked) -> Self {
-        let volume = cluster.state.volumes.get(&blocked.volume);
         Self {
             kind: blocked.kind.text(),
             partition_id: blocked.id.0,
-            vol_name: volume.map(|volume| volume.name.clone()).unwrap_or_default(),
+            vol_name: volume_name(cluster, blocked.volume).to_owned(),
             on: blocked.on,
             left: blocked.left,
             replicas: blocked.replicas,

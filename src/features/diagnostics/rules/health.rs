@@ -246,11 +246,10 @@ pub fn with(cluster: &Cluster<'_>, found: &Found, others: &Masters, known: &Know
 fn left_out(cluster: &Cluster<'_>, quiet: &Silence, suspended: bool) -> (String, u64, String) {
     let (what, but) = match quiet.kind {
         QuietKind::Code => (format!("{} is muted", quiet.name), ""),
-        kind if suspended => (
+        kind => (
             format!("{} {} is in maintenance", kind.text(), quiet.name),
-            "suspended while another node is unreachable",
+            if suspended { "suspended while another node is unreachable" } else { "" },
         ),
-        kind => (format!("{} {} is in maintenance", kind.text(), quiet.name), ""),
     };
     let left = u64::try_from(quiet.until.saturating_sub(cluster.wall_secs)).unwrap_or_default();
     let why = [quiet.reason.as_str(), but].into_iter().filter(|text| !text.is_empty());
@@ -341,7 +340,7 @@ impl fmt::Display for Name<'_> {
     }
 }
 
-fn volume_name<'a>(cluster: &Cluster<'a>, id: VolumeId) -> &'a str {
+pub(crate) fn volume_name<'a>(cluster: &Cluster<'a>, id: VolumeId) -> &'a str {
     cluster.state.volumes.get(&id).map_or("", |volume| &volume.name)
 }
 
