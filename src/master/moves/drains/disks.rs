@@ -83,7 +83,7 @@ pub(crate) async fn poll_drains(master: &Master, term: Term) {
 }
 
 /// Commits a change that the planner cannot refuse.
-async fn record(
+pub(super) async fn record(
     master: &Master,
     actor: &str,
     change: impl Fn(&mut Txn) + Send + Sync,

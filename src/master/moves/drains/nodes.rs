@@ -1,6 +1,6 @@
 //! Drains data nodes: the executor of `plan::moves::drain::node`.
 
-use super::disks::{cancel_disk, pause_disk};
+use super::disks::{cancel_disk, pause_disk, record};
 use crate::ids::{PartitionId, Term};
 use crate::marks::Branch;
 use crate::master::Master;
@@ -68,11 +68,7 @@ async fn finish(
     status: DecommissionStatus,
 ) -> Result<(), ApiError> {
     let wall = master.env.wall().secs();
-    let finished = master.commit("node stands", |_, txn| {
-        node::finish(txn, node, status, wall);
-        Ok(())
-    });
-    finished.await
+    record(master, "node stands", |txn| node::finish(txn, node, status, wall)).await
 }
 
 async fn remove(master: &Master, node: &DataNode, given_up: bool) -> Result<(), ApiError> {
@@ -116,9 +112,5 @@ pub async fn cancel_data_node(master: &Master, actor: &str, addr: &str) -> Resul
     for disk in node::unfinished(&master.state(), addr, &disks) {
         cancel_disk(master, actor, addr, &disk).await?;
     }
-    let enabled = master.commit(actor, |_, txn| {
-        node::enable_disks(txn, addr);
-        Ok(())
-    });
-    enabled.await
+    record(master, actor, |txn| node::enable_disks(txn, addr)).await
 }
