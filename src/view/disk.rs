@@ -7,6 +7,7 @@ use crate::model::{
     IgnoredPartition, NodeSet, PartitionKind, Phase,
 };
 use crate::plan::cluster::Cluster;
+use crate::plan::moves::disks::on_disk;
 use crate::plan::moves::drain;
 use crate::wire::report::DiskStat;
 use serde::Serialize;
@@ -372,11 +373,9 @@ impl DecommissionProgress {
         let with =
             |status| mine.iter().filter(move |dp| !marked && dp.decommission_status == status);
         let total = match disk.decommission_status {
-            DecommissionStatus::MARKED => cluster
-                .state
-                .data_partitions_on(&disk.src_addr)
-                .filter(|dp| dp.disk_on(&disk.src_addr) == Some(&disk.disk_path))
-                .count() as i64,
+            DecommissionStatus::MARKED => {
+                on_disk(cluster.state, &disk.src_addr, &disk.disk_path).count() as i64
+            }
             _ => disk.decommission_dp_total,
         };
         let errors =
