@@ -56,6 +56,10 @@ impl Options {
     }
 }
 
+fn is_open(drain: &Work) -> bool {
+    drain.state.is_active() || drain.state == WorkState::Paused
+}
+
 /// What is drained.
 pub struct Source<'a> {
     pub node: &'a str,
@@ -156,7 +160,7 @@ impl Source<'_> {
         wait: bool,
     ) -> Outcome {
         let name = self.name();
-        let change = match last.filter(|it| it.state.is_active() || it.state == WorkState::Paused) {
+        let change = match last.filter(|it| is_open(it)) {
             Some(_) if has_options => {
                 return Err(format!(
                     "{name} has an unfinished drain; to change its options, undrain it first"

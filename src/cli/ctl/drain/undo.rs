@@ -1,18 +1,14 @@
 //! Returns a drained node or disk to service. Each takes several requests, and can be repeated if one fails.
 
-use super::Source;
+use super::{is_open, Source};
 use crate::cli::ctl::request::to;
 use crate::cli::ctl::{Ctl, Outcome};
-use cfs_master::features::status::views::{DiskRow, NodeDetails, Work, WorkState};
+use cfs_master::features::status::views::{DiskRow, NodeDetails, WorkState};
 use cfs_master::model::BalancePlan;
 use cfs_master::wire::reply::printable;
 
 /// `nodeType` of `/admin/setNodeRdOnly`.
 const META_NODE: u8 = 1;
-
-fn is_open(drain: &Option<Work>) -> bool {
-    drain.as_ref().is_some_and(|it| it.state.is_active() || it.state == WorkState::Paused)
-}
 
 pub async fn node(ctl: &Ctl, details: &NodeDetails, yes: bool) -> Outcome {
     let source = Source { node: &details.node.addr, disk: None, is_whole: true };
@@ -28,7 +24,7 @@ pub async fn node(ctl: &Ctl, details: &NodeDetails, yes: bool) -> Outcome {
                 preview += &format!("\n  enable disk {} ({})", printable(&disk.path), disk.state);
             }
             // The reset deletes the drains of all disks, and must not leave their moves behind.
-            let disks = details.disks.iter().filter(|it| is_open(&it.drain));
+            let disks = details.disks.iter().filter(|it| it.drain.as_ref().is_some_and(is_open));
             let disks =
                 disks.map(|it| source.request("/disk/cancelDecommission").with("disk", &it.path));
             let node = ["/dataNode/cancelDecommission", "/dataNode/resetDecommissionStatus"];
@@ -63,13 +59,13 @@ pub async fn node(ctl: &Ctl, details: &NodeDetails, yes: bool) -> Outcome {
 pub async fn disk(ctl: &Ctl, node: &NodeDetails, disk: &DiskRow) -> Outcome {
     let source = Source { node: &disk.node, disk: Some(&disk.path), is_whole: true };
     let name = source.name();
-    if is_open(&node.drain) {
+    if node.drain.as_ref().is_some_and(is_open) {
         return Err(format!(
             "the whole node is being drained; see cfs-master ctl node undrain {}",
             disk.node
         ));
     }
-    let is_open = is_open(&disk.drain);
+    let is_open = disk.drain.as_ref().is_some_and(is_open);
     let (preview, path) = match disk.state.as_str() {
         _ if is_open => (
             format!("Cancel the drain of {name}. Moves in flight are rolled back or finished."),
