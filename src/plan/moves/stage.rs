@@ -18,6 +18,17 @@ use std::time::Duration;
 
 pub const ID: PartitionId = PartitionId(7);
 
+/// Asserts that a step matches a pattern, and shows the step if it does not.
+macro_rules! assert_step {
+    ($step:expr, $pattern:pat $(if $guard:expr)?) => {
+        match $step {
+            $pattern $(if $guard)? => {}
+            other => panic!("unexpected step: {other:?}"),
+        }
+    };
+}
+pub(crate) use assert_step;
+
 /// What the stage has to know of a kind of partition.
 pub trait Staged: Movable + Record {
     /// Nodes of the cluster.
@@ -133,6 +144,16 @@ impl<P: Staged> Stage<P> {
         self
     }
 
+    /// Asks for one more replica, on this node.
+    pub fn adding(self, to: u64) -> Self {
+        self.ask_for(Task::Add, Phase::Joining, "", &P::node(to))
+    }
+
+    /// Asks for the removal of the replica on this node.
+    pub fn removing(self, from: u64) -> Self {
+        self.ask_for(Task::Remove, Phase::Leaving, &P::node(from), "")
+    }
+
     pub fn save(&mut self) {
         self.world.put(self.record.clone());
     }
@@ -157,6 +178,12 @@ impl<P: Staged> Stage<P> {
             P::hear(self, &addr, leader.as_ref() == Some(&addr));
         }
         self.fresh.clear();
+    }
+
+    /// Time passes, and then every node reports.
+    pub fn hear_after(&mut self, secs: u64) {
+        self.pass(secs);
+        self.hear();
     }
 
     /// No late request can come any more. Some nodes are lost meanwhile.
@@ -396,6 +423,13 @@ impl<P: Staged> Stage<P> {
         }
     }
 
+    /// The move has ended in this way, and exactly these nodes are hosts.
+    #[track_caller]
+    pub fn assert_ended(&self, ending: Ending, hosts: &[u64]) {
+        let hosts: BTreeSet<String> = hosts.iter().copied().map(P::node).collect();
+        assert_eq!((self.ending, self.hosts()), (Some(ending), hosts));
+    }
+
     pub fn assert_safe(&self, replicas: u8) {
         P::assert_healthy(self, replicas);
         let known = |addr: &String| self.record.has_host(addr) || self.left.contains_key(addr);
@@ -427,8 +461,7 @@ impl<P: Staged> Stage<P> {
     /// Runs without failures until nothing is left to do.
     pub fn rest(&mut self, replicas: u8) {
         for _ in 0..3_000 {
-            self.pass(6);
-            self.hear();
+            self.hear_after(6);
             self.clean();
             if self.mv.is_some() {
                 self.well();

@@ -2,7 +2,7 @@
 //! Method: the stage of `stage.rs`.
 
 use super::allowed::{expelled_by, is_member};
-use super::stage::{done, events, flawed, no, unknown, Event, Stage, Staged, ID};
+use super::stage::{assert_step, done, events, flawed, no, unknown, Event, Stage, Staged, ID};
 use super::{Answer, Ask, MoveChange, Next, PATIENCE_SECS};
 use crate::cluster::Cluster;
 use crate::ids::{NodeId, VolumeId};
@@ -124,14 +124,14 @@ impl Stage<DataPartition> {
 
 #[test]
 fn a_replica_is_added_in_the_order_of_v3_5_3() {
-    let mut stage = Stage::new(3).ask_for(Task::Add, Phase::Joining, "", &node(4));
-    assert!(matches!(stage.well(), Next::Ask(Ask::AddMember { via, .. }) if via == [node(1)]));
+    let mut stage = Stage::new(3).adding(4);
+    assert_step!(stage.well(), Next::Ask(Ask::AddMember { via, .. }) if via == [node(1)]);
     assert_eq!(
         (stage.hosts(), stage.held.len()),
         (nodes(&[1, 2, 3, 4]), 3),
         "a host before it holds a replica"
     );
-    assert!(matches!(stage.well(), Next::Ask(Ask::Create { on }) if on == node(4)));
+    assert_step!(stage.well(), Next::Ask(Ask::Create { on }) if on == node(4));
     assert!(stage.record.is_recover && stage.record.decommission_dst_addr == node(4));
     stage.finish();
     assert_eq!(
@@ -155,7 +155,7 @@ fn a_move_that_asks_again_shows_why_the_node_refused() {
 #[test]
 fn a_replica_is_restored_from_its_backup_or_nothing_is_left_of_the_attempt() {
     for (answer, done) in [(done(), true), (no(), false), (unknown(), false)] {
-        let mut stage = Stage::new(3).ask_for(Task::Add, Phase::Joining, "", &node(4));
+        let mut stage = Stage::new(3).adding(4);
         stage.mv.as_mut().expect("just asked for").backup_disk = "/disk2".into();
         stage.step(Answer::Done(String::new()), true);
         assert_eq!(stage.next(), Next::Ask(Ask::Restore { on: node(4), disk: "/disk2".into() }));
@@ -173,12 +173,8 @@ fn a_replica_is_restored_from_its_backup_or_nothing_is_left_of_the_attempt() {
 #[test]
 fn where_a_replica_is_missing_the_new_one_comes_before_the_old_one_goes() {
     for (replicas, task) in [(2, Task::Relay), (3, Task::Replace)] {
-        let mut stage = Stage::new(replicas).lack(&node(replicas.into())).ask_for(
-            task,
-            Phase::Waiting,
-            &node(1),
-            "",
-        );
+        let lacking = Stage::new(replicas).lack(&node(replicas.into()));
+        let mut stage = lacking.ask_for(task, Phase::Waiting, &node(1), "");
         stage.rest(replicas);
         assert_eq!((stage.ending, stage.record.decommission_retry), (Some(Ending::Done), 0));
         assert!(
@@ -192,31 +188,27 @@ fn where_a_replica_is_missing_the_new_one_comes_before_the_old_one_goes() {
 
 #[test]
 fn a_refused_member_leaves_everything_as_it_was() {
-    let mut stage = Stage::new(3).ask_for(Task::Add, Phase::Joining, "", &node(4));
+    let mut stage = Stage::new(3).adding(4);
     stage.step(no(), false);
-    assert_eq!(
-        (stage.ending, stage.hosts(), stage.left.len()),
-        (Some(Ending::Failed), nodes(&[1, 2, 3]), 0)
-    );
+    stage.assert_ended(Ending::Failed, &[1, 2, 3]);
+    assert_eq!(stage.left.len(), 0);
 }
 
 #[test]
 fn a_lost_answer_to_a_new_member_is_taken_back_and_the_node_stays_out_for_a_while() {
     for executed in [true, false] {
-        let mut stage = Stage::new(3).ask_for(Task::Add, Phase::Joining, "", &node(4));
+        let mut stage = Stage::new(3).adding(4);
         stage.step(unknown(), executed);
         stage.finish();
-        assert_eq!(
-            (stage.ending, stage.hosts(), stage.members.clone()),
-            (Some(Ending::Failed), nodes(&[1, 2, 3]), nodes(&[1, 2, 3]))
-        );
+        stage.assert_ended(Ending::Failed, &[1, 2, 3]);
+        assert_eq!(stage.members, nodes(&[1, 2, 3]));
         assert_eq!(stage.left.keys().cloned().collect::<BTreeSet<_>>(), nodes(&[4]));
     }
 }
 
 #[test]
 fn a_replica_that_could_not_be_created_takes_its_member_along() {
-    let mut stage = Stage::new(3).ask_for(Task::Add, Phase::Joining, "", &node(4));
+    let mut stage = Stage::new(3).adding(4);
     stage.well();
     stage.step(no(), false);
     assert!(
@@ -231,16 +223,16 @@ fn a_replica_that_could_not_be_created_takes_its_member_along() {
 
 #[test]
 fn beside_a_single_replica_the_member_goes_by_force_also_where_two_are_wanted() {
-    let mut stage = Stage::new(2).lack(&node(2)).ask_for(Task::Add, Phase::Joining, "", &node(3));
+    let mut stage = Stage::new(2).lack(&node(2)).adding(3);
     stage.well();
     stage.step(no(), false);
     stage.rest(2);
-    assert_eq!((stage.ending, stage.hosts()), (Some(Ending::Failed), nodes(&[1])));
+    stage.assert_ended(Ending::Failed, &[1]);
 }
 
 #[test]
 fn a_wall_clock_that_jumps_does_not_let_a_late_packet_make_an_orphan() {
-    let mut stage = Stage::new(3).ask_for(Task::Add, Phase::Joining, "", &node(4));
+    let mut stage = Stage::new(3).adding(4);
     stage.well();
     stage.step(unknown(), false);
     stage.well();
@@ -257,18 +249,16 @@ fn a_wall_clock_that_jumps_does_not_let_a_late_packet_make_an_orphan() {
 
 #[test]
 fn a_refused_deletion_leaves_everything_as_it_was() {
-    let mut stage = Stage::new(3).ask_for(Task::Remove, Phase::Leaving, &node(2), "");
+    let mut stage = Stage::new(3).removing(2);
     stage.step(no(), false);
-    assert_eq!(
-        (stage.ending, stage.hosts(), stage.record.offline_peer_id),
-        (Some(Ending::Failed), nodes(&[1, 2, 3]), 0)
-    );
+    stage.assert_ended(Ending::Failed, &[1, 2, 3]);
+    assert_eq!(stage.record.offline_peer_id, 0);
 }
 
 #[test]
 fn a_deletion_in_doubt_goes_on_after_a_change_of_leader() {
     for executed in [true, false] {
-        let mut stage = Stage::new(3).ask_for(Task::Remove, Phase::Leaving, &node(2), "");
+        let mut stage = Stage::new(3).removing(2);
         stage.step(unknown(), executed);
         assert!(stage.mv.is_some());
         stage.new_leader();
@@ -282,7 +272,7 @@ fn a_deletion_in_doubt_goes_on_after_a_change_of_leader() {
         stage.world.pass(3);
         stage.hear();
         stage.finish();
-        assert_eq!((stage.ending, stage.hosts()), (Some(Ending::Done), nodes(&[1, 3])));
+        stage.assert_ended(Ending::Done, &[1, 3]);
         assert!(!stage.held.contains(&node(2)));
         assert_eq!(stage.members, stage.hosts());
     }
@@ -291,16 +281,12 @@ fn a_deletion_in_doubt_goes_on_after_a_change_of_leader() {
 #[test]
 fn the_last_healthy_replica_stays() {
     for bad in [-1, 0] {
-        let mut stage = Stage::new(3).ask_for(Task::Remove, Phase::Leaving, &node(1), "");
+        let mut stage = Stage::new(3).removing(1);
         for i in [2, 3] {
             let report = DataPartitionReport { is_repairing: bad == 0, ..stage.report(bad, false) };
             stage.world.hear_data(&node(i), data_heartbeat(1000, 0, &[report]));
         }
-        let next = stage.well();
-        assert!(
-            matches!(next, Next::Change(MoveChange::Finish { ending: Ending::Failed, .. })),
-            "{next:?}"
-        );
+        assert_step!(stage.well(), Next::Change(MoveChange::Finish { ending: Ending::Failed, .. }));
         assert_eq!(stage.hosts(), nodes(&[1, 2, 3]));
     }
 }
@@ -308,8 +294,7 @@ fn the_last_healthy_replica_stays() {
 #[test]
 fn a_raft_group_that_elects_another_leader_is_asked_again_before_the_partition_waits() {
     let mut stage = Stage::new(3).ask_for(Task::Replace, Phase::Leaving, &node(1), &node(4));
-    stage.pass(6);
-    stage.hear();
+    stage.hear_after(6);
     // It leaves first only because a request for that may be under way.
     stage.memory.in_doubt = true;
     stage.well();
@@ -320,15 +305,13 @@ fn a_raft_group_that_elects_another_leader_is_asked_again_before_the_partition_w
     );
     stage.pass(3);
     for _ in 0..3 {
-        assert!(matches!(stage.step(no(), false), Next::Ask(Ask::AddMember { .. })));
-        assert!(matches!(stage.next(), Next::Wait(_)));
+        assert_step!(stage.step(no(), false), Next::Ask(Ask::AddMember { .. }));
+        assert_step!(stage.next(), Next::Wait(_));
         stage.pass(3);
     }
     stage.finish();
-    assert_eq!(
-        (stage.ending, stage.hosts(), stage.record.decommission_retry),
-        (Some(Ending::Done), nodes(&[2, 3, 4]), 0)
-    );
+    stage.assert_ended(Ending::Done, &[2, 3, 4]);
+    assert_eq!(stage.record.decommission_retry, 0);
 }
 
 #[test]
@@ -336,13 +319,9 @@ fn a_decommission_begins_when_a_node_that_was_only_restarted_is_back() {
     let mut stage = Stage::new(2).ask_for(Task::Relay, Phase::Waiting, &node(1), "");
     stage.pass(20);
     stage.world.hear_data(&node(2), data_heartbeat(1000, 0, &[stage.report(-1, false)]));
-    let waits = stage.well();
-    assert!(
-        matches!(&waits, Next::Wait(wait) if wait.why.contains("unless it is back")),
-        "{waits:?}"
-    );
+    assert_step!(stage.well(), Next::Wait(wait) if wait.why.contains("unless it is back"));
     stage.hear();
-    assert!(matches!(stage.well(), Next::Begin));
+    assert_step!(stage.well(), Next::Begin);
 
     let mut late = Stage::new(2).ask_for(Task::Relay, Phase::Waiting, &node(1), "");
     late.pass(PATIENCE_SECS.unsigned_abs());
@@ -354,21 +333,19 @@ fn a_decommission_begins_when_a_node_that_was_only_restarted_is_back() {
 #[test]
 fn replicas_move_also_while_their_volume_waits_for_its_deletion() {
     let mut stage = Stage::new(3).ask_for(Task::Replace, Phase::Waiting, &node(1), "");
-    stage.pass(20);
-    stage.hear();
+    stage.hear_after(20);
     let volume = Volume::clone(&stage.world.state.volumes[&VolumeId(8)]);
     let marked = Volume { status: VolumeStatus::MARK_DELETE, forbidden: true, ..volume };
     stage.world.put(marked.clone());
     assert_eq!(stage.next(), Next::Begin);
     stage.world.put(Volume { forbidden: false, ..marked });
-    assert!(matches!(stage.next(), Next::Change(MoveChange::Finish { ending: Ending::Done, .. })));
+    assert_step!(stage.next(), Next::Change(MoveChange::Finish { ending: Ending::Done, .. }));
 }
 
 #[test]
 fn a_cancelled_relay_of_the_only_replica_leaves_no_member_without_one() {
     let mut stage = Stage::new(1).ask_for(Task::Relay, Phase::Waiting, &node(1), "");
-    stage.pass(5);
-    stage.hear();
+    stage.hear_after(5);
     stage.well();
     stage.step(unknown(), false);
     stage.well();
@@ -390,8 +367,7 @@ fn a_paused_repair_is_resumed_but_a_member_without_a_replica_is_taken_back() {
         }
         stage.memory.since = Some(stage.world.now);
         for _ in 0..20 {
-            stage.pass(60);
-            stage.hear();
+            stage.hear_after(60);
         }
         let is_retracted = matches!(stage.next(), Next::Change(MoveChange::Reject { .. }));
         assert_eq!(is_retracted, !has_replica, "{:?}", stage.next());
@@ -418,10 +394,9 @@ fn a_decommission_of_one_replica_too_many_only_takes_it_off() {
             repaired_from: Default::default(),
             old_first: true,
         });
-        assert!(
-            matches!(stage.well(), Next::Ask(Ask::RemoveMember { peer, .. }) if peer.addr == node(2))
-        );
-        assert_eq!((stage.ending, stage.hosts()), (Some(Ending::Done), nodes(&[1, 3])));
+        let next = stage.well();
+        assert_step!(next, Next::Ask(Ask::RemoveMember { peer, .. }) if peer.addr == node(2));
+        stage.assert_ended(Ending::Done, &[1, 3]);
         stage.rest(2);
     }
 }
@@ -429,8 +404,7 @@ fn a_decommission_of_one_replica_too_many_only_takes_it_off() {
 #[test]
 fn a_member_without_a_replica_is_expelled_before_the_only_replica_gives_way() {
     let mut stage = Stage::new(1).ask_for(Task::Relay, Phase::Waiting, &node(1), "");
-    stage.pass(6);
-    stage.hear();
+    stage.hear_after(6);
     stage.well();
     stage.step(unknown(), false);
     stage.well();
@@ -445,28 +419,25 @@ fn a_member_without_a_replica_is_expelled_before_the_only_replica_gives_way() {
         stage.hear();
         stage.well();
     }
-    stage.pass(131);
-    stage.hear();
+    stage.hear_after(131);
     stage.well();
     assert_eq!((stage.phase(), stage.members.len()), (Some(Phase::Leaving), 3));
-    assert!(matches!(stage.next(), Next::Wait(_)));
+    assert_step!(stage.next(), Next::Wait(_));
     stage.rest(1);
 }
 
 #[test]
 fn a_member_that_never_joined_is_given_up_where_another_node_is_lost() {
-    let mut stage = Stage::new(3).ask_for(Task::Add, Phase::Joining, "", &node(4));
+    let mut stage = Stage::new(3).adding(4);
     stage.step(unknown(), false);
     stage.outwait_late_requests(&nodes(&[3]));
-    let next = stage.next();
-    let is_right = matches!(&next, Next::Ask(Ask::Forget { peer, .. }) if peer.addr == node(4));
-    assert!(is_right, "{next:?}");
+    assert_step!(stage.next(), Next::Ask(Ask::Forget { peer, .. }) if peer.addr == node(4));
 }
 
 #[test]
 fn a_node_that_one_replica_still_lists_is_not_forced_out_by_a_joining_move() {
     for (listed, is_stale) in [(4, true), (4, false), (5, true), (5, false)] {
-        let mut stage = Stage::new(3).ask_for(Task::Add, Phase::Joining, "", &node(4));
+        let mut stage = Stage::new(3).adding(4);
         stage.memory.since = Some(stage.world.now);
         let disagree = |stage: &mut Stage<DataPartition>| {
             stage.hear();
@@ -475,9 +446,8 @@ fn a_node_that_one_replica_still_lists_is_not_forced_out_by_a_joining_move() {
             stage.members.remove(&node(listed));
         };
         disagree(&mut stage);
-        assert!(matches!(stage.next(), Next::Wait(wait) if wait.why.contains("disagree")));
-        stage.pass(30);
-        stage.hear();
+        assert_step!(stage.next(), Next::Wait(wait) if wait.why.contains("disagree"));
+        stage.hear_after(30);
         if !is_stale {
             disagree(&mut stage);
         }
@@ -494,14 +464,13 @@ fn a_node_that_one_replica_still_lists_is_not_forced_out_by_a_joining_move() {
 fn a_wall_clock_that_goes_back_by_an_hour_holds_no_move_up() {
     let mut stage = Stage::new(3).ask_for(Task::Replace, Phase::Waiting, &node(1), "");
     stage.world.wall_ahead -= 3_600;
-    stage.pass(10);
-    stage.hear();
+    stage.hear_after(10);
     assert_eq!(stage.next(), Next::Begin);
 }
 
 #[test]
 fn a_lost_deletion_keeps_its_node_out_until_it_is_over() {
-    let mut stage = Stage::new(3).ask_for(Task::Remove, Phase::Leaving, &node(2), "");
+    let mut stage = Stage::new(3).removing(2);
     stage.well();
     stage.step(unknown(), false);
     assert_eq!(stage.ending, Some(Ending::Done));
@@ -515,11 +484,10 @@ fn a_lost_deletion_keeps_its_node_out_until_it_is_over() {
 /// A client had cancelled the move meanwhile, so that the lost answer could not be recorded.
 #[test]
 fn a_lost_deletion_that_was_not_recorded_keeps_its_node_out_too() {
-    let mut stage = Stage::new(3).ask_for(Task::Remove, Phase::Leaving, &node(2), "");
+    let mut stage = Stage::new(3).removing(2);
     stage.well();
     (stage.memory.asked_at, stage.memory.in_doubt) = (Some(stage.world.now), true);
-    stage.pass(10);
-    stage.hear();
+    stage.hear_after(10);
     stage.well();
     assert_eq!(stage.ending, Some(Ending::Done));
     assert!(stage.left[&node(2)].0.doubtful, "the first request may still be executed");
@@ -528,13 +496,12 @@ fn a_lost_deletion_that_was_not_recorded_keeps_its_node_out_too() {
 /// Both leaders asked for the new member. The first request was executed after the move had ended.
 #[test]
 fn a_member_that_a_dead_leader_asked_for_is_expelled_when_it_comes_late() {
-    let mut stage = Stage::new(3).ask_for(Task::Add, Phase::Joining, "", &node(4));
+    let mut stage = Stage::new(3).adding(4);
     stage.die();
     stage.hear();
     stage.well();
     stage.step(no(), false);
-    stage.pass(6);
-    stage.hear();
+    stage.hear_after(6);
     stage.well();
     assert_eq!((stage.ending, stage.record.hosts.len()), (Some(Ending::Failed), 3));
     for _ in 0..3 {
@@ -553,8 +520,7 @@ fn the_old_replica_leaves_when_the_new_one_is_verified() {
         while let Some(phase) = stage.phase() {
             assert!(stage.members.contains(&node(1)), "{replicas}: {phase:?}");
             phases.push(phase);
-            stage.pass(6);
-            stage.hear();
+            stage.hear_after(6);
             stage.well();
         }
         phases.dedup();
@@ -574,12 +540,10 @@ fn the_old_replica_leaves_when_the_new_one_is_verified() {
 fn a_dead_replica_leaves_first_once_its_node_has_had_the_time_to_restart() {
     let mut stage = Stage::new(3).ask_for(Task::Replace, Phase::Waiting, &node(2), "");
     stage.lose(&[2], 54);
-    assert!(matches!(stage.next(), Next::Wait(wait) if wait.why.contains("unless it is back")));
+    assert_step!(stage.next(), Next::Wait(wait) if wait.why.contains("unless it is back"));
     stage.lose(&[2], 12);
     stage.well();
-    assert!(
-        matches!(stage.well(), Next::Ask(Ask::RemoveMember { peer, .. }) if peer.addr == node(2))
-    );
+    assert_step!(stage.well(), Next::Ask(Ask::RemoveMember { peer, .. }) if peer.addr == node(2));
 }
 
 #[test]
@@ -602,8 +566,7 @@ fn a_rollback_is_forced_only_while_most_old_hosts_are_live() {
     stage.step(flawed(), true);
     assert_eq!(stage.phase(), Some(Phase::Retracting));
     stage.lose(&[1, 3], 24);
-    let next = stage.next();
-    assert!(matches!(&next, Next::Wait(wait) if wait.why.contains("without a quorum")), "{next:?}");
+    assert_step!(stage.next(), Next::Wait(wait) if wait.why.contains("without a quorum"));
     stage.lose(&[1], 24);
     let peer = stage.peer(&node(4));
     assert_eq!(stage.next(), Next::Ask(Ask::Forget { via: vec![node(2), node(3)], peer }));
@@ -612,23 +575,21 @@ fn a_rollback_is_forced_only_while_most_old_hosts_are_live() {
 #[test]
 fn a_forced_removal_of_the_leader_asks_the_hosts_that_stay() {
     for (force, via) in [(true, vec![node(2), node(3)]), (false, vec![node(1)])] {
-        let mut stage = Stage::new(3).ask_for(Task::Remove, Phase::Leaving, &node(1), "");
+        let mut stage = Stage::new(3).removing(1);
         stage.mv.as_mut().expect("just asked for").raft_force = force;
         stage.hear();
-        let next = stage.next();
-        let is_right = matches!(&next, Next::Ask(Ask::RemoveMember { via: it, .. }) if *it == via);
-        assert!(is_right, "{next:?}");
+        assert_step!(stage.next(), Next::Ask(Ask::RemoveMember { via: it, .. }) if it == via);
     }
 }
 
 #[test]
 fn no_member_joins_while_a_late_request_may_allow_appends_again() {
-    let mut stage = Stage::new(3).ask_for(Task::Add, Phase::Joining, "", &node(4));
+    let mut stage = Stage::new(3).adding(4);
     let until = Some(stage.world.now + super::LATE_MAX);
     stage.memory.may_reopen_until = until;
-    assert!(matches!(stage.next(), Next::Wait(wait) if wait.until == until));
+    assert_step!(stage.next(), Next::Wait(wait) if wait.until == until);
     stage.outwait_late_requests(&nodes(&[]));
-    assert!(matches!(stage.next(), Next::Ask(Ask::AddMember { .. })));
+    assert_step!(stage.next(), Next::Ask(Ask::AddMember { .. }));
 }
 
 #[test]
@@ -649,16 +610,13 @@ fn flawed_copies_are_taken_back_up_to_a_limit_with_the_old_replica_in_place() {
         let mut attempts = 0;
         while let Some(phase) = stage.phase() {
             attempts = stage.mv.as_ref().unwrap().attempts.len();
-            stage.pass(6);
-            stage.hear();
+            stage.hear_after(6);
             stage.clean();
             stage.step(if phase == Phase::Verifying { flawed() } else { done() }, true);
             assert!(nodes(&[1, 2, 3]).is_subset(&stage.members));
         }
-        assert_eq!(
-            (stage.ending, attempts, stage.hosts()),
-            (Some(Ending::Failed), limit, nodes(&[1, 2, 3]))
-        );
+        stage.assert_ended(Ending::Failed, &[1, 2, 3]);
+        assert_eq!(attempts, limit);
     }
 }
 
@@ -707,8 +665,7 @@ fn moves_of_version_2_store_nothing_new_and_are_verified_when_the_version_rises(
             stage.world.delete(&GroupVersion::default());
             stage.new_leader();
             for _ in 0..60 {
-                stage.pass(6);
-                stage.hear();
+                stage.hear_after(6);
                 let Some(mv) = &stage.mv else { break };
                 assert!(!matches!(mv.phase, Priming | Verifying), "{task:?} {phase:?}");
                 assert_ne!((mv.task, mv.phase), (Task::Add, Waiting));
@@ -728,7 +685,7 @@ fn the_old_replica_stays_when_the_verified_one_dies() {
     let mut stage = Stage::moved_up_to(Phase::Leaving);
     let new = stage.mv.as_ref().unwrap().to.addr.clone();
     stage.outwait_late_requests(&[new].into());
-    assert!(matches!(stage.well(), Next::Change(MoveChange::Reject { .. })));
+    assert_step!(stage.well(), Next::Change(MoveChange::Reject { .. }));
     stage.well();
     assert_eq!(stage.hosts(), nodes(&[1, 2, 3]));
 }
@@ -738,8 +695,7 @@ fn a_move_of_one_of_two_replicas_ends_with_both_copies_when_the_other_host_dies(
     let mut stage = Stage::new(2).ask_for(Task::Relay, Phase::Waiting, &node(1), "");
     while stage.phase() != Some(Phase::Leaving) {
         stage.well();
-        stage.pass(6);
-        stage.hear();
+        stage.hear_after(6);
     }
     for _ in 0..2 {
         stage.outwait_late_requests(&nodes(&[2]));
@@ -767,10 +723,7 @@ proptest! {
     /// The same for adding and deleting a replica on request.
     #[test]
     fn whatever_happens_a_request_for_a_replica_loses_nothing(add in any::<bool>(), restore in any::<bool>(), events in events()) {
-        let mut stage = match add {
-            true => Stage::new(3).ask_for(Task::Add, Phase::Joining, "", &node(4)),
-            false => Stage::new(3).ask_for(Task::Remove, Phase::Leaving, &node(1), ""),
-        };
+        let mut stage = if add { Stage::new(3).adding(4) } else { Stage::new(3).removing(1) };
         if let Some(mv) = stage.mv.as_mut().filter(|_| add && restore) {
             mv.backup_disk = "/disk2".into();
         }
@@ -803,8 +756,7 @@ fn a_copy_that_stays_unavailable_is_given_up() {
     let mut stage = Stage::moved_up_to(Phase::Verifying);
     let to = stage.mv.as_ref().unwrap().to.addr.clone();
     for secs in [6, 300] {
-        stage.pass(secs);
-        stage.hear();
+        stage.hear_after(secs);
         let report = stage.report(-1, false);
         stage.world.hear_data(&to, data_heartbeat(1000, 0, &[report]));
         assert_eq!(matches!(stage.next(), Next::Change(MoveChange::Reject { .. })), secs == 300);
@@ -816,55 +768,45 @@ fn a_new_replica_stays_while_half_of_the_old_hosts_are_down() {
     let mut stage = Stage::new(2).ask_for(Task::Add, Phase::Retracting, "", &node(3));
     stage.world.pass(600);
     stage.hear_but(&nodes(&[1]));
-    assert!(matches!(stage.next(), Next::Wait(wait) if wait.why.contains("without a quorum")));
+    assert_step!(stage.next(), Next::Wait(wait) if wait.why.contains("without a quorum"));
 }
 
 #[test]
 fn a_forced_removal_asks_no_host_that_has_lost_its_replica() {
-    let mut stage = Stage::new(3).ask_for(Task::Remove, Phase::Leaving, &node(1), "");
+    let mut stage = Stage::new(3).removing(1);
     stage.mv.as_mut().unwrap().raft_force = true;
     stage.held = nodes(&[3]);
     stage.world.pass(600);
     stage.outwait_late_requests(&nodes(&[]));
-    let next = stage.next();
-    assert!(
-        matches!(&next, Next::Ask(Ask::RemoveMember { via, .. }) if *via == [node(3)]),
-        "{next:?}"
-    );
+    assert_step!(stage.next(), Next::Ask(Ask::RemoveMember { via, .. }) if via == [node(3)]);
 }
 
 #[test]
 fn a_dead_host_is_forced_out_before_an_abandoned_target() {
-    let mut stage = Stage::new(2).ask_for(Task::Remove, Phase::Leaving, &node(2), "");
+    let mut stage = Stage::new(2).removing(2);
     stage.mv.as_mut().unwrap().raft_force = true;
     (stage.members, stage.held) = (nodes(&[1, 2, 3]), nodes(&[1, 2, 3]));
     stage.outwait_late_requests(&nodes(&[2]));
-    let next = stage.next();
-    assert!(matches!(next, Next::Ask(Ask::RemoveMember { force: true, .. })), "{next:?}");
+    assert_step!(stage.next(), Next::Ask(Ask::RemoveMember { force: true, .. }));
 }
 
 #[test]
 fn a_target_that_may_have_joined_is_not_forced_out_of_one_follower() {
-    let mut stage = Stage::new(3).ask_for(Task::Add, Phase::Joining, "", &node(4));
+    let mut stage = Stage::new(3).adding(4);
     stage.members.insert(node(4));
     stage.memory.doubt();
     stage.pass(6);
     <DataPartition as Staged>::hear(&mut stage, &node(2), false);
-    let next = stage.next();
-    assert!(matches!(next, Next::Change(MoveChange::Retract { doubtful: true, .. })), "{next:?}");
+    assert_step!(stage.next(), Next::Change(MoveChange::Retract { doubtful: true, .. }));
 }
 
 #[test]
 fn the_only_holder_is_not_forced_out() {
-    let mut stage = Stage::new(3).ask_for(Task::Remove, Phase::Leaving, &node(1), "");
+    let mut stage = Stage::new(3).removing(1);
     stage.mv.as_mut().unwrap().raft_force = true;
     stage.held = nodes(&[1]);
     stage.outwait_late_requests(&nodes(&[1]));
-    let next = stage.next();
-    assert!(
-        matches!(next, Next::Change(MoveChange::Finish { ending: Ending::Failed, .. })),
-        "{next:?}"
-    );
+    assert_step!(stage.next(), Next::Change(MoveChange::Finish { ending: Ending::Failed, .. }));
 }
 
 #[test]
@@ -874,6 +816,5 @@ fn an_inherited_target_without_a_replica_is_given_up_at_its_first_report() {
     stage.members.insert(node(4));
     stage.save();
     stage.hear();
-    let next = stage.next();
-    assert!(matches!(next, Next::Change(MoveChange::Reject { .. })), "{next:?}");
+    assert_step!(stage.next(), Next::Change(MoveChange::Reject { .. }));
 }

@@ -7,7 +7,7 @@ use crate::ids::NodeId;
 use crate::model::{
     EmptyNode, Ending, GroupVersion, Leftover, MetaPartition, PartitionKind, Phase, Task,
 };
-use crate::moves::stage::{events, flawed, no, unknown, Stage, Staged, ID};
+use crate::moves::stage::{assert_step, events, flawed, no, unknown, Stage, Staged, ID};
 use crate::moves::{Ask, MoveChange, Next};
 use crate::wire::peer::Peer;
 use crate::wire::report::MetaPartitionReport;
@@ -110,24 +110,22 @@ fn the_old_replica_stays_when_the_verified_one_dies() {
     let dead = nodes(&[4]);
     stage.pass(70);
     stage.hear_but(&dead);
-    assert!(matches!(stage.next(), Next::Wait(_)));
+    assert_step!(stage.next(), Next::Wait(_));
     stage.outwait_late_requests(&dead);
-    assert!(matches!(stage.next(), Next::Change(MoveChange::Reject { .. })));
+    assert_step!(stage.next(), Next::Change(MoveChange::Reject { .. }));
 }
 
 #[test]
 fn the_old_replica_leaves_when_the_new_one_is_verified() {
     let mut stage = Stage::relay(2, 4);
-    assert!(matches!(stage.well(), Next::Ask(Ask::AddMember { .. })));
-    assert!(matches!(stage.well(), Next::Ask(Ask::Create { .. })));
+    assert_step!(stage.well(), Next::Ask(Ask::AddMember { .. }));
+    assert_step!(stage.well(), Next::Ask(Ask::Create { .. }));
     stage.hear();
-    assert!(matches!(stage.well(), Next::Ask(Ask::Verify { from }) if from.len() == 3));
+    assert_step!(stage.well(), Next::Ask(Ask::Verify { from }) if from.len() == 3);
     assert_eq!(stage.hosts(), nodes(&[1, 2, 3, 4]));
-    assert!(
-        matches!(stage.well(), Next::Ask(Ask::RemoveMember { peer, .. }) if peer.addr == node(2))
-    );
+    assert_step!(stage.well(), Next::Ask(Ask::RemoveMember { peer, .. }) if peer.addr == node(2));
     stage.rest(3);
-    assert_eq!((stage.ending, stage.hosts()), (Some(Ending::Done), nodes(&[1, 3, 4])));
+    stage.assert_ended(Ending::Done, &[1, 3, 4]);
 }
 
 #[test]
@@ -151,8 +149,8 @@ fn a_leader_hands_over_before_it_leaves_beside_a_dead_member() {
     for i in [1, 2, 4] {
         <MetaPartition as Staged>::hear(&mut stage, &node(i), i == 4);
     }
-    assert!(matches!(stage.well(), Next::Ask(Ask::RemoveMember { via, .. }) if via == [node(4)]));
-    assert_eq!((stage.ending, stage.hosts()), (Some(Ending::Done), nodes(&[2, 3, 4])));
+    assert_step!(stage.well(), Next::Ask(Ask::RemoveMember { via, .. }) if via == [node(4)]);
+    stage.assert_ended(Ending::Done, &[2, 3, 4]);
 }
 
 #[test]
@@ -161,7 +159,7 @@ fn a_replica_that_is_not_verified_is_taken_back_and_the_old_one_stays() {
     stage.well();
     stage.well();
     stage.hear();
-    assert!(matches!(stage.step(flawed(), true), Next::Ask(Ask::Verify { .. })));
+    assert_step!(stage.step(flawed(), true), Next::Ask(Ask::Verify { .. }));
     stage.well();
     assert_eq!((stage.ending, stage.hosts()), (None, nodes(&[1, 2, 3])));
     stage.rest(3);
@@ -186,42 +184,33 @@ fn a_replica_that_leaves_first_is_followed_by_the_new_one_as_in_v3_5_3() {
         (nodes(&[1, 3, 4]), 3),
         "a host before it holds a replica"
     );
-    assert!(matches!(stage.well(), Next::Ask(Ask::Create { on, .. }) if on == node(4)));
+    assert_step!(stage.well(), Next::Ask(Ask::Create { on, .. }) if on == node(4));
     assert!(stage.record.is_recover);
     stage.rest(3);
-    assert_eq!(
-        (stage.ending, stage.hosts(), stage.record.is_recover),
-        (Some(Ending::Done), nodes(&[1, 3, 4]), false)
-    );
+    stage.assert_ended(Ending::Done, &[1, 3, 4]);
+    assert!(!stage.record.is_recover);
 }
 
 #[test]
 fn a_replica_that_leads_is_followed_by_another_leader_before_a_node_joins() {
     let mut stage = Stage::replace(1, 4);
     stage.well();
-    assert!(matches!(stage.well(), Next::Ask(Ask::Lead { on }) if on == node(2)));
+    assert_step!(stage.well(), Next::Ask(Ask::Lead { on }) if on == node(2));
     stage.rest(3);
-    assert_eq!((stage.ending, stage.hosts()), (Some(Ending::Done), nodes(&[2, 3, 4])));
+    stage.assert_ended(Ending::Done, &[2, 3, 4]);
 }
 
 #[test]
 fn a_refusal_before_anything_was_taken_off_is_the_end() {
-    for stage in
-        [Stage::replace(2, 4), Stage::new().ask_for(Task::Remove, Phase::Leaving, &node(2), "")]
-    {
-        let mut stage = stage;
+    for mut stage in [Stage::replace(2, 4), Stage::new().removing(2)] {
         stage.step(no(), false);
-        assert_eq!(
-            (stage.ending, stage.hosts(), stage.record.offline_peer_id),
-            (Some(Ending::Failed), nodes(&[1, 2, 3]), 0)
-        );
+        stage.assert_ended(Ending::Failed, &[1, 2, 3]);
+        assert_eq!(stage.record.offline_peer_id, 0);
     }
-    let mut stage = Stage::new().ask_for(Task::Add, Phase::Joining, "", &node(4));
+    let mut stage = Stage::new().adding(4);
     stage.step(no(), false);
-    assert_eq!(
-        (stage.ending, stage.hosts(), stage.left.len()),
-        (Some(Ending::Failed), nodes(&[1, 2, 3]), 0)
-    );
+    stage.assert_ended(Ending::Failed, &[1, 2, 3]);
+    assert_eq!(stage.left.len(), 0);
 }
 
 #[test]
@@ -244,24 +233,21 @@ fn a_lost_creation_is_never_repeated_on_the_node() {
         stage.step(unknown(), executed);
         stage.be_late();
         stage.rest(3);
-        assert_eq!((stage.ending, stage.hosts()), (Some(Ending::Done), nodes(&[1, 3, 5])));
+        stage.assert_ended(Ending::Done, &[1, 3, 5]);
     }
 }
 
 #[test]
 fn a_member_that_never_joined_is_given_up_where_another_node_is_lost() {
-    let mut stage = Stage::<MetaPartition>::new().ask_for(Task::Add, Phase::Joining, "", &node(4));
+    let mut stage = Stage::<MetaPartition>::new().adding(4);
     stage.step(unknown(), false);
     stage.outwait_late_requests(&nodes(&[3]));
-    let next = stage.next();
-    let is_right =
-        matches!(&next, Next::Ask(Ask::RemoveMember { peer, .. }) if peer.addr == node(4));
-    assert!(is_right, "{next:?}");
+    assert_step!(stage.next(), Next::Ask(Ask::RemoveMember { peer, .. }) if peer.addr == node(4));
 }
 
 #[test]
 fn a_late_member_is_expelled_although_no_node_was_heard_for_minutes() {
-    let mut stage = Stage::new().ask_for(Task::Add, Phase::Joining, "", &node(4));
+    let mut stage = Stage::new().adding(4);
     stage.step(unknown(), false);
     stage.well();
     stage.be_late();
@@ -269,7 +255,7 @@ fn a_late_member_is_expelled_although_no_node_was_heard_for_minutes() {
     stage.clean();
     stage.clean();
     stage.rest(3);
-    assert_eq!((stage.ending, stage.hosts()), (Some(Ending::Failed), nodes(&[1, 2, 3])));
+    stage.assert_ended(Ending::Failed, &[1, 2, 3]);
 }
 
 #[test]
@@ -291,19 +277,18 @@ fn no_member_joins_two_replicas_while_an_earlier_one_may_still_join() {
         assert_eq!(matches!(stage.next(), Next::Wait(_)), waits, "three of five are a majority");
         stage.outwait_late_requests(&nodes(&[]));
         stage.outwait_late_requests(&nodes(&[]));
-        assert!(matches!(stage.next(), Next::Ask(Ask::AddMember { .. })));
+        assert_step!(stage.next(), Next::Ask(Ask::AddMember { .. }));
     }
 }
 
 #[test]
 fn refused_retries_do_not_keep_a_removal_in_doubt() {
-    let mut stage = Stage::new().ask_for(Task::Remove, Phase::Leaving, &node(2), "");
+    let mut stage = Stage::new().removing(2);
     stage.step(unknown(), false);
     let mut secs = 0;
     while stage.mv.is_some() && secs < 600 {
         secs += 6;
-        stage.pass(6);
-        stage.hear();
+        stage.hear_after(6);
         stage.step(no(), false);
     }
     assert_eq!((stage.ending, secs), (Some(Ending::Failed), 60));
@@ -327,7 +312,7 @@ fn the_next_leader_asks_whether_a_replica_was_created_and_believes_no_report() {
         assert_eq!(stage.next(), Next::Ask(Ask::Find { on: node(4) }));
         stage.rest(3);
         let last = if executed { 4 } else { 5 };
-        assert_eq!((stage.ending, stage.hosts()), (Some(Ending::Done), nodes(&[1, 3, last])));
+        stage.assert_ended(Ending::Done, &[1, 3, last]);
     }
 }
 
@@ -336,14 +321,10 @@ fn the_majority_stays() {
     for task in [Task::Replace, Task::Remove] {
         let mut stage = Stage::new().ask_for(task, Phase::Leaving, &node(1), &node(4));
         stage.lose_node(2);
-        let next = stage.well();
-        assert!(
-            matches!(next, Next::Change(MoveChange::Finish { ending: Ending::Failed, .. })),
-            "{next:?}"
-        );
+        assert_step!(stage.well(), Next::Change(MoveChange::Finish { ending: Ending::Failed, .. }));
         assert_eq!(stage.hosts(), nodes(&[1, 2, 3]));
     }
-    let mut stage = Stage::new().ask_for(Task::Replace, Phase::Leaving, &node(2), &node(4));
+    let mut stage = Stage::replace(2, 4);
     stage.lose_node(2);
     stage.well();
     assert_eq!(stage.hosts(), nodes(&[1, 3]), "the one that is down may go");
@@ -351,7 +332,7 @@ fn the_majority_stays() {
 
 #[test]
 fn a_fourth_replica_needs_a_majority_without_it() {
-    let mut stage = Stage::new().ask_for(Task::Add, Phase::Joining, "", &node(4));
+    let mut stage = Stage::new().adding(4);
     stage.lose_node(2);
     let next = stage.well();
     assert!(
@@ -395,7 +376,7 @@ fn checks_of_a_request_are_those_of_v3_5_3() {
 /// The first request would remove it again after it was added anew.
 #[test]
 fn a_node_that_two_leaders_had_taken_off_is_kept_out_until_the_first_request_is_over() {
-    let mut stage = Stage::new().ask_for(Task::Remove, Phase::Leaving, &node(1), "");
+    let mut stage = Stage::new().removing(1);
     stage.die();
     stage.hear();
     stage.well();
@@ -421,10 +402,7 @@ proptest! {
     /// The same for adding and deleting a replica on request.
     #[test]
     fn whatever_happens_a_request_for_a_replica_loses_nothing(add in any::<bool>(), events in events()) {
-        let mut stage = match add {
-            true => Stage::new().ask_for(Task::Add, Phase::Joining, "", &node(4)),
-            false => Stage::new().ask_for(Task::Remove, Phase::Leaving, &node(1), ""),
-        };
+        let mut stage = if add { Stage::new().adding(4) } else { Stage::new().removing(1) };
         stage.survive(&events, 3);
         let wanted = match (add, stage.ending) {
             (true, Some(Ending::Done)) => 4,
