@@ -159,7 +159,7 @@ impl Checked {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{ClusterValue, DataNode};
+    use crate::model::ClusterValue;
     use crate::world::World;
 
     /// The volumes of a round now.
@@ -219,9 +219,7 @@ mod tests {
                 world.put(Volume { forbidden: true, ..volume });
             }),
             ("the record of a node", |world, _| {
-                let node = world.state.data_node_by_addr("10.1.1.1:17310").expect("a node");
-                let node = DataNode { rd_only: true, ..(**node).clone() };
-                world.put(node);
+                world.edit_data_node("10.1.1.1:17310", |node| node.rd_only = true);
             }),
             ("a node is silent", |world, _| {
                 world.pass(19);

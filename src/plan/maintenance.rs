@@ -40,7 +40,7 @@ pub fn maintained<'a>(cluster: &Cluster<'a>) -> BTreeSet<(PartitionKind, &'a str
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::world::{data_addr, data_heartbeat, World};
+    use crate::world::{data_addr, World};
 
     #[test]
     fn maintenance_ends_with_its_time_and_does_not_count_while_another_node_is_silent() {
@@ -62,7 +62,7 @@ mod tests {
         // Now the second one is silent too.
         world.pass(20);
         world.hear_all_but(&data_addr(1, 2));
-        world.hear_data(&name, data_heartbeat(1000, 0, &[]));
+        world.hear_replicas(&name, &[]);
         assert_eq!(all(&world), "");
         others(&mut world);
         assert_eq!(all(&world), "", "its time is over");

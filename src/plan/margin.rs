@@ -147,7 +147,7 @@ fn members<P: Partition>(partition: &P) -> usize {
 mod tests {
     use super::*;
     use crate::model::{DataPartition, MediaType};
-    use crate::world::{data_addr, data_heartbeat, data_report, World};
+    use crate::world::{data_addr, data_report, World};
 
     #[test]
     fn a_rack_that_all_writable_partitions_need_cannot_fail_without_downtime() {
@@ -165,10 +165,7 @@ mod tests {
             }
             for (dp, host) in all.iter().flat_map(|dp| dp.hosts.iter().map(move |host| (dp, host)))
             {
-                world.hear_data(
-                    host,
-                    data_heartbeat(1000, 0, &[data_report(dp, dp.hosts[0] == *host)]),
-                );
+                world.hear_replicas(host, &[data_report(dp, dp.hosts[0] == *host)]);
             }
             let found = of_volume(&world.view(), &volume, |it| it, |_| false);
             assert_eq!([found.working, found.whole], margin, "{racks}");

@@ -62,6 +62,14 @@ impl World {
         world
     }
 
+    /// The same with volume 1 and its data partition 7, which no host has reported yet.
+    pub fn with_data_partition(nodes: u64) -> (Self, Volume, DataPartition) {
+        let mut world = Self::one_zone(nodes);
+        let volume = world.volume(1);
+        let partition = world.data_partition(&volume, 7);
+        (world, volume, partition)
+    }
+
     /// A zone with one node set.
     pub fn zone(&mut self, name: &str, media: MediaType, set: u64, data: u64, meta: u64) {
         self.put(Zone::new(name, media));
@@ -105,6 +113,13 @@ impl World {
     pub fn put<R: Record>(&mut self, record: R) {
         self.pairs.insert(record.key().into_bytes(), record.encode());
         self.state = State::from_pairs(self.pairs.clone()).expect("records of tests are readable");
+    }
+
+    /// Changes the record of a data node.
+    pub fn edit_data_node(&mut self, addr: &str, edit: impl FnOnce(&mut DataNode)) {
+        let mut node = DataNode::clone(self.state.data_node_by_addr(addr).expect("a known node"));
+        edit(&mut node);
+        self.put(node);
     }
 
     /// Takes a record away.
@@ -157,11 +172,16 @@ impl World {
         let data: Vec<String> = nodes.map(|node| node.addr.clone()).collect();
         let meta: Vec<String> = self.state.meta_nodes.values().map(|n| n.addr.clone()).collect();
         for addr in data {
-            self.hear_data(&addr, data_heartbeat(1000, 0, &[]));
+            self.hear_replicas(&addr, &[]);
         }
         for addr in meta {
             self.hear_meta(&addr, meta_heartbeat(64, 1, &[]));
         }
+    }
+
+    /// A data node with 1000 GiB, all free, reports these replicas.
+    pub fn hear_replicas(&mut self, addr: &str, reports: &[DataPartitionReport]) -> Vec<Change> {
+        self.hear_data(addr, data_heartbeat(1000, 0, reports))
     }
 
     pub fn hear_data(
@@ -247,7 +267,7 @@ impl World {
             let here = partitions.iter().filter(|p| p.has_host(&addr));
             let reports: Vec<DataPartitionReport> =
                 here.map(|p| data_report(p, p.hosts[0] == addr)).collect();
-            self.hear_data(&addr, data_heartbeat(1000, 0, &reports));
+            self.hear_replicas(&addr, &reports);
         }
     }
 

@@ -7,13 +7,11 @@ use super::meta_partition::MetaPartitionInfo;
 use super::{client, inherited};
 use crate::go::List;
 use crate::plan::partition::{leader, Partition};
-use crate::plan::world::{data_heartbeat, data_report, World};
+use crate::plan::world::{data_report, World};
 
 #[test]
 fn a_replica_that_has_left_is_not_shown_while_its_report_is_still_known() {
-    let mut world = World::one_zone(3);
-    let volume = world.volume(1);
-    let mut data = world.data_partition(&volume, 7);
+    let (mut world, volume, mut data) = World::with_data_partition(3);
     let mut meta = world.meta_partition(&volume, 8, 0, 100);
     world.hear_data_partitions(&[&data]);
     world.hear_meta_partitions(&[&meta], 1);
@@ -33,9 +31,7 @@ fn a_replica_that_has_left_is_not_shown_while_its_report_is_still_known() {
 
 #[test]
 fn the_view_of_the_last_leader_counts_only_for_hosts_that_have_not_reported() {
-    let mut world = World::one_zone(3);
-    let volume = world.volume(1);
-    let partition = world.data_partition(&volume, 7);
+    let (mut world, volume, partition) = World::with_data_partition(3);
     world.hear_data_partitions(&[&partition]);
     let view =
         |world: &World| client::data_partitions(&world.view(), &volume).unwrap().data_partitions;
@@ -53,7 +49,7 @@ fn the_view_of_the_last_leader_counts_only_for_hosts_that_have_not_reported() {
     let mut moved = old.clone();
     moved[0].hosts.truncate(2);
     assert_eq!(completed(&world, &moved), (String::new(), 2));
-    world.hear_data(&first, data_heartbeat(1000, 0, &[data_report(&partition, false)]));
+    world.hear_replicas(&first, &[data_report(&partition, false)]);
     assert_eq!(completed(&world, &old).0, "", "it says that it leads no more");
     world.hear_data_partitions(&[&partition]);
     assert_eq!(completed(&world, &old), (first, 2));

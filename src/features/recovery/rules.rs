@@ -154,7 +154,7 @@ pub fn incomplete(state: &State) -> Vec<PartitionId> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::world::{data_heartbeat, data_report, World};
+    use crate::plan::world::{data_report, World};
 
     #[test]
     fn a_partition_is_broken_when_most_of_its_hosts_are_lost() {
@@ -162,12 +162,12 @@ mod tests {
         let volume = world.volume(8);
         let mut dp = world.data_partition(&volume, 1);
         for (i, host) in dp.hosts.iter().enumerate() {
-            world.hear_data(host, data_heartbeat(1000, 0, &[data_report(&dp, i == 0)]));
+            world.hear_replicas(host, &[data_report(&dp, i == 0)]);
         }
         let hosts = dp.hosts.to_vec();
         assert_eq!(broken(&world.view(), &hosts), [], "they run, and have their replicas");
         world.pass(30);
-        world.hear_data(&hosts[0], data_heartbeat(1000, 0, &[data_report(&dp, false)]));
+        world.hear_replicas(&hosts[0], &[data_report(&dp, false)]);
         assert_eq!(broken(&world.view(), &hosts[1..2]), []);
         let found = broken(&world.view(), &hosts[1..]);
         assert_eq!((&found[0].lost[..], &found[0].left[..]), (&hosts[1..], &hosts[..1]));

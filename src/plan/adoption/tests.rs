@@ -5,9 +5,7 @@ use crate::limits::INODE_MAX;
 use crate::model::{DataPartition, MetaPartition, PastMove, Restored, Survey, VolumeUsers};
 use crate::reports::{Change, Correction, Start};
 use crate::wire::report::{DataPartitionReport, MetaPartitionReport};
-use crate::world::{
-    data_addr, data_heartbeat, data_report, meta_addr, meta_heartbeat, meta_report, World,
-};
+use crate::world::{data_addr, data_report, meta_addr, meta_heartbeat, meta_report, World};
 
 /// A cluster with one volume that was restored. Its data partition 1 has moved from node 3 to
 /// node 4 since, its meta partition 1 was split at inode 99, and data partition 9 is new.
@@ -25,7 +23,7 @@ fn world() -> World {
         if i != 3 {
             reports = vec![data_report(&dp, leads), data_report(&other, leads)];
         }
-        world.hear_data(&data_addr(1, i), data_heartbeat(1000, 0, &reports));
+        world.hear_replicas(&data_addr(1, i), &reports);
     }
     mp.end = 99;
     let next =
@@ -126,8 +124,7 @@ fn nothing_is_decided_before_the_nodes_have_reported_what_lost_its_record() {
     let mut world = World::one_zone(3);
     world.put(Restored::default());
     world.pass(60);
-    let hear =
-        |world: &mut World| drop(world.hear_data(&data_addr(1, 1), data_heartbeat(1000, 0, &[])));
+    let hear = |world: &mut World| drop(world.hear_replicas(&data_addr(1, 1), &[]));
     hear(&mut world);
     world.reports.newcomers.dropped_at = Some(world.now);
     assert!(!plan(&world.view()).is_complete(true));
@@ -147,7 +144,7 @@ fn a_partition_without_a_record_that_has_just_moved_stays_open() {
     let ended = world.view().wall_secs;
     world.put(PastMove { kind: of.0, partition: of.1, ended, ..PastMove::default() });
     let reports = [&recorded, &moved].map(|it| data_report(it, true));
-    world.hear_data(&data_addr(1, 1), data_heartbeat(1000, 0, &reports));
+    world.hear_replicas(&data_addr(1, 1), &reports);
     assert_eq!(plan(&world.view()).open, [Open::Leaderless("vol8".into(), vec![of])]);
 }
 

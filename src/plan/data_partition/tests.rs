@@ -2,15 +2,12 @@
 
 use super::*;
 use crate::limits::GIB;
-use crate::model::DataNode;
 use crate::wire::report::StatOfStorageClass;
 use crate::world::*;
 use proptest::prelude::*;
 
 fn one_partition() -> (World, Volume, DataPartition) {
-    let mut world = World::one_zone(4);
-    let volume = world.volume(1);
-    let partition = world.data_partition(&volume, 7);
+    let (mut world, volume, partition) = World::with_data_partition(4);
     world.hear_data_partitions(&[&partition]);
     (world, volume, partition)
 }
@@ -33,7 +30,7 @@ fn hear(
 ) {
     let mut report = data_report(partition, host == 0);
     change(&mut report);
-    world.hear_data(&partition.hosts[host], data_heartbeat(1000, 0, &[report]));
+    world.hear_replicas(&partition.hosts[host], &[report]);
 }
 
 #[test]
@@ -109,7 +106,7 @@ fn a_replica_that_its_living_node_reports_no_more_is_dead() {
     world.pass(6);
     (0..2).for_each(|host| hear(&mut world, &partition, host, |_| ()));
     assert_eq!(status(&world, &volume, &partition), PartitionStatus::READ_WRITE);
-    world.hear_data(&partition.hosts[2], data_heartbeat(1000, 0, &[]));
+    world.hear_replicas(&partition.hosts[2], &[]);
     assert_eq!(status(&world, &volume, &partition), PartitionStatus::READ_ONLY);
     assert_eq!(live_hosts(&world.view(), &partition), [&partition.hosts[0], &partition.hosts[1]]);
 }
@@ -117,10 +114,7 @@ fn a_replica_that_its_living_node_reports_no_more_is_dead() {
 #[test]
 fn a_read_only_node_or_partition_makes_its_replicas_read_only_with_a_reason() {
     let (mut world, volume, mut partition) = one_partition();
-    let mut node: DataNode =
-        (**world.state.data_node_by_addr(&partition.hosts[0]).unwrap()).clone();
-    node.rd_only = true;
-    world.put(node);
+    world.edit_data_node(&partition.hosts[0], |node| node.rd_only = true);
     let seen = assessed(&world, &volume, &partition);
     assert_eq!(seen.status, PartitionStatus::READ_ONLY);
     assert_eq!(seen.replicas[0].read_only_reasons, data_reason::NODE_READ_ONLY);
@@ -184,9 +178,7 @@ fn more_replicas_than_hosts_is_read_only_until_the_check_forgets_them() {
 
 #[test]
 fn a_created_partition_is_read_write_before_anyone_reports_it() {
-    let mut world = World::one_zone(3);
-    let volume = world.volume(1);
-    let partition = world.data_partition(&volume, 7);
+    let (mut world, volume, partition) = World::with_data_partition(3);
     assert_eq!(status(&world, &volume, &partition), PartitionStatus::UNAVAILABLE);
     let replicas: Vec<(&str, &str)> =
         partition.hosts.iter().map(|h| (h.as_str(), "/disk1")).collect();
@@ -235,7 +227,7 @@ fn a_new_leader_takes_the_record_at_its_word_for_what_it_has_not_heard() {
 fn a_replica_that_a_heard_node_does_not_report_is_dead_even_for_a_new_leader() {
     let (mut world, volume, partition) = one_partition();
     world.new_leader();
-    world.hear_data(&partition.hosts[0], data_heartbeat(1000, 0, &[]));
+    world.hear_replicas(&partition.hosts[0], &[]);
     assert_eq!(life(&world.view(), &partition, &partition.hosts[0]), Life::Dead);
     assert_eq!(life(&world.view(), &partition, &partition.hosts[1]), Life::Unknown);
     assert_eq!(status(&world, &volume, &partition), PartitionStatus::READ_ONLY);
@@ -296,7 +288,7 @@ proptest! {
             world.pass(secs);
             let mut report = data_report(&partition, is_leader);
             (report.partition_status, report.used) = (status, used.saturating_mul(1 << 60));
-            world.hear_data(&data_addr(1, node), data_heartbeat(1000, 0, &[report]));
+            world.hear_replicas(&data_addr(1, node), &[report]);
             let seen = assessed(&world, &volume, &partition);
             let reported = world.reports.data_partition(partition.partition_id);
             let replicas = reported.map_or(&[][..], |p| &p.replicas);

@@ -393,14 +393,11 @@ pub fn may_gain(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> Result
 mod tests {
     use super::*;
     use crate::wire::report::DataPartitionReport;
-    use crate::world::{data_addr, data_heartbeat, data_report, World};
+    use crate::world::{data_addr, data_report, World};
 
     /// A partition on nodes 1 to 3, of which the first leads. Each says that these are the members.
     fn told(members: [&[u64]; 3]) -> (World, DataPartition) {
-        let mut world = World::one_zone(5);
-        let volume = world.volume(8);
-        let dp = world.data_partition(&volume, 7);
-        world.put(dp.clone());
+        let (mut world, _, dp) = World::with_data_partition(5);
         for (node, members) in (1..).zip(members) {
             let peer = |i: &u64| world.state.peer(PartitionKind::Data, &data_addr(1, *i));
             let local_peers: Vec<Peer> = members.iter().filter_map(peer).collect();
@@ -408,7 +405,7 @@ mod tests {
                 local_peers: local_peers.into(),
                 ..data_report(&dp, node == 1)
             };
-            world.hear_data(&data_addr(1, node), data_heartbeat(1000, 0, &[report]));
+            world.hear_replicas(&data_addr(1, node), &[report]);
         }
         (world, dp)
     }
@@ -459,7 +456,7 @@ mod tests {
             let mut report = data_report(&dp, node == 1);
             (report.partition_status, report.is_repairing) = (0, true);
             report.local_peers = dp.peers.to_vec()[..2].to_vec().into();
-            world.hear_data(&data_addr(1, node), data_heartbeat(1000, 0, &[report]));
+            world.hear_replicas(&data_addr(1, node), &[report]);
         }
         assert!(is_outside_group(&world.view(), &dp, &data_addr(1, 3)));
         assert!(healthy_replica_is_left(&world.view(), &dp, &data_addr(1, 3)).is_err());
@@ -499,7 +496,7 @@ mod tests {
     #[test]
     fn without_a_leader_a_host_that_missed_a_forced_removal_is_forced_too() {
         let (mut world, dp) = told([&[1, 2, 3], &[1, 2, 3], &[1, 2, 3, 4]]);
-        world.hear_data(&dp.hosts[0], data_heartbeat(1000, 0, &[data_report(&dp, false)]));
+        world.hear_replicas(&dp.hosts[0], &[data_report(&dp, false)]);
         let expelled = expelled_by(&world.view(), &dp, &data_addr(1, 4));
         assert_eq!(expelled, Some((vec![data_addr(1, 3)], true)));
     }
@@ -510,15 +507,9 @@ mod tests {
         let new = listed(&world.view(), &dp, &data_addr(1, 4)).unwrap();
         let old = Peer { id: crate::ids::NodeId(9), ..new };
         let local_peers = [dp.peers.to_vec(), vec![old.clone()]].concat().into();
-        world.hear_data(&dp.hosts[0], data_heartbeat(1000, 0, &[data_report(&dp, false)]));
-        world.hear_data(
-            &dp.hosts[2],
-            data_heartbeat(
-                1000,
-                0,
-                &[DataPartitionReport { local_peers, ..data_report(&dp, true) }],
-            ),
-        );
+        world.hear_replicas(&dp.hosts[0], &[data_report(&dp, false)]);
+        let report = DataPartitionReport { local_peers, ..data_report(&dp, true) };
+        world.hear_replicas(&dp.hosts[2], &[report]);
         assert_eq!(listed(&world.view(), &dp, &old.addr), Some(old));
     }
 }

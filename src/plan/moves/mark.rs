@@ -310,17 +310,15 @@ pub fn mark(
 mod tests {
     use super::*;
     use crate::wire::report::DataPartitionReport;
-    use crate::world::{data_heartbeat, data_report, World};
+    use crate::world::{data_report, World};
 
     #[test]
     fn by_force_no_replica_that_works_leaves_before_one_with_a_broken_disk() {
-        let mut world = World::one_zone(4);
-        let volume = world.volume(8);
-        let dp = world.data_partition(&volume, 7);
+        let (mut world, _, dp) = World::with_data_partition(4);
         for (i, host) in dp.hosts.iter().enumerate() {
             let report =
                 DataPartitionReport { trigger_disk_error: i == 2, ..data_report(&dp, i == 0) };
-            world.hear_data(host, data_heartbeat(1000, 0, &[report]));
+            world.hear_replicas(host, &[report]);
         }
         let leave = |host: usize| {
             let request = DecommissionRequest {
@@ -338,9 +336,7 @@ mod tests {
 
     #[test]
     fn a_repeated_request_only_raises_the_weight() {
-        let mut world = World::one_zone(4);
-        let volume = world.volume(8);
-        let dp = world.data_partition(&volume, 7);
+        let (world, _, dp) = World::with_data_partition(4);
         let from = dp.hosts[0].clone();
         let mut mv = Move { task: Task::Relay, from: from.clone(), weight: 4, ..Move::default() };
         mv.extra.set_part(&Origin { kind: DecommissionType::MANUAL, ..Origin::default() });

@@ -125,7 +125,7 @@ mod tests {
     use crate::model::{Move, ReplicaDisk};
     use crate::wire::peer::Peer;
     use crate::wire::report::DataPartitionReport;
-    use crate::world::{data_addr, data_heartbeat, data_report, World};
+    use crate::world::{data_addr, data_report, World};
 
     /// A partition of three replicas in a cluster of five nodes; what the record and the leader say
     /// is up to the test.
@@ -138,9 +138,7 @@ mod tests {
 
     impl Stage {
         fn new() -> Self {
-            let mut world = World::one_zone(5);
-            let volume = world.volume(8);
-            let mut dp = world.data_partition(&volume, 7);
+            let (world, _, mut dp) = World::with_data_partition(5);
             dp.replicas = dp.hosts.iter().map(|host| ReplicaDisk::new(host, "/disk1")).collect();
             Self { world, dp, members: vec![1, 2, 3], watch: Watch::default() }
         }
@@ -178,7 +176,7 @@ mod tests {
                         ..data_report(&self.dp, i == 1)
                     };
                     let parts = if self.dp.has_host(&addr) { vec![report] } else { Vec::new() };
-                    self.world.hear_data(&addr, data_heartbeat(1000, 0, &parts));
+                    self.world.hear_replicas(&addr, &parts);
                 }
                 let found = self.watch.look(&self.world.view(), &self.dp);
                 if found.is_some() {

@@ -13,7 +13,7 @@ use crate::model::{
 use crate::partition::Partition;
 use crate::wire::peer::Peer;
 use crate::wire::report::DataPartitionReport;
-use crate::world::{data_addr, data_heartbeat, data_report, World};
+use crate::world::{data_addr, data_report, World};
 use proptest::prelude::*;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -41,7 +41,7 @@ impl Staged for DataPartition {
 
     fn hear(stage: &mut Stage<Self>, addr: &str, leads: bool) {
         let report = stage.held.contains(addr).then(|| stage.report(2, leads));
-        stage.world.hear_data(addr, data_heartbeat(1000, 0, report.as_slice()));
+        stage.world.hear_replicas(addr, report.as_slice());
     }
 
     fn created(stage: &mut Stage<Self>, addr: &str, disk: &str) {
@@ -284,7 +284,7 @@ fn the_last_healthy_replica_stays() {
         let mut stage = Stage::new(3).removing(1);
         for i in [2, 3] {
             let report = DataPartitionReport { is_repairing: bad == 0, ..stage.report(bad, false) };
-            stage.world.hear_data(&node(i), data_heartbeat(1000, 0, &[report]));
+            stage.world.hear_replicas(&node(i), &[report]);
         }
         assert_step!(stage.well(), Next::Change(MoveChange::Finish { ending: Ending::Failed, .. }));
         assert_eq!(stage.hosts(), nodes(&[1, 2, 3]));
@@ -318,14 +318,14 @@ fn a_raft_group_that_elects_another_leader_is_asked_again_before_the_partition_w
 fn a_decommission_begins_when_a_node_that_was_only_restarted_is_back() {
     let mut stage = Stage::new(2).ask_for(Task::Relay, Phase::Waiting, &node(1), "");
     stage.pass(20);
-    stage.world.hear_data(&node(2), data_heartbeat(1000, 0, &[stage.report(-1, false)]));
+    stage.world.hear_replicas(&node(2), &[stage.report(-1, false)]);
     assert_step!(stage.well(), Next::Wait(wait) if wait.why.contains("unless it is back"));
     stage.hear();
     assert_step!(stage.well(), Next::Begin);
 
     let mut late = Stage::new(2).ask_for(Task::Relay, Phase::Waiting, &node(1), "");
     late.pass(PATIENCE_SECS.unsigned_abs());
-    late.world.hear_data(&node(2), data_heartbeat(1000, 0, &[late.report(-1, false)]));
+    late.world.hear_replicas(&node(2), &[late.report(-1, false)]);
     late.well();
     assert_eq!(late.record.decommission_retry, 1);
 }
@@ -635,7 +635,7 @@ fn a_replica_that_cannot_be_primed_begins_again_at_once_and_without_a_failure() 
 fn a_new_replica_that_leads_before_it_is_verified_is_relieved() {
     let mut stage = Stage::moved_up_to(Phase::Verifying);
     for (i, leads) in [(1, false), (4, true)] {
-        stage.world.hear_data(&node(i), data_heartbeat(1000, 0, &[stage.report(2, leads)]));
+        stage.world.hear_replicas(&node(i), &[stage.report(2, leads)]);
     }
     assert_eq!(stage.well(), Next::Ask(Ask::Lead { on: node(1) }));
 }
@@ -746,7 +746,7 @@ fn a_report_from_the_time_of_a_reload_does_not_break_off_the_copy() {
     for reports in [vec![], vec![stage.report(-1, false)]] {
         stage.pass(6);
         stage.hear_but(&BTreeSet::from([to.clone()]));
-        stage.world.hear_data(&to, data_heartbeat(1000, 0, &reports));
+        stage.world.hear_replicas(&to, &reports);
         assert_eq!(stage.next(), copy);
     }
 }
@@ -758,7 +758,7 @@ fn a_copy_that_stays_unavailable_is_given_up() {
     for secs in [6, 300] {
         stage.hear_after(secs);
         let report = stage.report(-1, false);
-        stage.world.hear_data(&to, data_heartbeat(1000, 0, &[report]));
+        stage.world.hear_replicas(&to, &[report]);
         assert_eq!(matches!(stage.next(), Next::Change(MoveChange::Reject { .. })), secs == 300);
     }
 }

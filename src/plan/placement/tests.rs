@@ -380,10 +380,8 @@ fn a_refusal_counts_the_nodes_that_could_take_a_replica() {
     let mut world = World::one_zone(3);
     world.zone("other", MediaType::SSD, 2, 3, 3);
     world.hear_all();
-    let node = world.state.data_node_by_addr(&data_addr(1, 1)).expect("it is there").clone();
-    world.put(DataNode { rd_only: true, ..(*node).clone() });
-    let node = world.state.data_node_by_addr(&data_addr(1, 2)).expect("it is there").clone();
-    world.put(DataNode { to_be_offline: true, ..(*node).clone() });
+    world.edit_data_node(&data_addr(1, 1), |node| node.rd_only = true);
+    world.edit_data_node(&data_addr(1, 2), |node| node.to_be_offline = true);
     let more = |demand: &Demand| {
         let refused = first_choice(&world, demand).unwrap_err();
         refused.text().split_once("; ").map(|(_, more)| more.to_owned())
@@ -488,7 +486,7 @@ fn a_dead_zone_is_replaced_without_taking_a_host_twice() {
     world.pass(19);
     for zone in 2..=3 {
         for i in 1..=2 {
-            world.hear_data(&data_addr(zone, i), data_heartbeat(1000, 0, &[]));
+            world.hear_replicas(&data_addr(zone, i), &[]);
         }
     }
     let found = first_choice(&world, &demand(true, "", 3)).unwrap();
@@ -529,7 +527,7 @@ fn a_new_leader_places_on_nodes_that_it_has_not_heard() {
             chosen(&world, &mut selectors, &Demand { kind, ..demand(false, "default", 3) }).is_ok()
         );
     }
-    world.hear_data(&data_addr(1, 4), data_heartbeat(1000, 0, &[]));
+    world.hear_replicas(&data_addr(1, 4), &[]);
     for _ in 0..5 {
         let found = chosen(&world, &mut selectors, &demand(false, "default", 3)).unwrap();
         assert!(found.hosts.contains(&data_addr(1, 4)), "the one that is known goes first");
@@ -591,7 +589,7 @@ fn a_replica_moves_within_its_set_then_its_zone_then_to_a_zone_without_replicas(
     world.hear_data(&data_addr(2, 1), data_heartbeat(1000, 995, &[]));
     assert!(target(&world, None).is_err(), "a live replica stays in its volume's zone");
     world.pass(1);
-    world.hear_data(&from, data_heartbeat(1000, 0, &[]));
+    world.hear_replicas(&from, &[]);
     assert_eq!(target(&world, None), Ok(data_addr(3, 1)));
     assert!(target(&world, Some(2)).is_err(), "another set was asked for");
     world.hear_data(&data_addr(3, 1), data_heartbeat(1000, 995, &[]));
@@ -600,9 +598,7 @@ fn a_replica_moves_within_its_set_then_its_zone_then_to_a_zone_without_replicas(
 
 #[test]
 fn the_source_is_no_target_after_it_left_the_hosts() {
-    let mut world = World::one_zone(4);
-    let volume = world.volume(1);
-    let mut partition = world.data_partition(&volume, 7);
+    let (world, _, mut partition) = World::with_data_partition(4);
     let from = partition.hosts[0].clone();
     partition.hosts.retain(|host| *host != from);
     for _ in 0..4 {
@@ -746,7 +742,7 @@ fn a_domain_that_lacks_a_set_still_gives_what_it_can() {
     world.pass(19);
     for set in 1..=2 {
         for i in 1..=2 {
-            world.hear_data(&data_addr(set, i), data_heartbeat(1000, 0, &[]));
+            world.hear_replicas(&data_addr(set, i), &[]);
         }
     }
     assert_eq!(domain::domain_status(&world.view(), 0), GroupStatus::UNAVAILABLE);

@@ -8,8 +8,8 @@ use crate::go::List;
 use crate::ids::{NodeId, PartitionId};
 use crate::limits::GIB;
 use crate::model::{
-    DataNode, DataPartition, DecommissionDisk, DecommissionStatus, MediaType, PartitionStatus,
-    ReplicaDisk, Zone,
+    DataPartition, DecommissionDisk, DecommissionStatus, MediaType, PartitionStatus, ReplicaDisk,
+    Zone,
 };
 use crate::wire::peer::Peer;
 use crate::wire::report::{
@@ -47,7 +47,7 @@ fn a_failed_heartbeat_and_an_unknown_node_change_nothing() {
     failed.status = 2;
     assert_eq!(world.hear_data(&data_addr(1, 1), failed), []);
     assert!(world.reports.data_node(&data_addr(1, 1)).is_none());
-    assert_eq!(world.hear_data("1.2.3.4:5", data_heartbeat(1000, 0, &[])), []);
+    assert_eq!(world.hear_replicas("1.2.3.4:5", &[]), []);
     assert!(world.reports.data_node("1.2.3.4:5").is_none());
     let mut failed = meta_heartbeat(64, 1, &[]);
     failed.status = 2;
@@ -70,14 +70,9 @@ fn a_heartbeat_that_is_applied_late_does_not_make_its_node_older() {
     let mut world = World::one_zone(1);
     let (addr, earlier) = (data_addr(1, 1), world.moment());
     world.pass(1);
-    world.hear_data(&addr, data_heartbeat(1000, 0, &[]));
-    apply_data_heartbeat(
-        &earlier,
-        &mut world.reports,
-        &addr,
-        data_heartbeat(1000, 0, &[]),
-        Repeats::default(),
-    );
+    world.hear_replicas(&addr, &[]);
+    let late = data_heartbeat(1000, 0, &[]);
+    apply_data_heartbeat(&earlier, &mut world.reports, &addr, late, Repeats::default());
     assert_eq!(world.reports.data_node(&addr).unwrap().heard_at, Some(world.now));
 }
 
@@ -89,12 +84,12 @@ fn a_reservation_outlives_heartbeats_for_eighteen_seconds() {
     assert_eq!(available(&world), 1000);
     world.reports.reserve(&addr, 400 * GIB, world.now);
     world.pass(6);
-    world.hear_data(&addr, data_heartbeat(1000, 0, &[]));
+    world.hear_replicas(&addr, &[]);
     assert_eq!(available(&world), 600);
     world.hear_data(&addr, data_heartbeat(1000, 500, &[]));
     assert_eq!(available(&world), 500, "a smaller value is believed at once");
     world.pass(19);
-    world.hear_data(&addr, data_heartbeat(1000, 0, &[]));
+    world.hear_replicas(&addr, &[]);
     assert_eq!(available(&world), 1000);
     world.reports.reserve(&addr, 2000 * GIB, world.now);
     assert_eq!(available(&world), 0);
@@ -104,13 +99,10 @@ fn a_reservation_outlives_heartbeats_for_eighteen_seconds() {
 fn an_equal_report_causes_nothing() {
     let (mut world, partition) = with_settled(3);
     let addr = partition.hosts[0].clone();
-    let first = world.hear_data(&addr, data_heartbeat(1000, 0, &[data_report(&partition, true)]));
+    let first = world.hear_replicas(&addr, &[data_report(&partition, true)]);
     assert_eq!(first, [Change::DataPartition(PartitionId(7))]);
     world.pass(6);
-    assert_eq!(
-        world.hear_data(&addr, data_heartbeat(1000, 0, &[data_report(&partition, true)])),
-        []
-    );
+    assert_eq!(world.hear_replicas(&addr, &[data_report(&partition, true)]), []);
     let reported = world.reports.data_partition(PartitionId(7)).unwrap();
     assert_eq!(reported.leader_at(), Some(world.now));
     assert_eq!(reported.replicas[0].heard_at(), world.now);
@@ -128,12 +120,10 @@ fn a_replica_on_another_disk_is_to_be_committed_until_the_record_says_so() {
         disk: "/disk2".into(),
     });
     for _ in 0..2 {
-        assert!(world
-            .hear_data(&addr, data_heartbeat(1000, 0, &[report.clone()]))
-            .contains(&moved));
+        assert!(world.hear_replicas(&addr, &[report.clone()]).contains(&moved));
     }
     report.disk_path.clear();
-    assert_eq!(world.hear_data(&addr, data_heartbeat(1000, 0, &[report])), []);
+    assert_eq!(world.hear_replicas(&addr, &[report]), []);
     assert_eq!(
         &*world.reports.data_partition(PartitionId(7)).unwrap().replicas[0].contents.disk,
         "/disk2"
@@ -147,7 +137,7 @@ fn a_report_of_a_node_that_is_no_host_is_kept_for_display_only() {
     let mut foreign = data_report(&partition, true);
     foreign.vol_name = "other".into();
     foreign.partition_id = PartitionId(8);
-    world.hear_data(&stranger, data_heartbeat(1000, 0, &[data_report(&partition, true), foreign]));
+    world.hear_replicas(&stranger, &[data_report(&partition, true), foreign]);
     assert!(world.reports.data_partition(PartitionId(7)).is_none());
     let node = world.reports.data_node(&stranger).unwrap();
     assert_eq!((node.partitions.len(), node.strays.len(), node.partition_count), (0, 2, 2));
@@ -163,14 +153,8 @@ fn numbers_of_files_change_when_all_replicas_are_loaded() {
     reported.loaded(&partition.hosts[1], 5, 71);
     assert_eq!(reported.replicas.iter().map(|r| r.contents.file_count).collect::<Vec<_>>(), before);
     reported.loaded(&partition.hosts[2], 5, 70);
-    assert_eq!(
-        partition
-            .hosts
-            .iter()
-            .map(|host| reported.replica(host).unwrap().contents.file_count)
-            .collect::<Vec<_>>(),
-        [70, 71, 70]
-    );
+    let files = |host: &String| reported.replica(host).unwrap().contents.file_count;
+    assert_eq!(partition.hosts.iter().map(files).collect::<Vec<_>>(), [70, 71, 70]);
 }
 
 #[test]
@@ -184,18 +168,12 @@ fn disks_are_committed_sorted_and_only_when_they_differ() {
         heartbeat
     };
     let changes = world.hear_data(&addr, with(&["/b", "/a"], &["/b"]));
-    assert_eq!(
-        changes,
-        [Change::Record(Correction::Disks {
-            addr: addr.clone(),
-            all: list(&["/a", "/b"]),
-            bad: list(&["/b"])
-        })]
-    );
-    let mut node: DataNode = (**world.state.data_node_by_addr(&addr).unwrap()).clone();
-    node.all_disks = list(&["/a", "/b"]);
-    node.bad_disks = list(&["/b"]);
-    world.put(node);
+    let (all, bad) = (list(&["/a", "/b"]), list(&["/b"]));
+    assert_eq!(changes, [Change::Record(Correction::Disks { addr: addr.clone(), all, bad })]);
+    world.edit_data_node(&addr, |node| {
+        node.all_disks = list(&["/a", "/b"]);
+        node.bad_disks = list(&["/b"]);
+    });
     assert_eq!(world.hear_data(&addr, with(&["/b", "/a"], &["/b"])), []);
 }
 
@@ -203,18 +181,15 @@ fn disks_are_committed_sorted_and_only_when_they_differ() {
 fn a_disk_that_recovers_ends_its_cancelled_decommission() {
     let mut world = World::one_zone(1);
     let addr = data_addr(1, 1);
-    let mut node: DataNode = (**world.state.data_node_by_addr(&addr).unwrap()).clone();
-    node.all_disks = list(&["/a", "/b", "/c"]);
-    node.bad_disks = list(&["/b", "/c"]);
-    world.put(node);
-    world.put(DecommissionDisk {
-        decommission_status: DecommissionStatus::CANCEL,
-        ..DecommissionDisk::new(addr.as_str(), "/b")
+    world.edit_data_node(&addr, |node| {
+        node.all_disks = list(&["/a", "/b", "/c"]);
+        node.bad_disks = list(&["/b", "/c"]);
     });
-    world.put(DecommissionDisk {
-        decommission_status: DecommissionStatus::RUNNING,
-        ..DecommissionDisk::new(addr.as_str(), "/c")
-    });
+    for (path, status) in [("/b", DecommissionStatus::CANCEL), ("/c", DecommissionStatus::RUNNING)]
+    {
+        let disk = DecommissionDisk::new(addr.as_str(), path);
+        world.put(DecommissionDisk { decommission_status: status, ..disk });
+    }
     let mut heartbeat = data_heartbeat(1000, 0, &[]);
     heartbeat.all_disks = list(&["/a", "/b", "/c"]);
     let changes = world.hear_data(&addr, heartbeat);
@@ -254,11 +229,10 @@ fn a_node_in_another_zone_moves_unless_its_disks_do_not_fit() {
 fn missing_raft_ports_are_filled_from_the_report_or_from_the_node() {
     let mut world = World::one_zone(3);
     world.rules.different_ports = true;
-    let mut node: DataNode = (**world.state.data_node_by_addr(&data_addr(1, 2)).unwrap()).clone();
-    (node.heartbeat_port, node.replica_port) = ("1".into(), "2".into());
-    world.put(node);
-    let partition = settled(&mut world);
-    let mut partition = partition;
+    world.edit_data_node(&data_addr(1, 2), |node| {
+        (node.heartbeat_port, node.replica_port) = ("1".into(), "2".into());
+    });
+    let mut partition = settled(&mut world);
     let without_ports =
         |peer: &Peer| Peer { id: peer.id, addr: peer.addr.clone(), ..Peer::default() };
     partition.peers = partition.peers.iter().map(without_ports).collect();
@@ -267,17 +241,15 @@ fn missing_raft_ports_are_filled_from_the_report_or_from_the_node() {
     let mut local = partition.peers.to_vec();
     (local[0].raft_heartbeat, local[0].raft_replica) = ("17330".into(), "17340".into());
     report.local_peers = local.into();
-    let changes = world.hear_data(&partition.hosts[0], data_heartbeat(1000, 0, &[report]));
+    let changes = world.hear_replicas(&partition.hosts[0], &[report]);
     let Some(Change::Record(Correction::DataPeers { peers, .. })) =
         changes.iter().find(|c| matches!(c, Change::Record(Correction::DataPeers { .. })))
     else {
         panic!("{changes:?}")
     };
-    assert_eq!(
-        (peers[0].raft_heartbeat.as_str(), peers[0].raft_replica.as_str()),
-        ("17330", "17340")
-    );
-    assert_eq!((peers[1].raft_heartbeat.as_str(), peers[1].raft_replica.as_str()), ("1", "2"));
+    let ports = |i: usize| (peers[i].raft_heartbeat.as_str(), peers[i].raft_replica.as_str());
+    assert_eq!(ports(0), ("17330", "17340"));
+    assert_eq!(ports(1), ("1", "2"));
     assert_eq!(peers[2].raft_heartbeat, "");
     assert_eq!(peers[1].id, NodeId(1002));
 }
@@ -384,14 +356,14 @@ fn growing_repair_progress_is_remembered() {
     let (mut world, partition) = with_settled(3);
     let mut report = data_report(&partition, false);
     report.decommission_repair_progress = 0.5;
-    world.hear_data(&partition.hosts[0], data_heartbeat(1000, 0, &[report.clone()]));
+    world.hear_replicas(&partition.hosts[0], &[report.clone()]);
     let at = |world: &World| {
         world.reports.data_partition(PartitionId(7)).unwrap().more.recover_updated_wall_secs
     };
     assert_eq!(at(&world), Some(world.wall()));
     let before = world.wall();
     world.pass(6);
-    world.hear_data(&partition.hosts[0], data_heartbeat(1000, 0, &[report]));
+    world.hear_replicas(&partition.hosts[0], &[report]);
     assert_eq!(at(&world), Some(before));
 }
 
@@ -402,20 +374,16 @@ fn a_created_replica_is_assumed_read_write_until_it_is_reported() {
     let replicas: Vec<(&str, &str)> =
         partition.hosts.iter().map(|h| (h.as_str(), "/disk1")).collect();
     world.reports.assume_data_partition_created(id, &replicas, world.now);
-    let replica = |world: &World| {
-        world.reports.data_partition(id).unwrap().replica(&partition.hosts[1]).unwrap().clone()
+    let seen = |world: &World| {
+        let reported = world.reports.data_partition(id).unwrap();
+        let replica = reported.replica(&partition.hosts[1]).unwrap();
+        (replica.status, replica.assumed)
     };
-    assert_eq!(
-        (replica(&world).status, replica(&world).assumed),
-        (PartitionStatus::READ_WRITE, true)
-    );
+    assert_eq!(seen(&world), (PartitionStatus::READ_WRITE, true));
     let mut report = data_report(&partition, false);
     report.partition_status = 0;
-    world.hear_data(&partition.hosts[1], data_heartbeat(1000, 0, &[report]));
-    assert_eq!(
-        (replica(&world).status, replica(&world).assumed),
-        (PartitionStatus::RECOVERING, false)
-    );
+    world.hear_replicas(&partition.hosts[1], &[report]);
+    assert_eq!(seen(&world), (PartitionStatus::RECOVERING, false));
 }
 
 /// The partitions whose reports have to be read in a heartbeat as it is posted, and the other reports.
@@ -435,13 +403,9 @@ fn without_repeats(
 /// Hears a heartbeat as it is posted. Returns how many of its reports had to be read.
 fn hear_posted(world: &mut World, addr: &str, heartbeat: DataNodeHeartbeatResponse) -> usize {
     let (left, repeats) = without_repeats(world, addr, &heartbeat);
-    let mut rest = heartbeat;
-    rest.partition_reports = rest
-        .partition_reports
-        .into_iter()
-        .filter(|report| left.contains(&report.partition_id))
-        .collect::<Vec<_>>()
-        .into();
+    let reports = heartbeat.partition_reports.iter().filter(|it| left.contains(&it.partition_id));
+    let partition_reports = reports.cloned().collect::<Vec<_>>().into();
+    let rest = DataNodeHeartbeatResponse { partition_reports, ..heartbeat };
     apply_data_heartbeat(&world.moment(), &mut world.reports, addr, rest, repeats);
     left.len()
 }
@@ -490,9 +454,7 @@ fn a_replica_that_the_master_changes_while_a_heartbeat_is_read_is_still_there() 
 
 #[test]
 fn what_is_not_recorded_yet_is_said_again() {
-    let mut world = World::one_zone(3);
-    let volume = world.volume(1);
-    let partition = world.data_partition(&volume, 7);
+    let (mut world, _, partition) = World::with_data_partition(3);
     let heartbeat = data_heartbeat(1000, 0, &[data_report(&partition, true)]);
     for _ in 0..2 {
         let read = hear_posted(&mut world, &partition.hosts[0], heartbeat.clone());
@@ -504,10 +466,10 @@ fn what_is_not_recorded_yet_is_said_again() {
 fn a_partition_that_is_reported_no_more_has_changed() {
     let (mut world, partition) = with_settled(3);
     let addr = partition.hosts[0].clone();
-    world.hear_data(&addr, data_heartbeat(1000, 0, &[data_report(&partition, true)]));
-    let changes = world.hear_data(&addr, data_heartbeat(1000, 0, &[]));
+    world.hear_replicas(&addr, &[data_report(&partition, true)]);
+    let changes = world.hear_replicas(&addr, &[]);
     assert_eq!(changes, [Change::DataPartition(PartitionId(7))]);
-    assert_eq!(world.hear_data(&addr, data_heartbeat(1000, 0, &[])), []);
+    assert_eq!(world.hear_replicas(&addr, &[]), []);
 }
 
 #[test]
@@ -558,7 +520,7 @@ fn the_use_of_a_volume_follows_reports_and_replicas_that_leave() {
     let hear = |world: &mut World, host: usize, used: [u64; 2]| {
         let report = |(of, used)| DataPartitionReport { used, ..data_report(of, false) };
         let reports = [(&one, used[0]), (&other, used[1])].map(report);
-        world.hear_data(&one.hosts[host], data_heartbeat(1000, 0, &reports));
+        world.hear_replicas(&one.hosts[host], &reports);
         world.reports.used(one.vol_id, one.media_type)
     };
     assert_eq!(hear(&mut world, 0, [u64::MAX, 5]), u64::MAX);

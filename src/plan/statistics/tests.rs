@@ -59,7 +59,7 @@ fn sums_are_cut_to_gib_and_compared_with_the_round_before() {
 fn a_dead_node_keeps_its_size_but_has_nothing_available() {
     let mut world = World::one_zone(2);
     world.pass(19);
-    world.hear_data(&data_addr(1, 1), data_heartbeat(1000, 0, &[]));
+    world.hear_replicas(&data_addr(1, 1), &[]);
     let data = refresh(&world.view(), &Statistics::default()).data;
     assert_eq!((data.total_gb, data.avail_gb), (2000, 1000));
 }

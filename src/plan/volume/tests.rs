@@ -221,7 +221,7 @@ fn between_leaders_a_partition_is_writable_soon_only_if_all_its_replicas_are() {
     let mut soon = |host: usize, partition_status| {
         let mut report = data_report(dp, false);
         report.partition_status = partition_status;
-        world.hear_data(&dp.hosts[host], data_heartbeat(1000, 0, &[report]));
+        world.hear_replicas(&dp.hosts[host], &[report]);
         is_writable_soon(&world.view(), dp, &Facts::of(&world.view(), &volume))
     };
     assert!(soon(0, 2));

@@ -5,14 +5,13 @@ use super::*;
 use crate::features::memory::Memory;
 use crate::go::GoTime;
 use crate::ids::NodeId;
-use crate::model::{DataNode, FlashNode, MediaType};
+use crate::model::{FlashNode, MediaType};
 use crate::plan::world::{
     data_addr, data_heartbeat, meta_addr, meta_heartbeat, meta_report, World, WALL,
 };
 use crate::view::metrics::{leader, Known};
 use crate::wire::report::{
-    BadDiskStat, DataNodeHeartbeatResponse, FlashNodeDiskCacheStat, FlashNodeHeartbeatResponse,
-    StatOfStorageClass,
+    BadDiskStat, FlashNodeDiskCacheStat, FlashNodeHeartbeatResponse, StatOfStorageClass,
 };
 use std::time::Duration;
 
@@ -85,12 +84,10 @@ fn nodes_are_told_in_bytes_and_node_sets_in_gib() {
 fn disks_in_trouble_are_told_with_their_nodes() {
     let mut world = World::one_zone(3);
     let addr = data_addr(1, 1);
-    let node = world.state.data_node_by_addr(&addr).map(|node| DataNode::clone(node)).unwrap();
     let disks = ["/d1".to_owned(), "/d2".to_owned()];
-    world.put(DataNode {
-        bad_disks: disks.to_vec().into(),
-        decommission_success_disks: disks[1..].to_vec().into(),
-        ..node
+    world.edit_data_node(&addr, |node| {
+        node.bad_disks = disks.to_vec().into();
+        node.decommission_success_disks = disks[1..].to_vec().into();
     });
     let since = GoTime::from_unix_nanos((WALL + 3600 - 90_000) * 1_000_000_000);
     let bad = disks.map(|disk_path| BadDiskStat {
@@ -98,15 +95,10 @@ fn disks_in_trouble_are_told_with_their_nodes() {
         first_report_time: since,
         ..Default::default()
     });
-    let heartbeat = data_heartbeat(1000, 0, &[]);
-    world.hear_data(
-        &addr,
-        DataNodeHeartbeatResponse {
-            bad_disk_stats: bad.to_vec().into(),
-            lost_disks: vec!["/d3".into()].into(),
-            ..heartbeat
-        },
-    );
+    let mut heartbeat = data_heartbeat(1000, 0, &[]);
+    heartbeat.bad_disk_stats = bad.to_vec().into();
+    heartbeat.lost_disks = vec!["/d3".into()].into();
+    world.hear_data(&addr, heartbeat);
 
     world.put(FlashNode { id: NodeId(9), addr: "f:1".into(), ..Default::default() });
     let mut features = Memory::default();

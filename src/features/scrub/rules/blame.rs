@@ -158,9 +158,7 @@ mod tests {
 
     #[test]
     fn a_majority_decides_only_where_it_cannot_be_a_source_and_its_copy() {
-        let mut world = World::one_zone(3);
-        let volume = world.volume(1);
-        let dp = world.data_partition(&volume, 7);
+        let (mut world, _, dp) = World::with_data_partition(3);
         assert_eq!(vote(&world, &dp, &[&[1, 3], &[2]]), (nodes(&[2]), true));
         assert_eq!(vote(&world, &dp, &[&[1], &[2], &[3]]), (nodes(&[1, 2, 3]), false));
         // Another master may have moved it.
@@ -188,9 +186,7 @@ mod tests {
 
     #[test]
     fn hosts_that_were_down_together_outvote_nobody() {
-        let mut world = World::one_zone(3);
-        let volume = world.volume(1);
-        let dp = world.data_partition(&volume, 7);
+        let (world, _, dp) = World::with_data_partition(3);
         let after = |restarted| blame_after((&world, &dp), restarted, &[&[1, 2], &[3]], &[]);
         assert_eq!(after(&[1, 2]), (nodes(&[3]), false));
         assert_eq!(after(&[1, 2, 3]), (nodes(&[3]), false));
@@ -199,9 +195,7 @@ mod tests {
 
     #[test]
     fn a_replica_has_rotted_if_another_one_has_what_its_crc_says() {
-        let mut world = World::one_zone(3);
-        let volume = world.volume(1);
-        let dp = world.data_partition(&volume, 7);
+        let (world, _, dp) = World::with_data_partition(3);
         let pair = |restarted, crcs| blame_after((&world, &dp), restarted, &[&[1], &[2]], crcs);
         assert_eq!(pair(&[], &[(1, 0, 5), (2, 5, 6)]), (nodes(&[2]), true));
         assert_eq!(pair(&[], &[(1, 5, 5), (2, 6, 6)]), (nodes(&[1, 2]), false));
