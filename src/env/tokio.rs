@@ -326,13 +326,13 @@ mod tests {
     use super::*;
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
+    async fn connect(env: &Env, addr: SocketAddr) -> io::Result<Stream> {
+        env.network.connect(addr, env.now() + Duration::from_secs(5)).await
+    }
+
     async fn pair(env: &Env) -> (Stream, Stream) {
         let mut listener = env.network.listen("127.0.0.1:0".parse().unwrap()).await.unwrap();
-        let opened = env
-            .network
-            .connect(listener.local_addr(), env.now() + Duration::from_secs(5))
-            .await
-            .unwrap();
+        let opened = connect(env, listener.local_addr()).await.unwrap();
         (opened, listener.accept().await.unwrap().0)
     }
 
@@ -372,13 +372,7 @@ mod tests {
         let env = production();
         let mut listener = env.network.listen("0.0.0.0:0".parse().unwrap()).await.unwrap();
         for ip in [IpAddr::from(Ipv4Addr::LOCALHOST), IpAddr::from(Ipv6Addr::LOCALHOST)] {
-            let connected = env
-                .network
-                .connect(
-                    SocketAddr::new(ip, listener.local_addr().port()),
-                    env.now() + Duration::from_secs(5),
-                )
-                .await;
+            let connected = connect(&env, SocketAddr::new(ip, listener.local_addr().port())).await;
             if connected
                 .as_ref()
                 .is_err_and(|error| error.kind() == io::ErrorKind::AddrNotAvailable)

@@ -203,11 +203,8 @@ mod tests {
         assert!(!writable(&data(100, 101, 100)));
         assert!(!data_node_writable(&node, &data(100, 0, 100), Liveness::Inactive));
         assert!(!data_node_writable(&node, &data(100, 0, 100), Liveness::Unknown));
-        assert!(!data_node_writable(
-            &DataNode { rd_only: true, ..DataNode::default() },
-            &data(100, 0, 100),
-            Liveness::Active
-        ));
+        let read_only = DataNode { rd_only: true, ..DataNode::default() };
+        assert!(!data_node_writable(&read_only, &data(100, 0, 100), Liveness::Active));
     }
 
     #[test]
@@ -241,17 +238,14 @@ mod tests {
         let node = MetaNode::default();
         let with =
             |used| MetaNodeReport { total: 100 * GIB, used: used * GIB, ..Default::default() };
-        assert!(meta_node_writable(&node, &with(75), Liveness::Active, &rules));
-        assert!(!meta_node_writable(&node, &with(76), Liveness::Active, &rules));
+        let writable = |r: &MetaNodeReport, rules: &Rules| {
+            meta_node_writable(&node, r, Liveness::Active, rules)
+        };
+        assert!(writable(&with(75), &rules));
+        assert!(!writable(&with(76), &rules));
         let loose = Rules { meta_threshold: 1.0, ..Rules::default() };
-        assert!(
-            !meta_node_writable(&node, &with(99), Liveness::Active, &loose),
-            "the reserve of one GiB stays"
-        );
-        assert!(
-            !meta_node_writable(&node, &MetaNodeReport::default(), Liveness::Active, &rules),
-            "nothing known is no room"
-        );
+        assert!(!writable(&with(99), &loose), "the reserve of one GiB stays");
+        assert!(!writable(&MetaNodeReport::default(), &rules), "nothing known is no room");
     }
 
     #[test]

@@ -251,14 +251,8 @@ mod tests {
     }
 
     fn hosts(from: u64) -> (Vec<String>, Vec<Peer>) {
-        (from..from + 3)
-            .map(|id| {
-                (
-                    format!("n{id}"),
-                    Peer { id: NodeId(id), addr: format!("n{id}"), ..Peer::default() },
-                )
-            })
-            .unzip()
+        let peer = |id| Peer { id: NodeId(id), addr: format!("n{id}"), ..Peer::default() };
+        (from..from + 3).map(|id| (format!("n{id}"), peer(id))).unzip()
     }
 
     fn owner(volumes: &[&str]) -> User {
@@ -288,17 +282,12 @@ mod tests {
             for id in 5..8 {
                 txn.put(MetaNode::new(NodeId(id), format!("n{id}"), "z", NodeSetId(1)));
             }
-            let ((data, data_peers), (meta, meta_peers)) = (hosts(2), hosts(5));
+            let (data, data_peers) = hosts(2);
             txn.put(DataPartition::new(PartitionId(1), &volume, data, data_peers, MediaType::SSD));
-            txn.put(MetaPartition::new(
-                PartitionId(1),
-                0,
-                99,
-                &volume,
-                meta.clone(),
-                meta_peers.clone(),
-            ));
-            txn.put(MetaPartition::new(PartitionId(2), 100, INODE_MAX, &volume, meta, meta_peers));
+            for (id, start, end) in [(1, 0, 99), (2, 100, INODE_MAX)] {
+                let (meta, peers) = hosts(5);
+                txn.put(MetaPartition::new(PartitionId(id), start, end, &volume, meta, peers));
+            }
             txn.put(volume);
             txn.put(owner(&["v"]));
             txn.put(VolumeUsers {
@@ -400,30 +389,21 @@ mod tests {
 
     #[test]
     fn ranges_that_do_not_tile_are_found() {
-        assert_breaks(
-            meta_ranges_tile,
-            "G4",
-            "starts at 99, but the previous one ends at 99",
-            |txn| edit_meta(txn, 2, |partition| partition.start = 99),
-        );
-        assert_breaks(meta_ranges_tile, "G4", "is the first and starts at 1", |txn| {
-            edit_meta(txn, 1, |partition| partition.start = 1)
-        });
-        assert_breaks(meta_ranges_tile, "G4", "ends at Some(200)", |txn| {
-            edit_meta(txn, 2, |partition| partition.end = 200)
-        });
-        assert_breaks(
-            meta_ranges_tile,
-            "G4",
-            "starts at 100, but the previous one ends at 9223372036854775807",
-            |txn| edit_meta(txn, 1, |partition| partition.end = INODE_MAX),
-        );
-        assert_breaks(
-            meta_ranges_leave_no_gap,
-            "G4",
-            "starts at 101, but the previous one ends at 99",
-            |txn| edit_meta(txn, 2, |partition| partition.start = 101),
-        );
+        let breaks = |invariant: Invariant, id, range: (u64, u64), what: &str| {
+            assert_breaks(invariant, "G4", what, |txn| {
+                edit_meta(txn, id, |partition| (partition.start, partition.end) = range)
+            });
+        };
+        for (id, range, what) in [
+            (2, (99, INODE_MAX), "starts at 99, but the previous one ends at 99"),
+            (1, (1, 99), "is the first and starts at 1"),
+            (2, (100, 200), "ends at Some(200)"),
+            (1, (0, INODE_MAX), "starts at 100, but the previous one ends at 9223372036854775807"),
+        ] {
+            breaks(meta_ranges_tile, id, range, what);
+        }
+        let gap = "starts at 101, but the previous one ends at 99";
+        breaks(meta_ranges_leave_no_gap, 2, (101, INODE_MAX), gap);
     }
 
     #[test]

@@ -127,13 +127,8 @@ fn a_store_of_v3_5_3_is_loaded_whole() {
     let here = state.data_partitions.values().filter(|partition| partition.has_host(&node.addr));
     assert_eq!(state.data_partitions_on(&node.addr).count(), here.count());
     assert_eq!(state.zone_names().collect::<Vec<_>>(), ["default"]);
-    assert_eq!(
-        (
-            state.data_nodes_of_set(NodeSetId(1)).count(),
-            state.meta_nodes_of_set(NodeSetId(1)).count()
-        ),
-        (6, 5)
-    );
+    assert_eq!(state.data_nodes_of_set(NodeSetId(1)).count(), 6);
+    assert_eq!(state.meta_nodes_of_set(NodeSetId(1)).count(), 5);
     assert_eq!(
         state.quotas_of_volume(vol1.id).count(),
         state.quotas.range((vol1.id, 0)..(VolumeId(14), 0)).count()
@@ -235,16 +230,7 @@ fn a_node_may_change_its_id_or_address_in_one_command() {
     let node = master.state.data_node_by_addr("127.0.180.101:17310").unwrap().clone();
     for (id, addr) in [(900, node.addr.as_str()), (900, "127.0.180.200:17310")] {
         let outcome = master.commit(|txn| {
-            let mut moved = DataNode::clone(
-                txn.base()
-                    .data_nodes
-                    .values()
-                    .find(|other| {
-                        other.heartbeat_port == node.heartbeat_port
-                            && (other.id == node.id || other.id.0 == 900)
-                    })
-                    .unwrap(),
-            );
+            let mut moved = DataNode::clone(txn.base().data_node_by_addr(&node.addr).unwrap());
             txn.remove(&moved);
             (moved.id, moved.addr) = (NodeId(id), addr.into());
             txn.put(moved);
@@ -299,13 +285,8 @@ fn what_cannot_be_carried_on_from_is_not_loaded() {
     for (key, value) in
         [("applied", ""), ("#max_dp_id", "x"), ("~rev##vol#8", "-1"), ("#client_id", "1 ")]
     {
-        assert!(
-            matches!(
-                State::from_pairs([(key.into(), value.into())]),
-                Err(LoadError::Damaged { .. })
-            ),
-            "{key}"
-        );
+        let loaded = State::from_pairs([(key.into(), value.into())]);
+        assert!(matches!(loaded, Err(LoadError::Damaged { .. })), "{key}");
     }
 }
 

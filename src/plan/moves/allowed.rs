@@ -413,22 +413,11 @@ mod tests {
     #[test]
     fn a_member_that_one_replica_counts_alone_is_removed_there_by_force() {
         let (node, before) = (|i| data_addr(1, i), Duration::ZERO);
+        let (three, four) = (&[1, 2, 3][..], &[1, 2, 3, 4][..]);
         let cases = [
-            ([&[1, 2, 3][..], &[1, 2, 3], &[1, 2, 3]], None, Some(false), vec![node(1)], false),
-            (
-                [&[1, 2, 3], &[1, 2, 3], &[1, 2, 3, 4]],
-                Some(node(4)),
-                Some(true),
-                vec![node(3)],
-                true,
-            ),
-            (
-                [&[1, 2, 3, 4], &[1, 2, 3], &[1, 2, 3, 4]],
-                Some(node(4)),
-                Some(true),
-                vec![node(1)],
-                false,
-            ),
+            ([three, three, three], None, Some(false), vec![node(1)], false),
+            ([three, three, four], Some(node(4)), Some(true), vec![node(3)], true),
+            ([four, three, four], Some(node(4)), Some(true), vec![node(1)], false),
         ];
         for (members, forgotten, is_one, via, by_force) in cases {
             let (world, dp) = told(members);

@@ -170,6 +170,10 @@ mod tests {
         Known { confirmed: Some(SINCE + Duration::from_secs(secs)), ..Known::new(SINCE) }
     }
 
+    fn waits(leftover: &Leftover, known: &Known, now: &Now) -> bool {
+        matches!(next(leftover, known, now), Step::Wait(_))
+    }
+
     #[test]
     fn the_first_confirmation_settles_a_leftover_without_other_requests() {
         assert_eq!(next(&leftover(), &Known::new(SINCE), &at(0)), Step::Ask);
@@ -184,7 +188,7 @@ mod tests {
             (Leftover { doubtful: true, ..leftover() }, confirmed(0)),
         ];
         for (leftover, known) in cases {
-            assert!(matches!(next(&leftover, &known, &at(100)), Step::Wait(_)));
+            assert!(waits(&leftover, &known, &at(100)));
             assert_eq!(
                 next(&leftover, &known, &at(120)),
                 Step::Ask,
@@ -193,17 +197,14 @@ mod tests {
             let again = Known { lost: known.lost, ..confirmed(120) };
             assert_eq!(next(&leftover, &again, &at(121)), Step::End);
             let none_heard = Now { is_member: None, ..at(121) };
-            assert!(
-                matches!(next(&leftover, &again, &none_heard), Step::Wait(_)),
-                "it may be a member of the raft group"
-            );
+            assert!(waits(&leftover, &again, &none_heard), "it may be a member of the raft group");
         }
     }
 
     #[test]
     fn two_minutes_count_from_the_last_request_that_was_lost() {
         let known = Known { lost: Some(SINCE + Duration::from_secs(60)), ..confirmed(70) };
-        assert!(matches!(next(&leftover(), &known, &at(179)), Step::Wait(_)));
+        assert!(waits(&leftover(), &known, &at(179)));
         assert_eq!(next(&leftover(), &known, &at(180)), Step::Ask);
     }
 
@@ -212,9 +213,9 @@ mod tests {
         let member = Now { is_member: Some(true), ..at(0) };
         assert_eq!(next(&leftover(), &confirmed(0), &member), Step::Expel);
         let failed = Known { failed_at: Some(SINCE), ..confirmed(0) };
-        assert!(matches!(next(&leftover(), &failed, &member), Step::Wait(_)));
+        assert!(waits(&leftover(), &failed, &member));
         let leaderless = Now { can_expel: false, ..member };
-        assert!(matches!(next(&leftover(), &confirmed(0), &leaderless), Step::Wait(_)));
+        assert!(waits(&leftover(), &confirmed(0), &leaderless));
     }
 
     #[test]
@@ -233,18 +234,9 @@ mod tests {
     #[test]
     fn a_host_a_node_that_is_down_and_one_whose_move_asks_it_are_asked_nothing() {
         let known = Known::new(SINCE);
-        assert!(matches!(
-            next(&leftover(), &known, &Now { in_move: true, is_member: Some(true), ..at(0) }),
-            Step::Wait(_)
-        ));
-        assert!(matches!(
-            next(&leftover(), &known, &Now { is_host: true, ..at(9_000) }),
-            Step::Wait(_)
-        ));
-        assert!(matches!(
-            next(&leftover(), &known, &Now { down: true, ..at(9_000) }),
-            Step::Wait(_)
-        ));
+        assert!(waits(&leftover(), &known, &Now { in_move: true, is_member: Some(true), ..at(0) }));
+        assert!(waits(&leftover(), &known, &Now { is_host: true, ..at(9_000) }));
+        assert!(waits(&leftover(), &known, &Now { down: true, ..at(9_000) }));
         assert_eq!(next(&leftover(), &known, &Now { registered: false, ..at(0) }), Step::End);
     }
 }

@@ -304,6 +304,10 @@ fn demand(cross_zone: bool, zone_name: &str, replicas: usize) -> Demand {
     }
 }
 
+fn meta_demand(zone_name: &str, replicas: usize) -> Demand {
+    Demand { kind: PartitionKind::Meta, ..demand(false, zone_name, replicas) }
+}
+
 fn chosen(world: &World, selectors: &mut Selectors, demand: &Demand) -> Result<Chosen, ApiError> {
     choose(&world.view(), selectors, demand, &mut random(5))
 }
@@ -339,11 +343,8 @@ fn every_order_of_hosts_comes_up() {
     let mut seen = BTreeSet::new();
     for _ in 0..100 {
         let selectors = &mut Selectors::default();
-        seen.insert(
-            choose(&world.view(), selectors, &demand(false, "default", 3), &mut draw)
-                .unwrap()
-                .hosts,
-        );
+        let found = choose(&world.view(), selectors, &demand(false, "default", 3), &mut draw);
+        seen.insert(found.unwrap().hosts);
     }
     assert_eq!(seen.len(), 6);
 }
@@ -353,25 +354,16 @@ fn a_zone_whose_sets_are_too_small_refuses_with_the_text_of_its_kind() {
     let world = World::one_zone(2);
     let selectors = &mut Selectors::default();
     let refused = chosen(&world, selectors, &demand(false, "default", 3)).unwrap_err();
+    assert_eq!(refused.code, code::INTERNAL_ERROR);
     assert_eq!(
-        (refused.code, &*refused.msg),
-        (
-            code::INTERNAL_ERROR,
-            "zone[default] alloc node set,replicaNum[3] :: no node set available for creating a data partition, no node set has enough data node to allocate partitions"
-        )
+        &*refused.msg,
+        "zone[default] alloc node set,replicaNum[3] :: no node set available for creating a data partition, no node set has enough data node to allocate partitions"
     );
-    let refused = chosen(
-        &world,
-        selectors,
-        &Demand { kind: PartitionKind::Meta, ..demand(false, "default", 3) },
-    )
-    .unwrap_err();
+    let refused = chosen(&world, selectors, &meta_demand("default", 3)).unwrap_err();
+    assert_eq!(refused.code, code::INTERNAL_ERROR);
     assert_eq!(
-        (refused.code, &*refused.msg),
-        (
-            code::INTERNAL_ERROR,
-            "zone[default],err[no node set available for creating a meta partition, no node set has enough meta node to allocate partitions]"
-        )
+        &*refused.msg,
+        "zone[default],err[no node set available for creating a meta partition, no node set has enough meta node to allocate partitions]"
     );
 }
 
@@ -391,7 +383,7 @@ fn a_refusal_counts_the_nodes_that_could_take_a_replica() {
         more(&ssd),
         Some("1 of 3 data nodes with SSD disks can take a replica, and 3 are needed".into())
     );
-    let meta = Demand { kind: PartitionKind::Meta, ..demand(false, "default", 4) };
+    let meta = meta_demand("default", 4);
     assert_eq!(more(&meta), Some("3 of 3 meta nodes can take a replica, and 4 are needed".into()));
     let hdd = Demand { media: MediaType::HDD, ..ssd };
     assert_eq!(
@@ -412,7 +404,7 @@ fn a_zone_with_other_disks_or_an_unknown_zone_is_refused() {
         chosen(&world, selectors, &demand(false, "empty", 3)),
         Err(errors::NO_ZONE_TO_CREATE_DATA_PARTITION)
     );
-    let meta = Demand { kind: PartitionKind::Meta, ..demand(false, "empty", 3) };
+    let meta = meta_demand("empty", 3);
     assert_eq!(chosen(&world, selectors, &meta), Err(errors::NO_ZONE_TO_CREATE_META_PARTITION));
     let refused = chosen(&world, selectors, &demand(false, "zx", 3)).unwrap_err();
     assert_eq!(&*refused.msg, "action[checkZoneName] the zonename[zx] not found");
@@ -427,20 +419,24 @@ fn three_zones() -> World {
     world
 }
 
+/// Both data nodes of these zones report that so many of their 1000 GiB are used.
+fn hear_zones(world: &mut World, zones: &[u64], used: u64) {
+    for zone in zones {
+        for i in 1..=2 {
+            world.hear_data(&data_addr(*zone, i), data_heartbeat(1000, used, &[]));
+        }
+    }
+}
+
 #[test]
 fn three_zones_get_one_replica_each() {
     let world = three_zones();
     let mut selectors = Selectors::default();
+    let mut zones = |of| zones_of(&chosen(&world, &mut selectors, &demand(true, of, 3)).unwrap());
     for _ in 0..4 {
-        assert_eq!(
-            zones_of(&chosen(&world, &mut selectors, &demand(true, "", 3)).unwrap()),
-            ["1", "2", "3"]
-        );
+        assert_eq!(zones(""), ["1", "2", "3"]);
     }
-    assert_eq!(
-        zones_of(&chosen(&world, &mut selectors, &demand(true, "z1,z2,z3", 3)).unwrap()),
-        ["1", "2", "3"]
-    );
+    assert_eq!(zones("z1,z2,z3"), ["1", "2", "3"]);
 }
 
 #[test]
@@ -458,9 +454,7 @@ fn two_zones_get_one_and_two() {
 #[test]
 fn the_emptier_of_two_zones_gets_two() {
     let mut world = three_zones();
-    for i in 1..=2 {
-        world.hear_data(&data_addr(1, i), data_heartbeat(1000, 900, &[]));
-    }
+    hear_zones(&mut world, &[1], 900);
     assert_eq!(
         zones_of(&first_choice(&world, &demand(true, "z1,z2", 3)).unwrap()),
         ["1", "2", "2"]
@@ -484,11 +478,7 @@ fn an_unavailable_zone_is_left_out_unless_it_is_the_only_one() {
 fn a_dead_zone_is_replaced_without_taking_a_host_twice() {
     let mut world = three_zones();
     world.pass(19);
-    for zone in 2..=3 {
-        for i in 1..=2 {
-            world.hear_replicas(&data_addr(zone, i), &[]);
-        }
-    }
+    hear_zones(&mut world, &[2, 3], 0);
     let found = first_choice(&world, &demand(true, "", 3)).unwrap();
     assert_eq!(found.hosts.iter().collect::<BTreeSet<_>>().len(), 3);
     assert!(!zones_of(&found).contains(&"1".to_owned()));
@@ -603,14 +593,8 @@ fn the_source_is_no_target_after_it_left_the_hosts() {
     partition.hosts.retain(|host| *host != from);
     for _ in 0..4 {
         let step = Move { from: &from, to_set: None, avoid: &[] };
-        let found = data_target(
-            &world.view(),
-            &mut Selectors::default(),
-            &partition,
-            None,
-            step,
-            &mut random(1),
-        );
+        let selectors = &mut Selectors::default();
+        let found = data_target(&world.view(), selectors, &partition, None, step, &mut random(1));
         assert_eq!(found, Ok(data_addr(1, 4)));
     }
 }
@@ -622,14 +606,8 @@ fn a_meta_replica_moves_too() {
     let partition = world.meta_partition(&volume, 3, 0, 100);
     let step = Move { from: &partition.hosts[1], to_set: None, avoid: &[] };
     let target = |world: &World| {
-        meta_target(
-            &world.view(),
-            &mut Selectors::default(),
-            &partition,
-            Some(&volume),
-            step,
-            &mut random(1),
-        )
+        let selectors = &mut Selectors::default();
+        meta_target(&world.view(), selectors, &partition, Some(&volume), step, &mut random(1))
     };
     assert_eq!(target(&world), Ok(meta_addr(1, 4)));
     world.hear_meta(&meta_addr(1, 4), meta_heartbeat(64, 64, &[]));
@@ -740,11 +718,7 @@ fn a_domain_that_lacks_a_set_still_gives_what_it_can() {
     let mut world = domains(3);
     group(&mut world, 11, &[1, 2, 3]);
     world.pass(19);
-    for set in 1..=2 {
-        for i in 1..=2 {
-            world.hear_replicas(&data_addr(set, i), &[]);
-        }
-    }
+    hear_zones(&mut world, &[1, 2], 0);
     assert_eq!(domain::domain_status(&world.view(), 0), GroupStatus::UNAVAILABLE);
     let found =
         first_choice(&world, &Demand { domain: Some(0), ..demand(false, "default", 3) }).unwrap();
@@ -758,9 +732,7 @@ fn the_state_of_a_group_says_what_it_lacks() {
     let record = world.state.node_set_groups.get(&11).unwrap().clone();
     let status = |world: &World| domain::group_status(&world.view(), &record);
     assert_eq!(status(&world), GroupStatus::NORMAL);
-    for i in 1..=2 {
-        world.hear_data(&data_addr(1, i), data_heartbeat(1000, 950, &[]));
-    }
+    hear_zones(&mut world, &[1], 950);
     assert_eq!(status(&world), GroupStatus::DATA_UNAVAILABLE);
     for set in 2..=3 {
         for i in 1..=2 {
@@ -809,11 +781,7 @@ fn fault_domains_are_needed_when_every_excluded_zone_is_full() {
     assert_eq!((record.exclude_zone_map.len(), record.need_fault_domain), (3, false));
     world.put(record);
     assert_eq!(domain::upkeep(&world.view()).need_fault_domain, None);
-    for set in 1..=3 {
-        for i in 1..=2 {
-            world.hear_data(&data_addr(set, i), data_heartbeat(1000, 910, &[]));
-        }
-    }
+    hear_zones(&mut world, &[1, 2, 3], 910);
     let found = domain::upkeep(&world.view());
     assert_eq!(found.need_fault_domain, Some(true));
     assert!(found.zones.iter().all(|(_, full)| *full));

@@ -12,7 +12,7 @@ use crate::model::{
     IgnoredPartition, MediaType, ReplicaDisk,
 };
 use crate::moves::disks::{leavers, Tally};
-use crate::state::{Outcome, State, Txn};
+use crate::state::{Outcome, State, Stored, Txn};
 use crate::wire::reply::ApiError;
 use crate::wire::report::BadDiskStat;
 use crate::world::{data_addr, World, WALL};
@@ -40,6 +40,10 @@ impl Cluster {
         let (command, index) = (txn.finish("test", 0), Index(self.0.applied.0 + 1));
         assert_eq!(self.0.apply(index, &command).0, Outcome::Done);
         result
+    }
+
+    fn put(&mut self, record: impl Stored) {
+        self.commit(|txn| txn.put(record));
     }
 
     fn drain_node(&mut self, request: NodeDecommission) -> Result<(), DrainError> {
@@ -106,11 +110,9 @@ fn a_failed_drain_succeeds_once_its_node_is_empty_unless_it_was_cancelled() {
     }
     assert_eq!(cluster.next(), Some(node::Step::Finish(Status::SUCCESS)));
     let failed = cluster.node();
-    cluster.commit(|txn| {
-        txn.put(DataNode { decommissioned_disks: paths(&["/a"]).into(), ..failed.clone() })
-    });
+    cluster.put(DataNode { decommissioned_disks: paths(&["/a"]).into(), ..failed.clone() });
     assert_eq!(cluster.next(), None, "a disk was undrained");
-    cluster.commit(|txn| txn.put(failed));
+    cluster.put(failed);
     cluster.commit(|txn| node::cancel(txn, &source())).unwrap();
     assert_eq!(cluster.next(), None);
 }
@@ -275,9 +277,7 @@ fn a_broken_disk_is_drained_whole_from_the_threshold_on() {
     let mut cluster = Cluster::new();
     let remedy_at = |cluster: &mut Cluster, threshold| {
         let settings = ClusterValue::new("test", 1);
-        cluster.commit(|txn| {
-            txn.put(ClusterValue { mark_disk_broken_threshold: threshold, ..settings })
-        });
+        cluster.put(ClusterValue { mark_disk_broken_threshold: threshold, ..settings });
         let (disk_path, disk_err_partition_list) = ("/a".into(), vec![2].into());
         let report = BadDiskStat { disk_path, disk_err_partition_list, ..Default::default() };
         remedy(&cluster.0, &cluster.node(), &report)
@@ -334,21 +334,10 @@ fn a_drained_node_stays_while_a_partition_is_created_on_it_and_then_fails_its_dr
         node::next(state, &Tally::of(state), state.data_node_by_addr(&addr).unwrap(), false)
     };
     assert_eq!(next(&cluster.0), Some(node::Step::Remove));
-    cluster.commit(|txn| {
-        txn.put(CreateIntent {
-            id: PartitionId(4),
-            hosts: vec![addr.clone()],
-            ..Default::default()
-        })
-    });
+    let (id, hosts) = (PartitionId(4), vec![addr.clone()]);
+    cluster.put(CreateIntent { id, hosts: hosts.clone(), ..Default::default() });
     assert_eq!(next(&cluster.0), None);
     let other = DataPartition::clone(&cluster.0.data_partitions[&PartitionId(1)]);
-    cluster.commit(|txn| {
-        txn.put(DataPartition {
-            partition_id: PartitionId(4),
-            hosts: vec![addr.clone()].into(),
-            ..other
-        })
-    });
+    cluster.put(DataPartition { partition_id: id, hosts: hosts.into(), ..other });
     assert_eq!(next(&cluster.0), Some(node::Step::Finish(Status::FAIL)));
 }

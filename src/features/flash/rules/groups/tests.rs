@@ -26,6 +26,10 @@ fn node(world: &mut World, fleet: &mut Fleet, id: u64, group: u64) {
     fleet.registered(&addr, world.now, world.wall());
 }
 
+fn to_move(fleet: &mut Fleet, world: &World) -> Vec<FlashGroup> {
+    fleet.slots_to_move(&world.state, world.now, world.wall())
+}
+
 #[test]
 fn a_new_group_gets_the_free_slots_asked_for_or_random_ones() {
     let mut world = World::new();
@@ -89,53 +93,42 @@ fn a_group_without_active_nodes_puts_its_slots_aside_and_takes_them_back() {
         world.put(group(id, &slots));
         node(&mut world, &mut fleet, id, id);
     }
-    assert!(fleet.slots_to_move(&world.state, world.now, world.wall()).is_empty());
+    assert!(to_move(&mut fleet, &world).is_empty());
     let hear = |fleet: &mut Fleet, world: &World| {
         (2..=3)
             .for_each(|id| fleet.registered(&format!("10.0.0.{id}:18510"), world.now, world.wall()))
     };
     world.pass(19);
     hear(&mut fleet, &world);
-    assert!(fleet.slots_to_move(&world.state, world.now, world.wall()).is_empty());
+    assert!(to_move(&mut fleet, &world).is_empty());
     world.pass(600);
     for left in [6, 4, 2, 0] {
         hear(&mut fleet, &world);
-        let [next] = &fleet.slots_to_move(&world.state, world.now, world.wall())[..] else {
-            panic!("one group")
-        };
+        let [next] = &to_move(&mut fleet, &world)[..] else { panic!("one group") };
         assert_eq!((next.id, next.slots.len(), next.reserved_slots.len()), (1, left, 8 - left));
         world.put(next.clone());
-        assert!(
-            fleet.slots_to_move(&world.state, world.now, world.wall()).is_empty(),
-            "one part at a time"
-        );
+        assert!(to_move(&mut fleet, &world).is_empty(), "one part at a time");
         world.pass(30);
     }
     fleet.registered("10.0.0.1:18510", world.now, world.wall());
     hear(&mut fleet, &world);
-    let back = fleet.slots_to_move(&world.state, world.now, world.wall());
-    assert_eq!(
-        (back[0].slots.len(), back[0].reserved_slots.len(), back[0].increasing_slots),
-        (8, 0, 0),
-        "all at once"
-    );
+    let back = to_move(&mut fleet, &world);
+    let counts = |it: &FlashGroup| (it.slots.len(), it.reserved_slots.len(), it.increasing_slots);
+    assert_eq!(counts(&back[0]), (8, 0, 0), "all at once");
     // After two days without slots the cache is useless: the group takes back an eighth at a time.
     let long = FlashGroup {
         reduce_all_time: world.wall() - limits::flash_empty_for_long_secs(),
         ..(*world.state.flash_groups[&1]).clone()
     };
     world.put(long);
-    let back = fleet.slots_to_move(&world.state, world.now, world.wall());
+    let back = to_move(&mut fleet, &world);
     assert!(back.is_empty(), "not so soon after the last part");
     world.pass(18);
     fleet.registered("10.0.0.1:18510", world.now, world.wall());
     world.pass(2);
     hear(&mut fleet, &world);
-    let back = fleet.slots_to_move(&world.state, world.now, world.wall());
-    assert_eq!(
-        (back[0].slots.len(), back[0].reserved_slots.len(), back[0].increasing_slots),
-        (1, 7, 1)
-    );
+    let back = to_move(&mut fleet, &world);
+    assert_eq!(counts(&back[0]), (1, 7, 1));
 }
 
 #[test]
@@ -144,11 +137,11 @@ fn the_last_slots_stay_where_two_thirds_of_the_groups_would_have_none() {
     let mut fleet = Fleet::new(world.now);
     world.put(group(1, &[1]));
     assert!(!fleet.is_losing_slots(&world.state.flash_groups[&1]), "not looked at yet");
-    fleet.slots_to_move(&world.state, world.now, world.wall());
+    to_move(&mut fleet, &world);
     assert!(
         fleet.is_losing_slots(&world.state.flash_groups[&1]),
         "shown before the first slot goes"
     );
     world.pass(700);
-    assert!(fleet.slots_to_move(&world.state, world.now, world.wall()).is_empty());
+    assert!(to_move(&mut fleet, &world).is_empty());
 }
