@@ -293,70 +293,33 @@ mod tests {
     /// Every line was printed by Go 1.19.
     #[test]
     fn integers_and_their_errors() {
+        let (syntax, range) = (Err("invalid syntax"), Err("value out of range"));
         for (input, bits, uint, int) in [
-            ("0", 64, "0", "0"),
-            ("007", 64, "7", "7"),
-            ("-1", 64, "ParseUint: parsing \"-1\": invalid syntax", "-1"),
-            ("+1", 64, "ParseUint: parsing \"+1\": invalid syntax", "1"),
-            (
-                "+",
-                64,
-                "ParseUint: parsing \"+\": invalid syntax",
-                "ParseInt: parsing \"+\": invalid syntax",
-            ),
-            (
-                "1_0",
-                64,
-                "ParseUint: parsing \"1_0\": invalid syntax",
-                "ParseInt: parsing \"1_0\": invalid syntax",
-            ),
-            (
-                "18446744073709551615",
-                64,
-                "18446744073709551615",
-                "ParseInt: parsing \"18446744073709551615\": value out of range",
-            ),
-            (
-                "18446744073709551616x",
-                64,
-                "ParseUint: parsing \"18446744073709551616x\": value out of range",
-                "ParseInt: parsing \"18446744073709551616x\": value out of range",
-            ),
-            (
-                "-9223372036854775808",
-                64,
-                "ParseUint: parsing \"-9223372036854775808\": invalid syntax",
-                "-9223372036854775808",
-            ),
-            (
-                "4294967296",
-                32,
-                "ParseUint: parsing \"4294967296\": value out of range",
-                "ParseInt: parsing \"4294967296\": value out of range",
-            ),
-            ("2147483647", 32, "2147483647", "2147483647"),
-            (
-                "2147483648",
-                32,
-                "2147483648",
-                "ParseInt: parsing \"2147483648\": value out of range",
-            ),
-            (
-                "-2147483648",
-                32,
-                "ParseUint: parsing \"-2147483648\": invalid syntax",
-                "-2147483648",
-            ),
-            (
-                "\"\n<",
-                64,
-                "ParseUint: parsing \"\\\"\\n<\": invalid syntax",
-                "ParseInt: parsing \"\\\"\\n<\": invalid syntax",
-            ),
+            ("0", 64, Ok("0"), Ok("0")),
+            ("007", 64, Ok("7"), Ok("7")),
+            ("-1", 64, syntax, Ok("-1")),
+            ("+1", 64, syntax, Ok("1")),
+            ("+", 64, syntax, syntax),
+            ("1_0", 64, syntax, syntax),
+            ("18446744073709551615", 64, Ok("18446744073709551615"), range),
+            ("18446744073709551616x", 64, range, range),
+            ("-9223372036854775808", 64, syntax, Ok("-9223372036854775808")),
+            ("4294967296", 32, range, range),
+            ("2147483647", 32, Ok("2147483647"), Ok("2147483647")),
+            ("2147483648", 32, Ok("2147483648"), range),
+            ("-2147483648", 32, syntax, Ok("-2147483648")),
         ] {
-            assert_eq!(text(parse_uint(input, bits)).trim_start_matches("strconv."), uint);
-            assert_eq!(text(parse_int(input, bits)).trim_start_matches("strconv."), int);
+            let want = |function: &str, result: Result<&str, &str>| {
+                text(
+                    result.map_err(|why| format!("strconv.{function}: parsing \"{input}\": {why}")),
+                )
+            };
+            assert_eq!(text(parse_uint(input, bits)), want("ParseUint", uint));
+            assert_eq!(text(parse_int(input, bits)), want("ParseInt", int));
         }
+        let quoted = "parsing \"\\\"\\n<\": invalid syntax";
+        assert_eq!(text(parse_uint("\"\n<", 64)), format!("strconv.ParseUint: {quoted}"));
+        assert_eq!(text(parse_int("\"\n<", 64)), format!("strconv.ParseInt: {quoted}"));
         assert_eq!(text(atoi("x")), "strconv.Atoi: parsing \"x\": invalid syntax");
         assert_eq!(atoi("-99999999999999999999").unwrap_err().value, i64::MIN);
         assert_eq!(parse_uint("99999999999", 32).unwrap_err().value, u64::from(u32::MAX));

@@ -202,22 +202,17 @@ mod tests {
 
     #[test]
     fn what_cannot_be_asked_is_refused() {
-        assert_eq!(
-            asked("{__type{name}}").unwrap_err(),
-            "error parsing args for \"__type\": name: not a string"
-        );
-        assert_eq!(
-            asked("{__schema(x:1){queryType{name}}}").unwrap_err(),
-            "error parsing args for \"__schema\": unexpected args"
-        );
-        assert_eq!(
-            asked("{__type(name:\"T\"){name(x:1)}}").unwrap_err(),
-            "error parsing args for \"name\": unexpected args"
-        );
-        assert_eq!(
-            asked("{__schema{queryType}}").unwrap_err(),
-            "object field must have selections"
-        );
+        for (query, why) in [
+            ("{__type{name}}", "error parsing args for \"__type\": name: not a string"),
+            (
+                "{__schema(x:1){queryType{name}}}",
+                "error parsing args for \"__schema\": unexpected args",
+            ),
+            ("{__type(name:\"T\"){name(x:1)}}", "error parsing args for \"name\": unexpected args"),
+            ("{__schema{queryType}}", "object field must have selections"),
+        ] {
+            assert_eq!(asked(query).unwrap_err(), why, "{query}");
+        }
         let deep = format!(
             "{{__type(name:\"W\"){}{{name}}{}}}",
             "{fields{type".repeat(12),

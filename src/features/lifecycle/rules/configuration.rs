@@ -179,18 +179,19 @@ mod tests {
 
     #[test]
     fn rules_are_checked_in_the_order_of_v3_5_3() {
-        let good = || vec![days(1, HDD), days(2, BLOBSTORE)];
-        assert_eq!(refused(vec![rule("a", "", good())]), "");
-        assert_eq!(refused(vec![rule("a", "x", good()), rule("b", "y", good())]), "");
+        let good = |id, prefix| rule(id, prefix, vec![days(1, HDD), days(2, BLOBSTORE)]);
+        let with = |transitions| refused(vec![rule("a", "", transitions)]);
+        assert_eq!(refused(vec![good("a", "")]), "");
+        assert_eq!(refused(vec![good("a", "x"), good("b", "y")]), "");
         assert_eq!(refused(Vec::new()), "No Lifecycle Rules found in request");
         assert_eq!(
-            refused(vec![rule("a", "x", good()), rule("a", "y", good())]),
+            refused(vec![good("a", "x"), good("a", "y")]),
             "Rule ID must be unique. Found same ID for more than one rule"
         );
-        assert_eq!(refused(vec![rule("a_b", "", good())]), "Invalid Rule ID");
-        assert_eq!(refused(vec![rule("a", "", vec![days(2, HDD), days(2, BLOBSTORE)])]), MALFORMED);
+        assert_eq!(refused(vec![good("a_b", "")]), "Invalid Rule ID");
+        assert_eq!(with(vec![days(2, HDD), days(2, BLOBSTORE)]), MALFORMED);
         assert_eq!(
-            refused(vec![rule("a", "", vec![days(0, HDD)])]),
+            with(vec![days(0, HDD)]),
             "'Days' for Expiration action must be a positive integer"
         );
         let on = |date: &str| LcTransition {
@@ -198,22 +199,12 @@ mod tests {
             storage_class: HDD.into(),
             ..LcTransition::default()
         };
-        assert_eq!(refused(vec![rule("a", "", vec![on("9999-12-31T00:00:00Z")])]), "");
+        assert_eq!(with(vec![on("9999-12-31T00:00:00Z")]), "");
+        assert_eq!(with(vec![on("9999-12-31T00:00:01Z")]), "'Date' must be at midnight GMT");
+        assert_eq!(refused(vec![good("a", "/x")]), "Rule prefix cannot start with '/'");
+        assert_eq!(refused(vec![good("a", ""), good("b", "y")]), "Conflicting rule prefix");
         assert_eq!(
-            refused(vec![rule("a", "", vec![on("9999-12-31T00:00:01Z")])]),
-            "'Date' must be at midnight GMT"
-        );
-        assert_eq!(refused(vec![rule("a", "/x", good())]), "Rule prefix cannot start with '/'");
-        assert_eq!(
-            refused(vec![rule("a", "", good()), rule("b", "y", good())]),
-            "Conflicting rule prefix"
-        );
-        assert_eq!(
-            refused(vec![
-                rule("a", "ab", good()),
-                rule("b", "x", good()),
-                rule("c", "abc", good())
-            ]),
+            refused(vec![good("a", "ab"), good("b", "x"), good("c", "abc")]),
             "Conflicting rule prefix"
         );
     }

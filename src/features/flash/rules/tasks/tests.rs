@@ -44,23 +44,15 @@ fn a_directory_is_warmed_up_by_one_task_at_a_time() {
     };
     assert_eq!(checked(&world, &task("a", "warmup", "/x")), Ok(()));
     world.put(task("a", "warmup", "/x"));
-    assert_eq!(
-        checked(&world, &task("a", "warmup", "/y")),
-        Err("flash manual task[a] already exists".into())
-    );
-    assert_eq!(
-        checked(&world, &task("b", "warmup", "/x")),
-        Err("manual task[a] is running with the same directory".into())
-    );
-    assert_eq!(
-        checked(&world, &task("b", "warmup", "x//")),
-        Err("manual task[a] is running with the same directory".into())
-    );
+    for (new, why) in [
+        (task("a", "warmup", "/y"), "flash manual task[a] already exists"),
+        (task("b", "warmup", "/x"), "manual task[a] is running with the same directory"),
+        (task("b", "warmup", "x//"), "manual task[a] is running with the same directory"),
+        (task("b", "fill", "/x"), "invalid flash manual action: fill"),
+    ] {
+        assert_eq!(checked(&world, &new), Err(why.into()));
+    }
     assert_eq!(checked(&world, &task("b", "clear", "/x")), Ok(()));
-    assert_eq!(
-        checked(&world, &task("b", "fill", "/x")),
-        Err("invalid flash manual action: fill".into())
-    );
     world.put(FlashTask { status: FlashTaskStatus::FAILED, ..task("a", "warmup", "/x") });
     assert_eq!(checked(&world, &task("b", "warmup", "/x")), Ok(()));
     world.pass(19);
