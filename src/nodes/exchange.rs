@@ -106,7 +106,7 @@ async fn write_packet(
 }
 
 /// Reads one packet, however its bytes are cut.
-pub(super) async fn read_packet(stream: &mut dyn Io) -> Result<Packet, ExchangeError> {
+pub(crate) async fn read_packet(stream: &mut dyn Io) -> Result<Packet, ExchangeError> {
     let mut fixed = [0; HEADER_LEN];
     read(stream, &mut fixed).await?;
     let mut header = Header::decode(&fixed)?;
