@@ -77,8 +77,10 @@ pub(crate) async fn check_zones(master: &Master) {
             none if none.is_empty() => drop(master.live().features.misplaced.remove(&volume.id)),
             some => drop(master.live().features.misplaced.insert(volume.id, some)),
         }
-        let tolerance = Tolerance::of(&cluster, volume);
-        master.live().features.tolerance.insert(volume.id, tolerance);
+        if !is_flat {
+            let tolerance = Tolerance::of(&cluster, volume);
+            master.live().features.tolerance.insert(volume.id, tolerance);
+        }
         master.env.give_way().await;
     }
 }
