@@ -6,8 +6,7 @@ use crate::go::List;
 use crate::ids::NodeSetId;
 use crate::model::{topology, NodeSet, Zone};
 use crate::plan::cluster::Cluster;
-use crate::plan::placement::Fit;
-use crate::plan::usable;
+use crate::plan::eligibility::Site;
 use serde::Serialize;
 use std::collections::BTreeMap;
 
@@ -168,17 +167,11 @@ impl NodeSetStat {
             zone: set.effective_zone_name().to_owned(),
             can_alloc_meta_node_cnt: state
                 .meta_nodes_of_set(set.id)
-                .filter(|node| {
-                    let (report, liveness) = cluster.heard_meta_node(&node.addr);
-                    usable::meta_node_can_allocate(node, report, liveness, cluster.rules)
-                })
+                .filter(|node| Site::meta(cluster, node).takes_replicas(cluster))
                 .count(),
             can_alloc_data_node_cnt: state
                 .data_nodes_of_set(set.id)
-                .filter(|node| {
-                    let (report, liveness) = cluster.heard_data_node(&node.addr);
-                    usable::data_node_fit(node, Some(report), liveness, cluster.rules) == Fit::Yes
-                })
+                .filter(|node| Site::data(cluster, node).takes_replicas(cluster))
                 .count(),
             meta_node_num: state.meta_nodes_of_set(set.id).count(),
             data_node_num: state.data_nodes_of_set(set.id).count(),

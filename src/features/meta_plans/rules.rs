@@ -19,7 +19,7 @@ use crate::model::{
     BalancePlan, MetaNode, MetaPartition, PartitionBalance, PartitionKind, ReplicaBalance,
 };
 use crate::plan::cluster::Cluster;
-use crate::plan::eligibility::{Chooser, NewReplica, Site, OF_NODES};
+use crate::plan::eligibility::{Chooser, NewReplica, Site};
 use crate::plan::reports::{sum, MetaNodeReport, Reports};
 use crate::state::State;
 use crate::wire::reply::ApiError;
@@ -144,9 +144,23 @@ fn unheard(cluster: &Cluster<'_>) -> Option<ApiError> {
     )))
 }
 
-fn takes_replicas(cluster: &Cluster<'_>, node: &MetaNode) -> bool {
-    let any = NewReplica { chooser: Chooser::Drain, ..NewReplica::default() };
-    any.on(cluster, &Site::meta(cluster, node)).passes(OF_NODES)
+/// The replica that leaves `from` once the `earlier` moves of its partition, each from a node to another, are done.
+fn replica_after<'a, 'b>(
+    cluster: &Cluster<'a>,
+    mp: &MetaPartition,
+    from: &str,
+    earlier: impl Iterator<Item = (&'b str, &'b str)>,
+) -> NewReplica<'a> {
+    let mut replica = NewReplica::meta(cluster, Chooser::Drain, mp, from);
+    for (from, to) in earlier {
+        replica.staying.retain(|it| it.addr != from);
+        replica.staying.extend(Site::of(cluster, PartitionKind::Meta, to));
+    }
+    replica
+}
+
+fn ends(mv: &ReplicaBalance) -> (&str, &str) {
+    (&mv.source, &mv.destination)
 }
 
 fn load<'a>(cluster: &Cluster<'_>, node: &'a MetaNode, report: &MetaNodeReport) -> Loaded<'a> {

@@ -1,6 +1,6 @@
 //! Applies the rules to one node.
 
-use super::{NewReplica, Site, OF_NODES, OF_REPLICAS};
+use super::{Chooser, NewReplica, Site, OF_NODES, OF_REPLICAS};
 use crate::cluster::Cluster;
 use crate::wire::reply::ApiError;
 
@@ -83,6 +83,14 @@ impl Case<'_> {
         let rules = OF_NODES.iter().filter(|rule| !std::ptr::eq(**rule, &super::LIVENESS));
         let broken = rules.chain(OF_REPLICAS).filter(|rule| self.force_of(rule) > Force::Waived);
         broken.map(|rule| (rule.text)(self).to_string()).collect()
+    }
+}
+
+impl Site<'_> {
+    /// It has reported to this leader, and no rule of nodes keeps a drain from choosing it.
+    pub fn takes_replicas(&self, cluster: &Cluster<'_>) -> bool {
+        let any = NewReplica { chooser: Chooser::Drain, ..NewReplica::default() };
+        any.on(cluster, self).passes(OF_NODES)
     }
 }
 

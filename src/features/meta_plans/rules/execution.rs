@@ -3,13 +3,14 @@
 //! The plan's record says which replica is moving, and the move's own record how far it is: the
 //! next leader continues there. v3.5.3 skips partitions that were begun.
 
-use super::{emptied, kind, not_enough, other_destinations, status, takes_replicas};
+use super::{emptied, ends, kind, not_enough, other_destinations, replica_after, status};
 use crate::go::Time;
 use crate::ids::{PartitionId, Term};
 use crate::model::{
     BalancePlan, EmptyNode, MetaPartition, PartitionBalance, PartitionKind, ReplicaBalance,
 };
 use crate::plan::cluster::Cluster;
+use crate::plan::eligibility::Site;
 use crate::plan::life::Life;
 use crate::plan::liveness::Liveness;
 use crate::plan::meta_partition::{leader, life};
@@ -156,7 +157,7 @@ impl PlanView<'_> {
             }) {
                 return Step::Wait;
             }
-            if entry.moves.iter().any(|mv| !self.takes_more(entry, mv)) {
+            if !(0..entry.moves.len()).all(|at| self.takes_more(mp, &entry.moves, at)) {
                 return record(match other_destinations(&self.cluster, plan, entry) {
                     Ok(moves) if moves != *entry.moves => replanned(plan, i, moves),
                     Ok(_) => failed_entry(plan, i, &not_enough()),
@@ -181,18 +182,14 @@ impl PlanView<'_> {
     }
 
     /// May the destination still take the replica, as when the plan was made?
-    fn takes_more(&self, entry: &PartitionBalance, mv: &ReplicaBalance) -> bool {
-        let (cluster, addr) = (&self.cluster, mv.destination.as_str());
-        let Some((node, report)) =
-            cluster.state.meta_node_by_addr(addr).zip(self.cluster.reports.meta_node(addr))
-        else {
-            return false;
-        };
+    fn takes_more(&self, mp: &MetaPartition, moves: &[ReplicaBalance], at: usize) -> bool {
+        let (cluster, (from, to)) = (&self.cluster, ends(&moves[at]));
+        let replica = replica_after(cluster, mp, from, moves[..at].iter().map(ends));
+        let is_eligible = |site| replica.on(cluster, &site).check().is_ok();
+        let report = cluster.meta_node(to);
         let mid = cluster.state.settings.effective_meta_node_memory_mid_per();
-        let left =
-            cluster.state.leftovers.contains_key(&(PartitionKind::Meta, entry.id, addr.to_owned()));
-        let has_room = report.ratio().max(report.system_ratio()) < mid;
-        has_room && !left && takes_replicas(cluster, node)
+        report.ratio().max(report.system_ratio()) < mid
+            && Site::of(cluster, PartitionKind::Meta, to).is_some_and(is_eligible)
     }
 
     /// Starts the move, after the leader has left the source.

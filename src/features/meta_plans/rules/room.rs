@@ -1,11 +1,11 @@
 //! Meta nodes with free memory, and how much of it a plan has reserved.
 
-use super::takes_replicas;
+use super::{ends, replica_after};
 use crate::ids::{NodeId, NodeSetId};
 use crate::limits::GIB;
-use crate::model::{MetaNode, PartitionBalance, PartitionKind, ReplicaBalance};
+use crate::model::{MetaNode, PartitionBalance, ReplicaBalance};
 use crate::plan::cluster::Cluster;
-use crate::plan::eligibility::{Chooser, Force, NewReplica, Site, RACK};
+use crate::plan::eligibility::{Force, Site, RACK};
 use crate::plan::placement::ZoneMap;
 use crate::plan::reports::MetaNodeReport;
 use std::collections::BTreeMap;
@@ -106,7 +106,7 @@ impl<'a> Room<'a> {
         for node in state.meta_nodes.values() {
             let Some(report) = cluster.reports.meta_node(&node.addr) else { continue };
             let spare = Spare::of(node, report);
-            if takes_replicas(cluster, node) && spare.ratio(0) <= low {
+            if Site::meta(cluster, node).takes_replicas(cluster) && spare.ratio(0) <= low {
                 sets.entry((node.zone_name.clone(), node.node_set_id))
                     .or_default()
                     .insert(node.id, spare);
@@ -149,17 +149,11 @@ impl<'a> Room<'a> {
         let mut spares: Vec<_> =
             nodes.values().filter(is_new).filter(|it| it.has_room(need.size, self.high)).collect();
         spares.sort_by(|a, b| a.ratio(a.counted()).total_cmp(&b.ratio(b.counted())));
-        // The hosts once the earlier moves are done.
-        let host = |old: &ReplicaBalance| {
-            let moved = need.moves.iter().find(|it| it.source == old.source);
-            Site::of(cluster, PartitionKind::Meta, moved.map_or(&old.source, |it| &it.destination))
-        };
-        let mut hosts: Vec<Site<'_>> = entry.original.iter().filter_map(host).collect();
+        let mut earlier = Vec::from_iter(need.moves.iter().map(ends));
         let (mut worst, mut chosen) = (Force::Waived, Vec::new());
         for old in need.leaving {
-            hosts.retain(|it| it.addr != old.source);
-            let base = NewReplica::meta(cluster, Chooser::Drain, mp, &old.source);
-            let replica = NewReplica { staying: hosts.clone(), zones: Some(&self.zones), ..base };
+            let mut replica = replica_after(cluster, mp, &old.source, earlier.iter().copied());
+            replica.zones = Some(&self.zones);
             let sites = spares.iter().map(|it| Site::meta(cluster, it.node));
             let rank = |it: &Site<'_>| {
                 let case = replica.on(cluster, it);
@@ -168,7 +162,7 @@ impl<'a> Room<'a> {
             let ((_, force), site) = sites.map(|it| (rank(&it), it)).min_by_key(|it| it.0)?;
             worst = worst.max(force);
             chosen.push(site.id);
-            hosts.push(site);
+            earlier.push((&old.source, site.addr));
         }
         (worst < Force::Binding).then_some((worst, chosen))
     }

@@ -648,6 +648,23 @@ fn a_destination_that_has_filled_up_is_replaced_or_fails_the_plan() {
 }
 
 #[test]
+fn a_stored_plan_takes_no_replica_out_of_its_volumes_zone() {
+    let mut stage = Stage::new(&[&[4], &[1]]);
+    let volume = Volume { zone_name: "zone1".into(), ..stage.volume(9, false) };
+    stage.world.put(volume.clone());
+    for id in 1..=2 {
+        stage.partition(&volume, id, 100, &[1, 2, 3].map(|i| meta_addr(1, i)));
+    }
+    stage.used.insert(meta_addr(1, 3), 50);
+    let mut run = Run::relief(stage);
+    let mut plan = run.plan();
+    plan.plan[0].moves[0].destination = meta_addr(2, 1);
+    run.stage.world.put(plan);
+    assert_eq!(run.finish().status, "done");
+    assert_eq!(run.migrated, vec![(PartitionId(1), meta_addr(1, 3), meta_addr(1, 4))]);
+}
+
+#[test]
 fn a_move_that_cannot_begin_fails_the_plan() {
     let mut run = Run::relief(one_full_node());
     run.go();
