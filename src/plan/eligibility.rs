@@ -16,6 +16,7 @@ use crate::limits::{DATA_NODE_RESERVED, GIB};
 use crate::liveness::Liveness;
 use crate::maintenance::is_in_maintenance;
 use crate::model::{DataNode, Duty, MediaType, PartitionKind, PartitionStatus};
+use crate::moves::drain;
 use crate::mutants::mutant;
 use crate::placement::{domain, machine, same_machine, ZoneMap};
 use crate::racks::RackLevel;
@@ -126,7 +127,7 @@ pub(crate) static DRAINING: Rule = Rule {
     is_broken: |case| match case.node.facts {
         Facts::Data(node, ..) => usable::data_node_offline(node),
         Facts::Meta(node, report, _) => {
-            report.to_be_offline || case.cluster.state.empty_nodes.contains_key(&node.addr)
+            report.to_be_offline || drain::meta::is_active(case.cluster.state, &node.addr)
         }
         Facts::Imagined => false,
     },

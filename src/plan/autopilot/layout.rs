@@ -10,6 +10,7 @@ use crate::maintenance::is_in_maintenance;
 use crate::model::{
     Autopilot, DataNode, Duty, MetaNode, PartitionKey, PartitionKind, PartitionStatus,
 };
+use crate::moves::drain;
 use crate::moves::meta::size::MetaSizes;
 use crate::overdue::Overdue;
 use crate::placement::ZoneMap;
@@ -211,11 +212,10 @@ fn meta_node<'a>(cluster: &Cluster<'a>, record: &'a MetaNode) -> Node<'a> {
     Node {
         site: Site::meta(cluster, record),
         load: Load::new(report.total, report.used),
-
         is_up: liveness.is_active(),
         is_withdrawn: record.rd_only
             || report.to_be_offline
-            || cluster.state.empty_nodes.contains_key(&record.addr),
+            || drain::meta::is_active(cluster.state, &record.addr),
         ..Node::default()
     }
 }

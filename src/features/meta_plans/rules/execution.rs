@@ -14,6 +14,7 @@ use crate::plan::eligibility::Site;
 use crate::plan::life::Life;
 use crate::plan::liveness::Liveness;
 use crate::plan::meta_partition::{leader, life};
+use crate::plan::moves::drain;
 use crate::plan::moves::meta::allowed;
 use crate::wire::reply::{errors, ApiError};
 use std::time::Duration;
@@ -372,8 +373,7 @@ pub fn leaver(plan: &BalancePlan, actor: &str, asked: i64, term: Term) -> Option
     let all = plan.status == status::DONE
         && plan.kind == kind::OFFLINE
         && plan.done_count == plan.plan.len() as i64;
-    let addr = emptied(plan).filter(|_| all)?.to_owned();
-    Some(EmptyNode { addr, actor: actor.to_owned(), asked, term, ..EmptyNode::default() })
+    emptied(plan).filter(|_| all).map(|addr| drain::meta::removal(addr, actor, asked, term))
 }
 
 /// The plan, started or resumed. Partitions that were skipped are tried again.

@@ -10,6 +10,7 @@ use crate::model::{
     BalancePlan, MediaType, MetaNode, MetaPartition, Move, PartitionBalance, PartitionKind,
     ReplicaBalance, StorageClass, Task, Volume,
 };
+use crate::plan::eligibility::Site;
 use crate::plan::world::{meta_addr, meta_heartbeat, meta_report, World, WALL};
 use crate::wire::reply::ApiError;
 use crate::wire::report::{MetaNodeHeartbeatResponse, MetaPartitionReport};
@@ -662,6 +663,17 @@ fn a_stored_plan_takes_no_replica_out_of_its_volumes_zone() {
     run.stage.world.put(plan);
     assert_eq!(run.finish().status, "done");
     assert_eq!(run.migrated, vec![(PartitionId(1), meta_addr(1, 3), meta_addr(1, 4))]);
+}
+
+#[test]
+fn a_writable_node_takes_no_replica_while_a_plan_drains_it() {
+    let (mut stage, addr) = (one_full_node(), meta_addr(1, 1));
+    let plan = BalancePlan { kind: kind::OFFLINE.into(), ..stage.empty(&addr).plan };
+    for (plan, takes) in [(execution::run(&plan), false), (execution::stop(&plan), true)] {
+        stage.world.put(plan);
+        let cluster = stage.world.view();
+        assert_eq!(Site::meta(&cluster, stage.node(&addr)).takes_replicas(&cluster), takes);
+    }
 }
 
 #[test]

@@ -5,7 +5,7 @@ use crate::ids::PartitionId;
 use crate::model::{DataNode, DecommissionDisk, DecommissionStatus, Ending, PartitionKind};
 use crate::plan::cluster::Cluster;
 use crate::plan::moves::disks::{has_failed, is_stuck, leavers};
-use crate::plan::moves::drain::node::has_rest;
+use crate::plan::moves::drain::{meta, node::has_rest};
 use crate::plan::moves::origin::Origin;
 use crate::plan::moves::precedence::is_stalled;
 use crate::plan::reports::sum;
@@ -189,20 +189,16 @@ fn counted(
     Work { secs_left, ..work.estimated(0) }
 }
 
-/// A meta node is drained by a plan, one partition at a time, or by a request that moves all at once.
 pub(super) fn of_meta_node(cluster: &Cluster<'_>, addr: &str) -> Option<Work> {
     let state = cluster.state;
-    let plan = state.balance_plan.as_ref().filter(|it| it.drained_node() == Some(addr));
-    let plan = plan.filter(|_| state.meta_node_by_addr(addr).is_some_and(|it| it.rd_only));
-    let request = state.empty_nodes.get(addr);
-    let left = state.meta_partition_count_on(addr);
-    let mut work = match (request, plan.map(|it| it.status.as_str())) {
-        (None, None) => return None,
-        (Some(_), _) if left == 0 => drain(addr, WorkState::Finishing),
-        (Some(_), _) | (_, Some("running")) => drain(addr, WorkState::Running),
-        (_, Some("stop")) => drain(addr, WorkState::Paused),
-        _ => drain(addr, WorkState::Failed),
+    let status = match meta::status(state, addr)? {
+        meta::Status::Running => WorkState::Running,
+        meta::Status::Finishing => WorkState::Finishing,
+        meta::Status::Paused => WorkState::Paused,
+        meta::Status::Failed => WorkState::Failed,
     };
+    let (plan, request) = (meta::plan_of(state, addr), state.empty_nodes.get(addr));
+    let (mut work, left) = (drain(addr, status), state.meta_partition_count_on(addr));
     if let Some(plan) = plan.filter(|_| work.state == WorkState::Failed) {
         let mut texts = plan.plan.iter().map(|it| &it.msg).chain([&plan.msg]);
         work.note = texts.find(|it| !it.is_empty()).cloned().unwrap_or_default();

@@ -82,13 +82,7 @@ pub async fn migrate_meta_node(
             txn.meta_node_by_addr(addr).ok_or_else(|| unknown(addr))?;
             let leavers = request.leavers(state)?;
             if leavers.all {
-                txn.put(EmptyNode {
-                    addr: addr.to_owned(),
-                    actor: actor.to_owned(),
-                    asked,
-                    term,
-                    ..EmptyNode::default()
-                });
+                txn.put(drain::removal(addr, actor, asked, term));
             }
             Ok(leavers)
         })

@@ -1,16 +1,54 @@
-//! Draining a meta node: which replicas leave, and when the node is removed.
+//! Draining a meta node: whether it is being drained, which replicas leave, and when it is removed.
 //!
-//! A request starts the moves, all at once or one by one as a plan. The record [`crate::model::EmptyNode`] makes every
-//! leader remove the node once it is empty.
+//! v3.5.3's routes pace the moves in two ways: `/metaNode/decommission` starts all at once, and `/metaNode/offline` one
+//! by one, as a plan. Both end with the record [`EmptyNode`], which makes every leader remove the node once it is empty.
 
-use crate::ids::PartitionId;
-use crate::model::PartitionKind;
+use crate::ids::{PartitionId, Term};
+use crate::model::{BalancePlan, EmptyNode, PartitionKind};
 use crate::state::State;
 use crate::wire::reply::ApiError;
 use std::collections::BTreeSet;
 
 /// Partitions that move when the request does not say how many.
 pub const COUNT_DEFAULT: usize = 3;
+
+/// How far the drain of a node is, whichever route has started it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Status {
+    Running,
+    /// The node hosts nothing, and waits to be removed.
+    Finishing,
+    Paused,
+    Failed,
+}
+
+/// The plan of the node's drain. One that no longer runs ceases to count when the node is made writable.
+pub fn plan_of<'a>(state: &'a State, addr: &str) -> Option<&'a BalancePlan> {
+    let plan = state.balance_plan.as_deref().filter(|it| it.drained_node() == Some(addr))?;
+    (plan.is_running() || state.meta_node_by_addr(addr)?.rd_only).then_some(plan)
+}
+
+pub fn status(state: &State, addr: &str) -> Option<Status> {
+    if state.empty_nodes.contains_key(addr) {
+        let is_host = state.meta_partition_count_on(addr) > 0;
+        return Some(if is_host { Status::Running } else { Status::Finishing });
+    }
+    plan_of(state, addr).map(|plan| match plan.status.as_str() {
+        "running" => Status::Running,
+        "stop" => Status::Paused,
+        _ => Status::Failed,
+    })
+}
+
+/// The node will be removed unless the drain fails, so it must get no replica.
+pub fn is_active(state: &State, addr: &str) -> bool {
+    matches!(status(state, addr), Some(Status::Running | Status::Finishing))
+}
+
+/// The record that hands the node to [`next`].
+pub fn removal(addr: &str, actor: &str, asked: i64, term: Term) -> EmptyNode {
+    EmptyNode { addr: addr.into(), actor: actor.into(), asked, term, ..EmptyNode::default() }
+}
 
 /// What the leader does next for a node that is to be removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
