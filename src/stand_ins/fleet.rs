@@ -197,6 +197,7 @@ pub(super) struct Node {
     pub capacity: Option<u64>,
     /// See [`Fleet::occupy`].
     pub occupied: [u64; 2],
+    pub meta_replica_bytes: u64,
     /// What it said.
     pub orders: Arc<Value>,
     /// How many a meta node has had.
@@ -747,6 +748,7 @@ impl Node {
             silence: 0,
             capacity: None,
             occupied: [0; 2],
+            meta_replica_bytes: 0,
             orders: Arc::default(),
             down_since: 0,
             is_cut_off: false,

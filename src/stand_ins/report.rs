@@ -196,7 +196,8 @@ pub(super) fn data_partition(
 
 /// The memory of a meta node, and what it uses of it.
 pub(super) fn memory(node: &Node) -> (u64, u64) {
-    (64 * GIB, GIB + node.occupied.iter().sum::<u64>().min(63 * GIB))
+    let replicas = node.view.parts.len() as u64 * node.meta_replica_bytes;
+    (64 * GIB, GIB + (replicas + node.occupied.iter().sum::<u64>()).min(63 * GIB))
 }
 
 fn meta(node: &Node) -> Value {

@@ -18,6 +18,11 @@ impl Fleet {
         self.lock().weights = Some((factor, last));
     }
 
+    /// Each meta replica takes this much of its node's memory.
+    pub fn weigh_meta(&self, bytes: u64) {
+        self.lock().nodes.iter_mut().for_each(|node| node.meta_replica_bytes = bytes);
+    }
+
     /// Something else takes these bytes of a data node's disks, or their sum of a meta node's memory.
     pub fn occupy(&self, addr: &str, bytes: [u64; 2]) {
         self.lock().node(addr).into_iter().for_each(|node| node.occupied = bytes);

@@ -87,11 +87,12 @@ class Cluster:
     def directory(self, name: str) -> Path:
         return self.root / ip(name)
 
-    def start(self, address: str) -> None:
+    def start(self, address: str, **keys: str) -> None:
+        """`keys` replace those of its usual configuration."""
         program = self.programs.cubefs / "cfs-server"
         if address in MASTERS:
             program = self.programs.master or program
-        self._spawn(address, program, self._server_config(address))
+        self._spawn(address, program, self._server_config(address) | keys)
 
     def kill(self, name: str) -> None:
         """Sends SIGKILL to a server, by its address, or to a client, by its volume."""

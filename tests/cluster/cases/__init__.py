@@ -44,6 +44,7 @@ CASES = [
     Case("scrub-writes", "no false alarm under writes", SCRUB, scrub.no_false_alarm, False),
     Case("scrub-flipped", "find and repair flipped bytes", SCRUB, scrub.flipped_bytes, False),
     Case("grow", "raise a volume from 1 replica to 3", SINGLE, autopilot.grow, False),
+    Case("memory", "a full meta node loses a replica", META, autopilot.memory, False),
     Case("fake", "compare real data nodes with the stand-ins", None, None),
     Case("large", "move 1,100 MiB under overwrites", LARGE, moves.under_overwrites),
     Case("medium", "move 800 MiB under overwrites", MEDIUM, moves.under_overwrites),

@@ -64,6 +64,35 @@ def join(run: Run, volume: Volume) -> None:
         cluster.kill(node)
 
 
+def memory(run: Run, volume: Volume) -> None:
+    """A meta node restarts with less memory than its process uses."""
+    cluster, masters = run.cluster, volume.masters
+    node = masters.get("/client/metaPartitions", name=volume.name)[0]["Members"][0]
+    names = [f"kept-{n}" for n in range(300)]
+    for name in names:
+        (volume.workload.mount / name).touch()
+
+    def held() -> set[int]:
+        return set(masters.get("/metaNode/get", addr=node)["PersistenceMetaPartitions"] or [])
+
+    before = held()
+    cluster.kill(node)
+    cluster.start(node, totalMem=str(32 << 20))
+    try:
+        with _duty(cluster, "space"):
+            _until(volume, f"{node} to lose a replica", lambda: bool(before - held()))
+    finally:
+        cluster.kill(node)
+        cluster.restore()
+    for partition in before - held():
+        replicas = masters.get("/metaPartition/get", id=partition)["Replicas"]
+        counts = {(it["InodeCount"], it["DentryCount"]) for it in replicas}
+        require(len(replicas) == 3 and len(counts) == 1, f"the replicas differ: {replicas}")
+    cluster.unmount(volume.name)  # A new client has nothing cached.
+    mount = cluster.mount(volume.name)
+    require(all((mount / name).is_file() for name in names), "files are missing")
+
+
 def grow(_: Run, volume: Volume) -> None:
     for count in (2, 3):
         _grow_to(volume, count)

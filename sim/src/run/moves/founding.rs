@@ -91,6 +91,7 @@ pub fn found(scene: &Scene, options: &Options) {
             .for_each(|_| insist(|| creation::data_partition(scene, volume)));
     }
     scene.fleet.weigh(WEIGHT, scene.state().counter(Counter::DataPartition));
+    scene.fleet.weigh_meta(scene.draw(3) << 30);
     for node in scene.state().data_nodes.values() {
         scene.fleet.resize(&node.addr, Some((1 + scene.draw(4) / 3) * NODE_BYTES_MIN));
     }
