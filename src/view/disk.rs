@@ -440,8 +440,7 @@ impl DataDecommissionProgress {
             disk.map_or(DecommissionStatus::SUCCESS, |disk| disk.decommission_status)
         };
         let statuses: Vec<DecommissionStatus> = disks.iter().map(status_of).collect();
-        let ended =
-            [DecommissionStatus::SUCCESS, DecommissionStatus::FAIL, DecommissionStatus::CANCEL];
+        let ending = drain::node::worst_ending(&statuses);
         let stored = node.decommission_status;
         let untouched = matches!(stored, DecommissionStatus::INITIAL | DecommissionStatus::MARKED);
         let has_rest = || drain::node::has_rest(cluster.state, node);
@@ -449,19 +448,14 @@ impl DataDecommissionProgress {
             _ if untouched || disks.is_empty() => stored,
             DecommissionStatus::FAIL if has_rest() => stored,
             DecommissionStatus::RUNNING
-                if has_rest() && statuses.iter().all(|it| *it == DecommissionStatus::SUCCESS) =>
+                if has_rest() && ending == Some(DecommissionStatus::SUCCESS) =>
             {
                 stored
             }
             _ if statuses.iter().all(|status| *status == DecommissionStatus::MARKED) => {
                 DecommissionStatus::RUNNING
             }
-            _ if !statuses.iter().all(|status| ended.contains(status)) => stored,
-            _ if statuses.iter().all(|status| *status == DecommissionStatus::SUCCESS) => {
-                DecommissionStatus::SUCCESS
-            }
-            _ if statuses.contains(&DecommissionStatus::CANCEL) => DecommissionStatus::CANCEL,
-            _ => DecommissionStatus::FAIL,
+            _ => ending.unwrap_or(stored),
         };
         let sum: f64 =
             shown.iter().map(|disk| disk.done).sum::<f64>() + (disks.len() - shown.len()) as f64;

@@ -290,13 +290,7 @@ fn outcome(state: &State, tally: &Tally, node: &DataNode) -> Option<Decommission
     };
     let statuses: Vec<DecommissionStatus> =
         node.decommission_disk_list.iter().map(status).collect();
-    let worst_first =
-        [DecommissionStatus::CANCEL, DecommissionStatus::FAIL, DecommissionStatus::SUCCESS];
-    if !statuses.iter().all(|it| worst_first.contains(it)) {
-        return None;
-    }
-    let worst = worst_first.into_iter().find(|it| statuses.contains(it));
-    match worst.unwrap_or(DecommissionStatus::SUCCESS) {
+    match worst_ending(&statuses)? {
         DecommissionStatus::SUCCESS if has_rest(state, node) => {
             // The replicas of a deleted volume are not moved, but go soon.
             let stays = state.data_partitions_on(&node.addr).any(|dp| is_needed(state, dp));
@@ -304,6 +298,14 @@ fn outcome(state: &State, tally: &Tally, node: &DataNode) -> Option<Decommission
         }
         worst => Some(worst),
     }
+}
+
+/// The worst of the disks' statuses, if all their drains have ended.
+pub fn worst_ending(disks: &[DecommissionStatus]) -> Option<DecommissionStatus> {
+    let endings =
+        [DecommissionStatus::SUCCESS, DecommissionStatus::FAIL, DecommissionStatus::CANCEL];
+    let rank = |status| endings.iter().position(|it| it == status);
+    Some(endings[disks.iter().try_fold(0, |worst, it| Some(rank(it)?.max(worst)))?])
 }
 
 /// The drain is to move all replicas of the node, and some are still there.
