@@ -137,7 +137,8 @@ fn every_reply_is_as_v3_5_3_answered() {
             let place = Simulated::new(world, seed, chapter.masters(), chapter.config()).await;
             chapter.replay(place, NET).await
         });
-        let found = found.iter().map(|what| format!("seed {seed}, {what}"));
+        println!("{}", found.report);
+        let found = found.unexpected.iter().map(|what| format!("seed {seed}, {what}"));
         unexpected.lock().expect("lock").extend(found);
     };
     let threads = std::thread::available_parallelism().map_or(1, usize::from);

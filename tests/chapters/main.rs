@@ -20,12 +20,19 @@ use cfs_master::env::Env;
 use futures::{stream, StreamExt};
 use lab::Place;
 use masters::Masters;
-use play::Chapter;
+use play::{Chapter, Replay};
 use std::ops::RangeInclusive;
 use std::path::Path;
+use std::time::Duration;
 
 /// Chapters replayed at a time: most of their time they wait for heartbeats.
 const CHAPTERS_AT_A_TIME: usize = 14;
+
+/// The recordings assume prompt responses. With more latency than this in all, a heartbeat or a background task can come
+/// between two requests, and rightly change the second reply.
+const LATENCY_MAX: Duration = Duration::from_secs(1);
+/// A chapter that differed under such latency is played again alone, at most so often. It must then match as a whole.
+const REPEATS_MAX: usize = 2;
 
 /// Master processes on loopback; the nodes are in this process.
 struct Loopback {
@@ -63,23 +70,33 @@ impl Place for Loopback {
     }
 }
 
+async fn play(chapter: &Chapter, net: u8) -> Replay {
+    let masters = Masters::new(net, chapter.masters(), chapter.config()).expect("a directory");
+    chapter.replay(Loopback { masters, env: cfs_master::env::tokio::production() }, net).await
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_reply_is_as_v3_5_3_answered() {
     let chapters =
         Chapter::chosen(&Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/vectors/http"));
     // The last chapters are the longest: they begin.
     let runs = chapters.into_iter().rev().zip(120..).map(|(chapter, net)| {
-        tokio::spawn(async move {
-            let masters =
-                Masters::new(net, chapter.masters(), chapter.config()).expect("a directory");
-            chapter
-                .replay(Loopback { masters, env: cfs_master::env::tokio::production() }, net)
-                .await
-        })
+        tokio::spawn(async move { (play(&chapter, net).await, chapter) })
     });
-    let unexpected: Vec<_> =
-        stream::iter(runs).buffer_unordered(CHAPTERS_AT_A_TIME).collect().await;
-    let unexpected: Vec<String> =
-        unexpected.into_iter().flat_map(|run| run.expect("a chapter does not panic")).collect();
+    let runs: Vec<_> = stream::iter(runs).buffer_unordered(CHAPTERS_AT_A_TIME).collect().await;
+    // The fake nodes of earlier plays keep their addresses.
+    let mut nets = 120 + runs.len() as u8..180;
+    let mut unexpected = Vec::new();
+    for run in runs {
+        let (mut replay, chapter) = run.expect("a chapter does not panic");
+        for _ in 0..REPEATS_MAX {
+            let is_in_doubt = !replay.unexpected.is_empty() && replay.latency > LATENCY_MAX;
+            let Some(net) = is_in_doubt.then(|| nets.next()).flatten() else { break };
+            println!("repeated after a latency of {:?}: {:?}", replay.latency, replay.unexpected);
+            replay = play(&chapter, net).await;
+        }
+        println!("{}", replay.report);
+        unexpected.extend(replay.unexpected);
+    }
     assert!(unexpected.is_empty(), "not as v3.5.3:\n{}", unexpected.join("\n"));
 }

@@ -23,6 +23,16 @@ pub struct Chapter {
     new_keys: BTreeMap<String, String>,
 }
 
+/// The outcome of playing a chapter once.
+#[derive(Default)]
+pub struct Replay {
+    /// The differences that have a known reason, and the count of equal replies.
+    pub report: String,
+    pub unexpected: Vec<String>,
+    /// How long the responses took in all.
+    pub latency: Duration,
+}
+
 impl Chapter {
     /// All that are replayed, or those whose name begins as `CHAPTER` says; `dir` is
     /// `tests/vectors/http`.
@@ -69,20 +79,19 @@ impl Chapter {
         self.requests[key].as_u64().unwrap_or(default) as usize
     }
 
-    /// Replays it on 127.0.NET.x. Prints differences that have a known reason, and returns the
-    /// others.
-    pub async fn replay<P: Place>(&self, place: P, net: u8) -> Vec<String> {
+    /// Replays it on 127.0.NET.x.
+    pub async fn replay<P: Place>(&self, place: P, net: u8) -> Replay {
+        let mut replay = Replay::default();
         let is_prompt = place.is_prompt();
         let holds = |reason: &&String| !(is_prompt && reason.starts_with("slow client"));
-        let replies = match self.play(place, net).await {
+        let replies = match self.play(place, net, &mut replay.latency).await {
             Ok(replies) => replies,
-            Err(why) => return vec![format!("{}: {why}", self.name)],
+            Err(why) => return Replay { unexpected: vec![format!("{}: {why}", self.name)], ..replay },
         };
         let is_new = |difference: &String| {
             let path = difference.strip_suffix(NOT_IN_REFERENCE).unwrap_or_default();
             path.rsplit('.').next().is_some_and(|key| self.new_keys.contains_key(key))
         };
-        let mut unexpected = Vec::new();
         let mut different = 0;
         for (step, template) in &self.expected {
             let what = match replies.get(step) {
@@ -99,21 +108,21 @@ impl Chapter {
             };
             different += 1;
             match self.exceptions.get(step).filter(holds) {
-                Some(reason) => println!("  {}, {step}: {what} ({reason})", self.name),
-                None => unexpected.push(format!("{}, {step}: {what}", self.name)),
+                Some(reason) => replay.report += &format!("  {}, {step}: {what} ({reason})\n", self.name),
+                None => replay.unexpected.push(format!("{}, {step}: {what}", self.name)),
             }
         }
-        println!(
+        replay.report += &format!(
             "{}: {} of {} replies as v3.5.3",
             self.name,
             self.expected.len() - different,
             self.expected.len()
         );
-        unexpected
+        replay
     }
 
     /// Replies by step.
-    async fn play<P: Place>(&self, place: P, net: u8) -> Result<BTreeMap<String, Value>, String> {
+    async fn play<P: Place>(&self, place: P, net: u8, latency: &mut Duration) -> Result<BTreeMap<String, Value>, String> {
         let (zones, hdd) = (self.count("zones", 1), self.count("hdd", 0));
         let nodes =
             Shape { data: self.count("data", 6), meta: self.count("meta", 4), zones, hdd, net };
@@ -151,7 +160,9 @@ impl Chapter {
             let empty = Map::new();
             let until = step["until"].as_object().unwrap_or(&empty);
             let reply = loop {
-                let mut reply = lab.request(&step).await;
+                let sent = env.now();
+let mut reply = lab.request(&step).await;
+*latency += env.now().0 - sent.0;
                 if until.iter().all(|(path, want)| dig(&reply["body"], path) == Some(want)) {
                     break reply;
                 }
