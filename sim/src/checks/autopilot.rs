@@ -1,5 +1,6 @@
 //! P1 to P7: what must hold for each move that the autopilot starts.
 
+use super::exemptions::Exemption;
 use super::ground::{distinct, machine, Ground};
 use super::placement::first;
 use super::Violation;
@@ -135,7 +136,7 @@ pub fn budgets(
     has_leader: impl Fn(&Move) -> bool,
 ) -> Result<(), Violation> {
     let record = record_of(state);
-    // A move copies nothing while its partition has no leader, or half of the hosts are down.
+    // A move copies nothing without a quorum. A fake group has a leader whenever it has a quorum.
     let is_stalled = |it: &Move| {
         let hosts = match it.kind {
             PartitionKind::Data => state.data_partitions.get(&it.partition).map(|it| &it.hosts),
@@ -154,20 +155,18 @@ pub fn budgets(
     };
     let shares = |it: &&Move| {
         let is_ahead = it.duty.is_some() && it.to_given && it.number <= mv.number;
-        is_ahead
-            && it.to.addr == mv.to.addr
-            && (it.number == mv.number || !(is_stalled(it) || has_copied(it)))
+        is_ahead && it.to.addr == mv.to.addr && (it.number == mv.number || !has_copied(it))
     };
-    let to_node: Vec<&Move> = state.moves.values().map(|it| &**it).filter(shares).collect();
-    let to_disk =
-        to_node.iter().filter(|it| !it.to_disk.is_empty() && it.to_disk == mv.to_disk).count();
     let limit = if mv.duty == Some(Duty::Heal) { record.settings.node_copies } else { 1 };
-    require(
-        to_node.len() <= limit as usize && to_disk <= record.settings.disk_copies as usize,
-        "P5",
-        mv,
-        "exceeds the copies of its target",
-    )?;
+    let fit = |to_node: &[&Move]| {
+        let to_disk =
+            to_node.iter().filter(|it| !it.to_disk.is_empty() && it.to_disk == mv.to_disk);
+        to_node.len() <= limit as usize && to_disk.count() <= record.settings.disk_copies as usize
+    };
+    let mut to_node: Vec<&Move> = state.moves.values().map(|it| &**it).filter(shares).collect();
+    let judged = require(fit(&to_node), "P5", mv, "exceeds the copies of its target");
+    to_node.retain(|it| it.number == mv.number || !is_stalled(it));
+    Exemption::StalledCopy.excuses(judged, fit(&to_node))?;
     let nodes = if mv.kind == PartitionKind::Data {
         state.data_nodes.len()
     } else {
