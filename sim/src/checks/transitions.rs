@@ -3,6 +3,8 @@
 //! decreases, in a split. Between two looks there may be several steps.
 
 use super::Violation;
+use cfs_master::model::{DataPartition, PartitionKind};
+use cfs_master::state::State;
 
 /// The part of a record whose changes are restricted.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -58,9 +60,44 @@ pub fn check(id: u64, before: Option<&Shape>, after: Option<&Shape>) -> Result<(
     }
 }
 
+/// A partition's replica count rises only as far as its volume asks, in one of the two states. A move of the
+/// autopilot also counts its replica if the volume's count has been lowered since it started.
+pub fn growth(
+    states: [&State; 2],
+    old: &DataPartition,
+    new: &DataPartition,
+) -> Result<(), Violation> {
+    let (id, count) = (new.partition_id, new.replica_num);
+    let asks = |state: &State| {
+        state.volumes.get(&new.vol_id).is_some_and(|it| it.dp_replica_num >= count)
+            || state.moves.get(&(PartitionKind::Data, id)).is_some_and(|it| it.duty.is_some())
+    };
+    match count <= old.replica_num || states.into_iter().any(asks) {
+        true => Ok(()),
+        false => {
+            Err(Violation::new("G5", format!("{id} gets more replicas than its volume wants")))
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::checks::ground::tests::{Stage, KEY};
+    use cfs_master::model::Volume;
+
+    #[test]
+    fn a_replica_that_the_volume_does_not_want_is_seen() {
+        let passes = |dp_replica_num| {
+            let mut stage = Stage::new();
+            let dp = DataPartition::clone(&stage.state.data_partitions[&KEY.1]);
+            let volume = Volume::clone(&stage.state.volumes[&dp.vol_id]);
+            stage.change(|txn| txn.put(Volume { dp_replica_num, ..volume }));
+            let [old, new] = [2, 3].map(|replica_num| DataPartition { replica_num, ..dp.clone() });
+            growth([&stage.state; 2], &old, &new).is_ok()
+        };
+        assert!(passes(3) && !passes(2));
+    }
 
     #[test]
     fn what_is_not_in_the_table_is_seen() {

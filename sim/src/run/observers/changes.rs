@@ -76,6 +76,9 @@ pub fn look_at_changes(last: &State, state: &State) -> Result<(), Violation> {
     for (_, old, new) in changes(&last.decommission_disks, &state.decommission_disks) {
         old.zip(new).map_or(Ok(()), |(old, new)| drains::check(old, new))?;
     }
+    for (_, old, new) in changes(&last.data_partitions, &state.data_partitions) {
+        old.zip(new).map_or(Ok(()), |(old, new)| transitions::growth([last, state], old, new))?;
+    }
     judge(&last.volumes, &state.volumes, |id| id.0, volume_shape)?;
     judge(&last.meta_partitions, &state.meta_partitions, |id| id.0, meta_shape)?;
     judge(&last.data_partitions, &state.data_partitions, |id| id.0, data_shape)
