@@ -20,27 +20,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The same as [`apply_meta_heartbeat`] for the response to a heartbeat that was sent at this wall time, if
-/// that is known. A node retries a response for minutes, so it may be older than the last one.
-pub fn apply_meta_heartbeat_sent_at(
-    moment: &Moment,
-    reports: &mut Reports,
-    (addr, sent_secs): (&str, i64),
-    response: MetaNodeHeartbeatResponse,
-) -> Vec<Change> {
-    let age = moment.wall_secs.saturating_sub(sent_secs);
-    let is_late = sent_secs != 0 && age > crate::limits::NODE_TIMEOUT.as_secs() as i64;
-    let led = response.meta_partition_reports.iter().filter(|it| is_late && it.is_leader);
-    let led: Vec<_> = led.map(|it| it.partition_id).collect();
-    let changes = apply_meta_heartbeat(moment, reports, addr, response);
-    for id in led {
-        if reports.meta_partition(id).is_some() {
-            reports.meta_partition_mut(id).more.is_late = true;
-        }
-    }
-    changes
-}
-
 /// Stores a heartbeat and returns what follows: nothing if it failed, or if the node is unknown or
 /// is being decommissioned.
 pub fn apply_meta_heartbeat(
@@ -49,8 +28,21 @@ pub fn apply_meta_heartbeat(
     addr: &str,
     response: MetaNodeHeartbeatResponse,
 ) -> Vec<Change> {
+    apply_meta_heartbeat_sent_at(moment, reports, (addr, 0), response)
+}
+
+/// The same as [`apply_meta_heartbeat`] for the response to a heartbeat that was sent at this wall time, if
+/// that is known. A node retries a response for minutes, so it may be older than the last one.
+pub fn apply_meta_heartbeat_sent_at(
+    moment: &Moment,
+    reports: &mut Reports,
+    (addr, sent_secs): (&str, i64),
+    response: MetaNodeHeartbeatResponse,
+) -> Vec<Change> {
     let Moment { state, rules, now, wall_secs } = moment;
     let (now, wall_secs) = (*now, *wall_secs);
+    let age = wall_secs.saturating_sub(sent_secs);
+    let is_late = sent_secs != 0 && age > crate::limits::NODE_TIMEOUT.as_secs() as i64;
     let Some(node) = state.meta_node_by_addr(addr) else { return Vec::new() };
     // 2 is failed. 0 (the node could not read its memory) counts as good, as in v3.5.3.
     if response.status == 2 || reports.meta_node(addr).is_some_and(|n| n.to_be_offline) {
@@ -90,7 +82,7 @@ pub fn apply_meta_heartbeat(
         let Some(partition) = record else { continue };
         volumes.insert(partition.vol_id);
         known.push(partition.partition_id);
-        take_replica(moment, reports, partition, &key, report, &mut changes);
+        take_replica(moment, reports, partition, &key, report, is_late, &mut changes);
     }
     known.sort_unstable();
     // The status of all of them depends on the room that the node has.
@@ -139,6 +131,7 @@ fn take_replica(
     record: &MetaPartition,
     addr: &Arc<str>,
     report: MetaPartitionReport,
+    is_late: bool,
     changes: &mut Vec<Change>,
 ) {
     let (state, rules, now) = (&moment.state, &moment.rules, moment.now);
@@ -161,7 +154,7 @@ fn take_replica(
         if report.is_leader {
             partition.more.uids = report.uid_info.to_vec();
             partition.more.quotas = report.quota_report_infos.to_vec();
-            partition.more.is_late = false;
+            partition.more.is_late = is_late;
         }
         let replica = partition.heard(addr, report.is_leader, MetaContents::default(), now);
         if update(replica, report, &record.peers, now) {
