@@ -212,10 +212,10 @@ impl Making<'_> {
         volume.zone_name = zones.into_iter().collect::<Vec<_>>().join(",");
         self.put(&volume);
         data.iter().for_each(|group| self.add_data_partition(&volume, group));
-        let ranges: Vec<_> = meta.iter().map(|group| (group.best.start, group.best.end)).collect();
+        let gaps = gaps(meta.iter().map(|group| (group.best.start, group.best.end)).collect());
         // A gap in the records would pass for cleaned partitions. The adoption adds the later ones once
         // it has found what lies between.
-        let last = end_before_gap(ranges.clone());
+        let last = end_before_gap(&gaps);
         let joined = meta.iter().filter(|group| group.best.start <= last);
         joined.for_each(|group| self.add_meta_partition(&volume, group));
         let of_data = data.iter().filter_map(|group| {
@@ -224,12 +224,14 @@ impl Making<'_> {
         let of_meta = meta.iter().filter_map(|group| {
             Some(format!("meta partition {} {}", group.best.id(), group.doubt()?))
         });
+        let of_gaps =
+            gaps.iter().map(|(from, to)| format!("no meta partition covers inodes {from} to {to}"));
         Found {
             owner: owner.to_owned(),
             data_partitions: data.len(),
             meta_partitions: meta.len(),
             bytes: data.iter().map(|group| group.best.used).sum(),
-            doubts: of_data.chain(of_meta).chain(gaps(ranges)).collect(),
+            doubts: of_data.chain(of_meta).chain(of_gaps).collect(),
         }
     }
 
@@ -258,26 +260,21 @@ impl Making<'_> {
 }
 
 /// The last inode of the ranges that join the lowest one.
-fn end_before_gap(mut ranges: Vec<(u64, u64)>) -> u64 {
-    ranges.sort_unstable();
-    let join = |last: (u64, u64), next: (u64, u64)| match next.0 <= last.1.saturating_add(1) {
-        true => (last.0, last.1.max(next.1)),
-        false => last,
-    };
-    ranges.into_iter().reduce(join).map_or(0, |joined| joined.1)
+fn end_before_gap(gaps: &[(u64, u64)]) -> u64 {
+    gaps.iter().find_map(|(from, _)| from.checked_sub(1)).unwrap_or(INODE_MAX)
 }
 
 /// Inodes that no meta partition of a volume has.
-fn gaps(mut ranges: Vec<(u64, u64)>) -> Vec<String> {
+fn gaps(mut ranges: Vec<(u64, u64)>) -> Vec<(u64, u64)> {
     ranges.sort_unstable();
     ranges.push((INODE_MAX + 1, INODE_MAX + 1));
     let mut next = 0;
     let mut gaps = Vec::new();
     for (start, end) in ranges {
         if start > next {
-            gaps.push(format!("no meta partition covers inodes {next} to {}", start - 1));
+            gaps.push((next, start - 1));
         }
-        next = end + 1;
+        next = end.saturating_add(1).max(next);
     }
     gaps
 }
@@ -291,8 +288,11 @@ mod tests {
 
     #[test]
     fn ranges_beyond_a_gap_are_left_to_the_adoption() {
-        assert_eq!(end_before_gap(vec![(21, INODE_MAX), (0, 10), (11, 20)]), INODE_MAX);
-        assert_eq!(end_before_gap(vec![(0, 10), (21, 30), (31, INODE_MAX)]), 10);
+        let end = |ranges| end_before_gap(&gaps(ranges));
+        assert_eq!(end(vec![(21, INODE_MAX), (0, 10), (11, 20)]), INODE_MAX);
+        assert_eq!(end(vec![(0, 10), (21, 30), (31, INODE_MAX)]), 10);
+        assert_eq!(end(vec![(5, 10), (21, INODE_MAX)]), 10);
+        assert_eq!(end(vec![(0, INODE_MAX), (11, 20)]), INODE_MAX);
     }
 
     fn peer(id: u64) -> Peer {
