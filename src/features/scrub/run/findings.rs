@@ -148,7 +148,6 @@ pub(super) async fn confirm_due(master: &Master) {
         };
         let known =
             state.damage.keys().filter(is_due).min_by_key(|id| memory.confirmed.get(id)).copied();
-        memory.confirmed.extend(known.map(|id| (id, now)));
         let short = memory
             .short
             .iter()
@@ -167,6 +166,7 @@ pub(super) async fn confirm_due(master: &Master) {
 
 /// Drops the partition's findings that no longer hold, and reports the `absences` that still do.
 pub(super) async fn try_to_confirm(master: &Master, id: PartitionId, absences: Vec<Absence>) {
+    master.live().features.scrub.confirmed.insert(id, master.env.now().0);
     if let Err(why) = confirm(master, id, absences).await {
         tracing::debug!(partition = id.0, %why, "could not confirm scrub findings: will retry");
     }
