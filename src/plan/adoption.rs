@@ -169,11 +169,12 @@ pub fn plan_with(cluster: &Cluster<'_>, orders: &Orders) -> Plan {
     let is_comparing = is_restored || !late.is_empty();
     let seen = if is_comparing { Sightings::of(cluster) } else { Sightings::default() };
     let mut held: BTreeMap<&str, Vec<(PartitionKey, &Sighting)>> = BTreeMap::new();
-    held.extend(state.volumes.values().map(|volume| (volume.name.as_str(), Vec::new())));
-    seen.all
-        .iter()
-        .for_each(|(of, it)| held.entry(&it.group.vol_name).or_default().push((*of, it)));
-    held.retain(|name, _| is_restored || late.contains(name));
+    let is_compared = |name: &str| is_restored || late.contains(name);
+    let names = state.volumes.values().map(|volume| volume.name.as_str());
+    held.extend(names.filter(|name| is_compared(name)).map(|name| (name, Vec::new())));
+    for (of, it) in seen.all.iter().filter(|(_, it)| is_compared(&it.group.vol_name)) {
+        held.entry(&it.group.vol_name).or_default().push((*of, it));
+    }
     let is_early = ((is_comparing || state.has_gaps()) && cluster.reports.presumes(cluster.now))
         || cluster.nodes().any(|(kind, addr, _)| {
             cluster.reports.liveness(kind, addr, cluster.now).is_active()
