@@ -80,9 +80,10 @@ async fn every_reply_is_as_v3_5_3_answered() {
     let chapters =
         Chapter::chosen(&Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/vectors/http"));
     // The last chapters are the longest: they begin.
-    let runs = chapters.into_iter().rev().zip(120..).map(|(chapter, net)| {
-        tokio::spawn(async move { (play(&chapter, net).await, chapter) })
-    });
+    let runs =
+        chapters.into_iter().rev().zip(120..).map(|(chapter, net)| {
+            tokio::spawn(async move { (play(&chapter, net).await, chapter) })
+        });
     let runs: Vec<_> = stream::iter(runs).buffer_unordered(CHAPTERS_AT_A_TIME).collect().await;
     // The fake nodes of earlier plays keep their addresses.
     let mut nets = 120 + runs.len() as u8..180;

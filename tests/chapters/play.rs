@@ -86,7 +86,9 @@ impl Chapter {
         let holds = |reason: &&String| !(is_prompt && reason.starts_with("slow client"));
         let replies = match self.play(place, net, &mut replay.latency).await {
             Ok(replies) => replies,
-            Err(why) => return Replay { unexpected: vec![format!("{}: {why}", self.name)], ..replay },
+            Err(why) => {
+                return Replay { unexpected: vec![format!("{}: {why}", self.name)], ..replay }
+            }
         };
         let is_new = |difference: &String| {
             let path = difference.strip_suffix(NOT_IN_REFERENCE).unwrap_or_default();
@@ -108,7 +110,9 @@ impl Chapter {
             };
             different += 1;
             match self.exceptions.get(step).filter(holds) {
-                Some(reason) => replay.report += &format!("  {}, {step}: {what} ({reason})\n", self.name),
+                Some(reason) => {
+                    replay.report += &format!("  {}, {step}: {what} ({reason})\n", self.name)
+                }
                 None => replay.unexpected.push(format!("{}, {step}: {what}", self.name)),
             }
         }
@@ -122,7 +126,12 @@ impl Chapter {
     }
 
     /// Replies by step.
-    async fn play<P: Place>(&self, place: P, net: u8, latency: &mut Duration) -> Result<BTreeMap<String, Value>, String> {
+    async fn play<P: Place>(
+        &self,
+        place: P,
+        net: u8,
+        latency: &mut Duration,
+    ) -> Result<BTreeMap<String, Value>, String> {
         let (zones, hdd) = (self.count("zones", 1), self.count("hdd", 0));
         let nodes =
             Shape { data: self.count("data", 6), meta: self.count("meta", 4), zones, hdd, net };
@@ -161,8 +170,8 @@ impl Chapter {
             let until = step["until"].as_object().unwrap_or(&empty);
             let reply = loop {
                 let sent = env.now();
-let mut reply = lab.request(&step).await;
-*latency += env.now().0 - sent.0;
+                let mut reply = lab.request(&step).await;
+                *latency += env.now().0 - sent.0;
                 if until.iter().all(|(path, want)| dig(&reply["body"], path) == Some(want)) {
                     break reply;
                 }

@@ -119,13 +119,12 @@ fn join<'a>(layout: &mut Layout<'a>, names: &'a [String], zone: &str) {
     let models: BTreeMap<&str, Node<'a>> = models.map(|it| (it.zone, it.clone())).collect();
     for (addr, model) in names.iter().zip(models.values().cycle()) {
         let open = layout.sets.iter().find(|((kind, id), nodes)| {
-            let capacity = state
-                .node_sets
-                .get(id)
-                .map_or(rules.node_set_capacity as usize, |it| it.capacity as usize);
+            let capacity = state.node_sets.get(id).map_or(rules.node_set_capacity, |it| {
+                it.effective_capacity(rules.node_set_capacity)
+            });
             *kind == PartitionKind::Data
                 && layout.nodes[nodes[0]].zone == model.zone
-                && nodes.len() < capacity
+                && nodes.len() < capacity as usize
         });
         let empty = |it: &Disk<'a>| Disk {
             path: it.path,

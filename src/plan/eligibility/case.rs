@@ -1,5 +1,6 @@
 //! What the rules judge: a node, and the replica that looks for one.
 
+use crate::broken;
 use crate::cluster::Cluster;
 use crate::copies::is_condemned;
 use crate::ids::{NodeId, NodeSetId, PartitionId};
@@ -144,8 +145,8 @@ impl<'a> NewReplica<'a> {
     /// The data replica that replaces the one on `from`. If that is empty, one is added.
     pub fn data(cluster: &Cluster<'a>, chooser: Chooser, dp: &DataPartition, from: &str) -> Self {
         let is_broken = || {
-            let mut broken = cluster.data_node(from).bad_disk_stats.iter();
-            broken.any(|it| dp.disk_on(from) == Some(&it.disk_path))
+            let mut disks = broken::disks(cluster.state, cluster.data_node(from));
+            disks.any(|it| dp.disk_on(from) == Some(it)) || broken::is_broken(cluster, dp, from)
         };
         let it = Self::of(cluster, chooser, dp, from);
         Self {

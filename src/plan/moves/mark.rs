@@ -8,10 +8,11 @@ use crate::cluster::Cluster;
 use crate::data_partition::lost_its_leader;
 use crate::ids::NodeSetId;
 use crate::model::{
-    DataPartition, DecommissionStatus, DecommissionType, MediaType, Move, PartitionKind, Phase,
-    StepTaken, Task,
+    DataPartition, DecommissionStatus, DecommissionType, Move, PartitionKind, Phase, StepTaken,
+    Task,
 };
 use crate::partition::Partition;
+use crate::placement::zone_media;
 use crate::reports::Reports;
 use crate::wire::peer::Peer;
 use crate::wire::reply::{no_node, ApiError};
@@ -175,12 +176,7 @@ fn media_fit(cluster: &Cluster<'_>, request: &DecommissionRequest) -> Result<(),
             .node_sets
             .get(&request.to_set)
             .ok_or_else(|| text(format!("set {} not found", request.to_set)))?;
-        let media = |zone: &str| {
-            state
-                .zones
-                .get(zone)
-                .map_or(MediaType::UNSPECIFIED, |zone| zone.effective_media_type(legacy))
-        };
+        let media = |zone: &str| zone_media(cluster, zone);
         let (from, to) =
             (media(node(&request.from)?.effective_zone_name()), media(set.effective_zone_name()));
         if from != to {

@@ -141,10 +141,22 @@ fn a_replica_may_move_to_any_rack_only_if_the_broken_disk_is_its_own() {
         .map(|(host, disk)| ReplicaDisk::new(host, disk))
         .collect();
     world.put(partition.clone());
-    for (broken, stays_apart) in [("/disk2", true), ("/disk1", false)] {
+    world.put(ClusterValue {
+        mark_disk_broken_threshold: 0.5,
+        ..ClusterValue::clone(&world.state.settings)
+    });
+    // One partition of so many has errors.
+    for (broken, total_partition_cnt, stays_apart) in
+        [("/disk2", 2, true), ("/disk1", 2, false), ("/disk1", 9, true)]
+    {
         let mut heartbeat = data_heartbeat(1000, 0, &[data_report(&partition, true)]);
-        heartbeat.bad_disk_stats =
-            vec![BadDiskStat { disk_path: broken.into(), ..Default::default() }].into();
+        heartbeat.bad_disk_stats = vec![BadDiskStat {
+            disk_path: broken.into(),
+            total_partition_cnt,
+            disk_err_partition_list: vec![77].into(),
+            ..Default::default()
+        }]
+        .into();
         world.hear_data(&from, heartbeat);
         assert_eq!(must_stay_apart(&world.view(), &partition, &from), stays_apart, "{broken}");
     }
