@@ -164,6 +164,10 @@ impl Decisions<'_> {
         mark_of(change).into_iter().for_each(Branch::reach);
         let (live, now) = (&mut *self.live, self.moment.now);
         live.moves.full_until = None;
+        if let Some(left) = &effect.left {
+            // A later leftover on this node starts with an empty memory.
+            live.moves.leftovers.remove(&(left.kind, left.partition, left.addr.clone()));
+        }
         if mv.kind == PartitionKind::Meta {
             let reported = live.reports.meta_partition_mut(mv.partition);
             reported.replicas.iter_mut().for_each(|replica| replica.local_peers.pin(peers_before));
@@ -187,8 +191,6 @@ impl Decisions<'_> {
         let reported = live.reports.data_partition_mut(mv.partition);
         reported.replicas.iter_mut().for_each(|replica| replica.local_peers.pin(peers_before));
         if let Some(left) = &effect.left {
-            // A later leftover on this node starts with an empty memory.
-            live.moves.leftovers.remove(&(left.kind, left.partition, left.addr.clone()));
             live.reports.data_partition_mut(mv.partition).remove_replica(&left.addr);
         }
         if let MoveChange::Created { disk, .. } = change {
