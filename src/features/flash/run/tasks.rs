@@ -211,6 +211,9 @@ pub(crate) async fn check_tasks(master: &Master) -> Result<(), ApiError> {
     let running = given(&task, &node, time);
     change_task(master, ACTOR, &task.id, |present| (*present == task).then(|| running.clone()))
         .await?;
+    if master.state().flash_tasks.get(&task.id).is_none_or(|it| it.status != running.status) {
+        return Ok(());
+    }
     {
         let mut live = master.live();
         live.features.flash.task_given(&node);
