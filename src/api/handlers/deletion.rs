@@ -46,7 +46,7 @@ fn of_volume(ctx: &Ctx, name: &str) -> Result<DeletionView, ApiError> {
     let state = ctx.master.state();
     let (used, inodes) =
         look(ctx, |cluster| (used_bytes(cluster, &record), inode_count(cluster, &record)));
-    let clients = ctx.master.clients.seen(name, ctx.master.env.wall().secs()).len();
+    let clients = ctx.master.clients.seen(&format!("_{name}_"), ctx.master.env.wall().secs()).len();
     let partitions = state.data_partitions_of_volume(record.id).count();
     let target =
         format!("/vol/delete?name={}&authKey={}", encoded(name), volume::auth_key(&record.owner));
