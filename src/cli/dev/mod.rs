@@ -285,7 +285,7 @@ impl Cluster {
             let pause = self.env.clock.sleep_until(self.env.now() + WATCH_EVERY);
             let line = tokio::select! {
                 biased;
-                line = self.lines.recv() => line,
+                Some(line) = self.lines.recv() => Some(line),
                 () = pause => None,
             };
             if let Some(line) = line {
