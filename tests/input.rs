@@ -222,6 +222,10 @@ async fn a_permission_that_is_not_understood_erases_none() {
     ] {
         refusal(&bench, &update(body)).await;
     }
+    let query = r#"mutation{updateUserPolicy(userID:"anna",volume:"vol1",subdir:"/photos",policy:["perm:builtin:Writable"]){user_id}}"#;
+    let asked = posted("/api/user", json!({ "query": query }).to_string());
+    let reply = bench.ask_with(&asked, &[("_user_key", "root")]).await.json();
+    assert!(reply["errors"].to_string().contains("subdir has no effect"), "{reply}");
     let reply = bench.ask(&update(json!({"policy": [read_only, "perm:new"]}))).await.json();
     assert_eq!(reply["data"]["policy"]["authorized_vols"][VOLUME], json!([read_only]));
     assert!(reply["warning"].as_str().unwrap().contains("perm:new"), "{reply}");

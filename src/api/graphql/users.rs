@@ -2,7 +2,7 @@
 
 use super::routes::{text, value};
 use crate::api::graphql::schema::{Call, Root, Schema};
-use crate::api::handlers::look;
+use crate::api::handlers::{look, user::check_subdir};
 use crate::api::request::Ctx;
 use crate::master;
 use crate::master::users::{is_user_id, why_no_user_id, NewUser, Transfer, UserChange};
@@ -188,9 +188,9 @@ async fn update_policy(call: Call) -> Result<Value, String> {
             return Err(format!("user:[{}] is not volume:[{id}] onwer", caller.id));
         }
     }
-    let changed =
-        master::users::update_user_policy(&call.ctx.master, id, volume, &call.texts("policy"))
-            .await;
+    let policy = call.texts("policy");
+    check_subdir(call.text("subdir"), &policy).map_err(text)?;
+    let changed = master::users::update_user_policy(&call.ctx.master, id, volume, &policy).await;
     shown(&call, &changed.map_err(text)?)
 }
 

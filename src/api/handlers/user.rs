@@ -188,12 +188,7 @@ pub async fn update_policy(ctx: Ctx) -> Result<Reply, ApiError> {
         (body.text("user_id"), body.text("volume"), body.text("subdir"), body.texts("policy"));
     let (id, volume, subdir, policy) = body.finish(wanted)?;
     // v3.5.3 ignores both mistakes: it grants the whole volume, or erases all permissions.
-    let is_wider =
-        |it: &String| it.strip_prefix("perm:builtin:").is_some_and(|rest| !rest.contains(':'));
-    if !subdir.trim_matches('/').is_empty() && policy.iter().any(is_wider) {
-        return Err(ApiError::param("subdir has no effect")
-            .more("name the directory in the permission, such as perm:builtin:/dir:ReadOnly"));
-    }
+    check_subdir(&subdir, &policy)?;
     let keys = serde_json::from_slice::<serde_json::Map<_, _>>(&ctx.body).unwrap_or_default();
     let is_read =
         |key: &String| ["user_id", "volume", "subdir", "policy"].contains(&&*key.to_lowercase());
@@ -205,6 +200,17 @@ pub async fn update_policy(ctx: Ctx) -> Result<Reply, ApiError> {
     let dropped = policy.iter().find(|it| !user.policy.authorized_vols[&*volume].contains(it));
     Ok(Reply::ok(&user)
         .with_warning(dropped.map(|it| format!("unknown permission {} was ignored", quoted(it)))))
+}
+
+/// Refuses a `subdir` beside a permission for the whole volume.
+pub(crate) fn check_subdir(subdir: &str, policy: &[String]) -> Result<(), ApiError> {
+    let is_wider =
+        |it: &String| it.strip_prefix("perm:builtin:").is_some_and(|rest| !rest.contains(':'));
+    if !subdir.trim_matches('/').is_empty() && policy.iter().any(is_wider) {
+        return Err(ApiError::param("subdir has no effect")
+            .more("name the directory in the permission, such as perm:builtin:/dir:ReadOnly"));
+    }
+    Ok(())
 }
 
 /// `/user/removePolicy`.
