@@ -62,8 +62,9 @@ struct Loaded<'a> {
 
 /// No node has room.
 fn not_enough() -> ApiError {
-    ApiError::internal("not enough resource")
-        .more("no other meta node in the volumes' zones has room for the replicas to be moved")
+    ApiError::internal("not enough resource").more(
+        "no other eligible meta node in the volumes' zones has room for the replicas to be moved",
+    )
 }
 
 /// A plan for all nodes whose process or machine uses too much memory; empty if there are none.

@@ -132,7 +132,8 @@ pub(crate) fn preview_drain(master: &Master, addr: &str) -> Result<Vec<PlannedMo
             .and_then(|it| it.moves.first())
             .map(|it| it.destination.clone())
             .unwrap_or_default();
-        let outcome = if to.is_empty() { "no meta node has enough free memory" } else { "move" };
+        let outcome =
+            if to.is_empty() { "no eligible meta node has enough free memory" } else { "move" };
         PlannedMove {
             partition_id: mp.partition_id.0,
             from: addr.to_owned(),
