@@ -33,6 +33,15 @@ impl PartitionKind {
             PartitionKind::Meta => "mp",
         }
     }
+
+    /// As messages have it, before "partition" or "node".
+    #[doc(hidden)]
+    pub fn word(self) -> &'static str {
+        match self {
+            PartitionKind::Data => "data",
+            PartitionKind::Meta => "meta",
+        }
+    }
 }
 
 /// A partition of either kind.

@@ -109,7 +109,7 @@ fn belongs(
     hosts: &InternedList<String>,
 ) -> Result<(), Violation> {
     let named = state.volumes.get(&volume).is_some_and(|volume| volume.name == name);
-    let kind_text = if kind == PartitionKind::Data { "data" } else { "meta" };
+    let kind_text = kind.word();
     check("G2", named, || {
         format!(
             "{kind_text} partition {id} belongs to volume {volume} {name:?}, which does not exist"

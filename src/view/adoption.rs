@@ -96,10 +96,7 @@ impl AdoptionView {
 }
 
 fn name((kind, id): PartitionKey) -> String {
-    match kind {
-        PartitionKind::Data => format!("data partition {id}"),
-        PartitionKind::Meta => format!("meta partition {id}"),
-    }
+    format!("{} partition {id}", kind.word())
 }
 
 fn change(step: &Step) -> String {

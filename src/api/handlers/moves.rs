@@ -7,7 +7,7 @@ use crate::api::route::*;
 use crate::master;
 use crate::master::moves::abandon::abandon;
 use crate::master::moves::displace;
-use crate::model::{Move, PartitionKind};
+use crate::model::Move;
 use crate::plan::moves::precedence::{waits_behind, Displaced};
 use crate::plan::moves::Wait;
 use crate::state::{State, Txn};
@@ -96,10 +96,7 @@ pub async fn cancel(ctx: Ctx) -> Result<Reply, ApiError> {
         true => ", but has not finished yet: it is being rolled back, or completed if its old replica is gone. If it is stuck, abort it with force=true",
         false => "",
     };
-    let kind = match mv.kind {
-        PartitionKind::Data => "data",
-        PartitionKind::Meta => "meta",
-    };
+    let kind = mv.kind.word();
     Ok(Reply::text(format!(
         "move {number} of {kind} partition {} is cancelled{rest}",
         mv.partition

@@ -15,15 +15,6 @@ pub use volumes::VolumeRow;
 pub(crate) use work::bytes_moved;
 pub use work::{Work, WorkState};
 
-use crate::model::PartitionKind;
-
-fn kind_word(kind: PartitionKind) -> String {
-    match kind {
-        PartitionKind::Data => "data".to_owned(),
-        PartitionKind::Meta => "meta".to_owned(),
-    }
-}
-
 /// The words whose condition holds.
 fn words<const N: usize>(all: [(bool, &'static str); N]) -> impl Iterator<Item = String> {
     all.into_iter().filter(|(holds, _)| *holds).map(|(_, word)| word.to_owned())

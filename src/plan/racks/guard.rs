@@ -3,7 +3,7 @@
 use super::RackLevel;
 use crate::cluster::Cluster;
 use crate::ids::Index;
-use crate::model::{ClusterValue, MediaType, PartitionKind};
+use crate::model::{ClusterValue, MediaType};
 use crate::placement::{choose, Demand, Selectors};
 use crate::state::Txn;
 use crate::wire::reply::{quoted, ApiError};
@@ -34,7 +34,7 @@ pub fn check(before: &Cluster<'_>, change: impl FnOnce(&mut Txn<'_>)) -> Result<
                 continue;
             } else if fits(before) && !fits(&after) {
                 let name = quoted(&volume.name);
-                let kind = if demand.kind == PartitionKind::Data { "data" } else { "meta" };
+                let kind = demand.kind.word();
                 return Err(ApiError::param(format!(
                     "at rack level 2, volume {name} would get no new {kind} partitions"
                 ))

@@ -48,7 +48,7 @@ impl Answer {
     pub(crate) fn with_misplaced(mut self, misplaced: &[PartitionKey]) -> Self {
         const NAMED_MAX: usize = 50;
         let line = |(of, id): &PartitionKey| {
-            format!("{} {id} is in the wrong zones or in too few zones", kind(*of))
+            format!("{} partition {id} is in the wrong zones or in too few zones", of.word())
         };
         self.because.extend(misplaced.iter().take(NAMED_MAX).map(line));
         self
@@ -121,16 +121,9 @@ fn answer<P: Partition>(
     };
     let leader = seen.leader.as_deref().map(|leader| format!(", leader {leader}"));
     Answer {
-        about: format!("{} {} of volume {volume}", kind(P::KIND), partition.id()),
+        about: format!("{} partition {} of volume {volume}", P::KIND.word(), partition.id()),
         state: format!("{state}{}", leader.unwrap_or_default()),
         because,
-    }
-}
-
-fn kind(kind: PartitionKind) -> &'static str {
-    match kind {
-        PartitionKind::Data => "data partition",
-        PartitionKind::Meta => "meta partition",
     }
 }
 
@@ -218,7 +211,7 @@ fn of_move(mv: &Move, waits: WaitsFor<'_>) -> String {
 pub fn a_move(cluster: &Cluster<'_>, mv: &Move, waits: WaitsFor<'_>) -> Answer {
     let secs = u64::try_from(cluster.wall_secs.saturating_sub(mv.since)).unwrap_or_default();
     Answer {
-        about: format!("move {} of {} {}", mv.number, kind(mv.kind), mv.partition),
+        about: format!("move {} of {} partition {}", mv.number, mv.kind.word(), mv.partition),
         state: format!("{} in this phase: {}", age(secs), of_move(mv, waits)),
         because: vec![origin(mv)],
     }
@@ -235,7 +228,7 @@ pub(crate) fn past_move(cluster: &Cluster<'_>, past: &PastMove) -> Answer {
     };
     let error = (!mv.error.is_empty()).then(|| format!("last error: {}", mv.error));
     Answer {
-        about: format!("move {} of {} {}", past.number, kind(past.kind), past.partition),
+        about: format!("move {} of {} partition {}", past.number, past.kind.word(), past.partition),
         state: format!("{ending} {} ago", age(secs.unsigned_abs())),
         because: [origin(mv)].into_iter().chain(error).collect(),
     }
@@ -333,10 +326,7 @@ fn about_node(cluster: &Cluster<'_>, node: &Site<'_>, held: usize) -> Answer {
         }
         (Liveness::Inactive, None) => "is unreachable".to_owned(),
     };
-    let kind = match of {
-        PartitionKind::Data => "data node",
-        PartitionKind::Meta => "meta node",
-    };
+    let kind = of.word();
     let unrepaired = (
         liveness == Liveness::Inactive
             && held > 0
@@ -349,7 +339,7 @@ fn about_node(cluster: &Cluster<'_>, node: &Site<'_>, held: usize) -> Answer {
     );
     let mut because = any.on(cluster, node).objections();
     because.extend([unrepaired, healed].into_iter().filter(|it| it.0).map(|it| it.1));
-    Answer { about: format!("{kind} {addr} with {held} partitions"), state, because }
+    Answer { about: format!("{kind} node {addr} with {held} partitions"), state, because }
 }
 
 /// About a flash node or an lc node.

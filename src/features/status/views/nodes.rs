@@ -1,6 +1,6 @@
 //! Nodes and their disks.
 
-use super::{drains, first_word, kind_word, words, Work, WorkState};
+use super::{drains, first_word, words, Work, WorkState};
 use crate::model::{DataNode, MetaNode, PartitionKind, QuietKind};
 use crate::plan::cluster::Cluster;
 use crate::plan::liveness::Liveness;
@@ -113,7 +113,7 @@ impl NodeRow {
         ]);
         Self {
             addr: addr.into(),
-            kind: kind_word(kind),
+            kind: kind.word().to_owned(),
             zone: zone.into(),
             rack: Rack::of(cluster.state, kind, addr).name.into(),
             state: first_word(

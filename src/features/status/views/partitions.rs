@@ -1,6 +1,6 @@
 //! Partitions. There may be a million, so the master selects, sorts and pages them.
 
-use super::{first_word, kind_word};
+use super::first_word;
 use crate::ids::VolumeId;
 use crate::model::{DataPartition, MetaPartition, PartitionKey, PartitionKind, PartitionStatus};
 use crate::plan::cluster::Cluster;
@@ -210,7 +210,7 @@ impl PartitionRow {
             (seen.status == PartitionStatus::RECOVERING, "repairing"),
         ];
         Self {
-            kind: kind_word(P::KIND),
+            kind: P::KIND.word().to_owned(),
             id: partition.id().0,
             volume: volume.into(),
             state: first_word(states, "unavailable"),
