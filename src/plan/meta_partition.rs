@@ -32,6 +32,14 @@ pub fn last_of_volume(state: &State, volume: VolumeId) -> Option<&Arc<MetaPartit
     state.meta_partitions_of_volume(volume).max_by_key(|partition| partition.partition_id)
 }
 
+/// [`assess`] for a single partition. It searches the volume for its last one each time.
+pub fn assess_one(cluster: &Cluster<'_>, partition: &MetaPartition) -> Assessment {
+    let forbidden = cluster.state.volumes.get(&partition.vol_id).is_some_and(|it| it.forbidden);
+    let is_last = last_of_volume(cluster.state, partition.vol_id)
+        .is_some_and(|last| last.partition_id == partition.partition_id);
+    assess(cluster, partition, forbidden, is_last)
+}
+
 /// The status of a partition. `forbidden`: its volume is; `is_last`: it is [`last_of_volume`].
 pub fn assess(
     cluster: &Cluster<'_>,

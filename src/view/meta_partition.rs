@@ -9,9 +9,7 @@ use crate::model::{DataPartition, Freeze, MetaPartition, PartitionKind, Volume};
 use crate::plan::cluster::Cluster;
 use crate::plan::empty_partitions::is_empty;
 use crate::plan::meta_contents::Differences;
-use crate::plan::meta_partition::{
-    assess, forbids_proto_0, last_of_volume, lost_its_leader, Assessment,
-};
+use crate::plan::meta_partition::{assess_one, forbids_proto_0, lost_its_leader, Assessment};
 use crate::plan::partition::Partition;
 use crate::plan::racks;
 use crate::plan::reports::MetaPartitionReports;
@@ -207,11 +205,7 @@ fn reported<'a>(cluster: &Cluster<'a>, id: PartitionId) -> &'a MetaPartitionRepo
 
 /// A partition as clients and checks see it.
 pub fn assessment(cluster: &Cluster<'_>, partition: &MetaPartition) -> Assessment {
-    let forbidden =
-        cluster.state.volumes.get(&partition.vol_id).is_some_and(|volume| volume.forbidden);
-    let last = last_of_volume(cluster.state, partition.vol_id)
-        .is_some_and(|last| last.partition_id == partition.partition_id);
-    assess(cluster, partition, forbidden, last)
+    assess_one(cluster, partition)
 }
 
 impl MetaPartitionInfo {

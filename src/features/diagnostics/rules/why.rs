@@ -82,13 +82,9 @@ pub fn data_partition(cluster: &Cluster<'_>, dp: &DataPartition, waits: WaitsFor
 
 /// About a meta partition.
 pub fn meta_partition(cluster: &Cluster<'_>, mp: &MetaPartition, waits: WaitsFor<'_>) -> Answer {
-    let volume = cluster.state.volumes.get(&mp.vol_id);
-    let forbidden = volume.is_some_and(|volume| volume.forbidden);
-    let last = meta_partition::last_of_volume(cluster.state, mp.vol_id);
-    let is_last = last.is_some_and(|last| last.partition_id == mp.partition_id);
-    let seen = meta_partition::assess(cluster, mp, forbidden, is_last);
+    let seen = meta_partition::assess_one(cluster, mp);
     let mut because = replicas(cluster, mp, &seen, META_REASONS);
-    if forbidden {
+    if cluster.state.volumes.get(&mp.vol_id).is_some_and(|volume| volume.forbidden) {
         because.push("its volume is forbidden".into());
     }
     answer(cluster, mp, &mp.vol_name, &seen, because, waits)

@@ -154,10 +154,7 @@ impl PartitionRow {
         let state = cluster.state;
         if kind == PartitionKind::Meta {
             let mp = &**state.meta_partitions.get(&id)?;
-            let is_forbidden = state.volumes.get(&mp.vol_id).is_some_and(|it| it.forbidden);
-            let is_last = meta_partition::last_of_volume(state, mp.vol_id)
-                .is_some_and(|it| it.partition_id == id);
-            let seen = meta_partition::assess(cluster, mp, is_forbidden, is_last);
+            let seen = meta_partition::assess_one(cluster, mp);
             let inodes = cluster.reports.meta_partition(id).map_or(0, |it| it.inode_count());
             return Some(Self { inodes, ..Self::assessed(cluster, mp, &mp.vol_name, &seen) });
         }
