@@ -145,7 +145,6 @@ impl Branch {
 
 /// Calls `listener` for each branch that this thread reaches. The program may hold its locks then.
 #[cfg(feature = "simulation")]
-#[doc(hidden)]
 pub fn follow(listener: impl Fn(Branch) + 'static) {
     LISTENER.set(Some(Box::new(listener)));
 }

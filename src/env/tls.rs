@@ -83,7 +83,6 @@ pub fn secure_for(
 ///
 /// # Errors
 /// They will not, or it cannot be read.
-#[doc(hidden)]
 pub fn check_host(certificate: &Path, host: &str) -> Result<(), TlsError> {
     match pem::is_for(&pem::certificates(certificate)?[0], host) {
         true => Ok(()),

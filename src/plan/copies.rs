@@ -50,7 +50,6 @@ pub fn describe(Finding { extent, offset, kind, nodes, certain }: &Finding) -> S
 }
 
 /// A finding is uncertain, and the version on this host may be right and on no other.
-#[doc(hidden)]
 pub fn may_hold_only_version(state: &State, dp: &DataPartition, addr: &str) -> bool {
     let findings = state.damage.get(&dp.partition_id).into_iter().flat_map(|it| &it.findings);
     findings.filter(|it| !it.certain && dp.has_host(addr)).any(|it| {
@@ -63,7 +62,6 @@ pub fn may_hold_only_version(state: &State, dp: &DataPartition, addr: &str) -> b
 }
 
 /// Clients are not told of this condemned replica. If all are condemned, they are told of all.
-#[doc(hidden)]
 pub fn is_hidden(state: &State, dp: &DataPartition, addr: &str) -> bool {
     let key = (PartitionKind::Data, dp.partition_id);
     is_condemned(state, key, addr)
@@ -72,7 +70,6 @@ pub fn is_hidden(state: &State, dp: &DataPartition, addr: &str) -> bool {
 }
 
 /// Appends and deletions would bypass a hidden replica.
-#[doc(hidden)]
 pub fn hides_replica(state: &State, dp: &DataPartition) -> bool {
     state.damage.contains_key(&dp.partition_id)
         && dp.hosts.iter().any(|it| is_hidden(state, dp, it))
@@ -131,7 +128,6 @@ pub fn gained_replica_at(state: &State, id: PartitionId) -> Option<i64> {
 }
 
 /// How much longer clients may know the move's target as the host of an earlier replica.
-#[doc(hidden)]
 pub fn known_for_secs(state: &State, mv: &Move, wall_secs: i64) -> u64 {
     let was_host = |past: &&PastMove| {
         let (last, to) = (&past.last, &mv.to.addr);

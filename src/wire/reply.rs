@@ -32,9 +32,6 @@ pub enum Lack {
 /// The released name of [`ApiError`].
 pub type Fault = ApiError;
 
-/// The released name of [`errors`].
-pub use errors as fault;
-
 /// The added text does not make it another refusal.
 impl PartialEq for ApiError {
     fn eq(&self, other: &Self) -> bool {
@@ -141,7 +138,6 @@ pub fn quoted(text: &str) -> String {
 }
 
 /// The first `most` names with commas between them, and an ellipsis if there are more.
-#[doc(hidden)]
 pub fn abridged(names: impl IntoIterator<Item = impl ToString>, most: usize) -> String {
     let mut names = names.into_iter();
     let shown: Vec<String> = names.by_ref().take(most).map(|it| it.to_string()).collect();

@@ -174,7 +174,6 @@ pub fn forgotten_member(cluster: &Cluster<'_>, dp: &DataPartition) -> Option<Str
 }
 
 /// The raft member with this address, as the leader reports it, or else another replica.
-#[doc(hidden)]
 pub fn listed(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> Option<Peer> {
     let leader = leader(cluster, dp);
     let hosts = leader.as_deref().into_iter().chain(dp.hosts.iter().map(String::as_str));

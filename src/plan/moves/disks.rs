@@ -146,7 +146,6 @@ pub fn to_start(state: &State, limit: u32) -> Vec<DiskKey> {
 }
 
 /// The same where only some running drains hold a slot.
-#[doc(hidden)]
 pub fn to_start_beside(
     state: &State,
     limit: u32,
@@ -182,7 +181,6 @@ pub fn to_start_beside(
 }
 
 /// The drain has moves, and none of them can progress. It holds no slot then.
-#[doc(hidden)]
 pub fn is_stuck(state: &State, disk: &DecommissionDisk) -> bool {
     let ids = leavers(state, disk).into_iter();
     let mut moves = ids.filter_map(|id| state.moves.get(&(PartitionKind::Data, id))).peekable();

@@ -81,7 +81,6 @@ impl From<DrainError> for ApiError {
 
 /// The number that ties partitions to one drain of a disk: its start in Unix seconds. The records
 /// call it `DecommissionTerm`; it is not a raft term.
-#[doc(hidden)]
 pub fn generation(wall_secs: i64) -> u64 {
     wall_secs.max(0).unsigned_abs()
 }

@@ -85,7 +85,6 @@ pub fn next(leftover: &Leftover, known: &Known, at: &Now) -> Step {
 ///
 /// # Errors
 /// It has to wait, at most until this time before it is looked at again.
-#[doc(hidden)]
 pub fn step(
     leftover: &Leftover,
     known: &Known,

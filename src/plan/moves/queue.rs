@@ -156,7 +156,6 @@ pub fn is_paused(_: &State, mv: &Move) -> bool {
 ///
 /// # Errors
 /// It stays in the queue.
-#[doc(hidden)]
 pub fn admit(
     cluster: &Cluster<'_>,
     selectors: &mut Selectors,

@@ -31,7 +31,6 @@ pub(crate) fn lacks_room(why: &ApiError) -> bool {
 
 /// A small disk of this node, or of any that is not a host, may look full because of another partition's
 /// move: while a new replica is paused, its node reserves the whole size of a partition for it.
-#[doc(hidden)]
 pub fn may_be_reserved(cluster: &Cluster<'_>, dp: &DataPartition, node: Option<&str>) -> bool {
     let (state, wall) = (cluster.state, cluster.wall_secs);
     let is_recent = |mv: &&Move| match mv.phase {
