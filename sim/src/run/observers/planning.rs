@@ -36,7 +36,8 @@ pub struct Leader<'a> {
     pub live: &'a Live,
 }
 
-type Epoch = (i64, u64, Option<u64>, [u64; 2]);
+/// [`Fleet::epoch`], and the memory that a meta node uses: the leader learns of a change only by the next report.
+type Epoch = ((i64, u64, Option<u64>, [u64; 2]), Option<u64>);
 
 #[derive(Default)]
 pub struct Planning {
@@ -99,6 +100,7 @@ impl Planning {
                 && !live.reports.leaves_creations_unanswered(addr, moment.now)
                 && live.reports.meta_node(addr).is_none_or(|it| !it.to_be_offline);
             let Some(epoch) = fleet.epoch(addr).filter(|_| is_heard) else { continue };
+            let epoch = (epoch, (kind == PartitionKind::Meta).then(|| fleet.disks(addr)[0].used));
             let (addr, (_, since)) = before
                 .remove_entry(addr)
                 .filter(|it| it.1 .0 == epoch)
