@@ -9,6 +9,7 @@ use crate::plan::margin::quorum;
 use crate::plan::moves::allowed::lacks_replica;
 use crate::plan::moves::attempts::Paused;
 use crate::plan::partition::{is_lost, is_reported, life, Partition};
+use crate::plan::volume::may_be_removed;
 use crate::state::State;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -75,9 +76,12 @@ fn look<P: Partition>(
 ) -> Option<(Broken, bool)> {
     let of = (P::KIND, partition.id());
     let new = unverified(cluster.state, of);
+    let is_deleted = cluster.state.volumes.get(&volume).is_some_and(|it| may_be_removed(it));
     // A node that runs keeps the replicas that it has, and those that it is just being given.
     let is_gone =
         |host: &&String| match cluster.reports.liveness(P::KIND, host, cluster.now).is_active() {
+            // The master itself has the replicas deleted.
+            true if is_deleted => false,
             true => named.contains(host) && new != Some(host) && is_lost(cluster, partition, host),
             false => named.contains(host),
         };
@@ -154,7 +158,25 @@ pub fn incomplete(state: &State) -> Vec<PartitionId> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::model::{Volume, VolumeStatus};
     use crate::plan::world::{data_report, World};
+
+    #[test]
+    fn a_replica_is_not_lost_if_its_volume_is_being_removed() {
+        let mut world = World::one_zone(4);
+        let volume = world.volume(8);
+        let hosts = world.data_partition(&volume, 1).hosts.to_vec();
+        world.pass(600);
+        for host in &hosts {
+            world.hear_replicas(host, &[]);
+        }
+        // A delayed deletion can still be undone.
+        for (forbidden, lost) in [(true, 1), (false, 0)] {
+            world.put(Volume { status: VolumeStatus::MARK_DELETE, forbidden, ..volume.clone() });
+            assert_eq!(broken(&world.view(), &hosts[1..]).len(), lost);
+            assert_eq!(missing(&world.view(), &hosts[..1]).len(), lost);
+        }
+    }
 
     #[test]
     fn a_partition_is_broken_when_most_of_its_hosts_are_lost() {
