@@ -19,6 +19,13 @@ pub struct Moment {
 }
 
 impl Moment {
+    /// Two heartbeats of a node may get the lock out of order. The second must not be dated before the first: a replica
+    /// that was last reported before its node's last heartbeat counts as lost.
+    pub(crate) fn not_before(&self, heard_at: Option<Duration>) -> Self {
+        let now = self.now.max(heard_at.unwrap_or_default());
+        Self { state: self.state.clone(), rules: self.rules.clone(), now, ..*self }
+    }
+
     /// The cluster with what its nodes reported.
     pub fn view<'a>(&'a self, reports: &'a Reports) -> Cluster<'a> {
         let Self { state, rules, now, wall_secs } = self;

@@ -27,6 +27,7 @@ pub fn apply_data_heartbeat(
     mut response: DataNodeHeartbeatResponse,
     repeats: Repeats,
 ) -> Vec<Change> {
+    let moment = &moment.not_before(reports.data_node(addr).and_then(|it| it.heard_at));
     let Moment { state, rules, .. } = moment;
     let Some(node) = state.data_node_by_addr(addr) else { return Vec::new() };
     if response.status != 1 {
@@ -132,8 +133,7 @@ fn disks(
 
 fn take_node(moment: &Moment, node: &mut DataNodeReport, response: DataNodeHeartbeatResponse) {
     let now = moment.now;
-    // Two heartbeats may get the lock out of order.
-    node.heard_at = node.heard_at.max(Some(now));
+    node.heard_at = Some(now);
     node.heard_wall_secs = moment.wall_secs;
     // A node that starts reports no room until it has measured its disks.
     let was_starting = std::mem::replace(&mut node.total, response.total) == 0;

@@ -39,6 +39,7 @@ pub fn apply_meta_heartbeat_sent_at(
     (addr, sent_secs): (&str, i64),
     response: MetaNodeHeartbeatResponse,
 ) -> Vec<Change> {
+    let moment = &moment.not_before(reports.meta_node(addr).and_then(|it| it.heard_at));
     let Moment { state, rules, now, wall_secs } = moment;
     let (now, wall_secs) = (*now, *wall_secs);
     let age = wall_secs.saturating_sub(sent_secs);
@@ -55,8 +56,7 @@ pub fn apply_meta_heartbeat_sent_at(
     }
     let report = reports.meta_node_mut(addr);
     let was_full = meta_node_over_threshold(report, rules);
-    // Two heartbeats may get the lock out of order.
-    report.heard_at = report.heard_at.max(Some(now));
+    report.heard_at = Some(now);
     report.heard_wall_secs = wall_secs;
     report.total = response.total;
     report.used = response.used;

@@ -11,6 +11,7 @@ use crate::model::{
     DataPartition, DecommissionDisk, DecommissionStatus, MediaType, PartitionStatus, ReplicaDisk,
     Zone,
 };
+use crate::partition::life;
 use crate::wire::peer::Peer;
 use crate::wire::report::{
     DataNodeHeartbeatResponse, DataPartitionReport, PostedHeartbeat, QuotaReportInfo,
@@ -541,4 +542,19 @@ fn a_node_that_is_asked_later_has_as_long_to_answer() {
     let reports = Reports::new(secs(100)).asked_within(secs(36));
     let at = |now| (reports.presumes(secs(now)), reports.data_liveness("a:1", secs(now)));
     assert_eq!([at(153), at(154)], [(true, Liveness::Unknown), (false, Liveness::Inactive)]);
+}
+
+#[test]
+fn replicas_stay_live_when_two_heartbeats_get_the_lock_out_of_order() {
+    let (mut world, volume, dp) = World::with_data_partition(3);
+    let mp = world.meta_partition(&volume, 1, 0, 100);
+    for secs in [3602, 3601] {
+        world.now = Duration::from_secs(secs);
+        world.hear_data_partitions(&[&dp]);
+        world.hear_meta_partitions(&[&mp], 1);
+    }
+    world.pass(1);
+    let view = world.view();
+    let lives = [life(&view, &dp, &dp.hosts[0]), life(&view, &mp, &mp.hosts[0])];
+    assert_eq!(lives, [crate::life::Life::Live; 2]);
 }
