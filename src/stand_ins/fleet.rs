@@ -197,6 +197,8 @@ pub(super) struct Node {
     pub capacity: Option<u64>,
     /// See [`Fleet::occupy`].
     pub occupied: [u64; 2],
+    /// The free space that it measured last may lack this many bytes, until this time.
+    pub reserved: (u64, i64),
     pub meta_replica_bytes: u64,
     /// What it said.
     pub orders: Arc<Value>,
@@ -748,6 +750,7 @@ impl Node {
             silence: 0,
             capacity: None,
             occupied: [0; 2],
+            reserved: (0, 0),
             meta_replica_bytes: 0,
             orders: Arc::default(),
             down_since: 0,

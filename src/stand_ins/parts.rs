@@ -1,9 +1,11 @@
 //! A node creates and deletes its replicas, and tries to lead their raft groups.
 
 use super::fleet::{Breach, Kind, Part, State};
-use super::replica::Entry;
+use super::replica::{Entry, SECOND};
 use super::report::DISKS;
 use crate::wire::peer::Peer;
+
+const SPACE_MEASURED_EVERY: i64 = 5 * SECOND;
 
 impl State {
     /// Creates a data replica, and returns its disk. `is_new`: it is empty, and is to be repaired.
@@ -22,7 +24,8 @@ impl State {
                 false => Err(format!("exist partition({pid}) has hosts {:?}", present.hosts)),
             };
         }
-        let disk = self.disk_for(addr, pid, avoided).ok_or("no disk space left")?.to_owned();
+        let disk = self.disk_for(addr, pid, avoided).filter(|_| !self.is_reserved(addr));
+        let disk = disk.ok_or("No disk space to create a data partition")?.to_owned();
         let peers = self.joined_members(addr, pid, &part.peers).unwrap_or(part.peers);
         let (is_stopped, is_recovering, is_repairing) = (is_new, is_new, is_new);
         self.keep(
@@ -34,6 +37,11 @@ impl State {
             self.created_empty(addr, pid);
         }
         Ok(disk)
+    }
+
+    fn is_reserved(&self, addr: &str) -> bool {
+        let node = self.nodes.iter().find(|it| it.view.addr == addr && self.now < it.reserved.1);
+        node.is_some_and(|it| self.disks(it).iter().all(|disk| disk.available <= it.reserved.0))
     }
 
     fn disk_for(&mut self, addr: &str, pid: u64, avoided: &[String]) -> Option<&'static str> {
@@ -76,9 +84,15 @@ impl State {
     }
 
     pub(super) fn delete_replica(&mut self, addr: &str, pid: u64) {
+        let measured_at = self.now + SPACE_MEASURED_EVERY;
         if let Some(node) = self.node(addr) {
-            node.view.parts.remove(&pid);
-            node.replicas.remove(&pid);
+            let gone = node.view.parts.remove(&pid).zip(node.replicas.remove(&pid));
+            // Reopened before its copy, a new replica has reserved the whole size of its partition.
+            if let Some((part, _)) =
+                gone.filter(|(_, it)| it.opened > 0 && it.bytes_up_to(u64::MAX) == 0)
+            {
+                node.reserved = (part.total, measured_at);
+            }
             node.changed.notify_one();
         }
     }

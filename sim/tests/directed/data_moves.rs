@@ -67,6 +67,19 @@ fn under_overwrites_the_first_attempt_succeeds_whether_or_not_the_log_was_cut() 
 }
 
 #[test]
+fn a_move_that_restarts_waits_for_the_space_that_its_first_replica_reserved() {
+    on_partition(YOUNG, |it| async move {
+        let (hosts, state) = (it.hosts().await, led(&it.cluster).await.1);
+        let to = &state.data_nodes.values().find(|node| !hosts.contains(&node.addr)).unwrap().addr;
+        it.cluster.fleet().resize(to, Some(200 << 30));
+        it.cluster.world().sleep(SEC * 10).await;
+        it.ask(&format!("/dataReplica/add?id={}&addr={to}", it.id)).await;
+        let moved = it.until_moved(false).await;
+        assert_eq!((moved.ending, moved.last.attempts), (Ending::Done, vec![]));
+    });
+}
+
+#[test]
 fn clients_are_told_of_the_new_replica_when_it_is_verified() {
     on_partition(AGED, |it| async move {
         let told = || async {

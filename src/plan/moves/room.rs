@@ -29,12 +29,12 @@ pub(crate) fn lacks_room(why: &ApiError) -> bool {
     why.msg.contains("No disk space to create a data partition") || why.lacks(Lack::DiskSpace)
 }
 
-/// A small disk of this node, or of any that is not a host, may look full because of another partition's
-/// move: while a new replica is paused, its node reserves the whole size of a partition for it.
+/// A small disk of this node, or of any that is not a host, may look full because of a move: while a new replica is
+/// paused, its node reserves the whole size of a partition for it. The partition's own move counts after a restart.
 pub fn may_be_reserved(cluster: &Cluster<'_>, dp: &DataPartition, node: Option<&str>) -> bool {
     let (state, wall) = (cluster.state, cluster.wall_secs);
     let is_recent = |mv: &&Move| match mv.phase {
-        Phase::Waiting => false,
+        Phase::Waiting if !mv.transfer.skips_priming => false,
         Phase::Creating | Phase::Priming => true,
         _ => mv.since.abs_diff(wall) < RESERVED_WITHIN.as_secs(),
     };
@@ -45,7 +45,8 @@ pub fn may_be_reserved(cluster: &Cluster<'_>, dp: &DataPartition, node: Option<&
     state.moves.values().map(|mv| &**mv).filter(is_recent).chain(ended).any(|mv| {
         let size = state.volumes.get(&mv.volume).map_or(0, |it| it.data_partition_size);
         let is_small = |disk: &DiskStat| disk.available <= size.saturating_add(DATA_NODE_RESERVED);
-        (mv.kind == PartitionKind::Data && mv.partition != dp.partition_id)
+        mv.kind == PartitionKind::Data
+            && (mv.partition != dp.partition_id || mv.transfer.skips_priming)
             && node.map_or(!dp.has_host(&mv.to.addr), |node| node == mv.to.addr)
             && cluster.data_node(&mv.to.addr).disk_stats.iter().any(is_small)
     })
