@@ -407,6 +407,17 @@ mod tests {
     }
 
     #[test]
+    fn the_replicas_of_a_volume_that_is_being_removed_are_not_lost() {
+        let (mut world, mut volume, _) = World::with_data_partition(3);
+        world.pass(600);
+        world.hear_all();
+        assert!(codes(&mut world).iter().any(|it| it.0 == "REPLICA_LOST"));
+        volume.status = crate::model::VolumeStatus::MARK_DELETE;
+        world.put(volume);
+        assert!(codes(&mut world).iter().all(|it| it.0 != "REPLICA_LOST"));
+    }
+
+    #[test]
     fn a_data_node_that_has_not_measured_its_disks_is_not_full() {
         let mut world = World::one_zone(3);
         for (total, used, problems) in [(0, 0, 0), (1000, 0, 0), (1000, 1000, 2)] {

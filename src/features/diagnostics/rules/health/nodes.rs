@@ -12,6 +12,7 @@ use crate::plan::partition::{is_lost, Found, Partition};
 use crate::plan::strays::Stray;
 use crate::plan::unrecorded::{counter_of, unrecorded};
 use crate::plan::usable::{data_node_is_full, meta_node_over_threshold};
+use crate::plan::volume::may_be_removed;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -161,7 +162,10 @@ pub(super) fn replicas(
 ) -> [Option<Problem>; 4] {
     let state = cluster.state;
     let mut lost: BTreeMap<&str, usize> = BTreeMap::new();
-    for ((kind, _), findings) in found.iter().filter(|_| state.restored.is_none()) {
+    let is_kept = |id| state.volumes.get(id).is_some_and(|it| !may_be_removed(it));
+    for ((kind, _), findings) in
+        found.iter().filter(|((_, id), _)| state.restored.is_none() && is_kept(id))
+    {
         for id in &findings.lost {
             let hosts = match kind {
                 PartitionKind::Data => {
