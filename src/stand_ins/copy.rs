@@ -34,13 +34,12 @@ impl State {
 
     /// `None`: the replica refuses it.
     fn land(&mut self, to: &str, pid: u64, piece: Piece) -> Option<()> {
-        let (now, is_wrong) = (self.now, self.has_large_repair_blocks);
+        let now = self.now;
         let (replica, _) = self.replica(to, pid)?;
         let is_locked =
             replica.locked.contains(&piece.extent) || replica.deleted.contains(&piece.extent);
         if let Some(data) = piece.data.as_ref().filter(|_| !is_locked) {
             replica.will_write(piece.extent, piece.range.start, data.len(), now);
-            replica.crcs.entry(piece.extent).or_default().is_wrong = is_wrong;
             replica.copied += data.len() as u64;
         }
         let extent = replica.extent(piece.extent).filter(|_| !is_locked)?;
@@ -77,12 +76,6 @@ impl Fleet {
     #[doc(hidden)]
     pub fn copy_slowly(&self, addr: &str, page_takes: Option<Duration>) {
         self.lock().node(addr).into_iter().for_each(|node| node.page_takes = page_takes);
-    }
-
-    /// From now on copies use a `dpRepairBlockSize` above 128 KiB.
-    #[doc(hidden)]
-    pub fn use_large_repair_blocks(&self) {
-        self.lock().has_large_repair_blocks = true;
     }
 
     /// The bytes that copies have written to a replica, repeated ones too.

@@ -69,7 +69,7 @@ fn describe(state: &mut State, addr: &str, packet: &Packet, body: &Value) -> Rep
         let kept = replica.crcs.get(&id).copied().unwrap_or_default();
         let is_old = extent.appended + CRC_AFTER < now && kept.cleared_until <= now;
         let has_crc = !is_tiny(id) && is_old && extent.size > 0;
-        let crc = if has_crc { extent.stored_crc() ^ u32::from(kept.is_wrong) } else { 0 };
+        let crc = if has_crc { extent.stored_crc() } else { 0 };
         let snapshot_end = if is_tiny(id) { 0 } else { Listed::SIZE_MAX };
         json!({"fileId": id, "size": extent.size, "snapSize": snapshot_end, "Crc": crc})
     };

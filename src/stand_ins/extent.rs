@@ -34,8 +34,6 @@ pub struct Crc {
     pub used: Option<i64>,
     /// It is listed as 0 until then.
     pub cleared_until: i64,
-    /// It was copied in blocks above 128 KiB, so it does not match the bytes.
-    pub is_wrong: bool,
 }
 
 impl Extent {

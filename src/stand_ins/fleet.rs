@@ -240,8 +240,6 @@ pub(super) struct State {
     pub weights: Option<(u64, u64)>,
     /// See [`Fleet::rot`].
     pub rotted: BTreeSet<u64>,
-    /// See [`Fleet::use_large_repair_blocks`].
-    pub has_large_repair_blocks: bool,
     /// The leaders that partitions were told to have.
     pub leaders: BTreeMap<(Kind, u64), u64>,
     /// Faults for the next operations on any node.
