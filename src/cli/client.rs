@@ -171,6 +171,11 @@ impl ClientOptions {
     }
 }
 
+/// `HOST:PORT` of a master without TLS, as people type it.
+pub fn plain_address(typed: &str) -> Result<String, String> {
+    masters::master(typed.trim(), false)
+}
+
 fn secret(file: &Path, what: &str) -> Result<String, String> {
     let bytes = std::fs::read(file).map_err(|why| format!("{}: {why}", file.display()))?;
     let text = saved::text(&bytes).filter(|text| !text.trim().is_empty());

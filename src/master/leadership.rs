@@ -31,6 +31,7 @@ use crate::master::moves::repairing::{
 };
 use crate::master::moves::replica_meta::{remove_forgotten_members, repair_replica_meta};
 use crate::master::nodes::contacts::note_contacts;
+use crate::master::standby::watch_others;
 use crate::master::usage_limits::record_all_limits;
 use crate::master::version::raise_version;
 use crate::model::{Autopilot, ClusterValue, DutyMode};
@@ -155,7 +156,7 @@ pub struct Round {
     name: &'static str,
     every: Duration,
     run: RoundFn,
-    /// It changes what nodes hold. It rests while the records are those of a backup.
+    /// It changes what nodes hold. It rests while the records are those of a backup, and in standby.
     changes_nodes: bool,
 }
 
@@ -263,11 +264,18 @@ impl LeaderTasks {
         master.live().moves.begin(&master.state(), term, master.env.now().0);
         let mut tasks = Vec::new();
         let (ends, ended) = mpsc::unbounded_channel();
-        let (moves, lasting) =
-            (carry_out_moves(master.clone(), term), Lasting("moves", ends.clone()));
+        if master.standby.begin(&master.state()) {
+            let (watch, lasting) = (watch_others(master.clone()), Lasting("standby", ends.clone()));
+            tasks.push(master.env.spawn("standby", async move {
+                let _lasting = lasting;
+                watch.await;
+            }));
+        }
+        let (m, lasting) = (master.clone(), Lasting("moves", ends.clone()));
         tasks.push(master.env.spawn("moves", async move {
             let _lasting = lasting;
-            moves.await;
+            m.standby.ended().await;
+            carry_out_moves(m, term).await;
         }));
         for round in ROUNDS.iter().chain(hooks::ROUNDS) {
             let (m, lasting) = (master.clone(), Lasting(round.name, ends.clone()));
@@ -275,7 +283,8 @@ impl LeaderTasks {
                 let _lasting = lasting;
                 loop {
                     let began = m.env.now();
-                    let rests = round.changes_nodes && m.is_restored();
+                    let rests =
+                        round.changes_nodes && (m.is_restored() || m.standby.reason().is_some());
                     // While this master is stalled, another one may lead.
                     if m.standstill().is_none() && !rests {
                         (round.run)(&m, term).await;

@@ -26,8 +26,8 @@ mod volumes;
 // The folders group files by subject; they are not part of a module's path.
 pub use access::{audit, caller, rights, users};
 use group::speculative;
-pub(crate) use group::standstill;
 pub use group::{commit, machine, masters, safeguards, version};
+pub(crate) use group::{standby, standstill};
 pub(crate) use nodes::probe;
 pub use nodes::{admission, fault_domains, fresh, heartbeat, register, reported, senders};
 use replicas::ongoing;
@@ -78,6 +78,7 @@ pub struct Master {
     awaited: fresh::Awaited,
     own: safeguards::Own,
     pub(crate) recorded: Recorded,
+    pub(crate) standby: Arc<standby::Standby>,
 }
 
 impl Master {
@@ -90,9 +91,10 @@ impl Master {
         disks: Disks,
     ) -> Arc<Self> {
         let started = env.wall().secs();
+        let standby = Arc::<standby::Standby>::default();
         let senders = Senders::new(&env, started, {
-            let raft = raft.clone();
-            move || raft.role().leads()
+            let (raft, standby) = (raft.clone(), standby.clone());
+            move || raft.role().leads() && standby.reason().is_none()
         });
         let master = Arc::new(Self {
             env,
@@ -117,6 +119,7 @@ impl Master {
             awaited: fresh::Awaited::default(),
             own: safeguards::Own::default(),
             recorded: Recorded::default(),
+            standby,
         });
         let (weak, scan) = (Arc::downgrade(&master), compare::scanner(&master));
         master.raft.run_errands(Box::new(move |errand| match errand == safeguards::ERRAND {

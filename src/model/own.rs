@@ -87,6 +87,20 @@ record! {
     }
 }
 
+/// Part of [`Imported`] and [`Restored`]: other masters may still command the nodes.
+#[derive(Clone, Debug, Default, PartialEq, serde::Serialize, serde::Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
+pub struct Handover {
+    /// No node has shown yet that it responds to these masters.
+    pub is_unconfirmed: bool,
+    /// Where the cluster's Go masters were, as `host:port`.
+    pub go_masters: Vec<String>,
+}
+
+impl super::record::Extension for Handover {
+    const NAME: &'static str = "handover";
+}
+
 /// What an operator need not be told of.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum QuietKind {

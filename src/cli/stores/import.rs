@@ -5,6 +5,9 @@ use super::target::{are_empty, Target};
 use cfs_master::config::Config;
 use cfs_master::env::rocks::StoppedStore;
 use cfs_master::env::tokio::production;
+use cfs_master::env::View;
+use cfs_master::import::Findings;
+use cfs_master::internal::model::own::Handover;
 use cfs_master::model::Imported;
 use clap::Args;
 use std::path::{Path, PathBuf};
@@ -34,23 +37,34 @@ impl Import {
         }
         let source = StoppedStore::open(&self.from).map_err(|why| why.to_string())?;
         let from = full(&self.from);
-        let findings = found(&source, &config.cluster_name, &from)?;
-        // A cluster that already runs on cfs-master must stay able to move its store.
-        if !findings.unsupported.is_empty() && findings.left_out == 0 {
-            let features: Vec<&str> = findings.unsupported.into_keys().collect();
-            return Err(format!(
-                "{from} uses features of CubeFS 3.6 that cfs-master does not support: {}",
-                features.join(", ")
-            ));
-        }
+        let findings = examine(&source, config, &from)?;
         if self.check {
             return Ok(());
         }
         // Only cfs-masters keep notes about their group.
-        let imported = (findings.left_out == 0)
-            .then(|| Imported { at: production().wall().secs(), ..Imported::default() });
+        let imported = (findings.left_out == 0).then(|| imported(&self.to.handover()));
         self.to.fill(config, &source, &from, &findings, imported).await?;
         println!("Start all masters once each has an imported or empty storeDir. The one with the highest applied index bootstraps the raft group, and the others copy its state.");
         Ok(())
     }
+}
+
+/// Reads all records, prints what they are, and refuses those of unsupported features.
+pub(super) fn examine(source: &dyn View, config: &Config, from: &str) -> Result<Findings, String> {
+    let findings = found(source, &config.cluster_name, from)?;
+    // A cluster that already runs on cfs-master must stay able to move its store.
+    if !findings.unsupported.is_empty() && findings.left_out == 0 {
+        let features: Vec<&str> = findings.unsupported.into_keys().collect();
+        return Err(format!(
+            "{from} uses features of CubeFS 3.6 that cfs-master does not support: {}",
+            features.join(", ")
+        ));
+    }
+    Ok(findings)
+}
+
+pub(super) fn imported(handover: &Handover) -> Imported {
+    let mut imported = Imported { at: production().wall().secs(), ..Imported::default() };
+    imported.extra.set_part(handover);
+    imported
 }

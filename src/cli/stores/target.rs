@@ -1,11 +1,13 @@
 //! The empty directories of a new master, which a command fills.
 
 use super::owner::Place;
+use crate::cli::client::plain_address;
 use cfs_master::config::Config;
 use cfs_master::env::tokio::production;
 use cfs_master::env::{Batch, Durability, View};
 use cfs_master::ids::Index;
 use cfs_master::import::{self, Findings};
+use cfs_master::internal::model::own::Handover;
 use cfs_master::model::{Imported, Record};
 use clap::Args;
 use std::fs;
@@ -25,9 +27,16 @@ pub(super) struct Target {
     /// Copy unreadable records unchanged instead of failing.
     #[arg(long)]
     keep_unreadable: bool,
+    /// Where the cluster's Go masters are or were. No task is sent to a node while one of them has a leader.
+    #[arg(long, value_name = "HOST[:PORT]", value_delimiter = ',', value_parser = plain_address)]
+    go_masters: Vec<String>,
 }
 
 impl Target {
+    pub(super) fn handover(&self) -> Handover {
+        Handover { is_unconfirmed: true, go_masters: self.go_masters.clone() }
+    }
+
     pub(super) async fn fill(
         &self,
         config: &Config,

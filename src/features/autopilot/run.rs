@@ -14,6 +14,7 @@ use std::sync::Arc;
 const ACTOR: &str = "autopilot";
 
 pub(crate) async fn round(master: &Master, term: Term) {
+    master.standby.ended().await;
     let pilot = master.live().pilot();
     let silent = {
         let (moment, reports) = (master.moment(), master.reports());

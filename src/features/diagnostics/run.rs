@@ -9,6 +9,7 @@ use crate::master::fresh::report_now;
 use crate::master::heartbeat::send_heartbeat_now;
 use crate::master::leaders::ask_to_lead;
 use crate::master::live::Live;
+use crate::master::standby::Reason;
 use crate::master::Master;
 use crate::model::{Autopilot, GroupVersion, Key, PartitionKind, Silence};
 use crate::mutants::mutant;
@@ -51,6 +52,9 @@ pub fn health(master: &Master) -> Health {
     let clocks = master.members().into_iter().filter_map(|it| Some((it.addr, it.clock_ahead?)));
     let others = Masters { silent: master.silent_masters(), clocks: clocks.collect(), old };
     let mut health = health::with(&cluster, &found, &others, &known);
+    if let Some(why) = master.standby.reason().filter(|it| *it != Reason::Checking) {
+        health.problems.splice(..0, health::standby(&why.to_string()));
+    }
     master.live().features.onsets.date(&mut health.problems, moment.now);
     health
 }

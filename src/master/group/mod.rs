@@ -7,5 +7,6 @@ mod open_entry;
 mod raft_status;
 pub mod safeguards;
 pub(super) mod speculative;
+pub(crate) mod standby;
 pub(crate) mod standstill;
 pub mod version;

@@ -32,6 +32,7 @@ pub const HEARTBEAT_KEPT_FOR: Duration = Duration::from_secs(1);
 
 /// One round: every node gets a heartbeat task, unless the last one is still in its queue.
 pub(crate) async fn heartbeat_round(master: &Arc<Master>) {
+    master.standby.ended().await;
     let state = master.state();
     master.senders.retain(|addr| {
         let stores =

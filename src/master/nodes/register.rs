@@ -7,6 +7,7 @@ use crate::master::admission::admit;
 use crate::master::adoption::survey::raise_ids;
 use crate::master::heartbeat::send_heartbeat_now;
 use crate::master::settings::zone_or_new;
+use crate::master::standby::Heard;
 use crate::master::Master;
 use crate::model::nodes::DEFAULT_RACK;
 use crate::model::topology::zone_or_default;
@@ -67,6 +68,7 @@ impl Registration {
 /// port, an unknown node set.
 pub async fn register_data_node(master: &Master, mut r: Registration) -> Result<NodeId, ApiError> {
     r.zone = zone_or_default(&r.zone).to_owned();
+    master.standby.hear(Heard::Registration);
     let former = admit(master, PartitionKind::Data, &r.addr)?;
     let id = master
         .commit("register data node", |state, txn| {
@@ -123,6 +125,7 @@ pub async fn register_data_node(master: &Master, mut r: Registration) -> Result<
 /// compared.
 pub async fn register_meta_node(master: &Master, mut r: Registration) -> Result<NodeId, ApiError> {
     r.zone = zone_or_default(&r.zone).to_owned();
+    master.standby.hear(Heard::Registration);
     let former = admit(master, PartitionKind::Meta, &r.addr)?;
     let id = master
         .commit("register meta node", |state, txn| {

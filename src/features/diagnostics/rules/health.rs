@@ -65,7 +65,10 @@ pub struct Problem {
 
 /// Every code, for requests that mute one.
 pub(crate) fn codes() -> Vec<&'static str> {
-    CODES.into_iter().chain(["NODE_FROZEN", "SCRUB_OVERDUE", "EXTENTS_ABSENT"]).collect()
+    CODES
+        .into_iter()
+        .chain(["NODE_FROZEN", "SCRUB_OVERDUE", "EXTENTS_ABSENT", "MASTER_STANDBY"])
+        .collect()
 }
 
 /// The codes of release 857264c.
@@ -241,6 +244,16 @@ pub fn with(cluster: &Cluster<'_>, found: &Found, others: &Masters, known: &Know
         data,
         meta,
     }
+}
+
+/// The leader sends no tasks for this reason.
+pub(crate) fn standby(why: &str) -> Option<Problem> {
+    Cases::of([why].into_iter()).problem(
+        "MASTER_STANDBY",
+        Severity::Error,
+        "reasons why these masters send no tasks, so that all nodes appear to be down",
+        "stop the cluster's other masters, and start a data node whose masterAddr names these (docs/operating/takeover.md)",
+    )
 }
 
 fn left_out(cluster: &Cluster<'_>, quiet: &Silence, suspended: bool) -> (String, u64, String) {

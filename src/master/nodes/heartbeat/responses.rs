@@ -14,6 +14,7 @@ use crate::master::fresh::of_visitor;
 use crate::master::loading::data_partition_loaded;
 use crate::master::register::{move_data_node, move_meta_node};
 use crate::master::reported::record_reported;
+use crate::master::standby::{Heard, NO_PARTITION};
 use crate::master::volume::volume_name;
 use crate::master::Master;
 use crate::model::PartitionKind;
@@ -119,6 +120,9 @@ async fn take_answer(master: &Master, task: Incoming, repeats: Repeats) {
                 result = answer.result,
                 "meta node failed to update a meta partition"
             );
+        }
+        Response::LoadDataPartition(answer) if answer.partition_id == NO_PARTITION => {
+            return master.standby.hear(Heard::Probe)
         }
         Response::LoadDataPartition(answer) => return data_partition_loaded(master, addr, &answer),
         other => return hooks::answered(master, addr, other).await,
