@@ -2,6 +2,8 @@
 
 #[path = "support/bench.rs"]
 mod bench;
+#[path = "input/ecosystem.rs"]
+mod ecosystem;
 
 use bench::{Bench, Sent};
 use cfs_master::api::route::{Effect, Route, Type};
