@@ -8,8 +8,9 @@ mod raw;
 
 use cfs_master::config::Config;
 use cfs_master::env::tokio::production;
-use cfs_master::stand_ins::{Fleet, FleetOptions, Shape};
+use cfs_master::stand_ins::{Fleet, FleetOptions, Mishap, Shape};
 use cfs_master::start::{start, Running};
+use cfs_master::wire::opcode::Opcode;
 use serde::Deserialize;
 use serde_json::{json, Value};
 use std::collections::BTreeMap;
@@ -130,5 +131,24 @@ impl Cluster {
 async fn the_scripts_of_the_helm_chart_can_run_twice() {
     let cluster = Cluster::start(210).await;
     cluster.replay(include_str!("../vectors/ecosystem/helm.json")).await;
+    cluster.running.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_volume_is_a_duplicate_only_once_it_is_complete() {
+    let cluster = Cluster::start(211).await;
+    let late = Mishap::AnswerLate(Duration::from_secs(5));
+    cluster.fleet.mishap(None, Opcode::CREATE_META_PARTITION.0, late, 1);
+    // The CSI driver invents an owner for each call, so its retry does not join the first request.
+    let first = cluster.get("/admin/createVol?name=claim&capacity=5&owner=csi_1");
+    let retry = "/admin/createVol?name=claim&capacity=5&owner=csi_2";
+    let early = async {
+        cluster.wait("/admin/getVol?name=claim", |data| data.is_object()).await;
+        cluster.get(retry).await.to_string()
+    };
+    let (first, early) = tokio::join!(first, early);
+    assert_eq!(first["code"], 0, "{first}");
+    assert!(early.contains("being created") && !early.contains("duplicate vol"), "{early}");
+    assert!(cluster.get(retry).await.to_string().contains("duplicate vol"));
     cluster.running.stop().await;
 }

@@ -80,7 +80,9 @@ pub fn check(target: &str, answer: &Answer) -> Result<(), Violation> {
 }
 
 fn is_duplicate(reply: &Value) -> bool {
-    reply["msg"].as_str().is_some_and(|msg| msg.contains("duplicate vol"))
+    reply["msg"]
+        .as_str()
+        .is_some_and(|msg| msg.contains("duplicate vol") || msg.contains("vol name in use"))
 }
 
 /// The code of a reply as the SDK would get it. A script tells a name that is taken by the text.

@@ -17,10 +17,14 @@ use crate::model::{Counter, Key, VersionList, Volume, VolumeIntent, VolumeStatus
 use crate::mutants::mutant;
 use crate::plan::meta_partition::initial_ranges;
 use crate::plan::zone_check;
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::{code, errors, ApiError};
 
 /// Rounds in which missing data partitions of a new volume are tried.
 const INITIAL_ROUNDS: usize = 3;
+
+/// The name belongs to a volume that may not stay. The CSI driver takes the text of
+/// [`errors::DUPLICATE_VOL`] for success, and would bind a claim to that volume.
+const NAME_IN_USE: ApiError = ApiError::predefined(code::DUPLICATE_VOL, "vol name in use");
 
 /// A volume to create: its record without id, keys and time, and how many partitions it starts
 /// with.
@@ -61,7 +65,7 @@ pub async fn create_volume(master: &Master, new: NewVolume) -> Result<usize, Api
         );
         let refused = wrapped(&format!("{inner} "), &e);
         // By this code the object node knows that the bucket exists.
-        if e == errors::DUPLICATE_VOL {
+        if e.code == code::DUPLICATE_VOL {
             refused.with_code(e.code)
         } else {
             refused
@@ -97,9 +101,14 @@ async fn commit_volume(
     master
         .commit("create volume", |state, txn| {
             if let Some(present) = state.volume_by_name(&record.name) {
-                let why = if present.is_deleted() {
-                    "a volume with that name is being deleted; the name can be reused afterwards"
-                } else if present.owner != record.owner {
+                if present.is_deleted() {
+                    let why = "a volume with that name is being deleted; the name can be reused afterwards";
+                    return Err(NAME_IN_USE.more(why));
+                }
+                if state.volume_intents.contains_key(&present.id) {
+                    return Err(NAME_IN_USE.more("a volume with that name is being created; retry"));
+                }
+                let why = if present.owner != record.owner {
                     "it has a different owner"
                 } else if present.capacity != record.capacity {
                     "it has the same owner but a different capacity"
