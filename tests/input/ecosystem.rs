@@ -152,3 +152,12 @@ async fn a_volume_is_a_duplicate_only_once_it_is_complete() {
     assert!(cluster.get(retry).await.to_string().contains("duplicate vol"));
     cluster.running.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_csi_driver_can_repeat_each_call() {
+    let cluster = Cluster::start(212).await;
+    for reply in cluster.replay(include_str!("../vectors/ecosystem/csi.json")).await {
+        assert!(reply["data"].is_string() || reply["data"].is_null(), "{reply}");
+    }
+    cluster.running.stop().await;
+}

@@ -346,10 +346,10 @@ async fn resize(
     Ok(Reply::text(format!("update vol[{name}] successfully\n")))
 }
 
-/// `/vol/expand`.
+/// `/vol/expand`. A repeat succeeds. A capacity of 0 is also what a missing one is read as.
 pub async fn expand(ctx: Ctx) -> Result<Reply, ApiError> {
     resize(ctx, |new, old, _| {
-        (new <= old).then(|| {
+        (new < old || new == 0).then(|| {
             ApiError::param(format!(
                 "expand capacity[{new}] should be larger than the old capacity[{old}]"
             ))
@@ -546,6 +546,10 @@ pub async fn delete(ctx: Ctx) -> Result<Reply, ApiError> {
         return Ok(Reply::text(format!(
             "undelete vol: unforbid vol[{name}] successfully,from[{from}]"
         )));
+    }
+    // The CSI driver repeats a deletion until it succeeds.
+    if volume.is_deleted() && is_key(&volume.owner) {
+        return Ok(Reply::text(format!("vol[{name}] is already being deleted")));
     }
     if ctx.master.deletes_at_once() {
         may_be_deleted(&ctx, &volume).await?;

@@ -217,12 +217,13 @@ impl Model {
         // As in v3.5.3, an update wraps the refusal of a deleted volume.
         let may_update = require(is_present, INTERNAL_ERROR).and(has_key);
         match command.verb {
+            Verb::DeleteVolume if !is_present && has_key.is_ok() => {}
             Verb::DeleteVolume if self.delays => {
                 require(is_present, VOL_HAS_DELETED).and(has_key)?;
                 (it.stage, it.is_forbidden) = (Stage::Delayed, true);
             }
             Verb::DeleteVolume => {
-                has_key.and(require(is_present || it.users.is_some(), HAVE_NO_POLICY))?;
+                has_key?;
                 // In v3.5.3's records, a forbidden volume that is deleted is one with a delay.
                 it.stage = if it.is_forbidden { Stage::Due } else { Stage::Leaving };
                 self.take_from_users(&command.volume);
@@ -233,7 +234,7 @@ impl Model {
             }
             Verb::Expand | Verb::Shrink => {
                 let is_right_way = if command.verb == Verb::Expand {
-                    number > it.capacity
+                    number >= it.capacity.max(1)
                 } else {
                     number < it.capacity
                 };
