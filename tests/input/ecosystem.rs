@@ -161,3 +161,29 @@ async fn the_csi_driver_can_repeat_each_call() {
     }
     cluster.running.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_dashboard_works_under_enforce_once_its_address_relays_browsers() {
+    let cluster = Cluster::start(213).await;
+    // Each request with its code, and the code that a browser then gets from an admin's route.
+    for (target, code, of_browser) in [
+        ("/right/grant?address=127.0.0.0/8&role=admin", 0, 0),
+        ("/protection/set?mode=enforce", 0, 57),
+        ("/right/grant?address=127.0.0.0/8&role=admin&relaysBrowsers=true", 2, 57),
+        ("/right/grant?certificate=127.0.0.1&role=admin&relaysBrowsers=true", 2, 57),
+        ("/right/grant?address=127.0.0.2&role=admin&relaysBrowsers=true", 0, 57),
+        ("/right/grant?address=127.0.0.1&role=operator&relaysBrowsers=true", 0, 57),
+        ("/right/grant?address=127.0.0.1&role=admin", 0, 57),
+        ("/right/grant?address=127.0.0.1&role=admin&relaysBrowsers=true", 0, 0),
+    ] {
+        let reply = cluster.get(&format!("{target}&format=json")).await;
+        assert_eq!(reply["code"], code, "{target}: {reply}");
+        let browser = vec![("User-Agent".to_owned(), "Mozilla/5.0".to_owned())];
+        let response = cluster.send("/user/list", browser, None).await;
+        assert_eq!(response["body"]["code"], of_browser, "after {target}: {response}");
+    }
+    let listed = cluster.get("/right/list?format=json").await;
+    assert_eq!(listed["data"][1]["RelaysBrowsers"], true, "{listed}");
+    cluster.replay(include_str!("../vectors/ecosystem/dashboard.json")).await;
+    cluster.running.stop().await;
+}

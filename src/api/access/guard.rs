@@ -9,7 +9,7 @@ use crate::api::route::Route;
 use crate::env::{Mono, Names};
 use crate::limits;
 use crate::master::caller;
-use crate::master::rights::hash;
+use crate::master::rights::{hash, relays_browsers};
 use crate::model::protection::{contains, least_role};
 use crate::model::{Mode, Proof, Right, Role};
 use crate::mutants::mutant;
@@ -177,13 +177,16 @@ impl Principal {
             .map(|(_, right)| right)
     }
 
+    /// The grants that give a browser more than the reader role.
+    fn browser_rights<'a>(&'a self, state: &'a State) -> impl Iterator<Item = &'a Arc<Right>> {
+        let token = self.rights.iter().filter(|it| it.proof == Proof::Token);
+        token.chain(self.local_rights(state).filter(|it| relays_browsers(it)))
+    }
+
     /// Whether the caller has the permissions of `needed`. `volume` is the requested volume, if any.
     pub fn may(&self, state: &State, needed: Role, volume: &str) -> bool {
         if self.is_browser && needed > Role::Reader {
-            return self
-                .rights
-                .iter()
-                .any(|it| it.proof == Proof::Token && it.allows(needed, volume));
+            return self.browser_rights(state).any(|it| it.allows(needed, volume));
         }
         needed == Role::Anyone
             || self.rights.iter().any(|right| right.allows(needed, volume))
@@ -215,8 +218,8 @@ impl Principal {
         let all = self.rights.iter().chain(self.local_rights(state));
         if self.is_browser {
             let reader = self.may(state, Role::Reader, "").then(|| Role::Reader.text().to_owned());
-            let token = all.filter(|it| it.proof == Proof::Token).map(right).next();
-            return token.or(reader).into_iter().collect();
+            let granted: Vec<String> = self.browser_rights(state).map(right).collect();
+            return if granted.is_empty() { reader.into_iter().collect() } else { granted };
         }
         all.map(right).chain(node).collect()
     }
@@ -235,11 +238,13 @@ impl Principal {
         let word = |text: &str| if is_plain(text) { text.to_owned() } else { "NAME".to_owned() };
         let volume =
             if volume.is_empty() { String::new() } else { format!(" --volume {}", word(volume)) };
+        let is_relay = before.is_some_and(|right| relays_browsers(right));
         let whom = match proof == Proof::Token
             || self.has_void_token
-            || (self.is_browser && role > Role::Reader)
+            || (self.is_browser && !is_relay && role > Role::Reader)
         {
             true => "token create NAME".to_owned(),
+            false if is_relay => format!("grant --address {} --relays-browsers", word(name)),
             false => format!("grant --{} {}", proof.text(), word(name)),
         };
         format!("cfs-master ctl {whom} --role {}{volume}", role.text())
@@ -274,12 +279,16 @@ impl Guard {
         let (route, caller) = (ctx.route.path, ctx.asker.text());
         let mut why =
             format!("{route} requires the {} role, which {caller} does not have", needed.text());
+        if ctx.asker.is_browser {
+            why.push_str(" as a browser");
+        }
         if ctx.asker.has_void_token {
             why.push_str("; the token is invalid, revoked or expired");
         }
         if ctx.asker.is_browser {
             why.push_str(
-                "; a browser (User-Agent Mozilla/…) needs a token for any role above reader",
+                "; a browser (User-Agent Mozilla/…) needs a token for any role above reader, \
+                 unless its address was granted that role with --relays-browsers",
             );
         }
         let now = ctx.master.env.now();

@@ -12,6 +12,7 @@ use crate::view::protection::{
     AskerView, AuditView, LackingView, ProtectionView, RightView, UnentitledView,
 };
 use crate::wire::reply::{quoted, ApiError};
+use serde::Serialize;
 
 pub const ROUTES: &[Route] = &[
     open("/whoami", GET, Leader, Read, Anyone, "the caller's identity and roles")
@@ -51,7 +52,13 @@ pub const ROUTES: &[Route] = &[
         "grant a role to a token, an address or a certificate",
     )
     .reads(SHOWN)
-    .reads(&[must("role", Text), may("volume", Text), may("days", U64), FORMAT])
+    .reads(&[
+        must("role", Text),
+        may("volume", Text),
+        may("days", U64),
+        may("relaysBrowsers", Bool),
+        FORMAT,
+    ])
     .own_ticket("master:rightgrant")
     .strict()
     .dry_runs()
@@ -167,13 +174,36 @@ pub async fn protect(ctx: Ctx) -> Result<Reply, ApiError> {
     ctx.answer(&said, format!("{said}\n"))
 }
 
+/// A row of `/right/list`. [`RightView`] is released, and cannot get a field.
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct ListedRight {
+    #[serde(flatten)]
+    right: RightView,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    relays_browsers: bool,
+}
+
+impl ListedRight {
+    fn of(right: &Right, now: i64) -> Self {
+        Self { right: RightView::of(right, now), relays_browsers: rights::relays_browsers(right) }
+    }
+
+    fn line(&self) -> String {
+        match self.relays_browsers {
+            true => format!("{}; relays browsers\n", self.right.line().trim_end()),
+            false => self.right.line(),
+        }
+    }
+}
+
 /// `/right/list`.
 pub async fn list(ctx: Ctx) -> Result<Reply, ApiError> {
     let now = ctx.master.env.wall().secs();
     let state = ctx.master.state();
-    let all: Vec<RightView> =
-        state.rights.values().map(|right| RightView::of(right, now)).collect();
-    let text = all.iter().map(RightView::line).collect();
+    let all: Vec<ListedRight> =
+        state.rights.values().map(|right| ListedRight::of(right, now)).collect();
+    let text = all.iter().map(ListedRight::line).collect();
     ctx.answer(&all, text)
 }
 
@@ -184,6 +214,7 @@ pub async fn grant(ctx: Ctx) -> Result<Reply, ApiError> {
     let text = p.required("role")?;
     let role = Role::parse(text)
         .ok_or_else(|| one_of("role", text, Role::ALL.iter().skip(1).map(|role| role.text())))?;
+    let is_relay = p.bool_val_or("relaysBrowsers", false)?;
     let days = p.valid_or::<u64>("days", 0)?;
     if days > DAYS_MAX {
         return Err(ApiError::param(format!("days must be at most {DAYS_MAX}, found {days}")));
@@ -198,7 +229,7 @@ pub async fn grant(ctx: Ctx) -> Result<Reply, ApiError> {
     let before = before.filter(|it| (it.role(), &it.volume) != (role, &grant.volume));
     let replaced =
         before.map(|it| format!(", replacing {} {}", it.role, it.volume)).unwrap_or_default();
-    let said = match rights::grant(&ctx.master, ctx.route.path, &grant).await? {
+    let said = match rights::grant_with(&ctx.master, ctx.route.path, &grant, is_relay).await? {
         Some(token) => token,
         None => format!("{} {name} now has the {text} role{}", proof.text(), replaced.trim_end()),
     };

@@ -35,6 +35,10 @@ pub enum Command {
         whom: Whom,
         #[command(flatten)]
         role: Role,
+        /// Apply the role to requests with browser headers too, as cubefs-dashboard sends them.
+        /// Requires a single address, at which no browser runs.
+        #[arg(long, conflicts_with = "certificate")]
+        relays_browsers: bool,
     },
     /// Revoke the role of an IP address, an address range or a certificate name.
     #[command(after_help = example!("revoke --address 10.0.1.0/24"))]
@@ -177,7 +181,12 @@ impl Command {
             }
             Self::Token { what: Token::Create { name, role } } => role.grant(("token", name)),
             Self::Token { what: Token::Withdraw { name } } => revoke(("token", name), false),
-            Self::Grant { whom, role } => role.grant(whom.parameter()),
+            Self::Grant { whom, role, relays_browsers: false } => role.grant(whom.parameter()),
+            Self::Grant { whom, role, relays_browsers: true } => {
+                let (preview, request) = role.grant(whom.parameter());
+                let risk = "Any web page that is opened at this address can use the role.";
+                (format!("{preview}\n  {risk}"), request.with("relaysBrowsers", true))
+            }
             Self::Revoke { whom, force } => revoke(whom.parameter(), *force),
         };
         ctl.preview(preview).show(request).await
@@ -194,6 +203,8 @@ struct Right {
     until: i64,
     by: String,
     is_over: bool,
+    #[serde(default)]
+    relays_browsers: bool,
 }
 
 fn list(all: Vec<Right>) -> String {
@@ -203,7 +214,8 @@ fn list(all: Vec<Right>) -> String {
             _ if it.is_over => "expired".into(),
             at => GoTime::of_secs(at).to_string(),
         };
-        [it.name, it.proof, it.role, it.volume, expiry, it.by].map(text)
+        let kind = if it.relays_browsers { "browser relay".to_owned() } else { it.proof };
+        [it.name, kind, it.role, it.volume, expiry, it.by].map(text)
     });
     table(
         ["NAME", "KIND", "ROLE", "VOLUME", "EXPIRES", "GRANTED BY"],

@@ -6,9 +6,11 @@ use crate::master::caller::caller_text;
 use crate::master::users::random_text;
 use crate::master::Master;
 use crate::model::protection::contains;
+use crate::model::record::Extension;
 use crate::model::{Key, Mode, Proof, Protection, Right, Role};
 use crate::state::{State, Txn};
 use crate::wire::reply::{errors, quoted, ApiError};
+use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -38,6 +40,20 @@ pub struct Grant {
     pub until: i64,
 }
 
+/// Part of a [`Right`]. An earlier release ignores it, and so grants less.
+#[derive(Default, PartialEq, Serialize, Deserialize)]
+struct RelaysBrowsers(bool);
+
+impl Extension for RelaysBrowsers {
+    const NAME: &'static str = "relays-browsers";
+}
+
+/// The address is that of a server which forwards its users' headers, so the role also applies to
+/// requests that look like a browser's.
+pub(crate) fn relays_browsers(right: &Right) -> bool {
+    right.extra.part::<RelaysBrowsers>().0
+}
+
 /// Gives a role, in place of the one that `name` had. Returns the token of a new one.
 ///
 /// # Errors
@@ -47,7 +63,20 @@ pub async fn grant(
     actor: &str,
     grant: &Grant,
 ) -> Result<Option<String>, ApiError> {
+    grant_with(master, actor, grant, false).await
+}
+
+/// As [`grant`]. `is_relay` sets [`relays_browsers`].
+pub(crate) async fn grant_with(
+    master: &Master,
+    actor: &str,
+    grant: &Grant,
+    is_relay: bool,
+) -> Result<Option<String>, ApiError> {
     check(grant)?;
+    if is_relay && (grant.proof != Proof::Address || grant.name.parse::<IpAddr>().is_err()) {
+        return Err(ApiError::param("relaysBrowsers requires a single address, such as 10.0.1.7"));
+    }
     let secret = (grant.proof == Proof::Token).then(|| random_secret(master));
     let (key, now) = (random_secret(master), master.env.wall().secs());
     master
@@ -71,7 +100,7 @@ pub async fn grant(
                 return Err(errors::VOL_NOT_EXISTS
                     .more(format!("volume {} does not exist", quoted(volume))));
             }
-            let right = Right {
+            let mut right = Right {
                 proof: *proof,
                 name: name.clone(),
                 role: role.text().to_owned(),
@@ -82,6 +111,7 @@ pub async fn grant(
                 by: caller_text(),
                 ..Right::default()
             };
+            right.extra.set_part(&RelaysBrowsers(is_relay));
             if right.role() != Role::Admin || !right.is_valid(now) {
                 leaves_an_admin(state, txn, &Key::Right(*proof, name.clone()), now)?;
             }
