@@ -6,6 +6,7 @@ mod config;
 #[path = "../support/http.rs"]
 mod raw;
 
+use crate::bench::{Bench, Sent};
 use cfs_master::config::Config;
 use cfs_master::env::tokio::production;
 use cfs_master::stand_ins::{Fleet, FleetOptions, Mishap, Shape};
@@ -186,4 +187,13 @@ async fn the_dashboard_works_under_enforce_once_its_address_relays_browsers() {
     assert_eq!(listed["data"][1]["RelaysBrowsers"], true, "{listed}");
     cluster.replay(include_str!("../vectors/ecosystem/dashboard.json")).await;
     cluster.running.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn any_cluster_name_gives_valid_metric_names() {
+    let bench = Bench::start(214, json!({"clusterName": "prod/eu-1(ü)"})).await;
+    let body = bench.ask(&Sent::get("/metrics")).await.body;
+    let page = String::from_utf8_lossy(&body);
+    assert!(page.contains("\ncfs_master_prod_eu_1____master_warning "), "{page}");
+    bench.running.stop().await;
 }

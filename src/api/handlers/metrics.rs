@@ -26,7 +26,7 @@ pub async fn page(ctx: Ctx) -> Result<Reply, ApiError> {
     }
     let mut page = Page::new("cfs_master_");
     ctx.service.timings.show(&mut page, &master.state());
-    let cluster = master.config.cluster_name.replace(['-', '.', ' ', ',', ':'], "_");
+    let cluster = master.config.cluster_name.replace(|it: char| !it.is_ascii_alphanumeric(), "_");
     page.counter(&format!("{cluster}_master_warning"), &[], alarms::so_far() as f64);
     for (route, caller, count) in ctx.service.guard.all() {
         page.counter("unentitled_requests", &[("route", route), ("caller", &caller)], count as f64);
