@@ -312,10 +312,11 @@ impl Service {
     }
 }
 
-/// The reply to a refusal. Its status is 200, as in v3.5.3, unless the reply would be saved as a file.
+/// The reply to a refusal. Its status is 200, as in v3.5.3, unless the reply would be saved as a file
+/// or parsed as metrics.
 fn refused(route: &Route, fault: &ApiError) -> Response {
     let mut response = refusal(fault);
-    if route.is_download {
+    if route.is_download || route.path == "/metrics" {
         *response.status_mut() = match fault.code {
             code::NO_LEADER => StatusCode::SERVICE_UNAVAILABLE,
             code::INTERNAL_ERROR => StatusCode::INTERNAL_SERVER_ERROR,

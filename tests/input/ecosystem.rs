@@ -7,11 +7,13 @@ mod config;
 mod raw;
 
 use crate::bench::{Bench, Sent};
+use crate::sent;
 use cfs_master::config::Config;
 use cfs_master::env::tokio::production;
 use cfs_master::stand_ins::{Fleet, FleetOptions, Mishap, Shape};
 use cfs_master::start::{start, Running};
 use cfs_master::wire::opcode::Opcode;
+use http::StatusCode;
 use serde::Deserialize;
 use serde_json::{json, Value};
 use std::collections::BTreeMap;
@@ -195,5 +197,17 @@ async fn any_cluster_name_gives_valid_metric_names() {
     let body = bench.ask(&Sent::get("/metrics")).await.body;
     let page = String::from_utf8_lossy(&body);
     assert!(page.contains("\ncfs_master_prod_eu_1____master_warning "), "{page}");
+    bench.running.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_denied_scrape_has_an_error_status() {
+    let bench = Bench::start(215, json!({})).await;
+    let grant = sent("/right/grant", &[("token", "anna"), ("role", "admin"), ("format", "json")]);
+    let token = bench.ask(&grant).await.json()["data"].as_str().map(str::to_owned);
+    let enforce = sent("/protection/set", &[("mode", "enforce")]);
+    bench.ask(&Sent { token: token.clone(), ..enforce }).await;
+    assert_eq!(bench.ask(&Sent::get("/metrics")).await.status, StatusCode::FORBIDDEN);
+    assert_eq!(bench.ask(&Sent { token, ..Sent::get("/metrics") }).await.status, StatusCode::OK);
     bench.running.stop().await;
 }

@@ -236,6 +236,7 @@ fn responses(route: &Route) -> Value {
         responses["429"] = json!({"$ref": "#/components/responses/TooMany"});
     }
     if route.path == "/metrics" {
+        responses["403"] = json!({"description": "The caller lacks the reader role.", "content": {JSON: {"schema": {"type": "object"}}}});
         responses["404"] = plain_response("`exporterEnable` is disabled.");
     }
     responses
