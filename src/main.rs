@@ -7,6 +7,7 @@ use cfs_master::config::Config;
 use cfs_master::observe::{log, process, ALWAYS};
 use cfs_master::{env, start};
 use clap::{CommandFactory, Parser};
+use cli::consul::Registration;
 use cli::ctl::Ctl;
 use cli::init::Init;
 use cli::stores::{BackUp, Export, Import, Rebuild, Restore};
@@ -131,8 +132,8 @@ fn main() -> ExitCode {
         Some(Command::Rebuild(rebuild)) => Some(rebuild.config()),
         None => arguments.config.as_deref(),
     };
-    let config = match read_config(file.expect("clap asks for it")) {
-        Ok(config) => config,
+    let (config, consul) = match read_config(file.expect("clap asks for it")) {
+        Ok(read) => read,
         Err(why) => {
             eprintln!("cfs-master: {why}");
             return ExitCode::from(2);
@@ -143,7 +144,7 @@ fn main() -> ExitCode {
         Some(Command::Import(import)) => runtime.block_on(import.run(&config)),
         Some(Command::Restore(restore)) => runtime.block_on(restore.run(&config)),
         Some(Command::Rebuild(rebuild)) => runtime.block_on(rebuild.run(&config)),
-        _ => runtime.block_on(run(config, offset)),
+        _ => runtime.block_on(run(config, consul, offset)),
     };
     runtime.shutdown_timeout(Duration::from_secs(1));
     ended(outcome)
@@ -218,17 +219,22 @@ fn read_text(file: &Path) -> Result<String, String> {
 }
 
 /// Reads the configuration; warnings go to standard error at once, since the log is not there yet.
-fn read_config(file: &Path) -> Result<Config, String> {
+fn read_config(file: &Path) -> Result<(Config, Option<Registration>), String> {
     let name = file.display().to_string();
     let text = read_text(file)?;
     let (config, warnings) = Config::parse(&name, &text).map_err(|e| e.to_string())?;
     for warning in warnings {
         eprintln!("cfs-master: {name}: {warning}");
     }
-    Ok(config)
+    let consul = Registration::of(&config, &text);
+    Ok((config, consul))
 }
 
-async fn run(config: Config, offset: UtcOffset) -> Result<(), String> {
+async fn run(
+    config: Config,
+    consul: Option<Registration>,
+    offset: UtcOffset,
+) -> Result<(), String> {
     preflight::refuse_go_directories(&config).map_err(|(key, why)| format!("{key} {why}"))?;
     let dir = config.log_dir.as_ref().map(|dir| beside_executable(dir));
     let options = log::Options {
@@ -253,6 +259,9 @@ async fn run(config: Config, offset: UtcOffset) -> Result<(), String> {
         tracing::error!(target: ALWAYS, "tlsCert or its CA certificate has expired: clients will reject it");
     }
     let backups = tokio::spawn(stores::back_up_regularly(running.master.clone()));
+    if let Some(consul) = consul {
+        tokio::spawn(consul.renew_regularly());
+    }
     let failure = tokio::select! {
         biased;
         _ = terminate.recv() => None,

@@ -1,6 +1,7 @@
 //! The subcommands. They are part of the program, not of the library.
 
 mod client;
+pub mod consul;
 pub mod ctl;
 pub mod dev;
 pub mod init;
