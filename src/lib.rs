@@ -34,7 +34,8 @@
 pub mod api;
 pub mod config;
 pub mod features;
-
+#[doc(hidden)]
+pub mod inspect;
 pub mod master;
 pub mod mutants;
 pub mod nodes;

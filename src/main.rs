@@ -10,8 +10,10 @@ use clap::{CommandFactory, Parser};
 use cli::consul::Registration;
 use cli::ctl::Ctl;
 use cli::init::Init;
+use cli::inspect::Inspect;
 use cli::stores::{BackUp, Export, Import, Rebuild, Restore};
 use cli::{ctl, dev, preflight, stores};
+use std::future::Future;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -57,6 +59,8 @@ struct Arguments {
 
 #[derive(clap::Subcommand)]
 enum Command {
+    /// Report on a running cluster of v3.5.3 Go masters, without changing it. Exits 1 if there are problems.
+    Inspect(Inspect),
     /// Import the store of a stopped master, usually a v3.5.3 Go master, into an empty storeDir.
     Import(Import),
     /// Back up the master metadata of a running cluster to a file.
@@ -123,7 +127,8 @@ fn main() -> ExitCode {
             return ended(written.map_err(|why| format!("{}: {why}", dir.display())));
         }
         Some(Command::CheckConfig { file, file_only }) => return check_config(file, *file_only),
-        Some(Command::Ctl(ctl)) => return ask(ctl),
+        Some(Command::Ctl(ctl)) => return verdict(ctl::run(ctl)),
+        Some(Command::Inspect(inspect)) => return verdict(inspect.run()),
         Some(Command::Backup(backup)) => return ended(runtime().block_on(backup.run())),
         Some(Command::Export(export)) => return ended(export.run()),
         Some(Command::Check { path }) => return ended(stores::check(path)),
@@ -172,9 +177,9 @@ fn runtime() -> tokio::runtime::Runtime {
         .expect("threads can be started")
 }
 
-/// `cfs-master ctl`. Exits 2 if the request fails.
-fn ask(ctl: &Ctl) -> ExitCode {
-    runtime().block_on(ctl::run(ctl)).unwrap_or_else(|why| {
+/// Runs a command whose exit code is a verdict. Exits 2 if it reaches none.
+fn verdict(command: impl Future<Output = Result<ExitCode, String>>) -> ExitCode {
+    runtime().block_on(command).unwrap_or_else(|why| {
         eprintln!("cfs-master: {}", cfs_master::wire::reply::printable(&why));
         ExitCode::from(2)
     })

@@ -81,7 +81,7 @@ pub struct Consensus {
     failure: watch::Sender<Option<String>>,
 }
 
-async fn consensus(mut env: Env, mut config: Config) -> Result<Consensus, StartError> {
+pub(crate) async fn consensus(mut env: Env, mut config: Config) -> Result<Consensus, StartError> {
     let failure = watch::Sender::new(None);
     env.tasks = Arc::new(Vital { tasks: env.tasks, failure: failure.clone() });
     if let Some(host) = config.host.as_ref().filter(|_| config.bind_ip) {

@@ -39,6 +39,13 @@ const ARROWS: &[(&str, &[&str])] = &[
         "start",
         &["ids", "limits", "state", "config", "env", "observe", "raft", "master", "api", "mutants"],
     ),
+    (
+        "inspect",
+        &[
+            "ids", "limits", "go", "wire", "model", "state", "plan", "view", "config", "env",
+            "nodes", "master", "api", "start",
+        ],
+    ),
 ];
 
 /// Layers that are functions of their arguments: no clock, no randomness, nothing to wait for.

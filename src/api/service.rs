@@ -3,6 +3,7 @@
 
 mod access;
 pub(crate) mod forward;
+mod mirror;
 pub(crate) mod pending;
 pub(crate) mod run;
 

@@ -7,6 +7,7 @@ use cfs_master::api::client::{Client, ClientError};
 use cfs_master::api::route::TICKET;
 use cfs_master::env::tokio::production;
 use cfs_master::env::{saved, tls, Env};
+use cfs_master::internal::wire::verdict::AGE_HEADER;
 use clap::Args;
 use http::header::{AUTHORIZATION, HOST};
 use http::{Request, Response, StatusCode};
@@ -46,6 +47,8 @@ pub struct ClientOptions {
     /// The one that answered last comes first. Empty until they are looked up.
     #[arg(skip)]
     masters: Arc<Mutex<Vec<String>>>,
+    #[arg(skip)]
+    evidence_age_secs: Arc<Mutex<Option<u64>>>,
 }
 
 impl ClientOptions {
@@ -85,6 +88,9 @@ impl ClientOptions {
                 }
                 answer => {
                     self.masters.lock().rotate_left(at);
+                    let age = answer.as_ref().ok().and_then(|it| it.headers().get(AGE_HEADER));
+                    *self.evidence_age_secs.lock() =
+                        age.and_then(|it| it.to_str().ok()?.parse().ok());
                     return answer.map_err(|why| why.to_string());
                 }
             }
@@ -113,6 +119,11 @@ impl ClientOptions {
     /// The master that answered last.
     pub fn addr(&self) -> String {
         self.masters.lock().first().cloned().unwrap_or_default()
+    }
+
+    /// The age of the evidence for the last response, if that came from `cfs-master inspect`.
+    pub fn evidence_age_secs(&self) -> Option<u64> {
+        *self.evidence_age_secs.lock()
     }
 
     /// Checks the options before any request is sent.

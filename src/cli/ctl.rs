@@ -106,7 +106,7 @@ enum Command {
 /// The exit code is 1 if the verdict is negative, or if awaited work has failed.
 pub async fn run(ctl: &Ctl) -> Outcome {
     ctl.client.check()?;
-    match &ctl.command {
+    let outcome = match &ctl.command {
         Command::Status(it) => it.run(ctl).await,
         Command::Diagnose(it) => it.run(ctl).await,
         Command::Node(it) => it.run(ctl).await,
@@ -122,7 +122,11 @@ pub async fn run(ctl: &Ctl) -> Outcome {
         Command::Adopt(it) => it.run(ctl).await,
         Command::Access(it) => it.run(ctl).await,
         Command::Delete(it) => it.run(ctl).await,
+    };
+    if let Some(secs) = ctl.client.evidence_age_secs() {
+        eprintln!("From cfs-master inspect, by evidence at most {secs} s old.");
     }
+    outcome
 }
 
 #[cfg(test)]

@@ -5,5 +5,6 @@ pub mod consul;
 pub mod ctl;
 pub mod dev;
 pub mod init;
+pub mod inspect;
 pub mod preflight;
 pub mod stores;

@@ -3,7 +3,7 @@
 use super::{
     autopilot, diagnostics, flash, flow_limits, lifecycle, meta_plans, scrub, status, versions,
 };
-use crate::ids::PartitionId;
+use crate::ids::{PartitionId, Term};
 use crate::master::leadership::Round;
 use crate::master::Master;
 use crate::model::Volume;
@@ -14,6 +14,7 @@ use crate::wire::prometheus::Page;
 use crate::wire::report::Response;
 use std::time::Duration;
 
+pub(crate) use scrub::run::once as scrub_once;
 /// What every master does for the features, and its answer when another one asks for their data.
 pub(crate) use status::run::{answer as answer_errand, record as on_every_master};
 
@@ -108,6 +109,13 @@ pub(crate) async fn compare_replicas(master: &Master, actor: &str, id: Partition
     if let Err(why) = scrub::run::start(master, actor, order).await {
         tracing::warn!(partition = id.0, %why, "failed to start comparing the replicas of a data partition");
     }
+}
+
+/// Brings health and the autopilot's advice up to date, in a mirror.
+pub(crate) async fn assess(master: &Master, term: Term) {
+    diagnostics::run::check_zones(master).await;
+    autopilot::run::round(master, term).await;
+    diagnostics::run::health(master);
 }
 
 /// Puts what needs care onto the page.

@@ -264,6 +264,9 @@ impl LeaderTasks {
         master.live().moves.begin(&master.state(), term, master.env.now().0);
         let mut tasks = Vec::new();
         let (ends, ended) = mpsc::unbounded_channel();
+        if master.mirror.get().is_some() {
+            return Some(Self { term, tasks, ended });
+        }
         if master.standby.begin(&master.state()) {
             let (watch, lasting) = (watch_others(master.clone()), Lasting("standby", ends.clone()));
             tasks.push(master.env.spawn("standby", async move {

@@ -15,6 +15,7 @@ pub mod adoption;
 mod group;
 pub mod leadership;
 pub mod live;
+pub(crate) mod mirror;
 pub mod moment;
 pub mod moves;
 mod nodes;
@@ -51,7 +52,7 @@ use leadership::Leadership;
 use live::{Held, Remembered};
 use machine::Published;
 use senders::Senders;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use tokio::sync::watch;
 
 /// One master of the cluster. Shared by the HTTP layer and the background loops.
@@ -79,6 +80,8 @@ pub struct Master {
     own: safeguards::Own,
     pub(crate) recorded: Recorded,
     pub(crate) standby: Arc<standby::Standby>,
+    /// Set before it runs, and only by `inspect`.
+    pub(crate) mirror: OnceLock<Arc<mirror::Mirror>>,
 }
 
 impl Master {
@@ -120,6 +123,7 @@ impl Master {
             own: safeguards::Own::default(),
             recorded: Recorded::default(),
             standby,
+            mirror: OnceLock::new(),
         });
         let (weak, scan) = (Arc::downgrade(&master), compare::scanner(&master));
         master.raft.run_errands(Box::new(move |errand| match errand == safeguards::ERRAND {

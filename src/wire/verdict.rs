@@ -3,6 +3,8 @@
 use serde_json::Value;
 
 pub const HEADER: &str = "x-cfs-verdict";
+/// From `cfs-master inspect`: the age of the evidence for a response, seconds.
+pub const AGE_HEADER: &str = "x-cfs-evidence-age";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {

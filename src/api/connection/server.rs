@@ -128,7 +128,14 @@ fn router(service: Arc<Service>) -> Router {
         let service = service.clone();
         let answer = any(move |Extension(Peer(peer)): Extension<Peer>, request: Request<Body>| {
             let service = service.clone();
-            async move { service.answer(route, peer, request).await }
+            async move {
+                match service.master.mirror.get() {
+                    None => service.answer(route, peer, request).await,
+                    Some(mirror) => {
+                        Box::pin(service.answer_from(mirror, route, peer, request)).await
+                    }
+                }
+            }
         });
         router = router.route(route.path, answer);
     }

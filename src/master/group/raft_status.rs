@@ -10,6 +10,9 @@ use crate::wire::report::{RaftStatus, ReplicaStatus};
 impl Master {
     /// The masters, as this one knows them as the leader.
     pub fn members(&self) -> Vec<MasterView> {
+        if let Some(mirror) = self.mirror.get() {
+            return mirror.masters.lock().clone();
+        }
         let status = self.raft().status();
         let view = |(id, m): (&MasterId, &MemberStatus)| MasterView {
             id: id.0,

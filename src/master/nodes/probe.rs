@@ -38,7 +38,7 @@ fn is_node(master: &Master, addr: &str) -> bool {
 }
 
 /// Only registered nodes are tried.
-async fn connects(master: &Master, addr: &str) -> bool {
+pub(super) async fn connects(master: &Master, addr: &str) -> bool {
     let (env, pool) = (&master.env, Pool::new(addr.to_owned(), Arc::new(Semaphore::new(0))));
     is_node(master, addr)
         && matches!(env.until(env.now() + CONNECT_WITHIN, pool.connect(env)).await, Ok(Ok(_)))

@@ -112,6 +112,10 @@ impl Replicas<'_> {
             "some replicas on {} are behind the raft log",
             hosts.join(", ")
         ));
+        // A marker is a write.
+        if self.master.mirror.get().is_some() {
+            return Err(why);
+        }
         for _ in 0..MARKERS_MAX {
             match ask_each(&Hosts::of_data(self.master, self.id), hosts, |host| {
                 self.remove_nobody(host, false)

@@ -9,7 +9,7 @@ mod step;
 
 use super::rules::restarts::Watch;
 use super::rules::{self, Order};
-use crate::ids::PartitionId;
+use crate::ids::{PartitionId, VolumeId};
 use crate::master::version::require_verification;
 use crate::master::Master;
 use crate::model::{Key, Scrub, ScrubRun};
@@ -86,6 +86,30 @@ pub async fn work(master: &Master) {
         work_on(master, run).await;
     }
     overdue::work(master).await;
+}
+
+/// Runs one scrub to its end at `mib` MiB/s, on a master that has no leader tasks.
+pub(crate) async fn once(
+    master: &Master,
+    volume: Option<VolumeId>,
+    deep: bool,
+    mib: u64,
+) -> Result<(), ApiError> {
+    let started = change(master, "inspect", |state, scrub| {
+        (scrub.settings.scrub_mib, scrub.settings.interval_hours) = (mib, 0);
+        rules::start(
+            state,
+            scrub,
+            Order { volume, deep, ..Order::default() },
+            master.env.wall().secs(),
+        )
+    });
+    started.await?;
+    let current = || master.state().scrub.as_deref().and_then(rules::current).cloned();
+    while let Some(run) = current() {
+        work_on(master, run).await;
+    }
+    Ok(())
 }
 
 async fn work_on(master: &Master, mut run: ScrubRun) {

@@ -7,6 +7,8 @@ const LARGE_REPLY = 500_000;
 const TIMEOUT_MS = 10_000, NO_PERMISSION = 57;
 /** @type {Map<string, {until: number, data: Promise<any>}>} */
 const replies = new Map();
+/** @type {?string} Seconds; only `cfs-master inspect` sends it. */
+let evidenceAge = null;
 
 /**
  * The data of a route.
@@ -40,6 +42,7 @@ async function request(target) {
   // A proxy may serve the page below a path of its own.
   const url = location.origin + location.pathname.replace(/\/+$/, "") + target;
   const response = await fetch(url, { headers, cache: "no-store", signal: AbortSignal.timeout(TIMEOUT_MS) });
+  evidenceAge = response.headers.get("x-cfs-evidence-age") ?? evidenceAge;
   const text = await response.text();
   if (!response.ok) throw new Error(`HTTP ${response.status}: ${text.slice(0, 200)}`);
   const reply = JSON.parse(text);

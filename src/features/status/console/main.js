@@ -24,6 +24,7 @@ function showHeader(section) {
     el("div.brand", el("small", "CubeFS cluster"), el("strong", view.name), badge(view.health)),
     el("nav", [...PAGES].map(entry)),
     el("small", view.updated > 0 && `Updated ${time(view.updated).slice(11)}`),
+    evidenceAge !== null && el("small", `Read-only view; evidence ${evidenceAge} s old`),
     sessionStorage.getItem("token") && el("button", { id: "logout" }, "Sign out")));
   document.title = [PAGES.get(section)?.[0], view.name, "CubeFS"].filter(Boolean).join(" · ");
 }
