@@ -9,8 +9,19 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// Folders that are crates of their own, and the modules of `base`. Cargo checks what they use.
-const CRATES: &[&str] =
-    &["base", "ids", "limits", "go", "wire", "model", "state", "plan", "env", "raft"];
+const CRATES: &[&str] = &[
+    "base",
+    "ids",
+    "limits",
+    "go",
+    "wire",
+    "model",
+    "state",
+    "plan",
+    "env",
+    "raft",
+    "rocksdb-sys",
+];
 
 /// Each layer of the root crate, and the others that it may name.
 const ARROWS: &[(&str, &[&str])] = &[
