@@ -4,7 +4,8 @@
 const GAP_SECS = 200;
 const SPAN_SECS_MIN = 600, TOOLTIPS_MAX = 72;
 
-/** @typedef {{name: string, of: (sample: Object) => number, colour?: string}} Series */
+/** `hasTile`: the page also shows the current value, which the last sample would contradict.
+ * @typedef {{name: string, of: (sample: Object) => number, colour?: string, hasTile?: boolean}} Series */
 
 /** @type {(most: number, format: Function) => number} The top of an axis: round, and so is its half. */
 function ceiling(most, format) {
@@ -34,7 +35,7 @@ function chart(title, samples, format, ...series) {
   }
   const picture = { viewBox: "0 0 100 100", preserveAspectRatio: "none", role: "img", "aria-label": `${title}: at most ${format(most)} in ${age(span)}` };
   return el("section.card",
-    el("div.row.apart", el("h2", title), el("span.row", values(last).map((it, at) => el(`small.toned.${series[at].colour ?? ""}`, it)))),
+    el("div.row.apart", el("h2", title), el("span.row", values(last).map((it, at) => el(`small.toned.${series[at].colour ?? ""}`, series[at].hasTile ? series[at].name : it)))),
     el("div.chart",
       el("div.axis", [top, top / 2, 0].map(it => el("span", format(it)))),
       el("svg", picture, el("path", { d: "M0 0H100M0 50H100M0 100H100" }), lines, tooltips),
@@ -43,8 +44,8 @@ function chart(title, samples, format, ...series) {
 
 /** @type {(samples: Object[]) => Object<string, () => Element>} */
 const charts = samples => ({
-  capacity: () => chart("Capacity", samples, size, { name: "used", of: it => it.Used }, { name: "total", of: it => it.Total, colour: "idle" }),
-  degraded: () => chart("Degraded partitions", samples, number, { name: "", of: it => it.Degraded, colour: "warn" }),
+  capacity: () => chart("Capacity", samples, size, { name: "used", of: it => it.Used, hasTile: true }, { name: "total", of: it => it.Total, hasTile: true, colour: "idle" }),
+  degraded: () => chart("Degraded partitions", samples, number, { name: "", of: it => it.Degraded, hasTile: true, colour: "warn" }),
   moved: () => chart("Bytes moved per minute", samples, size, { name: "", of: it => it.BytesMoved }),
   requests: () => chart("Requests per second", samples, number, { name: "", of: it => it.RequestsPerSec }),
   latency: () => chart("Latency", samples, it => `${number(it)} ms`,
