@@ -175,7 +175,11 @@ impl HealthView {
         );
         self.limits.iter().for_each(|limit| _ = writeln!(text, "  {limit}"));
         let _ = writeln!(text, "master group version: {}", self.group_version);
-        let _ = writeln!(text, "oldest scrub: {} ago", age(self.oldest_scrub_secs));
+        let _ = writeln!(
+            text,
+            "longest time without a scrub: at least {}",
+            age(self.oldest_scrub_secs)
+        );
         for (of, versions) in [("node", &self.node_versions), ("client", &self.client_versions)] {
             let all: Vec<String> =
                 versions.iter().map(|(version, number)| format!("{version} ({number})")).collect();

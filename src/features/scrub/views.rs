@@ -192,7 +192,8 @@ impl StatusView {
     }
 
     pub(crate) fn backlog_text(&self) -> String {
-        let mut text = format!("oldest scrub: {} ago\n", age(self.oldest_scrub_secs));
+        let mut text =
+            format!("longest time without a scrub: at least {}\n", age(self.oldest_scrub_secs));
         if self.overdue > 0 {
             let _ = writeln!(
                 text,
