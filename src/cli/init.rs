@@ -2,8 +2,9 @@
 
 use cfs_master::config::Config;
 use clap::Args;
-use std::fs::OpenOptions;
+use std::fs::{OpenOptions, Permissions};
 use std::io::Write;
+use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 
 const PORT: u16 = 17010;
@@ -39,7 +40,11 @@ impl Init {
             return Ok(());
         };
         let new = OpenOptions::new().write(true).create_new(true).open(file);
-        let written = new.and_then(|mut new| new.write_all(text.as_bytes()));
+        let written = new.and_then(|mut new| {
+            // The service's user must read it under any umask. It holds no secret.
+            new.set_permissions(Permissions::from_mode(0o644))?;
+            new.write_all(text.as_bytes())
+        });
         written.map_err(|why| format!("{}: {why}", file.display()))
     }
 
