@@ -7,12 +7,13 @@ use cfs_master::config::Config;
 use cfs_master::observe::{log, process, ALWAYS};
 use cfs_master::{env, start};
 use clap::{CommandFactory, Parser};
+use cli::config_file::{self, read_text};
 use cli::consul::Registration;
 use cli::ctl::Ctl;
 use cli::init::Init;
 use cli::inspect::Inspect;
-use cli::stores::{BackUp, Export, Import, Rebuild, Restore};
-use cli::{ctl, dev, preflight, stores};
+use cli::stores::{BackUp, Export, Import, Ready, Rebuild, Restore, Takeover};
+use cli::{ctl, dev, preflight, stores, version};
 use std::future::Future;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -37,6 +38,7 @@ const STOPS_WITHIN: Duration = Duration::from_secs(20);
 #[derive(Parser)]
 #[command(
     version,
+    long_version = version::long(),
     about,
     max_term_width = 100,
     disable_version_flag = true,
@@ -44,7 +46,7 @@ const STOPS_WITHIN: Duration = Duration::from_secs(20);
     args_conflicts_with_subcommands = true
 )]
 struct Arguments {
-    /// Print the version.
+    /// Print the release. The long form adds the commit and RocksDB.
     #[arg(short = 'v', short_alias = 'V', long = "version", action = clap::ArgAction::Version)]
     version: (),
     /// Configuration file (JSON, with the same keys as v3.5.3).
@@ -61,6 +63,8 @@ struct Arguments {
 enum Command {
     /// Report on a running cluster of v3.5.3 Go masters, without changing it. Exits 1 if there are problems.
     Inspect(Inspect),
+    /// Replace this machine's Go master and run in its place, or give the cluster back. Run it on each master.
+    Takeover(Takeover),
     /// Import the store of a stopped master, usually a v3.5.3 Go master, into an empty storeDir.
     Import(Import),
     /// Back up the master metadata of a running cluster to a file.
@@ -129,6 +133,7 @@ fn main() -> ExitCode {
         Some(Command::CheckConfig { file, file_only }) => return check_config(file, *file_only),
         Some(Command::Ctl(ctl)) => return verdict(ctl::run(ctl)),
         Some(Command::Inspect(inspect)) => return verdict(inspect.run()),
+        Some(Command::Takeover(takeover)) => return ended(take_over(takeover, offset)),
         Some(Command::Backup(backup)) => return ended(runtime().block_on(backup.run())),
         Some(Command::Export(export)) => return ended(export.run()),
         Some(Command::Check { path }) => return ended(stores::check(path)),
@@ -137,22 +142,33 @@ fn main() -> ExitCode {
         Some(Command::Rebuild(rebuild)) => Some(rebuild.config()),
         None => arguments.config.as_deref(),
     };
-    let (config, consul) = match read_config(file.expect("clap asks for it")) {
-        Ok(read) => read,
-        Err(why) => {
-            eprintln!("cfs-master: {why}");
-            return ExitCode::from(2);
-        }
-    };
+    let file = file.expect("clap asks for it");
+    let (config, config_text) =
+        match read_text(file).and_then(|text| Ok((config_file::parse(file, &text)?, text))) {
+            Ok(read) => read,
+            Err(why) => {
+                eprintln!("cfs-master: {why}");
+                return ExitCode::from(2);
+            }
+        };
     let runtime = runtime();
     let outcome = match &arguments.command {
         Some(Command::Import(import)) => runtime.block_on(import.run(&config)),
         Some(Command::Restore(restore)) => runtime.block_on(restore.run(&config)),
         Some(Command::Rebuild(rebuild)) => runtime.block_on(rebuild.run(&config)),
-        _ => runtime.block_on(run(config, consul, offset)),
+        _ => runtime
+            .block_on(run(Ready { env: env::tokio::production(), config, config_text }, offset)),
     };
     runtime.shutdown_timeout(Duration::from_secs(1));
     ended(outcome)
+}
+
+fn take_over(takeover: &Takeover, offset: UtcOffset) -> Result<(), String> {
+    let runtime = runtime();
+    let ready = runtime.block_on(takeover.run())?;
+    let outcome = ready.map_or(Ok(()), |it| runtime.block_on(run(it, offset)));
+    runtime.shutdown_timeout(Duration::from_secs(1));
+    outcome
 }
 
 fn ended(outcome: Result<(), String>) -> ExitCode {
@@ -192,8 +208,7 @@ fn check_config(file: &Path, file_only: bool) -> ExitCode {
         Ok(text) => {
             let mut all = Config::complaints(&text);
             if let Some((config, _)) = Config::parse("", &text).ok().filter(|_| !file_only) {
-                let log_dir = config.log_dir.as_deref().map(beside_executable);
-                all.extend(runtime().block_on(preflight::complaints(&config, log_dir.as_deref())));
+                all.extend(runtime().block_on(preflight::complaints(&config)));
             }
             all
         }
@@ -216,32 +231,10 @@ fn check_config(file: &Path, file_only: bool) -> ExitCode {
     ExitCode::SUCCESS
 }
 
-fn read_text(file: &Path) -> Result<String, String> {
-    let name = file.display();
-    let bytes = std::fs::read(file).map_err(|e| format!("{name}: {e}"))?;
-    String::from_utf8(bytes)
-        .map_err(|_| format!("{name}: expected UTF-8 text: convert the file to UTF-8"))
-}
-
-/// Reads the configuration; warnings go to standard error at once, since the log is not there yet.
-fn read_config(file: &Path) -> Result<(Config, Option<Registration>), String> {
-    let name = file.display().to_string();
-    let text = read_text(file)?;
-    let (config, warnings) = Config::parse(&name, &text).map_err(|e| e.to_string())?;
-    for warning in warnings {
-        eprintln!("cfs-master: {name}: {warning}");
-    }
-    let consul = Registration::of(&config, &text);
-    Ok((config, consul))
-}
-
-async fn run(
-    config: Config,
-    consul: Option<Registration>,
-    offset: UtcOffset,
-) -> Result<(), String> {
+async fn run(Ready { env, config, config_text }: Ready, offset: UtcOffset) -> Result<(), String> {
+    preflight::refuse_superseded(&config.store_dir)?;
     preflight::refuse_go_directories(&config).map_err(|(key, why)| format!("{key} {why}"))?;
-    let dir = config.log_dir.as_ref().map(|dir| beside_executable(dir));
+    let (dir, consul) = (config_file::log_dir(&config), Registration::of(&config, &config_text));
     let options = log::Options {
         dir,
         level: config.log_level,
@@ -251,14 +244,17 @@ async fn run(
         offset,
     };
     log::init(options).map_err(|e| format!("logDir: {e}"))?;
+    tracing::info!(target: ALWAYS, "cfs-master {}", version::full());
+    if let Some(warning) = version::warning() {
+        tracing::warn!(target: ALWAYS, "{warning}");
+    }
     let files = process::raise_open_files();
     if files.is_some_and(|files| files < OPEN_FILES_ENOUGH) {
         tracing::warn!(target: ALWAYS, "the open file limit is only {}: raise it (ulimit -n, LimitNOFILE)", files.unwrap_or_default());
     }
     let mut terminate = signal(SignalKind::terminate()).map_err(|e| e.to_string())?;
     let mut interrupt = signal(SignalKind::interrupt()).map_err(|e| e.to_string())?;
-    let running =
-        start::start(env::tokio::production(), config).await.map_err(|e| e.to_string())?;
+    let running = start::start(env, config).await.map_err(|e| e.to_string())?;
     let env = &running.master.env;
     if env.network.certificate_ends().is_some_and(|end| end <= env.wall().secs()) {
         tracing::error!(target: ALWAYS, "tlsCert or its CA certificate has expired: clients will reject it");
@@ -284,12 +280,4 @@ async fn run(
         process::end(1);
     }
     failure.map_or(Ok(()), Err)
-}
-
-/// v3.5.3 takes a relative log directory as relative to the executable.
-fn beside_executable(dir: &Path) -> PathBuf {
-    match std::env::current_exe().ok().and_then(|exe| exe.parent().map(Path::to_owned)) {
-        Some(parent) if dir.is_relative() => parent.join(dir),
-        _ => dir.to_owned(),
-    }
 }

@@ -29,8 +29,12 @@ mod recovered;
 mod signal;
 #[path = "daemon/stores.rs"]
 mod stores;
+#[path = "daemon/takeover.rs"]
+mod takeover;
 #[path = "daemon/tls.rs"]
 mod tls;
+#[path = "daemon/trials.rs"]
+mod trials;
 #[path = "daemon/v3_6.rs"]
 mod v3_6;
 

@@ -139,7 +139,7 @@ async fn a_store_of_the_go_master_is_imported_record_for_record_and_stays_as_it_
     let said = ended(import(&lab, 1, &from, &[]), 0);
     assert!(said.contains("237 pairs written and verified, at applied index 491"), "{said}");
     let mut imported = pairs_in(&dir_of(&lab, 1, "storeDir")).await;
-    assert!(imported.remove("~imported").is_some());
+    assert!(imported.remove("~imported").and(imported.remove("~autopilot")).is_some());
     assert_eq!(imported, records());
     assert_eq!(files(&from), before);
 }

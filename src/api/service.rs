@@ -200,6 +200,12 @@ impl Service {
         if decision != Decision::Handle || view.is_some() {
             return Ok((decision, view));
         }
+        if self.master.standby.reason().is_some() && matches!(leadership, Leadership::Leader { .. })
+        {
+            if let Some(why) = Box::pin(self.rival_for(route)).await {
+                return Ok((Decision::Elsewhere(why), None));
+            }
+        }
         self.hold_body(route, peer, pending).await?;
         if route.served != Served::Any && matches!(leadership, Leadership::Leader { .. }) {
             let deadline = self.master.env.now() + limits::CONFIRM_LEADERSHIP_TIMEOUT;
@@ -212,6 +218,18 @@ impl Service {
             }
         }
         Ok((decision, None))
+    }
+
+    /// Beside Go masters, a leader in standby serves only an operator's reads.
+    async fn rival_for(&self, route: &Route) -> Option<String> {
+        let acts = route.asked_at_start
+            || route.effect == Effect::Change
+            || route.path.starts_with("/client/");
+        // The check itself waits for a report.
+        if acts {
+            self.master.standby.checked(&self.master.env).await;
+        }
+        self.master.standby.rival().filter(|_| acts || route.effect == Effect::Report)
     }
 
     /// The volume that is asked for, and a follower's ready view of it.

@@ -30,8 +30,7 @@ impl Registration {
     /// `None` without `consulAddr` or metrics. `text` is the configuration file: [`Config`] is
     /// released, and cannot get fields.
     pub fn of(config: &Config, text: &str) -> Option<Self> {
-        let text = text.trim_start_matches('\u{feff}');
-        let file = serde_json::Deserializer::from_str(text).into_iter::<Value>().next()?.ok()?;
+        let file = super::config_file::keys(text)?;
         let key = |name: &str| file[name].as_str().filter(|it| !it.is_empty()).map(str::to_owned);
         let agent = key("consulAddr").filter(|_| config.exporter_enable)?;
         let host = match config.ip.filter(|ip| !ip.is_unspecified()) {

@@ -59,6 +59,7 @@ impl Inspect {
         }
         let source = Source::new(&env, self.masters.clone(), self.rate);
         let (inspection, mut feed) = Inspection::start(&env, source).await?;
+        let volume = self.volume.as_deref().map(|name| feed.catalog.volume_id(name)).transpose()?;
         eprintln!(
             "Reading cluster {}. This takes at least 16 s, and changes nothing.",
             printable(feed.catalog.name())
@@ -71,7 +72,7 @@ impl Inspect {
             eprintln!("Console: http://{addr}/\nCommands: cfs-master ctl --addr {addr} status");
         }
         if self.scrub || self.deep {
-            let scrub = inspection.scrub(self.volume.as_deref(), self.deep, self.scrub_mib);
+            let scrub = inspection.scrub(volume, self.deep, self.scrub_mib);
             let mut scrub = std::pin::pin!(async {
                 tokio::select! {
                     biased;
@@ -79,7 +80,7 @@ impl Inspect {
                     never = show_progress(&inspection) => match never {},
                 }
             });
-            // A refresh is never cut short. The last one drops the findings of partitions that have moved meanwhile.
+            // A refresh is never cut short.
             let mut is_done = false;
             while !is_done {
                 let mut refreshed = std::pin::pin!(refresh(&mut feed));
@@ -93,6 +94,10 @@ impl Inspect {
                     () = &mut refreshed => {}
                 }
             }
+            // This drops the findings of replicas that were removed near the end.
+            if data(&inspection, "/scrub/status?").await?["FindingCount"] != 0 {
+                refresh(&mut feed).await;
+            }
         }
         let is_ok = self.report(&inspection, &feed).await?;
         while self.serve.is_some() {
@@ -104,7 +109,10 @@ impl Inspect {
     /// Prints the report. False: it has a problem, a finding or an obstacle.
     async fn report(&self, inspection: &Inspection, feed: &Feed) -> Result<bool, String> {
         let (name, obstacles) = (feed.catalog.name(), feed.catalog.obstacles());
-        let (age, mut is_ok) = (inspection.evidence_age().await.as_secs(), obstacles.is_empty());
+        let (age, mut is_ok) = (
+            inspection.evidence_age().await.as_secs(),
+            obstacles.is_empty() && feed.unreached.is_empty(),
+        );
         let mut all = json!({"Cluster": name, "EvidenceAgeSecs": age, "Obstacles": obstacles, "UnreachedMetaNodes": feed.unreached});
         let mut text = format!("Cluster {}, by evidence at most {age} s old. Suggested changes work after a takeover.\n", printable(name));
         if !feed.unreached.is_empty() {
@@ -138,6 +146,10 @@ impl Inspect {
                     inspection.get(&format!("{target}format=text")).await.trim_end()
                 );
             }
+        }
+        if scrub.is_none() {
+            text +=
+                "\n== Scrub\nThe replicas were not compared. To find stale blocks, pass --deep.\n";
         }
         text += "\n== Takeover\n";
         text += &if obstacles.is_empty() {

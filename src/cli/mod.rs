@@ -1,6 +1,7 @@
 //! The subcommands. They are part of the program, not of the library.
 
 mod client;
+pub mod config_file;
 pub mod consul;
 pub mod ctl;
 pub mod dev;
@@ -8,3 +9,4 @@ pub mod init;
 pub mod inspect;
 pub mod preflight;
 pub mod stores;
+pub mod version;

@@ -13,8 +13,27 @@ use std::path::Path;
 
 /// RocksDB writes its options into the directory. Only cfs-master has this one.
 const OWN_OPTION: &str = "keep_log_file_num=4\n";
-const IMPORT: &str = "belongs to a Go master, which could no longer read it if it were opened. Configure new directories \
-    and run cfs-master import (docs/operating/takeover.md)";
+const IMPORT: &str = "belongs to a Go master, which could no longer read it if it were opened. Run cfs-master takeover, \
+    or configure new directories and run cfs-master import (docs/operating/takeover.md)";
+
+/// A file in storeDir: the Go store that is being imported has not been retired yet.
+pub const TAKING_OVER: &str = "takeover.unfinished";
+/// A file in storeDir, with the records that the Go masters get back.
+pub const ROLLED_BACK: &str = "rollback.staged";
+
+/// Refuses a store that Go masters may have outdated.
+pub fn refuse_superseded(dir: &Path) -> Result<(), String> {
+    let marks = [
+        (TAKING_OVER, "has an unfinished takeover"),
+        (ROLLED_BACK, "was given back to the Go masters"),
+    ];
+    match marks.iter().find(|it| dir.join(it.0).exists()) {
+        Some((_, what)) => {
+            Err(format!("storeDir {} {what}: run cfs-master takeover", dir.display()))
+        }
+        None => Ok(()),
+    }
+}
 
 /// Refuses the directories of a Go master, and reads them only.
 pub fn refuse_go_directories(config: &Config) -> Result<(), (&'static str, String)> {
@@ -53,9 +72,9 @@ fn is_foreign_store(dir: &Path) -> bool {
     !has(b"~", b"\x7f") && has(b"#", b"~")
 }
 
-/// Errors and warnings. `log_dir`: where the log goes.
-pub async fn complaints(config: &Config, log_dir: Option<&Path>) -> Vec<Complaint> {
-    let mut found = Vec::new();
+/// Errors and warnings.
+pub async fn complaints(config: &Config) -> Vec<Complaint> {
+    let (mut found, log_dir) = (Vec::new(), super::config_file::log_dir(config));
     let mut add = |stops: bool, key: &str, text: String| {
         found.push(Complaint { line: None, stops, key: key.to_owned(), text })
     };
@@ -66,7 +85,7 @@ pub async fn complaints(config: &Config, log_dir: Option<&Path>) -> Vec<Complain
     let dirs = [
         ("storeDir", Some(&*config.store_dir)),
         ("walDir", Some(&*config.wal_dir)),
-        ("logDir", log_dir),
+        ("logDir", log_dir.as_deref()),
         ("backupDir", backups),
     ];
     for (key, dir) in dirs {
@@ -114,7 +133,7 @@ pub async fn complaints(config: &Config, log_dir: Option<&Path>) -> Vec<Complain
 }
 
 /// Why this user cannot make the directory, or write in it.
-fn why_unusable(dir: &Path) -> Option<String> {
+pub fn why_unusable(dir: &Path) -> Option<String> {
     let full = std::path::absolute(dir).ok()?;
     let there = full.ancestors().find(|it| it.exists())?;
     if !there.is_dir() {

@@ -8,6 +8,7 @@ mod rebuild;
 mod restore;
 mod schedule;
 mod source;
+mod takeover;
 mod target;
 
 pub use backup::{check, BackUp};
@@ -16,3 +17,4 @@ pub use import::Import;
 pub use rebuild::Rebuild;
 pub use restore::Restore;
 pub use schedule::back_up_regularly;
+pub use takeover::{Ready, Takeover};

@@ -124,6 +124,18 @@ pub type Names = Arc<OnceLock<Vec<String>>>;
 /// A byte stream to a peer.
 pub type Stream = Box<dyn Io>;
 
+/// A stream whose first bytes have been peeked at.
+#[doc(hidden)]
+impl Io for ::tokio::io::BufReader<Stream> {
+    fn abort(&mut self) {
+        self.get_mut().abort();
+    }
+
+    fn certified(&self) -> Option<Names> {
+        self.get_ref().certified()
+    }
+}
+
 pub trait Network: Send + Sync {
     /// Binds `addr`; port 0 picks a free one. Errors: the address is in use or not ours.
     fn listen(&self, addr: SocketAddr) -> BoxFuture<'_, io::Result<Box<dyn Listener>>>;

@@ -129,7 +129,7 @@ impl Catalog {
         }
         let sets: List<NodeSetView> = source.get(Read::NodeSets).await?;
         it.node_sets.extend(sets.into_iter().map(|it| NodeSet::new(it.id, it.capacity, it.zone)));
-        let nodes = it.cluster.data_nodes.iter().chain(&it.cluster.meta_nodes);
+        let nodes = it.cluster.nodes();
         let ids: BTreeMap<String, NodeId> = nodes.map(|it| (it.addr.clone(), it.id)).collect();
         for listed in source.get::<List<ListedVolume>>(Read::Volumes).await? {
             let volume =
@@ -139,7 +139,7 @@ impl Catalog {
                 None => drop(it.purged.insert(listed.name)),
             }
         }
-        it.raft = source.get(Read::RaftStatus).await?;
+        it.raft = source.raft_status().await?;
         Ok(it)
     }
 
@@ -197,6 +197,16 @@ impl Catalog {
         &self.cluster.name
     }
 
+    /// # Errors
+    /// There is no such volume.
+    pub fn volume_id(&self, name: &str) -> Result<VolumeId, String> {
+        self.volumes
+            .iter()
+            .find(|it| it.name == name)
+            .map(|it| it.id)
+            .ok_or_else(|| format!("no volume is named {name:?}"))
+    }
+
     /// The leader's applied index when the reading began.
     pub fn applied(&self) -> u64 {
         self.cluster.applied
@@ -224,6 +234,19 @@ impl Catalog {
         all
     }
 
+    /// # Errors
+    /// The masters in the configuration are not those of the raft group. The others could go on without them.
+    pub fn check_group(&self) -> Result<(), String> {
+        let members = self.raft.replicas.iter().flat_map(|it| it.keys());
+        match members.eq(self.masters().iter().map(|it| &it.id)) {
+            true => Ok(()),
+            false => {
+                Err("the leader's `peers` differ from its raft group: correct them on every master"
+                    .into())
+            }
+        }
+    }
+
     /// What an operator should settle before a takeover.
     pub fn obstacles(&self) -> Vec<String> {
         let masters = self.masters();
@@ -231,13 +254,7 @@ impl Catalog {
         let mut found = Vec::from_iter(down.map(|it| {
             format!("master {} is down: a takeover needs every master's machine", it.addr)
         }));
-        let members = self.raft.replicas.iter().flat_map(|it| it.keys());
-        if !members.eq(masters.iter().map(|it| &it.id)) {
-            found.push(
-                "the leader's `peers` differ from its raft group: correct them on every master"
-                    .into(),
-            );
-        }
+        found.extend(self.check_group().err());
         let recovering = self.data.values().filter(|it| it.is_recover).count()
             + self.meta.values().filter(|it| it.is_recover).count();
         if recovering > 0 {

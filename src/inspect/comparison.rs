@@ -11,7 +11,7 @@ pub struct Inventory(BTreeMap<String, String>);
 
 impl Inventory {
     pub fn served(it: &Catalog) -> Self {
-        let nodes = it.cluster.data_nodes.iter().chain(&it.cluster.meta_nodes);
+        let nodes = it.cluster.nodes();
         let all = nodes.map(|it| node(&it.addr, it.id)).chain(it.volumes.iter().map(volume));
         Self(all.chain(it.data.values().map(data)).chain(it.meta.values().map(meta)).collect())
     }

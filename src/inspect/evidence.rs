@@ -54,13 +54,14 @@ impl Evidence<'_> {
     /// Stores the reports. Those of live nodes stay valid until they are replaced.
     pub fn report(self, moment: &Moment, reports: &mut Reports) {
         let Self { before, after, nodes } = self;
-        // Reports of different times could name two leaders, or none.
+        let down = nodes.data.iter().filter_map(|it| it.down_since.map(|_| it.record.addr.clone()));
+        let down = Vec::from_iter(down.chain(
+            nodes.meta.iter().filter_map(|it| it.down_since.map(|_| it.record.addr.clone())),
+        ));
+        // Reports of different times could name two leaders, or none. But a Go master names a dead leader for minutes.
         let leads = |key: PartitionKey, addr: &String| {
-            [after, before]
-                .into_iter()
-                .filter_map(|it| it.leaders.get(&key))
-                .find(|it| !it.is_empty())
-                == Some(addr)
+            let mut named = [after, before].into_iter().filter_map(|it| it.leaders.get(&key));
+            named.find(|it| !it.is_empty() && !down.contains(it)).map(|it| it == addr)
         };
         for dp in after.data.values() {
             let new = Vec::from_iter(new_hosts(&before.data, dp).map(|it| (it, "")));
@@ -85,10 +86,14 @@ impl Evidence<'_> {
                 continue;
             };
             let replicas = &mut node.report.partition_reports;
-            replicas.retain(|it| is_settled([before, after], addr, it));
-            replicas
-                .iter_mut()
-                .for_each(|it| it.is_leader = leads((PartitionKind::Data, it.partition_id), addr));
+            *replicas = std::mem::take(replicas)
+                .into_iter()
+                .filter(|it| is_settled([before, after], addr, it))
+                .collect();
+            replicas.iter_mut().for_each(|it| {
+                it.is_leader =
+                    leads((PartitionKind::Data, it.partition_id), addr).unwrap_or(it.is_leader)
+            });
             apply_data_heartbeat(&at, reports, addr, node.report, Repeats::default());
         }
         for mut node in nodes.meta {
@@ -96,11 +101,14 @@ impl Evidence<'_> {
                 continue;
             };
             let replicas = &mut node.report.meta_partition_reports;
-            replicas
-                .retain(|it| after.meta.get(&it.partition_id).is_some_and(|mp| mp.has_host(addr)));
-            replicas
-                .iter_mut()
-                .for_each(|it| it.is_leader = leads((PartitionKind::Meta, it.partition_id), addr));
+            *replicas = std::mem::take(replicas)
+                .into_iter()
+                .filter(|it| after.meta.get(&it.partition_id).is_some_and(|mp| mp.has_host(addr)))
+                .collect();
+            replicas.iter_mut().for_each(|it| {
+                it.is_leader =
+                    leads((PartitionKind::Meta, it.partition_id), addr).unwrap_or(it.is_leader)
+            });
             apply_meta_heartbeat(&at, reports, addr, node.report);
         }
     }

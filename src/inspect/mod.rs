@@ -23,6 +23,7 @@ use crate::api::{self, Ports};
 use crate::config::Config;
 use crate::env::{Env, Mono};
 use crate::features::hooks;
+use crate::ids::VolumeId;
 use crate::limits::HEARTBEAT_INTERVAL;
 use crate::master::mirror::{Freshness, Mirror};
 use crate::master::Master;
@@ -113,15 +114,14 @@ impl Inspection {
     /// Compares the replicas of all data partitions, or those of one volume, at `mib` MiB/s.
     ///
     /// # Errors
-    /// There is no such volume.
-    pub async fn scrub(&self, volume: Option<&str>, deep: bool, mib: u64) -> Result<(), String> {
-        let state = self.master().state();
-        let named = |name| {
-            state.volume_by_name(name).map(|it| it.id).ok_or(format!("no volume is named {name:?}"))
-        };
-        hooks::scrub_once(self.master(), volume.map(named).transpose()?, deep, mib)
-            .await
-            .map_err(|why| why.to_string())
+    /// The scrub cannot start.
+    pub async fn scrub(
+        &self,
+        volume: Option<VolumeId>,
+        deep: bool,
+        mib: u64,
+    ) -> Result<(), String> {
+        hooks::scrub_once(self.master(), volume, deep, mib).await.map_err(|why| why.to_string())
     }
 }
 
@@ -153,6 +153,10 @@ impl Feed {
         // A new leader considers all nodes down until they report.
         if after.raft.term != self.catalog.raft.term {
             return Err("the masters elected a new leader while they were read".into());
+        }
+        let newest = |it: &Catalog| it.cluster.nodes().map(|it| it.id).max();
+        if newest(&after) > newest(&self.catalog) {
+            return Err("a node joined while the cluster was read".into());
         }
         (self.read_at, self.unreached) = (master.env.now(), nodes.unreached.clone());
         let mut freshness = mirror.freshness.write().await;

@@ -2,25 +2,23 @@
 
 use super::source::Source;
 use super::Catalog;
-use crate::go::{json, List, Time};
+use crate::go::{List, Time};
 use crate::ids::{NodeId, NodeSetId};
+use crate::master::mirror::{is_available, meta_replica, Unreached};
 use crate::master::Master;
 use crate::model::{DataNode, MediaType, MetaNode, MetaPartition, PartitionStatus};
 use crate::nodes::go_master::Read;
-use crate::nodes::CallError;
-use crate::wire::opcode::Opcode;
 use crate::wire::report::{
     BadDiskStat, DataNodeHeartbeatResponse, DataPartitionReport, DiskStat,
     MetaNodeHeartbeatResponse, MetaPartitionLoadResponse, MetaPartitionReport,
 };
-use crate::wire::request::MetaPartitionRequest;
-use crate::wire::task::Subject;
 use futures::future::join_all;
 use serde::Deserialize;
 use std::time::Duration;
 
 const META_NODES_AT_A_TIME: usize = 16;
-const META_NODE_RESPONDS_WITHIN: Duration = Duration::from_secs(5);
+/// A query passes through its partition's raft loop.
+const QUERY_INTERVAL: Duration = Duration::from_millis(2);
 
 #[derive(Default)]
 pub(super) struct Nodes {
@@ -196,13 +194,11 @@ async fn query_replicas(
     for mp in catalog.meta.values().filter(|it| it.has_host(addr)) {
         let (id, mut loaded) = (mp.partition_id, None);
         if node.down_since.is_none() && outcome.is_ok() {
-            let request = MetaPartitionRequest { partition_id: id };
-            let call =
-                mirror.call(addr, Opcode::LOAD_META_PARTITION, Subject::MetaPartition(id), request);
-            match env.until(env.now() + META_NODE_RESPONDS_WITHIN, call).await {
-                Ok(Ok(body)) => loaded = json::from_slice(&body).ok(),
-                Ok(Err(CallError::Refused { .. })) => continue,
-                _ => outcome = Err(addr.clone()),
+            env.sleep(QUERY_INTERVAL).await;
+            match meta_replica(mirror, addr, id).await {
+                Ok(None) => continue,
+                Ok(found) => loaded = found,
+                Err(Unreached) => outcome = Err(addr.clone()),
             }
         }
         node.report.meta_partition_reports.push(replica(mp, loaded.unwrap_or_default()));
@@ -211,20 +207,20 @@ async fn query_replicas(
 }
 
 fn replica(mp: &MetaPartition, loaded: MetaPartitionLoadResponse) -> MetaPartitionReport {
-    let raft = loaded.raft_info;
     // Whether the partition is unavailable follows from its live replicas.
-    let is_read_only = mp.status == PartitionStatus::READ_ONLY;
-    let status = match () {
-        () if raft.raft_status.stopped => PartitionStatus::UNAVAILABLE,
-        () if is_read_only => PartitionStatus::READ_ONLY,
-        () => PartitionStatus::READ_WRITE,
+    let status = match mp.status {
+        _ if !is_available(&loaded) => PartitionStatus::UNAVAILABLE,
+        PartitionStatus::READ_ONLY => PartitionStatus::READ_ONLY,
+        _ => PartitionStatus::READ_WRITE,
     };
+    let raft = loaded.raft_info;
     MetaPartitionReport {
         partition_id: mp.partition_id,
         vol_name: mp.vol_name.clone(),
         start: mp.start,
         end: mp.end,
         status: status.0.into(),
+        is_leader: raft.raft_status.state == "StateLeader",
         max_inode_id: loaded.max_inode,
         inode_cnt: loaded.inode_count,
         dentry_cnt: loaded.dentry_count,

@@ -22,7 +22,9 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 /// The only packets that leave the sandbox.
-const READS: [Opcode; 6] = [
+const READS: [Opcode; 8] = [
+    Opcode::GET_PARTITION_SIZE,
+    Opcode::GET_MAX_EXTENT_ID_AND_PARTITION_SIZE,
     Opcode::LOAD_META_PARTITION,
     Opcode::GET_APPLIED_ID,
     Opcode::GET_ALL_WATERMARKS,

@@ -5,6 +5,7 @@ use crate::go::{json, List};
 use crate::ids::{NodeId, PartitionId};
 use crate::nodes::go_master::{self, Read, Reply};
 use crate::wire::reply::{code, quoted};
+use crate::wire::report::RaftStatus;
 use serde::de::DeserializeOwned;
 use serde::Deserialize;
 use std::time::Duration;
@@ -12,12 +13,12 @@ use std::time::Duration;
 /// Requests per second, unless the operator says otherwise.
 pub const RATE_DEFAULT: u32 = 20;
 const RESPONDS_WITHIN: Duration = Duration::from_secs(30);
+const FOLLOWERS_RESPOND_WITHIN: Duration = Duration::from_millis(700);
 /// The subject has been deleted since it was listed, or has no partitions.
-const ABSENT: [i32; 5] = [
+const ABSENT: [i32; 4] = [
     code::VOL_NOT_EXISTS,
     code::DATA_NODE_NOT_EXISTS,
     code::META_NODE_NOT_EXISTS,
-    code::DISK_NOT_EXISTS,
     code::NO_AVAIL_DATA_PARTITION,
 ];
 
@@ -40,6 +41,12 @@ pub(super) struct ClusterView {
     pub master_nodes: List<Listed>,
     pub data_nodes: List<Listed>,
     pub meta_nodes: List<Listed>,
+}
+
+impl ClusterView {
+    pub fn nodes(&self) -> impl Iterator<Item = &Listed> {
+        self.data_nodes.iter().chain(&self.meta_nodes)
+    }
 }
 
 #[derive(Clone, Deserialize)]
@@ -82,6 +89,18 @@ impl Source {
         Err(failures.join("; "))
     }
 
+    /// A Go leader marks all followers inactive at each election timeout, until their next response.
+    pub(super) async fn raft_status(&mut self) -> Result<RaftStatus, String> {
+        let mut status: RaftStatus = self.get(Read::RaftStatus).await?;
+        if status.replicas.iter().flatten().any(|(id, it)| !it.active && *id != status.leader) {
+            self.env.sleep(FOLLOWERS_RESPOND_WITHIN).await;
+            status = self.get(Read::RaftStatus).await?;
+        }
+        Some(status)
+            .filter(|it| it.replicas.is_some())
+            .ok_or_else(|| format!("{} no longer leads", self.masters[0]))
+    }
+
     pub(super) async fn get<T: DeserializeOwned>(&mut self, read: Read<'_>) -> Result<T, String> {
         self.find(read).await?.ok_or_else(|| format!("{read:?} changed while it was read: retry"))
     }
@@ -109,6 +128,10 @@ impl Source {
             0 => json::from_str(it.data.get()).map_err(|why| format!("{addr}: {read:?}: {why}")),
             _ => Err(format!("{addr} refuses {read:?}: {}", quoted(&it.msg))),
         };
-        replies?.iter().filter(|it| !ABSENT.contains(&it.code)).map(decode).collect()
+        // A disk has no code of its own.
+        let is_absent = |it: &Reply| {
+            ABSENT.contains(&it.code) || (it.code != 0 && matches!(read, Read::Disk(..)))
+        };
+        replies?.iter().filter(|it| !is_absent(it)).map(decode).collect()
     }
 }

@@ -7,7 +7,7 @@ use crate::limits;
 use crate::master::checks::{check_data_partitions, check_meta_partitions, refresh_statistics};
 use crate::master::live::Live;
 use crate::master::Master;
-use crate::model::GroupVersion;
+use crate::model::{Damage, GroupVersion};
 use crate::state::Stored;
 use crate::wire::reply::{errors, ApiError};
 use std::collections::BTreeMap;
@@ -46,11 +46,12 @@ pub(super) async fn update(master: &Master, evidence: Evidence<'_>) -> Result<()
     replace(master, state.data_partitions.values(), evidence.data_partitions()).await?;
     replace(master, state.meta_partitions.values(), after.meta.values().cloned()).await?;
     replace(master, state.moves.values(), evidence.moves(wall)).await?;
-    // A scrub has compared other replicas.
-    let has_moved = |id| {
-        state.data_partitions.get(id).map(|it| &it.hosts) != after.data.get(id).map(|it| &it.hosts)
+    // A replica that was leaving while it was compared proves nothing.
+    let has_left = |it: &&Arc<Damage>| {
+        let mut named = it.findings.iter().flat_map(|it| &it.nodes);
+        after.data.get(&it.partition).is_none_or(|dp| named.any(|node| !dp.has_host(node)))
     };
-    replace(master, state.damage.values().filter(|it| has_moved(&it.partition)), []).await?;
+    replace(master, state.damage.values().filter(has_left), []).await?;
 
     let moment = master.moment();
     let mut reports = Live::new(&moment.state, Mono(moment.now - LEADS_FOR)).reports;

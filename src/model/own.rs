@@ -87,7 +87,8 @@ record! {
     }
 }
 
-/// Part of [`Imported`] and [`Restored`]: other masters may still command the nodes.
+/// Other masters may still command the nodes. It is part of the autopilot's record, because [`Restored`] ends with the
+/// adoption, and [`Imported`] selects the Go master's defaults.
 #[derive(Clone, Debug, Default, PartialEq, serde::Serialize, serde::Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
 pub struct Handover {

@@ -7,7 +7,7 @@ use super::pool::Pool;
 use crate::env::Env;
 use crate::wire::reply::quoted;
 use bytes::Bytes;
-use http::{Request, Response, StatusCode};
+use http::{Method, Request, Response, StatusCode};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use std::sync::Arc;
@@ -22,7 +22,7 @@ const RESPONSE_BYTES_MAX: usize = 512 << 20;
 /// leader while a replica is missing. `/admin/getIp` reloads the settings, and can undo a concurrent change.
 #[derive(Clone, Copy, Debug)]
 pub enum Read<'a> {
-    /// A route of cfs-master. A Go master responds with 404, also without a leader.
+    /// `OPTIONS` for a route of cfs-master, which responds with 405, and a Go master with 404. Neither needs a leader.
     Liveness,
     Cluster,
     Settings,
@@ -41,7 +41,7 @@ pub enum Read<'a> {
 impl Read<'_> {
     fn target(self) -> String {
         let (path, query): (&str, &[(&str, &str)]) = match self {
-            Self::Liveness => ("/livez", &[]),
+            Self::Liveness => ("/health", &[]),
             Self::Cluster => ("/admin/getCluster", &[]),
             Self::Settings => ("/admin/getClusterValue", &[]),
             Self::RaftStatus => ("/get/raftStatus", &[]),
@@ -102,8 +102,12 @@ async fn send(
     read: Read<'_>,
     within: Duration,
 ) -> Result<Response<Bytes>, String> {
-    let request =
-        Request::get(read.target()).header("Host", addr).header("User-Agent", "cfs-master");
+    let method = if matches!(read, Read::Liveness) { Method::OPTIONS } else { Method::GET };
+    let request = Request::builder()
+        .method(method)
+        .uri(read.target())
+        .header("Host", addr)
+        .header("User-Agent", "cfs-master");
     let request = request.body(Default::default()).map_err(|why| why.to_string())?;
     let exchange = async {
         let pool = Pool::new(addr.to_owned(), Arc::new(Semaphore::new(0)));

@@ -170,6 +170,17 @@ pub fn examine(source: &dyn View, cluster: &str) -> Result<Findings, ImportError
 /// # Errors
 /// A store failed, or the target was not empty. What was written stays, and no master starts on it.
 pub async fn copy(source: &dyn View, target: &dyn Store, from: &str) -> Result<usize, ImportError> {
+    copy_with(source, target, from, Batch::default()).await
+}
+
+/// The same, and writes `done` atomically with the end of the import.
+#[doc(hidden)]
+pub async fn copy_with(
+    source: &dyn View,
+    target: &dyn Store,
+    from: &str,
+    mut done: Batch,
+) -> Result<usize, ImportError> {
     if !piece_after(target, None)?.is_empty() {
         return Err(ImportError::TargetInUse);
     }
@@ -188,7 +199,6 @@ pub async fn copy(source: &dyn View, target: &dyn Store, from: &str) -> Result<u
         target.write(batch, Durability::Buffered).await?;
     }
     let copied = compare(source, target)?;
-    let mut done = Batch::default();
     done.delete(key::IMPORTING);
     target.write(done, Durability::Synced).await?;
     Ok(copied)

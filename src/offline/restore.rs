@@ -72,15 +72,6 @@ pub fn stagger_node_ids(pairs: &mut Pairs, now: i64) {
     pairs.insert(Counter::Common.key().into(), begins.to_string().into());
 }
 
-/// Notes in restored records which other masters may still command the nodes.
-#[doc(hidden)]
-pub fn hand_over(pairs: &mut Pairs, handover: &crate::model::own::Handover) {
-    if let Some(value) = pairs.get_mut(Key::Restored.to_string().as_bytes()) {
-        *value =
-            changed(&Key::Restored, value.clone(), |it: &mut Restored| it.extra.set_part(handover));
-    }
-}
-
 /// The store with which Go masters of v3.5.3 begin: they number their changes anew, and know none of
 /// our own records.
 ///

@@ -54,6 +54,7 @@ use cfs_master_env as env;
 pub use course::{Course, Guess};
 pub use draft::{Draft, Proposed};
 pub use handle::Raft;
+pub use log::Tail;
 pub use membership::{Change, Member, Membership, MembershipError};
 pub use reader::Reader;
 pub use start::{start, start_with, StartError};

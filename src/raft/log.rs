@@ -8,6 +8,10 @@
 //! Keys: `incarnation`, `hard_state`, `base`, `joined`, `installing`, `members`, and `entry/` +
 //! index (8 bytes, big-endian).
 
+mod tail;
+
+pub use tail::Tail;
+
 use super::Membership;
 use crate::env::{Batch, Durability, Env, Purpose, Store, StoreError};
 use crate::limits;

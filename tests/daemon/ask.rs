@@ -22,15 +22,19 @@ pub async fn started(mut lab: Masters) -> Masters {
     for i in lab.ids() {
         lab.start(i).unwrap();
     }
+    joined(&lab).await;
+    lab
+}
+
+pub async fn joined(lab: &Masters) {
     let have_joined = || async {
-        let status = done(&lab, "/get/raftStatus").await;
+        let status = done(lab, "/get/raftStatus").await;
         let has_log =
             |i: usize| status["data"]["Replicas"][i.to_string()]["Match"].as_u64() > Some(0);
         lab.ids().all(has_log).then_some(())
     };
     until(READY_WITHIN, || "all masters are in the group".into(), have_joined).await;
-    leader(&lab).await;
-    lab
+    leader(lab).await;
 }
 
 /// The leader that a running master names, once it serves.

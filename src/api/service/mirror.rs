@@ -11,6 +11,10 @@ use axum::response::Response;
 use http::Request;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
+
+/// Evidence of this age is not served while it cannot be refreshed.
+const STALE_AFTER: Duration = Duration::from_secs(120);
 
 /// Besides `/status`. Other reads would pass off incomplete records as whole, in a backup or to a node.
 const SERVED: &[&str] = &[
@@ -19,7 +23,6 @@ const SERVED: &[&str] = &[
     "/autopilot/plan",
     "/fsck",
     "/health",
-    "/livez",
     "/moves",
     "/okToStop",
     "/overview",
@@ -44,14 +47,15 @@ impl Service {
             return refusal(&ApiError::param(why));
         }
         let freshness = mirror.freshness.read().await;
-        let mut response = match freshness.failure.as_ref().filter(|_| route.path == "/okToStop") {
+        let age = self.master.env.now().since(freshness.as_of);
+        let needs_refresh = route.path == "/okToStop" || (age > STALE_AFTER && route.path != "/");
+        let mut response = match freshness.failure.as_ref().filter(|_| needs_refresh) {
             Some(why) => {
                 refusal(&ApiError::internal(format!("the evidence is out of date: {why}")))
             }
             // A client that is slow with a body would hold up the next update.
             None => self.answer(route, peer, request.map(|_| Body::empty())).await,
         };
-        let age = self.master.env.now().since(freshness.as_of);
         response.headers_mut().insert(AGE_HEADER, age.as_secs().into());
         response
     }

@@ -63,7 +63,7 @@ pub async fn ask_verdict(client: &ClientOptions, request: &Request) -> Result<Ju
         response.headers().get(verdict::HEADER).and_then(|it| Verdict::parse(it.as_bytes()));
     if status == StatusCode::NOT_FOUND {
         let text = format!(
-            "{} has no route {}: check the port, or upgrade the masters",
+            "{} has no route {}: check the port, or upgrade the masters. For Go masters, use cfs-master inspect",
             client.addr(),
             request.path()
         );

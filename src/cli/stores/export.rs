@@ -35,6 +35,7 @@ impl Export {
         };
         let survey = stored(Key::Survey)?.and_then(|it| Survey::decode(&Key::Survey, &it).ok());
         let is_behind = !self.from.is_dir()
+            || crate::cli::preflight::refuse_superseded(&self.from).is_err()
             || stored(Key::Restored)?.is_some()
             || survey.is_some_and(|it| it.has_gaps);
         if is_behind && !self.force {

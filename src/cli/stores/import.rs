@@ -2,13 +2,13 @@
 
 use super::source::{found, full};
 use super::target::{are_empty, Target};
+use crate::cli::preflight::refuse_superseded;
 use cfs_master::config::Config;
 use cfs_master::env::rocks::StoppedStore;
 use cfs_master::env::tokio::production;
-use cfs_master::env::View;
+use cfs_master::env::{Batch, View};
 use cfs_master::import::Findings;
-use cfs_master::internal::model::own::Handover;
-use cfs_master::model::Imported;
+use cfs_master::model::{Imported, Record};
 use clap::Args;
 use std::path::{Path, PathBuf};
 
@@ -35,6 +35,7 @@ impl Import {
         if !self.check {
             are_empty(config)?;
         }
+        refuse_superseded(&self.from)?;
         let source = StoppedStore::open(&self.from).map_err(|why| why.to_string())?;
         let from = full(&self.from);
         let findings = examine(&source, config, &from)?;
@@ -42,7 +43,7 @@ impl Import {
             return Ok(());
         }
         // Only cfs-masters keep notes about their group.
-        let imported = (findings.left_out == 0).then(|| imported(&self.to.handover()));
+        let imported = (findings.left_out == 0).then(imported).unwrap_or_default();
         self.to.fill(config, &source, &from, &findings, imported).await?;
         println!("Start all masters once each has an imported or empty storeDir. The one with the highest applied index bootstraps the raft group, and the others copy its state.");
         Ok(())
@@ -63,8 +64,10 @@ pub(super) fn examine(source: &dyn View, config: &Config, from: &str) -> Result<
     Ok(findings)
 }
 
-pub(super) fn imported(handover: &Handover) -> Imported {
-    let mut imported = Imported { at: production().wall().secs(), ..Imported::default() };
-    imported.extra.set_part(handover);
-    imported
+/// The record of a store that comes from a Go master.
+pub(super) fn imported() -> Batch {
+    let (record, mut batch) =
+        (Imported { at: production().wall().secs(), ..Imported::default() }, Batch::default());
+    batch.put(record.key(), record.encode());
+    batch
 }

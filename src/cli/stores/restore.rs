@@ -30,9 +30,8 @@ impl Restore {
         let records = restore::restored(&*source.records, source.made);
         let (mut records, from) = (records.map_err(|why| why.to_string())?, full(&self.from));
         restore::stagger_node_ids(&mut records, OffsetDateTime::now_utc().unix_timestamp());
-        restore::hand_over(&mut records, &self.to.handover());
         let findings = found(&records, &config.cluster_name, &from)?;
-        self.to.fill(config, &records, &from, &findings, None).await?;
+        self.to.fill(config, &records, &from, &findings, Default::default()).await?;
         println!("{NEXT}");
         Ok(())
     }

@@ -1,9 +1,10 @@
 //! The backup or store that a command reads.
 
 use cfs_master::env::rocks::StoppedStore;
+use cfs_master::env::storage::each_piece;
 use cfs_master::env::View;
-use cfs_master::import::{self, Findings};
-use cfs_master::state::Backup;
+use cfs_master::import::{self, Findings, ImportError};
+use cfs_master::state::{Backup, State};
 use std::fs;
 use std::path::Path;
 
@@ -36,4 +37,11 @@ pub(super) fn found(source: &dyn View, cluster: &str, from: &str) -> Result<Find
 
 pub(super) fn full(path: &Path) -> String {
     path.canonicalize().unwrap_or_else(|_| path.to_owned()).display().to_string()
+}
+
+pub(super) fn state_of(records: &dyn View) -> Result<State, String> {
+    let mut state = State::new();
+    each_piece(records, |pairs| state.load_more(pairs).map_err(ImportError::from))
+        .map_err(|why| why.to_string())?;
+    Ok(state)
 }

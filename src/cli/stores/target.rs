@@ -4,11 +4,11 @@ use super::owner::Place;
 use crate::cli::client::plain_address;
 use cfs_master::config::Config;
 use cfs_master::env::tokio::production;
-use cfs_master::env::{Batch, Durability, View};
+use cfs_master::env::{Batch, View};
 use cfs_master::ids::Index;
 use cfs_master::import::{self, Findings};
 use cfs_master::internal::model::own::Handover;
-use cfs_master::model::{Imported, Record};
+use cfs_master::model::{Autopilot, Key, Record};
 use clap::Args;
 use std::fs;
 use std::io::ErrorKind;
@@ -33,22 +33,26 @@ pub(super) struct Target {
 }
 
 impl Target {
-    pub(super) fn handover(&self) -> Handover {
-        Handover { is_unconfirmed: true, go_masters: self.go_masters.clone() }
-    }
-
     pub(super) async fn fill(
         &self,
         config: &Config,
         source: &dyn View,
         from: &str,
         findings: &Findings,
-        imported: Option<Imported>,
+        mut added: Batch,
     ) -> Result<(), String> {
         if !findings.unreadable.is_empty() && !self.keep_unreadable {
             return Err("nothing imported: some records are unreadable; use --keep-unreadable to import them unchanged".into());
         }
-        fill(config, source, from, findings.applied, imported).await
+        let stored =
+            source.get(Key::Autopilot.to_string().as_bytes()).map_err(|why| why.to_string())?;
+        let mut record =
+            stored.and_then(|it| Autopilot::decode(&Key::Autopilot, &it).ok()).unwrap_or_default();
+        record
+            .extra
+            .set_part(&Handover { is_unconfirmed: true, go_masters: self.go_masters.clone() });
+        added.put(record.key(), record.encode());
+        fill(config, source, from, findings.applied, added).await
     }
 }
 
@@ -58,17 +62,13 @@ pub(super) async fn fill(
     source: &dyn View,
     from: &str,
     applied: Index,
-    imported: Option<Imported>,
+    added: Batch,
 ) -> Result<(), String> {
     let place = Place::of(&config.store_dir);
     let target = production().storage.open(&config.store_dir).await;
     let target = target.map_err(|why| why.to_string())?;
-    let copied = import::copy(source, &*target, from).await.map_err(|why| why.to_string())?;
-    if let Some(imported) = imported {
-        let mut batch = Batch::default();
-        batch.put(imported.key(), imported.encode());
-        target.write(batch, Durability::Synced).await.map_err(|why| why.to_string())?;
-    }
+    let copied =
+        import::copy_with(source, &*target, from, added).await.map_err(|why| why.to_string())?;
     drop(target);
     place.hand_over()?;
     println!(

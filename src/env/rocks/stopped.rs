@@ -32,35 +32,41 @@ impl StoppedStore {
     /// last record of its log may be cut short, as a killed process leaves it; any other damage to
     /// the log is an error, not an older state.
     pub fn open(dir: &Path) -> Result<Self, StoreError> {
-        let path: Arc<str> = dir.display().to_string().into();
-        let failed = |reason: String| StoreError { path: path.to_string(), reason };
+        let in_use = "is in use: a running process holds its lock. Stop that master first";
+        Self::open_unless_in_use(dir)?.ok_or_else(|| failed(dir, in_use))
+    }
+
+    /// Takes a shared lock on the file that RocksDB locks exclusively. Locks are per process: a store
+    /// that this process itself has open is not noticed.
+    #[doc(hidden)]
+    pub fn open_unless_in_use(dir: &Path) -> Result<Option<Self>, StoreError> {
         if let Err(why) = std::fs::metadata(dir.join(CURRENT)) {
-            return Err(failed(format!("is not a master's store: {CURRENT}: {why}")));
+            return Err(failed(dir, format!("is not a master's store: {CURRENT}: {why}")));
         }
-        let lock = lock(&dir.join(LOCK)).map_err(failed)?;
+        let lock = match File::open(dir.join(LOCK)) {
+            Err(why) if why.kind() == io::ErrorKind::NotFound => None,
+            file => Some(file.map_err(|why| failed(dir, format!("{LOCK}: {why}")))?),
+        };
+        match lock.iter().try_for_each(|it| fcntl_lock(it, FlockOperation::NonBlockingLockShared)) {
+            Ok(()) => Ok(Some(Self { _lock: lock, ..Self::open_unlocked(dir)? })),
+            Err(Errno::AGAIN | Errno::ACCESS) => Ok(None),
+            Err(why) => Err(failed(dir, format!("{LOCK}: {why}"))),
+        }
+    }
+
+    /// Reads a store as it is now, although its master may be running. Only a rehearsal can rely on that.
+    #[doc(hidden)]
+    pub fn open_unlocked(dir: &Path) -> Result<Self, StoreError> {
+        let path = dir.display().to_string().into();
         let mut options = Options::default();
         options.set_wal_recovery_mode(DBRecoveryMode::TolerateCorruptedTailRecords);
-        let db =
-            DB::open_for_read_only(&options, dir, false).map_err(|why| failed(why.to_string()))?;
-        Ok(Self { reads: Reads { db: Arc::new(db), snapshot: None, path }, _lock: lock })
+        let db = DB::open_for_read_only(&options, dir, false).map_err(|why| failed(dir, why))?;
+        Ok(Self { reads: Reads { db: Arc::new(db), snapshot: None, path }, _lock: None })
     }
 }
 
-/// Takes a shared lock on the file that RocksDB locks exclusively. Locks are per process: a store
-/// that this process itself has open is not noticed.
-fn lock(file: &Path) -> Result<Option<File>, String> {
-    let open = match File::open(file) {
-        Ok(open) => open,
-        Err(why) if why.kind() == io::ErrorKind::NotFound => return Ok(None),
-        Err(why) => return Err(format!("{LOCK}: {why}")),
-    };
-    match fcntl_lock(&open, FlockOperation::NonBlockingLockShared) {
-        Ok(()) => Ok(Some(open)),
-        Err(Errno::AGAIN | Errno::ACCESS) => {
-            Err("is in use: a running process holds its lock. Stop that master first".into())
-        }
-        Err(why) => Err(format!("{LOCK}: {why}")),
-    }
+fn failed(dir: &Path, reason: impl ToString) -> StoreError {
+    StoreError { path: dir.display().to_string(), reason: reason.to_string() }
 }
 
 impl View for StoppedStore {

@@ -10,7 +10,7 @@ use crate::master::heartbeat::send_heartbeat_now;
 use crate::master::leaders::ask_to_lead;
 use crate::master::live::Live;
 use crate::master::standby::Reason;
-use crate::master::Master;
+use crate::master::{mirror, Master};
 use crate::model::{Autopilot, GroupVersion, Key, PartitionKind, Silence};
 use crate::mutants::mutant;
 use crate::plan::autopilot::Kept;
@@ -112,7 +112,10 @@ pub(crate) async fn hear_witnesses(
             reports.liveness(node.0, &node.1, cluster.now) != Liveness::Inactive
                 && asked.insert(node.clone())
         });
-        failed.extend(report_now(master, nodes).await);
+        failed.extend(match master.mirror.get() {
+            Some(_) => mirror::silent_witnesses(master, nodes, stopping).await,
+            None => report_now(master, nodes).await,
+        });
     }
     failed
 }

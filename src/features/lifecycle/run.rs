@@ -322,6 +322,9 @@ async fn stop_scanner(master: &Master, id: &str, node: &str) -> Result<(), Strin
     const KEPT: &percent_encoding::AsciiSet =
         &percent_encoding::NON_ALPHANUMERIC.remove(b'_').remove(b'.').remove(b'-');
     let target = format!("/stopScanner?id={}", percent_encoding::utf8_percent_encode(id, KEPT));
+    if let Some(why) = master.standby.reason() {
+        return Err(format!("stopLcScan failed: {why}"));
+    }
     for turn in 0..LC_STOP_TRIES {
         if turn > 0 {
             master.env.sleep(LC_STOP_PAUSE).await;

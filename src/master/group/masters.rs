@@ -98,7 +98,7 @@ async fn leaves_a_quorum(master: &Master, removed: MasterId) -> Result<(), ApiEr
 /// Addresses of the masters that this leader does not hear from now on, within an election time-out.
 pub(crate) async fn silent_from_now(master: &Master) -> Vec<String> {
     if master.mirror.get().is_some() {
-        return master.silent_masters();
+        return crate::master::mirror::silent_masters(master).await;
     }
     // What was sent before may still be under way.
     master.env.sleep(HEARD_LOOK_INTERVAL).await;

@@ -4,10 +4,12 @@
 //! configuration. So the leader asks data nodes to load a partition that cannot exist, and sends nothing else until a
 //! response reaches it. It also stays silent while a Go leader of the same cluster responds at a known address.
 
+use crate::env::Env;
 use crate::ids::PartitionId;
+use crate::master::live::Live;
 use crate::master::Master;
 use crate::model::own::Handover;
-use crate::model::{ClusterValue, Imported, Key, Restored};
+use crate::model::{Autopilot, ClusterValue, Key};
 use crate::nodes::exchange::exchange;
 use crate::nodes::go_master::{self, Read};
 use crate::nodes::pool::Pool;
@@ -23,6 +25,7 @@ use std::time::Duration;
 use tokio::sync::{watch, Semaphore};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
+const CHECKED_WITHIN: Duration = Duration::from_secs(10);
 const RESPONDS_WITHIN: Duration = Duration::from_secs(1);
 /// A Go leader counts as gone after this time, which is longer than its masters need for an election.
 const GO_GONE_AFTER: Duration = Duration::from_secs(20);
@@ -36,7 +39,7 @@ pub(crate) const NO_PARTITION: PartitionId = PartitionId(0);
 pub(crate) enum Reason {
     #[error("the leader is looking for other masters of this cluster")]
     Checking,
-    #[error("a Go leader of this cluster responds at {0}")]
+    #[error("a Go master of this cluster responds at {0}")]
     GoLeader(String),
     #[error("no data node has responded to these masters since the import or restore")]
     Unconfirmed,
@@ -62,6 +65,24 @@ impl Standby {
         self.reason.borrow().clone()
     }
 
+    /// Why a caller must turn to another master: these records may be outdated.
+    pub fn rival(&self) -> Option<String> {
+        self.reason().filter(|it| matches!(it, Reason::GoLeader(_))).map(|it| it.to_string())
+    }
+
+    /// Waits for the first check of the term.
+    pub async fn checked(&self, env: &Env) {
+        if self.reason() == Some(Reason::Checking) {
+            let mut reason = self.reason.subscribe();
+            let _ = env
+                .until(
+                    env.now() + CHECKED_WITHIN,
+                    reason.wait_for(|it| *it != Some(Reason::Checking)),
+                )
+                .await;
+        }
+    }
+
     pub async fn ended(&self) {
         let _ = self.reason.subscribe().wait_for(Option::is_none).await;
     }
@@ -80,12 +101,7 @@ impl Standby {
 }
 
 fn handover(state: &State) -> Handover {
-    let imported: Handover = state.imported.as_ref().map(|it| it.extra.part()).unwrap_or_default();
-    let restored: Handover = state.restored.as_ref().map(|it| it.extra.part()).unwrap_or_default();
-    Handover {
-        is_unconfirmed: imported.is_unconfirmed || restored.is_unconfirmed,
-        go_masters: [imported.go_masters, restored.go_masters].concat(),
-    }
+    state.autopilot.as_ref().map(|it| it.extra.part()).unwrap_or_default()
 }
 
 /// Keeps the reason up to date for a term.
@@ -93,7 +109,9 @@ pub(crate) async fn watch_others(master: Arc<Master>) {
     let (env, mut rival, mut probes) = (&master.env, None, Probes::default());
     loop {
         let Handover { is_unconfirmed, go_masters } = handover(&master.state());
-        let found = join_all(go_masters.into_iter().map(|it| go_leader_at(&master, it))).await;
+        let found =
+            join_all(go_masters.into_iter().map(|it| go_leader_at(&master, it, is_unconfirmed)))
+                .await;
         rival = found.into_iter().flatten().next().map(|it| (it, env.now())).or(rival);
         rival.take_if(|(_, at)| env.now().since(*at) > GO_GONE_AFTER);
         let reason = match &rival {
@@ -101,6 +119,11 @@ pub(crate) async fn watch_others(master: Arc<Master>) {
             None if is_unconfirmed && !probes.confirm(&master).await => Some(Reason::Unconfirmed),
             None => None,
         };
+        if reason.is_none() && master.standby.reason().is_some_and(|it| it != Reason::Checking) {
+            // As for a new leader, nodes are unknown until they have had time to report.
+            let reports = Live::new(&master.state(), env.now()).reports;
+            master.live().reports = reports;
+        }
         if master.standby.reason.send_replace(reason.clone()) != reason {
             match &reason {
                 Some(why) => tracing::warn!(target: ALWAYS, "sending no tasks to nodes: {why}"),
@@ -114,14 +137,17 @@ pub(crate) async fn watch_others(master: Arc<Master>) {
     }
 }
 
-/// The address, if a Go master there has a leader, and its cluster has our name and creation time.
-async fn go_leader_at(master: &Master, addr: String) -> Option<String> {
+/// The address, if a Go master there has a leader, and its cluster has our name and creation time. While `is_wary`, also that of
+/// one without a leader: it may be in an election.
+async fn go_leader_at(master: &Master, addr: String, is_wary: bool) -> Option<String> {
     let (env, ours) = (&master.env, master.state().cluster.clone()?);
     let is_ours = master.members().iter().any(|it| it.addr == addr && it.active);
     if is_ours || !go_master::responds(env, &addr, RESPONDS_WITHIN).await {
         return None;
     }
-    let replies = go_master::read(env, &addr, Read::Settings, 5 * RESPONDS_WITHIN).await.ok()?;
+    let Ok(replies) = go_master::read(env, &addr, Read::Settings, 5 * RESPONDS_WITHIN).await else {
+        return is_wary.then_some(addr);
+    };
     let mut theirs = replies
         .iter()
         .filter_map(|it| crate::go::json::from_str::<ClusterValue>(it.data.get()).ok());
@@ -146,11 +172,12 @@ impl Probes {
             join_all(next.map(|it| probe(master, &it.addr))).await.contains(&true);
         self.sent += PROBES;
         // After the restore of an old backup, all recorded nodes may be gone.
-        let needed = match self.sent >= nodes.len() && !self.has_reached_any {
-            _ if nodes.is_empty() => Heard::Nothing,
-            true => Heard::Registration,
-            false => Heard::Probe,
-        };
+        let needed =
+            match state.restored.is_some() && self.sent >= nodes.len() && !self.has_reached_any {
+                _ if nodes.is_empty() => Heard::Nothing,
+                true => Heard::Registration,
+                false => Heard::Probe,
+            };
         let mut heard = master.standby.heard.subscribe();
         let is_heard = env.until(until, heard.wait_for(|it| *it >= needed)).await.is_ok();
         let is_confirmed = is_heard && record_confirmation(master).await;
@@ -182,16 +209,12 @@ async fn probe(master: &Master, addr: &str) -> bool {
 }
 
 async fn record_confirmation(master: &Master) -> bool {
-    let confirm = |it: &mut Handover| it.is_unconfirmed = false;
     let recorded = master.commit("confirm handover", |_, txn| {
-        if let Some(mut it) = txn.read::<Imported>(&Key::Imported.to_string()).as_deref().cloned() {
-            it.extra.edit(confirm);
-            txn.put(it);
-        }
-        if let Some(mut it) = txn.read::<Restored>(&Key::Restored.to_string()).as_deref().cloned() {
-            it.extra.edit(confirm);
-            txn.put(it);
-        }
+        let mut record = Arc::unwrap_or_clone(
+            txn.read::<Autopilot>(&Key::Autopilot.to_string()).unwrap_or_default(),
+        );
+        record.extra.edit(|it: &mut Handover| it.is_unconfirmed = false);
+        txn.put(record);
         Ok(())
     });
     recorded.await.is_ok()

@@ -33,7 +33,8 @@ pub(crate) async fn end_repairing(master: &Master, id: PartitionId) {
 /// Sets the flag of a partition that hides a replica from clients.
 pub(crate) async fn protect_hidden(master: &Master, id: PartitionId) {
     let is_set = |it: &DataPartitionReports| it.replicas.iter().all(|it| it.contents.is_repairing);
-    if (Replicas { master, id }).refuse_appends()
+    if master.mirror.get().is_none()
+        && (Replicas { master, id }).refuse_appends()
         && !master.live().reports.data_partition(id).is_some_and(is_set)
     {
         set_flag(master, id, true).await;

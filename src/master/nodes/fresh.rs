@@ -59,11 +59,6 @@ pub(crate) async fn report_now(
 }
 
 async fn ask(master: &Master, (kind, addr): &NodeKey) -> Result<(), String> {
-    if master.mirror.get().is_some() {
-        // A heartbeat would change the node. This at least finds one that has just stopped.
-        let connects = super::probe::connects(master, addr).await;
-        return connects.then_some(()).ok_or_else(|| "it accepts no connection".to_owned());
-    }
     let request = heartbeat_for(master, &master.state(), *kind, addr);
     let task = new_task(&master.env, addr, heartbeat_opcode(*kind), Subject::Node, request);
     let (tell, told) = oneshot::channel();

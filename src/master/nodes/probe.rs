@@ -38,10 +38,13 @@ fn is_node(master: &Master, addr: &str) -> bool {
 }
 
 /// Only registered nodes are tried.
-pub(super) async fn connects(master: &Master, addr: &str) -> bool {
+async fn connects(master: &Master, addr: &str) -> bool {
+    is_node(master, addr) && accepts(master, addr).await
+}
+
+pub(crate) async fn accepts(master: &Master, addr: &str) -> bool {
     let (env, pool) = (&master.env, Pool::new(addr.to_owned(), Arc::new(Semaphore::new(0))));
-    is_node(master, addr)
-        && matches!(env.until(env.now() + CONNECT_WITHIN, pool.connect(env)).await, Ok(Ok(_)))
+    matches!(env.until(env.now() + CONNECT_WITHIN, pool.connect(env)).await, Ok(Ok(_)))
 }
 
 pub(crate) async fn answer(master: Option<Arc<Master>>, errand: Bytes) -> Option<Bytes> {

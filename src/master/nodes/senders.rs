@@ -2,9 +2,7 @@
 //! master leads and knows the node.
 
 use crate::env::Env;
-use crate::master::standby::Reason;
 use crate::master::Master;
-use crate::nodes::client::NODE_COMMAND_WAITS_MAX;
 use crate::nodes::{encode, new_task, CallError, NodeClient, Shared};
 use crate::wire::opcode::Opcode;
 use crate::wire::packet::Packet;
@@ -80,11 +78,7 @@ impl Master {
         subject: Subject<'_>,
         request: Q,
     ) -> Result<Bytes, CallError> {
-        // The first check takes a moment, and requests that were held during a takeover come right then.
-        if self.standby.reason() == Some(Reason::Checking) {
-            let _ =
-                self.env.until(self.env.now() + NODE_COMMAND_WAITS_MAX, self.standby.ended()).await;
-        }
+        self.standby.checked(&self.env).await;
         if let Some(why) = self.standby.reason() {
             return Err(CallError::NotSent {
                 reason: format!("no tasks are sent to nodes: {why}"),

@@ -218,7 +218,7 @@ pub(crate) async fn check(master: &Master, term: Term) {
 /// Empties the caches of nodes that left their group 65 s ago. A new leader may repeat it.
 async fn empty_caches(master: &Master, term: Term) {
     let due = master.live().features.flash.evictions_due(&master.state(), master.env.now().0);
-    if due.is_empty() || !still_leads(master, term).await {
+    if due.is_empty() || master.standby.reason().is_some() || !still_leads(master, term).await {
         return;
     }
     for addr in &due {

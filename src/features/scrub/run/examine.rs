@@ -227,6 +227,10 @@ impl<'a> Examiner<'a> {
     /// By reports that are newer than all that was read.
     async fn joint_restarts(&self) -> Result<Vec<Restart>, ApiError> {
         let (master, hosts) = (self.replicas.master, &self.dp.hosts.to_vec());
+        // A mirror sees no restarts, and repairs nothing.
+        if master.mirror.get().is_some() {
+            return Ok(Vec::new());
+        }
         let nodes = hosts.iter().map(|host| (PartitionKind::Data, host.clone())).collect();
         if let Some(((_, host), why)) = report_now(master, nodes).await.pop_first() {
             return Err(ApiError::internal(format!("{host} does not report: {why}")));

@@ -1,0 +1,96 @@
+//! `cfs-master takeover`: replaces this machine's Go master, or gives the cluster back to it.
+//!
+//! Invariant: at most one of the two masters can start here, whenever this process is killed. All progress is in the
+//! directories, so the command can be repeated.
+
+mod agreement;
+mod back;
+mod check;
+mod directories;
+mod forward;
+mod held;
+mod offers;
+mod site;
+
+pub use forward::Ready;
+
+use crate::cli::client::plain_address;
+use cfs_master::env::rocks::StoppedStore;
+use clap::Args;
+use site::Site;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+const EXITS_WITHIN: Duration = Duration::from_secs(15);
+/// A Go master refuses a route that it lacks within this time. A takeover that holds its requests does not respond.
+const GO_RESPONDS_WITHIN: Duration = Duration::from_millis(300);
+
+#[derive(Args)]
+#[command(after_help = "Example:\n  cfs-master takeover --check -c /cfs/conf/master.json")]
+pub struct Takeover {
+    /// Configuration file of this machine's Go master. It is not modified.
+    #[arg(short = 'c', long, value_name = "GO_CONFIG")]
+    config: PathBuf,
+    /// Configuration file of the new master; written unless it exists. The default is NAME.cfs-master.json beside GO_CONFIG.
+    #[arg(long, value_name = "FILE")]
+    new_config: Option<PathBuf>,
+    /// Rehearse beside the running Go master, and change nothing.
+    #[arg(long)]
+    check: bool,
+    /// Give the cluster back to the Go masters, with all changes since the takeover.
+    #[arg(long, conflicts_with = "check")]
+    back: bool,
+    /// Roll back without these masters, whose machines are lost. A majority must be left.
+    #[arg(long, value_name = "HOST[:PORT]", requires = "back", value_delimiter = ',', value_parser = plain_address)]
+    without: Vec<String>,
+}
+
+impl Takeover {
+    /// Returns the master that this process then runs, if any.
+    pub async fn run(&self) -> Result<Option<Ready>, String> {
+        let new = self
+            .new_config
+            .clone()
+            .unwrap_or_else(|| self.config.with_extension("cfs-master.json"));
+        let site = Site::read(&self.config, new)?;
+        if let Some(warning) = crate::cli::version::warning() {
+            println!("warning: {warning}");
+        }
+        match (self.check, self.back) {
+            (true, _) => check::rehearse(&site).await.map(|()| None),
+            (_, true) => back::roll_back(&site, &self.without).await.map(|()| None),
+            _ => forward::take_over(site).await.map(Some),
+        }
+    }
+}
+
+/// Waits for the store's master to exit. It cannot start again while the result lives.
+async fn once_stopped(dir: &Path) -> Result<StoppedStore, String> {
+    let (began, mut awaited) = (Instant::now(), Awaited::default());
+    loop {
+        if began.elapsed() > EXITS_WITHIN {
+            awaited.say(format!(
+                "the master that still has {} open: stop it, and disable its service",
+                dir.display()
+            ));
+        }
+        match StoppedStore::open_unless_in_use(dir).map_err(|why| why.to_string())? {
+            Some(store) => return Ok(store),
+            None => tokio::time::sleep(POLL_INTERVAL).await,
+        }
+    }
+}
+
+/// Prints what is awaited whenever that changes.
+#[derive(Default)]
+struct Awaited(String);
+
+impl Awaited {
+    fn say(&mut self, what: String) {
+        if self.0 != what {
+            println!("Waiting for {what}.");
+            self.0 = what;
+        }
+    }
+}

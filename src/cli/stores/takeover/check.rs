@@ -1,0 +1,153 @@
+//! What can be checked while the Go master still runs.
+
+use super::directories::{has_store, is_retired};
+use super::site::Site;
+use crate::cli::preflight::{self, ROLLED_BACK, TAKING_OVER};
+use crate::cli::stores::import::examine;
+use crate::cli::stores::source::{full, state_of};
+use cfs_master::env::rocks::StoppedStore;
+use cfs_master::env::tokio::production;
+use cfs_master::ids::Index;
+use cfs_master::inspect::{Catalog, Inventory, Source, RATE_DEFAULT};
+use cfs_master::internal::wire::reply::{abridged, printable};
+use std::collections::BTreeMap;
+use std::net::{Ipv4Addr, TcpListener, TcpStream, ToSocketAddrs};
+use std::time::{Duration, Instant};
+
+const CONNECTS_WITHIN: Duration = Duration::from_secs(3);
+const DIFFERENCES_SHOWN: usize = 10;
+/// The leader's lists of partitions are this old at most.
+const CACHED_FOR: Duration = Duration::from_secs(6);
+/// A running master changes its store while it is compared.
+const COMPARISONS_MAX: usize = 3;
+
+/// `takeover --check`.
+pub(super) async fn rehearse(site: &Site) -> Result<(), String> {
+    if is_retired(&site.go.store_dir)? {
+        return Err("this Go master has been taken over already".into());
+    }
+    check_machine(site).await?;
+    let (mut source, mut left) = (go_leader(site), COMPARISONS_MAX);
+    let catalog = loop {
+        let catalog = Catalog::read(&mut source)
+            .await
+            .map_err(|why| format!("no Go leader responds: {why}"))?;
+        check_peers(site, &catalog)?;
+        let began = Instant::now();
+        let store = open_live(site)?;
+        check_records(site, &store)?;
+        println!("Reading the store took {:.1} s.", began.elapsed().as_secs_f64());
+        left -= 1;
+        match compare(&catalog, &Inventory::stored(&state_of(&store)?)) {
+            Ok(()) => break catalog,
+            Err(why) if left == 0 => return Err(why),
+            Err(_) => tokio::time::sleep(CACHED_FOR).await,
+        }
+    };
+    let obstacles = [catalog.obstacles(), unreachable(site)].concat();
+    if !obstacles.is_empty() {
+        return Err(printable(&obstacles.join("; ")));
+    }
+    let [file, store, wal] =
+        [&site.new_file, &site.new.store_dir, &site.new.wal_dir].map(|it| it.display());
+    println!("This master is ready, and nothing was changed. A takeover will use {file}, {store} and {wal}.");
+    Ok(())
+}
+
+pub(super) fn go_leader(site: &Site) -> Source {
+    Source::new(&production(), site.go.peers.values().cloned().collect(), RATE_DEFAULT)
+}
+
+/// A compaction may delete a file while the store is being opened.
+pub(super) fn open_live(site: &Site) -> Result<StoppedStore, String> {
+    let open = || StoppedStore::open_unlocked(&site.go.store_dir);
+    open().or_else(|_| open()).map_err(|why| why.to_string())
+}
+
+/// Returns the applied index.
+pub(super) fn check_records(site: &Site, store: &StoppedStore) -> Result<Index, String> {
+    let from = full(&site.go.store_dir);
+    match examine(store, &site.new, &from)? {
+        it if it.left_out > 0 => {
+            Err(format!("{from} belongs to cfs-master: pass the Go master's configuration"))
+        }
+        it if !it.unreadable.is_empty() => {
+            Err("some records are unreadable: see cfs-master import --keep-unreadable".into())
+        }
+        it => Ok(it.applied),
+    }
+}
+
+/// The new master could start here, and its directories hold nothing that an import would destroy.
+pub(super) async fn check_machine(site: &Site) -> Result<(), String> {
+    let (Site { go, new, .. }, file) = (site, site.new_file.display());
+    if go.peers != new.peers {
+        return Err(format!("{file} must have the Go master's peers"));
+    }
+    let is_marked = |name| new.store_dir.join(name).exists();
+    let is_used = has_store(&new.wal_dir) || (has_store(&new.store_dir) && !is_marked(TAKING_OVER));
+    if is_used && !is_marked(ROLLED_BACK) {
+        return Err(format!("the directories in {file} belong to a master already, but the Go store is not retired: compare them with cfs-master check STORE_DIR, and remove the new ones if they are outdated"));
+    }
+    if let Some(why) =
+        site.new_file.parent().filter(|_| !site.new_file.exists()).and_then(preflight::why_unusable)
+    {
+        return Err(format!("{why}: pass --new-config"));
+    }
+    preflight::why_unusable(&go.store_dir).map_or(Ok(()), Err)?;
+    let complaints = preflight::complaints(new).await;
+    if let Some(first) = complaints.iter().find(|it| it.stops) {
+        return Err(format!("{file}: {first}"));
+    }
+    // The Go master still has its own ports.
+    let ports = [
+        Some(new.replica_port).filter(|it| *it != go.replica_port),
+        new.tls.as_ref().and_then(|it| it.listen),
+    ];
+    ports.into_iter().flatten().try_for_each(|port| {
+        let ip = new.bind_addr().unwrap_or(Ipv4Addr::UNSPECIFIED.into());
+        TcpListener::bind((ip, port))
+            .map(drop)
+            .map_err(|why| format!("cannot listen on port {port}: {why}"))
+    })
+}
+
+pub(super) fn check_peers(site: &Site, catalog: &Catalog) -> Result<(), String> {
+    let theirs = BTreeMap::from_iter(catalog.masters().into_iter().map(|it| (it.id, it.addr)));
+    let ours = BTreeMap::from_iter(site.go.peers.iter().map(|(id, addr)| (id.0, addr.clone())));
+    match (catalog.name(), &theirs) == (&*site.go.cluster_name, &ours) {
+        true => catalog.check_group(),
+        false => Err(format!(
+            "the Go leader has clusterName {:?} and peers {theirs:?}: correct this configuration",
+            catalog.name()
+        )),
+    }
+}
+
+/// Both masters use `replicaPort`, so the Go masters show that it is open.
+pub(super) fn unreachable(site: &Site) -> Vec<String> {
+    let connect = |addr: &str| {
+        let first = addr.to_socket_addrs()?.next().ok_or(std::io::ErrorKind::NotFound)?;
+        TcpStream::connect_timeout(&first, CONNECTS_WITHIN)
+    };
+    let ports = site.others().map(|it| super::offers::at_port(it, site.go.replica_port));
+    ports
+        .filter_map(|it| {
+            connect(&it).err().map(|why| format!("cannot connect to the raft port {it}: {why}"))
+        })
+        .collect()
+}
+
+pub(super) fn compare(served: &Catalog, now: &Inventory) -> Result<(), String> {
+    let (before, index) = (Inventory::served(served), served.applied());
+    match before.differences(now) {
+        none if none.is_empty() => {
+            println!("All {} nodes, volumes and partitions are as the Go leader served them at index {index}.", before.count());
+            Ok(())
+        }
+        some => Err(format!(
+            "records differ from what the Go leader served at index {index}: {}",
+            printable(&abridged(some, DIFFERENCES_SHOWN))
+        )),
+    }
+}
