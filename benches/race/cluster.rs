@@ -46,7 +46,7 @@ pub struct Cluster {
     /// Of one who may read.
     token: String,
     pub nodes: Nodes,
-    masters: Masters,
+    pub masters: Masters,
     leader: usize,
     last_volume: String,
 }
@@ -342,7 +342,7 @@ fn all_nodes(size: &Size) -> impl Iterator<Item = (Kind, usize)> {
     data.chain(meta)
 }
 
-fn since(name: &str, begun: Instant) -> Figure {
+pub fn since(name: &str, begun: Instant) -> Figure {
     Figure::new(name, &[Number(begun.elapsed().as_secs_f64(), "s")])
 }
 

@@ -17,6 +17,7 @@ mod masters;
 mod nodes;
 mod run;
 mod stores;
+mod takeover;
 
 use cfs_master::env::tokio::production;
 use clap::Parser;
@@ -72,6 +73,9 @@ pub struct Size {
     /// Only fill the cluster, and measure the console in Chromium
     #[arg(long)]
     console: bool,
+    /// Only measure takeovers from the Go masters
+    #[arg(long, requires = "runs", conflicts_with = "console")]
+    takeover: bool,
     /// Run as the bare HTTP server
     #[arg(long, hide = true)]
     floor: Option<SocketAddr>,
@@ -110,6 +114,9 @@ async fn main() -> Result<(), String> {
     let program = |name: &str| std::env::var_os(name).map(PathBuf::from);
     let ours = program("CFS_MASTER").unwrap_or(env!("CARGO_BIN_EXE_cfs-master").into());
     let go = program("GO_MASTER");
+    if size.takeover && go.is_none() {
+        return Err("--takeover needs GO_MASTER".into());
+    }
     let Size { nodes, volumes, partitions, .. } = size;
     println!("{nodes} data nodes, {volumes} volumes, {partitions} data partitions");
     if size.console {
@@ -120,6 +127,10 @@ async fn main() -> Result<(), String> {
     let exported = exported.transpose().map_err(|e| format!("export: {e}"))?;
     for number in 1..=size.runs.map_or(1, NonZeroUsize::get) {
         println!("\nrun {number}");
+        if let Some(exported) = exported.as_ref().filter(|_| size.takeover) {
+            summarize(&takeover::run(&mut cluster, exported, &ours).await?, &[]);
+            continue;
+        }
         let mut ours = Vec::from_iter(created.take());
         ours.extend(run(&mut cluster, &stores, &size, true).await?);
         let theirs = match (&exported, &go) {

@@ -1,0 +1,1 @@
+"""From Go masters to cfs-master and back, under a writing mount."""
