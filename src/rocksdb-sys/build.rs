@@ -7,19 +7,13 @@ use std::{env, fs};
 const MISSING: &str = "RocksDB 7.8 or newer is not installed. On Debian: \
     apt install librocksdb-dev libclang-dev protobuf-compiler g++ make";
 
-/// The crate `rocksdb` names these, and later releases lack them. Nothing calls them, so they are never linked.
-const REMOVED: &str = "
-    void rocksdb_block_based_options_set_block_cache_compressed(rocksdb_block_based_table_options_t*, rocksdb_cache_t*);
-    void rocksdb_options_set_access_hint_on_compaction_start(rocksdb_options_t*, int);
-    void rocksdb_options_set_skip_checking_sst_file_sizes_on_db_open(rocksdb_options_t*, unsigned char);
-";
-
 fn main() -> Result<(), Box<dyn Error>> {
     let include = variable("ROCKSDB_INCLUDE_DIR").unwrap_or_else(|| "/usr/include".into());
     let version = version(&format!("{include}/rocksdb/version.h"));
     let version = version.filter(|it| *it >= [7, 8, 0]).ok_or(MISSING)?;
     bindgen::Builder::default()
-        .header_contents("all.h", &format!("#include \"{include}/rocksdb/c.h\"\n{REMOVED}"))
+        .header_contents("rocksdb.h", include_str!("rocksdb.h"))
+        .clang_arg(format!("-I{include}"))
         .allowlist_function("rocksdb_.*")
         .allowlist_var("rocksdb_.*")
         .generate_comments(false)
