@@ -173,13 +173,15 @@ def _writing(volume: Volume) -> Iterator[None]:
                 if json.load(DIRECT.open(url, body, 30))["code"] == 0:
                     acknowledged[user] = time.monotonic()
 
-    threading.Thread(target=change, daemon=True).start()
+    writer = threading.Thread(target=change, daemon=True)
+    writer.start()
     errors_before = len(volume.workload.errors)
     try:
         with volume.workload.running():
             yield
     finally:
         stop.set()
+    writer.join()
     lost = acknowledged.keys() - {it["user_id"] for it in volume.masters.get("/user/list")}
     pauses = [round(b - a, 1) for a, b in itertools.pairwise(acknowledged.values()) if b - a > 1]
     failed = len(volume.workload.errors) - errors_before
