@@ -2,6 +2,7 @@
 
 use cfs_master::env::{BoxFuture, Env, Listener, Mono, Network, Stream};
 use futures::stream::{FuturesUnordered, StreamExt};
+use memchr::memmem::find;
 use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::future::{ready, Future};
@@ -15,6 +16,9 @@ use tokio::sync::oneshot;
 /// Further connections wait in the kernel's queue. The import needs file descriptors too.
 const ACCEPTED_MAX: usize = 512;
 const REQUEST_WITHIN: Duration = Duration::from_millis(200);
+/// What Go masters send each other: forwarded requests, and their lists of partitions.
+const OF_GO_MASTERS: [&str; 3] =
+    ["\r\nX-Forwarded-For:", " /client/partitions?", " /dataPartitions/set?"];
 
 type Connection = (Stream, SocketAddr);
 
@@ -42,18 +46,18 @@ async fn collect(
             biased;
             _ = &mut ended => break,
             Some(kept) = unread.next() => accepted.extend(kept),
-            Ok(new) = listener.accept(), if accepted.len() + unread.len() < ACCEPTED_MAX => unread.push(unless_forwarded(new)),
+            Ok(new) = listener.accept(), if accepted.len() + unread.len() < ACCEPTED_MAX => unread.push(unless_from_go(new)),
         }
     }
     accepted.extend(unread.filter_map(ready).collect::<Vec<_>>().await);
     Box::new(Queue { accepted, listener })
 }
 
-/// A Go follower does not exit while a request that it has forwarded is held, and the new group waits for its exit.
-async fn unless_forwarded((stream, peer): Connection) -> Option<Connection> {
+/// A Go master does not exit while one of its requests is held, and the new group waits for its exit.
+async fn unless_from_go((stream, peer): Connection) -> Option<Connection> {
     let mut stream = BufReader::new(stream);
     match tokio::time::timeout(REQUEST_WITHIN, stream.fill_buf()).await {
-        Ok(Ok(head)) if memchr::memmem::find(head, b"\r\nX-Forwarded-For:").is_some() => None,
+        Ok(Ok(head)) if OF_GO_MASTERS.iter().any(|it| find(head, it.as_bytes()).is_some()) => None,
         _ => Some((Box::new(stream), peer)),
     }
 }
