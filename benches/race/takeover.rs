@@ -16,8 +16,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The Go masters are killed: after SIGTERM they would take up to 10 s more to exit.
 pub async fn run(cluster: &mut Cluster, go: &Stores, ours: &Path) -> Result<Vec<Figure>, String> {
+    // On 2 cores, the reports of a large cluster would overwhelm the Go masters.
+    cluster.nodes.hush(true);
     cluster.restart(go).await?;
-    cluster.whole_view().await?;
     let started = cluster.masters.ids().map(|i| Ok((i, start(cluster, i, ours)?)));
     let processes = started.collect::<io::Result<_>>().map_err(|why| why.to_string())?;
     let measured = timeout(ENDS_WITHIN, async {
