@@ -38,20 +38,31 @@ fn hosts(scene: &Scene, kind: PartitionKind, volume: &Volume) -> Option<Chosen> 
     })
 }
 
-/// Has each host create its replica. Returns their disks.
+/// Has each host create its replica. Returns their disks. If one has no space, the others lose theirs again.
 fn create(
     scene: &Scene,
     id: PartitionId,
     volume: &Volume,
     chosen: &Chosen,
     part: Part,
-) -> Vec<ReplicaDisk> {
+) -> Option<Vec<ReplicaDisk>> {
     let Chosen { hosts, peers } = chosen.clone();
     let part = Part { vol: volume.name.clone(), repl: hosts.len() as i64, peers, hosts, ..part };
     let call = Call::Create { part, is_new: false };
-    let on =
-        |host| scene.fleet.call(host, id.0, &call, (scene.wall(), false)).expect("a new partition");
-    chosen.hosts.iter().map(|host| ReplicaDisk::new(host, on(host))).collect()
+    let on = |host: &String| {
+        scene
+            .fleet
+            .call(host, id.0, &call, (scene.wall(), false))
+            .map(|disk| ReplicaDisk::new(host, disk))
+    };
+    let created: Result<_, String> = chosen.hosts.iter().map(on).collect();
+    if let Err(why) = &created {
+        assert!(why.starts_with("No disk space"), "a new partition: {why}");
+        for host in &chosen.hosts {
+            scene.fleet.lose_replica(host, id.0);
+        }
+    }
+    created.ok()
 }
 
 pub fn data_partition(scene: &Scene, volume: &Volume) -> Option<()> {
@@ -63,7 +74,7 @@ pub fn data_partition(scene: &Scene, volume: &Volume) -> Option<()> {
         volume,
         &chosen,
         Part { total: volume.data_partition_size, ..Part::default() },
-    );
+    )?;
     let disks: Vec<(&str, &str)> = replicas.iter().map(|it| (&*it.addr, &*it.disk_path)).collect();
     scene.store().live.reports.assume_data_partition_created(id, &disks, scene.world.now());
     let record = DataPartition::new(id, volume, chosen.hosts, chosen.peers, media(volume));
@@ -78,7 +89,7 @@ pub fn data_partition(scene: &Scene, volume: &Volume) -> Option<()> {
 pub fn meta_partition(scene: &Scene, volume: &Volume, (start, end): (u64, u64)) -> Option<()> {
     let chosen = hosts(scene, PartitionKind::Meta, volume)?;
     let id = PartitionId(scene.state().counter(Counter::MetaPartition) + 1);
-    create(scene, id, volume, &chosen, Part { start, end, ..Part::default() });
+    create(scene, id, volume, &chosen, Part { start, end, ..Part::default() })?;
     let committed = scene.commit(|_, txn| {
         txn.alloc(Counter::MetaPartition);
         txn.put(MetaPartition::new(id, start, end, volume, chosen.hosts, chosen.peers));
