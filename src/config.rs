@@ -441,11 +441,10 @@ impl Config {
             auto_meta_partition_migrate: r.flag("autoMetaPartitionMigrate", false),
             legacy_data_media_type,
             single_node_mode: r.flag("singleNodeMode", false),
-            autopilot: match r.text("autopilot") {
+            autopilot: match r.listed("autopilot") {
                 None => Vec::new(),
-                Some(text) => {
-                    Duty::list(&text).ok_or_else(|| r.error("autopilot", Duty::EXPECTED))?
-                }
+                Some(text) => Duty::list(&text.trim().to_lowercase())
+                    .ok_or_else(|| r.error("autopilot", Duty::EXPECTED))?,
             },
             hold_unknown_nodes: r.safeguard("holdUnknownNodes")?,
             writable_data_partitions_max: r.ranged(

@@ -1,10 +1,11 @@
 //! The daemon: command line, configuration, log, signals.
 #![forbid(unsafe_code)]
 
+#[macro_use]
 mod cli;
 
 use cfs_master::config::Config;
-use cfs_master::observe::{log, process, ALWAYS};
+use cfs_master::observe::{log, process, ALWAYS, BUILD};
 use cfs_master::{env, start};
 use clap::{CommandFactory, Parser};
 use cli::config_file::{self, read_text};
@@ -15,7 +16,6 @@ use cli::inspect::Inspect;
 use cli::stores::{BackUp, Export, Import, Ready, Rebuild, Restore, Takeover};
 use cli::{ctl, dev, preflight, stores, version};
 use std::future::Future;
-use std::io;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
@@ -117,13 +117,16 @@ enum Command {
 fn main() -> ExitCode {
     // The local time zone must be read while there is only one thread.
     let offset = UtcOffset::current_local_offset().unwrap_or(UtcOffset::UTC);
-    let arguments = Arguments::parse();
+    let arguments = cli::arguments::parse::<Arguments>();
+    BUILD.get_or_init(version::short);
     let file = match &arguments.command {
         Some(Command::Init(init)) => return ended(init.run()),
         Some(Command::Dev { arguments }) => return dev::main(arguments),
         Some(Command::Completion { shell }) => {
             let name = env!("CARGO_PKG_NAME");
-            clap_complete::generate(*shell, &mut Arguments::command(), name, &mut io::stdout());
+            let mut script = Vec::new();
+            clap_complete::generate(*shell, &mut Arguments::command(), name, &mut script);
+            print!("{}", String::from_utf8_lossy(&script));
             return ExitCode::SUCCESS;
         }
         Some(Command::Manual { dir }) => {

@@ -220,4 +220,9 @@ const AUTOPILOT: &[Mutant] = &[
     Mutant { name: "a slow copy is ordered again", caught_by: "O11" },
     Mutant { name: "a move waits longer than it says", caught_by: "L5" },
     Mutant { name: "a late report means a dead node", caught_by: "O3" },
+    Mutant { name: "a slow node oscillates", caught_by: "O15" },
+    Mutant { name: "a slow node takes the last partitions", caught_by: "O15" },
+    Mutant { name: "many slow nodes are avoided", caught_by: "O15" },
+    Mutant { name: "nodes are slow without peers", caught_by: "O15" },
+    Mutant { name: "events end with their leader", caught_by: "O16" },
 ];

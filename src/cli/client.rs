@@ -9,8 +9,8 @@ use cfs_master::env::tokio::production;
 use cfs_master::env::{saved, tls, Env};
 use cfs_master::internal::wire::verdict::AGE_HEADER;
 use clap::Args;
-use http::header::{AUTHORIZATION, HOST};
-use http::{Request, Response, StatusCode};
+use http::header::{AUTHORIZATION, CONTENT_TYPE, HOST};
+use http::{Method, Request, Response, StatusCode};
 use parking_lot::Mutex;
 use percent_encoding::{utf8_percent_encode, NON_ALPHANUMERIC};
 use std::path::{Path, PathBuf};
@@ -62,6 +62,17 @@ impl ClientOptions {
         bytes_max: usize,
         within: Duration,
     ) -> Result<Response<Bytes>, String> {
+        self.send(target, None, bytes_max, within).await
+    }
+
+    /// The same, as a POST if there is a JSON body.
+    pub async fn send(
+        &self,
+        target: &str,
+        json: Option<&str>,
+        bytes_max: usize,
+        within: Duration,
+    ) -> Result<Response<Bytes>, String> {
         let (client, mut failures) = (Client::new(self.env()?, 0), Vec::new());
         let (all, target) = (self.masters()?, self.with_ticket(target)?);
         for (at, addr) in all.iter().enumerate() {
@@ -75,7 +86,12 @@ impl ClientOptions {
             if let Some(token) = self.token()? {
                 request = request.header(AUTHORIZATION, format!("Bearer {token}"));
             }
-            let request = request.body(Default::default()).map_err(|why| why.to_string())?;
+            if json.is_some() {
+                request = request.method(Method::POST).header(CONTENT_TYPE, "application/json");
+            }
+            let request = request
+                .body(json.map(|it| it.to_owned().into()).unwrap_or_default())
+                .map_err(|why| why.to_string())?;
             match client.fetch(addr, request, bytes_max, client.env().now() + within).await {
                 // In both cases nothing was done, so it is safe to try the next master.
                 Err(why @ ClientError::Connect { .. }) => failures.push(why.to_string()),
@@ -95,7 +111,9 @@ impl ClientOptions {
                 }
             }
         }
-        let hint = if self.addr.is_empty() {
+        let hint = if failures.iter().any(|it| it.ends_with("has no leader")) {
+            "; see cfs-master ctl status"
+        } else if self.addr.is_empty() && std::env::var_os(masters::ADDR_VARIABLE).is_none() {
             "; name the masters with --addr or CFS_MASTER_ADDR"
         } else {
             ""
@@ -131,7 +149,7 @@ impl ClientOptions {
         self.masters().and(self.token()).and(self.with_ticket("")).and(self.env()).map(drop)
     }
 
-    fn masters(&self) -> Result<Vec<String>, String> {
+    pub fn masters(&self) -> Result<Vec<String>, String> {
         let mut all = self.masters.lock();
         if all.is_empty() {
             *all = masters::find(&self.addr, self.ca.is_some())?;
@@ -187,7 +205,7 @@ pub fn plain_address(typed: &str) -> Result<String, String> {
     masters::master(typed.trim(), false)
 }
 
-fn secret(file: &Path, what: &str) -> Result<String, String> {
+pub fn secret(file: &Path, what: &str) -> Result<String, String> {
     let bytes = std::fs::read(file).map_err(|why| format!("{}: {why}", file.display()))?;
     let text = saved::text(&bytes).filter(|text| !text.trim().is_empty());
     text.ok_or_else(|| format!("{}: the file contains no {what}", file.display()))

@@ -17,20 +17,29 @@ mod delete;
 mod diagnose;
 mod disk;
 mod drain;
+mod events;
+mod files;
 mod master;
 mod moves;
+mod namespace;
 mod node;
 mod output;
 mod partition;
 mod progress;
+mod quorum;
+mod quota;
 mod released;
 mod request;
 mod restart;
 mod scrub;
 mod settings;
 mod status;
+mod top;
+mod user;
 mod volume;
 mod waiting;
+mod watch;
+mod zone;
 
 use crate::cli::client::ClientOptions;
 use clap::{Args, Subcommand};
@@ -56,20 +65,38 @@ pub struct Ctl {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Show health, leader, capacity, counts and running work.
+    /// Show incidents, leader, capacity, counts and running work.
     #[command(after_help = example!("status --watch"))]
     Status(status::Status),
     #[command(flatten)]
     Diagnose(diagnose::Command),
+    /// List what has happened: outages, elections, moves, findings, brakes and requests.
+    #[command(after_help = example!("events --since 2h --about 10.0.1.7", "events --watch"))]
+    Events(events::Events),
+    /// List the files that a partition, the loss of nodes or scrub findings affect. Exits 1 if the list is incomplete.
+    #[command(after_help = example!("files --findings", "files --partition 12", "files --node 10.0.1.7 --volume photos"))]
+    Files(files::Files),
+    /// Show the busiest volumes, data partitions and disks, in operations per second.
+    #[command(after_help = example!("top --watch"))]
+    Top(top::Command),
+    /// List zones.
+    #[command(subcommand, after_help = example!("zone list"))]
+    Zone(zone::Command),
     /// List, inspect and drain nodes.
     #[command(subcommand, after_help = example!("node list"))]
     Node(node::Command),
     /// List and drain the disks of data nodes.
     #[command(subcommand, after_help = example!("disk list"))]
     Disk(disk::Command),
-    /// List, inspect and change volumes.
+    /// List, inspect, create, change and delete volumes.
     #[command(subcommand, after_help = example!("volume list"))]
     Volume(volume::Command),
+    /// Manage the users of volumes, their S3 keys and their permissions.
+    #[command(subcommand, after_help = example!("user list"))]
+    User(user::Command),
+    /// Manage directory quotas.
+    #[command(subcommand, after_help = example!("quota list photos"))]
+    Quota(quota::Command),
     /// List and inspect partitions, and change their replicas.
     #[command(subcommand, after_help = example!("partition show 12"))]
     Partition(partition::Command),
@@ -109,6 +136,12 @@ pub async fn run(ctl: &Ctl) -> Outcome {
     let outcome = match &ctl.command {
         Command::Status(it) => it.run(ctl).await,
         Command::Diagnose(it) => it.run(ctl).await,
+        Command::Events(it) => output::while_read(it.run(ctl)).await,
+        Command::Files(it) => output::while_read(it.run(ctl)).await,
+        Command::Top(it) => it.run(ctl).await,
+        Command::Zone(it) => it.run(ctl).await,
+        Command::User(it) => it.run(ctl).await,
+        Command::Quota(it) => it.run(ctl).await,
         Command::Node(it) => it.run(ctl).await,
         Command::Disk(it) => it.run(ctl).await,
         Command::Volume(it) => it.run(ctl).await,

@@ -35,7 +35,7 @@ pub struct Inspect {
     #[arg(long, value_name = "NAME", requires = "scrubs")]
     volume: Option<String>,
     /// MiB/s to read from all data nodes together.
-    #[arg(long, value_name = "N", default_value_t = ScrubSettings::default().scrub_mib, value_parser = value_parser!(u64).range(1..=100_000))]
+    #[arg(long, value_name = "N", default_value_t = ScrubSettings::default().scrub_mib, value_parser = scrub_mib)]
     scrub_mib: u64,
     /// Requests per second to the leading master.
     #[arg(long, value_name = "N", default_value_t = RATE_DEFAULT, value_parser = value_parser!(u32).range(1..=1_000))]
@@ -46,6 +46,12 @@ pub struct Inspect {
     /// Print JSON.
     #[arg(long)]
     json: bool,
+}
+
+fn scrub_mib(text: &str) -> Result<u64, String> {
+    Some(super::arguments::mib(text)?)
+        .filter(|it| (1..=100_000).contains(it))
+        .ok_or("expected 1 to 100000 MiB".into())
 }
 
 impl Inspect {

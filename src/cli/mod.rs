@@ -1,5 +1,9 @@
 //! The subcommands. They are part of the program, not of the library.
 
+#[macro_use]
+pub mod pipes;
+
+pub mod arguments;
 mod client;
 pub mod config_file;
 pub mod consul;

@@ -8,6 +8,10 @@ const COMMIT: &str =
 /// Before this release, a scan can miss records after a read error.
 const ROCKSDB_MIN: [u32; 3] = [8, 7, 0];
 
+pub fn short() -> String {
+    format!("{} ({COMMIT})", env!("CARGO_PKG_VERSION"))
+}
+
 /// The release, commit and RocksDB.
 pub fn full() -> String {
     let [major, minor, patch] = ROCKSDB;

@@ -137,6 +137,14 @@ impl<'a> Reader<'a> {
         }
     }
 
+    /// The same, or an array of texts joined by commas.
+    pub(super) fn listed(&self, key: &'static str) -> Option<String> {
+        let Value::Array(items) = self.value(key)? else { return self.text(key) };
+        let texts =
+            items.iter().map(|it| it.as_str().map_or_else(|| it.to_string(), str::to_owned));
+        (!items.is_empty()).then(|| texts.collect::<Vec<_>>().join(","))
+    }
+
     pub(super) fn required(
         &self,
         key: &'static str,

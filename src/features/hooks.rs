@@ -1,7 +1,8 @@
 //! What the core asks of the features: their work on the leader, and what nodes tell them.
 
 use super::{
-    autopilot, diagnostics, flash, flow_limits, lifecycle, meta_plans, scrub, status, versions,
+    autopilot, diagnostics, flash, flow_limits, lifecycle, meta_plans, scrub, slow, status,
+    versions,
 };
 use crate::ids::{PartitionId, Term};
 use crate::master::leadership::Round;
@@ -40,6 +41,9 @@ const SCRUB_INTERVAL: Duration = Duration::from_secs(1);
 const RESTARTS_INTERVAL: Duration = Duration::from_secs(5);
 /// The placement of changed volumes is checked this often.
 const PLACEMENT_INTERVAL: Duration = Duration::from_secs(10);
+/// Changes within this time make one event.
+const EVENTS_INTERVAL: Duration = Duration::from_secs(2);
+const PING_INTERVAL: Duration = Duration::from_secs(1);
 
 /// What the leader does all the time for the features.
 pub const ROUNDS: &[Round] = &[
@@ -53,7 +57,20 @@ pub const ROUNDS: &[Round] = &[
         Box::pin(diagnostics::run::give_leaders_back(master))
     }),
     Round::new("health", HEALTH_INTERVAL, |master, _| {
-        Box::pin(async { drop(diagnostics::run::health(master)) })
+        Box::pin(async {
+            let problems = diagnostics::run::health(master).problems;
+            status::run::journal::remember(
+                master,
+                problems.iter().map(|it| it.headline()).collect(),
+            )
+        })
+    }),
+    Round::new("events", EVENTS_INTERVAL, |master, term| {
+        Box::pin(status::run::journal::observe(master, term))
+    }),
+    Round::changing("slow nodes", PING_INTERVAL, |master, _| Box::pin(slow::run::detect(master))),
+    Round::changing("leaders of slow nodes", LEADERS_BACK_INTERVAL, |master, term| {
+        Box::pin(slow::run::move_leaders(master, term))
     }),
     Round::new("zones", PLACEMENT_INTERVAL, |master, _| {
         Box::pin(diagnostics::run::check_zones(master))

@@ -10,7 +10,7 @@ use super::lifecycle::rules::Jobs;
 use super::meta_plans::rules::execution;
 use super::status::rules::{history::History, latency::Latencies};
 use super::versions::rules::VersionWork;
-use super::{autopilot, flash, lifecycle, scrub};
+use super::{autopilot, flash, lifecycle, scrub, slow};
 use crate::ids::VolumeId;
 use crate::model::PartitionKey;
 use crate::plan::autopilot::{record_of, Pilot, Status};
@@ -37,11 +37,12 @@ impl SharedPilot {
     }
 }
 
-/// What every master keeps for the console's charts, across changes of leader.
+/// What every master keeps for the console's charts and events, across changes of leader.
 #[derive(Default)]
 pub(crate) struct Recorded {
     pub history: parking_lot::Mutex<History>,
     pub requests: Latencies,
+    pub journal: super::status::Shared,
 }
 
 /// One part for each feature.
@@ -69,6 +70,7 @@ pub struct Memory {
     /// Which findings and suspicions the scrubber looks at again.
     pub scrub: scrub::rules::Memory,
     pub(crate) scrubber: scrub::run::Scrubber,
+    pub(crate) slow: Arc<parking_lot::Mutex<slow::rules::Memory>>,
     /// Snapshot versions that are being made or deleted.
     pub versions: VersionWork,
 }

@@ -21,6 +21,7 @@ pub(crate) mod meta_plans;
 pub mod quotas;
 pub mod recovery;
 pub mod scrub;
+pub(crate) mod slow;
 pub mod status;
 pub mod versions;
 

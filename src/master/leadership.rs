@@ -34,8 +34,9 @@ use crate::master::nodes::contacts::note_contacts;
 use crate::master::standby::watch_others;
 use crate::master::usage_limits::record_all_limits;
 use crate::master::version::raise_version;
-use crate::model::{Autopilot, ClusterValue, DutyMode};
+use crate::model::{Autopilot, ClusterValue, Duty, DutyMode};
 use crate::mutants::mutant;
+use crate::plan::slow;
 use crate::raft::Role;
 use crate::wire::reply::ApiError;
 use futures::future::BoxFuture;
@@ -345,6 +346,9 @@ impl Master {
             {
                 let mut autopilot = Autopilot::default();
                 autopilot.settings.set_mode(&self.config.autopilot, DutyMode::On);
+                if Duty::WITH_MODE.iter().all(|it| self.config.autopilot.contains(it)) {
+                    autopilot.settings.modes.insert(slow::DUTY.into(), DutyMode::On);
+                }
                 txn.put(autopilot);
             }
             if !state.users.contains_key("root") {

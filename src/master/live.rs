@@ -20,6 +20,7 @@ use crate::plan::moves::replica_meta::Watch;
 use crate::plan::partition::Found;
 use crate::plan::placement::Selectors;
 use crate::plan::reports::Reports;
+use crate::plan::slow::Marks;
 use crate::plan::statistics::Statistics;
 use crate::state::State;
 use crate::wire::report::MetaPartitionLoadResponse;
@@ -142,6 +143,7 @@ impl Live {
         for node in state.meta_nodes.values().filter(|node| node.partition_limit > 0) {
             reports.meta_node_mut(&node.addr).partition_limit = node.partition_limit;
         }
+        reports.set_slow(Marks::stored(state));
         Self { reports, features: Memory::new(now.0), ..Self::default() }
     }
 

@@ -133,10 +133,10 @@ impl Master {
             false if errand.starts_with(probe::ERRAND.as_bytes()) => {
                 Box::pin(probe::answer(weak.upgrade(), errand))
             }
-            false => match weak.upgrade().and_then(|it| hooks::answer_errand(&it, &errand)) {
-                None => scan(errand),
-                answer => Box::pin(std::future::ready(answer)),
-            },
+            false => weak
+                .upgrade()
+                .and_then(|it| hooks::answer_errand(it, &errand))
+                .unwrap_or_else(|| scan(errand)),
         }));
         master
     }

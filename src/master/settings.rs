@@ -66,7 +66,8 @@ impl Selectors {
 }
 
 /// Hint behind an error of a frozen cluster.
-pub const UNFREEZE: &str = "to unfreeze the cluster, call /cluster/freeze with enable=false";
+pub const UNFREEZE: &str =
+    "to unfreeze the cluster: cfs-master ctl settings set DisableAutoAllocate false";
 
 /// The cluster record with the defaults of v3.5.3 in place of what is missing, for changing it.
 ///

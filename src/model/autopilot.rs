@@ -69,7 +69,7 @@ impl DutyMode {
 }
 
 /// Why a duty starts nothing, or why an unreachable node keeps its replicas.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Brake {
     Hold,

@@ -19,6 +19,7 @@ pub(crate) mod exchange;
 pub mod go_master;
 pub mod http;
 pub(crate) mod one_shot;
+pub(crate) mod ping;
 pub(crate) mod pool;
 pub(crate) mod queue;
 pub mod read;

@@ -1,9 +1,10 @@
 //! Which disks and replicas a data node's report calls broken.
 
 use crate::cluster::Cluster;
-use crate::model::{DataPartition, PartitionStatus};
+use crate::model::{DataNode, DataPartition, PartitionStatus};
 use crate::reports::DataNodeReport;
 use crate::state::State;
+use std::collections::BTreeMap;
 
 /// The paths of the disks that are dead, lost, or have too many replicas with I/O errors.
 pub fn disks<'a>(state: &State, report: &'a DataNodeReport) -> impl Iterator<Item = &'a str> {
@@ -34,4 +35,30 @@ pub fn is_broken(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> bool 
     let mut errors = report.bad_disk_stats.iter().filter(|it| Some(it.disk_path.as_str()) == disk);
     let has_errors = errors.any(|it| it.disk_err_partition_list.contains(&dp.partition_id.0));
     liveness.is_active() && (has_errors || dead_disks(report).any(|path| Some(path) == disk))
+}
+
+/// The word that all views use for a disk that does not work. A missing one is no longer among its node's disks.
+pub fn fault_of(node: &DataNode, report: &DataNodeReport, path: &str) -> Option<&'static str> {
+    let is_in = |all: &[String]| all.iter().any(|it| it == path);
+    let is_missing = !path.is_empty() && !node.all_disks.is_empty() && !is_in(&node.all_disks);
+    let faults = [
+        (is_in(&report.lost_disks), "lost"),
+        (is_in(&node.bad_disks), "broken"),
+        (is_missing, "missing"),
+    ];
+    faults.into_iter().find_map(|(holds, word)| holds.then_some(word))
+}
+
+/// All such disks of a node, by path.
+pub fn faults_on<'a>(cluster: &Cluster<'a>, node: &'a DataNode) -> BTreeMap<&'a str, &'static str> {
+    let (state, report) = (cluster.state, cluster.data_node(&node.addr));
+    let listed = node.bad_disks.iter().chain(report.lost_disks.iter()).map(String::as_str);
+    let lacks_some = report.heard_at.is_some()
+        && report.partitions.len() < state.data_partition_count_on(&node.addr);
+    let recorded = lacks_some
+        .then(|| state.data_partitions_on(&node.addr).filter_map(|it| it.disk_on(&node.addr)));
+    listed
+        .chain(recorded.into_iter().flatten())
+        .filter_map(|path| Some((path, fault_of(node, report, path)?)))
+        .collect()
 }

@@ -42,7 +42,7 @@ pub static OF_NODES: &[&Rule] = &[
 
 /// Rules that also look at the replica: its volume, or the nodes of the other replicas.
 pub static OF_REPLICAS: &[&Rule] =
-    &[&HOST, &MEDIUM, &ROOM, &LEFTOVER, &RACK, &MACHINE, &NODE_SET, &ZONE];
+    &[&HOST, &MEDIUM, &ROOM, &LEFTOVER, &RACK, &MACHINE, &NODE_SET, &ZONE, &UNSTEADY];
 
 /// What speaks against a disk for the replica of a move. For a new partition the data node picks the disk.
 pub fn of_disk(node: Option<&DataNode>, report: &DataNodeReport, disk: &DiskStat) -> Force {
@@ -186,6 +186,29 @@ static UNRESPONSIVE: Rule = Rule {
         ApiError::internal(
             "it has not responded to a recent creation, so other nodes are preferred",
         )
+    },
+};
+
+/// Its force depends on the duty, so the autopilot cannot apply it once for all of them.
+pub(crate) static UNSTEADY: Rule = Rule {
+    is_broken: |&Case { cluster, node, .. }| {
+        cluster.reports.flapping().contains_key(node.addr)
+            || cluster.reports.slow().avoids_node(node.addr)
+    },
+    force: |case| {
+        if case.replica.chooser == Chooser::Duty(Duty::Balance) {
+            Binding
+        } else {
+            LastResort
+        }
+    },
+    text: |case| {
+        ApiError::internal(match case.cluster.reports.flapping().get(case.node.addr) {
+            Some(times) => {
+                format!("it went down {times} times within an hour, so other nodes are preferred")
+            }
+            None => "it or one of its disks is slow, so other nodes are preferred".to_owned(),
+        })
     },
 };
 

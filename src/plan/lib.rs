@@ -25,7 +25,7 @@
 
 pub mod adoption;
 pub mod autopilot;
-mod broken;
+pub mod broken;
 pub mod changed;
 pub mod cluster;
 pub mod compare;
@@ -41,6 +41,7 @@ pub mod margin;
 pub mod meta_contents;
 pub mod meta_partition;
 pub mod moves;
+pub mod names;
 pub mod node_set;
 #[doc(hidden)]
 pub mod overdue;
@@ -51,6 +52,7 @@ pub mod read_only;
 pub mod reports;
 pub mod rules;
 pub mod safeguards;
+pub mod slow;
 pub mod statistics;
 pub mod storage_class;
 pub mod strays;

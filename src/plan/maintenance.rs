@@ -12,7 +12,7 @@ pub fn quiet<'a>(cluster: &Cluster<'a>) -> impl Iterator<Item = &'a Silence> {
 }
 
 /// An operator has put this node or its zone into maintenance.
-pub(crate) fn is_in_maintenance(cluster: &Cluster<'_>, addr: &str, zone: &str) -> bool {
+pub fn is_in_maintenance(cluster: &Cluster<'_>, addr: &str, zone: &str) -> bool {
     let quiets = &cluster.state.quiets;
     let is = |kind, name: &str| {
         quiets.get(&(kind, name.to_owned())).is_some_and(|it| it.until > cluster.wall_secs)

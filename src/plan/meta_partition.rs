@@ -244,7 +244,7 @@ pub fn split_allowed(cluster: &Cluster<'_>, volume: &Volume, split: Split) -> Re
     }
     if volume.forbidden {
         return Err(ApiError::internal("volume is forbidden")
-            .more("to allow writes again, call /vol/forbidden with forbidden=false"));
+            .more("to allow writes again: cfs-master ctl volume set NAME --forbidden false"));
     }
     new_end_allowed(cluster, last, split.end, split.needs_leader)
 }

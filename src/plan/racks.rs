@@ -11,8 +11,10 @@ use crate::ids::NodeSetId;
 use crate::model::nodes::DEFAULT_RACK;
 use crate::model::record::set_or;
 use crate::model::PartitionKind;
+use crate::names::compare;
 use crate::partition::Partition;
 use crate::state::State;
+use std::cmp::Ordering;
 
 /// The racks that a partition with the usual replica count needs.
 pub const RACKS_NEEDED: usize = 3;
@@ -38,11 +40,29 @@ impl RackLevel {
     }
 }
 
-/// Racks of one name in two zones are different racks.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+/// Racks of one name in two zones are different racks. The case of a name does not matter.
+#[derive(Clone, Copy, Debug, Default, Eq)]
 pub struct Rack<'a> {
     pub zone: &'a str,
     pub name: &'a str,
+}
+
+impl Ord for Rack<'_> {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.zone.cmp(other.zone).then_with(|| compare(self.name, other.name))
+    }
+}
+
+impl PartialOrd for Rack<'_> {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl PartialEq for Rack<'_> {
+    fn eq(&self, other: &Self) -> bool {
+        self.cmp(other).is_eq()
+    }
 }
 
 impl<'a> Rack<'a> {
@@ -80,7 +100,8 @@ pub fn set_for(cluster: &Cluster<'_>, kind: PartitionKind, rack: Rack<'_>) -> Op
         };
         let capacity = set.effective_capacity(cluster.rules.node_set_capacity) as usize;
         racks.len() < capacity
-            && racks.iter().filter(|it| **it == rack.name).count() < capacity.div_ceil(RACKS_NEEDED)
+            && racks.iter().filter(|it| compare(it, rack.name).is_eq()).count()
+                < capacity.div_ceil(RACKS_NEEDED)
     });
     open.map(|it| it.id).min()
 }

@@ -357,19 +357,19 @@ impl fmt::Display for Reason {
             LeftoverOn { node } => write!(f, "the replica from the previous attempt is being deleted on {node}"),
             LeftoverInZone => write!(f, "an earlier replica in the same zone is still being deleted"),
             Leftover { why } => write!(f, "an earlier replica is still being deleted: {why}"),
-            NodeLimit { node, used } => write!(f, "{node} is at its limit as the source of {used} concurrent copies: see /admin/updateDecommissionFirstHostParallelLimit"),
-            DiskLimit { node, disk, used } => write!(f, "{disk} on {node} is at its limit as the source of {used} concurrent copies: see /admin/updateDecommissionFirstHostDiskParallelLimit"),
+            NodeLimit { node, used } => write!(f, "{node} is at its limit as the source of {used} concurrent copies; to raise it: cfs-master ctl node set {node} --copies N"),
+            DiskLimit { node, disk, used } => write!(f, "{disk} on {node} is at its limit as the source of {used} concurrent copies; to raise it: cfs-master ctl settings set DecommissionFirstHostDiskParallelLimit N"),
             VolumeLimit { repaired, all, has_room } => {
                 let which = if *has_room { " with free space" } else { "" };
                 write!(f, "{repaired} of the volume's {all} data partitions{which} are being repaired, which is the limit")
             }
-            SetLimit { set, used } => write!(f, "node set {set} is at its limit with {used} concurrent moves: see /admin/updateDecommissionLimit"),
+            SetLimit { set, used } => write!(f, "node set {set} is at its limit with {used} concurrent moves; to raise it: cfs-master ctl settings set DecommissionLimit N"),
             Displaced { by, actor } => write!(f, "move {by} ({actor}) goes first; then this move is queued again"),
             Moves { count, first } => {
                 let plural = if *count == 1 { "" } else { "s" };
                 write!(f, "{count} move{plural} waiting; for the cause: cfs-master ctl why move {first}")
             }
-            Drain { node, disk } => write!(f, "waiting for the drain of {disk} on {node}: see /admin/updateDecommissionDiskLimit"),
+            Drain { node, disk } => write!(f, "waiting for the drain of {disk} on {node}; to drain more at a time: cfs-master ctl settings set DecommissionDiskLimit N"),
             Queued => write!(f, "it is queued"),
             NodeLost => write!(f, "the autopilot has given it up, and rebuilds the replicas that it can"),
             LeftoverInUse => write!(f, "the node is a host of the partition, or its move deletes the replica"),

@@ -66,10 +66,10 @@ impl Reason {
             }
             Reason::OtherDisk => "the group knows this master with a different disk: its \
                 directories were emptied or replaced. It may have lost its votes, so it will not \
-                join. Remove it with /raftNode/remove, then add it again with /raftNode/add"
+                join. Remove it with /raftNode/remove, then add it again with cfs-master ctl master add"
                 .into(),
             Reason::Stranger => {
-                "a raft group exists, but this master is not a member. Add it with /raftNode/add"
+                "a raft group exists, but this master is not a member. Add it with cfs-master ctl master add"
                     .into()
             }
             Reason::OtherPeers(id) => format!(

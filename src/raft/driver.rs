@@ -482,7 +482,7 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
         for id in self.options.peers.keys().filter(|id| !membership.members.contains_key(id)) {
             tracing::warn!(
                 master = id.0,
-                "master is listed in peers but is not a group member: add it with /raftNode/add"
+                "master is listed in peers but is not a group member: add it with cfs-master ctl master add"
             );
         }
         self.node.mut_store().stage_members(&mut self.deferred, &membership);

@@ -266,6 +266,11 @@ pub(super) fn handle(
             });
             ok(loaded.to_string())
         }
+        // Every volume is an empty directory.
+        Opcode::META_READ_DIR_LIMIT => ok(r#"{"children":null}"#),
+        Opcode::META_BATCH_SET_INODE_QUOTA | Opcode::META_BATCH_DELETE_INODE_QUOTA => {
+            ok(r#"{"inores":{}}"#)
+        }
         Opcode::IS_RAFT_STATUS_OK => ok(json!({"PartitionID": pid, "Ready": true}).to_string()),
         _ => ok(""),
     }

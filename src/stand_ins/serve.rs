@@ -198,6 +198,12 @@ async fn keep(fleet: Arc<Fleet>, addr: String, store: Arc<dyn Store>) {
 async fn serve(fleet: &Arc<Fleet>, env: &Env, addr: &str, mut stream: Stream) -> io::Result<()> {
     loop {
         let packet = packets::read(&mut stream).await?;
+        // Pings must not use up the mishaps that are meant for moves.
+        if crate::nodes::ping::is_ping(&packet) {
+            packets::write(&mut stream, &packet.reply(ResultCode::OK, Bytes::from_static(&[0; 8])))
+                .await?;
+            continue;
+        }
         let task = Task::of(&packet);
         let (opcode, pid) = (packet.header.opcode, packet.header.partition_id);
         let mishap = {

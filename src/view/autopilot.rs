@@ -1,7 +1,11 @@
 //! Sentences about the autopilot that its own page, `health` and `why` share.
 
-use crate::model::Autopilot;
-use crate::plan::autopilot::{Cause, Obstacle, Status};
+use super::units::age;
+use crate::limits::NODE_TIMEOUT;
+use crate::model::{Autopilot, Brake};
+use crate::plan::autopilot::{explain, Cause, Obstacle, Status};
+use crate::plan::cluster::Cluster;
+use crate::plan::slow::{Mark, Steering, OTHERS_MIN};
 use crate::plan::waits::Reason;
 
 /// What becomes of the replicas of an unreachable node.
@@ -19,4 +23,31 @@ pub fn need_text(record: &Autopilot, status: &Status, need: (Cause, Option<Obsta
 
 pub(crate) fn wait_text(cause: Cause, reason: &Reason) -> String {
     format!("autopilot ({}): {}; {reason}", cause.duty().text(), cause.text())
+}
+
+/// Since an unreachable node's last report, also if that went to an earlier leader.
+pub(crate) fn down_secs(cluster: &Cluster<'_>, status: &Status, addr: &str) -> Option<u64> {
+    let heard = cluster.data_node(addr).heard_at.or(cluster.meta_node(addr).heard_at);
+    heard.map(|at| cluster.now.saturating_sub(at).as_secs()).or_else(|| {
+        let outage = cluster.state.autopilot.as_ref()?.outages.get(addr)?;
+        Some(status.clock.saturating_sub(outage.since) + NODE_TIMEOUT.as_secs())
+    })
+}
+
+/// What the duty `slow` does about a node or disk.
+pub(crate) fn steering_text(mark: &Mark) -> String {
+    match mark.steering {
+        Steering::NotOn => "nothing is steered away, because the duty slow only advises".into(),
+        Steering::OnHold => format!("nothing is steered away, because {}", explain(Brake::Hold)),
+        Steering::TooMany => "nothing is steered away, because several machines are slow at once".into(),
+        Steering::Avoided => format!(
+            "raft leaders are moved away, and so are new writes if the volume has {OTHERS_MIN} other writable partitions; they return after {} of normal speed",
+            age(mark.probation_secs())
+        ),
+        Steering::Recovered => "it has recovered".into(),
+    }
+}
+
+pub(crate) fn slow_text(mark: &Mark) -> String {
+    format!("{} is slow: {}; {}", mark.device, mark.evidence, steering_text(mark))
 }

@@ -7,9 +7,10 @@ use super::meta_partition::MetaPartitionView;
 use super::volume::VolView;
 use crate::go::List;
 use crate::model::pools::{self, DEFAULT_REGION, MEMORY_STORE};
-use crate::model::{DataPartition, MetaPartition, Volume, VolumeType};
+use crate::model::{DataPartition, MetaPartition, PartitionStatus, Volume, VolumeType};
 use crate::plan::cluster::Cluster;
 use crate::plan::copies::{hosts_for_clients, is_hidden};
+use crate::plan::slow::Detour;
 use crate::plan::volume::{class_stats, Facts};
 use crate::plan::{data_partition, meta_partition};
 
@@ -92,7 +93,9 @@ pub fn data_partitions(cluster: &Cluster<'_>, volume: &Volume) -> Option<DataPar
     let facts = Facts::of(cluster, volume);
     let of_volume =
         cluster.state.data_partitions_of_volume(volume.id).filter(|p| !p.hosts.is_empty());
-    let views: Vec<_> = of_volume.map(|p| data_partition_view(cluster, p, &facts)).collect();
+    let detour = Detour::of(cluster, volume, &facts);
+    let views: Vec<_> =
+        of_volume.map(|p| data_partition_view(cluster, p, &facts, &detour)).collect();
     if views.is_empty() && volume.vol_type == VolumeType::HOT {
         return None;
     }
@@ -113,8 +116,12 @@ fn data_partition_view(
     cluster: &Cluster<'_>,
     p: &DataPartition,
     facts: &Facts,
+    detour: &Detour<'_>,
 ) -> DataPartitionResponse {
-    let seen = data_partition::assess(cluster, p, facts);
+    let mut seen = data_partition::assess(cluster, p, facts);
+    if seen.status == PartitionStatus::READ_WRITE && detour.around(p).is_some() {
+        seen.status = PartitionStatus::READ_ONLY;
+    }
     let media = p.effective_media_type(cluster.rules.legacy_media_type);
     DataPartitionResponse {
         partition_type: p.partition_type,

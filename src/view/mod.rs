@@ -14,6 +14,8 @@ pub mod deletion;
 pub mod disk;
 pub mod domain;
 pub mod held;
+#[doc(hidden)]
+pub mod incident;
 pub mod inherited;
 pub mod masters;
 pub mod meta_partition;

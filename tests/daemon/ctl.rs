@@ -111,8 +111,16 @@ fn a_dry_run_changes_nothing_and_bad_input_is_refused() {
         dev.ok(line);
     }
     let state = || {
-        let all =
-            ["audit", "settings", "token list", "move list", "move history"].map(|it| dev.json(it));
+        let all = [
+            "audit",
+            "settings",
+            "token list",
+            "move list",
+            "move history",
+            "user list",
+            "quota list demo",
+        ]
+        .map(|it| dev.json(it));
         let states = |line| {
             dev.json(line)
                 .as_array()
@@ -139,6 +147,9 @@ fn a_dry_run_changes_nothing_and_bad_input_is_refused() {
         autopilot run balance --wait; autopilot hold; scrub --repair --wait; scrub --stop 1; scrub --disk-mib 5;
         prepare-restart {host}; maintenance node {host}; mute NODE_DOWN; admit @120:17310; protect warn;
         token create new --role admin; token withdraw old; grant --address 10.0.0.1 --role node;
+        volume create new --owner web --capacity 2T; user create web; volume set demo --owner root;
+        quota create demo / --max-size 1G; node set @101 --read-only ON; disk drain {host} {disk} --to {spare};
+        autopilot set Heal,slow ON --window 00:00-24:00; maintenance NODE @101; scrub --interval-hours 2d --disk-mib 1G;
         delete volume demo --confirm demo; delete node {host}; delete master @3:17010"
     );
     for line in changes.split(';') {
@@ -166,12 +177,113 @@ fn a_dry_run_changes_nothing_and_bad_input_is_refused() {
         ("node drain @101 --count 0", "invalid value"),
         ("node undrain @101", "not being drained"),
         ("disk drain @101 '/disk1&count=1'", "no disk"),
+        ("autopilot hold --for ''", "is empty"),
+        ("scrub ' '", "is empty"),
+        ("volume set demo --capacity 100M", "whole number of GiB"),
+        ("volume set demo --option folowerRead=true", "unknown option"),
+        ("volume create demo --owner web --capacity 1 --dry-run", "duplicate"),
+        ("user grant root demo perm:builtin:Readonly", "known policy"),
+        ("quota create demo /none --max-files 1", "no directory"),
+        ("events --count 10001", "at most 10000"),
+        ("files --node @9", "no node"),
         ("partition list --count 10001", "at most 10000"),
     ] {
         let Ran { code, err, .. } = dev.run(line);
         assert!(code == 2 && err.contains(why), "{line}: {err}");
     }
     assert_eq!(state(), before);
+}
+
+#[test]
+fn a_token_manages_volumes_users_and_quotas() {
+    let dev = Dev::start(131);
+    let token = dev._dir.path().join("token");
+    std::fs::write(&token, dev.ok("token create anna --role ADMIN").out).unwrap();
+    let anna = |line: &str| dev.json(&format!("--token-file {} {line}", token.display()));
+    anna("grant --address 127.0.0.0/8 --role node");
+    anna("protect enforce --force");
+    assert_eq!(dev.run("user create guest").code, 2);
+
+    anna("volume create Logs-2024 --owner web --capacity '1.5 TiB' --option dpcount=4");
+    assert_eq!(anna("volume show Logs-2024")["Total"], 3u64 << 39);
+    let secret = anna("user create guest")["Data"]["secret_key"].take();
+    assert!(!anna("user list").to_string().contains(secret.as_str().unwrap()));
+    anna("user set guest --description 'a&b=c'");
+    anna("user grant guest Logs-2024 read-only --path pub/");
+    let guest = anna("user show guest --secret");
+    assert_eq!(
+        json!([guest["secret_key"], guest["description"], guest["policy"]["authorized_vols"]]),
+        json!([secret, "a&b=c", {"Logs-2024": ["perm:builtin:/pub:ReadOnly"]}])
+    );
+    anna("user revoke guest Logs-2024");
+    anna("quota create Logs-2024 / --max-size 2G");
+    anna("quota set Logs-2024 / --max-files 7");
+    let quota = anna("quota list Logs-2024")["Quotas"][0].take();
+    assert_eq!(json!([quota["MaxBytes"], quota["MaxFiles"]]), json!([2u64 << 30, 7]));
+    anna("quota delete Logs-2024 /");
+    anna("volume set Logs-2024 --owner guest");
+    anna("user delete web --confirm web");
+    assert!(anna("events --about logs-2024")[0]["Text"]
+        .as_str()
+        .unwrap()
+        .starts_with("token anna"));
+    assert_eq!(dev.json("events --about request"), json!([]));
+}
+
+#[test]
+fn all_commands_read_the_same_forms_and_end_with_their_reader() {
+    let dev = Dev::start(132);
+    dev.ok("node set-rack r1 @101");
+    dev.ok("node set-rack R1 'http://@102:17310/, @103'");
+    assert_eq!(dev.run("ok-to-stop --rack r1").code, 1);
+    dev.ok("maintenance rack R1 --for 10M");
+    let quiet = dev.json("status")["Health"]["Quiet"].take();
+    assert!(
+        quiet.as_array().unwrap().len() == 3 && quiet[0]["LeftSecs"].as_u64() <= Some(600),
+        "{quiet}"
+    );
+    assert!(dev.ok("settings set DpRepairTimeOut 10M").out.contains("now 10m."));
+    for command in [
+        "why node",
+        "node show",
+        "disk list",
+        "partition list --node",
+        "files --node",
+        "autopilot plan --without",
+        "events --about",
+    ] {
+        for node in ["@104", "http://@104:17310/"] {
+            let Ran { code, err, .. } = dev.run(&format!("{command} {node}"));
+            assert!(code == 0 || err.contains("leader is new"), "{command} {node}: {err}");
+        }
+    }
+    for line in [
+        "ctl events --watch",
+        "ctl status --watch",
+        "ctl top --watch",
+        "ctl settings",
+        "completion bash",
+    ] {
+        let mut command = Command::new(PROGRAM);
+        command.env("CFS_MASTER_ADDR", "127.0.132.1").args(line.split(' '));
+        let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+        drop(child.stdout.take());
+        let done = child.wait_with_output().unwrap();
+        assert!(done.status.success() && done.stderr.is_empty(), "{line}: {done:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_lone_master_says_what_a_quorum_needs() {
+    let mut masters = started(Masters::new(133, 3, Map::new()).unwrap()).await;
+    let ctl = |line| run(("CFS_MASTER_ADDR", "127.0.133.1,127.0.133.2,127.0.133.3"), line);
+    ctl("master list --wait");
+    signal(&masters.running[&1], "STOP");
+    masters.kill(2).await;
+    for line in ["status", "health", "master list"] {
+        let Ran { code, out, err } = ctl(line);
+        assert!(code == 2 && out.contains("1 of 3 can vote, and 2 must"), "{line}: {out}{err}");
+    }
 }
 
 #[test]
@@ -220,7 +332,7 @@ fn disks_and_nodes_are_drained_and_shown() {
 
     let reads = format!(
         "status,node list,node show {host},disk list,volume list,volume show demo,partition list,\
-        partition show 1 --meta,move history,move show 1 --wait,master list,settings"
+        partition show 1 --meta,move history,move show 1 --wait,master list,settings,zone list,user list"
     );
     for line in reads.split(',') {
         let out = dev.ok(line).out;

@@ -28,6 +28,7 @@ pub mod first_host;
 pub mod ground;
 pub mod ids;
 pub mod in_flight;
+pub mod incidents;
 pub mod inodes;
 pub mod intrusion;
 pub mod lag;

@@ -13,6 +13,7 @@ mod desk;
 mod dithering;
 mod drains;
 mod growth;
+mod incidents;
 mod meta_drains;
 mod node_sets;
 mod placement;
@@ -26,6 +27,7 @@ mod repairs;
 mod restarts;
 mod scrubs;
 mod silence;
+mod slowness;
 mod stored;
 mod tickets;
 mod tls;
@@ -74,6 +76,7 @@ impl Desk {
             self.perform(chore).await?;
             (self.fails_over, self.invariant) = (false, "O8");
             self.is_healthy_again().await?;
+            self.events_are_true().await?;
         }
         Ok(())
     }
@@ -135,6 +138,8 @@ impl Desk {
             Chore::SilenceLeader => self.silence_leader().await,
             Chore::ReturnReplica => self.return_replica().await,
             Chore::CopySlowly => self.copy_slowly().await,
+            Chore::SlowDown => self.slow_down().await,
+            Chore::TellOutage => self.tell_outage().await,
             Chore::HealPair => self.heal_pair().await,
         }
     }

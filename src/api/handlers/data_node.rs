@@ -478,16 +478,7 @@ pub async fn migrate(ctx: Ctx) -> Result<Reply, ApiError> {
         state.data_node_by_addr(addr).cloned().ok_or_else(unknown)
     };
     let (from, to) = (find(&source)?, find(&target)?);
-    if from.node_set_id != to.node_set_id {
-        return Err(other_node_set((&source, from.node_set_id), (&target, to.node_set_id)));
-    }
-    let usable = look(&ctx, |cluster| {
-        let (report, liveness) = cluster.heard_data_node(&target);
-        data_node_writable(&to, report, liveness) && data_count_ok(&to, report, cluster.rules)
-    });
-    if !usable {
-        return Err(unusable_target(&target));
-    }
+    check_target(&ctx, &from, &to)?;
     let request = NodeDecommission {
         addr: source,
         to: target,
@@ -504,6 +495,18 @@ pub async fn migrate(ctx: Ctx) -> Result<Reply, ApiError> {
     Ok(Reply::text(format!(
         "migrateDataNodeHandler from src [{addr}] to target[{to}] has submited and run in asyn ways,need check laster!"
     )))
+}
+
+/// The named target of a drain is in the same node set, and takes replicas.
+pub(super) fn check_target(ctx: &Ctx, from: &DataNode, to: &DataNode) -> Result<(), ApiError> {
+    if from.node_set_id != to.node_set_id {
+        return Err(other_node_set((&from.addr, from.node_set_id), (&to.addr, to.node_set_id)));
+    }
+    let usable = look(ctx, |cluster| {
+        let (report, liveness) = cluster.heard_data_node(&to.addr);
+        data_node_writable(to, report, liveness) && data_count_ok(to, report, cluster.rules)
+    });
+    usable.then_some(()).ok_or_else(|| unusable_target(&to.addr))
 }
 
 /// `/dataNode/pauseDecommission`.

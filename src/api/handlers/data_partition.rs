@@ -280,7 +280,7 @@ pub async fn create(ctx: Ctx) -> Result<Reply, ApiError> {
     }
     if record.capacity == 0 || is_full(&ctx, &record) {
         return Err(errors::VOL_NO_AVAILABLE_SPACE.more(format!(
-            "the volume has reached its capacity of {} GB: increase it with /vol/expand",
+            "the volume has reached its capacity of {} GB: increase it with cfs-master ctl volume set NAME --capacity SIZE",
             record.capacity
         )));
     }
@@ -299,7 +299,7 @@ pub async fn create(ctx: Ctx) -> Result<Reply, ApiError> {
         }
         if state.volumes.get(&record.id).is_some_and(|volume| volume.forbidden) {
             return Err(ApiError::internal("volume is forbidden")
-                .more("to allow writes again, call /vol/forbidden with forbidden=false"));
+                .more("to allow writes again: cfs-master ctl volume set NAME --forbidden false"));
         }
         let created = create_data_partitions(&ctx.master, record.id, media, left).await;
         if let Some(why) = created.failed {

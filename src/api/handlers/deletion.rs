@@ -1,6 +1,7 @@
 //! Says what a deletion will hit, before somebody asks for it. Our own route.
 
 use super::{look, volume};
+use crate::api::handlers::named::{self, Among};
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
@@ -34,7 +35,9 @@ pub async fn deletion(ctx: Ctx) -> Result<Reply, ApiError> {
             let user = state.users.get(id).ok_or(errors::USER_NOT_EXISTS)?;
             of_user(user)
         }
-        [None, None, Some(addr), None] => of_node(&state, &ctx.resolved(addr).await)?,
+        [None, None, Some(addr), None] => {
+            of_node(&state, &named::one(&ctx, addr, Among::Storage).await?)?
+        }
         [None, None, None, Some(addr)] => of_master(&ctx, addr)?,
         _ => return Err(ApiError::param("specify exactly one of volume, user, node or master")),
     };

@@ -90,6 +90,7 @@ pub const ROUTES: &[Route] = &[
         .limiter("decommissiondisk")
         .reads(OPTIONS)
         .reads(DRAIN)
+        .reads(&[may("targetAddr", Text)])
         .strict()
         .dry_runs()
         .to(&decommission),
@@ -355,8 +356,19 @@ pub async fn decommission(ctx: Ctx) -> Result<Reply, ApiError> {
     request.verifies_bytes = p.verifies_bytes()?;
     request.weight = p.weight()?;
     let node = place.node(&ctx)?;
-    if !node.all_disks.contains(&place.disk) {
+    let state = ctx.master.state();
+    // A node that has started without the disk no longer lists it.
+    if !node.all_disks.contains(&place.disk)
+        && crate::plan::moves::disks::on_disk(&state, &place.addr, &place.disk).next().is_none()
+    {
         return Err(no_disk(&node));
+    }
+    if let Some(target) = p.optional("targetAddr") {
+        request.to = ctx.resolved(target).await;
+        if request.to == node.addr {
+            return Err(ApiError::param("the target must be another node"));
+        }
+        super::data_node::check_target(&ctx, &node, &*known(&state, &request.to)?)?;
     }
     if p.bool_val_or("plan", false)? {
         return Ok(Reply::ok(&master::moves::preview::preview_disk(&ctx.master, &request)));
@@ -479,7 +491,7 @@ pub async fn abort(ctx: Ctx) -> Result<Reply, ApiError> {
 pub async fn restore_stopped(ctx: Ctx) -> Result<Reply, ApiError> {
     let place = Place::read_with_options(&ctx).await?;
     Err(ApiError::internal(format!("cannot find auto decommission disk {}", place.name()))
-        .more("to start a decommission manually, call /disk/decommission"))
+        .more("to start a decommission manually: cfs-master ctl disk drain ADDR DISK"))
 }
 
 /// `/disk/pauseDecommission`.
@@ -615,7 +627,7 @@ async fn lost(ctx: &Ctx, place: &Place, left: &str, opcode: Opcode) -> Result<()
         .filter(|dp| !dp.is_discard && dp.disk_on(&node.addr) == Some(disk));
     if there.next().is_some() {
         return Err(ApiError::internal(format!("disk {disk} still has partitions{left}"))
-            .more("drain the disk with /disk/decommission first"));
+            .more("drain the disk first: cfs-master ctl disk drain ADDR DISK"));
     }
     place.ask(ctx, opcode).await?;
     let forgotten = ctx.master.commit(ctx.route.path, |_, txn| {

@@ -70,9 +70,7 @@ pub async fn delete(ctx: Ctx) -> Result<Reply, ApiError> {
 pub fn allowed(ctx: &Ctx) -> Result<(), ApiError> {
     match ctx.master.state().settings.forbid_mp_decommission {
         true => Err(ApiError::internal("cluster mataPartition decommission switch is disabled")
-            .more(
-            "to allow it again, call /cluster/forbidMetaPartitionDecommission with enable=false",
-        )),
+            .more("to allow it again: cfs-master ctl settings set ForbidMpDecommission false")),
         false => Ok(()),
     }
 }

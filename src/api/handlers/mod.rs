@@ -23,6 +23,7 @@ pub mod meta_partition;
 pub(crate) mod meta_replica;
 pub mod metrics;
 pub mod moves;
+pub(crate) mod named;
 pub mod pools;
 pub mod protection;
 pub mod racks;

@@ -93,7 +93,7 @@ pub async fn cancel(ctx: Ctx) -> Result<Reply, ApiError> {
         false => master::moves::decommission::cancel_moves_of(master, actor, &[key]).await?,
     }
     let rest = match master.state().moves.get(&key).is_some_and(|now| now.number == number) {
-        true => ", but has not finished yet: it is being rolled back, or completed if its old replica is gone. If it is stuck, abort it with force=true",
+        true => ", but has not finished yet: it is being rolled back, or completed if its old replica is gone. If it is stuck, abort it: cfs-master ctl move cancel NUMBER --force",
         false => "",
     };
     let kind = mv.kind.word();

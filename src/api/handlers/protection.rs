@@ -141,7 +141,7 @@ fn silences_no_node(ctx: &Ctx, state: &State) -> Result<(), ApiError> {
     let text =
         format!("{count} storage nodes would be denied access and considered unreachable: {first}");
     Err(ApiError::param(text)
-        .more("grant the node role to the addresses that they report from, or use force=true"))
+        .more("grant the node role to the addresses that they report from, or repeat the ctl command with --force"))
 }
 
 /// `/protection/set`. To enforce access control, the caller must be an admin, and the storage nodes

@@ -1,11 +1,13 @@
 //! Assigns nodes to racks, and finds the nodes of a rack.
 
 use super::look;
+use super::named::{self, Among};
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::model::nodes::DEFAULT_RACK;
 use crate::model::{DataNode, MetaNode, PartitionKind};
+use crate::plan::names::compare;
 use crate::plan::placement::machine;
 use crate::plan::racks::{guard, Rack, RACKS_NEEDED};
 use crate::state::Txn;
@@ -35,28 +37,16 @@ pub(super) fn stored_name(given: &str) -> Result<String, ApiError> {
             "rack must have at most {NAME_BYTES_MAX} bytes, and no control characters"
         )));
     }
-    Ok(Some(given.trim()).filter(|it| *it != DEFAULT_RACK).unwrap_or_default().to_owned())
+    Ok(Some(given.trim())
+        .filter(|it| compare(it, DEFAULT_RACK).is_ne())
+        .unwrap_or_default()
+        .to_owned())
 }
 
 async fn set(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
-    let (rack, mut nodes) = (stored_name(p.required("rack")?)?, BTreeSet::new());
-    for asked in ctx.addrs(&p).await? {
-        let meant: Vec<String> = look(&ctx, |it| {
-            it.nodes()
-                .map(|it| it.1)
-                .filter(|it| *it == asked || machine(it) == asked)
-                .map(str::to_owned)
-                .collect()
-        });
-        if meant.is_empty() {
-            return Err(ApiError::param(format!(
-                "no storage node has the address {}",
-                quoted(&asked)
-            )));
-        }
-        nodes.extend(meant);
-    }
+    let rack = stored_name(p.required("rack")?)?;
+    let nodes = named::all(&ctx, p.required("addr")?, Among::Storage).await?;
     let assign = |txn: &mut Txn<'_>| {
         for addr in &nodes {
             if let Some(node) = txn.data_node_by_addr(addr) {
@@ -80,16 +70,17 @@ async fn set(ctx: Ctx) -> Result<Reply, ApiError> {
     )))
 }
 
-/// The storage nodes of a rack. Its zone is needed if several have a rack of that name.
-pub(crate) fn members(ctx: &Ctx, rack: &str, zone: Option<&str>) -> Result<Vec<String>, ApiError> {
+/// The machines with a storage node in a rack, separated by commas. Its zone is needed if several have a rack of that name.
+pub(crate) fn machines(ctx: &Ctx, rack: &str, zone: Option<&str>) -> Result<String, ApiError> {
     look(ctx, |cluster| {
         let in_zone = cluster.nodes().filter(|it| zone.is_none_or(|zone| zone == it.2));
-        let found = in_zone.filter(|it| Rack::of(cluster.state, it.0, it.1).name == rack);
-        let (nodes, zones): (Vec<String>, BTreeSet<&str>) =
-            found.map(|it| (it.1.to_owned(), it.2)).unzip();
+        let found = in_zone
+            .filter(|it| compare(Rack::of(cluster.state, it.0, it.1).name, rack.trim()).is_eq());
+        let (nodes, zones): (BTreeSet<&str>, BTreeSet<&str>) =
+            found.map(|it| (machine(it.1), it.2)).unzip();
         match zones.len() {
             0 => Err(ApiError::param(format!("no storage node is in rack {}", quoted(rack)))),
-            1 => Ok(nodes),
+            1 => Ok(Vec::from_iter(nodes).join(",")),
             _ => Err(ApiError::param(format!(
                 "zones {zones:?} each have a rack {}: specify the zone",
                 quoted(rack)

@@ -16,6 +16,7 @@ pub const ROUTES: &[Route] = &[
         .limiter("usercreate")
         .body("UserCreateParam", r#"{"id": "user1", "type": 3, "description": "an application"}"#)
         .members(&["id", "pwd", "ak", "sk", "type", "description"])
+        .dry_runs()
         .to(&create),
     route("/user/delete", GET_POST, Leader, Change, Admin, "delete a user")
         .ticket(0xe0200, "master:userdelete")
@@ -35,6 +36,7 @@ pub const ROUTES: &[Route] = &[
     .limiter("userupdate")
     .body("UserUpdateParam", r#"{"user_id": "user1", "description": "another application"}"#)
     .members(&["user_id", "access_key", "secret_key", "type", "password", "description"])
+    .dry_runs()
     .to(&update),
     route("/user/updatePolicy", GET_POST, Leader, Change, Admin, "grant permissions on a volume")
         .ticket(0xe0400, "master:userupdatepolicy")
@@ -46,6 +48,7 @@ pub const ROUTES: &[Route] = &[
         .volume_in_body("volume")
         .strict()
         .members(&["user_id", "volume", "policy"])
+        .dry_runs()
         .to(&update_policy),
     route("/user/removePolicy", GET_POST, Leader, Change, Admin, "revoke permissions on a volume")
         .ticket(0xe0500, "master:userremotepolicy")
@@ -53,6 +56,7 @@ pub const ROUTES: &[Route] = &[
         .body("UserPermRemoveParam", r#"{"user_id": "user1", "volume": "vol1"}"#)
         .volume_in_body("volume")
         .members(&["user_id", "volume"])
+        .dry_runs()
         .to(&remove_policy),
     route(
         "/user/deleteVolPolicy",
@@ -90,6 +94,7 @@ pub const ROUTES: &[Route] = &[
         )
         .volume_in_body("volume")
         .members(&["volume", "user_src", "user_dst", "force"])
+        .dry_runs()
         .to(&transfer_volume),
     open("/vol/users", GET, Leader, Read, Reader, "users of a volume")
         .limiter("usersofvol")

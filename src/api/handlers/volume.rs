@@ -38,6 +38,7 @@ const TRANSACTIONS: &[Input] = &[
 pub const ROUTES: &[Route] = &[
     open("/vol/forbidden", GET_POST, Leader, Change, Owner, "forbid or allow writes to a volume")
         .reads(&[must("name", Text), must("forbidden", Bool)])
+        .dry_runs()
         .to(&set_forbidden),
     open(
         "/vol/auditlog",
@@ -87,6 +88,7 @@ pub const ROUTES: &[Route] = &[
         ])
         .reads(TRANSACTIONS)
         .reads(shared::ATTRIBUTES)
+        .dry_runs()
         .to(&create),
     open("/admin/getVol", GET, Leader, Read, Reader, "full attributes of a volume (simple view)")
         .limiter("admingetvol")
@@ -466,7 +468,8 @@ pub async fn add_storage_class(ctx: Ctx) -> Result<Reply, ApiError> {
     p.required("authKey")?;
     let force = p.valid_or("force", false)?;
     if !crate::view::cluster::media_types_known(&ctx.master.state()) {
-        let way_out = "set it with /admin/setNodeInfo and dataMediaType=1 (SSD) or 2 (HDD)";
+        let way_out =
+            "set it with cfs-master ctl settings set LegacyDataMediaType 1 (SSD) or 2 (HDD)";
         return Err(ApiError::param("cluster media type still not set, can't add storage class")
             .more(way_out));
     }
@@ -479,7 +482,7 @@ pub async fn add_storage_class(ctx: Ctx) -> Result<Reply, ApiError> {
             let way_out = match present.forbid_write_op_of_proto_ver0 {
                 true => "wait until all of the volume's partitions have reported this setting, or use force=true",
                 false => {
-                    "first block writes from protocol version 0 clients: call /vol/update with forbidWriteOpOfProtoVersion0=true"
+                    "first block writes from protocol version 0 clients: cfs-master ctl volume set NAME --option forbidWriteOpOfProtoVersion0=true"
                 }
             };
             return Err(ApiError::new(code::VOL_NOT_EXISTS, "there is still some dp or mp not forbidden write").more(way_out));

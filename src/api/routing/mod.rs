@@ -7,4 +7,5 @@ pub mod request;
 pub mod route;
 pub(super) mod scrutiny;
 pub mod table;
+pub mod typed;
 pub(crate) mod v3_6;

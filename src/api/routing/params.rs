@@ -190,18 +190,18 @@ impl Params {
 
     /// A span of time of our own routes, in seconds: `90s`, `1h30m`, `2d`, `1 week`.
     pub fn secs(&self, key: &str) -> Result<Option<i64>, ApiError> {
-        let Some(text) = self.optional(key).map(str::trim) else { return Ok(None) };
-        let secs =
-            crate::go::duration::parse(text).map(|nanos| nanos / 1_000_000_000).or_else(|| {
-                i64::try_from(humantime::parse_duration(&text.to_lowercase()).ok()?.as_secs()).ok()
+        let secs = |text: &str| {
+            let secs = super::typed::duration(text).and_then(|it| {
+                i64::try_from(it.as_secs())
+                    .ok()
+                    .filter(|it| *it > 0)
+                    .ok_or("a duration of at least 1s")
             });
-        let wrong = || {
-            format!(
-                "{key} must be a duration with a unit, such as 40m, 4h or 2d, found {}",
-                quoted(text)
-            )
+            secs.map_err(|what| {
+                ApiError::param(format!("{key} must be {what}, found {}", quoted(text)))
+            })
         };
-        secs.filter(|secs| *secs > 0).map(Some).ok_or_else(|| ApiError::param(wrong()))
+        self.optional(key).map(secs).transpose()
     }
 
     /// The parameter `verify`: `full` compares the bytes of a new replica in any case.

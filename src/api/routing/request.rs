@@ -22,7 +22,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
 /// The most addresses that one request names.
-const ADDRS_MAX: usize = 1_000;
+pub(crate) const ADDRS_MAX: usize = 1_000;
 
 const VOLUME_PARAMS: [&str; 4] = ["name", "volume", "vol", "volName"];
 

@@ -9,7 +9,7 @@ use std::net::{Ipv6Addr, SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-const ADDR_VARIABLE: &str = "CFS_MASTER_ADDR";
+pub const ADDR_VARIABLE: &str = "CFS_MASTER_ADDR";
 const CONFIG_VARIABLE: &str = "CFS_MASTER_CONFIG";
 /// That of the Debian package, and that of the Helm chart.
 const CONFIGS: [&str; 2] = ["/etc/cfs-master/master.json", "/cfs/conf/master.json"];
@@ -82,7 +82,11 @@ fn of_cfs_cli(file: &Path, has_ca: bool) -> Result<Option<Vec<String>>, String> 
     let Some(text) = read(file)? else { return Ok(None) };
     let name = file.display().to_string();
     let json: Value = serde_json::from_str(&text).map_err(|why| format!("{name}: {why}"))?;
-    let all = json["masterAddr"].as_array().into_iter().flatten().filter_map(Value::as_str);
+    // Go matches keys in any case.
+    let key = json
+        .as_object()
+        .and_then(|it| it.iter().find(|it| it.0.eq_ignore_ascii_case("masterAddr")));
+    let all = key.and_then(|it| it.1.as_array()).into_iter().flatten().filter_map(Value::as_str);
     // For `cfs-cli` the default port is that of HTTP.
     let with_port = |it: &str| if it.contains(':') { it.to_owned() } else { format!("{it}:80") };
     let all: Vec<String> = all.filter(|it| *it != CFS_CLI_PLACEHOLDER).map(with_port).collect();
@@ -149,7 +153,7 @@ mod tests {
             of_cfs_cli(file.path(), false)
         };
         assert_eq!(
-            with("\u{feff}{\"masterAddr\": [\"a:1\",\r\n\"b\"]}").unwrap().unwrap(),
+            with("\u{feff}{\"MasterAddr\": [\"a:1\",\r\n\"b\"]}").unwrap().unwrap(),
             ["a:1", "b:80"]
         );
         assert_eq!(with(r#"{"masterAddr": ["master.cube.io"]}"#), Ok(None));

@@ -3,6 +3,7 @@
 use super::output::{table, text};
 use super::request::{to, Request};
 use super::{Ctl, Outcome};
+use crate::cli::arguments;
 use cfs_master::go::GoTime;
 use clap::{Args, Subcommand, ValueEnum};
 use serde::Deserialize;
@@ -85,7 +86,7 @@ pub enum Token {
         role: Role,
     },
     /// Revoke a token.
-    #[command(after_help = example!("token withdraw monitoring"))]
+    #[command(after_help = example!("token withdraw monitoring"), alias = "revoke")]
     Withdraw { name: String },
     /// List all tokens, addresses and certificate names that have a role.
     #[command(after_help = example!("token list"))]
@@ -101,7 +102,7 @@ pub struct Role {
     #[arg(long, default_value = "")]
     volume: String,
     /// Days until the role expires; 0 means never.
-    #[arg(long, default_value_t = 0)]
+    #[arg(long, default_value_t = 0, value_parser = arguments::days)]
     days: u64,
 }
 
@@ -113,7 +114,7 @@ impl Role {
         let time = if *days == 0 { "without expiry".into() } else { format!("for {days} days") };
         let request = to("/right/grant")
             .with(proof, name)
-            .with("role", role)
+            .with("role", cfs_master::api::typed::keyword(role))
             .with("volume", volume)
             .with("days", days);
         (format!("Grant the {role} role{scope} to {proof} {name}, {time}."), request)

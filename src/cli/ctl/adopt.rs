@@ -4,6 +4,7 @@ use super::answer::{ask, show_verdict};
 use super::request::{listed, to, Request};
 use super::waiting::Patience;
 use super::{Ctl, Outcome};
+use cfs_master::api::typed;
 use clap::{Args, Subcommand};
 
 #[derive(Subcommand)]
@@ -73,7 +74,9 @@ impl Adopt {
         let Self { owner, keep, drop, delete, data_node, meta_node, hdd, .. } = self;
         let names =
             [("owner", owner), ("keep", keep), ("drop", drop), ("delete", delete), ("hdd", hdd)];
-        let request = names.iter().fold(to("/adopt"), |it, (key, all)| it.with(key, all.join(",")));
+        let request = names.iter().fold(to("/adopt"), |it, (key, all)| {
+            it.with(key, all.iter().flat_map(|it| typed::list(it)).collect::<Vec<_>>().join(","))
+        });
         request.with("dataNode", listed(data_node)).with("metaNode", listed(meta_node))
     }
 

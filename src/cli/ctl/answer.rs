@@ -56,8 +56,10 @@ pub async fn ask(client: &ClientOptions, request: &Request) -> Result<String, Fa
 
 pub async fn ask_verdict(client: &ClientOptions, request: &Request) -> Result<Judged, Failure> {
     let passing = |text: String| Failure::new(code::INTERNAL_ERROR, text);
-    let response =
-        client.get(request.target(), ANSWER_BYTES_MAX, ANSWERS_WITHIN).await.map_err(passing)?;
+    let response = client
+        .send(request.target(), request.body.as_deref(), ANSWER_BYTES_MAX, ANSWERS_WITHIN)
+        .await
+        .map_err(passing)?;
     let (status, text) = (response.status(), String::from_utf8_lossy(response.body()).into_owned());
     let stated =
         response.headers().get(verdict::HEADER).and_then(|it| Verdict::parse(it.as_bytes()));
@@ -69,7 +71,12 @@ pub async fn ask_verdict(client: &ClientOptions, request: &Request) -> Result<Ju
         );
         return Err(Failure::new(code::PARAM_ERROR, text));
     } else if !status.is_success() {
-        return Err(passing(format!("{} returned {status}: {}", client.addr(), text.trim_end())));
+        let hint = if text.starts_with("no leader") { "; see cfs-master ctl status" } else { "" };
+        return Err(passing(format!(
+            "{} returned {status}: {}{hint}",
+            client.addr(),
+            text.trim_end()
+        )));
     }
     // A refusal is JSON, whatever was asked for. The side ports report success as 200.
     match serde_json::from_str::<Value>(&text) {

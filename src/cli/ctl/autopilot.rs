@@ -6,6 +6,7 @@ use super::progress::{follow, Poll};
 use super::request::{listed, to};
 use super::restart::Period;
 use super::{Ctl, Outcome};
+use crate::cli::arguments;
 use cfs_master::features::status::views::{Summary, Work, WorkState};
 use cfs_master::plan::autopilot::ROUND_INTERVAL;
 use cfs_master::view::units::count;
@@ -26,18 +27,18 @@ pub enum Order {
         #[arg(long, requires = "add")]
         zone: Option<String>,
         /// Assume that this node is lost. Can be repeated.
-        #[arg(long, value_name = "HOST:PORT")]
+        #[arg(long, value_name = "HOST[:PORT]")]
         without: Vec<String>,
     },
     /// Set the mode of duties, or a budget.
     #[command(arg_required_else_help = true)]
     #[command(after_help = example!("autopilot set heal,space on"))]
     Set {
-        /// heal, space, placement, balance or leaders, separated by commas; or all.
+        /// heal, space, placement, balance, leaders or slow, separated by commas; or all.
         #[arg(requires = "mode")]
         duty: Option<String>,
         /// advise only shows what on would start.
-        #[arg(value_parser = ["off", "advise", "on"])]
+        #[arg(value_parser = arguments::keyword(["off", "advise", "on"]))]
         mode: Option<String>,
         /// How long a node is unreachable before it is healed, such as 10m.
         #[arg(long, value_name = "TIME")]
@@ -49,13 +50,13 @@ pub enum Order {
         #[arg(long, value_name = "COUNT")]
         disk_copies: Option<String>,
         /// GiB that balance may copy in 24 hours; 0 means 5 % of the stored bytes, at least 1 TiB.
-        #[arg(long, value_name = "GIB")]
+        #[arg(long, value_name = "GIB", value_parser = |it: &str| arguments::gib(it).map(|it| it.to_string()))]
         balance_gib: Option<String>,
         /// When balance may start moves, in UTC: such as 22:00-06:00, or always.
         #[arg(long, value_name = "FROM-TO")]
         window: Option<String>,
         /// Whether heal may rebuild a data partition of two replicas from its survivor. That forces its raft group.
-        #[arg(long, value_name = "BOOL", value_parser = ["true", "false"])]
+        #[arg(long, value_name = "BOOL", value_parser = |it: &str| arguments::switch(it).map(|it| it.to_string()))]
         heal_pairs: Option<String>,
     },
     /// Run duties until nothing is left to do, without changing their modes.
@@ -74,7 +75,7 @@ pub enum Order {
     #[command(after_help = example!("autopilot approve 10.0.1.1:17310"))]
     Approve {
         /// Addresses of the nodes.
-        #[arg(value_name = "HOST:PORT", required = true)]
+        #[arg(value_name = "HOST[:PORT]", required = true)]
         nodes: Vec<String>,
     },
 }
@@ -172,7 +173,7 @@ async fn await_duties(ctl: &Ctl, duties: &str) -> Result<Result<String, String>,
     };
     // The figures are those of the autopilot's last round.
     tokio::time::sleep(2 * ROUND_INTERVAL).await;
-    let mut most_bytes = 0;
+    let (mut most, mut most_bytes) = (0, 0);
     follow(async || {
         let Status { duties: mut all } = ctl.read(to("/autopilot?format=json")).await?;
         all.retain(|it| is_meant(&it.duty));
@@ -195,15 +196,9 @@ async fn await_duties(ctl: &Ctl, duties: &str) -> Result<Result<String, String>,
         let Some(it) = work.min_by_key(|it| it.state != WorkState::Running) else {
             return Ok(Poll::Waiting("the autopilot's next round".into()));
         };
-        most_bytes = it.bytes_left.max(most_bytes);
-        let bytes_done = most_bytes - it.bytes_left;
-        let progress = (most_bytes > 0).then(|| bytes_done as f64 / most_bytes as f64);
-        Ok(Poll::Working(Work {
-            bytes_done,
-            progress,
-            left: if progress.is_some() { 0 } else { it.left },
-            ..it
-        }))
+        (most, most_bytes) = (it.left.max(most), it.bytes_left.max(most_bytes));
+        let it = Work { done: most - it.left, bytes_done: most_bytes - it.bytes_left, ..it };
+        Ok(Poll::Working(Work { secs_left: it.secs_left, ..it.estimated(0) }))
     })
     .await
 }

@@ -9,7 +9,7 @@ use cfs_master::api::route::DRY_RUN;
 use cfs_master::api::table;
 use cfs_master::view::moves::PlannedMove;
 use cfs_master::wire::reply::inert;
-use serde_json::json;
+use serde_json::{json, Value};
 use std::io::{stdin, IsTerminal};
 use std::process::ExitCode;
 
@@ -19,6 +19,8 @@ pub struct Change<'a> {
     preview: String,
     /// JSON lists all planned moves, where the preview has only their totals.
     pub moves: Vec<PlannedMove>,
+    /// What it has created, for JSON.
+    pub data: Value,
 }
 
 impl Ctl {
@@ -27,7 +29,7 @@ impl Ctl {
         if !self.dry_run {
             note(&inert(&preview));
         }
-        Change { ctl: self, preview, moves: Vec::new() }
+        Change { ctl: self, preview, moves: Vec::new(), data: Value::Null }
     }
 }
 
@@ -82,11 +84,11 @@ impl Change<'_> {
 
     /// An error is work that was started and has failed: the exit code is 1.
     pub fn ended(self, result: Result<String, String>) -> Outcome {
-        let (Self { ctl, preview, moves }, is_ok) = (self, result.is_ok());
+        let (Self { ctl, preview, moves, data }, is_ok) = (self, result.is_ok());
         let (Ok(text) | Err(text)) = &result;
         let text = if ctl.dry_run { "Dry run: nothing was changed." } else { text };
         print(&match (ctl.json, ctl.dry_run) {
-            (true, _) => json!({"Ok": is_ok, "DryRun": ctl.dry_run, "Preview": preview, "Moves": moves, "Result": text}).to_string(),
+            (true, _) => json!({"Ok": is_ok, "DryRun": ctl.dry_run, "Preview": preview, "Moves": moves, "Result": text, "Data": data}).to_string(),
             (_, true) => format!("{}\n{text}", inert(preview.trim_end())),
             _ => inert(text).into_owned(),
         })?;

@@ -11,6 +11,12 @@ use serde::Deserialize;
 #[derive(Args)]
 pub struct Delete {
     thing: Thing,
+    #[command(flatten)]
+    named: Confirmed,
+}
+
+#[derive(Args)]
+pub struct Confirmed {
     /// Name of the volume or user, or address of the node or master.
     name: String,
     /// Confirm without a prompt by repeating the name or address.
@@ -22,7 +28,7 @@ pub struct Delete {
 }
 
 #[derive(Clone, Copy, ValueEnum)]
-enum Thing {
+pub enum Thing {
     Volume,
     User,
     /// Decommission a data node or meta node: drain it, then remove it.
@@ -55,8 +61,14 @@ struct Deletion {
 
 impl Delete {
     pub async fn run(&self, ctl: &Ctl) -> Outcome {
+        self.named.delete(ctl, self.thing).await
+    }
+}
+
+impl Confirmed {
+    pub async fn delete(&self, ctl: &Ctl, thing: Thing) -> Outcome {
         let plan: Deletion =
-            ctl.read(to("/deletion?format=json").with(self.thing.parameter(), &self.name)).await?;
+            ctl.read(to("/deletion?format=json").with(thing.parameter(), &self.name)).await?;
         let what = printable(&plan.what);
         if self.undo {
             if plan.undo.is_empty() {
@@ -70,11 +82,11 @@ impl Delete {
         let mut change = ctl.preview(format!("Delete {what}:{}", hits.collect::<String>()));
         if !ctl.dry_run {
             self.confirm(&plan.word)?;
-        } else if matches!(self.thing, Thing::Node) {
+        } else if matches!(thing, Thing::Node) {
             change.moves = ctl.read(to(&plan.request).with("plan", true)).await?;
         }
         change.send(to(&plan.request)).await?;
-        match self.thing {
+        match thing {
             Thing::Node => {
                 Source { node: &plan.word, disk: None, is_whole: true }
                     .report(ctl, change, false)

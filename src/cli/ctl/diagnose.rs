@@ -2,7 +2,7 @@
 
 use super::output::{print, print_json, text};
 use super::request::to;
-use super::{output, Ctl, Outcome};
+use super::{output, quorum, Ctl, Outcome};
 use clap::{Subcommand, ValueEnum};
 use comfy_table::Cell;
 use serde::{Deserialize, Serialize};
@@ -10,7 +10,7 @@ use std::fmt::Display;
 
 #[derive(Subcommand)]
 pub enum Command {
-    /// List health problems by severity, and how many failures the cluster tolerates. Exits 1 if
+    /// List incidents and health problems by severity, and how many failures the cluster tolerates. Exits 1 if
     /// there are problems.
     #[command(after_help = example!("health"))]
     Health,
@@ -54,7 +54,7 @@ impl What {
 impl Command {
     pub async fn run(&self, ctl: &Ctl) -> Outcome {
         match self {
-            Self::Health => ctl.show_verdict(to("/health")).await,
+            Self::Health => quorum::or_explain(ctl, ctl.show_verdict(to("/health"))).await,
             Self::Why { what, which } => ctl.show(to("/why").with(what.parameter(), which)).await,
             Self::Fsck { volume } => ctl.show_verdict(to("/fsck").given("volume", volume)).await,
         }

@@ -29,7 +29,7 @@ pub enum Command {
 
 #[derive(Args)]
 pub struct Disk {
-    /// HOST:PORT of the data node.
+    /// HOST[:PORT] of the data node.
     node: String,
     /// Path of the disk, as `disk list` shows it.
     path: String,
@@ -37,7 +37,7 @@ pub struct Disk {
 
 impl Disk {
     async fn find(&self, ctl: &Ctl) -> Result<(NodeDetails, DiskRow), String> {
-        let node = node::find(ctl, &self.node).await?;
+        let node = node::find_of(ctl, &self.node, &["data"]).await?;
         match node
             .disks
             .iter()
@@ -57,10 +57,11 @@ impl Command {
     pub async fn run(&self, ctl: &Ctl) -> Outcome {
         match self {
             Self::List { node } => {
-                let all = match node {
-                    Some(node) => node::find(ctl, node).await?.disks,
+                let mut all = match node {
+                    Some(node) => node::find_of(ctl, node, &["data"]).await?.disks,
                     None => ctl.read(to("/status/disks")).await?,
                 };
+                all.sort_by_cached_key(|it| it.node.parse::<std::net::SocketAddr>().ok());
                 if ctl.json {
                     print_json(&all)
                 } else {

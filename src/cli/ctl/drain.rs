@@ -22,6 +22,9 @@ const META_TO_TARGET_MAX: usize = 3;
 
 #[derive(Args)]
 pub struct Options {
+    /// Move the replicas to this node of the same node set.
+    #[arg(long, value_name = "NODE", conflicts_with = "pause")]
+    to: Option<String>,
     /// Wait until the drain has ended, and show progress. Exits 1 if it fails. Ctrl-C only stops the wait.
     #[arg(long)]
     wait: bool,
@@ -41,7 +44,12 @@ pub struct Options {
 
 impl Options {
     fn shape_moves(&self) -> bool {
-        self.count.is_some() || self.verify_full || self.force_raft
+        self.to.is_some() || self.count.is_some() || self.verify_full || self.force_raft
+    }
+
+    async fn target(&self, ctl: &Ctl, kind: &str) -> Result<Option<String>, String> {
+        let Some(text) = &self.to else { return Ok(None) };
+        super::node::address(ctl, text, &[kind]).await.map(Some)
     }
 
     fn covers(&self, replicas: usize) -> bool {
@@ -68,12 +76,7 @@ pub struct Source<'a> {
     pub is_whole: bool,
 }
 
-pub async fn node(
-    ctl: &Ctl,
-    details: &NodeDetails,
-    target: Option<&str>,
-    options: &Options,
-) -> Outcome {
+pub async fn node(ctl: &Ctl, details: &NodeDetails, options: &Options) -> Outcome {
     let (node, source) = (
         &details.node,
         Source {
@@ -82,7 +85,8 @@ pub async fn node(
             is_whole: options.covers(details.node.partitions),
         },
     );
-    let request = match target {
+    let target = options.target(ctl, &node.kind).await?;
+    let request = match &target {
         Some(target) => to(&format!("/{}Node/migrate", node.kind))
             .with("srcAddr", source.node)
             .with("targetAddr", target),
@@ -111,9 +115,14 @@ pub async fn node(
             .collect(),
         kind => return Err(format!("{} is a {kind} node, and has no replicas", node.addr)),
     };
-    let has_options = target.is_some() || options.shape_moves();
     source
-        .drain(ctl, (details.drain.as_ref(), has_options), node.partitions, requests, options.wait)
+        .drain(
+            ctl,
+            (details.drain.as_ref(), options.shape_moves()),
+            node.partitions,
+            requests,
+            options.wait,
+        )
         .await
 }
 
@@ -126,8 +135,10 @@ pub async fn disk(ctl: &Ctl, disk: &DiskRow, options: &Options) -> Outcome {
     if options.pause {
         return source.pause(ctl, "/disk/pauseDecommission").await;
     }
-    let request =
-        options.of_data(source.request("/disk/decommission")).with("diskDisable", source.is_whole);
+    let request = options
+        .of_data(source.request("/disk/decommission"))
+        .with("diskDisable", source.is_whole)
+        .given("targetAddr", &options.target(ctl, "data").await?);
     source
         .drain(
             ctl,

@@ -3,9 +3,12 @@
 use super::answer::Failure;
 use super::output::{number, print, print_json, state, table, text};
 use super::progress::{follow, Poll};
-use super::request::{bare, to};
+use super::quorum;
+use super::request::to;
 use super::{Ctl, Outcome};
-use cfs_master::features::status::views::Summary;
+use crate::cli::arguments;
+use cfs_master::api::typed;
+use cfs_master::features::status::views::{GroupStatus, Summary};
 use cfs_master::internal::Quorum;
 use cfs_master::view::masters::MasterView;
 use cfs_master::view::units::count;
@@ -17,7 +20,7 @@ const TRANSFER_WITHIN: Duration = Duration::from_secs(30);
 
 #[derive(Subcommand)]
 pub enum Command {
-    /// List the masters, and how many log entries each is behind.
+    /// List the masters with version, term and index, and how many log entries each is behind.
     #[command(after_help = example!("master list --wait"))]
     List {
         /// First wait until every master is up and has caught up, such as after a restart.
@@ -60,7 +63,7 @@ pub enum Command {
         /// Its host, with the port of prof or exporterPort.
         #[arg(value_name = "HOST:PORT")]
         master: String,
-        #[arg(value_parser = ["debug", "info", "warn", "error", "critical"])]
+        #[arg(value_parser = arguments::keyword(["debug", "info", "warn", "error", "critical"]))]
         level: String,
     },
 }
@@ -68,7 +71,12 @@ pub enum Command {
 impl Command {
     pub async fn run(&self, ctl: &Ctl) -> Outcome {
         match self {
-            Self::List { wait } => list(ctl, *wait).await,
+            Self::List { wait } => {
+                if *wait {
+                    await_caught_up(ctl, None).await?;
+                }
+                quorum::or_explain(ctl, list(ctl)).await
+            }
             Self::Add { id, master, wait } => {
                 add(ctl, *id, &ctl.client.only(master)?.addr(), *wait).await
             }
@@ -91,7 +99,7 @@ async fn members(ctl: &Ctl) -> Result<Vec<MasterView>, Failure> {
 
 /// By its ID, its address, or its host.
 fn find<'a>(all: &'a [MasterView], typed: &str) -> Result<&'a MasterView, String> {
-    let typed = bare(typed);
+    let typed = typed::address(typed);
     let is_meant = |it: &&MasterView| {
         it.id.to_string() == typed
             || it.addr == typed
@@ -138,22 +146,40 @@ async fn await_caught_up(ctl: &Ctl, id: Option<u64>) -> Result<(), String> {
     .await
 }
 
-async fn list(ctl: &Ctl, wait: bool) -> Outcome {
-    if wait {
-        await_caught_up(ctl, None).await?;
-    }
+async fn list(ctl: &Ctl) -> Outcome {
     let all = members(ctl).await?;
+    // Older masters lack the route.
+    let told =
+        ctl.read(to("/status/masters")).await.map_or(Vec::new(), |it: GroupStatus| it.masters);
+    let all = all.iter().map(|it| (it, told.iter().find(|row| row.id == it.id)));
     let skew = |it: &MasterView| {
         text(it.clock_ahead.map(|secs| format!("{secs:+} s")).unwrap_or_default())
     };
-    let rows = all
-        .iter()
-        .map(|it| [text(it.id), text(&it.addr), state(role(it)), number(it.behind), skew(it)]);
     if ctl.json {
-        print_json(&all)
-    } else {
-        print(&table(["ID", "ADDRESS", "STATE", "BEHIND", "CLOCK SKEW"], rows, ""))
+        return print_json(&Vec::from_iter(all.map(|(it, row)| {
+            let mut json = serde_json::json!(it);
+            json["Status"] = serde_json::json!(row);
+            json
+        })));
     }
+    let rows = all.map(|(it, row)| {
+        let [version, term, index] = quorum::details(row);
+        [
+            text(it.id),
+            text(&it.addr),
+            state(role(it)),
+            number(it.behind),
+            skew(it),
+            term,
+            index,
+            version,
+        ]
+    });
+    print(&table(
+        ["ID", "ADDRESS", "STATE", "BEHIND", "CLOCK SKEW", "TERM", "INDEX", "VERSION"],
+        rows,
+        "",
+    ))
 }
 
 /// What the group is like without the master `id`, and with `added` others that are up.

@@ -1,14 +1,21 @@
 //! `cfs-master ctl node`.
 
+use super::change::assignments;
 use super::diagnose::{show_explained, What};
 use super::output::{coloured, number, print, print_json, table, text, usage, usage_text};
 use super::progress::describe;
-use super::request::{bare, listed, to};
+use super::request::{listed, to};
 use super::{disk, drain, Ctl, Outcome};
+use crate::cli::arguments;
+use cfs_master::api::typed;
 use cfs_master::features::status::views::{NodeDetails, NodeRow};
 use cfs_master::view::units::age;
 use clap::Subcommand;
 use comfy_table::Cell;
+use std::net::{IpAddr, SocketAddr};
+
+const KINDS: [&str; 4] = ["data", "meta", "flash", "lc"];
+pub const STORAGE: &[&str] = &["data", "meta"];
 
 #[derive(Subcommand)]
 pub enum Command {
@@ -16,7 +23,7 @@ pub enum Command {
     #[command(after_help = example!("node list --kind data --zone default"))]
     List {
         /// List only nodes of this kind.
-        #[arg(long, value_parser = ["data", "meta", "flash", "lc"])]
+        #[arg(long, value_parser = arguments::keyword(KINDS))]
         kind: Option<String>,
         /// List only nodes in this zone.
         #[arg(long)]
@@ -33,9 +40,6 @@ pub enum Command {
     Drain {
         /// HOST:PORT, or HOST if it has only one node.
         node: String,
-        /// Move the replicas to this node of the same node set.
-        #[arg(long, value_name = "NODE", conflicts_with = "pause")]
-        to: Option<String>,
         #[command(flatten)]
         options: drain::Options,
     },
@@ -48,11 +52,23 @@ pub enum Command {
         #[arg(long)]
         yes: bool,
     },
+    /// Set a storage node read-only, or limit the copies that drains read from it.
+    #[command(after_help = example!("node set 10.0.1.1:17310 --read-only true"))]
+    Set {
+        /// HOST:PORT, or HOST if it has only one node.
+        node: String,
+        /// Its partitions take no new files, and it gets no new replicas.
+        #[arg(long, value_name = "BOOL", value_parser = arguments::switch, required_unless_present = "copies")]
+        read_only: Option<bool>,
+        /// Concurrent copies from a data node; 0 is unlimited.
+        #[arg(long, value_name = "COUNT", conflicts_with = "read_only")]
+        copies: Option<u64>,
+    },
     /// Assign storage nodes to a rack. The rack default removes the assignment.
     #[command(after_help = example!("node set-rack r1 10.0.1.1 10.0.1.2:17310"))]
     SetRack {
         rack: String,
-        /// HOST:PORT, or an IP address for all storage nodes on that machine.
+        /// HOST:PORT, or HOST for all storage nodes on that machine.
         #[arg(required = true)]
         nodes: Vec<String>,
     },
@@ -63,8 +79,23 @@ impl Command {
         match self {
             Self::List { kind, zone } => list(ctl, kind.as_ref(), zone.as_ref()).await,
             Self::Show { node } => show(ctl, &find(ctl, node).await?).await,
-            Self::Drain { node, to, options } => {
-                drain::node(ctl, &find(ctl, node).await?, to.as_deref().map(bare), options).await
+            Self::Drain { node, options } => {
+                drain::node(ctl, &find(ctl, node).await?, options).await
+            }
+            Self::Set { node, read_only, copies } => {
+                let it = find(ctl, node).await?.node;
+                let request = match read_only {
+                    Some(on) => to("/admin/setNodeRdOnly")
+                        .with("nodeType", 1 + u8::from(it.kind == "data"))
+                        .with("rdOnly", on),
+                    None => to("/admin/updateDecommissionFirstHostParallelLimit")
+                        .given("decommissionFirstHostParallelLimit", copies),
+                };
+                let values =
+                    assignments(&[("read-only", read_only)]) + &assignments(&[("copies", copies)]);
+                let change = ctl.preview(format!("On {}, set {values}.", it.addr));
+                change.send(request.with("addr", &it.addr)).await?;
+                change.done("Changed the node.".into())
             }
             Self::SetRack { rack, nodes } => {
                 let change = ctl.preview(format!("Assign {} to rack {rack}.", listed(nodes)));
@@ -80,32 +111,47 @@ impl Command {
     }
 }
 
-/// The node with this address, or the only one on this host.
-pub async fn find(ctl: &Ctl, typed: &str) -> Result<NodeDetails, String> {
-    let mut addr = bare(typed).to_owned();
-    if !addr.contains(':') {
-        let all: Vec<NodeRow> = ctl.read(to("/status/nodes")).await?;
-        let there: Vec<String> = all
-            .into_iter()
-            .map(|it| it.addr)
-            .filter(|it| it.starts_with(&format!("{addr}:")))
-            .collect();
-        match &there[..] {
-            [only] => addr.clone_from(only),
-            [] => {
-                return Err(format!(
-                    "no node has the address {addr:?}; see cfs-master ctl node list"
-                ))
-            }
-            _ => {
-                return Err(format!(
-                    "{addr} has several nodes; specify one of {}",
-                    there.join(", ")
-                ))
-            }
+/// The nodes of these kinds that `text` names. The master resolves host names.
+async fn matching(ctl: &Ctl, text: &str, kinds: &[&str]) -> Result<Vec<String>, String> {
+    let addr = typed::address(text);
+    if addr.parse::<SocketAddr>().is_ok() {
+        return Ok(vec![addr.to_owned()]);
+    }
+    let all: Vec<NodeRow> = ctl.read(to("/status/nodes").with("addr", addr)).await?;
+    // An older master lists all nodes.
+    let ip = |it: &NodeRow| it.addr.parse().ok().map(|it: SocketAddr| it.ip());
+    let only = all.first().and_then(ip).filter(|first| all.iter().all(|it| ip(it) == Some(*first)));
+    let host = addr.parse::<IpAddr>().ok().or(only);
+    Ok(all
+        .into_iter()
+        .filter(|it| ip(it) == host && kinds.contains(&&*it.kind))
+        .map(|it| it.addr)
+        .collect())
+}
+
+/// The one node of these kinds that `text` names.
+pub async fn address(ctl: &Ctl, text: &str, kinds: &[&str]) -> Result<String, String> {
+    typed::only_node(text, matching(ctl, text, kinds).await?)
+}
+
+/// All storage nodes that the lists name.
+pub async fn addresses(ctl: &Ctl, lists: &[String]) -> Result<Vec<String>, String> {
+    let mut all = Vec::new();
+    for text in lists.iter().flat_map(|it| typed::list(it)) {
+        match matching(ctl, text, STORAGE).await? {
+            none if none.is_empty() => drop(typed::only_node(text, none)?),
+            some => all.extend(some),
         }
     }
-    Ok(ctl.read(to("/status/node").with("addr", addr)).await?)
+    Ok(all)
+}
+
+pub async fn find_of(ctl: &Ctl, text: &str, kinds: &[&str]) -> Result<NodeDetails, String> {
+    Ok(ctl.read(to("/status/node").with("addr", address(ctl, text, kinds).await?)).await?)
+}
+
+async fn find(ctl: &Ctl, text: &str) -> Result<NodeDetails, String> {
+    find_of(ctl, text, &KINDS).await
 }
 
 fn state(node: &NodeRow) -> Cell {
@@ -119,7 +165,7 @@ async fn list(ctl: &Ctl, kind: Option<&String>, zone: Option<&String>) -> Outcom
         kind.is_none_or(|kind| *kind == it.kind) && zone.is_none_or(|zone| *zone == it.zone)
     });
     all.sort_by_cached_key(|it| {
-        (it.kind.clone(), it.zone.clone(), it.addr.parse::<std::net::SocketAddr>().ok())
+        (it.kind.clone(), it.zone.clone(), it.addr.parse::<SocketAddr>().ok())
     });
     if ctl.json {
         return print_json(&all);

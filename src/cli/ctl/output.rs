@@ -9,6 +9,7 @@ use comfy_table::{
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::fmt::Display;
+use std::future::Future;
 use std::io::{stderr, stdout, ErrorKind, Write};
 use std::process::ExitCode;
 
@@ -21,6 +22,15 @@ pub fn print(text: &str) -> Outcome {
     match writeln!(stdout(), "{}", text.trim_end()) {
         Err(why) if why.kind() != ErrorKind::BrokenPipe => Err(format!("standard output: {why}")),
         _ => Ok(ExitCode::SUCCESS),
+    }
+}
+
+/// Runs a command that only prints, until it ends or nobody reads its output.
+pub async fn while_read(command: impl Future<Output = Outcome>) -> Outcome {
+    tokio::select! {
+        biased;
+        () = crate::cli::pipes::closed() => Ok(ExitCode::SUCCESS),
+        outcome = command => outcome,
     }
 }
 
@@ -46,9 +56,8 @@ pub fn number(value: impl Display) -> Cell {
 pub fn coloured(state: &str, value: impl Display) -> Cell {
     text(value).fg(match state {
         "ok" | "up" | "writable" | "leader" | "follower" | "done" => Color::Green,
-        "error" | "down" | "broken" | "lost" | "missing" | "failed" | "unavailable" | "full" => {
-            Color::Red
-        }
+        "error" | "down" | "broken" | "lost" | "missing" | "failed" | "unavailable" | "full"
+        | "damaged" | "differs" => Color::Red,
         _ if state.starts_with("no ") => Color::Red,
         _ => Color::Yellow,
     })

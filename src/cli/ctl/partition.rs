@@ -2,8 +2,8 @@
 
 use super::diagnose::{show_explained, What};
 use super::output::{by_volume, number, sections, state, table, text};
-use super::request::{bare, to};
-use super::{moves, Ctl, Outcome};
+use super::request::to;
+use super::{moves, node, Ctl, Outcome};
 use cfs_master::features::status::views::{PartitionList, PartitionRow};
 use cfs_master::view::units::{count, size};
 use clap::{Args, Subcommand};
@@ -17,7 +17,7 @@ pub enum Command {
         #[arg(long)]
         volume: Option<String>,
         /// List only partitions with a replica on this node.
-        #[arg(long, value_name = "HOST:PORT")]
+        #[arg(long, value_name = "HOST[:PORT]")]
         node: Option<String>,
         /// List only partitions that lack a replica, a leader or a quorum.
         #[arg(long)]
@@ -34,7 +34,7 @@ pub enum Command {
     AddReplica {
         #[command(flatten)]
         partition: Partition,
-        #[arg(value_name = "HOST:PORT")]
+        #[arg(value_name = "HOST[:PORT]")]
         node: String,
         /// Wait until the replica is verified, and show progress. Exits 1 if that fails.
         #[arg(long)]
@@ -45,7 +45,7 @@ pub enum Command {
     RemoveReplica {
         #[command(flatten)]
         partition: Partition,
-        #[arg(value_name = "HOST:PORT")]
+        #[arg(value_name = "HOST[:PORT]")]
         node: String,
         /// Do not ask for confirmation.
         #[arg(long)]
@@ -72,17 +72,18 @@ impl Command {
     pub async fn run(&self, ctl: &Ctl) -> Outcome {
         match self {
             Self::List { volume, node, degraded, count } => {
-                let request = to("/status/partitions")
-                    .given("volume", volume)
-                    .given("node", &node.as_deref().map(bare));
+                let mut request = to("/status/partitions").given("volume", volume);
+                if let Some(text) = node {
+                    request = request.with("node", node::address(ctl, text, node::STORAGE).await?);
+                }
                 ctl.render(request.with("degraded", degraded).with("count", count), list).await
             }
             Self::Show(partition) => show(ctl, &partition.find(ctl).await?).await,
             Self::AddReplica { partition, node, wait } => {
-                add(ctl, &partition.find(ctl).await?, bare(node), *wait).await
+                add(ctl, &partition.find(ctl).await?, node, *wait).await
             }
             Self::RemoveReplica { partition, node, yes } => {
-                remove(ctl, &partition.find(ctl).await?, bare(node), *yes).await
+                remove(ctl, &partition.find(ctl).await?, node, *yes).await
             }
         }
     }
@@ -147,6 +148,7 @@ async fn show(ctl: &Ctl, it: &PartitionRow) -> Outcome {
 }
 
 async fn add(ctl: &Ctl, it: &PartitionRow, node: &str, wait: bool) -> Outcome {
+    let node = &*node::address(ctl, node, &[&it.kind]).await?;
     let change = ctl.preview(format!(
         "Copy {} ({}) to {node}. It has {} of {} replicas.",
         name(it),
@@ -165,6 +167,7 @@ async fn add(ctl: &Ctl, it: &PartitionRow, node: &str, wait: bool) -> Outcome {
 }
 
 async fn remove(ctl: &Ctl, it: &PartitionRow, node: &str, yes: bool) -> Outcome {
+    let node = &*node::address(ctl, node, &[&it.kind]).await?;
     let others = it.replicas.iter().filter(|it| it.node != node);
     let others: Vec<String> = others.map(|it| format!("\n  {} ({})", it.node, it.state)).collect();
     if others.len() == it.replicas.len() {

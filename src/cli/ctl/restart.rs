@@ -43,7 +43,7 @@ pub enum Command {
     #[command(after_help = example!("maintenance node 10.0.1.1:17310 --for 40m --reason 'new memory'"))]
     Maintenance {
         place: Place,
-        /// Address of the node, or name of the rack or zone.
+        /// HOST:PORT of a node, HOST for all on that machine, or the name of the rack or zone.
         name: String,
         /// The zone of the rack, if several have one of that name.
         #[arg(long)]
@@ -51,7 +51,7 @@ pub enum Command {
         #[command(flatten)]
         period: Period,
     },
-    /// Temporarily hide a health code from `health`.
+    /// Temporarily hide the present cases of a health code. Later ones are shown.
     #[command(after_help = example!("mute DISK_FULL --for 4h"))]
     Mute {
         /// Health code, such as NODE_DOWN.

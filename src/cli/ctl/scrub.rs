@@ -5,6 +5,7 @@ use super::change::assignments;
 use super::progress::{follow, Poll};
 use super::request::{to, Request};
 use super::{Ctl, Outcome};
+use crate::cli::arguments;
 use cfs_master::features::status::views::Work;
 use cfs_master::go::GoTime;
 use cfs_master::view::units::count;
@@ -44,19 +45,19 @@ pub struct Scrub {
 #[command(next_help_heading = "Settings (they start no scrub)")]
 struct Settings {
     /// Hours between scheduled scrubs; 0 disables them.
-    #[arg(long, value_name = "HOURS")]
+    #[arg(long, value_name = "HOURS", value_parser = arguments::hours)]
     interval_hours: Option<u64>,
     /// Hours between scheduled deep scrubs; 0 disables them.
-    #[arg(long, value_name = "HOURS")]
+    #[arg(long, value_name = "HOURS", value_parser = arguments::hours)]
     deep_interval_hours: Option<u64>,
     /// Read rate limit of scrubs, in MiB/s.
-    #[arg(long, value_name = "MIB")]
+    #[arg(long, value_name = "MIB", value_parser = arguments::mib)]
     scrub_mib: Option<u64>,
     /// Read rate limit for verifying moves, in MiB/s.
-    #[arg(long, value_name = "MIB")]
+    #[arg(long, value_name = "MIB", value_parser = arguments::mib)]
     verify_mib: Option<u64>,
     /// Read rate limit per disk, in MiB/s.
-    #[arg(long, value_name = "MIB")]
+    #[arg(long, value_name = "MIB", value_parser = arguments::mib)]
     disk_mib: Option<u64>,
 }
 

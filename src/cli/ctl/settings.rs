@@ -3,6 +3,7 @@
 use super::output::{sections, table, text};
 use super::request::{encoded, to};
 use super::{Ctl, Outcome};
+use cfs_master::api::typed;
 use cfs_master::go::GoTime;
 use cfs_master::view::settings::SettingView;
 use cfs_master::view::units::size;
@@ -29,7 +30,7 @@ enum Command {
     Set {
         /// As `settings` lists it, in upper or lower case.
         name: String,
-        /// A number, true or false. A duration needs a unit, such as 90s or 4h.
+        /// A number, a size, true or false. A duration needs a unit, such as 90s or 4h.
         value: String,
     },
 }
@@ -68,12 +69,11 @@ fn shown(value: &str, unit: &str) -> String {
 /// What people type, as it is stored. Some routes would ignore a bad value, or replace it.
 fn stored(typed: &str, setting: &SettingView) -> Result<String, String> {
     let wrong = |what: &str| format!("{} must be {what}, found {typed:?}", setting.name);
-    let is_count = |it: &str| it.parse::<u64>().is_ok();
+    let bytes = |it: &str| typed::size(it, 1).map(|it| it.to_string()).map_err(wrong);
     let most = if setting.name == "LoadFactor" { f64::MAX } else { 1.0 };
     let (is_valid, what) = match (setting.unit.as_str(), nanos(&setting.unit)) {
         (unit, Some(nanos)) => {
-            let time = humantime::parse_duration(typed)
-                .map_err(|_| wrong("a duration with a unit, such as 90s or 4h"))?;
+            let time = typed::duration(typed).map_err(wrong)?;
             let (count, rest) =
                 (time.as_nanos() / u128::from(nanos), time.as_nanos() % u128::from(nanos));
             return (rest == 0)
@@ -81,13 +81,19 @@ fn stored(typed: &str, setting: &SettingView) -> Result<String, String> {
                 .ok_or_else(|| wrong(&format!("a multiple of 1{unit}")));
         }
         _ if setting.value.parse::<bool>().is_ok() => {
-            (typed.parse::<bool>().is_ok(), "true or false")
+            return typed::switch(typed).map(|it| it.to_string()).map_err(wrong)
         }
         ("ratio", _) => {
             (typed.parse().is_ok_and(|it| (0.0..=most).contains(&it)), "a ratio, such as 0.75")
         }
-        ("bytes", _) => (typed.split(',').all(is_count), "numbers of bytes, separated by commas"),
-        _ => (is_count(typed), "a non-negative integer"),
+        ("bytes", _) => {
+            return typed::list(typed)
+                .map(bytes)
+                .collect::<Result<Vec<_>, _>>()
+                .map(|it| it.join(","))
+        }
+        ("bytes/s", _) => return bytes(typed.trim_end_matches("/s")),
+        _ => (typed.parse::<u64>().is_ok(), "a non-negative integer"),
     };
     is_valid.then(|| typed.to_owned()).ok_or_else(|| wrong(what))
 }

@@ -4,20 +4,17 @@ use super::answer::{parse, Failure};
 use super::output::{coloured, fields, print, sections, table, text, usage_text};
 use super::progress::describe;
 use super::request::to;
+use super::{quorum, watch};
 use super::{Ctl, Outcome};
-use cfs_master::features::status::views::{NodeCount, Summary, Work};
-use cfs_master::view::units::count;
+use cfs_master::features::status::views::{NodeCount, Outlook, Work};
+use cfs_master::view::incident::Incident;
+use cfs_master::view::units::{count, size};
 use cfs_master::wire::reply::printable;
 use clap::Args;
 use comfy_table::Cell;
 use serde::Deserialize;
 use serde_json::{json, Value};
-use std::io::{stdout, IsTerminal, Write};
-use std::process::ExitCode;
-use std::time::Duration;
 
-const WATCH_EVERY: Duration = Duration::from_secs(2);
-const CLEAR_SCREEN: &str = "\x1b[H\x1b[J";
 /// Problems, and pieces of work, that fit on one screen.
 const LISTED_MAX: usize = 6;
 
@@ -33,6 +30,9 @@ pub struct Status {
 struct Health {
     status: String,
     problems: Vec<Problem>,
+    /// Older masters have none.
+    #[serde(default)]
+    incidents: Vec<Incident>,
     quiet: Vec<Value>,
 }
 
@@ -47,72 +47,88 @@ struct Problem {
 
 impl Status {
     pub async fn run(&self, ctl: &Ctl) -> Outcome {
-        if !self.watch {
-            return print(&screen(ctl).await?);
-        }
-        loop {
-            let screen = match screen(ctl).await {
-                Ok(screen) => screen,
-                Err(it) if it.is_final() => return Err(it.text),
-                Err(it) if ctl.json => json!({"Error": it.text}).to_string(),
-                Err(it) => format!("no status: {}", printable(&it.text)),
-            };
-            let now = humantime::format_rfc3339_seconds(std::time::SystemTime::now());
-            let written = match (ctl.json, stdout().is_terminal()) {
-                (true, _) => writeln!(stdout(), "{screen}"),
-                (_, true) => writeln!(stdout(), "{CLEAR_SCREEN}{now}\n{screen}"),
-                _ => writeln!(stdout(), "{now}\n{screen}\n"),
-            };
-            if written.is_err() {
-                return Ok(ExitCode::SUCCESS);
+        match self.watch {
+            true => {
+                watch::refresh(ctl, async || {
+                    quorum::unless_lost(ctl, screen(ctl)).await.unwrap_or_else(Ok)
+                })
+                .await
             }
-            tokio::time::sleep(WATCH_EVERY).await;
+            false => quorum::or_explain(ctl, async { print(&screen(ctl).await?) }).await,
         }
     }
 }
 
 async fn screen(ctl: &Ctl) -> Result<String, Failure> {
-    let it: Summary = ctl.read(to("/status")).await?;
+    let it: Outlook = ctl.read(to("/status")).await?;
     let health: Value = ctl.read(to("/health?format=json")).await?;
     if ctl.json {
         let mut all = json!(it);
         all["Health"] = health;
         return Ok(all.to_string());
     }
-    let rows = [("cluster", text(&it.name))]
-        .into_iter()
-        .chain(health_rows(parse(&health.to_string())?))
-        .chain(counts(&it));
+    let (health, counts, it): (Health, _, _) =
+        (parse(&health.to_string())?, counts(&it), it.summary);
+    let head = [("cluster", text(&it.name))].into_iter().chain(health_rows(&health));
+    let rows = match sections(health.incidents.iter().take(LISTED_MAX).map(incident)) {
+        none if none.is_empty() => fields(head.chain(counts)),
+        incidents => sections([fields(head), incidents, fields(counts)]),
+    };
     let name = |it: &Work| format!("{} {} {}", it.kind, it.node, it.disk).trim_end().to_owned();
     let work = it.work.iter().take(LISTED_MAX).map(|it| [text(name(it)), text(describe(it))]);
     let more = (it.work.len() > LISTED_MAX)
         .then(|| format!("and {} more (--json lists them)", it.work.len() - LISTED_MAX));
     Ok(sections([
-        fields(rows),
+        rows,
         table(["WORK", "PROGRESS"], work, "No work is running."),
         more.unwrap_or_default(),
     ]))
 }
 
-fn health_rows(Health { status, problems, quiet }: Health) -> Vec<(&'static str, Cell)> {
+/// The command is not wrapped, so that it can be copied.
+pub fn incident(it: &Incident) -> String {
+    let cause = ("cause  ", coloured(&it.severity, format!("{} [{}]", it.cause, it.code)));
+    let prose = it
+        .details()
+        .filter(|(label, _)| *label != "command")
+        .map(|(label, line)| (label, text(line)));
+    format!("{}\n         {}", fields([cause].into_iter().chain(prose)), printable(&it.command))
+        .trim_end()
+        .to_owned()
+}
+
+fn health_rows(
+    Health { status, problems, incidents, quiet }: &Health,
+) -> Vec<(&'static str, Cell)> {
     let mut line = status.to_uppercase();
     if problems.len() + quiet.len() > 0 {
         let quiet =
             (!quiet.is_empty()).then(|| format!(", {} muted or in maintenance", quiet.len()));
         line += &format!(
             ": {}{} (see cfs-master ctl health)",
-            count(problems.len(), "problem"),
+            if incidents.is_empty() {
+                count(problems.len(), "problem")
+            } else {
+                count(incidents.len(), "incident")
+            },
             quiet.unwrap_or_default()
         );
     }
     let each = problems
         .iter()
-        .take(LISTED_MAX)
+        .take(if incidents.is_empty() { LISTED_MAX } else { 0 })
         .map(|it| ("", coloured(&it.severity, format!("{}: {}: {}", it.code, it.what, it.count))));
-    [("health", coloured(&status, line))].into_iter().chain(each).collect()
+    [("health", coloured(status, line))].into_iter().chain(each).collect()
 }
 
-fn counts(it: &Summary) -> [(&'static str, Cell); 7] {
+pub fn counts(outlook: &Outlook) -> [(&'static str, Cell); 7] {
+    let (it, reserved) = (
+        &outlook.summary,
+        (outlook.reserved > 0).then(|| format!("{} reserved", size(outlook.reserved))),
+    );
+    let joined = |parts: &[&str]| {
+        text(parts.iter().copied().filter(|it| !it.is_empty()).collect::<Vec<_>>().join("; "))
+    };
     let leader = it.masters.iter().find(|it| it.leads).map_or("unknown", |it| &it.addr);
     let up = it.masters.iter().filter(|it| it.active).count();
     let nodes = |it: &NodeCount| text(format!("{} of {} up", it.up, it.total));
@@ -123,8 +139,18 @@ fn counts(it: &Summary) -> [(&'static str, Cell); 7] {
         ("masters", text(format!("{up} of {} up, leader {leader}", it.masters.len()))),
         ("data nodes", nodes(&it.data_nodes)),
         ("meta nodes", nodes(&it.meta_nodes)),
-        ("capacity", text(usage_text(it.space.used, it.space.total))),
-        ("meta memory", text(usage_text(it.memory.used, it.memory.total))),
+        (
+            "capacity",
+            joined(&[
+                &usage_text(it.space.used, it.space.total),
+                &reserved.unwrap_or_default(),
+                &outlook.space_forecast,
+            ]),
+        ),
+        (
+            "meta memory",
+            joined(&[&usage_text(it.memory.used, it.memory.total), &outlook.memory_forecast]),
+        ),
         ("volumes", text(it.volumes)),
         (
             "partitions",

@@ -2,13 +2,17 @@
 
 use super::run;
 use super::views::{PlanView, SettingsView, StatusView};
+use crate::api::handlers::look;
+use crate::api::handlers::named::{self, Among};
 use crate::api::params::Params;
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
-use crate::model::{Autopilot, Duty, DutyMode, Hold, Outage, PartitionKind};
+use crate::api::typed;
+use crate::model::{Autopilot, Duty, DutyMode, Hold, Outage};
 use crate::plan::autopilot::{record_of, Kept, WhatIf};
 use crate::plan::copies::is_inherited;
+use crate::plan::slow;
 use crate::view::units::age;
 use crate::wire::reply::{quoted, ApiError};
 use std::ops::RangeInclusive;
@@ -105,8 +109,9 @@ const REASON_BYTES_MAX: usize = 256;
 
 async fn status(ctx: Ctx) -> Result<Reply, ApiError> {
     let status = ctx.master.live().features.autopilot.status();
-    let view =
-        StatusView::of(&record_of(&ctx.master.state()), &status, ctx.master.env.wall().secs());
+    let view = look(&ctx, |it| {
+        StatusView::of(&record_of(it.state), &status, it.wall_secs).with_reports(it, &status)
+    });
     ctx.answer(&view, view.text())
 }
 
@@ -120,7 +125,10 @@ async fn plan(ctx: Ctx) -> Result<Reply, ApiError> {
         .collect();
     let what_if = WhatIf {
         duties: p.optional("duty").map_or(Ok(enabled), duties)?,
-        without: nodes(&ctx, p.get("without")).await?,
+        without: match p.optional("without") {
+            Some(list) => named::all(&ctx, list, Among::Storage).await?,
+            None => Vec::new(),
+        },
         add: number(&p, "add", ADDED_NODES)?.unwrap_or_default() as usize,
         zone: p.get("zone").to_owned(),
     };
@@ -139,7 +147,7 @@ async fn plan(ctx: Ctx) -> Result<Reply, ApiError> {
 async fn set(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let modes = match (p.optional("duty"), p.optional("mode")) {
-        (Some(named), Some(word)) => Some((duties(named)?, mode(word)?)),
+        (Some(named), Some(word)) => Some((duties_and_slow(named)?, mode(word)?)),
         (None, None) => None,
         _ => return Err(ApiError::param("specify both duty and mode")),
     };
@@ -151,7 +159,8 @@ async fn set(ctx: Ctx) -> Result<Reply, ApiError> {
     let record = run::change(&ctx.master, ctx.route.path, |record| {
         record.extra.edit(|it: &mut Kept| it.heals_pairs = pairs.unwrap_or(it.heals_pairs));
         let it = &mut record.settings;
-        if let Some((duties, mode)) = &modes {
+        if let Some(((duties, has_slow), mode)) = &modes {
+            it.modes.extend(has_slow.then(|| (slow::DUTY.to_owned(), *mode)));
             it.set_mode(duties, *mode);
             record.passes.retain(|duty| !duties.contains(duty));
         }
@@ -224,10 +233,7 @@ async fn hold(ctx: Ctx) -> Result<Reply, ApiError> {
 }
 
 async fn approve(ctx: Ctx) -> Result<Reply, ApiError> {
-    let nodes = nodes(&ctx, ctx.form()?.required("node")?).await?;
-    if nodes.is_empty() {
-        return Err(ApiError::param("node must list at least one address"));
-    }
+    let nodes = named::all(&ctx, ctx.form()?.required("node")?, Among::Storage).await?;
     let record = run::change(&ctx.master, ctx.route.path, |record| {
         nodes.iter().try_for_each(|addr| {
             let unknown = || {
@@ -254,36 +260,35 @@ fn say(ctx: &Ctx, text: String) -> Result<Reply, ApiError> {
     ctx.answer(&text, format!("{text}\n"))
 }
 
-/// Registered storage nodes, separated by commas.
-async fn nodes(ctx: &Ctx, list: &str) -> Result<Vec<String>, ApiError> {
-    let (state, mut nodes) = (ctx.master.state(), Vec::new());
-    for named in list.split(',').map(str::trim).filter(|it| !it.is_empty()) {
-        let addr = ctx.resolved(named).await;
-        let known =
-            state.peer(PartitionKind::Data, &addr).or(state.peer(PartitionKind::Meta, &addr));
-        nodes.push(
-            known
-                .ok_or_else(|| {
-                    ApiError::param(format!("no storage node has the address {}", quoted(named)))
-                })?
-                .addr,
-        );
-    }
-    Ok(nodes)
-}
-
 fn must_be(key: &str, what: &str, found: &str) -> ApiError {
     ApiError::param(format!("{key} must be {what}, found {}", quoted(found)))
 }
 
+/// The released duties in a list, and whether `slow` is in it.
+fn duties_and_slow(text: &str) -> Result<(Vec<Duty>, bool), ApiError> {
+    let words = typed::keyword(text);
+    let others = typed::list(&words).filter(|it| *it != slow::DUTY).map(Duty::list);
+    let others =
+        others.collect::<Option<Vec<_>>>().filter(|_| typed::list(&words).next().is_some());
+    let others = others.ok_or_else(|| {
+        must_be("duty", "all, or any of heal, space, placement, balance, leaders and slow", text)
+    })?;
+    let has_slow = typed::list(&words).any(|it| ["all", slow::DUTY].contains(&it));
+    Ok((others.concat(), has_slow))
+}
+
+/// Those that can be planned, or run to an end.
 fn duties(text: &str) -> Result<Vec<Duty>, ApiError> {
-    Duty::list(text).ok_or_else(|| must_be("duty", Duty::EXPECTED, text))
+    Some(duties_and_slow(text)?.0).filter(|it| !it.is_empty()).ok_or_else(|| {
+        ApiError::param("slow has no plan and no end")
+            .more("for its advice: cfs-master ctl autopilot")
+    })
 }
 
 fn mode(text: &str) -> Result<DutyMode, ApiError> {
     DutyMode::ALL
         .into_iter()
-        .find(|it| it.text() == text)
+        .find(|it| it.text() == typed::keyword(text))
         .ok_or_else(|| must_be("mode", "off, advise or on", text))
 }
 
@@ -309,14 +314,16 @@ fn secs(p: &Params, key: &str, range: RangeInclusive<u64>) -> Result<Option<u64>
 
 /// Parses `22:00-06:00` to minutes after midnight, and `always` to `None`.
 fn window(text: &str) -> Result<Option<(u32, u32)>, ApiError> {
+    const DAY: u32 = 24 * 60;
     let minute = |time: &str| {
         let (hours, minutes) = time.trim().split_once(':')?;
         let (hours, minutes): (u32, u32) = (hours.parse().ok()?, minutes.parse().ok()?);
-        ((hours, minutes) <= (24, 0) && minutes < 60).then(|| hours % 24 * 60 + minutes)
+        ((hours, minutes) <= (24, 0) && minutes < 60).then(|| hours * 60 + minutes)
     };
     match text.split_once('-').and_then(|(from, to)| minute(from).zip(minute(to))) {
-        Some((from, to)) if from != to => Ok(Some((from, to))),
-        _ if text == "always" => Ok(None),
+        Some((0, DAY)) => Ok(None),
+        Some((from, to)) if from % DAY != to % DAY => Ok(Some((from % DAY, to % DAY))),
+        _ if typed::keyword(text) == "always" => Ok(None),
         _ => {
             Err(must_be("window", "two different UTC times, such as 22:00-06:00, or always", text))
         }

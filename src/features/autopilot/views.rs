@@ -4,8 +4,10 @@ use crate::model::{Autopilot, AutopilotSettings, Brake, Duty, DutyMode};
 use crate::plan::autopilot::{
     explain, Cause, Kept, Obstacle, Preview, Progress, Proposal, Spread, Status,
 };
+use crate::plan::cluster::Cluster;
 use crate::plan::reports::sum;
-use crate::view::autopilot::outage_text;
+use crate::plan::slow::{self, Marks, Steering};
+use crate::view::autopilot::{down_secs, outage_text, slow_text};
 use crate::view::units::{age, count, size};
 use crate::wire::reply::printable;
 use serde::Serialize;
@@ -20,6 +22,8 @@ const SHOWN_MAX: usize = 10;
 #[serde(rename_all = "PascalCase")]
 pub struct SettingsView {
     modes: BTreeMap<&'static str, DutyMode>,
+    /// Released programs may expect only their own duties in `modes`.
+    slow_mode: DutyMode,
     wait_secs: u64,
     node_copies: u32,
     disk_copies: u32,
@@ -31,13 +35,15 @@ pub struct SettingsView {
 
 impl SettingsView {
     pub(crate) fn of_record(record: &Autopilot) -> Self {
-        Self { heal_pairs: Kept::of(record).heals_pairs, ..Self::of(&record.settings) }
+        let (heal_pairs, slow_mode) = (Kept::of(record).heals_pairs, slow::mode(record));
+        Self { heal_pairs, slow_mode, ..Self::of(&record.settings) }
     }
 
     pub fn of(it: &AutopilotSettings) -> Self {
         let time = |minute: u32| format!("{:02}:{:02}", minute / 60, minute % 60);
         Self {
             modes: Duty::WITH_MODE.map(|duty| (duty.text(), it.mode(duty))).into(),
+            slow_mode: DutyMode::default(),
             wait_secs: it.wait_secs,
             node_copies: it.node_copies,
             disk_copies: it.disk_copies,
@@ -50,9 +56,9 @@ impl SettingsView {
     }
 
     pub fn modes_text(&self) -> String {
-        let modes = Duty::WITH_MODE
-            .map(|duty| format!("{} {}", duty.text(), self.modes[duty.text()].text()));
-        format!("modes: {}\n", modes.join(", "))
+        let modes =
+            Duty::WITH_MODE.map(Duty::text).map(|it| format!("{it} {}", self.modes[it].text()));
+        format!("modes: {}, {} {}\n", modes.join(", "), slow::DUTY, self.slow_mode.text())
     }
 
     pub fn text(&self) -> String {
@@ -203,6 +209,27 @@ struct OutageView {
     text: String,
 }
 
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct SlowView {
+    node: String,
+    disk: String,
+    steering: Steering,
+    text: String,
+}
+
+impl SlowView {
+    fn all(marks: &Marks) -> Vec<Self> {
+        let all = marks.current().map(|it| Self {
+            node: it.device.node.clone(),
+            disk: it.device.disk.clone(),
+            steering: it.steering,
+            text: slow_text(it),
+        });
+        all.collect()
+    }
+}
+
 /// The reply of `/autopilot`.
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
@@ -212,6 +239,7 @@ pub struct StatusView {
     hold_reason: String,
     duties: Vec<DutyView>,
     unreachable: Vec<OutageView>,
+    slow: Vec<SlowView>,
     spread: Vec<SpreadView>,
     /// Of the last 24 hours.
     balanced_bytes: u64,
@@ -245,9 +273,18 @@ impl StatusView {
             hold_reason: hold.reason,
             duties: status.duties.iter().map(duty).collect(),
             unreachable: unreachable.collect(),
+            slow: Vec::new(),
             spread: status.spread.iter().map(SpreadView::of).collect(),
             balanced_bytes: sum(record.spent.iter().map(|it| it.1)),
         }
+    }
+
+    /// Adds what only reports tell.
+    pub(super) fn with_reports(mut self, cluster: &Cluster<'_>, status: &Status) -> Self {
+        self.unreachable
+            .iter_mut()
+            .for_each(|it| it.secs = down_secs(cluster, status, &it.addr).unwrap_or(it.secs));
+        Self { slow: SlowView::all(cluster.reports.slow()), ..self }
     }
 
     pub fn text(&self) -> String {
@@ -283,7 +320,15 @@ impl StatusView {
                 _ => write!(details, "\n{duty} would start:\n{}", work.lines()),
             };
         }
-        text.push('\n');
+        let avoided = self.slow.iter().filter(|it| it.steering == Steering::Avoided).count();
+        let (mode, waiting) = (self.settings.slow_mode.text(), self.slow.len() - avoided);
+        let _ = writeln!(
+            text,
+            "{:<10} {mode:<7} {avoided:>7}  {waiting:>7}  {1:>10}  {1:>7}\n",
+            slow::DUTY,
+            "-"
+        );
+        self.slow.iter().for_each(|it| _ = writeln!(text, "{}", printable(&it.text)));
         brakes
             .iter()
             .for_each(|(why, duties)| _ = writeln!(text, "{} held: {why}", duties.join(", ")));

@@ -10,6 +10,7 @@ use super::rules::{self, fsck, health, why};
 use super::run;
 use super::views::{FsckReply, FsckView, HealthView, Overview, ZoneView};
 use crate::api::handlers::look;
+use crate::api::handlers::named::{self, Among};
 use crate::api::handlers::racks;
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
@@ -18,8 +19,8 @@ use crate::ids::PartitionId;
 use crate::model::{InternedList, Move, PartitionKind, QuietKind, Silence};
 use crate::plan::autopilot::record_of;
 use crate::plan::moves::precedence::{waits_behind, Displaced};
-use crate::state::State;
 use crate::view::autopilot::{outage_text, wait_text};
+use crate::view::units::count;
 use crate::wire::reply::{errors, ApiError};
 
 const FORMAT: Input = may("format", Text);
@@ -77,11 +78,18 @@ pub const ROUTES: &[Route] = &[
     .reads(QUIET)
     .dry_runs()
     .to(&maintenance),
-    open("/mute", GET_POST, Leader, Change, Operator, "temporarily hide a code from /health")
-        .reads(&[must("code", Text)])
-        .reads(QUIET)
-        .dry_runs()
-        .to(&mute),
+    open(
+        "/mute",
+        GET_POST,
+        Leader,
+        Change,
+        Operator,
+        "temporarily hide the present cases of a code from /health",
+    )
+    .reads(&[must("code", Text)])
+    .reads(QUIET)
+    .dry_runs()
+    .to(&mute),
     open("/overview", GET, Leader, Read, Reader, "masters, zones and nodes").to(&overview),
 ];
 
@@ -97,17 +105,13 @@ const QUIET_SECS_MAX: i64 = 30 * 86_400;
 
 /// `/health`.
 pub async fn health(ctx: Ctx) -> Result<Reply, ApiError> {
-    let (health, masters) = (run::health(&ctx.master), ctx.master.members());
+    let ((health, incidents), masters) = (run::incidents(&ctx.master), ctx.master.members());
     let mut view = look(&ctx, |cluster| HealthView::of(cluster, health, &masters));
+    view.tell(incidents);
     view.tolerate(ctx.master.live().features.tolerance.values().copied());
     view.node_versions = ctx.master.node_releases.counts(ctx.master.env.wall().secs());
     view.client_versions = ctx.master.client_releases.counts(ctx.master.env.wall().secs());
     ctx.verdict(&view, view.text())
-}
-
-/// A storage node has this address.
-fn is_node(state: &State, addr: &str) -> bool {
-    state.data_node_by_addr(addr).is_some() || state.meta_node_by_addr(addr).is_some()
 }
 
 /// `/maintenance`.
@@ -115,24 +119,22 @@ pub async fn maintenance(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let state = ctx.master.state();
     if let Some(rack) = p.optional("rack").filter(|_| !p.has("node")) {
-        let nodes = racks::members(&ctx, rack, p.optional("zone"))?;
+        let nodes =
+            named::all(&ctx, &racks::machines(&ctx, rack, p.optional("zone"))?, Among::Storage)
+                .await?;
         return be_quiet(&ctx, &format!("rack {rack}"), QuietKind::Node, nodes).await;
     }
-    let (kind, name) = match (p.optional("node"), p.optional("zone")) {
+    let (kind, names) = match (p.optional("node"), p.optional("zone")) {
         (Some(node), None) if !p.has("rack") => {
-            let node = ctx.resolved(node).await;
-            if !is_node(&state, &node) {
-                return Err(ApiError::param(format!("no storage node has the address {node:?}")));
-            }
-            (QuietKind::Node, node)
+            (QuietKind::Node, named::all(&ctx, node, Among::Storage).await?)
         }
         (None, Some(zone)) if state.zone_names().any(|known| known == zone) => {
-            (QuietKind::Zone, zone.to_owned())
+            (QuietKind::Zone, vec![zone.to_owned()])
         }
         (None, Some(zone)) => return Err(ApiError::param(format!("there is no zone {zone:?}"))),
         _ => return Err(ApiError::param("specify either a node, a rack or a zone")),
     };
-    be_quiet(&ctx, &name, kind, vec![name.clone()]).await
+    be_quiet(&ctx, &names.join(", "), kind, names).await
 }
 
 /// `/mute`.
@@ -159,9 +161,15 @@ async fn be_quiet(
         )));
     }
     let reason = p.optional("reason").unwrap_or_default().to_owned();
+    let muted =
+        if kind == QuietKind::Code { run::to_mute(&ctx.master, name) } else { Default::default() };
     let said = match (secs, kind) {
         (0, _) => format!("{name} is no longer muted or in maintenance"),
-        (_, QuietKind::Code) => format!("{name} is muted for {}", rules::age(secs.unsigned_abs())),
+        (_, QuietKind::Code) => format!(
+            "{name} is muted for {}: this hides its current {}; new ones are shown",
+            rules::age(secs.unsigned_abs()),
+            count(muted.count.unwrap_or_default(), "case")
+        ),
         _ => format!("{name} is in maintenance for {}", rules::age(secs.unsigned_abs())),
     };
     if secs == 0
@@ -169,7 +177,8 @@ async fn be_quiet(
     {
         return Err(ApiError::param(format!("{name} is neither muted nor in maintenance")));
     }
-    let quiet = Silence { kind, reason, by: ctx.caller.text(), ..Silence::default() };
+    let mut quiet = Silence { kind, reason, by: ctx.caller.text(), ..Silence::default() };
+    quiet.extra.set_part(&muted);
     let all: Vec<Silence> =
         members.into_iter().map(|name| Silence { name, ..quiet.clone() }).collect();
     run::leave_all_out(&ctx.master, &all, secs).await?;
@@ -218,7 +227,8 @@ pub async fn why(ctx: Ctx) -> Result<Reply, ApiError> {
         return Err(ApiError::param(format!("specify exactly one of {}", asked.join(", "))));
     };
     let number = if matches!(key, "volume" | "node") { 0 } else { p.value::<u64>(key)? };
-    let addr = if key == "node" { ctx.resolved(p.get(key)).await } else { String::new() };
+    let addr =
+        if key == "node" { named::one(&ctx, p.get(key), Among::All).await? } else { String::new() };
     let (moment, masters) = (ctx.master.moment(), ctx.master.members());
     let answer = {
         let live = ctx.master.live();

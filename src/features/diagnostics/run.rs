@@ -1,26 +1,27 @@
 //! Watches the health of the cluster, and prepares a node for its restart.
 
-use super::rules::health::{self, Health, Known, Masters};
+use super::rules::health::{self, incidents, mutes, Health, Known, Masters, Muted, Symptom};
 use super::rules::leaders::led_by;
 use super::rules::stops;
 use super::rules::zones::Zones;
-use crate::features::diagnostics::rules::tolerance::Tolerance;
+use crate::features::diagnostics::rules::tolerance::{has_racks, Tolerance};
 use crate::master::fresh::report_now;
 use crate::master::heartbeat::send_heartbeat_now;
 use crate::master::leaders::ask_to_lead;
 use crate::master::live::Live;
 use crate::master::standby::Reason;
 use crate::master::{mirror, Master};
-use crate::model::{Autopilot, GroupVersion, Key, PartitionKind, Silence};
+use crate::model::{PartitionKind, Silence};
 use crate::mutants::mutant;
 use crate::plan::autopilot::Kept;
+use crate::plan::cluster::Cluster;
 use crate::plan::liveness::Liveness;
-use crate::plan::racks::RackLevel;
+use crate::plan::partition::Found;
 use crate::plan::reports::NodeKey;
+use crate::view::incident::Incident;
 use crate::wire::reply::ApiError;
 use futures::stream::{self, StreamExt};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::time::Duration;
 
 /// Problems, nodes and zones that operators need not be told of, at the same time.
@@ -34,6 +35,42 @@ const LOOKS_AGAIN_AFTER: Duration = Duration::from_secs(2);
 
 /// What needs care now, and since when.
 pub fn health(master: &Master) -> Health {
+    examine(master, |cluster, found, known, all| {
+        dated(master, health::summarize(cluster, found, known, &mutes::hide(cluster, all)))
+    })
+}
+
+/// The same, with its problems grouped by cause.
+pub(super) fn incidents(master: &Master) -> (Health, Vec<Incident>) {
+    let (pilot, masters) = (master.live().pilot(), master.members());
+    let copy_rate = pilot.lock().copy_rate();
+    examine(master, |cluster, found, known, all| {
+        let shown = mutes::hide(cluster, all);
+        let cx = incidents::Context {
+            cluster: *cluster,
+            found,
+            autopilot: &known.autopilot,
+            copy_rate,
+            masters: &masters,
+        };
+        (dated(master, health::summarize(cluster, found, known, &shown)), incidents::of(cx, shown))
+    })
+}
+
+/// What a mute of this code would hide.
+pub(super) fn to_mute(master: &Master, code: &str) -> Muted {
+    examine(master, |_, _, _, all| Muted::of(&all, code))
+}
+
+fn dated(master: &Master, mut health: Health) -> Health {
+    master.live().features.onsets.date(&mut health.problems, master.env.now().0);
+    health
+}
+
+fn examine<T>(
+    master: &Master,
+    judge: impl FnOnce(&Cluster<'_>, &Found, &Known, Vec<Symptom>) -> T,
+) -> T {
     let moment = master.moment();
     // These take other locks, so they come first.
     let shared = master.live().features.autopilot.clone();
@@ -51,19 +88,17 @@ pub fn health(master: &Master) -> Health {
     drop(live);
     let clocks = master.members().into_iter().filter_map(|it| Some((it.addr, it.clock_ahead?)));
     let others = Masters { silent: master.silent_masters(), clocks: clocks.collect(), old };
-    let mut health = health::with(&cluster, &found, &others, &known);
+    let mut all = health::symptoms(&cluster, &found, &others, &known);
     if let Some(why) = master.standby.reason().filter(|it| *it != Reason::Checking) {
-        health.problems.splice(..0, health::standby(&why.to_string()));
+        all.splice(..0, health::standby(&why.to_string()));
     }
-    master.live().features.onsets.date(&mut health.problems, moment.now);
-    health
+    judge(&cluster, &found, &known, all)
 }
 
 /// Finds the partitions of changed volumes that break their zones, and the failures that those volumes tolerate.
 pub(crate) async fn check_zones(master: &Master) {
     let (moment, reports) = (master.moment(), master.reports());
-    let is_flat = moment.state.zone_names().nth(1).is_none()
-        && RackLevel::of(&moment.state) == RackLevel::None;
+    let is_flat = moment.state.zone_names().nth(1).is_none() && !has_racks(&moment.state);
     let has_none = |it: &Live| it.features.misplaced.is_empty() && it.features.tolerance.is_empty();
     if is_flat && has_none(&master.live()) {
         return;
@@ -123,17 +158,9 @@ pub(crate) async fn hear_witnesses(
 /// Keeps the autopilot from giving a node its leaders back, under any master leader.
 pub(super) async fn note_restart(master: &Master) -> Result<(), ApiError> {
     let wall = master.env.wall().secs();
-    let noted = master.commit("prepare restart", |state, txn| {
-        if state.group_version() >= GroupVersion::AUTOPILOT {
-            let mut record = Arc::unwrap_or_clone(
-                txn.read::<Autopilot>(&Key::Autopilot.to_string()).unwrap_or_default(),
-            );
-            record.extra.edit(|it: &mut Kept| it.restart_prepared = Some(wall));
-            txn.put(record);
-        }
-        Ok(())
-    });
-    noted.await
+    master
+        .edit_autopilot_part("prepare restart", |it: &mut Kept| it.restart_prepared = Some(wall))
+        .await
 }
 
 /// Asks other replicas to lead what this node leads, until it leads nothing or time is up. Returns

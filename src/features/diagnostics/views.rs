@@ -2,7 +2,7 @@
 
 use super::rules::age;
 use super::rules::fsck::Mismatch;
-use super::rules::health::{volume_name, Health, Problem, Severity, Subject};
+use super::rules::health::{volume_name, Health, Problem, Subject};
 use super::rules::stops::Blocked;
 use super::rules::why::Answer;
 use crate::features::diagnostics::rules::tolerance::Tolerance;
@@ -14,6 +14,7 @@ use crate::plan::liveness::Liveness;
 use crate::plan::margin::{Margin, Margins};
 use crate::plan::overdue::Overdue;
 use crate::state::State;
+use crate::view::incident::Incident;
 use crate::view::masters::MasterView;
 
 use crate::wire::reply::{abridged, printable};
@@ -60,6 +61,7 @@ pub struct HealthView {
     zones: MayFail,
     /// The volumes that keep these numbers low.
     limits: Vec<String>,
+    incidents: Vec<Incident>,
     problems: Vec<ProblemView>,
     quiet: Vec<QuietView>,
     autopilot: Vec<String>,
@@ -104,11 +106,7 @@ impl HealthView {
         let count = |of| nodes.iter().filter(|(kind, ..)| *kind == of).count();
         let alive_zones: BTreeSet<&str> = nodes.iter().map(|(_, _, zone)| *zone).collect();
         let (alive, voters) = voters_without(masters, &[]);
-        let status = match problems.first().map(|problem| problem.severity) {
-            None => "ok",
-            Some(Severity::Warning) => "warning",
-            Some(Severity::Error) => "error",
-        };
+        let status = problems.first().map_or("ok", |it| it.severity.word());
         Self {
             status,
             group_version: cluster.state.group_version(),
@@ -119,6 +117,7 @@ impl HealthView {
             data_nodes: within(data.nodes, count(PartitionKind::Data)),
             meta_nodes: within(meta.nodes, count(PartitionKind::Meta)),
             racks: None,
+            incidents: Vec::new(),
             zones: within(zones, alive_zones.len()),
             limits,
             autopilot,
@@ -141,6 +140,21 @@ impl HealthView {
         }
     }
 
+    /// Adds the incidents, and puts causes before their symptoms.
+    pub(crate) fn tell(&mut self, incidents: Vec<Incident>) {
+        let is_symptom = |code| incidents.iter().all(|it| it.code != code);
+        self.problems.sort_by_key(|it| (it.problem.severity, is_symptom(it.problem.code)));
+        self.incidents = incidents;
+    }
+
+    fn incidents_text(&self) -> String {
+        let each = self.incidents.iter().map(|it| {
+            let details = it.details().map(|(label, text)| format!("  {label:<8} {text}\n"));
+            format!("\n{}\n{}", it.cause, details.collect::<String>())
+        });
+        each.chain(self.incidents.first().map(|_| "\n".into())).collect()
+    }
+
     /// Adds what the volumes tolerate of racks and zones.
     pub(crate) fn tolerate(&mut self, volumes: impl Iterator<Item = Tolerance>) {
         let least = volumes.fold(Tolerance::default(), Tolerance::min);
@@ -155,7 +169,7 @@ impl HealthView {
         }
     }
 
-    /// For people: the summary, then a paragraph for each problem.
+    /// For people: the incidents, the summary, then a paragraph for each problem.
     pub fn text(&self) -> String {
         let all = [self.masters, self.data_nodes, self.meta_nodes, self.zones];
         let line = |of: fn(&MayFail) -> usize| {
@@ -164,12 +178,13 @@ impl HealthView {
             format!("masters {masters}, data nodes {data}, meta nodes {meta}, zones {zones}{racks}")
         };
         let mut text = format!(
-            "{}: {}\nfailures tolerated without downtime:  {}\nfailures tolerated without data loss: {}\n",
+            "{}: {}\n{}failures tolerated without downtime:  {}\nfailures tolerated without data loss: {}\n",
             self.status.to_uppercase(),
             match self.problems.len() {
                 0 => "no problems".to_owned(),
                 some => format!("problems found: {some}"),
             },
+            self.incidents_text(),
             line(|fail| fail.working),
             line(|fail| fail.whole),
         );
@@ -193,11 +208,14 @@ impl HealthView {
             let _ = writeln!(text, "{what} for another {}{reason}", age(*left_secs));
         }
         for ProblemView { problem, .. } in &self.problems {
-            let Problem { code, count, what, names, age_secs, help, .. } = problem;
+            let Problem { count, names, age_secs, help, .. } = problem;
             let more = if names.len() < *count { ", …" } else { "" };
             let since = age_secs.map(|secs| format!(", for {}", age(secs))).unwrap_or_default();
             let names = names.join(", ");
-            let _ = write!(text, "\n{code}: {what}: {count}{since}\n  {names}{more}\n  {help}\n");
+            let _ = write!(text, "\n{}{since}\n  {names}{more}\n", problem.headline());
+            if self.incidents.is_empty() {
+                let _ = writeln!(text, "  {help}");
+            }
         }
         text
     }

@@ -22,6 +22,7 @@ pub const ROUTES: &[Route] = &[
         .body("QuotaPathInfo", r#"[{"FullPath": "/dir", "RootInode": 100, "PartitionId": 1}]"#)
         .strict()
         .members(&["FullPath", "RootInode", "PartitionId"])
+        .dry_runs()
         .to(&create),
     open(
         "/quota/update",
@@ -33,9 +34,11 @@ pub const ROUTES: &[Route] = &[
     )
     .reads(&[must("name", Text), must("quotaId", U32), may("maxFiles", U64), may("maxBytes", U64)])
     .strict()
+    .dry_runs()
     .to(&update),
     open("/quota/delete", GET_POST, Leader, Change, Owner, "delete a directory quota")
         .reads(&[must("name", Text), must("quotaId", U32)])
+        .dry_runs()
         .to(&delete),
     open("/quota/list", GET, Leader, Read, Reader, "list the quotas of a volume")
         .reads(&[must("name", Text)])

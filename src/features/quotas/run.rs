@@ -134,5 +134,5 @@ pub fn no_quota() -> ApiError {
 
 fn switched_off(volume: &str) -> ApiError {
     ApiError::internal(format!("vol {volume} disableQuota."))
-        .more("to enable quotas, call /vol/update with enableQuota=true")
+        .more("to enable quotas: cfs-master ctl volume set NAME --option enableQuota=true")
 }

@@ -5,6 +5,7 @@ use super::rules::{
 };
 use super::run::{self, Work};
 use super::views::RecoveryView;
+use crate::api::handlers::named::{self, Among};
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
@@ -34,7 +35,7 @@ pub const ROUTES: &[Route] = &[route(
 pub async fn recover(ctx: Ctx) -> Result<Reply, ApiError> {
     let (p, master) = (ctx.form()?, &ctx.master);
     let yes = p.bool_val_or("yes", false)?;
-    let named = ctx.addrs(&p).await?;
+    let named = named::all(&ctx, p.required("addr")?, Among::Storage).await?;
     let state = master.state();
     if yes && state.restored.is_some() {
         return Err(ApiError::param(

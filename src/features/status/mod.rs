@@ -1,7 +1,9 @@
-//! The console, and what it and `ctl` show: capacity, running work, lists of nodes, volumes and partitions, and
-//! the last 24 hours. It only reads.
+//! The console, and what it and `ctl` show: capacity, running work, lists of nodes, volumes and partitions, the last
+//! 24 hours, and events.
 
 pub(crate) mod routes;
 pub(crate) mod rules;
 pub(crate) mod run;
 pub mod views;
+
+pub(crate) use run::journal::Shared;

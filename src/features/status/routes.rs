@@ -2,11 +2,14 @@
 
 pub(crate) mod console;
 
+use super::run::standing;
 use super::views::{
-    DiskRow, NodeDetails, NodeRow, Order, PartitionList, PartitionRow, Selection, Summary,
-    VolumeRow, Work,
+    DiskRow, Event, NodeDetails, NodeRow, Order, Outlook, PartitionList, PartitionRow, Selection,
+    Summary, Top, VolumeRow, Work, ZoneRow,
 };
 use crate::api::handlers::look;
+use crate::api::handlers::named::Pattern;
+use crate::api::params::Params;
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
@@ -26,7 +29,25 @@ pub const ROUTES: &[Route] = &[
     .reads(&[may("probe", Bool)])
     .to(&summary),
     read("/status/history", "one sample a minute, for the last 24 hours").to(&history),
-    read("/status/nodes", "state and usage of all nodes").to(&nodes),
+    open(
+        "/status/masters",
+        GET,
+        Any,
+        Read,
+        Reader,
+        "state, version, term and index of each master; needs no quorum",
+    )
+    .to(&masters),
+    read("/status/events", "up to 10,000 events, oldest first; requests need the operator role")
+        .reads(&[may("since", Text), may("about", Text), may("count", U32)])
+        .to(&events),
+    read("/status/top", "the busiest volumes, data partitions and disks")
+        .reads(&[may("count", U32)])
+        .to(&top),
+    read("/status/zones", "usage and growth of all zones").to(&zones),
+    read("/status/nodes", "state and usage of all nodes, or of those on a host")
+        .reads(&[may("addr", Text)])
+        .to(&nodes),
     read("/status/node", "one node, with its disks and its drain")
         .reads(&[must("addr", Text)])
         .to(&node),
@@ -49,8 +70,8 @@ pub const ROUTES: &[Route] = &[
         .to(&partition),
 ];
 
-const PARTITIONS_DEFAULT: u32 = 100;
-const PARTITIONS_MAX: u32 = 10_000;
+const ROWS_DEFAULT: u32 = 100;
+const ROWS_MAX: u32 = 10_000;
 
 const fn read(path: &'static str, purpose: &'static str) -> Route {
     open(path, GET, Leader, Read, Reader, purpose)
@@ -96,7 +117,58 @@ async fn summary(ctx: Ctx) -> Result<Reply, ApiError> {
     let mut summary =
         look(&ctx, |it| Summary::of(it, name, masters, &found(&ctx), &autopilot.status()));
     explain_stalls(&ctx, summary.work.iter_mut());
-    Ok(Reply::ok(&summary))
+    Ok(Reply::ok(&Outlook::of(summary, &zone_rows(&ctx))))
+}
+
+fn count(p: &Params) -> Result<usize, ApiError> {
+    match p.value_or("count", ROWS_DEFAULT)? {
+        count @ ..=ROWS_MAX => Ok(count as usize),
+        _ => Err(ApiError::param(format!("count must be at most {ROWS_MAX}"))),
+    }
+}
+
+fn zone_rows(ctx: &Ctx) -> Vec<ZoneRow> {
+    look(ctx, |it| ZoneRow::all(it, &ctx.master.recorded.journal.growth.lock()))
+}
+
+async fn zones(ctx: Ctx) -> Result<Reply, ApiError> {
+    Ok(Reply::ok(&zone_rows(&ctx)))
+}
+
+async fn masters(ctx: Ctx) -> Result<Reply, ApiError> {
+    Ok(Reply::ok(&standing::of_group(&ctx.master).await))
+}
+
+async fn top(ctx: Ctx) -> Result<Reply, ApiError> {
+    let count = count(&ctx.form()?)?;
+    Ok(Reply::ok(&look(&ctx, |it| Top::of(it, count))))
+}
+
+async fn events(ctx: Ctx) -> Result<Reply, ApiError> {
+    let (p, state) = (ctx.form()?, ctx.master.state());
+    let since =
+        p.secs("since")?.map_or(i64::MIN, |secs| ctx.master.env.wall().secs().saturating_sub(secs));
+    let (about, range, has_requests) =
+        (p.get("about").trim(), (since, count(&p)?), ctx.gets(Operator, ""));
+    let list = |node: Option<&Pattern>| {
+        let is_about = |word: &str| {
+            word.eq_ignore_ascii_case(about) || node.is_some_and(|it| it.matches(word))
+        };
+        let journal = ctx.master.recorded.journal.events.lock();
+        Event::list(
+            &state,
+            journal.after((0, 0)),
+            has_requests,
+            range,
+            (!about.is_empty()).then_some(&is_about),
+        )
+    };
+    // Most words are no host names, and should not wait for a resolver.
+    let (mut found, is_ip) = (list(None), about.parse::<std::net::IpAddr>().is_ok());
+    if is_ip || (found.is_empty() && !about.is_empty() && state.volume_by_name(about).is_none()) {
+        found = list(Some(&Pattern::of(&ctx, about).await));
+    }
+    Ok(Reply::ok(&found))
 }
 
 async fn history(ctx: Ctx) -> Result<Reply, ApiError> {
@@ -106,6 +178,10 @@ async fn history(ctx: Ctx) -> Result<Reply, ApiError> {
 
 async fn nodes(ctx: Ctx) -> Result<Reply, ApiError> {
     let mut all = look(&ctx, |it| NodeRow::all(it, &flash_down(&ctx, it)));
+    if let Some(addr) = ctx.form()?.optional("addr") {
+        let pattern = Pattern::of(&ctx, addr).await;
+        all.retain(|it| pattern.matches(&it.addr));
+    }
     all.iter_mut().for_each(|it| it.version = ctx.master.node_releases.of(&it.addr));
     Ok(Reply::ok(&all))
 }
@@ -146,10 +222,7 @@ async fn volume(ctx: Ctx) -> Result<Reply, ApiError> {
 
 async fn partitions(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
-    let count = p.value_or("count", PARTITIONS_DEFAULT)?;
-    if count > PARTITIONS_MAX {
-        return Err(ApiError::param(format!("count must be at most {PARTITIONS_MAX}")));
-    }
+    let count = count(&p)?;
     let order = match p.get("sort") {
         "" | "state" => Order::State,
         "id" => Order::Id,
@@ -179,7 +252,7 @@ async fn partitions(ctx: Ctx) -> Result<Reply, ApiError> {
             order,
             is_reversed: p.bool_val_or("reverse", false)?,
             offset: p.value_or("offset", 0u32)? as usize,
-            count: count as usize,
+            count,
         };
         Ok(Reply::ok(&PartitionList::of(cluster, &found(&ctx), &selection)))
     })

@@ -1,4 +1,7 @@
-//! The figures behind the charts.
+//! The figures behind the charts, and the events.
 
+pub mod conditions;
+pub mod growth;
 pub mod history;
+pub mod journal;
 pub mod latency;

@@ -1,11 +1,15 @@
 //! The replies under `/status`. `ctl` reads them into the same types.
 
 mod drains;
+mod events;
+mod group;
 mod nodes;
 mod partitions;
 mod summary;
+mod top;
 mod volumes;
 mod work;
+mod zones;
 
 pub use nodes::{DiskRow, NodeDetails, NodeRow};
 pub(crate) use partitions::{Order, Selection};
@@ -14,6 +18,14 @@ pub use summary::{Capacity, NodeCount, PartitionCount, Summary};
 pub use volumes::VolumeRow;
 pub(crate) use work::bytes_moved;
 pub use work::{Work, WorkState};
+
+#[doc(hidden)]
+pub use {
+    events::Event,
+    group::{GroupStatus, LastKnown, MasterRow},
+    top::{Busy, Top},
+    zones::{Outlook, Pool, ZoneRow},
+};
 
 /// The words whose condition holds.
 fn words<const N: usize>(all: [(bool, &'static str); N]) -> impl Iterator<Item = String> {

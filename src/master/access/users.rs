@@ -198,7 +198,7 @@ fn root_stays(id: &str) -> ApiError {
 fn owns_volumes(volumes: &[String]) -> ApiError {
     const NAMED_MAX: usize = 10;
     errors::OWN_VOL_EXISTS.more(format!(
-        "delete these volumes first, or transfer them with /user/transferVol: {}",
+        "delete these volumes first, or transfer them with cfs-master ctl volume set NAME --owner USER: {}",
         abridged(volumes, NAMED_MAX)
     ))
 }
@@ -576,7 +576,7 @@ mod tests {
         let unlisted = apply(&mut state, |txn| drop_volume(txn, "vol1")).unwrap_err();
         assert_eq!(unlisted.text(), "no vol policy; no user has a policy for volume \"vol1\"");
         let volumes: Vec<String> = (1..=11).map(|n| format!("v{n}")).collect();
-        assert!(owns_volumes(&volumes[..2]).text().ends_with("transferVol: v1, v2"));
+        assert!(owns_volumes(&volumes[..2]).text().ends_with(": v1, v2"));
         assert!(owns_volumes(&volumes).text().ends_with("v10, …"));
         assert!(why_no_user_id("1a")
             .starts_with("\"1a\" is invalid: a user ID must begin with a letter"));

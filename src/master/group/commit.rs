@@ -10,6 +10,8 @@ use crate::marks::Branch;
 use crate::master::speculative::Prepared;
 use crate::master::Master;
 use crate::master::{audit, caller, setting_history};
+use crate::model::record::Extension;
+use crate::model::{Autopilot, GroupVersion, Key};
 use crate::mutants::mutant;
 use crate::raft::{Draft, ProposeError, Refusal};
 use crate::state::{Outcome, State, Stored, Txn};
@@ -82,6 +84,21 @@ impl Master {
             Ok(())
         });
         committed.await
+    }
+
+    /// Changes a part of the autopilot's record. Nothing is stored while a master may lack that record.
+    pub(crate) async fn edit_autopilot_part<T: Extension>(
+        &self,
+        actor: &str,
+        edit: impl Fn(&mut T) + Send + Sync,
+    ) -> Result<(), ApiError> {
+        let edited = self.commit_record(actor, |txn| {
+            let stored = txn.read::<Autopilot>(&Key::Autopilot.to_string()).unwrap_or_default();
+            let mut record = Autopilot::clone(&stored);
+            record.extra.edit(&edit);
+            (txn.base().group_version() >= GroupVersion::AUTOPILOT).then_some(record)
+        });
+        edited.await
     }
 
     /// [`Master::commit`] without the value: compiled once, not for each caller.

@@ -86,7 +86,7 @@ async fn leaves_a_quorum(master: &Master, removed: MasterId) -> Result<(), ApiEr
                 .collect();
             return Err(ApiError::internal(format!(
                 "removing master {removed} would leave the group without a quorum; unreachable \
-                 masters: {}. Bring them back or remove them first, or use force=true to remove \
+                 masters: {}. Bring them back or remove them first, or use cfs-master ctl master remove --force to remove \
                  master {removed} anyway",
                 silent.join(", ")
             )));

@@ -104,7 +104,7 @@ pub(super) fn is_new_host(mp: &MetaPartition, addr: &str) -> Result<(), ApiError
 
 pub(super) fn moving() -> ApiError {
     ApiError::internal("a replica of the meta partition is already being moved")
-        .more("see /moves, or cancel the move with /moves/cancel")
+        .more("see cfs-master ctl move list; to cancel the move: cfs-master ctl move cancel NUMBER")
 }
 
 /// Adds a replica of a meta partition. Returns when it is created; it catches up after that.

@@ -362,7 +362,7 @@ pub(crate) fn start(txn: &mut Txn, mv: Move) -> Result<u64, ()> {
 /// Another change of the partition's replicas came first.
 pub(super) fn taken() -> ApiError {
     ApiError::internal("set RestoreReplicaMetaForbidden failed")
-        .more("another change to its replicas is in progress (see /moves), or has failed and needs /dataPartition/resetDecommissionStatus")
+        .more("another change to its replicas is in progress (see cfs-master ctl move list), or has failed and needs /dataPartition/resetDecommissionStatus")
 }
 
 pub(super) fn performing() -> ApiError {

@@ -14,6 +14,7 @@ use crate::model::topology::zone_or_default;
 use crate::model::{Counter, DataNode, MediaType, MetaNode, NodeSet, PartitionKind, Zone};
 use crate::mutants::mutant;
 use crate::plan::adoption::{may_take_id, RunningId};
+use crate::plan::names::twin_zone;
 use crate::plan::node_set::{set_with_most_room, sets_to_make};
 use crate::plan::racks::{self, Rack, RackLevel};
 use crate::plan::reports::Start;
@@ -61,6 +62,14 @@ impl Registration {
     }
 }
 
+/// After a restore the node may have replicas, so it is not refused.
+fn check_zone(state: &State, zone: &str) -> Result<(), ApiError> {
+    twin_zone(state, zone).filter(|_| !was_restored(state)).map_or(Ok(()), |twin| {
+        let why = format!("zone {zone:?} differs only in case from zone {twin:?}");
+        Err(ApiError::internal(why).more("correct zoneName in the node's configuration"))
+    })
+}
+
 /// Registers a data node and returns its id. A known address keeps its id.
 ///
 /// # Errors
@@ -100,6 +109,7 @@ pub async fn register_data_node(master: &Master, mut r: Registration) -> Result<
                 return Ok(renumber(txn, PartitionKind::Data, &r.addr, former.unwrap_or(node.id)));
             }
             ports_needed(master, &r, "datanode")?;
+            check_zone(state, &r.zone)?;
             welcome(master, state, txn, &r.addr);
             let of_zone = claim_zone(txn, &r.zone, media, legacy);
             if of_zone != media {
@@ -152,6 +162,7 @@ pub async fn register_meta_node(master: &Master, mut r: Registration) -> Result<
                 return Ok(renumber(txn, PartitionKind::Meta, &r.addr, former.unwrap_or(node.id)));
             }
             ports_needed(master, &r, "metanode")?;
+            check_zone(state, &r.zone)?;
             welcome(master, state, txn, &r.addr);
             let set =
                 join_set(master, state, txn, PartitionKind::Meta, (&r.zone, &r.rack), r.node_set)?;

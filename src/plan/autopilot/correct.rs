@@ -208,8 +208,10 @@ impl Planner<'_> {
             .map(|from| (*from, self.layout.new_replica(duty, part, *from)))
             .collect();
         let replica = |from| replicas.iter().find(|it| it.0 == from).map(|it| &it.1);
-        for equals in choices.chunk_by(|a, b| a.cost == b.cost) {
+        let ranks = choices.chunk_by(|a, b| a.cost == b.cost);
+        for (equals, is_unsteady) in ranks.flat_map(|it| [(it, false), (it, true)]) {
             let all = equals.iter().flat_map(|it| it.nodes.iter().map(|to| (it.from, *to)));
+            let all = all.filter(|(_, to)| self.layout.nodes[*to].is_unsteady == is_unsteady);
             let places = |now| {
                 all.clone().filter_map(move |(from, to)| {
                     Some((from, self.place(duty, part, (replica(from)?, to), now)?))

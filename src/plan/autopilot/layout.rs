@@ -4,7 +4,7 @@ use super::history::History;
 use super::part::Replica;
 use crate::broken;
 use crate::cluster::Cluster;
-use crate::eligibility::{of_disk, Chooser, Force, NewReplica, Site, OF_NODES};
+use crate::eligibility::{of_disk, Chooser, Force, NewReplica, Site, OF_NODES, UNSTEADY};
 use crate::ids::NodeSetId;
 use crate::maintenance::is_in_maintenance;
 use crate::model::{
@@ -75,6 +75,8 @@ pub(super) struct Node<'a> {
     pub pending: u32,
     pub is_up: bool,
     pub is_lost: bool,
+    /// It flaps or is slow.
+    pub is_unsteady: bool,
     /// An operator drains it, or has set it read-only.
     pub is_withdrawn: bool,
     /// Its broken and missing replicas are not replaced now.
@@ -147,6 +149,7 @@ impl<'a> Layout<'a> {
                 node.vacancies =
                     partitions_and_limit(node.facts, cluster.rules).1.saturating_sub(held as u64);
             }
+            node.is_unsteady = any.on(&cluster, &node).force_of(&UNSTEADY) > Force::Waived;
             node.is_lost = record.outages.get(node.addr).is_some_and(|it| it.is_lost);
             node.is_spared =
                 is_in_maintenance(&cluster, node.addr, node.zone) || state.may_lack_replicas();

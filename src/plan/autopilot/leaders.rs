@@ -111,9 +111,12 @@ impl Leaders {
     }
 }
 
-/// A partition whose leader may change.
+/// A partition whose leader may change. The duty `slow` places the leaders of those on slow nodes.
 fn steady<'a>(layout: &Layout<'a>, key: PartitionKey) -> Option<Part<'a>> {
-    layout.part(key).filter(|it| it.may_move() && !layout.cluster.state.moves.contains_key(&key))
+    let is_calm = |it: &Part<'_>| it.replicas.iter().all(|it| !layout.nodes[it.node].is_unsteady);
+    layout
+        .part(key)
+        .filter(|it| it.may_move() && is_calm(it) && !layout.cluster.state.moves.contains_key(&key))
 }
 
 impl Pass {

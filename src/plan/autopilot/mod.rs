@@ -32,6 +32,8 @@ mod tests;
 pub use brakes::explain;
 #[doc(hidden)]
 pub use kept::{Kept, Lowered};
+#[doc(hidden)]
+pub use outages::meets_fuse;
 pub use preview::{Preview, Snapshot, WhatIf};
 pub use status::{Cause, Obstacle, Progress, Proposal, Spread, Status};
 

@@ -10,6 +10,7 @@ use crate::maintenance::is_in_maintenance;
 use crate::model::nodes::DEFAULT_RACK;
 use crate::model::{Autopilot, Brake, Outage, PartitionKind};
 use crate::mutants::mutant;
+use crate::names::compare;
 use crate::partition::{leader, live_hosts, members, Partition};
 use crate::placement::machine;
 use crate::quorum::Quorum;
@@ -116,15 +117,7 @@ fn judge(
         !record.outages[it.addr].is_lost && !is_in_maintenance(cluster, it.addr, it.zone)
     });
     let together = with_common_cause(record, &all, &failed);
-    let is_counted = |it: &&Node<'_>| {
-        record.given_up.contains_key(it.addr)
-            || record.outages.get(it.addr).is_some_and(|it| {
-                it.is_lost && !it.is_approved && clock < it.since + super::DAY_SECS
-            })
-    };
-    let mut given_up: BTreeSet<&str> =
-        all.iter().filter(is_counted).map(|it| machine(it.addr)).collect();
-    let fuse = (machines(&all) / OF_ALL).max(1);
+    let mut fuse = Fuse::of(record, &all);
     for Node { addr, zone, .. } in down {
         let outage = record.outages.get_mut(addr).expect("it is down");
         let is_planned = is_in_maintenance(cluster, addr, zone);
@@ -143,7 +136,7 @@ fn judge(
             _ if together.contains(addr) => Some(Brake::CommonCause),
             _ if cluster.state.may_lack_replicas() => Some(Brake::Restore),
             _ if !is_due(cluster, outage, wait_secs, clock) => None,
-            _ if given_up.len() >= fuse && !given_up.contains(machine(addr)) => Some(Brake::Fuse),
+            _ if fuse.holds(addr) => Some(Brake::Fuse),
             None => outage.brake.filter(|it| *it == Brake::SecondOpinion),
             Some(connects)
                 if *connects || still_leads(cluster, addr) || still_votes(cluster, addr) =>
@@ -158,11 +151,43 @@ fn judge(
             Some(_) => {
                 Branch::NodeLost.reach();
                 outage.is_lost = true;
-                given_up.insert(machine(addr));
+                fuse.given_up.insert(machine(addr));
                 None
             }
         };
     }
+}
+
+/// Limits the machines that are given up in a day.
+struct Fuse<'a> {
+    given_up: BTreeSet<&'a str>,
+    limit: usize,
+}
+
+impl<'a> Fuse<'a> {
+    fn of(record: &Autopilot, all: &[Node<'a>]) -> Self {
+        let is_counted = |it: &&Node<'_>| {
+            record.given_up.contains_key(it.addr)
+                || record.outages.get(it.addr).is_some_and(|it| {
+                    it.is_lost && !it.is_approved && record.clock < it.since + super::DAY_SECS
+                })
+        };
+        Self {
+            given_up: all.iter().filter(is_counted).map(|it| machine(it.addr)).collect(),
+            limit: (machines(all) / OF_ALL).max(1),
+        }
+    }
+
+    fn holds(&self, addr: &str) -> bool {
+        self.given_up.len() >= self.limit && !self.given_up.contains(machine(addr))
+    }
+}
+
+/// The fuse will hold this node when its wait is over.
+pub fn meets_fuse(cluster: &Cluster<'_>, record: &Autopilot, addr: &str) -> bool {
+    let kind =
+        cluster.state.data_node_by_addr(addr).map_or(PartitionKind::Meta, |_| PartitionKind::Data);
+    Fuse::of(record, &nodes(cluster, kind)).holds(addr)
 }
 
 /// Those of the `failed` nodes that have not failed alone.
@@ -177,7 +202,11 @@ fn with_common_cause<'a>(
     let has_company = |node: &Node<'_>| {
         let in_set = |nodes: &[Node<'_>]| machines(nodes.iter().filter(|it| it.set == node.set));
         let in_rack = |nodes: &[Node<'_>]| {
-            machines(nodes.iter().filter(|it| (it.zone, it.rack) == (node.zone, node.rack)))
+            machines(
+                nodes
+                    .iter()
+                    .filter(|it| it.zone == node.zone && compare(it.rack, node.rack).is_eq()),
+            )
         };
         machines(failed.iter().filter(|it| since(it).abs_diff(since(node)) <= TOGETHER_SECS))
             >= TOGETHER_MIN

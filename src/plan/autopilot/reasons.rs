@@ -55,6 +55,11 @@ impl Pilot {
         Some((cause, self.backoff_of(key, cause.duty()).filter(|_| backs_off).unwrap_or(reason)))
     }
 
+    /// Bytes a second of one copy, as measured by the last moves.
+    pub fn copy_rate(&self) -> u64 {
+        self.history.rate()
+    }
+
     /// The pause of a duty after the partition's last move.
     pub fn backoff_of(&self, key: PartitionKey, duty: Duty) -> Option<Reason> {
         let secs = self.history.backoff_secs(key, duty);

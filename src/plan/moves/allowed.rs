@@ -274,7 +274,8 @@ pub fn may_lose(
             dp.hosts.len(),
             volume.dp_replica_num
         );
-        return Err(errors::HAS_ONE_MISSING_REPLICA.more(why + ": add one with /dataReplica/add"));
+        return Err(errors::HAS_ONE_MISSING_REPLICA
+            .more(why + ": add one with cfs-master ctl partition add-replica"));
     }
     let live = live_hosts(cluster, dp);
     let stays = |host: &&str| *host != addr && !is_outside_group(cluster, dp, host);
@@ -289,7 +290,7 @@ pub fn may_lose(
         let down = down.map(String::as_str).collect::<Vec<_>>().join(" and ");
         let outsider = live.iter().find(|it| **it != addr && !others.contains(it));
         Err(ApiError::internal(text).more(match outsider {
-            Some(host) => format!("{host} is no raft member: delete its replica with /dataReplica/delete, and add one"),
+            Some(host) => format!("{host} is no raft member: delete its replica with cfs-master ctl partition remove-replica, and add one"),
             None if down.is_empty() => "too few other replicas are live".into(),
             None => format!("too few other replicas are live: start the node or replace the replica on {down} first"),
         }))

@@ -75,7 +75,8 @@ pub enum Verdict {
 
 /// The refusal while a move of the partition is under way.
 pub fn performing() -> ApiError {
-    text(PERFORMING).more("see /moves, or cancel the move with /moves/cancel")
+    text(PERFORMING)
+        .more("see cfs-master ctl move list; to cancel the move: cfs-master ctl move cancel NUMBER")
 }
 
 fn text(text: impl Into<String>) -> ApiError {

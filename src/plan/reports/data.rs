@@ -35,7 +35,7 @@ pub fn apply_data_heartbeat(
     }
     let mut changes = Vec::new();
     let zone = zone_or_default(&response.zone_name);
-    if zone != node.effective_zone_name() && zone.len() <= crate::limits::ZONE_NAME_BYTES_MAX {
+    if zone != node.effective_zone_name() && crate::names::may_be_zone(state, zone) {
         if !media_fits(state, rules, node, zone) {
             return vec![Change::ZoneRefused { addr: addr.to_owned(), zone: zone.to_owned() }];
         }
@@ -43,7 +43,10 @@ pub fn apply_data_heartbeat(
     }
     disks(state, node, &mut response, &mut changes);
     let partition_reports = std::mem::take(&mut response.partition_reports);
-    take_node(moment, reports.data_node_mut(addr), response);
+    let report = reports.data_node_mut(addr);
+    report.follow_reservations(state, addr, &response);
+    report.keep_counters();
+    take_node(moment, report, response);
 
     let key = reports.data_node_addr(addr);
     let mut known = Vec::with_capacity(partition_reports.len());

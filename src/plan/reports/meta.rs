@@ -51,7 +51,7 @@ pub fn apply_meta_heartbeat_sent_at(
     }
     let mut changes = Vec::new();
     let zone = zone_or_default(&response.zone_name);
-    if zone != node.effective_zone_name() && zone.len() <= crate::limits::ZONE_NAME_BYTES_MAX {
+    if zone != node.effective_zone_name() && crate::names::may_be_zone(state, zone) {
         changes.push(Change::MetaNodeZone { addr: addr.to_owned(), zone: zone.to_owned() });
     }
     let report = reports.meta_node_mut(addr);

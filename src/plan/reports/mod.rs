@@ -7,6 +7,7 @@
 //!
 //! Invariant: no clock. `now` is monotonic time since an origin of this process.
 
+mod activity;
 mod change;
 mod data;
 mod data_partition;
@@ -17,10 +18,12 @@ mod node;
 mod partition;
 mod peers;
 mod repeats;
+mod reserved;
 #[cfg(test)]
 mod tests;
 mod used;
 
+pub use activity::Rate;
 pub use change::{Change, Correction};
 pub use data::apply_data_heartbeat;
 pub use data_partition::{DataContents, DataPartitionReports, DataReplica, DataTimes};
@@ -36,9 +39,10 @@ use super::liveness::Liveness;
 use crate::ids::{PartitionId, VolumeId};
 use crate::limits::{silent_node_avoided_for, NODE_TIMEOUT};
 use crate::model::{MediaType, PartitionKind};
+use crate::slow::Marks;
 use crate::state::ByText;
 use imbl::{OrdMap, OrdSet};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -69,6 +73,8 @@ pub struct Reports {
     texts: OrdSet<Arc<str>>,
     pub newcomers: Newcomers,
     silent: Arc<Silent>,
+    slow: Arc<Marks>,
+    flapping: Arc<BTreeMap<String, usize>>,
 }
 
 /// What is known of nodes whose reports are late, by address.
@@ -119,6 +125,27 @@ impl Reports {
     #[doc(hidden)]
     pub fn set_silent(&mut self, silent: Silent) {
         self.silent = Arc::new(silent);
+    }
+
+    #[doc(hidden)]
+    pub fn slow(&self) -> &Marks {
+        &self.slow
+    }
+
+    #[doc(hidden)]
+    pub fn set_slow(&mut self, marks: Marks) {
+        self.slow = Arc::new(marks);
+    }
+
+    /// The nodes that keep going down, each with its outages in the last hour.
+    #[doc(hidden)]
+    pub fn flapping(&self) -> &BTreeMap<String, usize> {
+        &self.flapping
+    }
+
+    #[doc(hidden)]
+    pub fn set_flapping(&mut self, nodes: BTreeMap<String, usize>) {
+        self.flapping = Arc::new(nodes);
     }
 
     /// When this master became leader.

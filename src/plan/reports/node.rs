@@ -1,6 +1,8 @@
 //! What a node reported of itself, and what the master keeps in memory only about it.
 
+use super::activity::Earlier;
 use super::repeats::LastReports;
+use super::reserved::Reserved;
 use crate::go::List;
 use crate::ids::PartitionId;
 use crate::wire::report::{
@@ -34,6 +36,8 @@ pub struct DataNodeReport {
     /// Partitions of its last heartbeat that are known to have a replica here, sorted.
     pub partitions: Vec<PartitionId>,
     pub(crate) last: LastReports,
+    pub(crate) earlier: Earlier,
+    pub(crate) reserved: Reserved,
     /// Reports of its last heartbeat that belong to no known replica; kept for display. Nil when it
     /// had no list of reports.
     pub strays: List<DataPartitionReport>,
@@ -68,6 +72,8 @@ impl Default for DataNodeReport {
             total_partition_size: 0,
             partitions: Vec::new(),
             last: LastReports::default(),
+            earlier: Earlier::default(),
+            reserved: Reserved::default(),
             strays: List::NIL,
             lost_disks: List::NIL,
             disk_stats: List::NIL,

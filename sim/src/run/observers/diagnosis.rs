@@ -2,7 +2,7 @@
 
 use crate::checks::agreement::Replicas;
 use crate::checks::diagnosis::{wrong, Truth};
-use crate::checks::{copies, orders, views, Violation};
+use crate::checks::{copies, incidents, orders, views, Violation};
 use crate::http;
 use crate::nodes::Kind;
 use crate::run::cluster::{master_addr, Cluster};
@@ -33,7 +33,10 @@ pub async fn judge(env: &Env, cluster: &Cluster, lost: &[String]) -> Result<(), 
         answer(env, cluster, "/fsck?format=json").await,
         answer(env, cluster, "/health?format=json").await,
     ] {
-        [Some(fsck), Some(health)] => wrong(&truth, &fsck, &health),
+        [Some(fsck), Some(health)] => {
+            let running = Vec::from_iter(fleet.addrs().into_iter().filter(|it| !lost.contains(it)));
+            [wrong(&truth, &fsck, &health), incidents::wrong(&health, &running)].concat()
+        }
         _ => vec!["no answer".to_owned()],
     };
     if !errors.is_empty() {

@@ -1,6 +1,7 @@
 //! What the operator works with: requests, waiting and verdicts. Times are seconds.
 
 use super::Judged;
+use crate::checks::incidents::Past;
 use crate::checks::progress;
 use crate::checks::waits::Work;
 use crate::checks::Violation;
@@ -47,6 +48,8 @@ pub struct Desk {
     pub failovers: u32,
     /// `None` while a replica is damaged on purpose.
     pub writer: Option<Writer>,
+    /// What has really happened to the nodes.
+    pub past: Past,
     ambush: Ambush,
     observer: Observer,
 }
@@ -66,6 +69,7 @@ impl Desk {
             fails_over: false,
             failovers: 0,
             writer: Some(Writer::new(options.seed)),
+            past: Past::default(),
             ambush: Ambush::new(&cluster),
             cluster,
             observer,
@@ -133,6 +137,9 @@ impl Desk {
             self.observer.look_at_waits(&cluster)?;
             if let Some(breach) = cluster.fleet().breaches().first() {
                 return Err(Violation::new("T3", format!("{}: {}", breach.node, breach.what)));
+            }
+            for (host, addr) in cluster.nodes() {
+                self.past.note(addr, cluster.world().is_up(*host));
             }
             let all_run = cluster.nodes().iter().all(|(host, _)| cluster.world().is_up(*host));
             if let Some(writer) = &mut self.writer {

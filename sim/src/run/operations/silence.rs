@@ -31,7 +31,8 @@ impl Desk {
             }
             let health = self.send_to(other, &env, &[], HEALTH, String::new()).await;
             let mut codes = problems(&health["data"]).into_keys();
-            let is_true = codes.all(|code| ["MASTER_DOWN", "NEW_LEADER"].contains(&code));
+            let is_true =
+                codes.all(|code| ["MASTER_DOWN", "NEW_LEADER", "NODE_FLAPPING"].contains(&code));
             self.expect(is_true, format!("only the silent master is reported: {health}"))?;
             let now = writable(&self.send_to(other, &env, &[], &view, String::new()).await);
             self.expect(now >= before, format!("{before} partitions stay writable, not {now}"))?;

@@ -54,6 +54,8 @@ pub enum Chore {
     ReturnReplica,
     CopySlowly,
     HealPair,
+    SlowDown,
+    TellOutage,
 }
 
 impl Chore {
@@ -131,6 +133,8 @@ impl Chore {
             SetQuotas => "O12",
             CleanUp => "O13",
             Explain => "O14",
+            SlowDown => "O15",
+            TellOutage => "O16",
         }
     }
 }
@@ -142,6 +146,13 @@ pub fn draw(seed: u64) -> Options {
     if stream.chance(250) {
         let disaster = *stream.pick(&[Restore, Restore, Rebuild, Recover]);
         variants::strike(&mut options, disaster, &mut stream);
+    } else if stream.chance(300) {
+        // The masters remember these for an hour or a day, so they come last.
+        let op = Op::Chore {
+            chore: *stream.pick(&[Chore::SlowDown, Chore::TellOutage]),
+            number: stream.below(1 << 16),
+        };
+        options.steps.push(Step { at: options.length, client: 0, master: 0, op });
     }
     options
 }

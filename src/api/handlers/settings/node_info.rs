@@ -132,7 +132,7 @@ pub async fn set_node_info(ctx: Ctx) -> Result<Reply, ApiError> {
     }
     if shown.is_empty() {
         return Err(ApiError::param("no key assigned")
-            .more("no setting was specified: see /admin/getNodeInfo for examples"));
+            .more("no setting was specified: see cfs-master ctl settings"));
     }
     if named.rack_aware_level == 2 {
         racks::check_enough(&ctx)?;

@@ -295,7 +295,7 @@ pub fn check(
     let refused = |why: &ApiError| refused(cluster, &present.name, why);
     if present.is_deleted() {
         let way_out = if present.waits_for_deletion() {
-            "; to cancel the deletion, call /vol/delete with delete=false"
+            "; to cancel the deletion: cfs-master ctl volume delete NAME --undo"
         } else {
             ""
         };

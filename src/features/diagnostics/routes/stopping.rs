@@ -1,6 +1,6 @@
 //! `/okToStop` and `/prepareRestart`. Both judge by reports that are newer than the question.
 
-use super::is_node;
+use crate::api::handlers::named::{self, Among};
 use crate::api::handlers::racks;
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
@@ -8,30 +8,29 @@ use crate::features::diagnostics::rules::stops;
 use crate::features::diagnostics::run;
 use crate::features::diagnostics::views::{voters_without, BlockedView, RestartView, StopView};
 use crate::master::masters::silent_from_now;
-use crate::plan::placement::machine;
-use crate::wire::reply::{printable, quoted, ApiError};
+use crate::state::State;
+use crate::wire::reply::{printable, ApiError};
 use cfs_master_base::quorum::Quorum;
-use std::collections::BTreeSet;
-use std::net::IpAddr;
 
 /// `/okToStop`: of several addresses, separated by commas, and a rack, all at the same time.
 pub async fn ok_to_stop(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
-    let mut asked =
-        if p.has("rack") && !p.has("addr") { Vec::new() } else { ctx.addrs(&p).await? };
-    if let Some(rack) = p.optional("rack") {
-        // Masters on these machines stop too.
-        asked.extend(
-            racks::members(&ctx, rack, p.optional("zone"))?.iter().map(|it| machine(it).to_owned()),
-        );
+    let mut asked = Vec::new();
+    if p.has("addr") || !p.has("rack") {
+        asked.push(p.required("addr")?.to_owned());
     }
-    let view = may_stop(&ctx, &named(&ctx, asked).await?).await?;
+    if let Some(rack) = p.optional("rack") {
+        asked.push(racks::machines(&ctx, rack, p.optional("zone"))?);
+    }
+    let view = may_stop(&ctx, &named::all(&ctx, &asked.join(","), Among::StorageAndMasters).await?)
+        .await?;
     ctx.verdict(&view, view.text())
 }
 
 /// `/prepareRestart`: if the nodes may stop, moves raft leaders off them.
 pub async fn prepare_restart(ctx: Ctx) -> Result<Reply, ApiError> {
-    let (addrs, state) = (named(&ctx, ctx.addrs(&ctx.form()?).await?).await?, ctx.master.state());
+    let addrs = named::all(&ctx, ctx.form()?.required("addr")?, Among::StorageAndMasters).await?;
+    let state = ctx.master.state();
     let nodes: Vec<&String> = addrs.iter().filter(|addr| is_node(&state, addr)).collect();
     if nodes.is_empty() {
         return Err(ApiError::param(format!("no storage node has the address {:?}", addrs[0])));
@@ -49,49 +48,8 @@ pub async fn prepare_restart(ctx: Ctx) -> Result<Reply, ApiError> {
     ctx.verdict(&view, view.text())
 }
 
-/// The storage nodes and masters in `addrs`. A host without a port stands for all on that machine.
-async fn named(ctx: &Ctx, addrs: Vec<String>) -> Result<Vec<String>, ApiError> {
-    let (state, masters) = (ctx.master.state(), ctx.master.members());
-    let data = state.data_nodes.values().map(|it| &it.addr);
-    let all = data
-        .chain(state.meta_nodes.values().map(|it| &it.addr))
-        .chain(masters.iter().map(|it| &it.addr));
-    let all: Vec<&String> = all.collect();
-    let host_of = |addr: &str| {
-        addr.rsplit_once(':').map_or("", |(host, _)| host).trim_matches(['[', ']']).to_owned()
-    };
-    // Masters may be recorded by their names.
-    let mut by_address = Vec::new();
-    for master in &masters {
-        by_address.push((ctx.resolved(&master.addr).await, &master.addr));
-    }
-    let known = || {
-        all.iter()
-            .map(|addr| (addr.as_str(), *addr))
-            .chain(by_address.iter().map(|(at, addr)| (at.as_str(), *addr)))
-    };
-    let mut found = BTreeSet::new();
-    for asked in addrs {
-        let bare = asked.trim_matches(['[', ']']);
-        let host = match bare.parse::<IpAddr>().is_ok() || !asked.contains(':') {
-            true => Some(host_of(&ctx.resolved(&format!("{bare}:0")).await)),
-            false => None,
-        };
-        let is_meant = |at: &str| {
-            at == asked || host.as_ref().is_some_and(|host| [host, bare].contains(&&*host_of(at)))
-        };
-        let meant: Vec<&String> =
-            known().filter(|(at, _)| is_meant(at)).map(|(_, addr)| addr).collect();
-        if meant.is_empty() {
-            return Err(ApiError::param(format!(
-                "no storage node or master has the address {}",
-                quoted(&asked)
-            ))
-            .more("specify HOST:PORT, or HOST for everything on that machine"));
-        }
-        found.extend(meant.into_iter().cloned());
-    }
-    Ok(found.into_iter().collect())
+fn is_node(state: &State, addr: &str) -> bool {
+    state.data_node_by_addr(addr).is_some() || state.meta_node_by_addr(addr).is_some()
 }
 
 async fn may_stop(ctx: &Ctx, addrs: &[String]) -> Result<StopView, ApiError> {

@@ -2,16 +2,21 @@
 
 mod advice;
 mod autopilot;
+mod cases;
+pub(crate) mod incidents;
 mod masters;
+pub(crate) mod mutes;
 mod nodes;
 mod scrub;
 mod services;
 mod volumes;
 
 pub(crate) use advice::Subject;
+use cases::{Cases, Name};
 pub use services::Outages;
+pub(crate) use {cases::Symptom, mutes::Muted};
 
-use crate::ids::{PartitionId, VolumeId};
+use crate::ids::VolumeId;
 use crate::model::PartitionKey;
 use crate::model::{PartitionKind, Phase, QuietKind, Silence};
 use crate::plan::autopilot::{record_of, Status};
@@ -26,7 +31,6 @@ use crate::plan::safeguards::Safeguards;
 use crate::wire::reply::printable;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -34,8 +38,6 @@ use std::time::Duration;
 const MOVE_WAITS_MAX: i64 = 600;
 /// A volume or a disk is nearly full from this use on.
 const NEARLY_FULL_PERCENT: u64 = 90;
-/// Names of a problem that are shown.
-const NAMED_MAX: usize = 10;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
@@ -44,6 +46,15 @@ pub enum Severity {
     Error,
     /// It works, and one failure more may change that.
     Warning,
+}
+
+impl Severity {
+    pub(crate) fn word(self) -> &'static str {
+        match self {
+            Self::Error => "error",
+            Self::Warning => "warning",
+        }
+    }
 }
 
 /// A health problem.
@@ -63,11 +74,18 @@ pub struct Problem {
     pub help: String,
 }
 
+impl Problem {
+    pub(crate) fn headline(&self) -> String {
+        format!("{}: {}: {}", self.code, self.what, self.count)
+    }
+}
+
 /// Every code, for requests that mute one.
 pub(crate) fn codes() -> Vec<&'static str> {
     CODES
         .into_iter()
         .chain(["NODE_FROZEN", "SCRUB_OVERDUE", "EXTENTS_ABSENT", "MASTER_STANDBY"])
+        .chain(["NODE_SLOW", "DISK_SLOW", "NODE_FLAPPING", "ZONE_NAMES"])
         .collect()
 }
 
@@ -136,50 +154,6 @@ pub struct Known {
     pub autopilot: Arc<Status>,
 }
 
-/// The occurrences of one problem.
-#[derive(Default)]
-struct Cases {
-    count: usize,
-    /// The first of them.
-    names: Vec<String>,
-    /// Of the oldest one.
-    age: Option<Duration>,
-}
-
-impl Cases {
-    fn of(names: impl Iterator<Item = impl fmt::Display>) -> Self {
-        let mut cases = Self::default();
-        names.for_each(|name| cases.add(name, None));
-        cases
-    }
-
-    fn add(&mut self, name: impl fmt::Display, age: Option<Duration>) {
-        self.count += 1;
-        self.age = self.age.max(age);
-        if self.names.len() < NAMED_MAX {
-            self.names.push(printable(&name.to_string()));
-        }
-    }
-
-    fn problem(
-        self,
-        code: &'static str,
-        severity: Severity,
-        what: &'static str,
-        help: impl Into<String>,
-    ) -> Option<Problem> {
-        (self.count > 0).then(|| Problem {
-            code,
-            severity,
-            count: self.count,
-            what,
-            age_secs: self.age.map(|age| age.as_secs()),
-            names: self.names,
-            help: help.into(),
-        })
-    }
-}
-
 /// What is wrong with other masters, by address.
 #[derive(Default)]
 pub struct Masters {
@@ -212,27 +186,51 @@ pub fn of(cluster: &Cluster<'_>, found: &Found, others: &Masters) -> Health {
 
 /// The same with all that the leader knows.
 pub fn with(cluster: &Cluster<'_>, found: &Found, others: &Masters, known: &Known) -> Health {
-    let margins = |kind: PartitionKind| {
-        let of_kind = found.iter().filter(|((of, _), _)| *of == kind);
-        of_kind.fold(Margins::default(), |least, (_, found)| least.min(found.margins))
-    };
+    summarize(cluster, found, known, &mutes::hide(cluster, symptoms(cluster, found, others, known)))
+}
+
+/// All of them, muted or not.
+pub(crate) fn symptoms(
+    cluster: &Cluster<'_>,
+    found: &Found,
+    others: &Masters,
+    known: &Known,
+) -> Vec<Symptom> {
     let (maintained, record) = (maintained(cluster), record_of(cluster.state));
-    let mut problems: Vec<Problem> = partitions(cluster, found, &maintained)
+    partitions(cluster, found, &maintained)
         .into_iter()
         .chain(volumes::problems(cluster, found, known))
         .chain(nodes::problems(cluster, &maintained))
         .chain(nodes::replicas(cluster, found, known))
+        .chain(nodes::unsteady(cluster))
         .chain(scrub::problems(cluster))
         .chain(autopilot::problems(&record, &known.autopilot))
         .chain(masters::problems(others))
         .chain(masters::safeguards(cluster, known))
         .chain(services::problems(&known.outages))
-        .chain([nodes::frozen(cluster), moves(cluster), new_leader(cluster), restored(cluster)])
+        .chain([
+            nodes::frozen(cluster),
+            nodes::twin_zones(cluster),
+            moves(cluster),
+            new_leader(cluster),
+            restored(cluster),
+        ])
         .flatten()
-        .collect();
-    let is_muted =
-        |code| quiet(cluster).any(|it| it.kind == QuietKind::Code && it.name.as_str() == code);
-    problems.retain(|problem| !is_muted(problem.code));
+        .collect()
+}
+
+pub(crate) fn summarize(
+    cluster: &Cluster<'_>,
+    found: &Found,
+    known: &Known,
+    symptoms: &[Symptom],
+) -> Health {
+    let margins = |kind: PartitionKind| {
+        let of_kind = found.iter().filter(|((of, _), _)| *of == kind);
+        of_kind.fold(Margins::default(), |least, (_, found)| least.min(found.margins))
+    };
+    let (maintained, record) = (maintained(cluster), record_of(cluster.state));
+    let mut problems: Vec<Problem> = symptoms.iter().map(|it| it.problem(cluster)).collect();
     problems.sort_by_key(|problem| problem.severity);
     let (mut data, meta) = (margins(PartitionKind::Data), margins(PartitionKind::Meta));
     let limits = volumes::limits(cluster, found, &mut data);
@@ -247,7 +245,7 @@ pub fn with(cluster: &Cluster<'_>, found: &Found, others: &Masters, known: &Know
 }
 
 /// The leader sends no tasks for this reason.
-pub(crate) fn standby(why: &str) -> Option<Problem> {
+pub(crate) fn standby(why: &str) -> Option<Symptom> {
     Cases::of([why].into_iter()).problem(
         "MASTER_STANDBY",
         Severity::Error,
@@ -274,29 +272,29 @@ fn partitions(
     cluster: &Cluster<'_>,
     found: &Found,
     maintained: &Maintained<'_>,
-) -> [Option<Problem>; 3] {
+) -> [Option<Symptom>; 3] {
     let (mut dead, mut leaderless, mut short) =
         (Cases::default(), Cases::default(), Cases::default());
     let mut under_way = 0;
     for ((kind, volume), findings) in found {
         for troubled in &findings.troubled {
             let age = troubled.since.map(|at| cluster.now.saturating_sub(at));
-            let name = Name(*kind, troubled.id, volume_name(cluster, *volume));
+            let name = Name::Partition((*kind, troubled.id), *volume);
             match troubled.trouble {
-                Trouble::NoMajority => dead.add(name, age),
-                Trouble::NoLeader => leaderless.add(name, None),
+                Trouble::NoMajority => dead.push(name, age),
+                Trouble::NoLeader => leaderless.push(name, None),
                 Trouble::Short if is_on_purpose(cluster, *kind, troubled, maintained) => {}
                 Trouble::Short => {
                     let key = (*kind, troubled.id);
                     let mv = cluster.state.moves.get(&key);
                     under_way += usize::from(mv.is_some_and(|mv| !is_stalled(cluster.state, mv)));
-                    short.add(name, age);
+                    short.push(name, age);
                 }
             }
         }
     }
     let being_moved = match under_way {
-        0 => "none is being repaired now: see NODE_DOWN, DISK_BROKEN or REPLICA_LOST; otherwise add replicas: cfs-master ctl partition add-replica ID ADDR".to_owned(),
+        0 => "none is being repaired now; for the cause: cfs-master ctl why data-partition ID (or meta-partition)".to_owned(),
         moves => format!("{moves} of them are being moved: cfs-master ctl move list"),
     };
     [
@@ -344,20 +342,11 @@ fn is_on_purpose(
     hosts.is_some_and(|hosts| hosts.iter().filter(is_silent).count() >= troubled.lacks)
 }
 
-/// A partition, and the name of its volume.
-struct Name<'a>(PartitionKind, PartitionId, &'a str);
-
-impl fmt::Display for Name<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {} of {}", self.0.text(), self.1, self.2)
-    }
-}
-
 pub(crate) fn volume_name<'a>(cluster: &Cluster<'a>, id: VolumeId) -> &'a str {
     cluster.state.volumes.get(&id).map_or("", |volume| &volume.name)
 }
 
-fn moves(cluster: &Cluster<'_>) -> Option<Problem> {
+fn moves(cluster: &Cluster<'_>) -> Option<Symptom> {
     let mut stuck = Cases::default();
     for mv in cluster.state.moves.values() {
         let waits = cluster.wall_secs.saturating_sub(mv.since);
@@ -374,7 +363,7 @@ fn moves(cluster: &Cluster<'_>) -> Option<Problem> {
     )
 }
 
-fn new_leader(cluster: &Cluster<'_>) -> Option<Problem> {
+fn new_leader(cluster: &Cluster<'_>) -> Option<Symptom> {
     let age = cluster.reports.age(cluster.now);
     let mut new = Cases::default();
     if cluster.reports.presumes(cluster.now) {
@@ -388,7 +377,7 @@ fn new_leader(cluster: &Cluster<'_>) -> Option<Problem> {
     )
 }
 
-fn restored(cluster: &Cluster<'_>) -> Option<Problem> {
+fn restored(cluster: &Cluster<'_>) -> Option<Symptom> {
     let backup = Cases::of(cluster.state.restored.iter().map(|_| "backup"));
     backup.problem(
         "RESTORED",

@@ -64,7 +64,9 @@ impl Relieved {
         for (addr, relief) in &mut self.nodes {
             let kinds = [PartitionKind::Data, PartitionKind::Meta];
             let lives = |kind| cluster.reports.liveness(kind, addr, cluster.now);
-            if !kinds.into_iter().any(|kind| lives(kind) == Liveness::Active) {
+            if !kinds.into_iter().any(|kind| lives(kind) == Liveness::Active)
+                || cluster.reports.slow().avoids_node(addr)
+            {
                 relief.since = cluster.now;
             }
             if cluster.now >= relief.since + BACK_AFTER {

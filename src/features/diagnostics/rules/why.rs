@@ -7,19 +7,25 @@ use crate::model::{
     DataNode, DataPartition, Ending, MetaNode, MetaPartition, Move, PartitionKind, PartitionStatus,
     PastMove, Phase, Volume,
 };
+use crate::plan::broken::{fault_of, faults_on};
 use crate::plan::cluster::Cluster;
+use crate::plan::copies::{describe, is_condemned};
 use crate::plan::eligibility::{NewReplica, Site};
 use crate::plan::life::Life;
 use crate::plan::liveness::Liveness;
 use crate::plan::partition::{life, Assessment, Partition};
 use crate::plan::placement::{choose_for, Demand, Selectors};
+use crate::plan::slow::Detour;
 use crate::plan::volume::Facts;
 use crate::plan::waits::Reason;
 use crate::plan::{data_partition, meta_partition};
+use crate::view::autopilot::slow_text;
+use crate::view::units::size;
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+const FINDINGS_MAX: usize = 10;
 /// What data nodes say by the bits of a read-only replica, and what the master adds.
 const DATA_REASONS: &[&str] = &[
     "it is full",
@@ -66,6 +72,25 @@ pub fn data_partition(cluster: &Cluster<'_>, dp: &DataPartition, waits: WaitsFor
     };
     let seen = data_partition::assess(cluster, dp, &facts);
     let mut because = replicas(cluster, dp, &seen, DATA_REASONS);
+    for host in dp.hosts.iter() {
+        let (node, disk) =
+            (cluster.state.data_node_by_addr(host), dp.disk_on(host).unwrap_or_default());
+        let fault = node.and_then(|it| fault_of(it, cluster.data_node(host), disk));
+        because.extend(fault.map(|it| format!("replica on {host}: its disk {disk} is {it}")));
+        let is_damaged = is_condemned(cluster.state, (PartitionKind::Data, dp.partition_id), host);
+        because.extend(is_damaged.then(|| format!("replica on {host}: it is damaged")));
+    }
+    let findings =
+        cluster.state.damage.get(&dp.partition_id).into_iter().flat_map(|it| &it.findings);
+    because.extend(findings.take(FINDINGS_MAX).map(describe));
+    let slow = cluster
+        .state
+        .volumes
+        .get(&dp.vol_id)
+        .and_then(|it| Detour::of(cluster, it, &facts).around(dp));
+    because.extend(
+        slow.map(|it| format!("clients are told to write elsewhere, because {it} is slow")),
+    );
     let is_full = facts.is_full(dp.effective_media_type(cluster.rules.legacy_media_type));
     let reported = cluster.reports.data_partition(dp.partition_id);
     let is_settling = (dp.is_recover || reported.is_some_and(|it| it.is_repairing()))
@@ -294,9 +319,12 @@ pub fn data_node(cluster: &Cluster<'_>, node: &DataNode) -> Answer {
     let held = cluster.state.data_partition_count_on(&node.addr);
     let mut answer = about_node(cluster, &Site::data(cluster, node), held);
     answer.because.extend(
-        (!node.bad_disks.is_empty())
-            .then(|| format!("broken disks: {}", node.bad_disks.join(", "))),
+        faults_on(cluster, node).iter().map(|(path, fault)| format!("disk {path} is {fault}")),
     );
+    let reserved = Some(cluster.data_node(&node.addr).reserved_bytes()).filter(|it| *it > 0);
+    answer
+        .because
+        .extend(reserved.map(|it| format!("{} are reserved for incoming replicas", size(it))));
     answer
 }
 
@@ -334,6 +362,9 @@ fn about_node(cluster: &Cluster<'_>, node: &Site<'_>, held: usize) -> Answer {
         format!("it holds no replicas; to remove it: cfs-master ctl node drain {addr}"),
     );
     let mut because = any.on(cluster, node).objections();
+    because.extend(
+        cluster.reports.slow().current().filter(|it| it.device.node == addr).map(slow_text),
+    );
     because.extend([unrepaired, healed].into_iter().filter(|it| it.0).map(|it| it.1));
     Answer { about: format!("{kind} node {addr} with {held} partitions"), state, because }
 }

@@ -1,4 +1,4 @@
-// The pages of moves, autopilot, scrub, masters and audit.
+// The pages of moves, autopilot, scrub, masters, events and audit.
 
 /** Moves and audit entries that a page loads. */
 const LOADED_MAX = 1000;
@@ -68,6 +68,7 @@ async function autopilotPage() {
     heading("Autopilot"),
     el("div.halves", card("Now", advice, ctl("autopilot", "plan")), card("Budgets", budgets)),
     table("Duties", duties, it.Duties, "duty"),
+    table(`Slow nodes and disks: ${settings.SlowMode ?? "off"}`, [column.link("Node", "Node", "node"), column.text("Plan", "Text", "wrap")], it.Slow ?? [], "node"),
     table("Unreachable nodes", [column.link("Node", "Addr", "node"), column.number("For", "Secs", age), column.text("Plan", "Text", "wrap")], it.Unreachable, "node"),
     table("Advised moves", proposed, it.Duties.flatMap(duty => duty.Moves), "cause"),
     table("Usage of data nodes by zone", [column.text("Zone", "Zone"), column.text("Medium", "Media"), column.number("Nodes", "Nodes"), ...spread], it.Spread, "zone"),
@@ -95,7 +96,7 @@ async function scrubPage() {
   return [
     heading("Scrub"),
     el("div.halves",
-      card("Now", running.length ? running : el("p.dim", "No scrub is running."), ctl("scrub", it.FindingCount ? "--repair" : "--deep", "--wait")),
+      card("Now", running.length ? running : el("p.dim", "No scrub is running."), ctl("scrub", it.FindingCount ? "--repair" : "--deep", "--wait"), it.FindingCount > 0 && ctl("files", "--findings")),
       card("Schedule", schedule)),
     table("Findings", findings, it.Findings, "-since"),
     table("Runs", runs, [...it.Running, ...it.Ended], "-scrub"),
@@ -104,13 +105,23 @@ async function scrubPage() {
 
 /** @returns {Promise<Element[]>} */
 async function mastersPage() {
-  const [status, history] = await Promise.all([get("/status"), getCharts()]);
-  const columns = [
-    column.text("ID", "ID"), column.text("Address", "Addr"),
-    column.state(it => [it.Leads ? "leader" : !it.Active ? "down" : it.Votes ? "follower" : "joining"]),
-    column.number("Log entries behind", "Behind"), column.number("Clock skew", "ClockAhead", secs => `${secs} s`),
-  ];
-  return [heading("Masters"), table("Members", columns, status.Masters, "id"), el("div.halves", history.requests(), history.latency())];
+  const [status, group, history] = await Promise.all([get("/status"), get("/status/masters"), getCharts()]);
+  const rows = group.Masters.map(it => ({ ...status.Masters.find(({ ID }) => ID === it.ID), ...it }));
+  const members = mastersTable(rows, column.number("Log entries behind", "Behind"), column.number("Clock skew", "ClockAhead", secs => `${secs} s`));
+  return [heading("Masters"), members, el("div.halves", history.requests(), history.latency())];
+}
+
+/** @returns {Promise<Element[]>} */
+async function eventsPage() {
+  const all = await get("/status/events", { count: LOADED_MAX });
+  const kinds = { dp: "data-partition", mp: "meta-partition", move: "move" };
+  const linked = word => {
+    const [kind, id] = word.split(":");
+    return kinds[kind] ? link(kinds[kind], id, word) : link("node", word);
+  };
+  const text = it => it.Text.split(/\b((?:dp|mp|move|\d+\.\d+\.\d+\.\d+):\d+)/).map((part, at) => at % 2 && !/^(master|election|request)/.test(it.Kind) ? linked(part) : part);
+  const columns = [column.time("Time", "At"), column.text("Kind", "Kind"), { ...column.text("Event", "Text", "wrap"), show: text }];
+  return [heading("Events"), table("Latest events", columns, all, "-time"), rest(all, "events", "--since", "7d")];
 }
 
 /** @returns {Promise<Element[]>} */

@@ -47,8 +47,8 @@ const charts = samples => ({
   capacity: () => chart("Capacity", samples, size, { name: "used", of: it => it.Used, hasTile: true }, { name: "total", of: it => it.Total, hasTile: true, colour: "idle" }),
   degraded: () => chart("Degraded partitions", samples, number, { name: "", of: it => it.Degraded, hasTile: true, colour: "warn" }),
   moved: () => chart("Bytes moved per minute", samples, size, { name: "", of: it => it.BytesMoved }),
-  requests: () => chart("Requests per second", samples, number, { name: "", of: it => it.RequestsPerSec }),
-  latency: () => chart("Latency", samples, it => `${number(it)} ms`,
+  requests: () => chart("Master requests per second", samples, number, { name: "", of: it => it.RequestsPerSec }),
+  latency: () => chart("Master latency", samples, it => `${number(it)} ms`,
     { name: "p99", of: it => it.P99Micros / 1000, colour: "second" }, { name: "p50", of: it => it.P50Micros / 1000 }),
 });
 /** @type {() => Promise<Object<string, () => Element>>} */

@@ -1,9 +1,12 @@
 // Chooses the page by its address, refreshes it, and handles all events.
 
 const REFRESH_MS = 10_000, TYPING_MS = 150;
+/** A leader has usually responded by then. */
+const SUSPECT_MS = 300;
 /** By the first part of the address: the title, the page, and the page of one item. */
 const PAGES = new Map([
   ["", ["Overview", overviewPage]],
+  ["events", ["Events", eventsPage]],
   ["nodes", ["Nodes", nodesPage, nodePage]],
   ["volumes", ["Volumes", volumesPage, volumePage]],
   ["partitions", ["Partitions", partitionsPage, partitionPage]],
@@ -46,6 +49,17 @@ function showError(error) {
   main.classList.toggle("stale", Boolean(error));
 }
 
+/** @type {(section: string, names: string[]) => Promise<PromiseSettledResult[]>} Status, health and the page. */
+async function load(section, names) {
+  // Requests that wait for a leader would use up the browser's connections, so only one is sent at first.
+  const first = get("/status"), hasLeader = first.then(() => true, error => Boolean(error.cause));
+  if (!await Promise.race([hasLeader, new Promise(resolve => setTimeout(resolve, SUSPECT_MS))])) {
+    const group = await get("/status/masters").catch(() => null);
+    if (group?.Incident) return [group, { Status: "no quorum" }, noQuorumPage(group)].map(value => ({ value }));
+  }
+  return Promise.allSettled([first, get("/health"), content(section, names)]);
+}
+
 /** @returns {Promise<void>} */
 async function refresh() {
   clearTimeout(view.timer);
@@ -56,7 +70,7 @@ async function refresh() {
     view.path = path;
     showHeader(section);
   }
-  const [status, health, page] = await Promise.allSettled([get("/status"), get("/health"), content(section, names)]);
+  const [status, health, page] = await load(section, names);
   if (round !== view.round) return;
   const error = status.reason ?? page.reason;
   if (!error) {

@@ -25,26 +25,46 @@ async function getNodes() {
 
 /** @type {(health: Object) => Element} */
 function healthCard(health) {
+  // A leader of an older release has only problems.
+  const incidents = health.Incidents ?? health.Problems.map(it => ({ ...it, Cause: it.What, Action: it.Help, Symptoms: [], Nodes: [] }));
   const notes = [
     ...health.Quiet.map(it => `${it.What} for another ${age(it.LeftSecs)}${it.Reason && `: ${it.Reason}`}`),
     ...health.Autopilot.map(it => `Autopilot: ${it}`),
   ];
   return el("section.card", { id: "health" },
-    el(`h1.toned.${tone(health.Status)}`, health.Problems.length ? count(health.Problems.length, "problem") : "Healthy"),
-    health.Problems.length ? health.Problems.map(problem) : el("p.dim", "No problems were found."),
+    el(`h1.toned.${tone(health.Status)}`, incidents.length ? count(incidents.length, "incident") : "Healthy"),
+    incidents.length ? incidents.map(it => incident(it, health.Problems)) : el("p.dim", "No problems were found."),
     notes.map(it => el("small", it)));
 }
 
-/** @type {(it: Object) => Element} */
-function problem(it) {
-  const names = it.Names.map((name, at) => link(it.Subjects[at].Kind, it.Subjects[at].Name, name));
-  return el(`div.item.problem.${tone(it.Severity)}`, { id: it.Code },
+/** @type {(it: Object, problems: Object[]) => Element} */
+function incident(it, problems) {
+  const own = problems.find(problem => problem.Code === it.Code);
+  const subjects = it.Nodes.length ? it.Nodes.map(Name => ({ Kind: "node", Name })) : own?.Subjects.filter(subject => subject.Name) ?? [];
+  return el(`div.item.problem.${tone(it.Severity)}`, { "data-code": it.Code },
+    el("strong", it.Cause),
+    facts({ Effect: it.Effect, Next: it.Next, "To do": it.Action }),
+    it.Command && command(it.Command),
     el("div.row",
-      el("strong", `${it.What[0].toUpperCase()}${it.What.slice(1)}: ${number(it.Count)}`),
-      el("span.badge", it.Code), el("small", `${it.Severity}, for ${age(it.AgeSecs)}`)),
-    el("div.row", names, it.Count > names.length && el("span.dim", `and ${number(it.Count - names.length)} more`)),
-    el("small", it.Help),
-    command(it.Command));
+      [it.Code, ...it.Symptoms].map(code => code.startsWith("PARTITION") ? el("a.badge", { href: "#/partitions" }, code) : el("span.badge", code)),
+      subjects.map(({ Kind, Name }) => link(Kind, Name))));
+}
+
+/** @type {(rows: Object[], ...more: Column[]) => Element} */
+const mastersTable = (rows, ...more) => table("Masters", [
+  column.text("ID", "ID"), column.text("Address", "Addr"), column.state(), column.text("Version", "Version"),
+  column.number("Term", "Term"), column.number("Index", "Index"), ...more,
+], rows, "id");
+
+/** @type {(group: Object) => Element[]} Shown in place of every page. */
+function noQuorumPage({ Incident, Masters, LastKnown, SeenFrom }) {
+  return [
+    el("section.card", el("h1.toned.bad", "No quorum"), incident(Incident, []), el("small", `As seen from ${SeenFrom}.`)),
+    mastersTable(Masters),
+    LastKnown
+      ? card(`Last known state, ${age(LastKnown.AgeSecs)} ago`, LastKnown.Problems.map(it => el("p", it)), el("div.stale", tiles(LastKnown.Summary)))
+      : card("Last known state", el("p.dim", "This master has not heard a leader since its start.")),
+  ];
 }
 
 /** @type {(status: Object) => Element} */
@@ -63,15 +83,17 @@ function tiles({ DataNodes, MetaNodes, Masters, Volumes, Partitions }) {
 }
 
 /** @type {(status: Object) => Element} */
-function capacityCard({ Space, Memory }) {
+function capacityCard({ Space, Memory, Reserved = 0, SpaceForecast, MemoryForecast }) {
   return card("Capacity", { id: "capacity" },
     el("div.row",
       el(`div.ring.figure.${fillTone(fill(Space))}`, { share: fill(Space) }, Space.Total ? percent(fill(Space)) : "–"),
-      facts({ Used: size(Space.Used), Free: size(Math.max(0, Space.Total - Space.Used)), Total: size(Space.Total) })),
+      facts({ Used: size(Space.Used), Reserved: Reserved && size(Reserved), Free: size(Math.max(0, Space.Total - Space.Used - Reserved)), Total: size(Space.Total) })),
+    SpaceForecast && el("small", SpaceForecast),
     el("div.item",
       el("div.row.apart", "Meta memory", el("small", usageText(Memory))),
-      bar(fill(Memory), fillTone(fill(Memory)), "meta memory"),
-      el("small", "Nodes that are up; all replicas count.")));
+      bar(fill(Memory), fillTone(fill(Memory)), "meta memory")),
+    MemoryForecast && el("small", MemoryForecast),
+    el("small", "Nodes that are up; all replicas count."));
 }
 
 /** @type {(health: Object) => Element} */

@@ -28,7 +28,7 @@ function age(secs) {
 
 /** States by their colour, the worst first. Any other state is "warn". */
 const TONES = {
-  bad: ["error", "down", "broken", "lost", "missing", "failed", "unavailable", "full", "no quorum", "no leader", "no writes", "drain failed"],
+  bad: ["error", "down", "broken", "lost", "missing", "failed", "unavailable", "full", "no quorum", "no leader", "no writes", "drain failed", "damaged", "differs"],
   warn: [],
   idle: ["off", "advise", "unknown", "cancelled", "stopped", "waiting", "queued", "read-only", "drained", "deleting"],
   good: ["ok", "up", "writable", "leader", "follower", "done", "on", "running"],

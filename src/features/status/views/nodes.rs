@@ -2,11 +2,12 @@
 
 use super::{drains, first_word, words, Work, WorkState};
 use crate::model::{DataNode, MetaNode, PartitionKind, QuietKind};
+use crate::plan::broken::{fault_of, faults_on};
 use crate::plan::cluster::Cluster;
 use crate::plan::liveness::Liveness;
 use crate::plan::maintenance::quiet;
 use crate::plan::racks::Rack;
-use crate::plan::usable::{data_node_is_full, meta_node_over_threshold};
+use crate::plan::usable::meta_node_over_threshold;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -25,7 +26,8 @@ pub struct NodeRow {
     pub media: String,
     /// `up`, `down`, or `unknown` until a new leader has heard it.
     pub state: String,
-    /// Any of `draining`, `drain failed`, `drain paused`, `maintenance`, `read-only`, `full`, `broken disk`, `disabled`.
+    /// Any of `draining`, `drain failed`, `drain paused`, `maintenance`, `read-only`, `full`, `broken disk`, `disabled`,
+    /// `slow`, `slow disk`, `flapping`, `space reserved`.
     pub flags: Vec<String>,
     /// Bytes of space, or of a meta node's memory, as last reported.
     pub used: u64,
@@ -40,7 +42,7 @@ pub struct NodeRow {
 pub struct DiskRow {
     pub node: String,
     pub path: String,
-    /// `ok`, `broken`, `lost`, `draining`, `drained`, `disabled`, or `unknown` while its node is not up.
+    /// `ok`, `broken`, `lost`, `missing`, `draining`, `drained`, `disabled`, `slow`, or `unknown` while its node is not up.
     pub state: String,
     pub used: u64,
     pub total: u64,
@@ -105,11 +107,15 @@ impl NodeRow {
         let (heard, liveness) = cluster.reports.heard(kind, addr, cluster.now);
         let (places, drain) =
             ([(QuietKind::Node, addr), (QuietKind::Zone, zone)], drain.map(|it| it.state));
+        let slow = || cluster.reports.slow().current().filter(|it| it.device.node == addr);
         let common = words([
             (drain.is_some_and(WorkState::is_active), "draining"),
             (drain == Some(WorkState::Failed), "drain failed"),
             (drain == Some(WorkState::Paused), "drain paused"),
             (quiet(cluster).any(|it| places.contains(&(it.kind, &it.name))), "maintenance"),
+            (slow().any(|it| it.device.disk.is_empty()), "slow"),
+            (slow().any(|it| !it.device.disk.is_empty()), "slow disk"),
+            (cluster.reports.flapping().contains_key(addr), "flapping"),
         ]);
         Self {
             addr: addr.into(),
@@ -129,17 +135,18 @@ impl NodeRow {
     fn of_data(cluster: &Cluster<'_>, node: &DataNode) -> Self {
         let (report, place) =
             (cluster.data_node(&node.addr), (&*node.addr, node.effective_zone_name()));
-        let total = report.heard_at.map_or(0, |_| report.total);
+        let (used, total) = report.heard_at.map_or((0, 0), |_| report.net_space());
         let flags = words([
             (node.rd_only, "read-only"),
-            (total > 0 && data_node_is_full(report), "full"),
-            (node.bad_disks.len() + report.lost_disks.len() > 0, "broken disk"),
+            (total > 0 && report.is_filled(), "full"),
+            (!faults_on(cluster, node).is_empty(), "broken disk"),
+            (report.reserved_bytes() > 0, "space reserved"),
         ]);
         let media = node.effective_media_type(cluster.rules.legacy_media_type);
         Self {
             node_set: node.node_set_id.0,
             media: if media.is_valid() { media.text().to_string() } else { String::new() },
-            used: report.used,
+            used,
             total,
             partitions: cluster.state.data_partition_count_on(&node.addr),
             ..Self::of_storage(
@@ -192,8 +199,12 @@ impl NodeDetails {
 impl DiskRow {
     pub(crate) fn all(cluster: &Cluster<'_>, node: &DataNode) -> Vec<Self> {
         let (report, liveness) = cluster.heard_data_node(&node.addr);
-        let known =
-            node.all_disks.iter().chain(node.bad_disks.iter()).chain(report.lost_disks.iter());
+        let known = node
+            .all_disks
+            .iter()
+            .chain(node.bad_disks.iter())
+            .chain(report.lost_disks.iter())
+            .chain(node.decommissioned_disks.iter());
         let mut held: BTreeMap<&str, usize> = known.map(|it| (it.as_str(), 0)).collect();
         let paths =
             cluster.state.data_partitions_on(&node.addr).filter_map(|it| it.disk_on(&node.addr));
@@ -210,15 +221,17 @@ impl DiskRow {
             let is_disabled = node.decommissioned_disks.contains(&key.1);
             let is_over = drain.as_ref().is_none_or(|it| it.state == WorkState::Done);
             let replaceable = is_disabled && partitions == 0 && is_over && are_located;
+            let fault = fault_of(node, report, path);
+            let mut slow = cluster.reports.slow().current().map(|it| &it.device);
             let states = [
-                (report.lost_disks.contains(&key.1), "lost"),
-                (node.bad_disks.contains(&key.1), "broken"),
+                (fault.is_some(), fault.unwrap_or_default()),
                 (drain.as_ref().is_some_and(|it| it.state.is_active()), "draining"),
                 (replaceable, "drained"),
                 (is_disabled, "disabled"),
                 (!liveness.is_active(), "unknown"),
+                (slow.any(|it| it.node == node.addr && it.disk == path), "slow"),
             ];
-            let (used, total) = stat.map_or((0, 0), |it| (it.used, it.total));
+            let (used, total) = stat.map_or((0, 0), |it| (report.net_used_of(it), it.total));
             Self {
                 node: key.0,
                 path: key.1,

@@ -3,7 +3,9 @@
 use super::first_word;
 use crate::ids::VolumeId;
 use crate::model::{DataPartition, MetaPartition, PartitionKey, PartitionKind, PartitionStatus};
+use crate::plan::broken::is_broken;
 use crate::plan::cluster::Cluster;
+use crate::plan::copies::{is_complete, is_condemned};
 use crate::plan::life::Life;
 use crate::plan::partition::{is_reported, lives, Assessment, Found, Partition};
 use crate::plan::volume::Facts;
@@ -39,7 +41,7 @@ pub struct ReplicaRow {
     pub node: String,
     pub zone: String,
     pub disk: String,
-    /// `unknown`, `down`, `copying`, `missing`, `unavailable`, `leader` or `follower`.
+    /// `unknown`, `down`, `copying`, `missing`, `unavailable`, `damaged`, `differs`, `broken disk`, `leader` or `follower`.
     pub state: String,
 }
 
@@ -98,13 +100,14 @@ impl Selection<'_> {
         partition: &P,
         volume: &'a str,
     ) -> Option<(PartitionKey, &'a str)> {
-        let is_found = match self.search.parse::<u64>() {
-            Ok(id) => partition.id().0 == id,
-            Err(_) => {
-                volume.contains(self.search)
-                    || partition.hosts().iter().any(|it| it.contains(self.search))
-            }
-        };
+        let part = self.search.as_bytes();
+        let is_in_name = part.is_empty()
+            || volume.as_bytes().windows(part.len()).any(|it| it.eq_ignore_ascii_case(part));
+        let is_found = is_in_name
+            || match self.search.parse::<u64>() {
+                Ok(id) => partition.id().0 == id,
+                Err(_) => partition.hosts().iter().any(|it| it.contains(self.search)),
+            };
         (is_found && self.node.is_none_or(|it| partition.has_host(it)))
             .then(|| ((P::KIND, partition.id()), volume))
     }
@@ -179,6 +182,10 @@ impl PartitionRow {
         let mv = cluster.state.moves.get(&(P::KIND, partition.id()));
         let (zones, _) = cluster.places(P::KIND, partition.hosts());
         let is_new = |host: &str| mv.is_some_and(|it| it.unverified() == Some(host));
+        let key = (P::KIND, partition.id());
+        let dp =
+            cluster.state.data_partitions.get(&key.1).filter(|_| P::KIND == PartitionKind::Data);
+        let findings = dp.and(cluster.state.damage.get(&key.1)).map_or(&[][..], |it| &it.findings);
         let replica = |((host, life), zone): ((&str, Life), String)| {
             let states = [
                 (life == Life::Unknown, "unknown"),
@@ -186,6 +193,9 @@ impl PartitionRow {
                 (is_new(host), "copying"),
                 (life == Life::Dead && !is_reported(cluster, partition, host), "missing"),
                 (life == Life::Dead, "unavailable"),
+                (is_condemned(cluster.state, key, host), "damaged"),
+                (findings.iter().flat_map(|it| &it.nodes).any(|it| it == host), "differs"),
+                (dp.is_some_and(|dp| is_broken(cluster, dp, host)), "broken disk"),
                 (seen.leader.as_deref() == Some(host), "leader"),
             ];
             ReplicaRow {
@@ -195,8 +205,8 @@ impl PartitionRow {
                 state: first_word(states, "follower"),
             }
         };
-        let complete =
-            lives(cluster, partition).filter(|(host, life)| *life == Life::Live && !is_new(host));
+        let complete = lives(cluster, partition)
+            .filter(|(host, life)| *life == Life::Live && is_complete(cluster.state, key, host));
         let states = [
             (!Quorum::new(seen.live + seen.unknown, partition.hosts().len()).holds(), "no quorum"),
             (seen.unknown > 0, "unknown"),

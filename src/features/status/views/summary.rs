@@ -68,7 +68,7 @@ impl Capacity {
     pub(crate) fn of(cluster: &Cluster<'_>, kind: PartitionKind) -> Self {
         let up = nodes(cluster, kind).filter(|it| it.1.is_active());
         let each = up.filter_map(|(addr, _)| match kind {
-            PartitionKind::Data => cluster.reports.data_node(addr).map(|it| (it.used, it.total)),
+            PartitionKind::Data => cluster.reports.data_node(addr).map(|it| it.net_space()),
             PartitionKind::Meta => cluster.reports.meta_node(addr).map(|it| (it.used, it.total)),
         });
         each.fold(Self::default(), |sum, (used, total)| Self {
@@ -96,6 +96,19 @@ impl Summary {
         found: &Found,
         autopilot: &Status,
     ) -> Self {
+        Self {
+            work: Work::unfinished(cluster, autopilot),
+            ..Self::counts(cluster, name, masters, found)
+        }
+    }
+
+    /// Without the work.
+    pub(crate) fn counts(
+        cluster: &Cluster<'_>,
+        name: &str,
+        masters: Vec<MasterView>,
+        found: &Found,
+    ) -> Self {
         let state = cluster.state;
         let (data, meta) = (state.data_partitions.len(), state.meta_partitions.len());
         let mut partitions = PartitionCount { data, meta, ..PartitionCount::default() };
@@ -113,7 +126,7 @@ impl Summary {
             meta_nodes: NodeCount::of(cluster, PartitionKind::Meta),
             volumes: state.volumes.len(),
             partitions,
-            work: Work::unfinished(cluster, autopilot),
+            work: Vec::new(),
         }
     }
 }

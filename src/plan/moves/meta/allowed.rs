@@ -148,7 +148,8 @@ pub fn may_lose(
             mp.partition_id,
             mp.hosts.len()
         );
-        return Err(errors::HAS_ONE_MISSING_REPLICA.more(why + ": add one with /metaReplica/add"));
+        return Err(errors::HAS_ONE_MISSING_REPLICA
+            .more(why + ": add one with cfs-master ctl partition add-replica --meta"));
     }
     let differ =
         spread(cluster, mp, &live, |contents| contents.max_inode_id) >= INODE_DIFFERENCE_MAX;

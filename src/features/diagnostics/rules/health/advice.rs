@@ -54,6 +54,7 @@ impl Problem {
             ("AUTOPILOT", "ADVICE") => &["autopilot", "plan"],
             ("AUTOPILOT", _) => &["autopilot"],
             ("MASTER" | "BACKUP" | "CERTIFICATE" | "CLUSTER", _) => &["master", "list"],
+            ("ZONE", _) => &["zone", "list"],
             ("FLASH" | "LC" | "NEW", _) => &["node", "list"],
             _ => &["why", kind, &name],
         };
@@ -68,6 +69,7 @@ mod tests {
 
     fn command(code: &'static str, name: &str) -> Vec<String> {
         let problem = Cases::of([name].iter()).problem(code, Severity::Error, "", "").unwrap();
+        let problem = problem.problem(&crate::plan::world::World::new().view());
         shlex::split(&problem.command()).unwrap().split_off(2)
     }
 

@@ -1,12 +1,12 @@
 //! What the autopilot does, would do if it were on, and needs an operator for.
 
-use super::{Cases, Problem, Severity};
+use super::{Cases, Severity, Symptom};
 use crate::model::{Autopilot, Brake, Duty, DutyMode};
 use crate::plan::autopilot::{explain, Progress, Status};
 use crate::plan::waits::Reason;
 use crate::view::units::count;
 
-pub(super) fn problems(record: &Autopilot, status: &Status) -> [Option<Problem>; 3] {
+pub(super) fn problems(record: &Autopilot, status: &Status) -> [Option<Symptom>; 3] {
     let (mut held, mut blocked, mut advised) =
         (Cases::default(), Cases::default(), Cases::default());
     let mut causes = Vec::new();

@@ -1,13 +1,13 @@
 //! What is wrong with the masters themselves.
 
-use super::{Cases, Known, Masters, Problem, Severity};
+use super::{Cases, Known, Masters, Severity, Symptom};
 use crate::features::diagnostics::rules::age;
 use crate::plan::cluster::Cluster;
 
 /// A certificate is named so many seconds before it expires.
 const CERTIFICATE_NOTICE_SECS: i64 = 14 * 86_400;
 
-pub(super) fn problems(others: &Masters) -> [Option<Problem>; 3] {
+pub(super) fn problems(others: &Masters) -> [Option<Symptom>; 3] {
     let clocks = others.clocks.iter().map(|(addr, by)| format!("{addr} by {by:+} s"));
     [
         Cases::of(others.silent.iter()).problem(
@@ -32,7 +32,7 @@ pub(super) fn problems(others: &Masters) -> [Option<Problem>; 3] {
 }
 
 /// Backups, certificates and cluster names.
-pub(super) fn safeguards(cluster: &Cluster<'_>, known: &Known) -> [Option<Problem>; 4] {
+pub(super) fn safeguards(cluster: &Cluster<'_>, known: &Known) -> [Option<Symptom>; 4] {
     let [mut backups, mut expiring, mut expired, mut names] =
         std::array::from_fn(|_| Cases::default());
     let since = |at: i64| age(cluster.wall_secs.abs_diff(at));

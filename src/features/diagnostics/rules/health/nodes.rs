@@ -1,17 +1,19 @@
 //! What is wrong with storage nodes, their disks and what they hold.
 
-use super::{Cases, Known, Maintained, Problem, Severity, NEARLY_FULL_PERCENT};
+use super::{Cases, Known, Maintained, Severity, Symptom, NEARLY_FULL_PERCENT};
 use crate::limits::{IDS_LEFT_OUT, NODE_TIMEOUT};
 use crate::model::{DataNode, DecommissionStatus, Duty, PartitionKind};
 use crate::plan::adoption::with_wrong_id;
 use crate::plan::autopilot::record_of;
+use crate::plan::broken::faults_on;
 use crate::plan::cluster::Cluster;
 use crate::plan::liveness::Liveness;
 use crate::plan::moves::disks::on_disk;
+use crate::plan::names::compare;
 use crate::plan::partition::{is_lost, Found, Partition};
 use crate::plan::strays::Stray;
 use crate::plan::unrecorded::{counter_of, unrecorded};
-use crate::plan::usable::{data_node_is_full, meta_node_over_threshold};
+use crate::plan::usable::meta_node_over_threshold;
 use crate::plan::volume::may_be_removed;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -20,7 +22,7 @@ use std::time::Duration;
 const CLOCK_AHEAD_MAX: i64 = 5;
 
 /// Nodes that are unreachable, full or have clock skew, and broken disks.
-pub(super) fn problems(cluster: &Cluster<'_>, maintained: &Maintained<'_>) -> [Option<Problem>; 5] {
+pub(super) fn problems(cluster: &Cluster<'_>, maintained: &Maintained<'_>) -> [Option<Symptom>; 5] {
     let is_on_purpose =
         |kind, addr: &str| maintained.contains(&(kind, addr)) || is_new(cluster, kind, addr);
     let mut has_broken_replicas = false;
@@ -41,13 +43,13 @@ pub(super) fn problems(cluster: &Cluster<'_>, maintained: &Maintained<'_>) -> [O
             leaving += usize::from(is_leaving(node) && !is_empty);
             empty += usize::from(is_leaving(node) && is_empty);
         } else if report.heard_at.is_some() {
-            if report.total > 0 && data_node_is_full(report) {
+            if report.is_filled() {
                 full.add(&node.addr, None);
             }
             let disks = report
                 .disk_stats
                 .iter()
-                .map(|disk| (disk.disk_path.as_str(), disk.used, disk.total));
+                .map(|disk| (disk.disk_path.as_str(), report.net_used_of(disk), disk.total));
             let whole =
                 report.disk_stats.is_empty().then_some(("all disks", report.used, report.total));
             for (disk, used, total) in disks.chain(whole).filter(|(_, _, total)| *total > 0) {
@@ -61,8 +63,7 @@ pub(super) fn problems(cluster: &Cluster<'_>, maintained: &Maintained<'_>) -> [O
                 ahead.add(format!("{} by {secs} s or more", node.addr), None);
             }
         }
-        let broken = node.bad_disks.iter().chain(report.lost_disks.iter());
-        for disk in broken {
+        for disk in faults_on(cluster, node).into_keys() {
             has_broken_replicas |= on_disk(cluster.state, &node.addr, disk).next().is_some();
             disks.add(format!("{} {disk}", node.addr), None);
         }
@@ -91,7 +92,7 @@ pub(super) fn problems(cluster: &Cluster<'_>, maintained: &Maintained<'_>) -> [O
         disks.problem(
             "DISK_BROKEN",
             Severity::Warning,
-            "broken or lost disks",
+            "broken, lost or missing disks",
             match has_broken_replicas {
                 true => "drain them (cfs-master ctl disk drain ADDR DISK), then replace them",
                 false => "they hold no replicas: replace them",
@@ -129,7 +130,7 @@ fn is_new(cluster: &Cluster<'_>, kind: PartitionKind, addr: &str) -> bool {
 
 /// A meta node that resumes forwards the requests that waited in its sockets, however old they are.
 /// Neither nodes nor clients let a master prevent that.
-pub(super) fn frozen(cluster: &Cluster<'_>) -> Option<Problem> {
+pub(super) fn frozen(cluster: &Cluster<'_>) -> Option<Symptom> {
     let frozen = &cluster.reports.silent().frozen;
     let nodes = cluster.nodes().take_while(|_| !frozen.is_empty()).filter(|(kind, addr, _)| {
         frozen.contains(*addr)
@@ -140,6 +141,56 @@ pub(super) fn frozen(cluster: &Cluster<'_>) -> Option<Problem> {
         Severity::Warning,
         "storage nodes that accept connections but do not respond",
         "kill them (kill -9) and start them again. Do not resume them: a meta node would replay old requests, which can damage files",
+    )
+}
+
+/// Nodes and disks that are slow, and nodes that flap.
+pub(super) fn unsteady(cluster: &Cluster<'_>) -> [Option<Symptom>; 3] {
+    let is_up = |addr: &str| {
+        let kind = cluster
+            .state
+            .data_node_by_addr(addr)
+            .map_or(PartitionKind::Meta, |_| PartitionKind::Data);
+        cluster.reports.liveness(kind, addr, cluster.now) != Liveness::Inactive
+    };
+    let slow = cluster.reports.slow().current().map(|it| &it.device).filter(|it| is_up(&it.node));
+    let (nodes, disks) =
+        (slow.clone().filter(|it| it.disk.is_empty()), slow.filter(|it| !it.disk.is_empty()));
+    let help = "check them; to steer clients away: cfs-master ctl autopilot set slow on";
+    [
+        Cases::of(nodes).problem(
+            "NODE_SLOW",
+            Severity::Warning,
+            "nodes that respond much more slowly than their peers",
+            help,
+        ),
+        Cases::of(disks).problem(
+            "DISK_SLOW",
+            Severity::Warning,
+            "disks that are saturated by a load that their peers handle with ease",
+            help,
+        ),
+        Cases::of(cluster.reports.flapping().keys()).problem(
+            "NODE_FLAPPING",
+            Severity::Warning,
+            "nodes that keep going down",
+            "find the cause, or drain them; for the times: cfs-master ctl events --about ADDR",
+        ),
+    ]
+}
+
+/// An earlier master may have accepted them.
+pub(super) fn twin_zones(cluster: &Cluster<'_>) -> Option<Symptom> {
+    let mut zones = Vec::from_iter(cluster.state.zone_names());
+    zones.sort_by(|a, b| compare(a, b));
+    let is_used = |zone: &&str| cluster.nodes().any(|it| it.2 == *zone);
+    let twins =
+        zones.windows(2).filter(|it| compare(it[0], it[1]).is_eq() && it.iter().all(is_used));
+    Cases::of(twins.map(|it| it.join(" and "))).problem(
+        "ZONE_NAMES",
+        Severity::Warning,
+        "zones whose names differ only in case",
+        "if they are one place, drain the misnamed nodes and add them again with the correct zoneName",
     )
 }
 
@@ -159,7 +210,7 @@ pub(super) fn replicas(
     cluster: &Cluster<'_>,
     found: &Found,
     known: &Known,
-) -> [Option<Problem>; 4] {
+) -> [Option<Symptom>; 4] {
     let state = cluster.state;
     let mut lost: BTreeMap<&str, usize> = BTreeMap::new();
     let is_kept = |id| state.volumes.get(id).is_some_and(|it| !may_be_removed(it));

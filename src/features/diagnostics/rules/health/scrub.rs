@@ -1,6 +1,6 @@
 //! What the scrubber has found, and what it has not looked at.
 
-use super::{Cases, Problem, Severity};
+use super::{Cases, Severity, Symptom};
 use crate::model::FindingKind;
 use crate::plan::cluster::Cluster;
 use crate::plan::copies::describe;
@@ -10,7 +10,7 @@ use std::time::Duration;
 /// A scrub that has been due for longer is named.
 const OVERDUE_AFTER: Duration = Duration::from_secs(3_600);
 
-pub(super) fn problems(cluster: &Cluster<'_>) -> [Option<Problem>; 4] {
+pub(super) fn problems(cluster: &Cluster<'_>) -> [Option<Symptom>; 4] {
     let age = |since: i64| {
         Duration::from_secs(
             u64::try_from(cluster.wall_secs.saturating_sub(since)).unwrap_or_default(),

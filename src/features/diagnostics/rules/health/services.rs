@@ -1,6 +1,6 @@
 //! What is wrong with the flash cache and with lifecycle scans.
 
-use super::{Cases, Problem, Severity};
+use super::{Cases, Severity, Symptom};
 
 /// What their features know.
 #[derive(Default)]
@@ -13,7 +13,7 @@ pub struct Outages {
     pub unscanned: Vec<String>,
 }
 
-pub(super) fn problems(outages: &Outages) -> [Option<Problem>; 3] {
+pub(super) fn problems(outages: &Outages) -> [Option<Symptom>; 3] {
     [
         Cases::of(outages.flash_nodes.iter()).problem(
             "FLASH_NODE_DOWN",

@@ -1,6 +1,6 @@
 //! Problems that affect the users of volumes.
 
-use super::{volume_name, Cases, Known, Problem, Severity, NEARLY_FULL_PERCENT};
+use super::{volume_name, Cases, Known, Severity, Symptom, NEARLY_FULL_PERCENT};
 use crate::limits::GIB;
 use crate::model::{PartitionKind, Volume, VolumeType};
 use crate::plan::cluster::Cluster;
@@ -23,7 +23,7 @@ pub(super) fn problems(
     cluster: &Cluster<'_>,
     found: &Found,
     known: &Known,
-) -> [Option<Problem>; 4] {
+) -> [Option<Symptom>; 4] {
     let [mut stopped, mut full, mut filling, mut misplaced] =
         std::array::from_fn(|_| Cases::default());
     let is_settled = !cluster.reports.presumes(cluster.now);

@@ -1,0 +1,88 @@
+//! The nodes that a parameter of our own routes names: `HOST:PORT`, or `HOST` for all on that machine. A host is an IP
+//! address or a name.
+
+use crate::api::request::{Ctx, ADDRS_MAX};
+use crate::api::typed;
+use crate::wire::reply::{quoted, ApiError};
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+/// What may be meant.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Among {
+    Storage,
+    StorageAndMasters,
+    /// Also flash and lc nodes.
+    All,
+}
+
+/// A typed address, with its host resolved.
+pub(crate) struct Pattern {
+    typed: String,
+    resolved: String,
+    is_machine: bool,
+}
+
+fn host_of(addr: &str) -> &str {
+    addr.rsplit_once(':').map_or("", |(host, _)| host).trim_matches(['[', ']'])
+}
+
+impl Pattern {
+    pub async fn of(ctx: &Ctx, text: &str) -> Self {
+        let addr = typed::address(text);
+        let bare = addr.trim_matches(['[', ']']);
+        let is_machine = bare.parse::<IpAddr>().is_ok() || !addr.contains(':');
+        let (typed, resolved) = match is_machine {
+            true => (bare, host_of(&ctx.resolved(&format!("{bare}:0")).await).to_owned()),
+            false => (addr, ctx.resolved(addr).await),
+        };
+        Self { typed: typed.to_owned(), resolved, is_machine }
+    }
+
+    pub fn matches(&self, addr: &str) -> bool {
+        let part = if self.is_machine { host_of(addr) } else { addr };
+        part == self.resolved || part.eq_ignore_ascii_case(&self.typed)
+    }
+}
+
+/// All that a list names, sorted. Each item must name something.
+pub(crate) async fn all(ctx: &Ctx, list: &str, among: Among) -> Result<Vec<String>, ApiError> {
+    match typed::list(list).count() {
+        0 => return Err(ApiError::param("specify at least one address")),
+        1..=ADDRS_MAX => {}
+        _ => return Err(ApiError::param(format!("addr lists more than {ADDRS_MAX} addresses"))),
+    }
+    let state = ctx.master.state();
+    let mut known: Vec<&String> = state.data_nodes.values().map(|it| &it.addr).collect();
+    known.extend(state.meta_nodes.values().map(|it| &it.addr));
+    if among == Among::All {
+        known.extend(state.flash_nodes.values().map(|it| &it.addr).chain(state.lc_nodes.keys()));
+    }
+    // Masters may be recorded by their names.
+    let mut masters = Vec::new();
+    for it in if among == Among::Storage { Vec::new() } else { ctx.master.members() } {
+        masters.push((ctx.resolved(&it.addr).await, it.addr));
+    }
+    let mut found = BTreeSet::new();
+    for item in Vec::from_iter(typed::list(list)) {
+        let pattern = Pattern::of(ctx, item).await;
+        let masters = masters.iter().filter(|it| pattern.matches(&it.0) || pattern.matches(&it.1));
+        let nodes = known.iter().copied().filter(|it| pattern.matches(it));
+        let meant: Vec<String> = nodes.chain(masters.map(|it| &it.1)).cloned().collect();
+        if meant.is_empty() {
+            let what = match among {
+                Among::Storage => "storage node",
+                Among::StorageAndMasters => "storage node or master",
+                Among::All => "node",
+            };
+            let why = format!("no {what} has the address {}", quoted(item));
+            return Err(ApiError::param(why).more("see cfs-master ctl node list"));
+        }
+        found.extend(meant);
+    }
+    Ok(found.into_iter().collect())
+}
+
+pub(crate) async fn one(ctx: &Ctx, text: &str, among: Among) -> Result<String, ApiError> {
+    typed::only_node(text, all(ctx, text, among).await?).map_err(ApiError::param)
+}

@@ -1,0 +1,111 @@
+//! Finds the paths of one volume that use certain partitions or extents.
+
+use crate::cli::ctl::namespace::{Entry, Namespace, Page, Walk};
+use cfs_master::wire::opcode::Opcode;
+use futures::stream::{self, StreamExt};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use std::collections::BTreeMap;
+
+const REQUESTS_IN_FLIGHT: usize = 16;
+
+/// A path is listed with the worst one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Effect {
+    Stored,
+    Degraded,
+    Unavailable,
+    Lost,
+    /// Its bytes lie behind a finding. Small files share extents, and a finding names only the first difference.
+    Suspect,
+    Differs,
+}
+
+#[derive(Default)]
+pub struct Wanted {
+    /// By partition.
+    pub data: BTreeMap<u64, Effect>,
+    pub meta: BTreeMap<u64, Effect>,
+    /// The offsets of findings, by partition and extent.
+    pub extents: BTreeMap<(u64, u64), Vec<u64>>,
+}
+
+#[derive(Deserialize)]
+struct Extents {
+    eks: Option<Vec<Key>>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Key {
+    partition_id: u64,
+    extent_id: u64,
+    extent_offset: u64,
+    size: u64,
+}
+
+impl Wanted {
+    /// Calls `found` with each path that is affected or cannot be read, and its inode. Returns how many it has searched.
+    pub async fn search(
+        &self,
+        namespace: &Namespace,
+        top: &str,
+        mut found: impl FnMut(&str, u64, Result<Effect, String>),
+    ) -> Result<usize, String> {
+        let (mut walk, mut searched) = (Walk::new(namespace, top, namespace.find(top).await?), 0);
+        while let Some(Page { path, directory, entries }) = walk.next().await {
+            let Ok(entries) = entries.map_err(|why| found(&path, directory, Err(why))) else {
+                continue;
+            };
+            searched += entries.len();
+            let each = stream::iter(&entries)
+                .map(|it| async move { (it, self.effect_on(namespace, directory, it).await) });
+            let mut each = each.buffered(REQUESTS_IN_FLIGHT);
+            while let Some((it, effect)) = each.next().await {
+                effect
+                    .transpose()
+                    .into_iter()
+                    .for_each(|effect| found(&format!("{path}{}", it.name), it.ino, effect));
+            }
+        }
+        Ok(searched)
+    }
+
+    async fn effect_on(
+        &self,
+        namespace: &Namespace,
+        directory: u64,
+        entry: &Entry,
+    ) -> Result<Option<Effect>, String> {
+        // A name is stored with its directory.
+        let of_meta = [directory, entry.ino]
+            .iter()
+            .filter_map(|it| self.meta.get(&namespace.partition_of(*it).id))
+            .max()
+            .copied();
+        if !entry.is_file() || (self.data.is_empty() && self.extents.is_empty()) {
+            return Ok(of_meta);
+        }
+        // Without `inner` the meta node would update the file's access time.
+        let listed: Option<Extents> = namespace
+            .call(Opcode::META_EXTENTS_LIST, entry.ino, json!({"ino": entry.ino, "inner": true}))
+            .await?;
+        Ok(listed
+            .and_then(|it| it.eks)
+            .iter()
+            .flatten()
+            .filter_map(|it| self.effect_of(it))
+            .chain(of_meta)
+            .max())
+    }
+
+    fn effect_of(&self, key: &Key) -> Option<Effect> {
+        let offsets = self.extents.get(&(key.partition_id, key.extent_id)).into_iter().flatten();
+        let reached = offsets.filter(|it| **it < key.extent_offset.saturating_add(key.size));
+        let found =
+            reached
+                .map(|it| if *it < key.extent_offset { Effect::Suspect } else { Effect::Differs });
+        found.chain(self.data.get(&key.partition_id).copied()).max()
+    }
+}

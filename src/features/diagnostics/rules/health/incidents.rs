@@ -1,0 +1,197 @@
+//! Groups problems by their cause. A problem that no cause explains is an incident of its own.
+
+mod loss;
+mod outages;
+mod replicas;
+#[cfg(test)]
+mod tests;
+mod unsteady;
+
+use super::cases::{Case, Symptom};
+use super::Severity;
+use crate::plan::autopilot::Status;
+use crate::plan::cluster::Cluster;
+use crate::plan::partition::Found;
+use crate::view::incident::Incident;
+use crate::view::masters::MasterView;
+use crate::wire::reply::printable;
+use cfs_master_base::quorum::Quorum;
+
+/// Things that a sentence names.
+const NAMED_MAX: usize = 4;
+/// Incidents of one code. The last one has all remaining cases.
+const APART_MAX: usize = 3;
+
+/// What incidents are told from, besides the symptoms.
+#[derive(Clone, Copy)]
+pub(crate) struct Context<'a> {
+    pub cluster: Cluster<'a>,
+    pub found: &'a Found,
+    pub autopilot: &'a Status,
+    /// Bytes a second of one copy.
+    pub copy_rate: u64,
+    pub masters: &'a [MasterView],
+}
+
+struct Triage<'a> {
+    cx: Context<'a>,
+    symptoms: Vec<Symptom>,
+    incidents: Vec<Incident>,
+}
+
+/// The worst first.
+pub(crate) fn of(cx: Context<'_>, symptoms: Vec<Symptom>) -> Vec<Incident> {
+    let mut it = Triage { cx, symptoms, incidents: Vec::new() };
+    if it.cases("MASTER_STANDBY").next().is_some() {
+        let is_effect = |code: &str| {
+            ["NODE_DOWN", "PARTITION_", "VOLUME_NO_WRITES", "NEW_LEADER"]
+                .iter()
+                .any(|it| code.starts_with(it))
+        };
+        it.plain("MASTER_STANDBY", |code, _| is_effect(code));
+    }
+    it.nodes_down();
+    it.broken_disks();
+    it.lost_replicas();
+    it.findings();
+    it.masters_down();
+    it.slow();
+    it.flapping();
+    it.symptoms.iter_mut().for_each(|it| it.cases.retain(|case| !case.is_explained));
+    for code in Vec::from_iter(it.symptoms.iter().map(|it| it.code)) {
+        it.plain(code, |_, _| false);
+    }
+    it.incidents.sort_by_key(|it| it.severity != Severity::Error.word());
+    it.incidents
+}
+
+/// A command line, quoted for a shell.
+fn ctl<'a>(words: impl IntoIterator<Item = &'a str>) -> String {
+    format!("cfs-master ctl {}", shlex::try_join(words).unwrap_or_default())
+}
+
+/// `one` if there is one, otherwise `more`.
+fn agree<'a>(number: usize, one: &'a str, more: &'a str) -> &'a str {
+    if number == 1 {
+        one
+    } else {
+        more
+    }
+}
+
+fn capitalized(text: &str) -> String {
+    let mut chars = text.chars();
+    chars.next().map(|it| it.to_ascii_uppercase()).into_iter().chain(chars).collect()
+}
+
+impl Triage<'_> {
+    /// Those that no incident explains yet.
+    fn cases<'s>(&'s self, code: &'s str) -> impl Iterator<Item = &'s Case> {
+        self.symptoms
+            .iter()
+            .filter(move |it| it.code == code)
+            .flat_map(|it| &it.cases)
+            .filter(|it| !it.is_explained)
+    }
+
+    fn things(&self, code: &str) -> Vec<String> {
+        self.cases(code).map(|it| it.thing().to_owned()).collect()
+    }
+
+    /// Adds an incident. It explains all cases of its code, and those for which `explains` holds.
+    fn add(&mut self, code: &str, mut incident: Incident, explains: impl Fn(&str, &Case) -> bool) {
+        let mut severity = Severity::Warning;
+        for symptom in &mut self.symptoms {
+            let explained = symptom
+                .cases
+                .iter_mut()
+                .filter(|it| symptom.code == code || explains(symptom.code, it));
+            if explained.map(|it| it.is_explained = true).count() > 0 {
+                severity = severity.min(symptom.severity);
+                incident.symptoms.extend((symptom.code != code).then(|| symptom.code.to_owned()));
+            }
+        }
+        for text in
+            [&mut incident.cause, &mut incident.effect, &mut incident.next, &mut incident.action]
+        {
+            *text = printable(&capitalized(text));
+        }
+        incident.nodes.dedup();
+        incident.nodes.truncate(NAMED_MAX);
+        let command = incident.command.replace(char::is_control, "?");
+        self.incidents.push(Incident {
+            code: code.into(),
+            severity: severity.word().into(),
+            command,
+            ..incident
+        });
+    }
+
+    /// Tells a problem in its own words.
+    fn plain(&mut self, code: &str, explains: impl Fn(&str, &Case) -> bool) {
+        let Some(symptom) = self.symptoms.iter().find(|it| it.code == code && !it.cases.is_empty())
+        else {
+            return;
+        };
+        let it = symptom.problem(&self.cx.cluster);
+        let more = (it.count > NAMED_MAX).then(|| format!(" and {} more", it.count - NAMED_MAX));
+        let incident = Incident {
+            cause: format!(
+                "{}: {}{}",
+                it.what,
+                it.names[..it.count.min(NAMED_MAX)].join(", "),
+                more.unwrap_or_default()
+            ),
+            effect: effect_of(code).into(),
+            action: it.help,
+            ..Incident::default()
+        };
+        self.add(code, incident, explains);
+    }
+
+    fn masters_down(&mut self) {
+        let down = self.things("MASTER_DOWN");
+        if down.is_empty() {
+            return;
+        }
+        let voters = self.cx.masters.iter().filter(|it| it.votes);
+        let spare = Quorum::new(voters.clone().filter(|it| it.active).count(), voters.count())
+            .spare()
+            .unwrap_or(0);
+        let incident = Incident {
+            cause: format!(
+                "{} {} cannot be reached",
+                agree(down.len(), "master", "masters"),
+                down.join(", ")
+            ),
+            effect: format!(
+                "none on clients. The masters lose their quorum with {} more down",
+                spare + 1
+            ),
+            next: "a master catches up when it is back. It is not replaced automatically".into(),
+            action: "start it. If its store is lost, replace it (docs/operating/masters.md)".into(),
+            ..Incident::default()
+        };
+        self.add("MASTER_DOWN", incident, |code, it| {
+            code == "MASTER_VERSION" && down.iter().any(|addr| addr == it.word(0))
+        });
+    }
+}
+
+/// Empty where the problem's own words say it.
+fn effect_of(code: &str) -> &'static str {
+    match code {
+        "PARTITION_NO_MAJORITY" | "PARTITION_NO_LEADER" => "reads and writes of their files stall",
+        "VOLUME_NO_WRITES" | "VOLUME_FULL" => "clients cannot write new data",
+        "NODE_FULL" | "DISK_FULL" => "partitions on a full node or disk become read-only",
+        "PARTITION_SHORT" | "VOLUME_ZONES" | "ZONE_NAMES" => {
+            "fewer failures are tolerated than intended"
+        }
+        "FLASH_NODE_DOWN" | "FLASH_GROUP_DOWN" => "more reads miss the cache",
+        "LC_NODE_DOWN" => "files neither expire nor change their storage class",
+        "CERTIFICATE_EXPIRED" => "clients that verify it cannot connect",
+        "RESTORED" | "REPLICA_UNRECORDED" | "MASTER_STANDBY" | "NODE_WRONG_ID" | "NODE_FROZEN"
+        | "MOVE_WAITS" => "",
+        _ => "none on clients so far",
+    }
+}

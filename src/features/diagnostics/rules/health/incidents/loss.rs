@@ -1,0 +1,261 @@
+//! What the loss of some replicas means for clients, and how they will be rebuilt.
+
+use super::super::cases::{Case, Name};
+use super::{agree, ctl, Context, Triage, NAMED_MAX};
+use crate::ids::{PartitionId, VolumeId};
+use crate::model::{Duty, PartitionKey, PartitionKind};
+use crate::plan::autopilot::{explain, record_of, Obstacle};
+use crate::plan::moves::origin::Origin;
+use crate::plan::moves::precedence::is_stalled;
+use crate::plan::moves::settling::ON_DISK_AFTER;
+use crate::plan::partition::{Partition, Trouble};
+use crate::plan::waits::Reason;
+use crate::view::incident::Incident;
+use crate::view::units::{age, count, size};
+use crate::wire::reply::abridged;
+use cfs_master_base::quorum::Quorum;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Is the replica of this partition, on this node and disk, one of the lost?
+pub type IsLost<'a> = &'a dyn Fn(PartitionKey, &str, Option<&str>) -> bool;
+
+#[derive(Default)]
+pub struct Loss {
+    /// Sorted.
+    pub partitions: Vec<PartitionKey>,
+    volumes: BTreeSet<String>,
+    /// Partitions with a quorum, by their healthy replicas.
+    working: BTreeMap<usize, usize>,
+    pub without_quorum: usize,
+    /// Working partitions of which every node that is up is a host.
+    without_target: usize,
+    moving: usize,
+    bytes: u64,
+    /// Data nodes that are up.
+    targets: usize,
+}
+
+impl Loss {
+    /// `are_down`: the nodes are, so their replicas do not vote.
+    pub fn of(
+        cx: &Context<'_>,
+        nodes: &BTreeSet<&str>,
+        are_down: bool,
+        is_lost: IsLost<'_>,
+    ) -> Self {
+        let (cluster, state) = (&cx.cluster, cx.cluster.state);
+        let up = [PartitionKind::Data, PartitionKind::Meta].map(|kind| {
+            cluster
+                .nodes()
+                .filter(|it| {
+                    it.0 == kind && cluster.reports.liveness(kind, it.1, cluster.now).is_active()
+                })
+                .count()
+        });
+        let (mut loss, mut volumes) = (Self { targets: up[0], ..Self::default() }, BTreeSet::new());
+        let mut add = |key @ (kind, id): PartitionKey,
+                       volume: VolumeId,
+                       [hosts, wanted, lost]: [usize; 3]| {
+            let troubled = cx.found.get(&(kind, volume)).map_or(&[][..], |it| &it.troubled);
+            let checked =
+                troubled.binary_search_by_key(&id, |it| it.id).ok().map(|at| troubled[at]);
+            let mv = state.moves.get(&key);
+            let unverified =
+                usize::from(hosts > wanted && mv.is_some_and(|it| it.unverified().is_some()));
+            let left = (hosts - lost)
+                .saturating_sub(unverified)
+                .min(wanted.saturating_sub(checked.map_or(0, |it| it.lacks)));
+            let voting = if are_down { hosts - lost } else { hosts };
+            loss.partitions.push(key);
+            volumes.insert(volume);
+            if !Quorum::new(voting, hosts).holds()
+                || checked.is_some_and(|it| it.trouble == Trouble::NoMajority)
+            {
+                return loss.without_quorum += 1;
+            }
+            *loss.working.entry(left).or_default() += 1;
+            loss.moving += usize::from(mv.is_some_and(|it| !is_stalled(state, it)));
+            loss.without_target += usize::from(hosts <= wanted && up[kind as usize] <= voting);
+            let reported =
+                cluster.reports.data_partition(id).filter(|_| kind == PartitionKind::Data);
+            loss.bytes = loss.bytes.saturating_add(reported.map_or(0, |it| it.used()));
+        };
+        for node in nodes {
+            for dp in state.data_partitions_on(node).filter(|it| !it.is_discard) {
+                let key = (PartitionKind::Data, dp.partition_id);
+                counts(&**dp, node, |it| nodes.contains(it) && is_lost(key, it, dp.disk_on(it)))
+                    .into_iter()
+                    .for_each(|it| add(key, dp.vol_id, it));
+            }
+            for mp in state.meta_partitions_on(node) {
+                let key = (PartitionKind::Meta, mp.partition_id);
+                counts(&**mp, node, |it| nodes.contains(it) && is_lost(key, it, None))
+                    .into_iter()
+                    .for_each(|it| add(key, mp.vol_id, it));
+            }
+        }
+        // A dead replica leaves before its replacement is copied.
+        for (key, mv) in
+            state.moves.iter().filter(|it| it.1.task.adds() && nodes.contains(it.1.from.as_str()))
+        {
+            let (hosts, wanted) = match key.0 {
+                PartitionKind::Data => {
+                    state.data_partitions.get(&key.1).map(|it| (it.hosts.clone(), it.replica_num))
+                }
+                PartitionKind::Meta => {
+                    state.meta_partitions.get(&key.1).map(|it| (it.hosts.clone(), it.replica_num))
+                }
+            }
+            .unwrap_or_default();
+            let disk = Origin::of(mv).from_disk;
+            if wanted > 0
+                && !hosts.iter().any(|it| nodes.contains(it.as_str()))
+                && is_lost(*key, &mv.from, Some(&disk))
+            {
+                add(*key, mv.volume, [hosts.len(), wanted.into(), 0]);
+            }
+        }
+        loss.partitions.sort_unstable();
+        loss.volumes =
+            volumes.iter().filter_map(|id| Some(state.volumes.get(id)?.name.clone())).collect();
+        loss
+    }
+
+    pub fn explains(&self, cx: &Context<'_>, code: &str, case: &Case) -> bool {
+        let has = |key| self.partitions.binary_search(&key).is_ok();
+        match (code, &case.name) {
+            (_, Name::Partition(key, _)) => has(*key),
+            ("VOLUME_NO_WRITES", _) => self.volumes.contains(case.thing()),
+            ("AUTOPILOT_ADVICE" | "AUTOPILOT_BLOCKED", _) => {
+                case.word(0) == Duty::Heal.text() && !self.partitions.is_empty()
+            }
+            ("SCRUB_OVERDUE", _) => {
+                case.word(1).parse().is_ok_and(|id| has((PartitionKind::Data, PartitionId(id))))
+            }
+            // A long copy is expected. A failing one is news.
+            ("MOVE_WAITS", _) => case.thing().parse().is_ok_and(|number: u64| {
+                cx.cluster
+                    .state
+                    .moves
+                    .iter()
+                    .any(|(key, it)| it.number == number && it.failures == 0 && has(*key))
+            }),
+            _ => false,
+        }
+    }
+
+    /// The time that all copies take, at the rate of the last moves.
+    fn secs(&self, cx: &Context<'_>) -> u64 {
+        let all: usize = self.working.values().sum();
+        let sources = self.targets.min(cx.cluster.rules.node_set_capacity as usize);
+        let slots = sources * record_of(cx.cluster.state).settings.node_copies as usize;
+        let copies = all.min(slots).max(1) as u64;
+        self.bytes / copies / cx.copy_rate.max(1) + 2 * ON_DISK_AFTER.as_secs()
+    }
+}
+
+/// Hosts, wanted replicas and lost replicas. Only for the first lost host, so that a partition counts once.
+fn counts(
+    partition: &impl Partition,
+    node: &str,
+    is_lost: impl Fn(&str) -> bool,
+) -> Option<[usize; 3]> {
+    let mut lost = partition.hosts().iter().filter(|it| is_lost(it));
+    (lost.next()? == node)
+        .then(|| [partition.hosts().len(), partition.replica_num().into(), 1 + lost.count()])
+}
+
+/// The words that depend on the cause.
+pub struct Remedy<'a> {
+    /// Why `heal` has not begun, if it has a reason of its own.
+    pub waits_for: Option<Reason>,
+    /// What to do if the master needs no help.
+    pub meanwhile: &'a str,
+    /// What to do otherwise, and its command.
+    pub by_hand: (&'a str, String),
+}
+
+impl Triage<'_> {
+    /// An incident without its cause.
+    pub(super) fn tell(&self, loss: &Loss, nodes: &BTreeSet<&str>, remedy: Remedy<'_>) -> Incident {
+        let (cx, record, all) =
+            (&self.cx, record_of(self.cx.cluster.state), loss.working.values().sum::<usize>());
+        let heal = cx.autopilot.duties.get(&Duty::Heal);
+        let blocked = heal
+            .and_then(|it| it.blocked.iter().find(|it| it.0.needs_operator()))
+            .filter(|_| loss.without_quorum == 0);
+        let (takes, by_itself) = (age(loss.secs(cx)), (remedy.meanwhile, String::new()));
+        let reason = remedy.waits_for.or_else(|| cx.autopilot.reason_of_duty(&record, Duty::Heal));
+        let (next, mut action) = match reason {
+            _ if all == 0 => (String::new(), by_itself),
+            _ if loss.moving > 0 => {
+                let text = format!("rebuilding is in progress: {} with {} left, which should take about {takes}", count(all, "partition"), size(loss.bytes));
+                (text, by_itself)
+            }
+            _ if loss.without_target == all => {
+                ("nothing is rebuilt, because no other node can take the replicas".into(), ("start the nodes that are down, or add one (docs/operating/add-nodes.md)", String::new()))
+            }
+            Some(Reason::NodeMayReturn { secs }) => (format!("rebuilding starts in {}, and should take about {takes}", age(secs)), by_itself),
+            Some(Reason::DutyNotOn { mode, .. }) => (format!("nothing is rebuilt automatically, because the duty heal is set to {}", mode.text()), remedy.by_hand),
+            Some(Reason::NodeHeld { brake, .. }) => (format!("nothing is rebuilt, because {}", explain(brake)), remedy.by_hand),
+            Some(held @ Reason::DutyHeld { .. }) => (held.to_string(), by_itself),
+            _ if blocked.is_some() => ("rebuilding waits".into(), ("", String::new())),
+            _ if heal.is_some_and(|it| it.blocked.iter().any(|it| it.0 == Obstacle::MayReturn)) => {
+                (format!("rebuilding starts when the replicas have been gone for {}, and should take about {takes}", age(record.settings.wait_secs)), by_itself)
+            }
+            _ => (format!("rebuilding starts shortly, and should take about {takes}"), by_itself),
+        };
+        let mut next = Vec::from_iter(Some(next).filter(|it| !it.is_empty()));
+        next.extend(blocked.filter(|_| loss.without_target < all).map(|(why, number)| {
+            format!("{} blocked: {}", count(*number, "partition"), why.text())
+        }));
+        if loss.without_quorum > 0 {
+            next.push("Partitions without a quorum wait for their replicas".into());
+            action = ("bring the replicas back now, which loses nothing. Only if they are permanently lost, preview a recovery:", with_nodes(&["recover"], nodes));
+        }
+        let nodes = nodes.iter().map(|it| it.to_string()).collect();
+        Incident {
+            effect: self.effect(loss),
+            next: next.join(". "),
+            action: action.0.into(),
+            command: action.1,
+            nodes,
+            ..Incident::default()
+        }
+    }
+
+    fn effect(&self, loss: &Loss) -> String {
+        let have =
+            |number| format!("{} {}", count(number, "partition"), agree(number, "has", "have"));
+        let mut parts = Vec::from_iter((loss.without_quorum > 0).then(|| {
+            format!("{} no quorum, so reads and writes there stall", have(loss.without_quorum))
+        }));
+        parts.extend(loss.working.iter().map(|(left, number)| {
+            format!("{} {} left", have(*number), count(*left, "healthy replica"))
+        }));
+        let stopped = self
+            .symptoms
+            .iter()
+            .filter(|it| it.code == "VOLUME_NO_WRITES")
+            .flat_map(|it| &it.cases);
+        let stopped =
+            abridged(stopped.map(Case::thing).filter(|it| loss.volumes.contains(*it)), NAMED_MAX);
+        parts.push(match stopped.as_str() {
+            _ if loss.partitions.is_empty() => "none: no replica is there".into(),
+            "" if loss.without_quorum > 0 || loss.working.contains_key(&0) => {
+                format!("volumes: {}", abridged(&loss.volumes, NAMED_MAX))
+            }
+            "" => "clients keep working".into(),
+            names => format!("clients cannot write new data to {names}"),
+        });
+        parts.join("; ")
+    }
+}
+
+/// A command for these nodes. A long list is left to the operator, since a part of it would do something else.
+pub fn with_nodes(words: &[&str], nodes: &BTreeSet<&str>) -> String {
+    match nodes.len() {
+        ..=20 => ctl(words.iter().chain(nodes).copied()),
+        _ => ctl(words.iter().copied()) + " ADDR ...",
+    }
+}

@@ -1,0 +1,132 @@
+//! Replicas that have failed on running nodes: with their disk, alone, or by a scrub's finding.
+
+use super::loss::{with_nodes, Loss, Remedy};
+use super::{agree, ctl, Triage, NAMED_MAX};
+use crate::model::{PartitionKey, PartitionKind};
+use crate::plan::broken::fault_of;
+use crate::plan::copies::is_condemned;
+use crate::plan::moves::disks::on_disk;
+use crate::plan::partition::is_lost;
+use crate::view::incident::Incident;
+use crate::view::units::count;
+use crate::wire::reply::abridged;
+use std::collections::BTreeSet;
+
+const FILES: &str = "To list the files: cfs-master ctl files --findings";
+
+impl Triage<'_> {
+    pub(super) fn broken_disks(&mut self) {
+        let (cx, names) = (self.cx, self.things("DISK_BROKEN"));
+        let disks: BTreeSet<(&str, &str)> =
+            names.iter().filter_map(|it| it.split_once(' ')).collect();
+        let (state, nodes) = (cx.cluster.state, disks.iter().map(|it| it.0).collect());
+        let holds = |it: &&(&str, &str)| on_disk(state, it.0, it.1).next().is_some();
+        let Some(&(node, path)) = disks.iter().find(holds).or(disks.first()) else { return };
+        let loss = Loss::of(&cx, &nodes, false, &|_, node, disk| {
+            disk.is_some_and(|it| disks.contains(&(node, it)))
+        });
+        let fault = state
+            .data_node_by_addr(node)
+            .and_then(|it| fault_of(it, cx.cluster.data_node(node), path));
+        let (first, meanwhile) = match fault {
+            _ if loss.partitions.is_empty() => ("", "replace the disk (docs/operating/nodes.md)"),
+            Some("broken") => ("move its replicas to other nodes, then replace the disk:", "replace the disk when its replicas have been rebuilt"),
+            _ => ("mount it and restart the node. If the disk is dead, rebuild its replicas, then replace it:", "mount it and restart the node. If the disk is dead, replace it when its replicas have been rebuilt"),
+        };
+        let by_hand = (first, ctl(["disk", "drain", node, path, "--wait"]));
+        let mut it = self.tell(&loss, &nodes, Remedy { waits_for: None, meanwhile, by_hand });
+        it.cause = match disks.len() {
+            1 => format!("disk {path} of {node} is {}", fault.unwrap_or_default()),
+            all => format!("{all} disks have failed: {}", abridged(&names, NAMED_MAX)),
+        };
+        self.add("DISK_BROKEN", it, |code, case| {
+            (code == "REPLICA_LOST" && nodes.contains(case.thing()))
+                || loss.explains(&cx, code, case)
+        });
+    }
+
+    pub(super) fn lost_replicas(&mut self) {
+        let (cx, names) = (self.cx, self.things("REPLICA_LOST"));
+        let (state, nodes) = (cx.cluster.state, names.iter().map(String::as_str).collect());
+        if names.is_empty() {
+            return;
+        }
+        let loss = Loss::of(&cx, &nodes, false, &|(kind, id), node, _| match kind {
+            PartitionKind::Data => is_lost(&cx.cluster, &*state.data_partitions[&id], node),
+            PartitionKind::Meta => is_lost(&cx.cluster, &*state.meta_partitions[&id], node),
+        });
+        let meanwhile = "nothing if the node has just started. Otherwise check its disks";
+        let by_hand = ("unless the node is still loading them (docs/operating/failures.md), preview their recovery:", with_nodes(&["recover"], &nodes));
+        let mut it = self.tell(&loss, &nodes, Remedy { waits_for: None, meanwhile, by_hand });
+        it.cause = format!(
+            "{} {} running without some replicas",
+            abridged(&names, NAMED_MAX),
+            agree(names.len(), "is", "are")
+        );
+        self.add("REPLICA_LOST", it, |code, case| loss.explains(&cx, code, case));
+    }
+
+    pub(super) fn findings(&mut self) {
+        let (cx, damaged) = (self.cx, self.things("REPLICA_DAMAGED"));
+        let state = cx.cluster.state;
+        if !damaged.is_empty() {
+            let certain = state.damage.values().flat_map(|it| &it.findings).filter(|it| it.certain);
+            let nodes = certain.flat_map(|it| &it.nodes).map(String::as_str).collect();
+            let loss = Loss::of(&cx, &nodes, false, &|key: PartitionKey, node, _| {
+                is_condemned(state, key, node)
+            });
+            let scope = match loss.partitions[..] {
+                [(_, id)] => format!(" --partition {id}"),
+                _ => String::new(),
+            };
+            let by_hand = (
+                "replace it with a verified copy, and check its disk:",
+                ctl(["scrub", "--repair", "--wait"]) + &scope,
+            );
+            let mut it = self.tell(
+                &loss,
+                &nodes,
+                Remedy {
+                    waits_for: None,
+                    meanwhile:
+                        "no command is needed. Check the disk's SMART data and the kernel log",
+                    by_hand,
+                },
+            );
+            it.cause = format!(
+                "a scrub found {}: {}",
+                count(loss.partitions.len(), "damaged replica"),
+                abridged(&damaged, 1)
+            );
+            it.effect += &format!(". Earlier reads may have returned wrong bytes. {FILES}");
+            self.add("REPLICA_DAMAGED", it, |code, case| loss.explains(&cx, code, case));
+        }
+        for (code, cause, effect) in [
+            ("REPLICAS_DIFFER", "replicas differ", "a read may return either version"),
+            (
+                "EXTENTS_ABSENT",
+                "a replica has lacked bytes for over an hour",
+                "if a file still uses them, reads from that replica fail",
+            ),
+        ] {
+            let all = self.things(code);
+            if !all.is_empty() {
+                let it = Incident {
+                    cause: format!(
+                        "{cause} in {}: {}",
+                        count(all.len(), "extent"),
+                        abridged(&all, 1)
+                    ),
+                    effect: effect.into(),
+                    next: "all versions are kept, and nothing is repaired automatically".into(),
+                    action:
+                        "list the files, then keep the correct replica (docs/operating/scrub.md):"
+                            .into(),
+                    command: ctl(["files", "--findings"]),
+                    ..Incident::default()
+                };
+                self.add(code, it, |_, _| false);
+            }
+        }
+    }
+}

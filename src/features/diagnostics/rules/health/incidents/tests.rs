@@ -1,0 +1,110 @@
+use super::super::{mutes, symptoms, Known, Masters, Muted};
+use super::*;
+use crate::model::{Damage, DataNode, DataPartition, Finding, PartitionKind, ReplicaDisk, Silence};
+use crate::plan::data_partition::check_volume;
+use crate::plan::world::{data_addr, data_heartbeat, meta_heartbeat, World};
+
+/// Five nodes. The first three hold one partition.
+fn world() -> (World, DataPartition) {
+    let mut world = World::one_zone(5);
+    let volume = world.volume(1);
+    let dp = world.data_partition(&volume, 1);
+    pass_without(&mut world, &dp, &[]);
+    (world, dp)
+}
+
+fn pass_without(world: &mut World, dp: &DataPartition, down: &[u64]) {
+    world.pass(100);
+    for addr in (1..=5).filter(|it| !down.contains(it)).map(|it| data_addr(1, it)) {
+        let report = crate::plan::world::data_report(dp, addr == dp.hosts[0]);
+        world.hear_data(
+            &addr,
+            data_heartbeat(1000, 0, dp.hosts.contains(&addr).then_some(report).as_slice()),
+        );
+    }
+    for addr in Vec::from_iter(world.state.meta_nodes.values().map(|it| it.addr.clone())) {
+        world.hear_meta(&addr, meta_heartbeat(64, 1, &[]));
+    }
+}
+
+fn checked(world: &mut World) -> (Found, Vec<Symptom>) {
+    let moment = world.moment();
+    let volume = moment.state.volumes.values().next().unwrap();
+    let found = Found::unit(
+        (PartitionKind::Data, volume.id),
+        check_volume(&moment, &mut world.reports, volume).into(),
+    );
+    let all = symptoms(&world.view(), &found, &Masters::default(), &Known::default());
+    (found, all)
+}
+
+fn incidents(world: &mut World) -> Vec<Incident> {
+    let (found, all) = checked(world);
+    let cx = Context {
+        cluster: world.view(),
+        found: &found,
+        autopilot: &Status::default(),
+        copy_rate: 1,
+        masters: &[],
+    };
+    of(cx, mutes::hide(&world.view(), all))
+}
+
+#[test]
+fn a_dead_node_explains_its_partitions_and_a_second_one_changes_the_remedy() {
+    let (mut world, dp) = world();
+    assert_eq!(incidents(&mut world), []);
+    pass_without(&mut world, &dp, &[3]);
+    let [it] = &incidents(&mut world).try_into().unwrap();
+    assert_eq!(it.cause, "Data node 10.1.1.3:17310 has been down for 100 s");
+    assert_eq!(
+        it.effect,
+        "1 partition has 2 healthy replicas left; clients cannot write new data to vol1"
+    );
+    assert_eq!(it.command, "cfs-master ctl autopilot set heal on");
+    pass_without(&mut world, &dp, &[2, 3]);
+    let [new, old] = &incidents(&mut world).try_into().unwrap();
+    assert!(new.cause.contains("10.1.1.2") && old.effect.contains("no quorum"), "{new:?}");
+    assert_eq!(new.command, "cfs-master ctl recover 10.1.1.2:17310 10.1.1.3:17310");
+}
+
+#[test]
+fn a_mute_hides_neither_another_node_nor_another_outage() {
+    let (mut world, dp) = world();
+    pass_without(&mut world, &dp, &[4]);
+    let mut mute = Silence {
+        name: "NODE_DOWN".into(),
+        since: world.wall(),
+        until: i64::MAX,
+        ..Silence::default()
+    };
+    mute.extra.set_part(&Muted::of(&checked(&mut world).1, "NODE_DOWN"));
+    world.put(mute);
+    for (down, named) in [(&[4][..], None), (&[4, 5], Some(5)), (&[], None), (&[4], Some(4))] {
+        pass_without(&mut world, &dp, down);
+        let nodes = Vec::from_iter(incidents(&mut world).into_iter().flat_map(|it| it.nodes));
+        assert_eq!(nodes, named.map(|it| data_addr(1, it)).as_slice());
+    }
+}
+
+#[test]
+fn a_missing_disk_and_a_damaged_replica_are_each_one_incident() {
+    let ((mut world, dp), addr) = (world(), data_addr(1, 3));
+    let finding = Finding { nodes: vec![addr.clone()], certain: true, ..Finding::default() };
+    world.put(Damage { partition: dp.partition_id, findings: vec![finding], ..Damage::default() });
+    let [it] = &incidents(&mut world).try_into().unwrap();
+    assert_eq!(it.command, "cfs-master ctl scrub --repair --wait --partition 1");
+
+    let (mut world, mut dp) = self::world();
+    dp.replicas =
+        vec![ReplicaDisk { addr: addr.clone(), disk_path: "/a b".into(), ..Default::default() }]
+            .into();
+    world.put(dp);
+    world.pass(1);
+    world.hear_data(&addr, data_heartbeat(1000, 0, &[]));
+    let node = DataNode::clone(world.state.data_node_by_addr(&addr).unwrap());
+    world.put(DataNode { all_disks: vec!["/other".to_owned()].into(), ..node });
+    let [it] = &incidents(&mut world).try_into().unwrap();
+    assert_eq!(it.cause, "Disk /a b of 10.1.1.3:17310 is missing");
+    assert_eq!(it.command, "cfs-master ctl disk drain 10.1.1.3:17310 '/a b' --wait");
+}

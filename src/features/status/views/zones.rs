@@ -1,0 +1,128 @@
+//! Zones, and when they will be full.
+
+use super::Summary;
+use crate::features::status::rules::growth::{usage, Growth};
+use crate::model::PartitionKind;
+use crate::plan::cluster::Cluster;
+use crate::plan::reports::sum;
+use crate::view::units::age;
+use serde::{Deserialize, Serialize};
+
+/// A forecast beyond this is none.
+const HORIZON_SECS: f64 = 3_650.0 * 86_400.0;
+
+/// The space of a zone's data nodes, or the memory of its meta nodes.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+pub struct Pool {
+    pub nodes: usize,
+    pub up: usize,
+    pub used: u64,
+    pub reserved: u64,
+    pub total: u64,
+    /// `None` unless it grows.
+    pub full_in_secs: Option<u64>,
+    /// The time over which growth was measured; 0: too short so far.
+    pub measured_secs: u64,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+pub struct ZoneRow {
+    pub name: String,
+    /// `ok` or `closed`.
+    pub state: String,
+    pub space: Pool,
+    pub memory: Pool,
+}
+
+impl ZoneRow {
+    pub(crate) fn all(cluster: &Cluster<'_>, growth: &Growth) -> Vec<Self> {
+        let usage = usage(cluster);
+        let pool = |zone, kind, full_at: f64| {
+            let it = usage.get(&(zone, kind)).copied().unwrap_or_default();
+            let (slope, measured_secs) =
+                growth.of(zone, kind).and_then(|it| it.slope()).unwrap_or_default();
+            let secs = (it.total as f64 * full_at - it.used as f64).max(0.0) / slope;
+            let full_in_secs =
+                (slope > 0.0 && it.total > 0 && secs < HORIZON_SECS).then_some(secs as u64);
+            Pool {
+                nodes: it.nodes,
+                up: it.up,
+                used: it.used,
+                reserved: it.reserved,
+                total: it.total,
+                full_in_secs,
+                measured_secs,
+            }
+        };
+        let rows = cluster.state.zone_names().map(|name| Self {
+            name: name.into(),
+            state: super::first_word(
+                [(cluster.state.zones.get(name).is_some_and(|it| it.closed), "closed")],
+                "ok",
+            ),
+            space: pool(name, PartitionKind::Data, 1.0),
+            memory: pool(name, PartitionKind::Meta, cluster.rules.meta_threshold.into()),
+        });
+        rows.collect()
+    }
+}
+
+/// The reply of `/status`: the released summary, and what it has gained since.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub struct Outlook {
+    #[serde(flatten)]
+    pub summary: Summary,
+    /// Bytes that data nodes hold back for incoming replicas.
+    pub reserved: u64,
+    /// Of the zone that will be full first. Empty until growth has been measured.
+    pub space_forecast: String,
+    pub memory_forecast: String,
+}
+
+impl Outlook {
+    pub(crate) fn of(summary: Summary, zones: &[ZoneRow]) -> Self {
+        let forecast = |of: fn(&ZoneRow) -> &Pool| {
+            let measured = zones.iter().filter(|it| of(it).measured_secs > 0);
+            let Some(zone) = measured.min_by_key(|it| of(it).full_in_secs.unwrap_or(u64::MAX))
+            else {
+                return String::new();
+            };
+            let what = of(zone).full_in_secs.map_or("not filling up".into(), |secs| {
+                format!("zone {} is full in {}", zone.name, age(secs))
+            });
+            format!("{what}, by the last {}", age(of(zone).measured_secs))
+        };
+        let reserved = sum(zones.iter().map(|it| it.space.reserved));
+        Self {
+            summary,
+            reserved,
+            space_forecast: forecast(|it| &it.space),
+            memory_forecast: forecast(|it| &it.memory),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::plan::world::{data_addr, data_heartbeat, World};
+
+    #[test]
+    fn a_zone_is_full_when_its_growth_has_used_its_free_space() {
+        let (mut world, mut growth) = (World::one_zone(3), Growth::default());
+        for hour in 0..=40 {
+            world.pass(3_600);
+            world.hear_all();
+            (1..=3).for_each(|n| {
+                drop(world.hear_data(&data_addr(1, n), data_heartbeat(1001, hour, &[])))
+            });
+            growth.sample(&world.view());
+        }
+        let it = Outlook::of(Summary::default(), &ZoneRow::all(&world.view(), &growth));
+        assert!(it.space_forecast.ends_with("is full in 40 days, by the last 40 h"), "{it:?}");
+        assert_eq!(it.memory_forecast, "not filling up, by the last 40 h");
+    }
+}
