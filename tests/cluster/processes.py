@@ -87,7 +87,7 @@ class Cluster:
     def directory(self, name: str) -> Path:
         return self.root / ip(name)
 
-    def start(self, address: str, **keys: str) -> None:
+    def start(self, address: str, **keys: object) -> None:
         """`keys` replace those of its usual configuration."""
         program = self.programs.cubefs / "cfs-server"
         if address in MASTERS:

@@ -12,6 +12,7 @@ from selenium.webdriver.support.wait import WebDriverWait
 
 DESKTOP, PHONE = (1400, 900), (390, 844)
 LISTS = ["", "nodes", "volumes", "partitions", "moves", "autopilot", "scrub", "masters", "audit"]
+LISTS += ["events"]
 # With these, Chromium makes no requests of its own.
 QUIET = [
     "--headless",

@@ -20,6 +20,7 @@ NET = 79
 MASTERS = [f"127.0.{NET}.{n}:17010" for n in (1, 2, 3)]
 DEAD, DRAINED = f"127.0.{NET}.101:17310", f"127.0.{NET}.102:17310"
 HOSTILE = "<img src=x onerror=alert(1)>\"'&amp;$(id)?%/\N{FISH}"
+OUTAGE = "[data-code=NODE_DOWN]"
 PAGES = [*LISTS, f"nodes/{DEAD}", "volumes/demo", "partitions/data/1", "partitions/meta/1"]
 
 
@@ -137,21 +138,23 @@ class Console(unittest.TestCase):
         it = self.browser
         self.tell(f"down {DEAD}")
         it.open("")
-        it.find("#PARTITION_SHORT")
+        it.find(OUTAGE, "PARTITION_SHORT")
         ctl("node", "drain", DRAINED)
         it.find("#work .work", f"Drain {DRAINED}")
         self.assertEqual(it.count("#work .bar"), 1)
-        for part in ("#NODE_DOWN", "#capacity", "#work"):
+        for part in (OUTAGE, "#capacity", "#work"):
             box = it.find(part).rect
             self.assertLess(box["y"] + box["height"], DESKTOP[1], part)
-        it.find("#NODE_DOWN button").click()
-        copied = shlex.split(it.run("return getSelection().toString()"))
-        self.assertIn("unreachable", ctl(*copied[2:]))
-        it.find("#NODE_DOWN a", DEAD).click()
+        it.find(f"{OUTAGE} a", DEAD).click()
         it.find("main .card", "It has been unreachable")
+        it.find(".command button").click()
+        copied = shlex.split(it.run("return getSelection().toString()"))
+        self.assertIn("quorum", ctl(*copied[2:]))
         it.find("#partitions tbody a").click()
         it.find("main li", f"replica on {DEAD}: its node has been unreachable")
         it.find("#replicas .badge.bad", "down")
+        it.find("nav a", "Events").click()
+        it.find("td", f"node is down: {DEAD}")
         it.find("nav a", "Moves").click()
         number = it.find("tbody a").text
         self.check_pages("failure", [*PAGES, f"moves/{number}"])
@@ -168,12 +171,12 @@ class Console(unittest.TestCase):
         )
         ctl("autopilot", "hold", "--reason", HOSTILE)
         ctl("mute", "DISK_FULL", "--reason", HOSTILE)
-        pages = ["", f"nodes?nodes={urllib.parse.quote(HOSTILE)}", "autopilot", "audit"]
+        pages = ["", f"nodes?nodes={urllib.parse.quote(HOSTILE)}", "autopilot", "audit", "events"]
         for page in pages:
             it.open(page)
             it.find("main", HOSTILE)
         it.open("")
-        it.find("#NODE_DOWN a", node).click()
+        it.find(f"{OUTAGE} a", node).click()
         it.find("dd", HOSTILE)
         self.check_pages("hostile", pages)
         it.open(f"volumes/{urllib.parse.quote(HOSTILE, safe='')}")
@@ -215,7 +218,13 @@ class Console(unittest.TestCase):
         it.find("#token").send_keys(admin, Keys.ENTER)
         it.find("td", "/protection/set")
 
-    def test_8_old_data_is_marked_when_the_master_is_gone(self):
+    def test_8_a_survivor_tells_that_the_quorum_is_lost(self):
+        self.tell("stop 1\nstop 2")
+        self.browser.find(".problem", "1 of 3 can vote")
+        self.browser.find("h2", "Last known state")
+        self.assertEqual(self.browser.count("#masters .badge.bad"), 2)
+
+    def test_9_old_data_is_marked_when_the_master_is_gone(self):
         self.tell("stop 3")
         self.browser.find("#alert", "The data below is from")
         self.browser.find("header .badge", "unknown")

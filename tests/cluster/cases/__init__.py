@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from ..run import Run
 from ..volume import MIB, Layout, Volume
-from . import autopilot, day, failures, leader, meta, moves, restarts, scrub
+from . import autopilot, day, failures, incidents, leader, meta, moves, restarts, scrub, tenants
 
 YOUNG = Layout("young", 1, 100 * MIB)
 IDLE = Layout("idle", 1, 1100 * MIB)
@@ -43,6 +43,7 @@ CASES = [
     Case("leader-kill", "kill the leading master under writes", LEADER, leader.kill),
     Case("scrub-writes", "no false alarm under writes", SCRUB, scrub.no_false_alarm, False),
     Case("scrub-flipped", "find and repair flipped bytes", SCRUB, scrub.flipped_bytes, False),
+    Case("quota", "a quota set by ctl stops a client", LEADER, tenants.quota, False),
     Case("grow", "raise a volume from 1 replica to 3", SINGLE, autopilot.grow, False),
     Case("memory", "a full meta node loses a replica", META, autopilot.memory, False),
     Case("fake", "compare real data nodes with the stand-ins", None, None),
@@ -55,7 +56,9 @@ CASES = [
     Case("kill-host", "kill an old host during the copy", FAULTS, failures.old_host, False),
     Case("heal", "a data and a meta node stay dead", PILOTED, autopilot.heal, False),
     Case("scrub-removed", "find and repair a removed extent", SCRUB, scrub.removed_file, False),
+    Case("incidents", "lose a node, a disk and the quorum", SCRUB, incidents.failures, False),
     Case("rolling", "restart all nodes as the manual says", ROLLING, restarts.rolling, False),
     Case("backup", "lose the masters, restore an old backup", ROLLING, restarts.old_backup, False),
     Case("day", "a day's work with ctl alone", ROLLING, day.work, False),
+    Case("slow", "writes avoid a slow node", ROLLING, incidents.slow_node, False),
 ]

@@ -10,6 +10,7 @@ from ..packets import TINY_EXTENTS
 from ..run import Run
 from ..verdict import Problems, require, say, wait_for
 from ..volume import MIB, Volume
+from .incidents import ctl, told
 
 FLIPPED_OFFSET = MIB + 100
 FLIPPED_SIZE = 16
@@ -74,6 +75,8 @@ def _find_and_repair(
     problems.check(seen == {(extent, kind, (victim,), True)}, f"the findings are {findings}")
     _check_is_named(run, "health", ["REPLICA_DAMAGED", volume.partition, victim, extent], problems)
     _check_is_named(run, "fsck", [volume.partition, victim, extent], problems)
+    told(run.cluster, "REPLICA_DAMAGED", victim)
+    _check_file(run, volume, victim, extent, problems)
     wait_for("the damaged replica to stop leading", lambda: not volume.leads(victim), 30)
 
     old_hosts, earlier = volume.hosts(), len(history(volume))
@@ -88,6 +91,16 @@ def _find_and_repair(
     code, output = run.cluster.ctl(*scrub)
     problems.check(code == 0, f"after the repair, scrub exited with {code}: {output}")
     problems.conclude()
+
+
+def _check_file(run: Run, volume: Volume, victim: str, extent: int, problems: Problems) -> None:
+    """The listed file is the one that has the extent's bytes."""
+    listed = re.findall(r"^differs\t\w+\t/(.*)", ctl(run.cluster, "files", "--findings"), re.M)
+    intact = next(host for host in volume.hosts() if host != victim)
+    with (volume.replica(intact) / str(extent)).open("rb") as file:
+        start = file.read(4096)
+    has_them = [start in (volume.workload.mount / name).read_bytes() for name in listed]
+    problems.check(has_them == [True], f"files lists {listed}")
 
 
 def _check_is_named(run: Run, command: str, words: list[object], problems: Problems) -> None:

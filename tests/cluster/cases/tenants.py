@@ -1,0 +1,37 @@
+"""A quota that `ctl` has set holds for real clients."""
+
+import errno
+import itertools
+import json
+
+from ..run import Run
+from ..verdict import require, say, wait_for
+from ..volume import Volume
+from .incidents import ctl
+
+FILES = 1100  # More than one page of a listing.
+
+
+def quota(run: Run, volume: Volume) -> None:
+    cluster, names = run.cluster, itertools.count()
+    directory = volume.workload.mount / "team" / "a b"
+    directory.mkdir(parents=True)
+
+    def is_refused() -> bool:
+        try:
+            (directory / str(next(names))).touch()
+        except OSError as error:
+            return error.errno in (errno.ENOSPC, errno.EDQUOT)
+        return False
+
+    def counted() -> int:
+        quotas = json.loads(ctl(cluster, "quota", "list", volume.name, "--json"))["Quotas"]
+        return int(quotas[0]["UsedInfo"]["UsedFiles"])
+
+    require(not any(is_refused() for _ in range(FILES)), "a file was refused without a quota")
+    say(ctl(cluster, "quota", "create", volume.name, "team/", "--max-files", "1000"))
+    wait_for("all files to be counted", lambda: counted() == FILES + 2, 400, 5)
+    wait_for("a new file to be refused", is_refused, 300, 5)
+    say(ctl(cluster, "quota", "list", volume.name))
+    ctl(cluster, "quota", "delete", volume.name, "/team")
+    wait_for("a new file to be accepted", lambda: not is_refused(), 300, 5)
