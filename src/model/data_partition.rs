@@ -4,7 +4,7 @@ use super::codes::{
     DecommissionStatus, DecommissionType, MediaType, PartitionStatus, RestoreReplica,
 };
 use super::hosts::Joined;
-use super::interned::InternedList;
+use super::interned::{InternedList, Parsed};
 use super::key::Key;
 use super::record::{record, JsonRecord};
 use super::thin::Thin;
@@ -12,6 +12,7 @@ use super::volume::Volume;
 use crate::go::json;
 use crate::ids::{NodeSetId, PartitionId, VolumeId};
 use crate::wire::peer::Peer;
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
 use std::sync::LazyLock;
@@ -96,16 +97,28 @@ impl JsonRecord for DataPartition {
         Key::DataPartition(self.vol_id, self.partition_id)
     }
 
-    /// Most of the text is the same in all partitions that never moved, and is not read.
+    /// Most of the text is the same in all partitions that never moved, and is not read. Peers and disks repeat too.
     fn read(text: &str) -> Result<Self, json::Error> {
         let short = || {
             let (before, end) = text.split_at(text.rfind(',')?);
             end.strip_prefix(AFTER_USUAL)?.strip_suffix('}')?.parse::<u32>().ok()?;
             let before = before.strip_suffix(&*USUAL)?;
-            json::from_str(&[before, end].concat()).ok().map(never_moved)
+            let (first, rest) = before.split_once('[')?;
+            let (peers, rest) = PEERS.with_borrow_mut(|it| it.list(rest))?;
+            let (second, rest) = rest.split_once('[')?;
+            let (replicas, "") = DISKS.with_borrow_mut(|it| it.list(rest))? else { return None };
+            let others =
+                [first.strip_suffix(r#","Peers":"#)?, second.strip_suffix(r#","Replicas":"#)?, end];
+            let it: Self = json::from_str(&others.concat()).ok()?;
+            (it.extra == Default::default()).then(|| never_moved(Self { peers, replicas, ..it }))
         };
         short().map_or_else(|| json::from_str(text), Ok)
     }
+}
+
+thread_local! {
+    static PEERS: RefCell<Parsed<Peer>> = const { RefCell::new(Parsed::new()) };
+    static DISKS: RefCell<Parsed<ReplicaDisk>> = const { RefCell::new(Parsed::new()) };
 }
 
 const AFTER_USUAL: &str = r#","MediaType":"#;
@@ -225,10 +238,21 @@ mod tests {
     fn a_text_means_the_same_with_its_usual_part_left_unread() {
         let new =
             DataPartition::new(PartitionId(7), &Volume::default(), vec![], vec![], MediaType::HDD);
+        let peers = ["a:1", "b:1"]
+            .map(|addr| Peer { addr: addr.into(), ..Peer::default() })
+            .to_vec()
+            .into();
+        let new =
+            DataPartition { peers, replicas: vec![ReplicaDisk::new("a:1", "/d")].into(), ..new };
         let text = String::from_utf8(new.encode()).unwrap();
         assert!(text.contains(&*USUAL));
         for text in [
             text.clone(),
+            text.replace("a:1", "[::1]:1"),
+            text.replace("/d", "/d}],"),
+            text.replace("},{", "} , {"),
+            text.replace(r#","Peers":"#, r#","New":{"a":1,"Peers":"#)
+                .replace(r#"],"Status""#, r#"]},"Status""#),
             text.replace(r#""RdOnly":false"#, r#""RdOnly":true"#),
             text.replace(r#""MediaType":2"#, r#""MediaType":2,"New":1"#),
             text.replace(r#""MediaType":2"#, r#""MediaType":"x""#),

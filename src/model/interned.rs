@@ -5,11 +5,11 @@
 use super::data_partition::ReplicaDisk;
 use crate::wire::peer::Peer;
 use rustc_hash::FxBuildHasher;
-use serde::de::{SeqAccess, Visitor};
+use serde::de::{DeserializeOwned, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use smallvec::SmallVec;
 use std::cell::RefCell;
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::hash::Hash;
 use std::marker::PhantomData;
 use std::ops::Index;
@@ -52,6 +52,37 @@ fn share<T: Common>(known: &mut HashSet<Arc<T>, FxBuildHasher>, item: T) -> Arc<
     let item = Arc::new(item);
     known.insert(item.clone());
     item
+}
+
+/// Items by their stored JSON, so that each is parsed once.
+pub(super) struct Parsed<T>(HashMap<Box<str>, Arc<T>, FxBuildHasher>);
+
+impl<T: Common + DeserializeOwned + Default> Parsed<T> {
+    const ITEMS_MAX: usize = 1 << 16;
+
+    pub const fn new() -> Self {
+        Self(HashMap::with_hasher(FxBuildHasher))
+    }
+
+    /// Reads a compact list of flat objects, from after its `[`. Also returns what follows it. `None`: it has
+    /// another form.
+    pub fn list<'a>(&mut self, mut text: &'a str) -> Option<(InternedList<T>, &'a str)> {
+        let mut list = InternedList::default();
+        if self.0.len() > Self::ITEMS_MAX {
+            self.0.clear();
+        }
+        loop {
+            let (json, rest) = text.split_at(text.find('}')? + 1);
+            list.0.push(self.0.get(json).cloned().or_else(|| {
+                let item = crate::go::json::from_str::<T>(json).ok()?.shared();
+                Some(self.0.entry(json.into()).or_insert(item).clone())
+            })?);
+            match rest.strip_prefix(']') {
+                Some(rest) => return Some((list, rest)),
+                None => text = rest.strip_prefix(',')?,
+            }
+        }
+    }
 }
 
 impl<T> InternedList<T> {

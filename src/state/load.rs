@@ -19,12 +19,13 @@ pub enum LoadError {
 pub struct DecodedPair {
     key: Vec<u8>,
     value: Vec<u8>,
+    hash: u64,
     record: Result<Option<(Key, Any)>, String>,
 }
 
 impl From<(Vec<u8>, Vec<u8>)> for DecodedPair {
     fn from((key, value): (Vec<u8>, Vec<u8>)) -> Self {
-        Self { record: decode(&key, &value), key, value }
+        Self { record: decode(&key, &value), hash: digest::of_pair(&key, &value), key, value }
     }
 }
 
@@ -58,7 +59,7 @@ impl State {
 
     /// Adds one pair, as [`State::load_more`].
     pub fn load(&mut self, pair: DecodedPair) -> Result<(), LoadError> {
-        let DecodedPair { key, value, record } = pair;
+        let DecodedPair { key, value, hash, record } = pair;
         let text = std::str::from_utf8(&key).unwrap_or_default();
         if text == key::APPLIED {
             self.contents.applied = Index(number(text, &value)?);
@@ -75,8 +76,8 @@ impl State {
         if let Some(of) = text.strip_prefix(key::REVISION_PREFIX) {
             let revision = number(text, &value)?;
             // Revisions sort after their keys.
-            match self.stamps.get(of.as_bytes()) {
-                Some(stamp) => self.stamp(of.as_bytes(), Some(Stamp { revision, ..stamp })),
+            match self.stamps.revise(of.as_bytes(), revision) {
+                Some(change) => self.contents.digest = self.contents.digest.wrapping_add(change),
                 None => self.stray_revisions.push(key),
             }
             return Ok(());
@@ -84,7 +85,7 @@ impl State {
         if Counter::with_key(text).is_some() {
             number(text, &value)?;
         }
-        let stamp = Stamp { revision: 0, pair: digest::of_pair(&key, &value) };
+        let stamp = Stamp { revision: 0, pair: hash };
         let value = value.into();
         if let Err(reason) = record.and_then(|record| self.put_decoded(&key, &value, record)) {
             self.contents.unreadable.insert(key.clone(), UnreadableValue { value, reason });

@@ -67,6 +67,17 @@ impl Stamps {
         share(stamp).wrapping_sub(share(was))
     }
 
+    /// Sets the revision of a key that has a stamp. Returns by how much the digest changes.
+    pub(super) fn revise(&mut self, key: &[u8], revision: u64) -> Option<u64> {
+        let stamp = match place(key) {
+            Some(Key::DataPartition(volume, id)) => self.data_partitions.get_mut(&(volume, id)),
+            Some(Key::MetaPartition(volume, id)) => self.meta_partitions.get_mut(&(volume, id)),
+            _ => self.others.get_mut(key),
+        }?;
+        let was = std::mem::replace(stamp, Stamp { revision, ..*stamp });
+        Some(stamp.share().wrapping_sub(was.share()))
+    }
+
     /// The digest, from scratch.
     pub(super) fn digest(&self) -> u64 {
         let partitions = self.data_partitions.values().chain(self.meta_partitions.values());
