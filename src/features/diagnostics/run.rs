@@ -5,10 +5,12 @@ use super::rules::leaders::led_by;
 use super::rules::stops;
 use super::rules::zones::Zones;
 use crate::features::diagnostics::rules::tolerance::{has_racks, Tolerance};
+use crate::ids::PartitionId;
 use crate::master::fresh::report_now;
 use crate::master::heartbeat::send_heartbeat_now;
 use crate::master::leaders::ask_to_lead;
 use crate::master::live::Live;
+use crate::master::replica::Replicas;
 use crate::master::standby::Reason;
 use crate::master::{mirror, Master};
 use crate::model::{PartitionKind, Silence};
@@ -133,12 +135,19 @@ pub(crate) async fn hear_witnesses(
     /// A second round asks the hosts of another writable partition.
     const ROUNDS: usize = 2;
     let (mut asked, mut failed) = (BTreeSet::new(), BTreeMap::<NodeKey, String>::new());
-    for _ in (0..ROUNDS).filter(|_| !mutant!("a node may stop by old reports")) {
+    let mut pinged = BTreeSet::new();
+    for round in (0..ROUNDS).filter(|_| !mutant!("a node may stop by old reports")) {
         let (moment, reports) = (master.moment(), master.reports());
         let cluster = moment.view(&reports);
         let gone: Vec<&str> =
             stopping.iter().copied().chain(failed.keys().map(|(_, addr)| addr.as_str())).collect();
-        let mut nodes = stops::witnesses(&cluster, stopping, &gone);
+        let mut nodes =
+            if round == 0 { stops::witnesses(&cluster, stopping) } else { BTreeSet::new() };
+        let mut bystanders = stops::bystanders(&cluster, stopping, &gone);
+        bystanders.retain(|addr, _| {
+            !nodes.contains(&(PartitionKind::Data, addr.clone())) && pinged.insert(addr.clone())
+        });
+        nodes.extend(unproven(master, bystanders).await);
         let restarting = master.live().features.relieved.restarting(&cluster);
         let is_prepared = |node: &NodeKey| master.live().features.relieved.is_prepared(&node.1);
         nodes.extend(restarting.into_iter().filter(is_prepared));
@@ -153,6 +162,23 @@ pub(crate) async fn hear_witnesses(
         });
     }
     failed
+}
+
+/// The data nodes that do not show at once that they have this replica. In a large cluster most nodes are
+/// bystanders, and their whole reports would take seconds.
+async fn unproven(master: &Master, replicas: BTreeMap<String, PartitionId>) -> Vec<NodeKey> {
+    const AT_A_TIME: usize = 64;
+    let by = master.env.now() + Duration::from_secs(1);
+    let ping = |(addr, id): (String, PartitionId)| async move {
+        let has_it = master.mirror.get().is_none()
+            && matches!(
+                master.env.until(by, Replicas { master, id }.applied(&addr)).await,
+                Ok(Ok(_))
+            );
+        (!has_it).then_some((PartitionKind::Data, addr))
+    };
+    let all: Vec<_> = stream::iter(replicas).map(ping).buffer_unordered(AT_A_TIME).collect().await;
+    all.into_iter().flatten().collect()
 }
 
 /// Keeps the autopilot from giving a node its leaders back, under any master leader.

@@ -2,7 +2,7 @@
 //! would take no appends, which need all hosts of a partition?
 
 use crate::ids::{PartitionId, VolumeId};
-use crate::model::{InternedList, PartitionKind, VolumeType};
+use crate::model::{DataPartition, InternedList, PartitionKind, VolumeType};
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
 use crate::plan::copies::is_complete;
@@ -123,6 +123,17 @@ pub fn writable<'a>(
     stopping: &[&str],
     gone: &[&str],
 ) -> Vec<(&'a str, Option<&'a InternedList<String>>)> {
+    takers(cluster, stopping, gone)
+        .into_iter()
+        .map(|(name, dp)| (name, dp.map(|it| &it.hosts)))
+        .collect()
+}
+
+fn takers<'a>(
+    cluster: &Cluster<'a>,
+    stopping: &[&str],
+    gone: &[&str],
+) -> Vec<(&'a str, Option<&'a DataPartition>)> {
     let state = cluster.state;
     let ids: BTreeSet<VolumeId> = stopping
         .iter()
@@ -141,22 +152,26 @@ pub fn writable<'a>(
                 .filter(|it| !gone.iter().any(|addr| it.has_host(addr)));
             (
                 volume.name.as_str(),
-                apart.find(|it| is_writable_soon(cluster, it, &facts)).map(|it| &it.hosts),
+                apart.find(|it| is_writable_soon(cluster, it, &facts)).map(|it| &**it),
             )
         });
     found.collect()
 }
 
-/// The nodes whose word the answer rests on.
-pub(crate) fn witnesses(
+/// The hosts of the partitions that would take the writes, each with one of these.
+pub(crate) fn bystanders(
     cluster: &Cluster<'_>,
     stopping: &[&str],
     gone: &[&str],
-) -> BTreeSet<NodeKey> {
+) -> BTreeMap<String, PartitionId> {
+    let partitions = takers(cluster, stopping, gone).into_iter().filter_map(|it| it.1);
+    partitions.flat_map(|dp| dp.hosts.iter().map(|host| (host.clone(), dp.partition_id))).collect()
+}
+
+/// The nodes on whose word the quorums rest.
+pub(crate) fn witnesses(cluster: &Cluster<'_>, stopping: &[&str]) -> BTreeSet<NodeKey> {
     let state = cluster.state;
     let data = stopping.iter().flat_map(|addr| state.data_partitions_on(addr)).map(|it| &it.hosts);
-    let data =
-        data.chain(writable(cluster, stopping, gone).into_iter().filter_map(|(_, hosts)| hosts));
     let meta = stopping.iter().flat_map(|addr| state.meta_partitions_on(addr)).map(|it| &it.hosts);
     let data = data.flat_map(|hosts| hosts.iter()).map(|host| (PartitionKind::Data, host));
     let meta = meta.flat_map(|hosts| hosts.iter()).map(|host| (PartitionKind::Meta, host));
