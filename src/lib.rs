@@ -46,6 +46,8 @@ mod released;
 mod shared_limits;
 pub mod stand_ins;
 pub mod start;
+#[doc(hidden)]
+pub mod verifier;
 #[path = "view/mod.rs"]
 mod views;
 

@@ -51,6 +51,8 @@ pub const MOVE_REPLY_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// One master compares this much of each replica in one go, bytes.
 pub(crate) const SCAN_BYTES_MAX: u64 = 32 << 20;
+/// One request to a node reads this much, bytes.
+pub(crate) const READ_BYTES: u64 = 1 << 20;
 /// Extents in one go.
 pub(crate) const SCAN_SPANS_MAX: usize = 256;
 

@@ -85,6 +85,11 @@ enum Command {
     Export(Export),
     /// Inspect and administer a running cluster: status, nodes, volumes, masters, recovery and access.
     Ctl(Ctl),
+    /// Play failures on a copy of a cluster, and print a timeline. Exits 1 if data would be unavailable, or
+    /// redundancy would stay reduced.
+    Rehearse(cli::rehearse::Rehearse),
+    /// Hash the replicas of this machine's data node for the masters, so that their bytes stay here.
+    Verifier(cli::verifier::Verifier),
     /// Generate a configuration file for a new master.
     Init(Init),
     /// Run a test cluster with fake storage nodes in one process, on loopback addresses.
@@ -136,6 +141,8 @@ fn main() -> ExitCode {
         Some(Command::CheckConfig { file, file_only }) => return check_config(file, *file_only),
         Some(Command::Ctl(ctl)) => return verdict(ctl::run(ctl)),
         Some(Command::Inspect(inspect)) => return verdict(inspect.run()),
+        Some(Command::Verifier(verifier)) => return verdict(verifier.run()),
+        Some(Command::Rehearse(rehearse)) => return verdict(rehearse.run()),
         Some(Command::Takeover(takeover)) => return ended(take_over(takeover, offset)),
         Some(Command::Backup(backup)) => return ended(runtime().block_on(backup.run())),
         Some(Command::Export(export)) => return ended(export.run()),

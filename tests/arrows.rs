@@ -29,12 +29,13 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("config", &["ids", "limits", "model"]),
     ("mutants", &[]),
     ("nodes", &["ids", "limits", "wire", "env", "mutants"]),
+    ("verifier", &["ids", "limits", "plan", "env", "nodes"]),
     ("observe", &["ids", "limits", "config"]),
     (
         "master",
         &[
             "ids", "limits", "go", "wire", "model", "state", "plan", "view", "config", "env",
-            "raft", "nodes", "observe", "mutants",
+            "raft", "nodes", "observe", "mutants", "verifier",
         ],
     ),
     (

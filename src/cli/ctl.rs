@@ -36,6 +36,7 @@ mod settings;
 mod status;
 mod top;
 mod user;
+mod verifier;
 mod volume;
 mod waiting;
 mod watch;
@@ -115,9 +116,12 @@ enum Command {
         #[command(subcommand)]
         order: Option<autopilot::Order>,
     },
-    /// Compare the replicas of data partitions. With --wait, exits 1 if there are findings or skipped partitions.
+    /// Compare the replicas of partitions. With --wait, exits 1 if there are findings or skipped partitions.
     #[command(after_help = example!("scrub photos --deep --wait"))]
     Scrub(scrub::Scrub),
+    /// Manage verifiers, which hash replicas on the machines of data nodes.
+    #[command(subcommand)]
+    Verifier(verifier::Command),
     #[command(flatten)]
     Restart(restart::Command),
     #[command(flatten)]
@@ -150,6 +154,7 @@ pub async fn run(ctl: &Ctl) -> Outcome {
         Command::Master(it) => it.run(ctl).await,
         Command::Settings(it) => it.run(ctl).await,
         Command::Autopilot { order } => autopilot::run(ctl, order.as_ref()).await,
+        Command::Verifier(it) => it.run(ctl).await,
         Command::Scrub(it) => it.run(ctl).await,
         Command::Restart(it) => it.run(ctl).await,
         Command::Adopt(it) => it.run(ctl).await,

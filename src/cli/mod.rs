@@ -12,5 +12,7 @@ pub mod dev;
 pub mod init;
 pub mod inspect;
 pub mod preflight;
+pub mod rehearse;
 pub mod stores;
+pub mod verifier;
 pub mod version;

@@ -16,5 +16,6 @@ pub use export::Export;
 pub use import::Import;
 pub use rebuild::Rebuild;
 pub use restore::Restore;
-pub use schedule::back_up_regularly;
+pub use schedule::{back_up_regularly, write_whole};
+pub use source::read_state;
 pub use takeover::{Ready, Takeover};

@@ -5,6 +5,7 @@ use super::{
     versions,
 };
 use crate::ids::{PartitionId, Term};
+use crate::master::compare::ping_verifiers;
 use crate::master::leadership::Round;
 use crate::master::Master;
 use crate::model::Volume;
@@ -43,6 +44,7 @@ const RESTARTS_INTERVAL: Duration = Duration::from_secs(5);
 const PLACEMENT_INTERVAL: Duration = Duration::from_secs(10);
 /// Changes within this time make one event.
 const EVENTS_INTERVAL: Duration = Duration::from_secs(2);
+const VERIFIERS_INTERVAL: Duration = Duration::from_secs(10);
 const PING_INTERVAL: Duration = Duration::from_secs(1);
 
 /// What the leader does all the time for the features.
@@ -88,6 +90,7 @@ pub const ROUNDS: &[Round] = &[
         Box::pin(autopilot::run::round(master, term))
     }),
     Round::changing("scrub", SCRUB_INTERVAL, |master, _| Box::pin(scrub::run::work(master))),
+    Round::changing("verifiers", VERIFIERS_INTERVAL, |master, _| Box::pin(ping_verifiers(master))),
     Round::changing("restarts of data nodes", RESTARTS_INTERVAL, |master, _| {
         Box::pin(scrub::run::restarts::round(master))
     }),

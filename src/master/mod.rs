@@ -19,6 +19,8 @@ pub(crate) mod mirror;
 pub mod moment;
 pub mod moves;
 mod nodes;
+#[doc(hidden)]
+pub mod rehearsal;
 mod replicas;
 pub mod setting_history;
 pub mod settings;
@@ -75,7 +77,7 @@ pub struct Master {
     pub(crate) node_releases: nodes::releases::Releases,
     pub(crate) client_releases: nodes::releases::Releases,
     pub moves: moves::Moves,
-    comparisons: compare::Comparisons,
+    pub(crate) comparisons: compare::Comparisons,
     awaited: fresh::Awaited,
     own: safeguards::Own,
     pub(crate) recorded: Recorded,

@@ -97,7 +97,7 @@ pub enum Evidence {
     /// Data: it has every extent, and nothing was overwritten during the copy. Meta: it has applied
     /// all that the others had.
     AppliedIndex,
-    /// Its bytes were compared with those of the source.
+    /// The bytes that may have changed during the copy were compared with those of the source.
     Bytes,
 }
 

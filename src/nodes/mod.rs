@@ -5,6 +5,7 @@
 //! * `pool.rs`: idle connections to one node.
 //! * `queue.rs`: which tasks are due, expired or answered; pure.
 //! * `http.rs`: the few requests that lc nodes and flash nodes take by HTTP.
+//! * `meta_dump.rs`: the inodes and dentries of a meta replica, by HTTP.
 //! * `go_master.rs`: reading requests to the Go masters that these replace.
 //! * `one_shot.rs`: one HTTP request on a connection of its own; fake nodes use it too.
 //! * `client.rs`: the sender of one node: synchronous calls, and the worker with its 2-second
@@ -18,6 +19,7 @@ pub(crate) mod exchange;
 #[doc(hidden)]
 pub mod go_master;
 pub mod http;
+pub(crate) mod meta_dump;
 pub(crate) mod one_shot;
 pub(crate) mod ping;
 pub(crate) mod pool;

@@ -1,11 +1,13 @@
 //! One HTTP request on a connection of its own, without a task in the background.
 
-use crate::env::Stream;
+use crate::env::{BoxFuture, Stream};
 use bytes::Bytes;
-use futures::future::select;
+use futures::future::{select, Either};
 use http::{Request, Response};
 use http_body_util::{BodyExt, Full};
+use hyper::body::Incoming;
 use hyper::client::conn::http1;
+use std::convert::Infallible;
 use std::io;
 use std::mem::MaybeUninit;
 use std::pin::{pin, Pin};
@@ -22,27 +24,47 @@ pub(crate) async fn exchange(
     request: Request<Full<Bytes>>,
     bytes_max: usize,
 ) -> hyper::Result<Response<Bytes>> {
+    let (head, mut rest) = open(stream, request, bytes_max).await?.into_parts();
+    // Each piece is copied at once, because it keeps a whole read buffer.
+    let mut body: Vec<u8> = Vec::new();
+    while body.len() < bytes_max {
+        let Some(piece) = rest.next().await? else { break };
+        body.extend_from_slice(&piece);
+    }
+    body.truncate(bytes_max);
+    Ok(Response::from_parts(head, Bytes::from(body)))
+}
+
+/// A body that is read piece by piece.
+pub(crate) struct Pieces {
+    body: Incoming,
+    connection: BoxFuture<'static, Infallible>,
+}
+
+impl Pieces {
+    pub async fn next(&mut self) -> hyper::Result<Option<Bytes>> {
+        let Either::Left((frame, _)) = select(self.body.frame(), &mut self.connection).await;
+        Ok(frame.transpose()?.map(|it| it.into_data().unwrap_or_default()))
+    }
+}
+
+/// Sends `request` and reads the head of the response.
+pub(crate) async fn open(
+    stream: Stream,
+    request: Request<Full<Bytes>>,
+    head_bytes_max: usize,
+) -> hyper::Result<Response<Pieces>> {
     let (mut sender, connection) =
-        http1::Builder::new().max_header_size(bytes_max).handshake(HyperIo(stream)).await?;
-    let drives = async move {
+        http1::Builder::new().max_header_size(head_bytes_max).handshake(HyperIo(stream)).await?;
+    let response = pin!(sender.send_request(request));
+    let connection: BoxFuture<'static, Infallible> = Box::pin(async move {
+        let _sender = sender;
         // The response learns of its end.
         let _ = connection.await;
         std::future::pending().await
-    };
-    let response = async {
-        let (head, mut rest) = sender.send_request(request).await?.into_parts();
-        // Each piece is copied at once, because it keeps a whole read buffer.
-        let mut body: Vec<u8> = Vec::new();
-        while body.len() < bytes_max {
-            let Some(frame) = rest.frame().await else { break };
-            body.extend_from_slice(&frame?.into_data().unwrap_or_default());
-        }
-        body.truncate(bytes_max);
-        Ok::<_, hyper::Error>(Response::from_parts(head, Bytes::from(body)))
-    };
-    let (response, drives) = (pin!(response), pin!(drives));
-    let (response, _) = select(response, drives).await.factor_first();
-    response
+    });
+    let Either::Left((response, connection)) = select(response, connection).await;
+    Ok(response?.map(|body| Pieces { body, connection }))
 }
 
 /// A stream of ours as hyper wants it.

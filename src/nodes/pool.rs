@@ -37,6 +37,12 @@ pub struct Taken {
     pub reused: bool,
 }
 
+/// Connects to another port on the machine of the node at `addr`.
+pub(crate) async fn connect_beside(env: &Env, addr: &str, port: u16) -> io::Result<Stream> {
+    let host = addr.rsplit_once(':').map_or(addr, |it| it.0);
+    Pool::new(format!("{host}:{port}"), Arc::new(Semaphore::new(0))).connect(env).await
+}
+
 impl Pool {
     pub fn new(addr: String, room: Arc<Semaphore>) -> Self {
         Self { addr, idle: Mutex::default(), room }

@@ -9,7 +9,8 @@ const INODE_STEP_MIN: u64 = 16;
 
 /// Settings in force. [`Rules::default`] has the defaults of v3.5.3; the master fills in its
 /// configuration once and takes [`Rules::with_cluster`] for each decision.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+#[serde(default)]
 pub struct Rules {
     // Of the configuration file.
     /// `nodeSetCap`.

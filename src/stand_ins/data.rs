@@ -2,7 +2,7 @@
 
 use super::extent::{is_tiny, Extent, FILE_BYTES_MAX};
 use super::fleet::{Kind, State};
-use super::replica::{Entry, FIRST_EXTENT, LISTED_AFTER, SECOND};
+use super::replica::{Entry, FIRST_EXTENT, LISTED_AFTER};
 use crate::wire::opcode::Opcode;
 use crate::wire::packet::Packet;
 use crate::wire::request::Extent as Listed;
@@ -12,8 +12,6 @@ use serde_json::{json, Value};
 
 /// A read is answered in pieces of this size, bytes.
 const BLOCK: u64 = 128 << 10;
-/// A normal extent has a CRC this long after its last append.
-const CRC_AFTER: i64 = 600 * SECOND;
 
 pub(super) type Refusal = (ResultCode, &'static str);
 type Replies = Result<Vec<Packet>, Refusal>;
@@ -67,11 +65,10 @@ fn describe(state: &mut State, addr: &str, packet: &Packet, body: &Value) -> Rep
     let last = replica.extents.keys().copied().fold(*Listed::SHARED.end(), u64::max);
     let listed = |id: u64, extent: &Extent| {
         let kept = replica.crcs.get(&id).copied().unwrap_or_default();
-        let is_old = extent.appended + CRC_AFTER < now && kept.cleared_until <= now;
-        let has_crc = !is_tiny(id) && is_old && extent.size > 0;
+        let has_crc = !is_tiny(id) && kept.is_known(extent, now);
         let crc = if has_crc { extent.stored_crc() } else { 0 };
         let snapshot_end = if is_tiny(id) { 0 } else { Listed::SIZE_MAX };
-        json!({"fileId": id, "size": extent.size, "snapSize": snapshot_end, "Crc": crc})
+        json!({"fileId": id, "size": extent.size, "snapSize": snapshot_end, "Crc": crc, "applyID": kept.stamp})
     };
     match header.opcode {
         Opcode::GET_APPLIED_ID => ok(packet, numbers(&[replica.applied])),

@@ -8,6 +8,8 @@ use std::ops::Range;
 pub const PAGE: u64 = 4_096;
 /// A stand-in keeps its files in memory: it takes no write beyond this offset.
 pub(crate) const FILE_BYTES_MAX: u64 = 16 << 20;
+/// A normal extent has a CRC this long after its last append, nanoseconds.
+const CRC_AFTER: i64 = 600_000_000_000;
 
 pub(crate) fn is_tiny(id: u64) -> bool {
     Listed::SHARED.contains(&id)
@@ -34,6 +36,14 @@ pub struct Crc {
     pub used: Option<i64>,
     /// It is listed as 0 until then.
     pub cleared_until: i64,
+    /// The applied index at which it was computed.
+    pub stamp: u64,
+}
+
+impl Crc {
+    pub(super) fn is_known(&self, extent: &Extent, now: i64) -> bool {
+        extent.appended + CRC_AFTER < now && self.cleared_until <= now && extent.size > 0
+    }
 }
 
 impl Extent {

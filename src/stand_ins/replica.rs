@@ -142,7 +142,7 @@ impl Replica {
     pub(super) fn touch(&mut self, id: u64, writes: bool, now: i64) {
         let crc = self.crcs.entry(id).or_default();
         if crc.used.replace(now).is_none_or(|at| at + OPEN_FOR < now) || writes {
-            crc.cleared_until = now + CRC_BACK_AFTER;
+            (crc.cleared_until, crc.stamp) = (now + CRC_BACK_AFTER, self.applied);
         }
     }
 
@@ -179,6 +179,12 @@ impl Replica {
             self.passed += 1;
             if !matches!(entry, Entry::Repairing(_) | Entry::Elected) {
                 self.applied = self.passed;
+            }
+        }
+        for (id, extent) in &self.extents {
+            let crc = self.crcs.entry(*id).or_default();
+            if !crc.is_known(extent, now) {
+                crc.stamp = self.applied;
             }
         }
     }

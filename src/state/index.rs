@@ -260,6 +260,12 @@ impl State {
         of_volume.into_iter().flat_map(OrdMap::values).inspect(|_| touch())
     }
 
+    /// The first of them whose ID is not below `from`.
+    #[doc(hidden)]
+    pub fn data_partition_from(&self, volume: VolumeId, from: PartitionId) -> Option<PartitionId> {
+        self.indexes.data_partitions_by_volume.get(&volume)?.range(from..).next().map(|it| *it.0)
+    }
+
     /// How many data partitions a volume has, by the medium in their records.
     pub fn counts_of_volume(&self, id: VolumeId) -> impl Iterator<Item = (MediaType, Counts)> + '_ {
         let counts = self.indexes.counts.range((id, MediaType(0))..=(id, MediaType(u32::MAX)));

@@ -392,3 +392,47 @@ async fn a_master_that_hangs_is_skipped_and_replaced() {
     ctl("--addr 127.0.114.9 --addr 127.0.114.3 master transfer-leader 1");
     assert_eq!(leader(&masters).await, 1);
 }
+
+#[test]
+fn a_rehearsal_repeats_exactly_from_its_copy_and_changes_nothing() {
+    let (dev, dir) = (Dev::start(134), tempfile::tempdir().unwrap());
+    let program = |line: &str| {
+        let mut command = Command::new(PROGRAM);
+        let done = command.env("CFS_MASTER_ADDR", "127.0.134.1").current_dir(&dir);
+        let done = done.args(line.replace('@', "127.0.134.").split(' ')).output().unwrap();
+        (
+            done.status.code().unwrap(),
+            String::from_utf8([done.stdout, done.stderr].concat()).unwrap(),
+        )
+    };
+    dev.ok("volume create rehearsed --owner anna --capacity 10");
+    while program("rehearse").1.contains("leader is new") {
+        std::thread::sleep(std::time::Duration::from_secs(1));
+    }
+    let death = "rehearse --lose node=@101 --set heal=on";
+    let first = program(&format!("{death} --save copy"));
+    assert!(first.0 == 0 && first.1.contains("heal starts"), "{first:?}");
+    assert_eq!(program(&format!("{death} --from copy")), first);
+    assert_eq!(dev.json("move list"), json!([]));
+    assert_eq!(program("backup backup").0, 0);
+    let copy = flate2::read::GzDecoder::new(std::fs::File::open(dir.path().join("copy")).unwrap());
+    let copy = std::io::read_to_string(copy).unwrap();
+    assert!(copy.contains(r#"OSSSecretKey\":\"\""#) && !copy.contains("anna"));
+    for (more, code, said) in [
+        ("--lose node=@102,@103", 1, "several nodes have failed together"),
+        (
+            "--lose node=@102,@103 --then 2h restore node=@101,@102,@103",
+            1,
+            "unavailable:        for 2:00:00",
+        ),
+        ("--then 5m restore node=@101 --set wait=10M", 0, "reduced redundancy: for 0:05:00"),
+        ("--from backup --disk-size 8TiB --partition-size 60", 0, "GiB copied"),
+        ("--from backup", 2, "a backup has no sizes"),
+        ("--lose zone=nowhere", 2, "the cluster has no zone nowhere"),
+        ("--then 1h burn node=@102", 2, "expected lose WHAT"),
+        ("--set node-copies=0", 2, "expected 1 to 64"),
+    ] {
+        let ran = program(&format!("{death} {more}"));
+        assert!(ran.0 == code && ran.1.contains(said), "{more}: {ran:?}");
+    }
+}

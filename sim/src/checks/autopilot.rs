@@ -6,7 +6,7 @@ use super::placement::first;
 use super::Violation;
 use cfs_master::internal::plan::autopilot::{record_of, Cause, Kept};
 use cfs_master::internal::plan::moves::origin::Origin;
-use cfs_master::internal::plan::moves::settling::is_settling;
+use cfs_master::internal::plan::moves::settling::has_copied;
 use cfs_master::limits::GIB;
 use cfs_master::model::{Duty, Move, PartitionKind, Phase, Task};
 use cfs_master::state::State;
@@ -67,7 +67,7 @@ pub fn limits(ground: &Ground<'_>, mv: &Move) -> Result<(), Violation> {
     let key = |it: &Move| (it.kind, it.partition);
     let copies = |it: &&Move| {
         let is_filled = matches!(it.phase, Phase::Electing | Phase::Leaving | Phase::Retracting)
-            || is_settling(it);
+            || has_copied(it);
         it.duty.is_some()
             && it.to_given
             && it.number <= mv.number
@@ -148,14 +148,14 @@ pub fn budgets(
                     >= all.len()
             })
     };
-    let has_copied = |it: &Move| {
-        is_settling(it)
+    let is_filled = |it: &Move| {
+        has_copied(it)
             || (it.task == Task::Relay
                 && matches!(it.phase, Phase::Electing | Phase::Leaving | Phase::Deleting))
     };
     let shares = |it: &&Move| {
         let is_ahead = it.duty.is_some() && it.to_given && it.number <= mv.number;
-        is_ahead && it.to.addr == mv.to.addr && (it.number == mv.number || !has_copied(it))
+        is_ahead && it.to.addr == mv.to.addr && (it.number == mv.number || !is_filled(it))
     };
     let limit = if mv.duty == Some(Duty::Heal) { record.settings.node_copies } else { 1 };
     let fit = |to_node: &[&Move]| {

@@ -2,7 +2,7 @@
 
 use super::Violation;
 use cfs_master::internal::plan::moves::precedence::is_stalled;
-use cfs_master::internal::plan::moves::settling::is_settling;
+use cfs_master::internal::plan::moves::settling::has_copied;
 use cfs_master::model::{Move, PartitionKind, Phase};
 use cfs_master::plan::moves::queue::SET_LIMIT_DEFAULT;
 use cfs_master::state::State;
@@ -15,7 +15,7 @@ pub fn check(state: &State, mv: &Move) -> Result<(), Violation> {
             && it.task.is_decommission()
             && it.phase != Phase::Waiting
             && !it.to.addr.is_empty()
-            && (it.number == mv.number || !(is_stalled(state, it) || is_settling(it)))
+            && (it.number == mv.number || !(is_stalled(state, it) || has_copied(it)))
     };
     if !copies(mv) {
         return Ok(());

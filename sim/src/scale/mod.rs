@@ -2,11 +2,13 @@
 
 mod model;
 mod shape;
+mod verification;
 
+use cfs_master::master::rehearsal::{plan, rehearse, Engine, Event, Link, Scheduled, Snapshot};
 use cfs_master::model::{AutopilotSettings, Duty};
 use cfs_master::plan::autopilot::{record_of, WhatIf};
-use model::{Link, Model, COPY_RATE, NODE_BYTES};
-use shape::{addr, Shape, SET_SIZE};
+use model::Model;
+use shape::{addr, Shape, NODE_BYTES, SET_SIZE};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
@@ -22,7 +24,7 @@ const BAND: f64 = 0.015;
 pub type Figure = (&'static str, f64, f64);
 pub type Scenario = fn(u64) -> Vec<Figure>;
 
-pub const SCENARIOS: [(&str, Scenario); 8] = [
+pub const SCENARIOS: [(&str, Scenario); 11] = [
     ("death", a_node_dies),
     ("absences", nodes_are_away),
     ("fuse", nodes_keep_dying),
@@ -31,6 +33,9 @@ pub const SCENARIOS: [(&str, Scenario); 8] = [
     ("misplaced", partitions_are_misplaced),
     ("leaders", a_zone_restarts),
     ("rest", nothing_happens),
+    ("uneven", nodes_of_other_sizes_join),
+    ("verifiers", verification::ten_times_the_nodes),
+    ("scrub", verification::a_petabyte_is_scrubbed),
 ];
 
 impl Model {
@@ -63,8 +68,8 @@ impl Model {
 
     /// Each node's distance from the mean fill.
     fn deviations(&self) -> Vec<f64> {
-        let fills = || self.nodes.values().map(|it| it.used() as f64 / NODE_BYTES as f64);
-        let mean = fills().sum::<f64>() / self.nodes.len() as f64;
+        let fills = || self.world.nodes.values().map(|it| it.used() as f64 / NODE_BYTES as f64);
+        let mean = fills().sum::<f64>() / self.world.nodes.len() as f64;
         fills().map(|it| it - mean).collect()
     }
 
@@ -79,8 +84,9 @@ impl Model {
     /// Each node's leaders, and its fair share.
     fn leaders(&self) -> Vec<(f64, f64)> {
         let mut led: BTreeMap<&str, f64> = BTreeMap::new();
-        self.partitions.values().for_each(|it| *led.entry(&it.leader).or_default() += 1.0);
-        self.nodes
+        self.world.data.values().for_each(|it| *led.entry(&it.leader).or_default() += 1.0);
+        self.world
+            .nodes
             .iter()
             .map(|(addr, it)| {
                 (led.get(&**addr).copied().unwrap_or_default(), it.replicas.len() as f64 / 3.0)
@@ -95,27 +101,36 @@ fn highest(values: impl IntoIterator<Item = f64>) -> f64 {
 
 fn a_node_dies(seed: u64) -> Vec<Figure> {
     let dead = addr(seed as usize % NODES);
-    let [(calm, secs), (shaken, shaken_secs)] = [DAY, 5 * MINUTE].map(|term| {
-        let mut model = Shape::USUAL.found(seed);
-        model.pass(5 * MINUTE);
-        model.link(&dead, Link::Down);
-        let mut ends_at = model.now + term - model.stream.millis(Duration::ZERO, 5 * MINUTE);
-        let took = model.until(|it| {
-            if it.now >= ends_at {
-                ends_at += term;
-                it.fail_over();
-            }
-            it.state.data_partition_count_on(&dead) == 0 && it.state.moves.is_empty()
+    let [(calm, secs), (_, verifiers_secs), (shaken, shaken_secs)] =
+        [(DAY, false), (DAY, true), (5 * MINUTE, false)].map(|(term, has_verifiers)| {
+            let mut model = Shape::USUAL.found(seed);
+            model.speeds.has_verifiers = has_verifiers;
+            model.pass(5 * MINUTE);
+            model.link(&dead, Link::Down);
+            let mut ends_at = model.now + term - model.stream.millis(Duration::ZERO, 5 * MINUTE);
+            let took = model.until(|it| {
+                if it.now >= ends_at {
+                    ends_at += term;
+                    it.fail_over();
+                }
+                it.state.data_partition_count_on(&dead) == 0 && it.state.moves.is_empty()
+            });
+            (model, took.as_secs_f64())
         });
-        (model, took.as_secs_f64())
-    });
-    let (lost, settings) = (calm.nodes[&dead].used() as f64, AutopilotSettings::default());
-    let bound = lost / ((SET_SIZE as u64 - 1) * u64::from(settings.node_copies) * COPY_RATE) as f64;
+    let (lost, settings) = (calm.world.nodes[&dead].used() as f64, AutopilotSettings::default());
+    let bound = lost
+        / ((SET_SIZE as u64 - 1) * u64::from(settings.node_copies) * (calm.speeds.copy_mib << 20))
+            as f64;
     let twice = shaken.copies.len() - shaken.copies.iter().collect::<BTreeSet<_>>().len();
     vec![
         (
             "a node dies: time after the wait / bound",
             (secs - settings.wait_secs as f64) / bound,
+            1.3,
+        ),
+        (
+            "a node dies, with verifiers: time after the wait / bound",
+            (verifiers_secs - settings.wait_secs as f64) / bound,
             1.3,
         ),
         ("a node dies: bytes copied / lost", calm.copied as f64 / lost, 1.01),
@@ -160,6 +175,7 @@ fn nodes_keep_dying(seed: u64) -> Vec<Figure> {
         model.fail_over();
     }
     let relieved = model
+        .world
         .nodes
         .iter()
         .filter(|(addr, it)| model.state.data_partition_count_on(addr) < it.replicas.len());
@@ -171,12 +187,20 @@ fn nodes_keep_dying(seed: u64) -> Vec<Figure> {
 fn a_node_dies_in_a_full_cluster(seed: u64) -> Vec<Figure> {
     let mut model = Shape { sets: 1, fill: 0.87, ..Shape::USUAL }.found(seed);
     model.link(&addr(0), Link::Down);
-    model.pass(3 * HOUR);
+    let fills = |it: &Model| {
+        Vec::from_iter(it.world.nodes.values().flat_map(|it| &it.disks).map(|it| it.fill()))
+    };
+    let (mut before, mut peak) = (fills(&model), 0.0);
+    model.until(|it| {
+        let grown = fills(it).into_iter().zip(&before).filter(|(now, before)| now > before);
+        (peak, before) = (highest(grown.map(|it| it.0).chain([peak])), fills(it));
+        it.now > 3 * HOUR
+    });
     assert!(model.copied > 0, "nothing was healed");
     let explained: usize =
         model.pilot.status().duties[&Duty::Heal].blocked.iter().map(|it| it.1).sum();
     vec![
-        ("a node dies at 87 % full: fullest target disk, %", 100.0 * model.peak, 90.0),
+        ("a node dies at 87 % full: fullest target disk, %", 100.0 * peak, 90.0),
         (
             "a node dies at 87 % full: unexplained partitions",
             model.state.data_partition_count_on(&addr(0)).abs_diff(explained) as f64,
@@ -189,13 +213,12 @@ fn nodes_join(seed: u64) -> Vec<Figure> {
     let mut model = Shape::USUAL.found(seed);
     model.pass(5 * MINUTE);
     let what_if = WhatIf { duties: vec![Duty::Balance], add: SET_SIZE, ..WhatIf::default() };
-    let preview =
-        model.pilot.snapshot().preview(&model.moment().view(&model.live.reports), &what_if);
+    let preview = plan(model.snapshot(), &what_if, || false);
     Shape::USUAL.join(&mut model, NODES..NODES + SET_SIZE);
     let beyond =
         |sign: f64| model.deviations().iter().map(|it| (sign * it - BAND).max(0.0)).sum::<f64>();
     let fewest = highest([beyond(1.0), beyond(-1.0)]) * NODE_BYTES as f64;
-    let stored: u64 = model.nodes.values().map(|it| it.used()).sum();
+    let stored: u64 = model.world.nodes.values().map(|it| it.used()).sum();
     for _ in 0..2 {
         model.pass(DAY / 2);
         model.fail_over();
@@ -223,6 +246,18 @@ fn nodes_join(seed: u64) -> Vec<Figure> {
             5.0,
         ),
     ]
+}
+
+fn nodes_of_other_sizes_join(seed: u64) -> Vec<Figure> {
+    let shape = Shape { sets: 1, set_size: 7, disks: 2, ..Shape::USUAL };
+    let mut model = shape.found(seed);
+    Shape { disks: 8, set_size: SET_SIZE, ..shape }.join(&mut model, 7..8);
+    Shape { disks: 1, set_size: SET_SIZE, ..shape }.join(&mut model, 8..9);
+    let what_if = WhatIf { duties: vec![Duty::Balance], ..WhatIf::default() };
+    let planned = plan(model.snapshot(), &what_if, || false).after[0].highest;
+    model.settle();
+    let error = 100.0 * (planned - model.pilot.status().spread[0].highest).abs();
+    vec![("nodes of other sizes join: error of the previewed fullest node, points", error, 1.5)]
 }
 
 fn partitions_are_misplaced(seed: u64) -> Vec<Figure> {
@@ -264,11 +299,29 @@ fn nothing_happens(seed: u64) -> Vec<Figure> {
     .into()
 }
 
+/// All that `cfs-master rehearse` does after its download.
+pub fn a_rehearsal(seed: u64) -> Vec<Figure> {
+    let model = Shape { sets: 52, ..Shape::USUAL }.found(seed);
+    assert!(model.world.data.len() >= 100_000);
+    let (file, began) = (model.snapshot().write(), model::cpu());
+    let mut engine = Engine::new(Snapshot::read(&file).expect("our own file"), seed);
+    engine.edit_autopilot(|it| it.settings.modes.retain(|duty, _| duty == Duty::Heal.text()));
+    let event = Event::Link(vec![addr(0)], Link::Down);
+    let timeline =
+        rehearse(&mut engine, &[Scheduled { at: Duration::ZERO, event, text: String::new() }]);
+    assert_eq!(timeline.bytes_moved, model.world.nodes[&addr(0)].used());
+    vec![(
+        "rehearsal of a dead node at 100,000 partitions: CPU, s",
+        (model::cpu() - began).as_secs_f64(),
+        10.0,
+    )]
+}
+
 /// The CPU time of rounds with 1,008 nodes and a million partitions.
 pub fn a_million_partitions(seed: u64) -> Vec<Figure> {
     let shape = Shape { sets: 56, gib_max: 12, ..Shape::USUAL };
     let mut model = shape.found(seed);
-    assert!(model.partitions.len() >= 1_000_000);
+    assert!(model.world.data.len() >= 1_000_000);
     let millis = |model: &mut Model, time| -> Vec<f64> {
         model.rounds = Some(Vec::new());
         model.pass(time);
@@ -281,7 +334,7 @@ pub fn a_million_partitions(seed: u64) -> Vec<Figure> {
     let balancing = millis(&mut model, 30 * MINUTE);
     assert!(
         model.state.data_partition_count_on(&addr(0)) == 0
-            && model.nodes[&addr(56 * SET_SIZE)].used() > 0
+            && model.world.nodes[&addr(56 * SET_SIZE)].used() > 0
     );
     vec![
         ("a million partitions: longest round of a new leader, ms", highest(scanning), 50.0),

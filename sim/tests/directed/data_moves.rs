@@ -4,7 +4,8 @@ use crate::support::led;
 use crate::support::partition::{on_partition, AGED, TICK, YOUNG};
 use cfs_master::ids::PartitionId;
 use cfs_master::model::{Ending, Evidence, Phase};
-use cfs_sim::nodes::{Damage, Kind, Write};
+use cfs_master::wire::opcode::Opcode;
+use cfs_sim::nodes::{Damage, Kind, Mishap, Write};
 use cfs_sim::world::Crash;
 use serde_json::json;
 use std::time::Duration;
@@ -255,6 +256,25 @@ fn a_copy_whose_disk_breaks_is_abandoned_at_once() {
             let moved = it.until_moved(false).await;
             assert!(moved.last.attempts[0].error.contains("broken disk"), "{moved:?}");
             assert_eq!(moved.ending, Ending::Done, "{phase:?}: {moved:?}");
+        });
+    }
+}
+
+#[test]
+fn a_normal_extent_is_read_only_if_it_was_overwritten_even_when_its_crc_is_back() {
+    // The first page is of a tiny extent, and the third of a normal one. Each extent has two.
+    for (page, pages_read) in [(0, 2), (2, 4)] {
+        on_partition(AGED, move |it| async move {
+            let (fleet, hosts) = (it.cluster.fleet(), it.hosts().await);
+            it.decommission("").await;
+            let new = it.until(Phase::Repairing, false).await.to.addr;
+            fleet.mishap(Some(&new), Opcode::GET_PARTITION_SIZE.0, Mishap::AnswerLate(SEC * 8), 10);
+            assert!(fleet.write(it.env.wall().0, it.id, &hosts, Write::Overwrite, page));
+            let moved = it.until_moved(false).await.last;
+            assert_eq!(
+                (moved.attempts, moved.transfer.bytes_read),
+                (vec![], 2 * pages_read * 4_096)
+            );
         });
     }
 }

@@ -1,7 +1,9 @@
 //! The scrubber finds damage, blames only whom it can, and raises no false alarm.
 
 use crate::support::partition::{on_partition, OnPartition, AGED, TICK};
+use cfs_master::wire::opcode::Opcode;
 use cfs_sim::nodes::{Damage, Kind, Write};
+use cfs_sim::run::verifiers::Mood;
 use cfs_sim::world::Crash;
 use serde_json::{json, Value};
 use std::time::Duration;
@@ -166,5 +168,56 @@ fn a_run_keeps_its_limit_its_position_and_its_findings_under_the_next_leader() {
         let run = &status["Ended"][0];
         assert_eq!((&run["Compared"], &run["Skipped"]), (&run["Total"], &json!(0)), "{run}");
         assert_eq!(found(&status), json!([[1, "differs", [bad], true]]));
+    });
+}
+
+#[test]
+fn the_findings_are_the_same_whatever_the_verifiers_do() {
+    for mood in Mood::ALL {
+        on_partition(AGED, move |it| async move {
+            *it.cluster.verifier_mood() = Some(mood);
+            it.ask("/verifier/set?port=17350").await;
+            it.cluster.world().sleep(SEC * 45).await;
+            let status = ended(&it, it.ask("/scrub/start?deep=true").await).await;
+            assert_eq!(status["Ok"], true, "{mood:?}");
+            assert_eq!(status["Ended"][0]["Compared"], status["Ended"][0]["Total"]);
+            let verifiers = it.ask("/verifier/list").await;
+            let are_used = verifiers.as_array().unwrap().iter().any(|it| it["BytesHashed"] != 0);
+            assert_eq!(are_used, ![Mood::Hung, Mood::Dead].contains(&mood), "{verifiers}");
+            let (bad, mut expected) = (it.hosts().await[2].clone(), Vec::new());
+            for (extent, damage, kind) in
+                [(1, Damage::Rot(9), "differs"), (1_025, Damage::Lost, "missing")]
+            {
+                it.cluster.world().sleep(SEC * 15).await;
+                it.cluster.fleet().damage(&bad, it.id, extent, damage);
+                expected.push(json!([extent, kind, [bad], true]));
+                assert_eq!(found(&scrub(&it, "&deep=true").await), json!(expected), "{mood:?}");
+            }
+        });
+    }
+}
+
+#[test]
+fn one_inode_more_is_a_finding_only_at_an_equal_index_and_survives_a_failover() {
+    on_partition(AGED, |it| async move {
+        let bad = it.ask("/metaPartition/get?id=1").await["Hosts"][0].as_str().unwrap().to_owned();
+        for (index, inodes, differs) in [(2, 2, false), (1, 2, true), (2, 1, true), (1, 1, false)] {
+            let loaded =
+                json!({"DoCompare": true, "ApplyID": index, "MaxInode": 1, "InodeCount": inodes});
+            it.cluster.fleet().answer(
+                &bad,
+                Opcode::LOAD_META_PARTITION.0,
+                loaded.to_string().into(),
+            );
+            let status = ended(&it, it.ask("/scrub/start?volume=vol1").await).await;
+            assert_eq!(status["Ok"], !differs, "{status}");
+            assert_eq!(status["Ended"][0]["Meta"]["Skipped"] != 0, index == 2);
+            it.cluster.fail_over();
+            it.cluster.world().sleep(SEC * 30).await;
+            assert_eq!(
+                it.ask("/health").await.to_string().contains("META_REPLICAS_DIFFER"),
+                differs
+            );
+        }
     });
 }

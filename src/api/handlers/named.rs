@@ -2,10 +2,10 @@
 //! address or a name.
 
 use crate::api::request::{Ctx, ADDRS_MAX};
-use crate::api::typed;
+pub(crate) use crate::api::typed::Pattern;
+use crate::api::typed::{self, host_of};
 use crate::wire::reply::{quoted, ApiError};
 use std::collections::BTreeSet;
-use std::net::IpAddr;
 
 /// What may be meant.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -16,32 +16,15 @@ pub(crate) enum Among {
     All,
 }
 
-/// A typed address, with its host resolved.
-pub(crate) struct Pattern {
-    typed: String,
-    resolved: String,
-    is_machine: bool,
-}
-
-fn host_of(addr: &str) -> &str {
-    addr.rsplit_once(':').map_or("", |(host, _)| host).trim_matches(['[', ']'])
-}
-
 impl Pattern {
-    pub async fn of(ctx: &Ctx, text: &str) -> Self {
-        let addr = typed::address(text);
-        let bare = addr.trim_matches(['[', ']']);
-        let is_machine = bare.parse::<IpAddr>().is_ok() || !addr.contains(':');
-        let (typed, resolved) = match is_machine {
-            true => (bare, host_of(&ctx.resolved(&format!("{bare}:0")).await).to_owned()),
-            false => (addr, ctx.resolved(addr).await),
+    /// With its host resolved.
+    pub(crate) async fn of(ctx: &Ctx, text: &str) -> Self {
+        let it = Self::unresolved(text);
+        let resolved = match it.is_machine {
+            true => host_of(&ctx.resolved(&format!("{}:0", it.typed)).await).to_owned(),
+            false => ctx.resolved(&it.typed).await,
         };
-        Self { typed: typed.to_owned(), resolved, is_machine }
-    }
-
-    pub fn matches(&self, addr: &str) -> bool {
-        let part = if self.is_machine { host_of(addr) } else { addr };
-        part == self.resolved || part.eq_ignore_ascii_case(&self.typed)
+        Self { resolved, ..it }
     }
 }
 

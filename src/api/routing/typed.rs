@@ -49,6 +49,32 @@ pub fn only_node(text: &str, mut matched: Vec<String>) -> Result<String, String>
     }
 }
 
+/// `HOST:PORT`, or `HOST` for all nodes on that machine.
+pub struct Pattern {
+    pub(crate) typed: String,
+    pub(crate) resolved: String,
+    pub(crate) is_machine: bool,
+}
+
+pub(crate) fn host_of(addr: &str) -> &str {
+    addr.rsplit_once(':').map_or("", |(host, _)| host).trim_matches(['[', ']'])
+}
+
+impl Pattern {
+    pub fn unresolved(text: &str) -> Self {
+        let addr = address(text);
+        let bare = addr.trim_matches(['[', ']']);
+        let is_machine = bare.parse::<std::net::IpAddr>().is_ok() || !addr.contains(':');
+        let typed = if is_machine { bare } else { addr };
+        Self { typed: typed.to_owned(), resolved: typed.to_owned(), is_machine }
+    }
+
+    pub fn matches(&self, addr: &str) -> bool {
+        let part = if self.is_machine { host_of(addr) } else { addr };
+        part == self.resolved || part.eq_ignore_ascii_case(&self.typed)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -21,6 +21,7 @@ const SERVED: &[&str] = &[
     "/",
     "/autopilot",
     "/autopilot/plan",
+    "/autopilot/snapshot",
     "/fsck",
     "/health",
     "/moves",

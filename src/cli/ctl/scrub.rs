@@ -59,6 +59,15 @@ struct Settings {
     /// Read rate limit per disk, in MiB/s.
     #[arg(long, value_name = "MIB", value_parser = arguments::mib)]
     disk_mib: Option<u64>,
+    /// Read rate limit per master, in MiB/s. Keep it below the speed of its link.
+    #[arg(long, value_name = "MIB", value_parser = arguments::mib)]
+    master_mib: Option<u64>,
+    /// Read rate limit per disk of scrubs through verifiers, in MiB/s.
+    #[arg(long, value_name = "MIB", value_parser = arguments::mib)]
+    scrub_disk_mib: Option<u64>,
+    /// The `prof` port of the meta nodes, to compare inodes and dentries; 0 compares only counts.
+    #[arg(long, value_name = "PORT")]
+    meta_http_port: Option<u64>,
 }
 
 /// What the command needs of `/scrub/status`.
@@ -92,6 +101,9 @@ impl Scrub {
             ("scrubMiB", &it.scrub_mib),
             ("verifyMiB", &it.verify_mib),
             ("diskMiB", &it.disk_mib),
+            ("masterMiB", &it.master_mib),
+            ("scrubDiskMiB", &it.scrub_disk_mib),
+            ("metaHttpPort", &it.meta_http_port),
         ];
         if settings.iter().any(|it| it.1.is_some()) {
             let request =

@@ -45,3 +45,14 @@ pub(super) fn state_of(records: &dyn View) -> Result<State, String> {
         .map_err(|why| why.to_string())?;
     Ok(state)
 }
+
+/// The records of a backup or a stopped store, and when they were made.
+pub fn read_state(path: &Path) -> Result<(State, i64), String> {
+    let source = Source::open(path)?;
+    let made = if source.made > 0 {
+        source.made
+    } else {
+        time::OffsetDateTime::now_utc().unix_timestamp()
+    };
+    Ok((state_of(&*source.records)?, made))
+}

@@ -35,6 +35,16 @@ pub const ROUTES: &[Route] = &[
     .reads(&[may("duty", Text), may("without", Text), may("add", U64), may("zone", Text), FORMAT])
     .strict()
     .to(&plan),
+    open(
+        "/autopilot/snapshot",
+        GET,
+        Leader,
+        Read,
+        Reader,
+        "download the layout and sizes, for a rehearsal",
+    )
+    .download()
+    .to(&snapshot),
     route(
         "/autopilot/set",
         GET_POST,
@@ -99,12 +109,16 @@ pub const ROUTES: &[Route] = &[
     .to(&approve),
 ];
 
-const WAIT_SECS: RangeInclusive<u64> = 60..=7 * 86_400;
+#[doc(hidden)]
+pub const WAIT_SECS: RangeInclusive<u64> = 60..=7 * 86_400;
 const HOLD_SECS: RangeInclusive<u64> = 1..=30 * 86_400;
 const HOLD_SECS_DEFAULT: u64 = 3_600;
-const COPIES: RangeInclusive<u64> = 1..=64;
-const BALANCE_GIB: RangeInclusive<u64> = 0..=1 << 30;
-const ADDED_NODES: RangeInclusive<u64> = 0..=1_000;
+#[doc(hidden)]
+pub const COPIES: RangeInclusive<u64> = 1..=64;
+#[doc(hidden)]
+pub const BALANCE_GIB: RangeInclusive<u64> = 0..=1 << 30;
+#[doc(hidden)]
+pub const ADDED_NODES: RangeInclusive<u64> = 0..=1_000;
 const REASON_BYTES_MAX: usize = 256;
 
 async fn status(ctx: Ctx) -> Result<Reply, ApiError> {
@@ -142,6 +156,10 @@ async fn plan(ctx: Ctx) -> Result<Reply, ApiError> {
     }
     let view = PlanView::of(&run::preview(&ctx.master, what_if).await?);
     ctx.answer(&view, view.text())
+}
+
+async fn snapshot(ctx: Ctx) -> Result<Reply, ApiError> {
+    Ok(Reply::raw("application/gzip", run::with_snapshot(&ctx.master, |it| it.write()).await?))
 }
 
 async fn set(ctx: Ctx) -> Result<Reply, ApiError> {
@@ -285,7 +303,8 @@ fn duties(text: &str) -> Result<Vec<Duty>, ApiError> {
     })
 }
 
-fn mode(text: &str) -> Result<DutyMode, ApiError> {
+#[doc(hidden)]
+pub fn mode(text: &str) -> Result<DutyMode, ApiError> {
     DutyMode::ALL
         .into_iter()
         .find(|it| it.text() == typed::keyword(text))
@@ -313,7 +332,8 @@ fn secs(p: &Params, key: &str, range: RangeInclusive<u64>) -> Result<Option<u64>
 }
 
 /// Parses `22:00-06:00` to minutes after midnight, and `always` to `None`.
-fn window(text: &str) -> Result<Option<(u32, u32)>, ApiError> {
+#[doc(hidden)]
+pub fn window(text: &str) -> Result<Option<(u32, u32)>, ApiError> {
     const DAY: u32 = 24 * 60;
     let minute = |time: &str| {
         let (hours, minutes) = time.trim().split_once(':')?;

@@ -4,14 +4,18 @@ use crate::ids::Term;
 use crate::master::cleanup::still_leads;
 use crate::master::leaders::ask_to_lead;
 use crate::master::moves::replicas::commit_request;
+use crate::master::rehearsal::{self, Snapshot, Speeds};
 use crate::master::{probe, Master};
 use crate::model::{Autopilot, Key};
 use crate::plan::autopilot::{record_of, Kept, Preview, Senses, WhatIf};
 use crate::wire::reply::ApiError;
 use futures::future::join_all;
 use std::sync::Arc;
+use std::time::Duration;
 
 const ACTOR: &str = "autopilot";
+/// A plan is truncated after this time. `cfs-master rehearse` has no such limit.
+const PLANS_FOR: Duration = Duration::from_secs(15);
 
 pub(crate) async fn round(master: &Master, term: Term) {
     master.standby.ended().await;
@@ -74,8 +78,20 @@ pub(super) async fn change(
     changed.await
 }
 
-/// Plans on a thread of its own, one request at a time: it examines every partition.
 pub(super) async fn preview(master: &Master, what_if: WhatIf) -> Result<Preview, ApiError> {
+    let env = master.env.clone();
+    let planned = with_snapshot(master, move |snapshot| {
+        let until = env.now() + PLANS_FOR;
+        rehearsal::plan(snapshot, &what_if, || env.now() > until)
+    });
+    planned.await
+}
+
+/// Works on a thread of its own, one request at a time: it examines every partition.
+pub(super) async fn with_snapshot<T: Send + 'static>(
+    master: &Master,
+    work: impl FnOnce(Snapshot) -> T + Send + 'static,
+) -> Result<T, ApiError> {
     let shared = master.live().features.autopilot.clone();
     let turn = shared.previewing.lock_owned().await;
     let (moment, reports) = (master.moment(), master.reports());
@@ -85,10 +101,16 @@ pub(super) async fn preview(master: &Master, what_if: WhatIf) -> Result<Preview,
         )
         .more("retry in 20 s"));
     }
-    let snapshot = shared.pilot.lock().snapshot();
+    let mut speeds =
+        Speeds::of(&moment.state, master.members().iter().filter(|it| it.active).count() as u64);
+    let nodes = moment.state.data_nodes.values().map(|it| &it.addr);
+    speeds.has_verifiers &=
+        master.has_verifiers(nodes.filter(|it| reports.data_liveness(it, moment.now).is_active()));
     let planned = master.env.apart("autopilot plan", async move {
         let _turn = turn;
-        snapshot.preview(&moment.view(&reports), &what_if)
+        let snapshot = Snapshot::of(&moment.view(&reports), speeds);
+        drop(reports);
+        work(snapshot)
     });
     Ok(planned.await)
 }

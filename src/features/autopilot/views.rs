@@ -359,6 +359,8 @@ pub struct PlanView {
     before: Vec<SpreadView>,
     after: Vec<SpreadView>,
     is_truncated: bool,
+    /// The last brake that delays or stops each duty.
+    brakes: Vec<(Duty, Brake)>,
 }
 
 impl PlanView {
@@ -370,6 +372,7 @@ impl PlanView {
             before,
             after,
             is_truncated: it.is_truncated,
+            brakes: it.duties.iter().filter_map(|(duty, it)| Some((*duty, it.brake?))).collect(),
         }
     }
 
@@ -390,8 +393,11 @@ impl PlanView {
         if text.is_empty() {
             text += "nothing would move\n";
         }
+        for (duty, brake) in &self.brakes {
+            let _ = writeln!(text, "brake on {}: {}", duty.text(), explain(*brake));
+        }
         if self.is_truncated {
-            text += "the plan is truncated: more moves would follow\n";
+            text += "the plan is truncated: more moves would follow; to see the end: cfs-master rehearse\n";
         }
         text + &SpreadView::lines(&self.before, "before: ")
             + &SpreadView::lines(&self.after, "after:  ")

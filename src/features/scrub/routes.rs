@@ -2,34 +2,28 @@
 
 use super::rules::Order;
 use super::run;
-use super::views::StatusView;
+use super::views::{StatusView, VerifierRow};
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::ids::PartitionId;
+use crate::plan::reading::Reading;
 use crate::wire::reply::{errors, ApiError};
 use std::ops::RangeInclusive;
 
 pub const ROUTES: &[Route] = &[
-    route(
-        "/scrub/start",
-        GET_POST,
-        Leader,
-        Change,
-        Operator,
-        "compare the replicas of data partitions",
-    )
-    .reads(&[
-        may("volume", Text),
-        may("id", U64),
-        may("deep", Bool),
-        may("repair", Bool),
-        may("format", Text),
-    ])
-    .own_ticket("master:scrub")
-    .strict()
-    .dry_runs()
-    .to(&start),
+    route("/scrub/start", GET_POST, Leader, Change, Operator, "compare the replicas of partitions")
+        .reads(&[
+            may("volume", Text),
+            may("id", U64),
+            may("deep", Bool),
+            may("repair", Bool),
+            may("format", Text),
+        ])
+        .own_ticket("master:scrub")
+        .strict()
+        .dry_runs()
+        .to(&start),
     open("/scrub/status", GET, Leader, Read, Reader, "progress and findings of scrubs")
         .reads(&[may("number", U64), may("format", Text)])
         .to(&status),
@@ -52,17 +46,39 @@ pub const ROUTES: &[Route] = &[
         may("scrubMiB", U64),
         may("verifyMiB", U64),
         may("diskMiB", U64),
+        may("masterMiB", U64),
+        may("scrubDiskMiB", U64),
+        may("metaHttpPort", U64),
         may("format", Text),
     ])
     .own_ticket("master:scrub")
     .dry_runs()
     .to(&set),
+    open("/verifier/list", GET, Leader, Read, Reader, "the verifier of each data node")
+        .to(&verifiers),
+    route(
+        "/verifier/set",
+        GET_POST,
+        Leader,
+        Change,
+        Admin,
+        "enable verifiers, or disable them with port 0",
+    )
+    .reads(&[must("port", U64), may("newKey", Bool)])
+    .own_ticket("master:scrub")
+    .strict()
+    .dry_runs()
+    .to(&set_verifiers),
+    route("/verifier/key", GET, Leader, Read, Admin, "the key that masters share with verifiers")
+        .own_ticket("master:scrub")
+        .to(&verifier_key),
 ];
 
 /// Up to ten years; 0 switches a schedule off.
 const HOURS: RangeInclusive<u64> = 0..=87_600;
 /// MiB/s.
 const MIB: RangeInclusive<u64> = 1..=1_000_000;
+const PORT: RangeInclusive<u64> = 0..=65_535;
 
 /// `/scrub/start`: of the cluster, of a `volume`, or of the partition `id`.
 pub async fn start(ctx: Ctx) -> Result<Reply, ApiError> {
@@ -111,14 +127,7 @@ pub async fn stop(ctx: Ctx) -> Result<Reply, ApiError> {
 /// `/scrub/set`: changes the settings that are named.
 pub async fn set(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
-    let within = |key: &str, range: RangeInclusive<u64>, old: u64| match p.value_or(key, old)? {
-        value if range.contains(&value) => Ok(value),
-        value => Err(ApiError::param(format!(
-            "{key} must be from {} to {}, not {value}",
-            range.start(),
-            range.end()
-        ))),
-    };
+    let within = |key, range, old| within(key, range, p.value_or(key, old)?);
     run::change(&ctx.master, ctx.route.path, |_, scrub| {
         let it = &mut scrub.settings;
         it.interval_hours = within("intervalHours", HOURS, it.interval_hours)?;
@@ -126,11 +135,53 @@ pub async fn set(ctx: Ctx) -> Result<Reply, ApiError> {
         it.scrub_mib = within("scrubMiB", MIB, it.scrub_mib)?;
         it.verify_mib = within("verifyMiB", MIB, it.verify_mib)?;
         it.disk_mib = within("diskMiB", MIB, it.disk_mib)?;
+        let mut it: Reading = scrub.extra.part();
+        it.master_mib = within("masterMiB", MIB, it.master_mib)?;
+        it.scrub_disk_mib = within("scrubDiskMiB", MIB, it.scrub_disk_mib)?;
+        it.meta_http_port = within("metaHttpPort", PORT, it.meta_http_port.into())? as u16;
+        scrub.extra.set_part(&it);
         Ok(())
     })
     .await?;
     let view = complete(&ctx, StatusView::of(&ctx.master.state(), None));
     ctx.answer(&view, view.settings_text())
+}
+
+fn within(key: &str, range: RangeInclusive<u64>, value: u64) -> Result<u64, ApiError> {
+    let refusal =
+        || format!("{key} must be from {} to {}, not {value}", range.start(), range.end());
+    range.contains(&value).then_some(value).ok_or_else(|| ApiError::param(refusal()))
+}
+
+async fn verifiers(ctx: Ctx) -> Result<Reply, ApiError> {
+    let (state, known) = (ctx.master.state(), ctx.master.verifiers());
+    let is_enabled = Reading::of(&state).verifier_port != 0;
+    let rows = state.data_nodes.values().filter(|_| is_enabled).map(|node| {
+        let it = known.get(&node.addr);
+        VerifierRow {
+            node: node.addr.clone(),
+            error: it.map_or("not checked yet".into(), |it| it.error.clone().unwrap_or_default()),
+            bytes_hashed: it.map_or(0, |it| it.bytes_hashed),
+        }
+    });
+    Ok(Reply::ok(&Vec::from_iter(rows)))
+}
+
+async fn set_verifiers(ctx: Ctx) -> Result<Reply, ApiError> {
+    let p = ctx.form()?;
+    let (port, new_key) =
+        (within("port", PORT, p.value("port")?)? as u16, p.bool_val_or("newKey", false)?);
+    run::verifiers::set(&ctx.master, ctx.route.path, port, new_key).await?;
+    Ok(Reply::ok(&if port == 0 { "verifiers are disabled" } else { "verifiers are enabled" }))
+}
+
+async fn verifier_key(ctx: Ctx) -> Result<Reply, ApiError> {
+    match Reading::of(&ctx.master.state()).verifier_key.as_str() {
+        "" => {
+            Err(ApiError::param("there is no key yet").more("run: cfs-master ctl verifier enable"))
+        }
+        key => Ok(Reply::ok(&key)),
+    }
 }
 
 fn show(ctx: &Ctx, number: Option<u64>) -> Result<Reply, ApiError> {

@@ -3,6 +3,8 @@
 pub(crate) mod blame;
 pub mod lists;
 pub(crate) mod restarts;
+#[doc(hidden)]
+pub mod window;
 
 use crate::ids::{PartitionId, VolumeId};
 use crate::model::{Scrub, ScrubRun};
@@ -109,20 +111,6 @@ pub fn current(scrub: &Scrub) -> Option<&ScrubRun> {
     let under_way = scrub.runs.iter().filter(|run| run.ended.is_none());
     under_way
         .min_by_key(|run| (run.scheduled, run.partition.is_none(), run.deep, run.total, run.number))
-}
-
-/// The partition that a run goes on with.
-pub(crate) fn next_partition(state: &State, run: &ScrubRun) -> Option<PartitionId> {
-    let from = run.next.0;
-    match (run.partition, run.volume) {
-        (Some(id), _) => Some(id).filter(|id| *id >= from),
-        (_, Some(volume)) => state
-            .data_partitions_of_volume(volume)
-            .map(|dp| dp.partition_id)
-            .filter(|id| *id >= from)
-            .min(),
-        _ => state.data_partitions.range(from..).next().map(|(id, _)| *id),
-    }
 }
 
 /// The run looks at this partition.

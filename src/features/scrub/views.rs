@@ -5,12 +5,14 @@ use crate::go::GoTime;
 use crate::model::{Damage, FindingKind, PartitionKind, ScrubRun, ScrubSettings};
 use crate::plan::cluster::Cluster;
 use crate::plan::copies::describe;
+use crate::plan::meta_scrub::{MetaFinding, MetaRun, MetaScrubs};
 use crate::plan::overdue::Overdue;
+use crate::plan::reading::Reading;
 use crate::state::State;
 use crate::view::units::age;
 use crate::wire::prometheus::Page;
 use crate::wire::reply::quoted;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::fmt::Write;
 
 /// Findings that a reply lists.
@@ -27,6 +29,7 @@ pub struct StatusView {
     repairing: usize,
     finding_count: usize,
     findings: Vec<FindingView>,
+    meta_findings: Vec<MetaFinding>,
     /// Partitions that the master scrubs by itself, after a skip, a restart of a host, or a move.
     overdue: usize,
     /// Partitions in which a replica lacks bytes, most likely because a deletion is under way.
@@ -50,6 +53,7 @@ struct RunView {
     skipped: u64,
     last_skip: String,
     bytes_read: u64,
+    meta: MetaRun,
     started_at: GoTime,
     #[serde(skip_serializing_if = "Option::is_none")]
     ended_at: Option<GoTime>,
@@ -82,10 +86,26 @@ struct SettingsView {
     verify_mib: u64,
     #[serde(rename = "DiskMiB")]
     disk_mib: u64,
+    #[serde(rename = "MasterMiB")]
+    master_mib: u64,
+    #[serde(rename = "ScrubDiskMiB")]
+    scrub_disk_mib: u64,
+    meta_http_port: u16,
+}
+
+/// The verifier of a data node, as the leader knows it.
+#[doc(hidden)]
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+pub struct VerifierRow {
+    pub node: String,
+    /// Empty if it is in use.
+    pub error: String,
+    pub bytes_hashed: u64,
 }
 
 impl RunView {
-    fn of(state: &State, run: &ScrubRun) -> Self {
+    fn of(state: &State, run: &ScrubRun, meta: &MetaScrubs) -> Self {
         let volume = run.volume.map(|id| {
             state.volumes.get(&id).map_or(id.to_string(), |it| quoted(&it.name).to_string())
         });
@@ -105,6 +125,7 @@ impl RunView {
             skipped: run.skipped,
             last_skip: run.last_skip.clone(),
             bytes_read: run.bytes_read,
+            meta: meta.runs.get(&run.number).cloned().unwrap_or_default(),
             started_at: GoTime::of_secs(run.started),
             ended_at: run.ended.map(GoTime::of_secs),
         }
@@ -118,12 +139,20 @@ impl RunView {
             Some(_) => "done",
         };
         let (depth, mib) = (if self.deep { "deep scrub" } else { "scrub" }, self.bytes_read >> 20);
-        let left_out = if *skipped > 0 {
-            format!(", {skipped} skipped (last: {last_skip})")
-        } else {
-            String::new()
+        let left_out = |skipped: u64, last: &str| match skipped {
+            0 => String::new(),
+            _ => format!(", {skipped} skipped (last: {last})"),
         };
-        format!("{depth} {number} of {scope}: {state}, {compared} of {total} partitions compared, {mib} MiB read{left_out}")
+        let meta = match &self.meta {
+            MetaRun { compared: 0, skipped: 0, .. } => String::new(),
+            it => format!(
+                "\n  meta partitions: {} compared{}",
+                it.compared,
+                left_out(it.skipped, &it.last_skip)
+            ),
+        };
+        let left_out = left_out(*skipped, last_skip);
+        format!("{depth} {number} of {scope}: {state}, {compared} of {total} partitions compared, {mib} MiB read{left_out}{meta}")
     }
 }
 
@@ -131,7 +160,10 @@ impl StatusView {
     /// Of all runs and findings, or of one run and those of its partitions.
     pub fn of(state: &State, only: Option<&ScrubRun>) -> Self {
         let all = state.scrub.as_ref().map_or(&[][..], |scrub| &scrub.runs);
-        let runs = only.map_or(all, std::slice::from_ref).iter().map(|run| RunView::of(state, run));
+        let meta = MetaScrubs::of(state);
+        let meta_findings = meta.findings(state, only);
+        let runs =
+            only.map_or(all, std::slice::from_ref).iter().map(|run| RunView::of(state, run, &meta));
         let (ended, running) = runs.partition(|run| run.ended_at.is_some());
         let damage = || {
             state
@@ -163,10 +195,13 @@ impl StatusView {
         });
         let ScrubSettings { interval_hours, deep_interval_hours, scrub_mib, verify_mib, disk_mib } =
             state.scrub.as_ref().map(|scrub| scrub.settings).unwrap_or_default();
+        let Reading { master_mib, scrub_disk_mib, meta_http_port, .. } = Reading::of(state);
         let overdue = Overdue::of(state);
         let is_complete = |run: &ScrubRun| run.ended.is_some() && !run.stopped && run.skipped == 0;
         Self {
-            ok: finding_count == 0 && only.map_or(!overdue.has_skipped(), is_complete),
+            ok: finding_count == 0
+                && meta_findings.is_empty()
+                && only.map_or(!overdue.has_skipped(), is_complete),
             overdue: overdue.waiting(state).len(),
             suspected: 0,
             oldest_scrub_secs: 0,
@@ -175,12 +210,16 @@ impl StatusView {
             repairing: damage().filter(|it| is_repaired(it)).count(),
             finding_count,
             findings: findings.collect(),
+            meta_findings,
             settings: SettingsView {
                 interval_hours,
                 deep_interval_hours,
                 scrub_mib,
                 verify_mib,
                 disk_mib,
+                master_mib,
+                scrub_disk_mib,
+                meta_http_port,
             },
         }
     }
@@ -212,7 +251,7 @@ impl StatusView {
     }
 
     pub fn text(&self) -> String {
-        let mut text = match self.finding_count {
+        let mut text = match self.finding_count + self.meta_findings.len() {
             0 if self.ok => "OK: no findings\n".to_owned(),
             0 => "INCOMPLETE: no findings in the partitions compared so far\n".to_owned(),
             count => format!(
@@ -222,6 +261,9 @@ impl StatusView {
         };
         for run in self.ended.iter().chain(&self.running) {
             let _ = writeln!(text, "{}", run.line());
+        }
+        for it in &self.meta_findings {
+            let _ = writeln!(text, "meta partition {}: {}", it.partition, it.text);
         }
         for FindingView { partition_id, vol_name, text: what, .. } in &self.findings {
             let _ = writeln!(
@@ -234,11 +276,24 @@ impl StatusView {
     }
 
     pub(crate) fn settings_text(&self) -> String {
-        let SettingsView { interval_hours, deep_interval_hours, scrub_mib, verify_mib, disk_mib } =
-            self.settings;
+        let SettingsView {
+            interval_hours,
+            deep_interval_hours,
+            scrub_mib,
+            verify_mib,
+            disk_mib,
+            master_mib,
+            scrub_disk_mib,
+            meta_http_port,
+        } = self.settings;
+        let meta = match meta_http_port {
+            0 => "counts".to_owned(),
+            port => format!("counts, and contents from HTTP port {port}"),
+        };
         let every = |hours| if hours == 0 { "off".to_owned() } else { format!("every {hours} h") };
         format!(
-            "schedule: scrub {}, deep scrub {}\nread limits: scrub {scrub_mib} MiB/s, move verification {verify_mib} MiB/s, per disk {disk_mib} MiB/s\n",
+            "schedule: scrub {}, deep scrub {}\nread limits: scrub {scrub_mib} MiB/s, move verification {verify_mib} MiB/s, per disk {disk_mib} MiB/s\n  \
+             per master {master_mib} MiB/s, scrub per disk with verifiers {scrub_disk_mib} MiB/s\nmeta replicas: {meta}\n",
             every(interval_hours),
             every(deep_interval_hours)
         )

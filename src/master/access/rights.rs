@@ -26,7 +26,7 @@ pub fn hash(secret: &str) -> String {
     go::text::hex(&Sha256::digest(secret.as_bytes()))
 }
 
-fn random_secret(master: &Master) -> String {
+pub(crate) fn random_secret(master: &Master) -> String {
     random_text(SECRET_CHARS, &mut || master.env.entropy.next_u64(Purpose::Secret))
 }
 

@@ -5,6 +5,7 @@ pub mod extents;
 pub(crate) mod log_growth;
 pub(super) mod prime;
 pub(super) mod target;
+mod untouched;
 pub(super) mod verify;
 mod verify_bytes;
 pub(super) mod verify_meta;

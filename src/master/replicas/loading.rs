@@ -3,6 +3,7 @@
 use crate::go::List;
 use crate::ids::{PartitionId, Term, VolumeId};
 use crate::master::checks::{due, Check};
+use crate::master::replica::on;
 use crate::master::Master;
 use crate::model::PartitionKind;
 use crate::plan::data_partition;
@@ -101,17 +102,8 @@ pub async fn load_meta_partition(master: &Master, id: PartitionId) {
         |host: &&String| master.live().is_inactive(PartitionKind::Meta, host, master.env.now());
     let hosts: Vec<&String> = record.hosts.iter().filter(|host| !down(host)).collect();
     let asks = hosts.into_iter().map(|host| async move {
-        let request = MetaPartitionRequest { partition_id: id };
-        match master
-            .call(host, Opcode::LOAD_META_PARTITION, Subject::MetaPartition(id), request)
-            .await
-        {
-            Ok(body) => read(host, &body),
-            Err(why) => {
-                tracing::debug!(partition = id.0, host, %why, "meta node did not report the contents of its replica");
-                None
-            }
-        }
+        let loaded = load_meta_replica(master, id, host).await;
+        loaded.inspect_err(|why| tracing::debug!(partition = id.0, %why, "meta node did not report the contents of its replica"))
     });
     let answers: Vec<_> = join_all(asks).await.into_iter().flatten().collect();
     let found = compare(record.hosts.len(), &answers);
@@ -181,12 +173,17 @@ pub(crate) async fn load_meta_partitions(master: &Master, term: Term) {
     stream::iter(ids).for_each_concurrent(LOADED_AT_A_TIME, load).await;
 }
 
-fn read(host: &str, body: &[u8]) -> Option<MetaPartitionLoadResponse> {
-    match serde_json::from_slice::<MetaPartitionLoadResponse>(body) {
-        Ok(answer) => Some(MetaPartitionLoadResponse { addr: host.to_owned(), ..answer }),
-        Err(why) => {
-            tracing::warn!(host, %why, "ignored the contents of a meta replica: cannot parse the node's response");
-            None
-        }
-    }
+/// The index and counts of one replica.
+pub(crate) async fn load_meta_replica(
+    master: &Master,
+    id: PartitionId,
+    host: &str,
+) -> Result<MetaPartitionLoadResponse, ApiError> {
+    let (request, subject) =
+        (MetaPartitionRequest { partition_id: id }, Subject::MetaPartition(id));
+    let body =
+        master.call(host, Opcode::LOAD_META_PARTITION, subject, request).await.map_err(on(host))?;
+    let answer = serde_json::from_slice(&body)
+        .map_err(|why| ApiError::internal(format!("{host}: {why}")))?;
+    Ok(MetaPartitionLoadResponse { addr: host.to_owned(), ..answer })
 }

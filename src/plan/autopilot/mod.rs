@@ -105,6 +105,26 @@ pub fn record_of(state: &State) -> Arc<Autopilot> {
 }
 
 impl Pilot {
+    /// One that has examined every partition, like that of a leader that is not new.
+    #[doc(hidden)]
+    pub fn informed(cluster: &Cluster<'_>) -> Self {
+        let (mut it, record) = (Self::default(), Autopilot::clone(&record_of(cluster.state)));
+        it.history.follow(cluster, None);
+        let layout = Layout::of(*cluster, &record, &it.history);
+        it.backlog.follow(&layout, None);
+        it.backlog.rescan();
+        it.backlog.refresh(&layout, usize::MAX);
+        let spread = Planner::new(layout, record, &it.history, 0).spread();
+        it.status = Arc::new(Status { spread, ..Status::default() });
+        Self { planned: Some((cluster.state.clone(), cluster.now)), ..it }
+    }
+
+    /// The last round has left partitions to examine.
+    #[doc(hidden)]
+    pub fn is_behind(&self) -> bool {
+        self.backlog.is_behind()
+    }
+
     /// As of the last planning.
     pub fn status(&self) -> Arc<Status> {
         self.status.clone()

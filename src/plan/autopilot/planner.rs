@@ -15,7 +15,7 @@ use crate::model::{
     Autopilot, Brake, Duty, DutyMode, Move, PartitionKey, PartitionKind, PendingMove, Phase,
 };
 use crate::moves::attempts::Paused;
-use crate::moves::settling::is_settling;
+use crate::moves::settling::has_copied;
 use crate::mutants::mutant;
 use crate::reports::sum;
 use std::collections::{BTreeMap, BTreeSet};
@@ -134,7 +134,7 @@ impl<'a> Planner<'a> {
         from.and_then(|at| part.on(at)).into_iter().for_each(|from| self.release(from, part.size));
         let Some(to) = to.filter(|_| !Paused::is(mv)) else { return };
         let disk = part.on(to).and_then(|it| it.disk).or(self.layout.nodes[to].disk(&mv.to_disk));
-        if is_settling(mv) {
+        if has_copied(mv) {
             self.take_room(&part, (to, disk), left);
             self.disturb(&part);
         } else if self.has_quorum(&part, to) {

@@ -1,4 +1,6 @@
 //! Runs the planner to its end on a copy of the layout, as if its duties were on and no brake held them.
+//!
+//! [`Snapshot::preview`] is an estimate that is kept for the released library. The master rehearses its plans.
 
 use super::backlog::Backlog;
 use super::history::History;

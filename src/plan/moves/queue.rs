@@ -6,7 +6,7 @@ use super::attempts::{self, Paused};
 use super::origin::Origin;
 use super::precedence::{is_automatic, is_stalled};
 use super::room::{has_free_space, may_be_reserved, size_of, Incoming};
-use super::settling::is_settling;
+use super::settling::has_copied;
 use super::{allowed, mark, MoveChange, BACK_WITHIN, LATE_MAX};
 use crate::autopilot::Cause;
 use crate::cluster::Cluster;
@@ -60,7 +60,7 @@ impl Loads {
             .values()
             .filter(|mv| mv.kind == PartitionKind::Data && mv.task.is_decommission());
         for mv in under_way.filter(|mv| mv.phase != Phase::Waiting && !is_stalled(state, mv)) {
-            match is_settling(mv) {
+            match has_copied(mv) {
                 true => loads.of_volume(state, mv.volume).0 += 1,
                 false => loads.add(
                     state,

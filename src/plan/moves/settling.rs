@@ -3,7 +3,7 @@
 //! A data node syncs neither what it copies nor what it replays, and no request makes it do so.
 
 use crate::model::record::Extension;
-use crate::model::{Evidence, Move};
+use crate::model::{Evidence, Move, PartitionKind, Phase};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -24,7 +24,8 @@ impl Extension for Settling {
     const NAME: &'static str = "settling";
 }
 
-/// The move neither copies nor compares any more, so it holds no copy slot.
-pub fn is_settling(mv: &Move) -> bool {
-    mv.extra.part::<Settling>().evidence.is_some()
+/// The move has copied its data, so it holds no copy slot. Comparisons have limits of their own.
+pub fn has_copied(mv: &Move) -> bool {
+    (mv.kind, mv.phase) == (PartitionKind::Data, Phase::Verifying)
+        || mv.extra.part::<Settling>().evidence.is_some()
 }

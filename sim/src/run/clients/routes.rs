@@ -226,6 +226,7 @@ fn value(stream: &mut Stream, path: &str, input: &Input, volume: &str) -> String
         (_, "duty") => word(&["all", "heal", "leaders", "placement,balance"]),
         ("/autopilot/set", "mode") => word(&["on", "on", "advise", "off"]),
         ("/autopilot/set", "window") => word(&["always", "22:00-06:00"]),
+        ("/verifier/set", "port") => cfs_master::verifier::PORT_DEFAULT.to_string(),
         ("/autopilot/set", "wait") => "1m".into(),
         ("/autopilot/approve", "node") | (_, "without") => format!("data:{number}"),
         (_, "rack") => word(&["default", "r1", "r2"]),

@@ -13,6 +13,11 @@ const SCRUBBED: &str = "scrubbed";
 
 impl Desk {
     pub(super) async fn scrub(&mut self) -> Judged {
+        if self.options.seed % 2 == 0 {
+            self.order(&format!("/verifier/set?port={}", cfs_master::verifier::PORT_DEFAULT))
+                .await?;
+            self.pass(45).await?;
+        }
         let findings = self.scrub_with("deep=true").await?;
         self.expect(findings == json!([]), format!("intact replicas raise no alarm: {findings}"))?;
         let (rot, stale) = (Damage::Rot(self.stream.below(8_192)), Damage::Stale(4_096));

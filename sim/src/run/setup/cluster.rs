@@ -1,5 +1,6 @@
 //! The cluster of a run: masters, storage nodes and clients, each on a host of its own.
 
+use super::verifiers::{self, Mood};
 use crate::checks::Sample;
 use crate::nodes::{Fleet, FleetOptions, Helper, Shape};
 use crate::run::crash_point::{LOG_DIR, STATE_DIR};
@@ -42,6 +43,7 @@ struct Running {
 }
 
 struct Inner {
+    verifier_mood: Mutex<Option<Mood>>,
     world: World,
     masters: Vec<HostId>,
     nodes: Vec<(HostId, String)>,
@@ -147,6 +149,7 @@ impl Cluster {
         let running = Mutex::new(vec![None; options.masters]);
         let starts = Mutex::new(vec![0; options.masters]);
         let inner = Inner {
+            verifier_mood: Mutex::default(),
             world,
             masters,
             nodes,
@@ -389,7 +392,18 @@ impl Cluster {
             return self.world().call(joins, move || cluster.start_node(n));
         }
         let (fleet, addr) = (self.fleet().clone(), addr.clone());
-        self.world().boot(*host, move |env| fleet.run(env, addr));
+        let (cluster, has_data) = (self.clone(), fleet.kinds()[n].0 == crate::nodes::Kind::Data);
+        self.world().boot(*host, move |env| async move {
+            if has_data {
+                env.spawn("verifier", verifiers::run(cluster, env.clone(), addr.clone()));
+            }
+            fleet.run(env, addr).await
+        });
+    }
+
+    /// That of all verifiers from their next start; `None`: each draws its own.
+    pub fn verifier_mood(&self) -> std::sync::MutexGuard<'_, Option<Mood>> {
+        self.inner.verifier_mood.lock().expect("lock")
     }
 
     /// Ends a storage node. Its store stays.

@@ -19,4 +19,5 @@ pub mod shrink;
 pub mod start;
 pub(super) mod swarm;
 pub mod variants;
+pub mod verifiers;
 pub mod workload;

@@ -85,7 +85,7 @@ pub(crate) fn codes() -> Vec<&'static str> {
     CODES
         .into_iter()
         .chain(["NODE_FROZEN", "SCRUB_OVERDUE", "EXTENTS_ABSENT", "MASTER_STANDBY"])
-        .chain(["NODE_SLOW", "DISK_SLOW", "NODE_FLAPPING", "ZONE_NAMES"])
+        .chain(["NODE_SLOW", "DISK_SLOW", "NODE_FLAPPING", "ZONE_NAMES", "META_REPLICAS_DIFFER"])
         .collect()
 }
 

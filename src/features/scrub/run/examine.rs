@@ -88,10 +88,10 @@ impl<'a> Examiner<'a> {
     pub async fn lists(&self) -> Result<BTreeMap<u64, Listed>, ApiError> {
         let (Replicas { master, id }, hosts) = (self.replicas, &self.dp.hosts.to_vec());
         let list = |host| async move { extents(master, host, id).await.map_err(on(host)) };
-        let began = self.replicas.await_turn(hosts, Use::Scrub).await;
         let lists = try_join_all(hosts.iter().map(|host| list(host.as_str()))).await?;
         let bytes = lists.iter().map(Vec::len).sum::<usize>() as u64 * LISTED_BYTES;
-        self.replicas.charge(hosts, Use::Scrub, bytes, began);
+        // Only now is their size known.
+        self.replicas.await_turn(hosts, Use::Scrub, bytes).await;
         Ok(by_extent(lists))
     }
 

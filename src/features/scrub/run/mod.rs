@@ -3,20 +3,27 @@
 mod condemned;
 mod examine;
 pub mod findings;
+mod meta;
 mod overdue;
 pub(crate) mod restarts;
 mod step;
+pub(super) mod verifiers;
 
 use super::rules::restarts::Watch;
+use super::rules::window::{Window, Windows, WIDTH};
 use super::rules::{self, Order};
 use crate::ids::{PartitionId, VolumeId};
 use crate::master::version::require_verification;
 use crate::master::Master;
 use crate::model::{Key, Scrub, ScrubRun};
+use crate::plan::meta_scrub::MetaScrubs;
 use crate::plan::overdue::Overdue;
+use crate::plan::reading::Reading;
 use crate::state::Txn;
 use crate::wire::reply::ApiError;
+use futures::future::join_all;
 use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use step::{step, Depth};
 
@@ -97,6 +104,7 @@ pub(crate) async fn once(
 ) -> Result<(), ApiError> {
     let started = change(master, "inspect", |state, scrub| {
         (scrub.settings.scrub_mib, scrub.settings.interval_hours) = (mib, 0);
+        scrub.extra.edit(|it: &mut Reading| it.master_mib = mib);
         rules::start(
             state,
             scrub,
@@ -113,35 +121,53 @@ pub(crate) async fn once(
 }
 
 async fn work_on(master: &Master, mut run: ScrubRun) {
-    let (depth, mut skipped) = (if run.deep { Depth::Bytes } else { Depth::Crcs }, Vec::new());
-    let until = master.env.now() + TURN;
+    let scrub = master.state().scrub.clone().unwrap_or_default();
+    let (mut window, mut meta) = (Window::of(&scrub, &run), scrub.extra.part::<MetaScrubs>());
+    let is_wide =
+        run.deep && run.partition.is_none() && scrub.extra.part::<Reading>().verifier_port != 0;
+    let (depth, repair) = (if run.deep { Depth::Bytes } else { Depth::Crcs }, run.repair);
+    let read = |from: (PartitionId, u64)| async move {
+        let mut bytes_read = 0;
+        (from.0, step(master, from, depth, repair, &mut bytes_read).await, bytes_read)
+    };
+    master.comparisons.is_wide.store(is_wide, Ordering::Relaxed);
+    let (until, mut skipped) = (master.env.now() + TURN, Vec::new());
     while run.ended.is_none() && master.env.now() < until {
-        let Some(id) = rules::next_partition(&master.state(), &run) else {
+        window.fill(&master.state(), &run, if is_wide { WIDTH } else { 1 });
+        let lanes = window.lanes(&master.state(), |dp| master.has_verifiers(dp.hosts.iter()));
+        if lanes.is_empty() && !meta::step(master, &run, &mut meta).await {
             run.ended = Some(master.env.wall().secs());
             break;
-        };
-        let from = if run.next.0 == id { run.next.1 } else { 0 };
-        let outcome = step(master, (id, from), depth, run.repair, &mut run.bytes_read).await;
-        run.next = outcome
-            .clone()
-            .ok()
-            .flatten()
-            .map_or((PartitionId(id.0 + 1), 0), |extent| (id, extent));
-        match outcome {
-            Ok(next) => run.compared += u64::from(next.is_none()),
-            Err(why) => {
-                skipped.push(id);
-                (run.skipped, run.last_skip) = (run.skipped + 1, format!("partition {id}: {why}"))
+        }
+        for (id, next, bytes_read) in join_all(lanes.into_iter().map(read)).await {
+            run.bytes_read += bytes_read;
+            window.advance(id, next.clone().ok().flatten());
+            match next {
+                Ok(next) => run.compared += u64::from(next.is_none()),
+                Err(why) => {
+                    skipped.push(id);
+                    (run.skipped, run.last_skip) =
+                        (run.skipped + 1, format!("partition {id}: {why}"))
+                }
             }
         }
+        run.next = window.position();
         if run.scheduled {
             master.env.sleep(BETWEEN_PARTITIONS).await;
         }
     }
+    master.comparisons.is_wide.store(false, Ordering::Relaxed);
     let stored = change(master, "scrub", |_, scrub| {
         let same = scrub.runs.iter_mut().find(|it| it.number == run.number && it.ended.is_none());
         let Some(same) = same else { return Ok(()) };
         same.clone_from(&run);
+        let find = |number: &u64| scrub.runs.iter().find(|it| it.number == *number);
+        meta.runs.retain(|number, _| find(number).is_some());
+        scrub.extra.set_part(&meta);
+        scrub.extra.edit(|Windows(all): &mut Windows| {
+            all.insert(run.number, window.clone());
+            all.retain(|number, _| find(number).is_some_and(|it| it.ended.is_none()));
+        });
         scrub.extra.edit(|overdue: &mut Overdue| {
             skipped
                 .iter()

@@ -171,14 +171,16 @@ async fn start_raft(target: Target<'_>) -> Result<Option<Baseline>, ApiError> {
         return Err(why);
     }
     target.reload(false).await?;
-    let has_replayed = target.applied().await? != before;
+    let mut has_replayed = target.applied().await? != before;
     let Some(mut baseline) = target.mv.transfer.baseline.filter(|it| it.target_applied == before)
     else {
         return Ok(None);
     };
     // One that replays old overwrites must replay them all, or none. A snapshot would skip the rest, and
     // would not raise its applied index.
-    let has_all = target.replicas().reach(&[target.addr().to_owned()], baseline.applied).await?;
+    let on_the_way = |applied| has_replayed |= applied != before;
+    let has_all =
+        target.replicas().watch(&[target.addr().to_owned()], baseline.applied, on_the_way).await?;
     // Beside a single replica no marker is committed: what it has applied there is old.
     baseline.replays |= has_replayed || before > 0 || (has_all && target.from.len() == 1);
     let holds = has_all || (!baseline.replays && target.applied().await? == before);

@@ -10,12 +10,15 @@ use crate::wire::opcode::Opcode;
 use crate::wire::packet::Packet;
 use crate::wire::request::Extent;
 use bytes::Bytes;
+use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
 
 /// Questions about the extents of one replica.
 pub const EXTENT_QUESTIONS_MAX: usize = 4_096;
 
 const LISTINGS_MAX: u32 = 5;
+/// The extent type that asks for those that are not shared.
+pub(super) const NORMAL: u8 = 1;
 
 /// Extents numbered above `after`, up to `last`. Each number comes with the bytes of all up to it.
 struct Range {
@@ -93,21 +96,24 @@ async fn listed_extents(
     let shared: Vec<u64> = Extent::SHARED.collect();
     let shared = go::json::to_vec(&shared).expect("numbers");
     let mut extents = BTreeMap::new();
-    // The lowest bit of the type asks for those that are not shared.
-    for (extent_type, body) in [(1, Bytes::new()), (0, shared.into())] {
-        let mut request = Packet::request(Opcode::GET_ALL_WATERMARKS, 0, id, body);
-        request.header.extent_type = extent_type;
-        let reply = master.call_plain(host, request).await?;
-        let listed: List<Extent> =
-            go::json::from_slice(&reply).map_err(|why| unclear(host, &why.to_string()))?;
-        extents.extend(
-            listed
-                .into_vec()
-                .into_iter()
-                .map(|extent| (extent.id, Extent { source: host.to_owned(), ..extent })),
-        );
+    for asked in [(NORMAL, Bytes::new()), (0, shared.into())] {
+        for extent in listing::<Extent>(master, host, id, asked).await? {
+            extents.insert(extent.id, Extent { source: host.to_owned(), ..extent });
+        }
     }
     Ok(extents)
+}
+
+pub(super) async fn listing<T: DeserializeOwned + Default>(
+    master: &Master,
+    host: &str,
+    id: PartitionId,
+    (extent_type, body): (u8, Bytes),
+) -> Result<Vec<T>, CallError> {
+    let mut request = Packet::request(Opcode::GET_ALL_WATERMARKS, 0, id, body);
+    request.header.extent_type = extent_type;
+    let reply = master.call_plain(host, request).await?;
+    go::json::from_slice(&reply).map(List::into_vec).map_err(|why| unclear(host, &why.to_string()))
 }
 
 /// The highest number of an extent, and the bytes of all.

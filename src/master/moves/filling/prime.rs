@@ -22,7 +22,7 @@ use std::time::Duration;
 const ENTRIES_RETAINED: u64 = 10;
 /// A log without overwrites has applied this much when a member has joined: after its first leader's
 /// entry.
-const FIRST_JOINING: u64 = 2;
+pub(super) const FIRST_JOINING: u64 = 2;
 /// A new replica that is its own first host starts raft after this time.
 const RAFT_STARTS_AFTER: Duration = Duration::from_secs(5);
 /// The snapshot arrives within this time, and once more for each failed attempt. Only the next applied

@@ -2,6 +2,7 @@
 //! it is on disk.
 
 use super::target::Target;
+use super::untouched::untouched;
 use super::verify_bytes::first_difference;
 use crate::master::compare::Difference;
 use crate::master::fresh::report_now;
@@ -84,27 +85,25 @@ async fn prove(target: Target<'_>) -> Result<Reached, ApiError> {
     if let Some(why) = wrong_extents(target, &wanted).await? {
         return Ok(Reached::Flawed(ApiError::internal(why)));
     }
-    // If the markers are all that the log has got, the sources have not changed since before the copy,
-    // and the replica has missed nothing that it would have to replay.
-    let is_proof = |baseline: &Baseline| {
-        let is_unchanged = applied == baseline.applied + markers && target.has_all_hosts();
-        let (state, overdue) = (target.master.state(), Overdue::of(&target.master.state()));
-        let is_doubted = target.mv.verifies_bytes
-            || state.damage.contains_key(&replicas.id)
-            || target.from.iter().any(|host| overdue.has_restarted(replicas.id, host));
-        (is_unchanged && !is_doubted) || mutant!("applied indexes prove every copy")
-    };
-    let baseline = match target.mv.transfer.baseline.filter(is_proof) {
+    let trusts_all = mutant!("applied indexes prove every copy");
+    let baseline = match target.mv.transfer.baseline.filter(|_| !is_doubted(target) || trusts_all) {
         Some(baseline) if !may_have_restarted(target, &baseline).await => Some(baseline),
         _ => None,
     };
+    // If the markers are all that the log has got, the sources have not changed since before the copy,
+    // and the replica has missed nothing that it would have to replay.
+    let is_unchanged = baseline.is_some_and(|it| applied == it.applied + markers || trusts_all);
     if let Some(baseline) = baseline {
-        // Old overwrites that it replays bring back pages of small files that were deleted since.
-        let may_have_more = baseline.replays;
+        let untouched = if is_unchanged { None } else { Some(untouched(target, &baseline).await?) };
+        let may_differ = |it: &Extent| match &untouched {
+            Some(untouched) => !untouched.contains(&(it.id, it.bytes())),
+            // Old overwrites that it replays bring back pages of small files that were deleted since.
+            None => baseline.replays && Extent::SHARED.contains(&it.id),
+        };
         // The first host's timer orders copies too, always of its own version.
         let contested = contested(&lists);
         wanted.retain(|it| {
-            (may_have_more && Extent::SHARED.contains(&it.id))
+            may_differ(it)
                 || (contested.contains(&it.id) && !mutant!("each extent comes from its source"))
         });
     }
@@ -115,15 +114,25 @@ async fn prove(target: Target<'_>) -> Result<Reached, ApiError> {
             format!("the copy on {to} differs from {source} in extent {extent} at offset {offset}");
         return Ok(Reached::Flawed(ApiError::internal(why)));
     }
-    if baseline.is_none() {
+    if !is_unchanged {
         // That took time: it must still be a member that follows, and no append may have passed it.
         replicas.pass_markers(&all).await?;
         if let Some(why) = wrong_extents(target, &target.wanted().await?).await? {
             return Ok(Reached::Flawed(ApiError::internal(why)));
         }
     }
-    let evidence = if baseline.is_some() { Evidence::AppliedIndex } else { Evidence::Bytes };
+    let evidence = if is_unchanged { Evidence::AppliedIndex } else { Evidence::Bytes };
     Ok(Reached::Verified { evidence, bytes_read: target.remember(|it| it.bytes_read) })
+}
+
+/// Only all bytes can prove the copy.
+fn is_doubted(target: Target<'_>) -> bool {
+    let (state, id) = (target.master.state(), target.mv.partition);
+    let overdue = Overdue::of(&state);
+    target.mv.verifies_bytes
+        || !target.has_all_hosts()
+        || state.damage.contains_key(&id)
+        || target.from.iter().any(|host| overdue.has_restarted(id, host))
 }
 
 /// A machine that lost power may have lost copied bytes.

@@ -13,6 +13,8 @@ use serde_json::json;
 
 /// The position is noted after about so many bytes.
 const PIECE_BYTES: u64 = 64 << 20;
+/// Longer comparisons by masters wait for their turn. Side by side, all would end late.
+const LONG_BYTES: u64 = 2 << 30;
 
 /// Compares each extent with the replica that it is to be a copy of. Returns the first difference, with
 /// that source.
@@ -24,6 +26,17 @@ pub(super) async fn first_difference(
     let todo: Vec<_> = target.from.iter().map(|it| (it, pieces(target, wanted, it))).collect();
     let len = |spans: &[Span]| sum(spans.iter().map(|it| it.range.end - it.range.start));
     let mut left = sum(todo.iter().flat_map(|it| &it.1).map(|spans| len(spans)));
+    let hosts = target.from.iter().chain([&target.mv.to.addr]);
+    let _place = if left > LONG_BYTES && !target.master.has_verifiers(hosts) {
+        target.note_wait(Reason::Verifying {
+            to: target.addr().to_owned(),
+            done: all.saturating_sub(left),
+            all,
+        });
+        target.master.comparisons.long.acquire().await.ok()
+    } else {
+        None
+    };
     for (source, pieces) in todo {
         for spans in pieces {
             if let Some(found) = compare_piece(target, source, &spans).await? {

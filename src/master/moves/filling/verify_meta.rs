@@ -1,16 +1,13 @@
 //! Proves that a new meta replica is complete. Its raft snapshot has all contents, so it is once it
 //! has stored and applied as much as the others had. At equal applied indexes its counts must be theirs too.
 
-use crate::master::replica::on;
+use crate::master::loading::load_meta_replica as load;
 use crate::master::Master;
 use crate::model::{Evidence, Move};
 use crate::mutants::mutant;
 use crate::plan::moves::Reached;
-use crate::wire::opcode::Opcode;
 use crate::wire::reply::ApiError;
 use crate::wire::report::MetaPartitionLoadResponse as Loaded;
-use crate::wire::request::MetaPartitionRequest;
-use crate::wire::task::Subject;
 use futures::future::try_join_all;
 use std::time::Duration;
 
@@ -27,12 +24,12 @@ pub(crate) async fn verify(
     from: &[String],
 ) -> Result<Reached, ApiError> {
     let to = &mv.to.addr;
-    let old = || try_join_all(from.iter().map(|host| load(master, mv, host)));
+    let old = || try_join_all(from.iter().map(|host| load(master, mv.partition, host)));
     // The joining of the new member is an entry, so no complete replica is at index 0.
     let wanted = old().await?.iter().map(|it| it.apply_id).fold(1, u64::max);
     let mut waits = 0;
     while !mutant!("an empty meta replica counts as complete") {
-        let Loaded { apply_id, raft_info, .. } = load(master, mv, to).await?;
+        let Loaded { apply_id, raft_info, .. } = load(master, mv.partition, to).await?;
         // A node shows a snapshot's index and counts before it has stored them. Its raft status does not.
         let (raft, is_trusted) =
             (raft_info.raft_status, mutant!("a meta snapshot is stored at once"));
@@ -55,7 +52,7 @@ pub(crate) async fn verify(
     }
     let counts = |it: &Loaded| (it.inode_count, it.dentry_count);
     for look in 1..=COUNTS_MAX {
-        let (new, old) = (load(master, mv, to).await?, old().await?);
+        let (new, old) = (load(master, mv.partition, to).await?, old().await?);
         let level: Vec<&Loaded> = old.iter().filter(|it| it.apply_id == new.apply_id).collect();
         // A busy partition has no such moment. The snapshot may be of any host.
         if level.len() < old.len() || level.iter().any(|it| counts(it) == counts(&new)) {
@@ -71,12 +68,4 @@ pub(crate) async fn verify(
         master.env.sleep(LOOK_AGAIN).await;
     }
     Ok(Reached::Verified { evidence: Evidence::AppliedIndex, bytes_read: 0 })
-}
-
-async fn load(master: &Master, mv: &Move, host: &str) -> Result<Loaded, ApiError> {
-    let (request, subject) =
-        (MetaPartitionRequest { partition_id: mv.partition }, Subject::MetaPartition(mv.partition));
-    let body =
-        master.call(host, Opcode::LOAD_META_PARTITION, subject, request).await.map_err(on(host))?;
-    serde_json::from_slice(&body).map_err(|why| ApiError::internal(format!("{host}: {why}")))
 }

@@ -1,7 +1,7 @@
 //! Reads a suspect block again until it is settled or surely differs (`plan::compare`).
 
 use super::scan::Readers;
-use super::Span;
+use super::{Charges, Span};
 use crate::master::replica::Replicas;
 use crate::model::FindingKind;
 use crate::nodes::read::Contents;
@@ -36,6 +36,10 @@ pub(super) async fn confirm(
     let mut readers = Readers::new(env, replicas.id, hosts);
     let (mut suspects, mut holes, mut applied) = (None::<Suspects>, Vec::new(), None);
     let mut last: Vec<Vec<u8>> = Vec::new();
+    // Nearly all suspects are settled in one round.
+    Charges::new(replicas.master, (range.end - range.start) * hosts.len() as u64)
+        .await_link(&[replicas.master.config.id])
+        .await;
     for _ in 0..ROUNDS {
         replicas.catch_up(hosts).await?;
         let read = readers.read(*extent, range.clone(), bytes_read).await?;

@@ -1,35 +1,41 @@
 //! Compares the bytes of data replicas, for the verification of moves and for the scrubber.
 //!
-//! The leader cuts the work into scans and hands them to the masters in turn, within the limits of
-//! `pace.rs`. A scan reads each replica once and names the blocks that differ. Under writes most of
+//! The leader cuts the work into scans. Verifiers strike what is equal (`verifiers.rs`), and the masters
+//! take turns with the rest, within the limits of `pace.rs`.
+//! A scan reads each replica once and names the blocks that differ. Under writes most of
 //! these are no real differences, so the leader reads them again (`confirm.rs`).
 
 mod confirm;
 mod pace;
 mod scan;
+mod verifiers;
 
 pub use confirm::Difference;
+pub(crate) use pace::Charges;
 pub use pace::Use;
+pub(crate) use verifiers::ping_verifiers;
 
-use crate::env::Mono;
 use crate::limits;
 use crate::master::replica::Replicas;
 use crate::master::Master;
 use crate::model::FindingKind;
+use crate::plan::reading::Pace;
 use crate::wire::reply::ApiError;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use scan::{Scan, Scanned};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
 
-/// Scans that a master runs for the leader at a time.
+/// Scans that a master runs at a time.
 const SCANS_MAX: usize = 4;
+/// Long comparisons of moves that the masters read at a time.
+const LONG_MAX: usize = 8;
 /// The leader does a scan itself when another master has not answered by then.
 const SCAN_TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -44,11 +50,29 @@ pub struct Span {
 }
 
 /// What all comparisons of a leader share.
-#[derive(Default)]
 pub struct Comparisons {
-    pace: Mutex<pace::Pace>,
+    pace: Mutex<Pace<pace::Limit>>,
     /// Counts the scans, to find whose turn it is.
     turn: AtomicUsize,
+    own_scans: Semaphore,
+    pub(crate) long: Semaphore,
+    /// The scrubber reads many partitions at a time.
+    pub(crate) is_wide: AtomicBool,
+    verifiers: Mutex<BTreeMap<String, verifiers::Standing>>,
+}
+
+impl Default for Comparisons {
+    fn default() -> Self {
+        let (pace, turn, is_wide, verifiers) = Default::default();
+        Self {
+            pace,
+            turn,
+            own_scans: Semaphore::new(SCANS_MAX),
+            long: Semaphore::new(LONG_MAX),
+            is_wide,
+            verifiers,
+        }
+    }
 }
 
 #[derive(Debug, Default)]
@@ -61,27 +85,6 @@ pub struct Compared {
 /// Extents whose files are gone from these hosts, which have not deleted them.
 pub(crate) type Vanished = BTreeSet<(u64, String)>;
 
-impl Replicas<'_> {
-    /// Waits until the limits allow reading these replicas. Returns the time.
-    pub(crate) async fn await_turn(&self, hosts: &[String], of: Use) -> Mono {
-        let (master, disks) = (self.master, disks(*self, hosts));
-        loop {
-            let free_at = master.comparisons.pace.lock().free_at(of, &disks);
-            if free_at <= master.env.now() {
-                return master.env.now();
-            }
-            master.env.clock.sleep_until(free_at).await;
-        }
-    }
-
-    /// Counts bytes that were read from these replicas against the limits.
-    pub(crate) fn charge(&self, hosts: &[String], of: Use, bytes: u64, began: Mono) {
-        let settings = self.master.state().scrub.as_ref().map(|it| it.settings).unwrap_or_default();
-        let disks = disks(*self, hosts);
-        self.master.comparisons.pace.lock().charge(&settings, of, &disks, bytes, began);
-    }
-}
-
 /// Compares these spans of the replicas on `hosts`.
 ///
 /// # Errors
@@ -92,15 +95,18 @@ pub(crate) async fn compare(
     spans: &[Span],
     of: Use,
 ) -> Result<(Compared, Vanished), ApiError> {
-    let Replicas { master, id } = replicas;
     let (mut compared, mut decided) = (Compared::default(), BTreeSet::new());
     let (mut vanished, mut with_hole) = (Vanished::new(), BTreeSet::new());
     for mut spans in scans(spans) {
         spans.retain(|span| !decided.contains(&span.extent));
-        let began = replicas.await_turn(hosts, of).await;
-        let scanned =
-            hand_out(master, Scan { partition: id, hosts: hosts.to_vec(), spans }).await?;
-        replicas.charge(hosts, of, scanned.bytes_read, began);
+        let scan = Scan { partition: replicas.id, hosts: hosts.to_vec(), spans };
+        let mut scanned = verifiers::narrow(replicas, &scan, of).await?;
+        for spans in scans(&std::mem::take(&mut scanned.suspects)) {
+            let read = hand_out(replicas, Scan { spans, ..scan.clone() }, of).await?;
+            scanned.bytes_read += read.bytes_read;
+            scanned.suspects.extend(read.suspects);
+            scanned.vanished.extend(read.vanished);
+        }
         vanished.extend(scanned.vanished);
         compared.bytes_read += scanned.bytes_read;
         for suspect in &scanned.suspects {
@@ -139,8 +145,8 @@ pub(crate) async fn crc_of(
     size: u64,
 ) -> Result<u32, ApiError> {
     let (env, hosts) = (replicas.master.env.clone(), [host.to_owned()]);
-    let (id, began) = (replicas.id, replicas.await_turn(&hosts, Use::Scrub).await);
-    replicas.charge(&hosts, Use::Scrub, size, began);
+    let id = replicas.id;
+    replicas.await_turn(&hosts, Use::Scrub, size).await;
     let crc = async move { scan::crc_of(&env, id, &hosts, extent, size).await };
     replicas.master.env.apart("scan", crc).await
 }
@@ -165,32 +171,37 @@ fn scans(spans: &[Span]) -> Vec<Vec<Span>> {
     scans
 }
 
-fn disks(Replicas { master, id }: Replicas<'_>, hosts: &[String]) -> Vec<String> {
-    let state = master.state();
-    let disk = |host: &String| state.data_partitions.get(&id).and_then(|dp| dp.disk_on(host));
-    hosts.iter().map(|host| format!("{host}{}", disk(host).unwrap_or_default())).collect()
-}
-
 /// Lets the next master do a scan. What another one cannot do, the leader does itself.
-async fn hand_out(master: &Master, scan: Scan) -> Result<Scanned, ApiError> {
+async fn hand_out(replicas: Replicas<'_>, scan: Scan, of: Use) -> Result<Scanned, ApiError> {
+    let master = replicas.master;
+    let mut charges = Charges::new(master, scan.bytes());
+    charges.await_disks(&replicas.disks(&scan.hosts)).await;
     let status = master.raft().status();
-    let is_up = |id, member: &crate::raft::MemberStatus| {
-        id == status.id || member.progress.is_some_and(|it| it.active)
-    };
-    let up: Vec<_> = status.members.iter().filter(|(id, member)| is_up(**id, member)).collect();
-    let turn = master.comparisons.turn.fetch_add(1, Ordering::Relaxed) % up.len().max(1);
-    if let Some((_, other)) = up.get(turn).filter(|(id, _)| **id != status.id) {
+    let others = status
+        .members
+        .iter()
+        .filter(|(id, it)| **id != status.id && it.progress.is_some_and(|it| it.active));
+    let mut up = Vec::from_iter(others.map(|it| *it.0).chain([status.id]));
+    let turn = master.comparisons.turn.fetch_add(1, Ordering::Relaxed) % up.len();
+    up.rotate_left(turn);
+    let reader = charges.await_master(of, &up).await;
+    if let Some(other) = status.members.get(&reader).filter(|_| reader != status.id) {
         let errand = serde_json::to_vec(&scan).expect("numbers and texts");
         let deadline = master.env.now() + SCAN_TIMEOUT;
         let answer = master.raft().send_errand(&other.member.addr, errand.into(), deadline).await;
-        match answer.and_then(|answer| Ok(serde_json::from_slice(&answer)?)) {
-            Ok(scanned) => return Ok(scanned),
+        match answer.and_then(|answer| Ok(serde_json::from_slice::<Scanned>(&answer)?)) {
+            Ok(scanned) => {
+                charges.settle(scanned.bytes_read);
+                return Ok(scanned);
+            }
             Err(why) => {
                 tracing::debug!(master = other.member.addr, %why, "failed to delegate a replica scan to another master")
             }
         }
+        charges.await_link(&[status.id]).await;
     }
-    scan.run_apart(&master.env).await
+    let _place = master.comparisons.own_scans.acquire().await;
+    scan.run_apart(&master.env).await.inspect(|it| charges.settle(it.bytes_read))
 }
 
 /// Does scans for the leader. It reads only hosts that its own records name.

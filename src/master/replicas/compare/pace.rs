@@ -1,10 +1,13 @@
-//! Limits the bandwidth of comparisons. A scan is paid for afterwards, by what it has read: the next
-//! one on the same disk, or for the same use, waits until that is worked off.
+//! The bandwidth limits that a read waits for: those of its disks, of its use, and of the master that reads.
 
 use crate::env::Mono;
-use crate::model::ScrubSettings;
-use std::collections::BTreeMap;
-use std::time::Duration;
+use crate::ids::MasterId;
+use crate::limits::READ_BYTES;
+use crate::master::replica::Replicas;
+use crate::master::Master;
+use crate::model::{DataPartition, ScrubSettings};
+use crate::plan::reading::Reading;
+use std::sync::atomic::Ordering;
 
 /// What a comparison is for. Each use has a limit of its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -14,61 +17,108 @@ pub enum Use {
 }
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-enum Limited {
+pub(super) enum Limit {
     Use(Use),
+    Master(MasterId),
     Disk(String),
+    ScrubbedDisk(String),
 }
 
-/// When each may be read again.
-#[derive(Default)]
-pub(super) struct Pace(BTreeMap<Limited, Mono>);
+/// What a read has been charged.
+pub(crate) struct Charges<'a> {
+    master: &'a Master,
+    /// Of all replicas together.
+    bytes: u64,
+    /// Each limit, with its MiB/s for all replicas together.
+    paid: Vec<(Limit, u64)>,
+}
 
-impl Pace {
-    pub fn free_at(&self, of: Use, disks: &[String]) -> Mono {
-        let all = disks.iter().cloned().map(Limited::Disk).chain([Limited::Use(of)]);
-        all.filter_map(|it| self.0.get(&it).copied()).max().unwrap_or(Mono(Duration::ZERO))
+/// Names the disk of a replica.
+fn disk_of(dp: &DataPartition, host: &str) -> String {
+    format!("{host}{}", dp.disk_on(host).unwrap_or_default())
+}
+
+impl Replicas<'_> {
+    pub(super) fn disks(&self, hosts: &[String]) -> Vec<String> {
+        let dp = self.master.state().data_partitions.get(&self.id).cloned();
+        hosts.iter().map(|host| dp.as_ref().map_or(host.clone(), |dp| disk_of(dp, host))).collect()
     }
 
-    /// A scan that began at this time has read so many bytes from these disks together.
-    pub(crate) fn charge(
-        &mut self,
-        limits: &ScrubSettings,
-        of: Use,
-        disks: &[String],
-        bytes: u64,
-        began: Mono,
-    ) {
-        self.0.retain(|_, free_at| *free_at > began);
-        let mut charge = |limited: Limited, bytes: u64, mib: u64| {
-            let free_at = self.0.entry(limited).or_insert(began);
-            *free_at = *free_at + Duration::from_secs_f64(bytes as f64 / (mib.max(1) << 20) as f64);
-        };
-        charge(
-            Limited::Use(of),
-            bytes,
-            if of == Use::Move { limits.verify_mib } else { limits.scrub_mib },
-        );
-        for disk in disks {
-            charge(Limited::Disk(disk.clone()), bytes / disks.len() as u64, limits.disk_mib);
-        }
+    /// Waits until the leader may read so many bytes of these replicas together.
+    pub(crate) async fn await_turn(&self, hosts: &[String], of: Use, bytes: u64) {
+        let mut charges = Charges::new(self.master, bytes);
+        charges.await_disks(&self.disks(hosts)).await;
+        charges.await_master(of, &[self.master.config.id]).await;
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+impl<'a> Charges<'a> {
+    pub fn new(master: &'a Master, bytes: u64) -> Self {
+        Self { master, bytes, paid: Vec::new() }
+    }
 
-    #[test]
-    fn the_next_scan_waits_for_the_limit_of_its_use_and_of_its_disks() {
-        let limits = ScrubSettings { verify_mib: 100, disk_mib: 10, ..ScrubSettings::default() };
-        let at = |secs| Mono(Duration::from_secs(secs));
-        let disks = ["a/1".to_owned(), "b/1".to_owned(), "c/1".to_owned()];
-        let mut pace = Pace::default();
-        for _ in 0..2 {
-            pace.charge(&limits, Use::Move, &disks[..2], 100 << 20, at(50));
+    fn settings(&self) -> ScrubSettings {
+        self.master.state().scrub.as_ref().map(|it| it.settings).unwrap_or_default()
+    }
+
+    /// The bytes are spread evenly over the limits. Returns when the read may begin.
+    fn charge(&mut self, limits: Vec<Limit>, mib: u64) -> Mono {
+        let (env, mib) = (&self.master.env, mib * limits.len() as u64);
+        let mut begins = env.now().0;
+        for limit in limits {
+            let mut pace = self.master.comparisons.pace.lock();
+            begins = begins.max(pace.charge(limit.clone(), self.bytes, mib, env.now().0));
+            self.paid.push((limit, mib));
         }
-        assert_eq!(pace.free_at(Use::Move, &disks[2..]), at(52));
-        assert_eq!(pace.free_at(Use::Scrub, &disks[1..]), at(60));
-        assert_eq!(pace.free_at(Use::Scrub, &disks[2..]), at(0));
+        Mono(begins)
+    }
+
+    async fn pay(&mut self, limits: Vec<Limit>, mib: u64) {
+        let (env, begins) = (&self.master.env, self.charge(limits, mib));
+        if begins > env.now() {
+            env.clock.sleep_until(begins).await;
+        }
+    }
+
+    pub(super) async fn await_disks(&mut self, disks: &[String]) {
+        self.pay(disks.iter().cloned().map(Limit::Disk).collect(), self.settings().disk_mib).await;
+    }
+
+    /// A scrub of many partitions has no total limit, and gets only a part of each disk.
+    pub(super) async fn await_verifiers(&mut self, of: Use, disks: &[String]) {
+        if of == Use::Scrub && !self.master.comparisons.is_wide.load(Ordering::Relaxed) {
+            self.pay(vec![Limit::Use(of)], self.settings().scrub_mib).await;
+        } else if of == Use::Scrub {
+            let mib = Reading::of(&self.master.state()).scrub_disk_mib;
+            self.pay(disks.iter().cloned().map(Limit::ScrubbedDisk).collect(), mib).await;
+        }
+        self.await_disks(disks).await;
+    }
+
+    /// Returns the one of these masters that is to read.
+    pub async fn await_master(&mut self, of: Use, masters: &[MasterId]) -> MasterId {
+        let ScrubSettings { verify_mib, scrub_mib, .. } = self.settings();
+        self.pay(vec![Limit::Use(of)], if of == Use::Move { verify_mib } else { scrub_mib }).await;
+        self.await_link(masters).await
+    }
+
+    pub(super) async fn await_link(&mut self, masters: &[MasterId]) -> MasterId {
+        let (master, now) = (self.master, self.master.env.now().0);
+        let free_at =
+            |id: &MasterId| master.comparisons.pace.lock().free_at(&Limit::Master(*id)).max(now);
+        let id = masters.iter().copied().min_by_key(free_at).unwrap_or(master.config.id);
+        let begins = self.charge(vec![Limit::Master(id)], Reading::of(&master.state()).master_mib);
+        // A small read does not queue behind the scans. It delays those after it.
+        if self.bytes > READ_BYTES {
+            master.env.clock.sleep_until(begins).await;
+        }
+        id
+    }
+
+    /// Holes cost nothing.
+    pub(super) fn settle(self, bytes_read: u64) {
+        let (mut pace, unread) =
+            (self.master.comparisons.pace.lock(), self.bytes.saturating_sub(bytes_read));
+        self.paid.iter().for_each(|(limit, mib)| pace.refund(limit, unread, *mib));
     }
 }

@@ -3,17 +3,13 @@
 use super::{Span, Vanished};
 use crate::env::Env;
 use crate::ids::PartitionId;
-use crate::limits;
+use crate::limits::{self, READ_BYTES};
 use crate::nodes::read::{Contents, ReadError, Reader};
+use crate::verifier::BLOCK;
 use crate::wire::reply::ApiError;
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 use std::ops::Range;
-
-/// One request reads this much, bytes.
-const READ_BYTES: u64 = 1 << 20;
-/// The size of a suspect, bytes.
-const BLOCK: usize = 128 << 10;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Scan {
@@ -63,6 +59,12 @@ impl<'a> Readers<'a> {
 }
 
 impl Scan {
+    /// Of all replicas together, holes included.
+    pub fn bytes(&self) -> u64 {
+        self.spans.iter().map(|it| it.range.end - it.range.start).sum::<u64>()
+            * self.hosts.len() as u64
+    }
+
     pub(crate) fn is_within_limits(&self) -> bool {
         let lens = self.spans.iter().map(|span| span.range.end.saturating_sub(span.range.start));
         self.spans.len() <= limits::SCAN_SPANS_MAX
@@ -75,7 +77,7 @@ impl Scan {
         env.apart("scan", async move { self.run(&inside).await }).await
     }
 
-    async fn run(&self, env: &Env) -> Result<Scanned, ApiError> {
+    pub async fn run(&self, env: &Env) -> Result<Scanned, ApiError> {
         let (mut readers, mut scanned) =
             (Readers::new(env, self.partition, &self.hosts), Scanned::default());
         for Span { extent, range } in &self.spans {

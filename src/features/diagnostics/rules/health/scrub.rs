@@ -4,13 +4,14 @@ use super::{Cases, Severity, Symptom};
 use crate::model::FindingKind;
 use crate::plan::cluster::Cluster;
 use crate::plan::copies::describe;
+use crate::plan::meta_scrub::MetaScrubs;
 use crate::plan::overdue::{Cause, Overdue};
 use std::time::Duration;
 
 /// A scrub that has been due for longer is named.
 const OVERDUE_AFTER: Duration = Duration::from_secs(3_600);
 
-pub(super) fn problems(cluster: &Cluster<'_>) -> [Option<Symptom>; 4] {
+pub(super) fn problems(cluster: &Cluster<'_>) -> [Option<Symptom>; 5] {
     let age = |since: i64| {
         Duration::from_secs(
             u64::try_from(cluster.wall_secs.saturating_sub(since)).unwrap_or_default(),
@@ -33,7 +34,17 @@ pub(super) fn problems(cluster: &Cluster<'_>) -> [Option<Symptom>; 4] {
             overdue.add(format!("partition {id}: {why}"), Some(age(due.since)));
         }
     }
+    let mut meta = Cases::default();
+    for it in MetaScrubs::of(cluster.state).findings(cluster.state, None) {
+        meta.add(format!("meta partition {}: {}", it.partition, it.text), Some(age(it.since)));
+    }
     [
+        meta.problem(
+            "META_REPLICAS_DIFFER",
+            Severity::Error,
+            "meta partitions whose replicas differ",
+            "they are not repaired automatically: replace the wrong replica, then scrub again (docs/operating/scrub.md)",
+        ),
         certain.problem(
             "REPLICA_DAMAGED",
             Severity::Error,

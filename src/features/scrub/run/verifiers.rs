@@ -1,0 +1,21 @@
+//! Enables and disables verifiers.
+
+use crate::master::rights::random_secret;
+use crate::master::Master;
+use crate::plan::reading::Reading;
+use crate::wire::reply::ApiError;
+
+/// Port 0 disables them. The key is made once, and kept unless a new one is asked for.
+pub async fn set(master: &Master, actor: &str, port: u16, new_key: bool) -> Result<(), ApiError> {
+    let key = random_secret(master);
+    let changed = super::change(master, actor, |_, scrub| {
+        scrub.extra.edit(|it: &mut Reading| {
+            it.verifier_port = port;
+            if new_key || (port != 0 && it.verifier_key.is_empty()) {
+                it.verifier_key.clone_from(&key);
+            }
+        });
+        Ok(())
+    });
+    changed.await
+}

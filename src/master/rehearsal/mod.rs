@@ -1,0 +1,28 @@
+//! Runs the real autopilot and the real decisions of moves on a copy of a cluster, in virtual time. No I/O.
+//! It serves `autopilot plan`, `cfs-master rehearse` and the autopilot's benchmarks.
+//!
+//! * `world.rs`: nodes as sizes and leaders. `snapshot.rs`: the copy, and its file.
+//! * `engine.rs`: the master's side of a step. `nodes.rs`: the nodes' side. `traffic.rs`: how long copies take.
+//! * `events.rs`: what can be made to happen. `impact.rs`: what clients lose.
+//! * `plan.rs`, `timeline.rs`: the results.
+//!
+//! Not modelled: client writes, new partitions, the further moves of a drain, and requests that fail although
+//! their node is up.
+
+mod engine;
+mod events;
+mod impact;
+mod nodes;
+mod plan;
+mod snapshot;
+mod timeline;
+mod traffic;
+mod world;
+
+pub use engine::Engine;
+pub use events::Event;
+pub use plan::plan;
+pub use snapshot::Snapshot;
+pub use timeline::{rehearse, Scheduled, Timeline};
+pub use traffic::Speeds;
+pub use world::{Disk, Link, Node, Partition, World};

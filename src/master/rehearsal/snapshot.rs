@@ -1,0 +1,84 @@
+//! The copy of a cluster that a rehearsal begins with.
+//!
+//! Its file is gzipped JSON: the head, then one `[key, value]` for each record. It holds no secrets.
+
+use super::traffic::Speeds;
+use super::world::World;
+use crate::model::{Record, Volume};
+use crate::plan::cluster::Cluster;
+use crate::plan::rules::Rules;
+use crate::state::State;
+use flate2::{bufread::GzDecoder, write::GzEncoder, Compression};
+use serde::{Deserialize, Serialize};
+use std::io::{BufReader, BufWriter};
+
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Snapshot {
+    #[serde(skip, default = "State::new")]
+    pub state: State,
+    pub rules: Rules,
+    pub wall_secs: i64,
+    pub speeds: Speeds,
+    pub world: World,
+}
+
+impl Snapshot {
+    pub(crate) fn of(cluster: &Cluster<'_>, speeds: Speeds) -> Self {
+        let Cluster { state, rules, wall_secs, .. } = *cluster;
+        Self {
+            state: state.clone(),
+            rules: rules.clone(),
+            wall_secs,
+            speeds,
+            world: World::of(cluster),
+        }
+    }
+
+    /// A backup has neither sizes nor the masters' configuration.
+    pub fn of_records(state: State, wall_secs: i64, disk_bytes: u64, partition_bytes: u64) -> Self {
+        let rules = state.cluster.iter().fold(Rules::default(), |rules, it| rules.with_cluster(it));
+        let world = World::assumed(&state, disk_bytes, partition_bytes);
+        Self { speeds: Speeds::of(&state, 3), state, rules, wall_secs, world }
+    }
+
+    pub fn write(&self) -> Vec<u8> {
+        const IN_MEMORY: &str = "memory takes what is written";
+        let (mut file, state) =
+            (BufWriter::new(GzEncoder::new(Vec::new(), Compression::fast())), &self.state);
+        serde_json::to_writer(&mut file, self).expect(IN_MEMORY);
+        let volumes = state.volumes.values().map(|it| {
+            let (owner, auth_key, oss_access_key, oss_secret_key) = Default::default();
+            Volume { owner, auth_key, oss_access_key, oss_secret_key, ..Volume::clone(it) }
+        });
+        macro_rules! write_all {
+            ($($records:expr),*) => {$(for it in $records {
+                let pair = (it.key(), String::from_utf8_lossy(&it.encode()).into_owned());
+                serde_json::to_writer(&mut file, &pair).expect(IN_MEMORY);
+            })*};
+        }
+        write_all!(state.counters.values(), state.clusters.values(), state.version.iter());
+        write_all!(state.zones.values(), state.zone_domain.iter(), state.node_set_groups.values());
+        write_all!(state.node_sets.values(), state.data_nodes.values(), state.meta_nodes.values());
+        write_all!(volumes, state.data_partitions.values(), state.meta_partitions.values());
+        write_all!(state.moves.values(), state.past_moves.values(), state.leftovers.values());
+        write_all!(state.autopilot.iter(), state.quiets.values(), state.damage.values());
+        write_all!(state.decommission_disks.values(), state.restored.iter(), state.survey.iter());
+        write_all!(state.imported.iter());
+        file.into_inner().expect(IN_MEMORY).finish().expect(IN_MEMORY)
+    }
+
+    /// # Errors
+    /// It is no whole snapshot.
+    pub fn read(file: &[u8]) -> Result<Self, String> {
+        let mut values =
+            serde_json::Deserializer::from_reader(BufReader::new(GzDecoder::new(file)));
+        let mut it = Self::deserialize(&mut values).map_err(|why| why.to_string())?;
+        for pair in values.into_iter::<(String, String)>() {
+            let (key, value) = pair.map_err(|why| why.to_string())?;
+            it.state
+                .load_more([(key.into_bytes(), value.into_bytes())])
+                .map_err(|why| why.to_string())?;
+        }
+        Ok(it)
+    }
+}

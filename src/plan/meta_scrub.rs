@@ -1,0 +1,149 @@
+//! What scrubs have found in meta partitions, and when the counts of replicas differ.
+
+use crate::ids::PartitionId;
+use crate::model::record::Extension;
+use crate::model::{MetaPartition, ScrubRun};
+use crate::state::State;
+use crate::wire::report::MetaPartitionLoadResponse as Loaded;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// Partitions whose findings are kept.
+const FINDINGS_MAX: usize = 100;
+
+/// Part of the scrubber's record.
+#[derive(Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct MetaScrubs {
+    /// By the number of the run.
+    pub runs: BTreeMap<u64, MetaRun>,
+    findings: Vec<MetaFinding>,
+}
+
+impl Extension for MetaScrubs {
+    const NAME: &'static str = "meta";
+}
+
+/// A run turns to meta partitions after its data partitions.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub struct MetaRun {
+    pub next: PartitionId,
+    pub compared: u64,
+    pub skipped: u64,
+    pub last_skip: String,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+pub struct MetaFinding {
+    #[serde(rename = "PartitionID")]
+    pub partition: PartitionId,
+    pub text: String,
+    /// Unix seconds.
+    pub since: i64,
+}
+
+impl MetaScrubs {
+    pub fn of(state: &State) -> Self {
+        state.scrub.as_ref().map(|it| it.extra.part()).unwrap_or_default()
+    }
+
+    /// Of all partitions, or of those that a run covers.
+    pub fn findings(&self, state: &State, run: Option<&ScrubRun>) -> Vec<MetaFinding> {
+        let is_covered = |it: &&MetaFinding| {
+            state
+                .meta_partitions
+                .get(&it.partition)
+                .is_some_and(|mp| run.is_none_or(|run| covers(run, mp)))
+        };
+        self.findings.iter().filter(is_covered).cloned().collect()
+    }
+
+    /// A finding stays until a scrub finds the replicas equal.
+    pub fn note(
+        &mut self,
+        state: &State,
+        partition: PartitionId,
+        found: Option<String>,
+        wall_secs: i64,
+    ) {
+        let since = self
+            .findings
+            .iter()
+            .find(|it| it.partition == partition)
+            .map_or(wall_secs, |it| it.since);
+        self.findings.retain(|it| {
+            it.partition != partition && state.meta_partitions.contains_key(&it.partition)
+        });
+        self.findings.extend(found.map(|text| MetaFinding { partition, text, since }));
+        self.findings.drain(..self.findings.len().saturating_sub(FINDINGS_MAX));
+    }
+}
+
+fn covers(run: &ScrubRun, mp: &MetaPartition) -> bool {
+    run.partition.is_none() && run.volume.is_none_or(|it| it == mp.vol_id)
+}
+
+pub fn next_partition(
+    state: &State,
+    run: &ScrubRun,
+    from: PartitionId,
+) -> Option<Arc<MetaPartition>> {
+    state.meta_partitions.range(from..).map(|it| it.1).find(|mp| covers(run, mp)).cloned()
+}
+
+/// All are at the same index, and none is applying an entry or a snapshot.
+pub fn are_level(answers: &[Loaded]) -> bool {
+    answers.iter().all(|it| {
+        let raft = &it.raft_info.raft_status;
+        it.do_compare
+            && it.apply_id == answers[0].apply_id
+            && raft.applied >= it.committed_id
+            && !raft.restoring_snapshot
+    })
+}
+
+pub fn counts_differ(answers: &[Loaded]) -> bool {
+    let counts = |it: &Loaded| (it.inode_count, it.dentry_count);
+    answers.iter().any(|it| counts(it) != counts(&answers[0]))
+}
+
+/// How level replicas differ.
+pub fn difference(answers: &[Loaded]) -> Option<String> {
+    // A leader takes an inode number before it proposes, and keeps it after a failure: former leaders may be
+    // ahead. A follower that is behind all others would use a number twice.
+    let highest = answers.iter().map(|it| it.max_inode).max()?;
+    let behind = Vec::from_iter(
+        answers.iter().filter(|it| it.max_inode < highest).map(|it| &it.raft_info.raft_status),
+    );
+    let differs = counts_differ(answers)
+        || matches!(behind[..], [it] if answers.len() > 2 && it.state != "StateLeader");
+    let each = answers.iter().map(|it| {
+        format!(
+            "{} has {} inodes, {} dentries and cursor {}",
+            it.addr, it.inode_count, it.dentry_count, it.max_inode
+        )
+    });
+    differs
+        .then(|| format!("at index {}, {}", answers[0].apply_id, Vec::from_iter(each).join("; ")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn counts_are_exact_and_one_cursor_may_only_be_ahead() {
+        let loaded = |(inode_count, dentry_count, max_inode)| Loaded {
+            inode_count,
+            dentry_count,
+            max_inode,
+            ..Loaded::default()
+        };
+        let differs = |third| difference(&[(5, 5, 5), (5, 5, 5), third].map(loaded)).is_some();
+        assert_eq!([(5, 5, 5), (5, 5, 9)].map(differs), [false; 2]);
+        assert_eq!([(4, 5, 5), (5, 6, 5), (5, 5, 4)].map(differs), [true; 3]);
+    }
+}
