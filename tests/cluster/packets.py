@@ -37,6 +37,7 @@ class Op(IntEnum):
     STOP_DATA_PARTITION_REPAIR = 0x6B
     RECOVER_DATA_REPLICA_META = 0x6C
     BATCH_DELETE_EXTENT = 0x75
+    FREE_INODES = 0x32  # A meta node deletes them without raft.
 
 
 OK = 0xF0

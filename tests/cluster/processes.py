@@ -51,6 +51,7 @@ class Cluster:
         self.masters = Masters(MASTERS)
         self.running: dict[str, subprocess.Popen[bytes]] = {}
         self.mount_count = 0
+        self.master_gid: int | None = None  # It lets a packet filter tell who sends.
 
     @property
     def is_go(self) -> bool:
@@ -161,6 +162,7 @@ class Cluster:
                 stdout=output,
                 stderr=output,
                 cwd=directory,
+                group=self.master_gid if name in MASTERS else None,
                 start_new_session=True,
             )
 

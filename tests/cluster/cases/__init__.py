@@ -9,7 +9,20 @@ from dataclasses import dataclass
 
 from ..run import Run
 from ..volume import MIB, Layout, Volume
-from . import autopilot, day, failures, incidents, leader, meta, moves, restarts, scrub, tenants
+from . import (
+    autopilot,
+    day,
+    failures,
+    incidents,
+    leader,
+    meta,
+    meta_scrub,
+    moves,
+    restarts,
+    scrub,
+    tenants,
+    traffic,
+)
 
 YOUNG = Layout("young", 1, 100 * MIB)
 IDLE = Layout("idle", 1, 1100 * MIB)
@@ -23,6 +36,7 @@ PILOTED = Layout("piloted", 1, 100 * MIB, aged=True)
 LARGE = Layout("large", 1, 1100 * MIB, aged=True)
 MEDIUM = Layout("medium", 1, 800 * MIB, aged=True)
 FILES = Layout("files", 600, 64 << 10, aged=True)
+EXTENTS = Layout("extents", 100, 16 * MIB, aged=True)
 FAULTS = Layout("faults", 1, 500 * MIB, aged=True)
 
 
@@ -43,6 +57,7 @@ CASES = [
     Case("leader-kill", "kill the leading master under writes", LEADER, leader.kill),
     Case("scrub-writes", "no false alarm under writes", SCRUB, scrub.no_false_alarm, False),
     Case("scrub-flipped", "find and repair flipped bytes", SCRUB, scrub.flipped_bytes, False),
+    Case("scrub-meta", "find an inode that a replica lacks", META, meta_scrub.lost_inode, False),
     Case("quota", "a quota set by ctl stops a client", LEADER, tenants.quota, False),
     Case("grow", "raise a volume from 1 replica to 3", SINGLE, autopilot.grow, False),
     Case("memory", "a full meta node loses a replica", META, autopilot.memory, False),
@@ -50,6 +65,7 @@ CASES = [
     Case("large", "move 1,100 MiB under overwrites", LARGE, moves.under_overwrites),
     Case("medium", "move 800 MiB under overwrites", MEDIUM, moves.under_overwrites),
     Case("files", "move small files under overwrites", FILES, moves.under_overwrites),
+    Case("traffic", "count the bytes into the masters", EXTENTS, traffic.side_by_side, False),
     Case("join", "two empty nodes receive data", PILOTED, autopilot.join, False),
     Case("kill-master", "kill the leading master in each phase", FAULTS, failures.master, False),
     Case("kill-target", "kill the target during the copy", FAULTS, failures.target, False),

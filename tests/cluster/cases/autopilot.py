@@ -1,6 +1,7 @@
 """The autopilot moves replicas while a mount appends and overwrites."""
 
 import contextlib
+import json
 import subprocess
 import time
 from collections.abc import Callable, Iterator
@@ -28,10 +29,21 @@ def heal(run: Run, volume: Volume) -> None:
             or masters.get("/metaNode/get", addr=meta)["PersistenceMetaPartitions"]
         )
 
+    def copied() -> int:
+        moves = masters.get("/moves", history=True, count=1000) or []
+        return sum(it["BytesCopied"] for it in moves)
+
     with _duty(cluster, "heal"), _checked(volume, 3, may_fail=True):
+        losses = "--lose", f"node={data},{meta}"
+        rehearsal = json.loads(cluster.command("rehearse", *losses, "--json")[1])
+        earlier, began = copied(), time.monotonic()
         cluster.kill(data)
         cluster.kill(meta)
         _until(volume, "both nodes to be healed", are_empty)
+        real = {"BytesMoved": copied() - earlier, "ReducedSecs": round(time.monotonic() - began)}
+    for key, error_max in (("BytesMoved", 0.1), ("ReducedSecs", 0.3)):
+        say(f"{key}: rehearsed {rehearsal[key]}, real {real[key]}")
+        require(abs(rehearsal[key] / real[key] - 1) <= error_max, f"it was rehearsed: {rehearsal}")
     for partition in masters.get("/client/metaPartitions", name=volume.name):
         require(len(partition["Members"]) == 3, f"a meta partition is not whole: {partition}")
     cluster.restore()

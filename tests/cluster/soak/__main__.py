@@ -21,6 +21,7 @@ from .faults import Faults
 from .journal import count, fail, figures, is_news, spawn, until, violations
 from .lab import FOLLOWERS, PAIRS, VOLUMES, Lab
 from .truth import Truth
+from .verifiers import harass_verifiers
 from .watch import Watch
 from .worker import PAUSES, Worker
 
@@ -45,6 +46,7 @@ class Soak:
         self.lab.boot()
         spawn(self.watch.run)
         spawn(self.watch.scrub)
+        spawn(partial(harass_verifiers, self.lab, random.Random(options.seed), self.watch.finished))
         for volume in VOLUMES:
             point = self.lab.mount(volume, f"client-{volume}")
             for role in PAUSES:
@@ -143,7 +145,13 @@ class Soak:
             fail("health", f"sound: {is_sound}, but health reports {problems or 'nothing'}")
         if (self.lab.ctl("fsck") == 0) != is_sound and not self.lab.moves():
             fail("fsck", f"sound: {is_sound}, but fsck says otherwise")
-        for words in (["health"], ["status"], ["autopilot"], ["move", "list"]):
+        for words in (
+            ["health"],
+            ["status"],
+            ["autopilot"],
+            ["move", "list"],
+            ["verifier", "list"],
+        ):
             self.lab.ctl(*words)
 
 

@@ -1,0 +1,94 @@
+"""The bytes that masters receive for a move and for a deep scrub, without and with verifiers."""
+
+import contextlib
+import time
+from collections.abc import Callable, Iterator
+
+from .. import api
+from ..move import MOVE_S_MAX, history
+from ..packets import TINY_EXTENTS
+from ..processes import DATA_NODES, MASTERS, Cluster, status_address
+from ..run import Run
+from ..verdict import Problems, require, say, wait_for
+from ..verifiers import MASTER_GID, meter, start_verifier
+from ..volume import MIB, Volume
+from .incidents import ctl
+
+Work = Callable[[Volume], int]  # Returns the bytes that it has moved or compared.
+
+
+def side_by_side(run: Run, volume: Volume) -> None:
+    cluster, problems = run.cluster, Problems()
+    wait_for("the nodes to compute their CRCs", lambda: _have_crcs(volume), 1200)
+    rows: list[tuple[str, Work, bool, float]] = [
+        ("move under overwrites", _move, False, 5),
+        ("move under overwrites", _move, True, 5),
+        ("deep scrub", _scrub, False, 105),
+        ("deep scrub", _scrub, True, 0.2),
+    ]
+    with meter() as received:
+        cluster.master_gid = MASTER_GID
+        for master in MASTERS:
+            cluster.kill(master)
+        cluster.restore()
+        for name, work, has_verifiers, percent_max in rows:
+            with _verifiers(cluster) if has_verifiers else contextlib.nullcontext():
+                before, began = received(), time.monotonic()
+                size = work(volume)
+                got, took = received() - before, time.monotonic() - began
+            line = (
+                f"{name} {'with' if has_verifiers else 'without'} verifiers: {size // MIB} MiB in"
+                f" {took:.0f} s, {got / MIB:.1f} MiB into the masters ({100 * got / size:.2f} %)"
+            )
+            say(line)
+            problems.check(0 < 100 * got <= percent_max * size, line)
+    difference = volume.difference(volume.hosts())
+    problems.check(not difference, f"at the end, {difference}")
+    problems.conclude()
+
+
+def _have_crcs(volume: Volume) -> bool:
+    time.sleep(5)
+    hosts = map(status_address, volume.hosts())
+    lists = [api.get(host, "/partition", 5, id=volume.partition)["extents"] for host in hosts]
+    normal = [it for each in lists for it in each if it["fileId"] not in TINY_EXTENTS]
+    return all(it["Crc"] for it in normal if it["size"])
+
+
+@contextlib.contextmanager
+def _verifiers(cluster: Cluster) -> Iterator[None]:
+    def are_used() -> bool:
+        rows = cluster.masters.get("/verifier/list")
+        return not any(it["Error"] for it in rows if it["Node"] in DATA_NODES)
+
+    ctl(cluster, "verifier", "enable")
+    key = cluster.root / "verifier.key"
+    key.write_text(ctl(cluster, "verifier", "key"))
+    running = [start_verifier(cluster.programs.master, node, key) for node in DATA_NODES]
+    try:
+        wait_for("the verifiers", are_used, 60)
+        yield
+        say(ctl(cluster, "verifier", "list"))
+    finally:
+        for process in running:
+            process.kill()
+            process.wait()
+        ctl(cluster, "verifier", "disable")
+
+
+def _move(volume: Volume) -> int:
+    """One file in a hundred is overwritten."""
+    workload, earlier, files = volume.workload, len(history(volume)), volume.workload.files
+    workload.files = files[::100]
+    with workload.running():
+        last = volume.hosts()[-1]
+        volume.masters.get("/dataPartition/decommission", id=volume.partition, addr=last)
+        wait_for("the move", lambda: len(history(volume)) > earlier, MOVE_S_MAX)
+    workload.files = files
+    require(last not in volume.hosts(), f"the move has failed: {history(volume)[0]}")
+    return volume.bytes_on(volume.hosts()[-1])
+
+
+def _scrub(volume: Volume) -> int:
+    ctl(volume.cluster, "scrub", "--partition", str(volume.partition), "--deep", "--wait")
+    return sum(map(volume.bytes_on, volume.hosts()))
