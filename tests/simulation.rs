@@ -119,6 +119,7 @@ scenarios! {
     scenario_0027_the_leader_goes_silent,
     scenario_0028_a_move_ends_while_the_clock_is_wrong,
     scenario_0029_a_moving_partition_joins_a_dropped_record,
+    scenario_0030_an_outage_is_told,
 }
 
 /// Too slow without optimisation; `cargo sim --profile sim` runs all scenarios.

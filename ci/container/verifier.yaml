@@ -18,7 +18,7 @@ spec:
       containers:
         - name: verifier
           image: REGISTRY/cfs-server:cfs-master
-          command: [cfs-master, verifier, --node, "$(HOST_IP):17310", --key-file, /etc/verifier/key]
+          command: [/cfs/bin/cfs-master, verifier, --node, "$(HOST_IP):17310", --key-file, /etc/verifier/key]
           env:
             - name: HOST_IP
               valueFrom:

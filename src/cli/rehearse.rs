@@ -138,7 +138,9 @@ fn print(it: &Timeline, speeds: &Speeds) {
         size(it.bytes_moved),
         size(it.bytes_verified)
     );
-    println!("fullest disk:       {:.0} % {}", it.fullest_percent, printable(&it.fullest_disk));
+    if !it.fullest_disk.is_empty() {
+        println!("fullest disk:       {:.0} % {}", it.fullest_percent, printable(&it.fullest_disk));
+    }
     let Speeds { copy_mib, link_mib, overwritten_percent, compared_percent, .. } = speeds;
     println!(
         "assumed:            copy-mib={copy_mib} ({}measured) link-mib={link_mib} overwritten={overwritten_percent} compared={compared_percent} verifiers={}",

@@ -37,7 +37,7 @@ pub(crate) fn down_secs(cluster: &Cluster<'_>, status: &Status, addr: &str) -> O
 /// What the duty `slow` does about a node or disk.
 pub(crate) fn steering_text(mark: &Mark) -> String {
     match mark.steering {
-        Steering::NotOn => "nothing is steered away, because the duty slow only advises".into(),
+        Steering::NotOn => "nothing is steered away, because the autopilot's slow mode is \"advise\"".into(),
         Steering::OnHold => format!("nothing is steered away, because {}", explain(Brake::Hold)),
         Steering::TooMany => "nothing is steered away, because several machines are slow at once".into(),
         Steering::Avoided => format!(

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 MASTER_GID = 50998
-METER = f"""table ip meter {{
+METER = f"""table ip traffic {{
     set own {{ typeof ip daddr . tcp sport; flags dynamic; size 65535; }}
     chain out {{
         type filter hook output priority 0;
@@ -32,11 +32,11 @@ def meter() -> Iterator[Callable[[], int]]:
     """Counts IP packets of the connections that processes with `MASTER_GID` open from now on."""
 
     def total() -> int:
-        listed = subprocess.check_output(["nft", "list", "chain", "ip", "meter", "in"], text=True)
+        listed = subprocess.check_output(["nft", "list", "chain", "ip", "traffic", "in"], text=True)
         return int(re.findall(r"bytes (\d+)", listed)[0])
 
     subprocess.run(["nft", "-f", "-"], input=METER, text=True, check=True)
     try:
         yield total
     finally:
-        subprocess.run(["nft", "delete", "table", "ip", "meter"], check=True)
+        subprocess.run(["nft", "delete", "table", "ip", "traffic"], check=True)

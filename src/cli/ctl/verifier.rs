@@ -57,7 +57,7 @@ impl Command {
 
 fn list(all: Vec<VerifierRow>) -> String {
     let rows = all.iter().map(|it| {
-        let word = if it.error.is_empty() { "up" } else { "down" };
+        let word = if it.error.is_empty() { "up" } else { "unused" };
         [text(&it.node), state(word), number(size(it.bytes_hashed)), text(&it.error)]
     });
     table(

@@ -197,7 +197,12 @@ impl StatusView {
             state.scrub.as_ref().map(|scrub| scrub.settings).unwrap_or_default();
         let Reading { master_mib, scrub_disk_mib, meta_http_port, .. } = Reading::of(state);
         let overdue = Overdue::of(state);
-        let is_complete = |run: &ScrubRun| run.ended.is_some() && !run.stopped && run.skipped == 0;
+        let is_complete = |run: &ScrubRun| {
+            // By counts alone, every busy meta partition is skipped.
+            let has_meta =
+                meta_http_port == 0 || meta.runs.get(&run.number).is_none_or(|it| it.skipped == 0);
+            run.ended.is_some() && !run.stopped && run.skipped == 0 && has_meta
+        };
         Self {
             ok: finding_count == 0
                 && meta_findings.is_empty()

@@ -10,7 +10,7 @@ use crate::master::live::Live;
 use crate::master::moves::changes::{make_unless_overtaken, peers};
 use crate::master::moves::decisions::Decisions;
 use crate::master::moves::requests::Requests;
-use crate::model::{Autopilot, Move, PartitionKey, PartitionKind, Phase};
+use crate::model::{Autopilot, Duty, DutyMode, Move, PartitionKey, PartitionKind, Phase};
 use crate::plan::autopilot::{record_of, Decision, Kept, Pilot, Senses, ROUND_INTERVAL};
 use crate::plan::cluster::Moment;
 use crate::plan::moves::{AfterAnswer, MoveChange, Next};
@@ -81,6 +81,13 @@ impl Engine {
         };
         // The scrubs that moves wait for count as done.
         it.commit(|it, txn| it.cluster.state.scrub.iter().for_each(|scrub| txn.remove(&**scrub)));
+        // Nobody reads the advice, which costs most of a round. That of `heal` holds the other duties back.
+        it.edit_autopilot(|it| {
+            let advising = Duty::WITH_MODE
+                .into_iter()
+                .filter(|duty| *duty != Duty::Heal && it.settings.mode(*duty) == DutyMode::Advise);
+            it.settings.set_mode(&Vec::from_iter(advising), DutyMode::Off);
+        });
         it.report_all();
         it.inform_pilot();
         it

@@ -2,6 +2,7 @@
 
 import contextlib
 import itertools
+import os
 import socket
 import socketserver
 import threading
@@ -47,7 +48,8 @@ def _churn(directory: Path, deadline: float) -> int:
     directory.mkdir()
     for turn in itertools.count():
         file = directory / f"f {turn % 200} &ü]}}"
-        file.write_bytes(b"x" * (turn % 3))
+        file.touch()
+        os.truncate(file, turn % 3)
         file.chmod(0o600 + turn % 2)
         (directory / "link").hardlink_to(file)
         (directory / "link").rename(directory / "renamed")

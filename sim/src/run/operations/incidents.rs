@@ -125,9 +125,9 @@ impl Desk {
             self.shows_now(EVENTS, "who has begun the move", is_listed).await?;
         }
         self.pilot("set?duty=heal&mode=advise").await?;
-        self.moves_end().await?;
+        self.until("the rebuilds end", |it| it.state().moves.is_empty()).await?;
         self.start(addr);
-        Ok(())
+        self.moves_end().await
     }
 
     async fn lose_quorum(&mut self) -> Judged {

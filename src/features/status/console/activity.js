@@ -99,6 +99,7 @@ async function scrubPage() {
       card("Now", running.length ? running : el("p.dim", "No scrub is running."), ctl("scrub", it.FindingCount ? "--repair" : "--deep", "--wait"), it.FindingCount > 0 && ctl("files", "--findings")),
       card("Schedule", schedule)),
     table("Findings", findings, it.Findings, "-since"),
+    ...it.MetaFindings?.length ? [table("Meta findings", [column.text("Meta partition", "PartitionID"), column.text("Finding", "Text")], it.MetaFindings)] : [],
     table("Runs", runs, [...it.Running, ...it.Ended], "-scrub"),
   ];
 }

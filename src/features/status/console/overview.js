@@ -93,7 +93,7 @@ function capacityCard({ Space, Memory, Reserved = 0, SpaceForecast, MemoryForeca
       el("div.row.apart", "Meta memory", el("small", usageText(Memory))),
       bar(fill(Memory), fillTone(fill(Memory)), "meta memory")),
     MemoryForecast && el("small", MemoryForecast),
-    el("small", "Nodes that are up; all replicas count."));
+    el("small", "Raw capacity of the nodes that are up."));
 }
 
 /** @type {(health: Object) => Element} */

@@ -5,6 +5,7 @@ use crate::plan::autopilot::{explain, record_of, Status};
 use crate::plan::broken::faults_on;
 use crate::plan::cluster::Cluster;
 use crate::plan::liveness::Liveness;
+use crate::plan::meta_scrub::MetaScrubs;
 use crate::plan::slow::Steering;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -126,6 +127,9 @@ pub fn observe(
                 &format!("dp:{id} {volume} {}", it.nodes.join(" ")),
             );
         }
+    }
+    for it in MetaScrubs::of(state).findings(state, None) {
+        add(Differs, &format!("mp:{}", it.partition));
     }
     let working =
         autopilot.duties.iter().filter(|it| record.mode(*it.0) == DutyMode::On && it.1.has_work());

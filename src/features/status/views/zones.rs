@@ -93,7 +93,7 @@ impl Outlook {
             let what = of(zone).full_in_secs.map_or("not filling up".into(), |secs| {
                 format!("zone {} is full in {}", zone.name, age(secs))
             });
-            format!("{what}, by the last {}", age(of(zone).measured_secs))
+            format!("{what}, at the rate of the last {}", age(of(zone).measured_secs))
         };
         let reserved = sum(zones.iter().map(|it| it.space.reserved));
         Self {
@@ -122,7 +122,10 @@ mod tests {
             growth.sample(&world.view());
         }
         let it = Outlook::of(Summary::default(), &ZoneRow::all(&world.view(), &growth));
-        assert!(it.space_forecast.ends_with("is full in 40 days, by the last 40 h"), "{it:?}");
-        assert_eq!(it.memory_forecast, "not filling up, by the last 40 h");
+        assert!(
+            it.space_forecast.ends_with("is full in 40 days, at the rate of the last 40 h"),
+            "{it:?}"
+        );
+        assert_eq!(it.memory_forecast, "not filling up, at the rate of the last 40 h");
     }
 }

@@ -1,6 +1,6 @@
 //! Runs the autopilot's benchmarks on all cores, and prints the worst value of each figure.
 
-use cfs_sim::scale::{a_million_partitions, a_rehearsal, Figure, Scenario, SCENARIOS};
+use cfs_sim::scale::{a_million_partitions, a_rehearsal, Figure, Scenario, LONG, SCENARIOS};
 
 /// It is timed, so it is no test either.
 const REHEARSE: &str = "rehearse";
@@ -8,7 +8,8 @@ const REHEARSE: &str = "rehearse";
 const MILLION: &str = "million";
 
 pub fn run(seeds: u64, only: Option<&str>) -> u8 {
-    let named = SCENARIOS.into_iter().filter(|(name, _)| only.is_none_or(|only| only == *name));
+    let all = SCENARIOS.into_iter().chain(LONG);
+    let named = all.clone().filter(|(name, _)| only.is_none_or(|only| only == *name));
     let (chosen, threads): (Vec<Scenario>, usize) = match only {
         Some(REHEARSE) => (vec![a_rehearsal], 1),
         Some(MILLION) => (vec![a_million_partitions], 1),
@@ -20,7 +21,7 @@ pub fn run(seeds: u64, only: Option<&str>) -> u8 {
     if chosen.is_empty() || seeds == 0 {
         eprintln!(
             "expected at least one seed, and one of: {}, {REHEARSE}, {MILLION}",
-            SCENARIOS.map(|it| it.0).join(", ")
+            Vec::from_iter(all.map(|it| it.0)).join(", ")
         );
         return 2;
     }

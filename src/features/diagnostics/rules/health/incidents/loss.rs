@@ -196,7 +196,7 @@ impl Triage<'_> {
                 ("nothing is rebuilt, because no other node can take the replicas".into(), ("start the nodes that are down, or add one (docs/operating/add-nodes.md)", String::new()))
             }
             Some(Reason::NodeMayReturn { secs }) => (format!("rebuilding starts in {}, and should take about {takes}", age(secs)), by_itself),
-            Some(Reason::DutyNotOn { mode, .. }) => (format!("nothing is rebuilt automatically, because the duty heal is set to {}", mode.text()), remedy.by_hand),
+            Some(Reason::DutyNotOn { mode, .. }) => (format!("nothing is rebuilt automatically, because the autopilot's heal mode is \"{}\"", mode.text()), remedy.by_hand),
             Some(Reason::NodeHeld { brake, .. }) => (format!("nothing is rebuilt, because {}", explain(brake)), remedy.by_hand),
             Some(held @ Reason::DutyHeld { .. }) => (held.to_string(), by_itself),
             _ if blocked.is_some() => ("rebuilding waits".into(), ("", String::new())),
