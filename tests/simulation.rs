@@ -120,6 +120,7 @@ scenarios! {
     scenario_0028_a_move_ends_while_the_clock_is_wrong,
     scenario_0029_a_moving_partition_joins_a_dropped_record,
     scenario_0030_an_outage_is_told,
+    scenario_0031_two_nodes_are_slow_together,
 }
 
 /// Too slow without optimisation; `cargo sim --profile sim` runs all scenarios.
