@@ -120,7 +120,7 @@ enum Command {
     #[command(after_help = example!("scrub photos --deep --wait"))]
     Scrub(scrub::Scrub),
     /// Manage verifiers, which hash replicas on the machines of data nodes.
-    #[command(subcommand)]
+    #[command(subcommand, after_help = example!("verifier list"))]
     Verifier(verifier::Command),
     #[command(flatten)]
     Restart(restart::Command),

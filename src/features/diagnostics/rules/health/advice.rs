@@ -25,6 +25,9 @@ impl Problem {
             ("PARTITION" | "REPLICAS" | "SCRUB" | "EXTENTS", _) | ("REPLICA", "DAMAGED") => {
                 ("data-partition", second.trim_end_matches(':'))
             }
+            ("META", _) => {
+                ("meta-partition", words.next().unwrap_or_default().trim_end_matches(':'))
+            }
             ("VOLUME" | "LC", _) => ("volume", first),
             ("MOVE", _) => ("move", first),
             ("NODE", "HELD") => ("", ""),
@@ -49,7 +52,7 @@ impl Problem {
             ("DISK", _) => &["disk", "list", &name],
             ("REPLICA", "LOST") => &["recover", &name],
             ("RESTORED", _) | ("REPLICA", "UNRECORDED") => &["adopt"],
-            ("REPLICA" | "REPLICAS" | "SCRUB" | "EXTENTS", _) => &["scrub", "--status"],
+            ("REPLICA" | "REPLICAS" | "SCRUB" | "EXTENTS" | "META", _) => &["scrub", "--status"],
             ("NODE", "HELD") => &["admit"],
             ("AUTOPILOT", "ADVICE") => &["autopilot", "plan"],
             ("AUTOPILOT", _) => &["autopilot"],
