@@ -206,8 +206,8 @@ fn responses(route: &Route) -> Value {
         "/" => {
             json!({"description": "The console.", "content": {"text/html": {"schema": {"type": "string"}}}})
         }
-        "/backup" => json!({
-            "description": "The backup file, or an error.",
+        "/backup" | "/autopilot/snapshot" => json!({
+            "description": "The file, or an error.",
             "content": {
                 "application/gzip": {"schema": {"type": "string", "format": "binary"}},
                 JSON: {"schema": {"type": "object"}},

@@ -43,7 +43,6 @@ pub const ROUTES: &[Route] = &[
         Reader,
         "download the layout and sizes, for a rehearsal",
     )
-    .download()
     .to(&snapshot),
     route(
         "/autopilot/set",
