@@ -133,6 +133,8 @@ impl Desk {
     async fn lose_quorum(&mut self) -> Judged {
         self.pass(NOTICED_WITHIN).await?;
         let survivor = self.any_master();
+        // A leader goes on noting the state until it steps down.
+        let ages = if self.cluster.leader() == Some(survivor) { 0..30 } else { 5..30 };
         let others = [1, 2].map(|n| (survivor + n) % 3);
         self.cluster.kill_master(others[0], Crash::Process);
         self.cluster.kill_master(others[1], Crash::Power);
@@ -143,7 +145,7 @@ impl Desk {
             .take();
         let is_true = (&it["Voting"], &it["Needed"]) == (&1.into(), &2.into())
             && others.iter().all(|n| it["Masters"][n]["State"] == "down")
-            && it["LastKnown"]["AgeSecs"].as_u64().is_some_and(|secs| (5..30).contains(&secs));
+            && it["LastKnown"]["AgeSecs"].as_u64().is_some_and(|secs| ages.contains(&secs));
         self.expect(
             is_true && (self.now() - asked).as_secs() < 1,
             format!("the survivor tells it at once: {it}"),
