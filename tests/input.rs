@@ -268,9 +268,9 @@ async fn a_caller_without_the_role_may_not_send_a_large_body() {
 
 #[tokio::test]
 async fn a_zone_cannot_differ_from_another_only_in_case() {
-    let bench = Bench::start(135, json!({})).await;
+    let bench = Bench::start(235, json!({})).await;
     let node = |addr, zone| sent("/metaNode/add", &[("addr", addr), ("zoneName", zone)]);
-    assert_eq!(bench.ask(&node("127.0.135.250:17210", "east")).await.json()["code"], 0);
-    let said = bench.ask(&node("127.0.135.251:17210", "East")).await.json();
+    assert_eq!(bench.ask(&node("127.0.235.250:17210", "east")).await.json()["code"], 0);
+    let said = bench.ask(&node("127.0.235.251:17210", "East")).await.json();
     assert!(said["msg"].as_str().unwrap().contains("differs only in case"), "{said}");
 }

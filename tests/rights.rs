@@ -183,7 +183,7 @@ fn auth_key(volume: &Volume) -> String {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn no_read_shows_a_secret_key_to_readers_or_nodes() {
-    let bench = Bench::start(171, json!({})).await;
+    let bench = Bench::start(236, json!({})).await;
     let others = [token(&bench, "reader", "").await, token(&bench, "node", "").await];
     let admin = token(&bench, "admin", "").await;
     let before = bench.running.master.state();
@@ -210,7 +210,7 @@ async fn no_read_shows_a_secret_key_to_readers_or_nodes() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn where_tickets_are_asked_for_nobody_gives_himself_a_role() {
     let config = json!({"authenticate": true, "masterServiceKey": "AAECAwQFBgcICQoLDA0ODw=="});
-    let bench = Bench::start(172, config).await;
+    let bench = Bench::start(237, config).await;
     let params = [("token", "eve"), ("role", "admin"), ("mode", "warn")];
     for path in ["/right/grant", "/protection/set", "/backup", "/settings/undo", "/recover"] {
         assert_eq!(bench.ask(&sent(path, &params, None)).await.json()["code"], 42, "{path}");
@@ -220,7 +220,7 @@ async fn where_tickets_are_asked_for_nobody_gives_himself_a_role() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_role_of_an_owner_goes_with_his_volume() {
-    let bench = Bench::start(173, json!({})).await;
+    let bench = Bench::start(238, json!({})).await;
     let master = &bench.running.master;
     let made = master.commit("test", |state, txn| {
         let model = Volume::clone(state.volume_by_name(OWN).unwrap());
@@ -251,7 +251,7 @@ async fn the_role_of_an_owner_goes_with_his_volume() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_audit_record_has_what_commits_nothing_and_each_request_in_one_line() {
-    let bench = Bench::start(174, json!({})).await;
+    let bench = Bench::start(239, json!({})).await;
     let id = bench.running.master.state().data_partitions.keys().next().unwrap().to_string();
     data(&bench, "/dataPartition/load", &[("id", &id)], None).await;
     let user = json!({"id": "ben", "type": 3, "description": "a line\n".repeat(100)});

@@ -19,7 +19,7 @@ mod play;
 use cfs_master::env::Env;
 use futures::{stream, StreamExt};
 use lab::Place;
-use masters::Masters;
+use masters::{nets::OF_CHAPTERS, Masters};
 use play::{Chapter, Replay};
 use std::ops::RangeInclusive;
 use std::path::Path;
@@ -81,12 +81,12 @@ async fn every_reply_is_as_v3_5_3_answered() {
         Chapter::chosen(&Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/vectors/http"));
     // The last chapters are the longest: they begin.
     let runs =
-        chapters.into_iter().rev().zip(120..).map(|(chapter, net)| {
+        chapters.into_iter().rev().zip(OF_CHAPTERS).map(|(chapter, net)| {
             tokio::spawn(async move { (play(&chapter, net).await, chapter) })
         });
     let runs: Vec<_> = stream::iter(runs).buffer_unordered(CHAPTERS_AT_A_TIME).collect().await;
     // The fake nodes of earlier plays keep their addresses.
-    let mut nets = 120 + runs.len() as u8..180;
+    let mut nets = OF_CHAPTERS.skip(runs.len());
     let mut unexpected = Vec::new();
     for run in runs {
         let (mut replay, chapter) = run.expect("a chapter does not panic");

@@ -1,7 +1,7 @@
 //! A day's work with `cfs-master ctl`, on the cluster of `cfs-master dev`.
 
 use crate::ask::{leader, started};
-use crate::masters::Masters;
+use crate::masters::{nets, Masters};
 use crate::signal::signal;
 use serde_json::{json, Map, Value};
 use std::io::{BufRead, BufReader, Read, Write};
@@ -45,6 +45,7 @@ impl Drop for Dev {
 
 impl Dev {
     fn start(net: u8) -> Self {
+        nets::check(net);
         let (dir, mut command) = (tempfile::tempdir().unwrap(), Command::new(PROGRAM));
         command.args(["dev", "--net", &net.to_string(), "--dir"]).arg(dir.path());
         let mut dev = Self {
@@ -196,7 +197,7 @@ fn a_dry_run_changes_nothing_and_bad_input_is_refused() {
 
 #[test]
 fn a_token_manages_volumes_users_and_quotas() {
-    let dev = Dev::start(131);
+    let dev = Dev::start(231);
     let token = dev._dir.path().join("token");
     std::fs::write(&token, dev.ok("token create anna --role ADMIN").out).unwrap();
     let anna = |line: &str| dev.json(&format!("--token-file {} {line}", token.display()));
@@ -232,7 +233,7 @@ fn a_token_manages_volumes_users_and_quotas() {
 
 #[test]
 fn all_commands_read_the_same_forms_and_end_with_their_reader() {
-    let dev = Dev::start(132);
+    let dev = Dev::start(232);
     dev.ok("node set-rack r1 @101");
     dev.ok("node set-rack R1 'http://@102:17310/, @103'");
     assert_eq!(dev.run("ok-to-stop --rack r1").code, 1);
@@ -265,7 +266,7 @@ fn all_commands_read_the_same_forms_and_end_with_their_reader() {
         "completion bash",
     ] {
         let mut command = Command::new(PROGRAM);
-        command.env("CFS_MASTER_ADDR", "127.0.132.1").args(line.split(' '));
+        command.env("CFS_MASTER_ADDR", "127.0.232.1").args(line.split(' '));
         let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
         drop(child.stdout.take());
         let done = child.wait_with_output().unwrap();
@@ -275,8 +276,8 @@ fn all_commands_read_the_same_forms_and_end_with_their_reader() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_lone_master_says_what_a_quorum_needs() {
-    let mut masters = started(Masters::new(133, 3, Map::new()).unwrap()).await;
-    let ctl = |line| run(("CFS_MASTER_ADDR", "127.0.133.1,127.0.133.2,127.0.133.3"), line);
+    let mut masters = started(Masters::new(233, 3, Map::new()).unwrap()).await;
+    let ctl = |line| run(("CFS_MASTER_ADDR", "127.0.233.1,127.0.233.2,127.0.233.3"), line);
     ctl("master list --wait");
     signal(&masters.running[&1], "STOP");
     masters.kill(2).await;
@@ -395,11 +396,11 @@ async fn a_master_that_hangs_is_skipped_and_replaced() {
 
 #[test]
 fn a_rehearsal_repeats_exactly_from_its_copy_and_changes_nothing() {
-    let (dev, dir) = (Dev::start(134), tempfile::tempdir().unwrap());
+    let (dev, dir) = (Dev::start(234), tempfile::tempdir().unwrap());
     let program = |line: &str| {
         let mut command = Command::new(PROGRAM);
-        let done = command.env("CFS_MASTER_ADDR", "127.0.134.1").current_dir(&dir);
-        let done = done.args(line.replace('@', "127.0.134.").split(' ')).output().unwrap();
+        let done = command.env("CFS_MASTER_ADDR", "127.0.234.1").current_dir(&dir);
+        let done = done.args(line.replace('@', "127.0.234.").split(' ')).output().unwrap();
         (
             done.status.code().unwrap(),
             String::from_utf8([done.stdout, done.stderr].concat()).unwrap(),

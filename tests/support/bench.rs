@@ -1,6 +1,9 @@
 //! The HTTP service of a real master, in this process and without sockets, on the cluster that
 //! `tests/vectors/store` holds.
 
+#[path = "nets.rs"]
+mod nets;
+
 use axum::body::Body;
 use bytes::Bytes;
 use cfs_master::api::service::Service;
@@ -44,6 +47,7 @@ impl Answer {
 impl Bench {
     /// A master that leads a cluster with the fixture's contents.
     pub async fn start(net: u8, extra: Value) -> Self {
+        nets::check(net);
         let dir = tempfile::tempdir().unwrap();
         let path = |name: &str| dir.path().join(name);
         let source =

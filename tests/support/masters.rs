@@ -3,6 +3,8 @@
 
 #[path = "config.rs"]
 mod config;
+#[path = "nets.rs"]
+pub mod nets;
 
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
@@ -30,6 +32,7 @@ pub struct Masters {
 impl Masters {
     /// Starts none yet.
     pub fn new(net: u8, count: usize, extra: Map<String, Value>) -> io::Result<Self> {
+        nets::check(net);
         Ok(Self {
             net,
             count,
