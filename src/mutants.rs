@@ -109,6 +109,7 @@ pub const OF_TESTS: &[Mutant] = &[
     Mutant { name: "a silent member stays when a host dies", caught_by: "data_moves" },
     Mutant { name: "each extent comes from its source", caught_by: "data_moves" },
     Mutant { name: "applied indexes prove every copy", caught_by: "data_moves" },
+    Mutant { name: "an unseen snapshot is trusted", caught_by: "data_moves" },
     Mutant { name: "any CRC proves an extent untouched", caught_by: "data_moves" },
     Mutant { name: "verifiers are trusted", caught_by: "scrub" },
     Mutant { name: "recent moves go by the wall clock", caught_by: "scenarios" },

@@ -165,6 +165,7 @@ impl Replica {
         for entry in group.entries.iter().skip(done as usize).take(pending as usize) {
             match entry {
                 Entry::Elected => {}
+                Entry::Overwrite { data, .. } if data.is_empty() => {}
                 Entry::Overwrite { extent, .. } if self.locked.contains(extent) => {
                     return part.is_stopped = true;
                 }

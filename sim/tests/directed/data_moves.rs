@@ -266,6 +266,8 @@ fn a_normal_extent_is_read_only_if_it_was_overwritten_even_when_its_crc_is_back(
     for (page, pages_read) in [(0, 2), (2, 4)] {
         on_partition(AGED, move |it| async move {
             let (fleet, hosts) = (it.cluster.fleet(), it.hosts().await);
+            assert!(fleet.write(it.env.wall().0, it.id, &hosts, Write::Overwrite, 2));
+            it.cluster.world().sleep(SEC * 70).await;
             it.decommission("").await;
             let new = it.until(Phase::Repairing, false).await.to.addr;
             fleet.mishap(Some(&new), Opcode::GET_PARTITION_SIZE.0, Mishap::AnswerLate(SEC * 8), 10);
@@ -277,4 +279,22 @@ fn a_normal_extent_is_read_only_if_it_was_overwritten_even_when_its_crc_is_back(
             );
         });
     }
+}
+
+#[test]
+fn earlier_overwrites_are_compared_too_if_the_snapshot_was_not_seen() {
+    on_partition(AGED, |it| async move {
+        let (fleet, hosts) = (it.cluster.fleet(), it.hosts().await);
+        assert!(fleet.write(it.env.wall().0, it.id, &hosts, Write::Overwrite, 2));
+        it.cluster.world().sleep(SEC * 70).await;
+        hosts.iter().for_each(|host| fleet.fail(host, Opcode::RANDOM_WRITE.0, 100));
+        it.decommission("").await;
+        it.until(Phase::Repairing, false).await;
+        assert!(fleet.write(it.env.wall().0, it.id, &hosts, Write::Overwrite, 0));
+        // As if one leader had sent the start of the log, and the next one a snapshot.
+        let new = it.until(Phase::Verifying, false).await.to.addr;
+        fleet.damage(&new, it.id, 1_025, Damage::Stale(0));
+        let moved = it.until_moved(false).await.last;
+        assert!(moved.attempts[0].error.contains("extent 1025"), "{:?}", moved.attempts);
+    });
 }

@@ -78,16 +78,6 @@ impl Replicas<'_> {
 
     /// Waits until all have applied this index. False: one has stopped before it.
     pub async fn reach(&self, hosts: &[String], index: u64) -> Result<bool, ApiError> {
-        self.watch(hosts, index, |_| ()).await
-    }
-
-    /// The same, and shows each lower index that it sees.
-    pub(crate) async fn watch(
-        &self,
-        hosts: &[String],
-        index: u64,
-        mut on_the_way: impl FnMut(u64),
-    ) -> Result<bool, ApiError> {
         let env = &self.master.env;
         let (mut last, mut risen_at, mut pause) = (0, env.now(), LOOK_AGAIN[0]);
         loop {
@@ -95,7 +85,6 @@ impl Replicas<'_> {
             if lowest >= index {
                 return Ok(true);
             } else if lowest > last {
-                on_the_way(lowest);
                 (last, risen_at) = (lowest, env.now());
             } else if env.now().since(risen_at) > STALLED_AFTER {
                 return Ok(false);

@@ -2,6 +2,7 @@
 //!
 //! The step keeps nothing but what the replica holds, so the next leader goes on where it stopped.
 
+use super::prime::FIRST_JOINING;
 use super::target::Target;
 use crate::model::Baseline;
 use crate::mutants::mutant;
@@ -171,19 +172,18 @@ async fn start_raft(target: Target<'_>) -> Result<Option<Baseline>, ApiError> {
         return Err(why);
     }
     target.reload(false).await?;
-    let mut has_replayed = target.applied().await? != before;
     let Some(mut baseline) = target.mv.transfer.baseline.filter(|it| it.target_applied == before)
     else {
         return Ok(None);
     };
     // One that replays old overwrites must replay them all, or none. A snapshot would skip the rest, and
     // would not raise its applied index.
-    let on_the_way = |applied| has_replayed |= applied != before;
-    let has_all =
-        target.replicas().watch(&[target.addr().to_owned()], baseline.applied, on_the_way).await?;
-    // Beside a single replica no marker is committed: what it has applied there is old.
-    baseline.replays |= has_replayed || before > 0 || (has_all && target.from.len() == 1);
-    let holds = has_all || (!baseline.replays && target.applied().await? == before);
+    let has_all = target.replicas().reach(&[target.addr().to_owned()], baseline.applied).await?;
+    // Priming ends with a marker, but not beside a single replica. That one sends its log or a snapshot.
+    let is_alone = target.from.len() == 1;
+    let lacks_overwrites = is_alone || baseline.applied > before.max(FIRST_JOINING) + 1;
+    baseline.replays |= has_all && lacks_overwrites;
+    let holds = has_all || !lacks_overwrites || (is_alone && target.applied().await? == 0);
     Ok(holds.then_some(baseline))
 }
 

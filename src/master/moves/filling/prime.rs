@@ -4,6 +4,7 @@
 //! empty. Taken after the copy, it would skip every overwrite of the copying time. So the replica
 //! runs raft for a moment now, and replays all that follows on top of its copy.
 
+use super::extents::NORMAL;
 use super::target::Target;
 use crate::model::Baseline;
 use crate::mutants::mutant;
@@ -12,9 +13,12 @@ use crate::plan::copies::known_for_secs;
 use crate::plan::moves::Reached;
 use crate::plan::waits::Reason;
 use crate::wire::opcode::Opcode;
+use crate::wire::packet::Packet;
 use crate::wire::reply::ApiError;
 use crate::wire::request::Extent;
 use crate::wire::result_code::ResultCode;
+use bytes::Bytes;
+use futures::future::join_all;
 use serde_json::json;
 use std::time::Duration;
 
@@ -25,14 +29,16 @@ const ENTRIES_RETAINED: u64 = 10;
 pub(super) const FIRST_JOINING: u64 = 2;
 /// A new replica that is its own first host starts raft after this time.
 const RAFT_STARTS_AFTER: Duration = Duration::from_secs(5);
-/// The snapshot arrives within this time, and once more for each failed attempt. Only the next applied
-/// entry shows that it has; the verification catches a wrong guess.
+/// The snapshot arrives within this time, and once more for each failed attempt. If it is not seen,
+/// the verification compares more.
 const SNAPSHOT_WITHIN: Duration = Duration::from_millis(2_500);
 const LOOK_AGAIN: Duration = Duration::from_millis(250);
 /// No tiny extent reaches this offset.
 const BEYOND_ANY_END: i64 = 1 << 42;
 /// The lock that refuses writes.
 const LOCKED_FOR_DELETION: u8 = 2;
+/// A cluster can forbid writes without this flag.
+const WITH_PROTO_VERSION: u8 = 0x10;
 
 pub(crate) async fn prime(target: Target<'_>) -> Result<Reached, ApiError> {
     let (replicas, from) = (target.replicas(), target.from);
@@ -110,6 +116,10 @@ async fn outwait_old_views(target: Target<'_>) -> Result<(), ApiError> {
 /// holes. So they are locked. The first entry for one stops the replica's raft, and stays in its log.
 async fn take_snapshot(target: Target<'_>) -> Result<(), ApiError> {
     let env = &target.master.env;
+    // This step was interrupted. A reload just after another start of raft could leave that raft running.
+    if target.applied().await? > 0 {
+        return target.reload(false).await;
+    }
     target.reload(true).await?;
     let starts_at = env.now() + RAFT_STARTS_AFTER;
     if !mutant!("tiny extents are not locked") {
@@ -123,12 +133,21 @@ async fn take_snapshot(target: Target<'_>) -> Result<(), ApiError> {
     env.clock.sleep_until(starts_at).await;
     let until = starts_at + SNAPSHOT_WITHIN * (1 + target.mv.failures.min(4));
     while env.now() < until && target.applied().await.is_ok_and(|applied| applied == 0) {
+        let _ = env.until(until, append_empty_entry(target)).await;
         env.sleep(LOOK_AGAIN).await;
     }
     if mutant!("a replica applies the log during the copy") {
         return target.reload(true).await;
     }
     target.reload(false).await
+}
+
+/// Only the next applied entry shows that a snapshot has arrived, and a marker would end the repair. An
+/// overwrite of no bytes in no extent changes only the applied index. All hosts but the raft leader refuse it.
+async fn append_empty_entry(target: Target<'_>) {
+    let mut request = Packet::request(Opcode::RANDOM_WRITE, 0, target.mv.partition, Bytes::new());
+    request.header.extent_type = NORMAL | WITH_PROTO_VERSION;
+    join_all(target.from.iter().map(|host| target.master.call_plain(host, request.clone()))).await;
 }
 
 /// A replica that has applied a change of members no longer counts as under repair, and runs raft

@@ -34,9 +34,9 @@ pub(super) async fn untouched(
 ) -> Result<BTreeSet<(u64, u64)>, ApiError> {
     // If a snapshot cuts the replay of old entries short, their extents are left as they were long ago.
     // That takes two writes, which no extent has had at the very beginning of the log.
-    let before = match baseline.replays {
-        true => baseline.target_applied.max(FIRST_JOINING).min(baseline.applied),
-        false => baseline.applied,
+    let before = match mutant!("an unseen snapshot is trusted") {
+        false => baseline.target_applied.max(FIRST_JOINING).min(baseline.applied),
+        true => baseline.applied,
     };
     let mut all = BTreeSet::new();
     for host in target.from {
