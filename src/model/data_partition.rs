@@ -1,10 +1,12 @@
 //! The data partition record `#dp#<volume>#<id>`.
 
+mod unmoved;
+
 use super::codes::{
     DecommissionStatus, DecommissionType, MediaType, PartitionStatus, RestoreReplica,
 };
 use super::hosts::Joined;
-use super::interned::{InternedList, Parsed};
+use super::interned::InternedList;
 use super::key::Key;
 use super::record::{record, JsonRecord};
 use super::thin::Thin;
@@ -12,10 +14,8 @@ use super::volume::Volume;
 use crate::go::json;
 use crate::ids::{NodeSetId, PartitionId, VolumeId};
 use crate::wire::peer::Peer;
-use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
-use std::sync::LazyLock;
 
 record! {
     /// A data partition: extents of a volume on a few data nodes.
@@ -97,38 +97,10 @@ impl JsonRecord for DataPartition {
         Key::DataPartition(self.vol_id, self.partition_id)
     }
 
-    /// Most of the text is the same in all partitions that never moved, and is not read. Peers and disks repeat too.
     fn read(text: &str) -> Result<Self, json::Error> {
-        let short = || {
-            let (before, end) = text.split_at(text.rfind(',')?);
-            end.strip_prefix(AFTER_USUAL)?.strip_suffix('}')?.parse::<u32>().ok()?;
-            let before = before.strip_suffix(&*USUAL)?;
-            let (first, rest) = before.split_once('[')?;
-            let (peers, rest) = PEERS.with_borrow_mut(|it| it.list(rest))?;
-            let (second, rest) = rest.split_once('[')?;
-            let (replicas, "") = DISKS.with_borrow_mut(|it| it.list(rest))? else { return None };
-            let others =
-                [first.strip_suffix(r#","Peers":"#)?, second.strip_suffix(r#","Replicas":"#)?, end];
-            let it: Self = json::from_str(&others.concat()).ok()?;
-            (it.extra == Default::default()).then(|| never_moved(Self { peers, replicas, ..it }))
-        };
-        short().map_or_else(|| json::from_str(text), Ok)
+        unmoved::read(text).map_or_else(|| json::from_str(text), Ok)
     }
 }
-
-thread_local! {
-    static PEERS: RefCell<Parsed<Peer>> = const { RefCell::new(Parsed::new()) };
-    static DISKS: RefCell<Parsed<ReplicaDisk>> = const { RefCell::new(Parsed::new()) };
-}
-
-const AFTER_USUAL: &str = r#","MediaType":"#;
-
-/// The fields from `IsRecover` to `RestoreReplica` of a new partition.
-static USUAL: LazyLock<String> = LazyLock::new(|| {
-    let text = json::to_string(&never_moved(DataPartition::default())).expect("finite numbers");
-    let at = |field: &str| text.find(field).expect("every field is written");
-    text[at(r#","IsRecover":"#)..at(AFTER_USUAL)].to_owned()
-});
 
 fn never_moved(mut partition: DataPartition) -> DataPartition {
     partition.recover_start_time = NEVER;
@@ -226,40 +198,5 @@ impl ReplicaDisk {
     /// A replica on a disk.
     pub fn new(addr: impl Into<String>, disk_path: impl Into<String>) -> Self {
         Self { addr: addr.into(), disk_path: disk_path.into(), ..Self::default() }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::Record;
-
-    #[test]
-    fn a_text_means_the_same_with_its_usual_part_left_unread() {
-        let new =
-            DataPartition::new(PartitionId(7), &Volume::default(), vec![], vec![], MediaType::HDD);
-        let peers = ["a:1", "b:1"]
-            .map(|addr| Peer { addr: addr.into(), ..Peer::default() })
-            .to_vec()
-            .into();
-        let new =
-            DataPartition { peers, replicas: vec![ReplicaDisk::new("a:1", "/d")].into(), ..new };
-        let text = String::from_utf8(new.encode()).unwrap();
-        assert!(text.contains(&*USUAL));
-        for text in [
-            text.clone(),
-            text.replace("a:1", "[::1]:1"),
-            text.replace("/d", "/d}],"),
-            text.replace("},{", "} , {"),
-            text.replace(r#","Peers":"#, r#","New":{"a":1,"Peers":"#)
-                .replace(r#"],"Status""#, r#"]},"Status""#),
-            text.replace(r#""RdOnly":false"#, r#""RdOnly":true"#),
-            text.replace(r#""MediaType":2"#, r#""MediaType":2,"New":1"#),
-            text.replace(r#""MediaType":2"#, r#""MediaType":"x""#),
-            format!(r#"{{"New":{text}}}"#),
-        ] {
-            let shown = |read: Result<DataPartition, json::Error>| format!("{read:?}");
-            assert_eq!(shown(DataPartition::read(&text)), shown(json::from_str(&text)), "{text}");
-        }
     }
 }

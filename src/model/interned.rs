@@ -54,29 +54,37 @@ fn share<T: Common>(known: &mut HashSet<Arc<T>, FxBuildHasher>, item: T) -> Arc<
     item
 }
 
-/// Items by their stored JSON, so that each is parsed once.
+/// Items by their stored text, so that each is parsed once.
+#[derive(Default)]
 pub(super) struct Parsed<T>(HashMap<Box<str>, Arc<T>, FxBuildHasher>);
 
 impl<T: Common + DeserializeOwned + Default> Parsed<T> {
     const ITEMS_MAX: usize = 1 << 16;
 
-    pub const fn new() -> Self {
-        Self(HashMap::with_hasher(FxBuildHasher))
+    /// Appends the item with this text.
+    pub fn push(
+        &mut self,
+        list: &mut InternedList<T>,
+        text: &str,
+        parse: impl FnOnce() -> Option<T>,
+    ) -> Option<()> {
+        if self.0.len() > Self::ITEMS_MAX {
+            self.0.clear();
+        }
+        list.0.push(match self.0.get(text) {
+            Some(item) => item.clone(),
+            None => self.0.entry(text.into()).or_insert(parse()?.shared()).clone(),
+        });
+        Some(())
     }
 
     /// Reads a compact list of flat objects, from after its `[`. Also returns what follows it. `None`: it has
     /// another form.
     pub fn list<'a>(&mut self, mut text: &'a str) -> Option<(InternedList<T>, &'a str)> {
         let mut list = InternedList::default();
-        if self.0.len() > Self::ITEMS_MAX {
-            self.0.clear();
-        }
         loop {
             let (json, rest) = text.split_at(text.find('}')? + 1);
-            list.0.push(self.0.get(json).cloned().or_else(|| {
-                let item = crate::go::json::from_str::<T>(json).ok()?.shared();
-                Some(self.0.entry(json.into()).or_insert(item).clone())
-            })?);
+            self.push(&mut list, json, || crate::go::json::from_str(json).ok())?;
             match rest.strip_prefix(']') {
                 Some(rest) => return Some((list, rest)),
                 None => text = rest.strip_prefix(',')?,

@@ -243,7 +243,7 @@ impl Key {
 }
 
 /// A decimal number in the one form in which it is written.
-fn number(text: &str) -> Option<u64> {
+pub(crate) fn number(text: &str) -> Option<u64> {
     let plain = text == "0" || text.starts_with(|first: char| ('1'..='9').contains(&first));
     text.parse().ok().filter(|_| plain)
 }

@@ -1,6 +1,11 @@
 //! Derived indexes: kept along with the tables, never stored. Each can be recounted from the
 //! tables.
 
+mod gathered;
+
+pub(super) use gathered::Gathered;
+
+use super::by_id::ById;
 use super::by_text::ByText;
 use super::contents::Contents;
 use super::tables::Any;
@@ -38,12 +43,12 @@ pub(super) struct Indexes {
     data_nodes_by_set: OrdSet<(NodeSetId, NodeId)>,
     meta_nodes_by_set: OrdSet<(NodeSetId, NodeId)>,
     flash_nodes_by_group: OrdSet<(u64, NodeId)>,
-    data_partitions_by_volume: OrdMap<VolumeId, DataPartitions>,
+    data_partitions_by_volume: OrdMap<VolumeId, ById<DataPartition>>,
     counts: OrdMap<(VolumeId, MediaType), Counts>,
     /// With the first inode.
     meta_partitions_by_volume: OrdSet<(VolumeId, u64, PartitionId)>,
-    data_partitions_by_host: ByText<DataPartitions>,
-    meta_partitions_by_host: ByText<OrdMap<PartitionId, Arc<MetaPartition>>>,
+    data_partitions_by_host: ByText<ById<DataPartition>>,
+    meta_partitions_by_host: ByText<ById<MetaPartition>>,
     /// With a decommission in the record, by source node; "" where a replica is being added.
     data_partitions_by_source: OrdSet<(Arc<str>, PartitionId)>,
 }
@@ -53,6 +58,10 @@ fn source(partition: &DataPartition) -> Option<&str> {
     let source = partition.decommission_src_addr.as_str();
     (!source.is_empty() || partition.decommission_status != DecommissionStatus::INITIAL)
         .then_some(source)
+}
+
+fn has_wrong_host_number(partition: &DataPartition) -> bool {
+    partition.hosts.len() != usize::from(partition.replica_num)
 }
 
 fn in_text<Id: Copy + Ord>(index: &mut ByText<Vec<Id>>, text: &str, id: Id, present: bool) {
@@ -83,17 +92,17 @@ fn in_set<T: Ord + Clone>(index: &mut OrdSet<T>, item: T, present: bool) {
 }
 
 /// `partition`: none takes it out.
-fn in_hosts<P>(
-    index: &mut ByText<OrdMap<PartitionId, Arc<P>>>,
+fn in_hosts<P: Clone>(
+    index: &mut ByText<ById<P>>,
     hosts: &InternedList<String>,
     id: PartitionId,
     partition: Option<&Arc<P>>,
 ) {
     for host in hosts.iter().map(String::as_str) {
-        match (index.get_mut(host), partition) {
+        match (index.get_mut(host).map(ById::map_mut), partition) {
             (Some(held), Some(partition)) => drop(held.insert(id, partition.clone())),
             (None, Some(partition)) => {
-                drop(index.insert(host.into(), OrdMap::unit(id, partition.clone())))
+                drop(index.insert(host.into(), ById::Sorted(OrdMap::unit(id, partition.clone()))))
             }
             (Some(held), None) => {
                 held.remove(&id);
@@ -182,9 +191,9 @@ impl Indexes {
 
     fn in_volume(&mut self, partition: &Arc<DataPartition>, present: bool) {
         let (volume, media) = (partition.vol_id, partition.media_type);
-        let all = self.data_partitions_by_volume.entry(volume).or_default();
+        let all = self.data_partitions_by_volume.entry(volume).or_default().map_mut();
         let counts = self.counts.entry((volume, media)).or_default();
-        let is_wrong = usize::from(partition.hosts.len() != usize::from(partition.replica_num));
+        let is_wrong = usize::from(has_wrong_host_number(partition));
         if present {
             all.insert(partition.partition_id, partition.clone());
             counts.all += 1;
@@ -257,13 +266,19 @@ impl State {
         volume: VolumeId,
     ) -> impl DoubleEndedIterator<Item = &Arc<DataPartition>> {
         let of_volume = self.indexes.data_partitions_by_volume.get(&volume);
-        of_volume.into_iter().flat_map(OrdMap::values).inspect(|_| touch())
+        of_volume.into_iter().flat_map(|it| it.map().values()).inspect(|_| touch())
     }
 
     /// The first of them whose ID is not below `from`.
     #[doc(hidden)]
     pub fn data_partition_from(&self, volume: VolumeId, from: PartitionId) -> Option<PartitionId> {
-        self.indexes.data_partitions_by_volume.get(&volume)?.range(from..).next().map(|it| *it.0)
+        self.indexes
+            .data_partitions_by_volume
+            .get(&volume)?
+            .map()
+            .range(from..)
+            .next()
+            .map(|it| *it.0)
     }
 
     /// How many data partitions a volume has, by the medium in their records.
@@ -274,7 +289,7 @@ impl State {
 
     /// The same for all media.
     pub fn data_partition_count_of(&self, id: VolumeId) -> usize {
-        self.indexes.data_partitions_by_volume.get(&id).map_or(0, OrdMap::len)
+        self.indexes.data_partitions_by_volume.get(&id).map_or(0, ById::len)
     }
 
     /// Meta partitions of a volume, by first inode.
@@ -294,12 +309,12 @@ impl State {
         &self,
         addr: &str,
     ) -> impl DoubleEndedIterator<Item = &Arc<DataPartition>> {
-        self.indexes.data_partitions_by_host.get(addr).into_iter().flat_map(OrdMap::values)
+        self.indexes.data_partitions_by_host.get(addr).into_iter().flat_map(|it| it.map().values())
     }
 
     /// The same to keep. It costs little to tell what has changed since.
     pub fn data_partitions_by_id_on(&self, addr: &str) -> DataPartitions {
-        self.indexes.data_partitions_by_host.get(addr).cloned().unwrap_or_default()
+        self.indexes.data_partitions_by_host.get(addr).map(ById::map).cloned().unwrap_or_default()
     }
 
     /// Meta partitions with a replica on this node.
@@ -307,7 +322,7 @@ impl State {
         &self,
         addr: &str,
     ) -> impl DoubleEndedIterator<Item = &Arc<MetaPartition>> {
-        self.indexes.meta_partitions_by_host.get(addr).into_iter().flat_map(OrdMap::values)
+        self.indexes.meta_partitions_by_host.get(addr).into_iter().flat_map(|it| it.map().values())
     }
 
     /// Data partitions whose record holds a decommission from this node.
@@ -333,12 +348,12 @@ impl State {
 
     /// Number of data partitions with a replica on this node.
     pub fn data_partition_count_on(&self, addr: &str) -> usize {
-        self.indexes.data_partitions_by_host.get(addr).map_or(0, OrdMap::len)
+        self.indexes.data_partitions_by_host.get(addr).map_or(0, ById::len)
     }
 
     /// Number of meta partitions with a replica on this node.
     pub fn meta_partition_count_on(&self, addr: &str) -> usize {
-        self.indexes.meta_partitions_by_host.get(addr).map_or(0, OrdMap::len)
+        self.indexes.meta_partitions_by_host.get(addr).map_or(0, ById::len)
     }
 
     pub fn node_sets_of_zone(&self, zone: &str) -> impl DoubleEndedIterator<Item = &Arc<NodeSet>> {

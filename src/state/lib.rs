@@ -11,6 +11,7 @@
 
 mod apply;
 mod backup;
+mod by_id;
 mod by_text;
 mod command;
 mod contents;
@@ -38,7 +39,7 @@ pub use by_text::ByText;
 pub use command::{Command, Expect, Op, Raise};
 pub use contents::{Contents, UnreadableValue};
 pub use index::DataPartitions;
-pub use load::{DecodedPair, LoadError};
+pub use load::{DecodedPair, LoadError, Loader};
 pub use merged::Merged;
 pub use seal::digest_of_stored;
 pub use tables::Stored;

@@ -1,6 +1,7 @@
 //! From stored pairs to a state: at start, and when a snapshot is installed.
 
 use super::apply::decode;
+use super::index::Gathered;
 use super::stamps::Stamp;
 use super::tables::Any;
 use super::{digest, State, UnreadableValue, Writes};
@@ -29,15 +30,50 @@ impl From<(Vec<u8>, Vec<u8>)> for DecodedPair {
     }
 }
 
+/// Builds a state like [`State::load`], but faster, because nobody reads it before the end.
+#[derive(Default)]
+pub struct Loader {
+    state: State,
+    gathered: Gathered,
+    /// An ID has come twice. The ordinary rules settle that, and they need the indexes.
+    is_indexed: bool,
+}
+
+impl Loader {
+    /// # Errors
+    /// Those of [`State::from_pairs`].
+    pub fn load(&mut self, pair: DecodedPair) -> Result<(), LoadError> {
+        let (Ok(Some((_, Any::DataPartition(new)))), false) = (&pair.record, self.is_indexed)
+        else {
+            return self.state.load(pair);
+        };
+        let table = &mut self.state.contents.data_partitions;
+        if let Some(first) = table.insert(new.partition_id, new.clone()) {
+            table.insert(new.partition_id, first);
+            std::mem::take(&mut self.gathered).fill(&mut self.state.indexes);
+            self.is_indexed = true;
+            return self.state.load(pair);
+        }
+        self.gathered.add(new.clone());
+        self.state.stamp(&pair.key, Some(Stamp { revision: 0, pair: pair.hash }));
+        Ok(())
+    }
+
+    pub fn finish(mut self) -> State {
+        self.gathered.fill(&mut self.state.indexes);
+        self.state
+    }
+}
+
 impl State {
     /// Builds the state from stored pairs in the order of their keys. Unreadable records are kept
     /// in `unreadable`. Errors: the applied index, a counter or a revision does not parse.
     pub fn from_pairs(
         pairs: impl IntoIterator<Item = (Vec<u8>, Vec<u8>)>,
     ) -> Result<Self, LoadError> {
-        let mut state = Self::new();
-        state.load_more(pairs)?;
-        Ok(state)
+        let mut loader = Loader::default();
+        pairs.into_iter().try_for_each(|pair| loader.load(pair.into()))?;
+        Ok(loader.finish())
     }
 
     /// Adds pairs whose keys come after those loaded so far: a store is read piece by piece.
@@ -103,6 +139,32 @@ fn number(key: &str, value: &[u8]) -> Result<u64, LoadError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::ids::{PartitionId, VolumeId};
+    use crate::model::{DataPartition, Record};
+    use proptest::collection::vec;
+    use proptest::prelude::*;
+
+    proptest! {
+        #[test]
+        fn a_store_loads_at_once_as_it_does_pair_by_pair(
+            drawn in vec((0..3u64, 0..40u64, vec("[abc]", 0..4), "a?"), 0..10),
+        ) {
+            let pairs = drawn.into_iter().map(|(volume, id, hosts, source)| DataPartition {
+                vol_id: VolumeId(volume),
+                partition_id: PartitionId(id),
+                replica_num: 2,
+                hosts: hosts.into(),
+                decommission_src_addr: source.into(),
+                ..DataPartition::default()
+            });
+            let pairs: Vec<_> = pairs.map(|it| (it.key().into_bytes(), it.encode())).collect();
+            let (whole, mut single) = (State::from_pairs(pairs.clone())?, State::new());
+            single.load_more(pairs)?;
+            prop_assert_eq!(&whole.indexes, &single.indexes);
+            prop_assert_eq!(&whole.data_partitions, &single.data_partitions);
+            prop_assert!(whole.digest == single.digest && whole.unreadable.keys().eq(single.unreadable.keys()));
+        }
+    }
 
     #[test]
     fn only_a_revision_without_its_record_is_dropped_and_only_once() {

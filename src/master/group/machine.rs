@@ -11,7 +11,7 @@ use crate::limits::work;
 use crate::model::key;
 use crate::mutants::mutant;
 use crate::raft::{Entry, Membership, Payload, StateMachine};
-use crate::state::{digest_of_stored, DecodedPair, LoadError, Outcome, State, Writes};
+use crate::state::{digest_of_stored, DecodedPair, LoadError, Loader, Outcome, State, Writes};
 use parking_lot::RwLock;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -68,8 +68,10 @@ impl Machine {
     /// The store cannot be read, an import into it has not finished, or its applied index or a
     /// counter is damaged.
     pub fn load(store: Arc<dyn Store>) -> Result<(Self, Published), MachineError> {
-        Self::load_with(store, |store, state| {
-            each_piece(store, |pairs| Ok(state.load_more(pairs)?))
+        Self::load_with(store, |store, loader| {
+            each_piece(store, |pairs| {
+                Ok(pairs.into_iter().try_for_each(|it| loader.load(it.into()))?)
+            })
         })
     }
 
@@ -78,7 +80,7 @@ impl Machine {
         store: Arc<dyn Store>,
         tasks: &dyn Tasks,
     ) -> Result<(Self, Published), MachineError> {
-        Self::load_with(store, |store, state| {
+        Self::load_with(store, |store, loader| {
             let (mut piece, mut last) = (Vec::new(), None::<Vec<u8>>);
             loop {
                 let (mut next, mut loaded) = (Ok(Vec::new()), Ok(()));
@@ -89,7 +91,7 @@ impl Machine {
                         pairs.into_iter().map(DecodedPair::from).collect()
                     });
                 };
-                let index = || loaded = piece.into_iter().try_for_each(|pair| state.load(pair));
+                let index = || loaded = piece.into_iter().try_for_each(|pair| loader.load(pair));
                 tasks.in_parallel(Box::new(decode), Box::new(index));
                 loaded?;
                 piece = next?;
@@ -102,15 +104,16 @@ impl Machine {
 
     fn load_with(
         store: Arc<dyn Store>,
-        read: impl FnOnce(&dyn Store, &mut State) -> Result<(), MachineError>,
+        read: impl FnOnce(&dyn Store, &mut Loader) -> Result<(), MachineError>,
     ) -> Result<(Self, Published), MachineError> {
         if let Some(from) = store.get(key::IMPORTING.as_bytes())? {
             return Err(MachineError::HalfImported {
                 from: String::from_utf8_lossy(&from).into_owned(),
             });
         }
-        let mut state = State::new();
-        read(&*store, &mut state)?;
+        let mut loader = Loader::default();
+        read(&*store, &mut loader)?;
+        let state = loader.finish();
         for (key, bad) in &state.unreadable {
             tracing::error!(key = %String::from_utf8_lossy(key), reason = bad.reason, "cannot decode a stored record: it is kept but ignored");
         }
