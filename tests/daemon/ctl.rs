@@ -418,7 +418,7 @@ fn a_rehearsal_repeats_exactly_from_its_copy_and_changes_nothing() {
     assert_eq!(program("backup backup").0, 0);
     let copy = flate2::read::GzDecoder::new(std::fs::File::open(dir.path().join("copy")).unwrap());
     let copy = std::io::read_to_string(copy).unwrap();
-    assert!(copy.contains(r#"OSSSecretKey\":\"\""#) && !copy.contains("anna"));
+    assert!(copy.contains(r#"OSSSecretKey":"""#) && !copy.contains("anna"));
     for (more, code, said) in [
         ("--lose node=@102,@103", 1, "several nodes have failed together"),
         (

@@ -27,6 +27,8 @@ const LED_FOR: Duration = Duration::from_secs(3_600);
 const STRIDE: (u32, Duration) = (30, Duration::from_secs(600));
 /// Budgets, windows and the fuse lift within this time.
 const AT_REST_AFTER: Duration = Duration::from_secs(25 * 3_600);
+/// By then every duty has seen the results of the last move.
+const SETTLED_AFTER: Duration = Duration::from_secs(3_600);
 /// Actions of one move in a step.
 const ACTIONS_MAX: usize = 32;
 
@@ -152,7 +154,12 @@ impl Engine {
     /// Nothing more happens without an event.
     pub(super) fn is_at_rest(&self) -> bool {
         let record = record_of(&self.state);
-        let patience = AT_REST_AFTER + Duration::from_secs(record.settings.wait_secs);
+        let is_held = self.pilot.status().duties.iter().any(|(duty, it)| {
+            record.mode(*duty) == DutyMode::On && (it.brake.is_some() || it.has_work())
+        });
+        let is_done = !is_held && self.impact.short() == 0 && self.state.moves.is_empty();
+        let rest = if is_done { SETTLED_AFTER } else { AT_REST_AFTER };
+        let patience = rest + Duration::from_secs(record.settings.wait_secs);
         self.jobs.is_empty() && record.hold.is_none() && self.now > self.active_at + patience
     }
 

@@ -1,16 +1,17 @@
 //! The copy of a cluster that a rehearsal begins with.
 //!
-//! Its file is gzipped JSON: the head, then one `[key, value]` for each record. It holds no secrets.
+//! Its file is gzipped JSON lines: the head, then the key and the value of each record. It holds no secrets.
 
 use super::traffic::Speeds;
 use super::world::World;
 use crate::model::{Record, Volume};
 use crate::plan::cluster::Cluster;
 use crate::plan::rules::Rules;
-use crate::state::State;
+use crate::state::{Loader, State};
 use flate2::{bufread::GzDecoder, write::GzEncoder, Compression};
 use serde::{Deserialize, Serialize};
-use std::io::{BufReader, BufWriter};
+use serde_json::Value;
+use std::io::{self, BufRead, BufReader, BufWriter, ErrorKind::UnexpectedEof, Write};
 
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Snapshot {
@@ -52,8 +53,10 @@ impl Snapshot {
         });
         macro_rules! write_all {
             ($($records:expr),*) => {$(for it in $records {
-                let pair = (it.key(), String::from_utf8_lossy(&it.encode()).into_owned());
-                serde_json::to_writer(&mut file, &pair).expect(IN_MEMORY);
+                writeln!(file, "\n{}", Value::from(it.key())).expect(IN_MEMORY);
+                // Unknown fields keep their white space.
+                let value = it.encode().into_iter().map(|it| if it == b'\n' { b' ' } else { it });
+                file.write_all(&Vec::from_iter(value)).expect(IN_MEMORY);
             })*};
         }
         write_all!(state.counters.values(), state.clusters.values(), state.version.iter());
@@ -69,16 +72,15 @@ impl Snapshot {
 
     /// # Errors
     /// It is no whole snapshot.
-    pub fn read(file: &[u8]) -> Result<Self, String> {
-        let mut values =
-            serde_json::Deserializer::from_reader(BufReader::new(GzDecoder::new(file)));
-        let mut it = Self::deserialize(&mut values).map_err(|why| why.to_string())?;
-        for pair in values.into_iter::<(String, String)>() {
-            let (key, value) = pair.map_err(|why| why.to_string())?;
-            it.state
-                .load_more([(key.into_bytes(), value.into_bytes())])
-                .map_err(|why| why.to_string())?;
+    pub fn read(file: &[u8]) -> io::Result<Self> {
+        let mut lines = BufReader::new(GzDecoder::new(file)).split(b'\n');
+        let head = serde_json::from_slice(&lines.next().ok_or(UnexpectedEof)??)?;
+        let mut loader = Loader::default();
+        while let Some(key) = lines.next() {
+            let key: String = serde_json::from_slice(&key?)?;
+            let pair = (key.into_bytes(), lines.next().ok_or(UnexpectedEof)??);
+            loader.load(pair.into()).map_err(io::Error::other)?;
         }
-        Ok(it)
+        Ok(Self { state: loader.finish(), ..head })
     }
 }
