@@ -87,6 +87,24 @@ impl Window {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::limits::work;
+    use crate::plan::world::World;
+
+    #[test]
+    fn a_volume_is_gone_through_in_linear_time() {
+        let mut world = World::one_zone(3);
+        let volumes = [world.volume(1), world.volume(2)];
+        (0..200).for_each(|id| drop(world.data_partition(&volumes[id as usize % 2], id + 1)));
+        let run = ScrubRun { volume: Some(volumes[1].id), ..ScrubRun::default() };
+        let mut window = Window::default();
+        work::take();
+        for id in (2..=200).step_by(2).map(PartitionId) {
+            window.fill(&world.state, &run, 1);
+            assert_eq!(window.lanes(&world.state, |_| false), [(id, 0)]);
+            window.advance(id, None);
+        }
+        assert!(work::take().0 <= 100);
+    }
 
     #[test]
     fn a_stored_window_holds_unless_an_earlier_release_has_advanced_the_run() {
