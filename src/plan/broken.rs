@@ -55,10 +55,12 @@ pub fn faults_on<'a>(cluster: &Cluster<'a>, node: &'a DataNode) -> BTreeMap<&'a 
     let listed = node.bad_disks.iter().chain(report.lost_disks.iter()).map(String::as_str);
     let lacks_some = report.heard_at.is_some()
         && report.partitions.len() < state.data_partition_count_on(&node.addr);
-    let recorded = lacks_some
-        .then(|| state.data_partitions_on(&node.addr).filter_map(|it| it.disk_on(&node.addr)));
+    // A new partition is unreported too, so this is common. The other records are not read.
+    let held = lacks_some.then(|| state.data_partitions_by_id_on(&node.addr));
+    let ids = held.iter().flat_map(|it| it.keys());
+    let unreported = ids.filter(|id| report.partitions.binary_search(id).is_err());
     listed
-        .chain(recorded.into_iter().flatten())
+        .chain(unreported.filter_map(|id| state.data_partitions.get(id)?.disk_on(&node.addr)))
         .filter_map(|path| Some((path, fault_of(node, report, path)?)))
         .collect()
 }
