@@ -216,6 +216,7 @@ impl Node {
                     ""
                 }
                 Opcode::LOAD_META_PARTITION => "{}",
+                Opcode::GET_APPLIED_ID => "\0\0\0\0\0\0\0\0",
                 _ => "",
             };
             packets::write(&mut stream, &packet.reply(ResultCode::OK, said.into())).await?;

@@ -1,6 +1,6 @@
 //! Reports that are newer than a question. A node that has just stopped counts as live for 18 s more.
 
-use crate::master::heartbeat::{heartbeat_for, heartbeat_opcode};
+use crate::master::heartbeat::{heartbeat_opcode, Heartbeats};
 use crate::master::Master;
 use crate::model::PartitionKind;
 use crate::nodes::{new_task, CallError};
@@ -49,8 +49,9 @@ pub(crate) async fn report_now(
     nodes: BTreeSet<NodeKey>,
 ) -> BTreeMap<NodeKey, String> {
     let by = master.env.now() + REPORT_AWAITED_FOR;
+    let heartbeats = &Mutex::new(Heartbeats::default());
     let asked = stream::iter(nodes).map(|node| async move {
-        let answer = master.env.until(by, ask(master, &node)).await;
+        let answer = master.env.until(by, ask(master, heartbeats, &node)).await;
         let late = || format!("no report within {} s", REPORT_AWAITED_FOR.as_secs());
         answer.unwrap_or_else(|_| Err(late())).err().map(|why| (node, why))
     });
@@ -58,8 +59,12 @@ pub(crate) async fn report_now(
     answers.into_iter().flatten().collect()
 }
 
-async fn ask(master: &Master, (kind, addr): &NodeKey) -> Result<(), String> {
-    let request = heartbeat_for(master, &master.state(), *kind, addr);
+async fn ask(
+    master: &Master,
+    heartbeats: &Mutex<Heartbeats>,
+    (kind, addr): &NodeKey,
+) -> Result<(), String> {
+    let request = heartbeats.lock().get(master, *kind, addr);
     let task = new_task(&master.env, addr, heartbeat_opcode(*kind), Subject::Node, request);
     let (tell, told) = oneshot::channel();
     master.awaited.0.lock().insert(task.request_id.clone(), tell);

@@ -4,7 +4,7 @@ mod requests;
 mod responses;
 
 pub use requests::different_ports;
-pub(crate) use requests::heartbeat_for;
+pub(crate) use requests::Heartbeats;
 pub(crate) use responses::tell_end;
 pub use responses::{read, task_answered};
 
@@ -19,7 +19,7 @@ use crate::wire::opcode::Opcode;
 use crate::wire::packet::Packet;
 use crate::wire::task::Subject;
 use bytes::Bytes;
-use requests::{data_heartbeat, for_node, meta_heartbeat};
+use requests::{alike, data_heartbeat, for_node, heartbeat_for, meta_heartbeat};
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -59,9 +59,9 @@ pub(crate) async fn heartbeat_round(master: &Arc<Master>) {
             match between_reports(master, node) {
                 Some(replica) => ask_for_sign_of_life(master, node, replica),
                 None if is_due(id) => {
-                    let alike = (node.zone_name.clone(), node.decommissioned_disks.to_vec());
-                    let request =
-                        encoded.entry(alike).or_insert_with(|| for_node(&state, node, &common));
+                    let request = encoded
+                        .entry(alike(node))
+                        .or_insert_with(|| for_node(&state, node, &common));
                     send_heartbeat(master, PartitionKind::Data, &node.addr, request.clone());
                 }
                 None => {}

@@ -1,7 +1,7 @@
 //! The contents of heartbeat requests: the settings and limits that nodes have to follow.
 
 use crate::go::{duration, List};
-use crate::ids::VolumeId;
+use crate::ids::{Index, VolumeId};
 use crate::master::Master;
 use crate::model::{DataNode, PartitionKind, Quota, UidLimit, Volume};
 use crate::nodes::encode;
@@ -11,11 +11,38 @@ use crate::wire::request::{
     HeartBeatRequest, QuotaHeartBeatInfo, QuotaLimitedInfo, TxInfo, UidSpaceInfo,
 };
 use serde_json::value::RawValue;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+/// Data nodes with the same zone and decommissioned disks get the same heartbeat.
+type Alike = (String, Vec<String>);
+
+pub(super) fn alike(node: &DataNode) -> Alike {
+    (node.zone_name.clone(), node.decommissioned_disks.to_vec())
+}
+
+/// Current heartbeats for many nodes. Building one goes through all volumes.
+#[derive(Default)]
+pub(crate) struct Heartbeats {
+    /// The applied index and the second that they are of.
+    built: (Index, u64),
+    encoded: BTreeMap<(PartitionKind, Option<Alike>), Arc<RawValue>>,
+}
+
+impl Heartbeats {
+    pub fn get(&mut self, master: &Master, kind: PartitionKind, addr: &str) -> Arc<RawValue> {
+        let state = master.state();
+        let now = (state.applied, master.env.now().0.as_secs());
+        if std::mem::replace(&mut self.built, now) != now {
+            self.encoded.clear();
+        }
+        let key = (kind, state.data_node_by_addr(addr).map(|it| alike(it)));
+        self.encoded.entry(key).or_insert_with(|| heartbeat_for(master, &state, kind, addr)).clone()
+    }
+}
+
 /// The heartbeat of a node, also of one without a record.
-pub(crate) fn heartbeat_for(
+pub(super) fn heartbeat_for(
     master: &Master,
     state: &State,
     kind: PartitionKind,
