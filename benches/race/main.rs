@@ -67,6 +67,9 @@ pub struct Size {
     /// Keep the filled stores in this directory, or start from those of the same size that it holds
     #[arg(long, value_name = "DIR", conflicts_with = "console")]
     fills: Option<PathBuf>,
+    /// Seconds from the last first report to the measurements; a new leader needs more on a slow machine
+    #[arg(long, default_value_t = 36, value_name = "SECONDS")]
+    warm_up: u64,
     /// Also sustain full load for this many minutes and count new raft terms
     #[arg(long, default_value_t = 0)]
     hold: u64,

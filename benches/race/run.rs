@@ -15,8 +15,6 @@ use tokio::time::{sleep, sleep_until, Instant};
 const ASKS_FOR: Duration = Duration::from_secs(2);
 /// Three rounds of heartbeats.
 const WATCHES_FOR: Duration = Duration::from_secs(18);
-/// A leader checks partitions more closely for so long after their first report.
-const CALMS_DOWN_FOR: Duration = Duration::from_secs(36);
 /// The mixed requests and the restart must not count against the writes of a large Go master.
 const GO_RECOVERS_FOR: Duration = Duration::from_secs(15);
 const SNAPSHOT: &str = "writes during a snapshot transfer";
@@ -65,11 +63,11 @@ impl Run<'_> {
             self.baselines().await?;
         }
         if size.is_large() {
-            sleep_until(asked + CALMS_DOWN_FOR).await;
+            sleep_until(asked + Duration::from_secs(size.warm_up)).await;
         }
         self.ask(READS).await?;
         if size.selects(IDLE) || size.selects(&TOGETHER[0]) {
-            sleep_until(asked + CALMS_DOWN_FOR).await;
+            sleep_until(asked + Duration::from_secs(size.warm_up)).await;
         }
         if size.selects(IDLE) {
             self.note([self.cluster.idle(WATCHES_FOR).await?]);
