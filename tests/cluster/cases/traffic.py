@@ -1,11 +1,12 @@
 """The bytes that masters receive for a move and for a deep scrub, without and with verifiers."""
 
 import contextlib
+import subprocess
 import time
 from collections.abc import Callable, Iterator
 
 from .. import api
-from ..move import MOVE_S_MAX, history
+from ..move import MOVE_S_MAX, Move
 from ..packets import TINY_EXTENTS
 from ..processes import DATA_NODES, MASTERS, Cluster, status_address
 from ..run import Run
@@ -42,6 +43,7 @@ def side_by_side(run: Run, volume: Volume) -> None:
             )
             say(line)
             problems.check(0 < 100 * got <= percent_max * size, line)
+    _scrub_on_a_full_link(volume, problems)
     difference = volume.difference(volume.hosts())
     problems.check(not difference, f"at the end, {difference}")
     problems.conclude()
@@ -77,18 +79,39 @@ def _verifiers(cluster: Cluster) -> Iterator[None]:
 
 
 def _move(volume: Volume) -> int:
-    """One file in a hundred is overwritten."""
-    workload, earlier, files = volume.workload, len(history(volume)), volume.workload.files
+    """One file in a hundred is overwritten, but none while the new replica takes its snapshot."""
+    workload, move, files = volume.workload, Move(volume), volume.workload.files
     workload.files = files[::100]
+    move.start()
+    wait_for("the copy", lambda: move.status().get("Phase") == "repairing", MOVE_S_MAX)
     with workload.running():
-        last = volume.hosts()[-1]
-        volume.masters.get("/dataPartition/decommission", id=volume.partition, addr=last)
-        wait_for("the move", lambda: len(history(volume)) > earlier, MOVE_S_MAX)
+        move.wait()
     workload.files = files
-    require(last not in volume.hosts(), f"the move has failed: {history(volume)[0]}")
+    require(move.source not in volume.hosts(), f"the move has failed: {move.result}")
+    require(move.result["Proof"] == "bytes", f"no overwrite has met the copy: {move.result}")
     return volume.bytes_on(volume.hosts()[-1])
 
 
 def _scrub(volume: Volume) -> int:
     ctl(volume.cluster, "scrub", "--partition", str(volume.partition), "--deep", "--wait")
     return sum(map(volume.bytes_on, volume.hosts()))
+
+
+def _scrub_on_a_full_link(volume: Volume, problems: Problems) -> None:
+    """All masters and nodes share 1 Gbit/s, and only the limit of each master is left."""
+
+    def outages() -> tuple[int, int]:
+        term = volume.masters.get("/get/raftStatus")["Term"]
+        return term, ctl(volume.cluster, "events", "--json").count('-down"')
+
+    ctl(volume.cluster, "scrub", "--scrub-mib", "5000", "--disk-mib", "5000")
+    link = ["dev", "lo", "root", "tbf", "rate", "1gbit", "burst", "1mb", "latency", "100ms"]
+    subprocess.run(["tc", "qdisc", "add", *link], check=True)
+    try:
+        before, began = outages(), time.monotonic()
+        rate = _scrub(volume) / MIB / (time.monotonic() - began)
+        say(f"deep scrub on 1 Gbit/s: {rate:.0f} MiB/s")
+        problems.check(outages() == before, "the scrub has caused an election or an outage")
+    finally:
+        subprocess.run(["tc", "qdisc", "delete", *link], check=True)
+        ctl(volume.cluster, "scrub", "--scrub-mib", "100", "--disk-mib", "150")
