@@ -45,6 +45,8 @@ pub fn run(mut part: impl FnMut(&'static str)) {
     let snapshot: Vec<Pair> =
         pairs.iter().map(|(k, v)| (k.clone(), v.clone())).take(SNAPSHOT_RECORDS).collect();
     let mut state = State::from_pairs(pairs).expect("records of our own are readable");
+    // Indexes are sorted once, at their first use.
+    state.recount().expect("they fit the records");
     let mut reports = Reports::new(Duration::ZERO);
     let moment = Moment {
         state: Arc::new(state.clone()),
