@@ -38,7 +38,9 @@ use observers::{
 };
 #[cfg(madsim)]
 pub use setup::start;
-pub use setup::{chores, options, scenario, seed, shrink, variants, verifiers, workload};
+#[cfg(madsim)]
+pub use setup::verifiers;
+pub use setup::{chores, options, scenario, seed, shrink, variants, workload};
 #[cfg(madsim)]
 use setup::{cluster, decommissioned, inherited, released};
 use setup::{keys, parts, swarm};

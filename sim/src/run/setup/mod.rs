@@ -19,5 +19,6 @@ pub mod shrink;
 pub mod start;
 pub(super) mod swarm;
 pub mod variants;
+#[cfg(madsim)]
 pub mod verifiers;
 pub mod workload;
