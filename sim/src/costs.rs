@@ -84,19 +84,25 @@ pub fn run(mut part: impl FnMut(&'static str)) {
     part("/okToStop for one node");
     black_box(stops::blocked(&cluster, &[&addr(1)]));
     black_box(stops::others(&cluster, &[&addr(1)]));
+    // Otherwise the count of a write depends on whether the allocator needs new pages.
+    write_one(&moment.state, &mut state.clone());
     part("token authentication and authorization");
     let asker = Principal::of(&guarded, WALL_SECS, &request, PEER);
     assert!(black_box(asker.may(&guarded, Role::Admin, "")), "the token has this role");
     part("write of one record");
-    let mut txn = Txn::new(&moment.state);
-    txn.put(User { user_id: "user".into(), ..User::default() });
-    let command = txn.finish("costs", WALL_SECS);
-    black_box(state.apply_bytes(Index(1), &command.to_bytes()));
-    black_box(state.clone());
+    write_one(&moment.state, &mut state);
     part("checksum and load of 10,000 snapshot records");
     black_box(digest_of_stored(&snapshot));
     let _loaded = black_box(State::from_pairs(snapshot));
     part("the end");
+}
+
+fn write_one(published: &State, state: &mut State) {
+    let mut txn = Txn::new(published);
+    txn.put(User { user_id: "user".into(), ..User::default() });
+    let command = txn.finish("costs", WALL_SECS);
+    black_box(state.apply_bytes(Index(1), &command.to_bytes()));
+    black_box(state.clone());
 }
 
 /// The address of a caller, with its port.
