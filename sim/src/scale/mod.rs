@@ -36,7 +36,7 @@ pub const SCENARIOS: [(&str, Scenario); 9] = [
     ("uneven", nodes_of_other_sizes_join),
 ];
 
-/// Too long for a test.
+/// Too long for a test. They run only by name.
 pub const LONG: [(&str, Scenario); 2] = [
     ("verifiers", verification::ten_times_the_nodes),
     ("scrub", verification::a_petabyte_is_scrubbed),

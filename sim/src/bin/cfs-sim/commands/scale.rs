@@ -9,14 +9,12 @@ const MILLION: &str = "million";
 
 pub fn run(seeds: u64, only: Option<&str>) -> u8 {
     let all = SCENARIOS.into_iter().chain(LONG);
-    let named = all.clone().filter(|(name, _)| only.is_none_or(|only| only == *name));
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let (chosen, threads): (Vec<Scenario>, usize) = match only {
         Some(REHEARSE) => (vec![a_rehearsal], 1),
         Some(MILLION) => (vec![a_million_partitions], 1),
-        _ => (
-            named.map(|it| it.1).collect(),
-            std::thread::available_parallelism().map_or(1, usize::from),
-        ),
+        Some(name) => (all.clone().filter(|it| it.0 == name).map(|it| it.1).collect(), cores),
+        None => (SCENARIOS.map(|it| it.1).into(), cores),
     };
     if chosen.is_empty() || seeds == 0 {
         eprintln!(
