@@ -49,7 +49,7 @@ pub(crate) async fn report_now(
     nodes: BTreeSet<NodeKey>,
 ) -> BTreeMap<NodeKey, String> {
     let by = master.env.now() + REPORT_AWAITED_FOR;
-    let heartbeats = &Mutex::new(Heartbeats::default());
+    let heartbeats = &Mutex::new(Heartbeats::new(master));
     let asked = stream::iter(nodes).map(|node| async move {
         let answer = master.env.until(by, ask(master, heartbeats, &node)).await;
         let late = || format!("no report within {} s", REPORT_AWAITED_FOR.as_secs());
@@ -61,10 +61,10 @@ pub(crate) async fn report_now(
 
 async fn ask(
     master: &Master,
-    heartbeats: &Mutex<Heartbeats>,
+    heartbeats: &Mutex<Heartbeats<'_>>,
     (kind, addr): &NodeKey,
 ) -> Result<(), String> {
-    let request = heartbeats.lock().get(master, *kind, addr);
+    let request = heartbeats.lock().get(*kind, addr);
     let task = new_task(&master.env, addr, heartbeat_opcode(*kind), Subject::Node, request);
     let (tell, told) = oneshot::channel();
     master.awaited.0.lock().insert(task.request_id.clone(), tell);

@@ -3,8 +3,8 @@
 mod requests;
 mod responses;
 
-pub use requests::different_ports;
 pub(crate) use requests::Heartbeats;
+pub use requests::{different_ports, HEARTBEAT_KEPT_FOR};
 pub(crate) use responses::tell_end;
 pub use responses::{read, task_answered};
 
@@ -13,22 +13,15 @@ use crate::ids::{NodeId, PartitionId};
 use crate::limits;
 use crate::master::Master;
 use crate::model::{DataNode, PartitionKind};
-use crate::nodes::encode;
-use crate::state::State;
 use crate::wire::opcode::Opcode;
 use crate::wire::packet::Packet;
 use crate::wire::task::Subject;
 use bytes::Bytes;
-use requests::{alike, data_heartbeat, for_node, heartbeat_for, meta_heartbeat};
-use serde_json::value::RawValue;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 /// The heartbeats of a round to many nodes take so long.
 pub const HEARTBEATS_SPREAD_OVER: Duration = Duration::from_secs(5);
-/// Within a round, heartbeats show a change of the records after this time.
-pub const HEARTBEAT_KEPT_FOR: Duration = Duration::from_secs(1);
 
 /// One round: every node gets a heartbeat task, unless the last one is still in its queue.
 pub(crate) async fn heartbeat_round(master: &Arc<Master>) {
@@ -52,60 +45,41 @@ pub(crate) async fn heartbeat_round(master: &Arc<Master>) {
     let within = if is_spread { HEARTBEATS_SPREAD_OVER } else { Duration::ZERO };
     let rounds = 1 + last_asked.as_secs() / limits::HEARTBEAT_INTERVAL.as_secs();
     let is_due = move |id: NodeId| age >= limits::HEARTBEAT_INTERVAL * (id.0 % rounds) as u32;
-    let data = in_turn(master, state.data_nodes.keys().copied().collect(), within, |state| {
-        let (common, mut encoded) = (data_heartbeat(master, &state), BTreeMap::new());
-        move |id| {
-            let Some(node) = state.data_nodes.get(&id) else { return };
-            match between_reports(master, node) {
-                Some(replica) => ask_for_sign_of_life(master, node, replica),
-                None if is_due(id) => {
-                    let request = encoded
-                        .entry(alike(node))
-                        .or_insert_with(|| for_node(&state, node, &common));
-                    send_heartbeat(master, PartitionKind::Data, &node.addr, request.clone());
-                }
-                None => {}
-            }
+    let data = in_turn(master, state.data_nodes.keys().copied().collect(), within, |all, id| {
+        let state = master.state();
+        let Some(node) = state.data_nodes.get(&id) else { return };
+        match between_reports(master, node) {
+            Some(replica) => ask_for_sign_of_life(master, node, replica),
+            None if is_due(id) => send_heartbeat(master, all, PartitionKind::Data, &node.addr),
+            None => {}
         }
     });
-    let meta = in_turn(master, state.meta_nodes.keys().copied().collect(), within, |state| {
-        let request = encode(&meta_heartbeat(master, &state));
-        move |id| {
-            if let Some(node) = state.meta_nodes.get(&id) {
-                send_heartbeat(master, PartitionKind::Meta, &node.addr, request.clone());
-            }
+    let meta = in_turn(master, state.meta_nodes.keys().copied().collect(), within, |all, id| {
+        if let Some(node) = master.state().meta_nodes.get(&id) {
+            send_heartbeat(master, all, PartitionKind::Meta, &node.addr);
         }
     });
     drop(state);
     futures::future::join(data, meta).await;
 }
 
-/// Asks nodes one after the other, evenly `within` this time. `prepare` makes what asks a node, and
-/// makes it again when the records have changed.
-async fn in_turn<Ask: FnMut(NodeId)>(
+/// Asks nodes one after the other, evenly `within` this time.
+async fn in_turn(
     master: &Master,
     nodes: Vec<NodeId>,
     within: Duration,
-    prepare: impl Fn(Arc<State>) -> Ask,
+    ask: impl Fn(&mut Heartbeats<'_>, NodeId),
 ) {
     /// Not more: a thread that wakes for one node spends most of its time on waking.
     const STEPS: u32 = 100;
-    let env = &master.env;
-    let newest = || {
-        let state = master.state();
-        (state.applied, env.now(), prepare(state))
-    };
-    let (mut applied, mut made_at, mut ask) = newest();
-    let (began, count) = (made_at, nodes.len() as u32);
+    let (env, mut heartbeats) = (&master.env, Heartbeats::new(master));
+    let (began, count) = (env.now(), nodes.len() as u32);
     for (id, turn) in nodes.into_iter().zip(0..) {
         let at = began + within * (turn * STEPS / count) / STEPS;
         if at > env.now() {
             env.clock.sleep_until(at).await;
         }
-        if env.now().since(made_at) >= HEARTBEAT_KEPT_FOR && master.state().applied != applied {
-            (applied, made_at, ask) = newest();
-        }
-        ask(id);
+        ask(&mut heartbeats, id);
     }
 }
 
@@ -138,14 +112,13 @@ fn ask_for_sign_of_life(master: &Arc<Master>, node: &DataNode, replica: Partitio
 
 /// Sends a node a heartbeat before the next round.
 pub(crate) fn send_heartbeat_now(master: &Master, kind: PartitionKind, addr: &str) {
-    let state = master.state();
-    if state.peer(kind, addr).is_some() {
-        send_heartbeat(master, kind, addr, heartbeat_for(master, &state, kind, addr));
+    if master.state().peer(kind, addr).is_some() {
+        send_heartbeat(master, &mut Heartbeats::new(master), kind, addr);
     }
 }
 
-fn send_heartbeat(master: &Master, kind: PartitionKind, addr: &str, request: Arc<RawValue>) {
-    master.enqueue_encoded(addr, heartbeat_opcode(kind), Subject::Node, request);
+fn send_heartbeat(master: &Master, all: &mut Heartbeats<'_>, kind: PartitionKind, addr: &str) {
+    master.enqueue_encoded(addr, heartbeat_opcode(kind), Subject::Node, all.get(kind, addr));
 }
 
 pub(crate) fn heartbeat_opcode(kind: PartitionKind) -> Opcode {

@@ -1,7 +1,8 @@
 //! The contents of heartbeat requests: the settings and limits that nodes have to follow.
 
+use crate::env::Mono;
 use crate::go::{duration, List};
-use crate::ids::{Index, VolumeId};
+use crate::ids::VolumeId;
 use crate::master::Master;
 use crate::model::{DataNode, PartitionKind, Quota, UidLimit, Volume};
 use crate::nodes::encode;
@@ -13,50 +14,52 @@ use crate::wire::request::{
 use serde_json::value::RawValue;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
+
+/// Within a round, heartbeats show a change of the records after this time.
+pub const HEARTBEAT_KEPT_FOR: Duration = Duration::from_secs(1);
 
 /// Data nodes with the same zone and decommissioned disks get the same heartbeat.
 type Alike = (String, Vec<String>);
 
-pub(super) fn alike(node: &DataNode) -> Alike {
-    (node.zone_name.clone(), node.decommissioned_disks.to_vec())
+/// The heartbeats of one round or request. Building one goes through all volumes, so nodes share them.
+pub(crate) struct Heartbeats<'a> {
+    master: &'a Master,
+    state: Arc<State>,
+    made_at: Mono,
+    meta: Option<Arc<RawValue>>,
+    data: Option<HeartBeatRequest>,
+    encoded: BTreeMap<Alike, Arc<RawValue>>,
 }
 
-/// Current heartbeats for many nodes. Building one goes through all volumes.
-#[derive(Default)]
-pub(crate) struct Heartbeats {
-    /// The applied index and the second that they are of.
-    built: (Index, u64),
-    encoded: BTreeMap<(PartitionKind, Option<Alike>), Arc<RawValue>>,
-}
-
-impl Heartbeats {
-    pub fn get(&mut self, master: &Master, kind: PartitionKind, addr: &str) -> Arc<RawValue> {
-        let state = master.state();
-        let now = (state.applied, master.env.now().0.as_secs());
-        if std::mem::replace(&mut self.built, now) != now {
-            self.encoded.clear();
-        }
-        let key = (kind, state.data_node_by_addr(addr).map(|it| alike(it)));
-        self.encoded.entry(key).or_insert_with(|| heartbeat_for(master, &state, kind, addr)).clone()
+impl<'a> Heartbeats<'a> {
+    pub fn new(master: &'a Master) -> Self {
+        let (state, made_at) = (master.state(), master.env.now());
+        Self { master, state, made_at, meta: None, data: None, encoded: BTreeMap::new() }
     }
-}
 
-/// The heartbeat of a node, also of one without a record.
-pub(super) fn heartbeat_for(
-    master: &Master,
-    state: &State,
-    kind: PartitionKind,
-    addr: &str,
-) -> Arc<RawValue> {
-    match (kind, state.data_node_by_addr(addr)) {
-        (PartitionKind::Data, Some(node)) => for_node(state, node, &data_heartbeat(master, state)),
-        (PartitionKind::Data, None) => encode(&data_heartbeat(master, state)),
-        (PartitionKind::Meta, _) => encode(&meta_heartbeat(master, state)),
+    /// The heartbeat of a node, also of one without a record.
+    pub fn get(&mut self, kind: PartitionKind, addr: &str) -> Arc<RawValue> {
+        let master = self.master;
+        // A node that has changed its address must still get its decommissioned disks.
+        let is_due = master.env.now().since(self.made_at) >= HEARTBEAT_KEPT_FOR
+            || (kind == PartitionKind::Data && self.state.data_node_by_addr(addr).is_none());
+        if is_due && master.state().applied != self.state.applied {
+            *self = Self::new(master);
+        }
+        let state = &self.state;
+        if kind == PartitionKind::Meta {
+            return self.meta.get_or_insert_with(|| encode(&meta_heartbeat(master, state))).clone();
+        }
+        let common = self.data.get_or_insert_with(|| data_heartbeat(master, state));
+        let Some(node) = state.data_node_by_addr(addr) else { return encode(common) };
+        let alike = (node.zone_name.clone(), node.decommissioned_disks.to_vec());
+        self.encoded.entry(alike).or_insert_with(|| for_node(state, node, common)).clone()
     }
 }
 
 /// The heartbeat with what concerns a node's disks and its zone.
-pub(super) fn for_node(state: &State, node: &DataNode, common: &HeartBeatRequest) -> Arc<RawValue> {
+fn for_node(state: &State, node: &DataNode, common: &HeartBeatRequest) -> Arc<RawValue> {
     let mut request = common.clone();
     request.decommission_disks = node.decommissioned_disks.clone();
     if let Some(zone) = state.zones.get(node.effective_zone_name()) {
@@ -90,7 +93,7 @@ fn common_heartbeat(master: &Master, state: &State) -> HeartBeatRequest {
 }
 
 /// The heartbeat fields that all data nodes get.
-pub(super) fn data_heartbeat(master: &Master, state: &State) -> HeartBeatRequest {
+fn data_heartbeat(master: &Master, state: &State) -> HeartBeatRequest {
     let sizes = state.volumes.values().map(|v| (&v.name, v.effective_dp_repair_block_size()));
     let unusual = sizes.filter(|(_, size)| *size != Volume::REPAIR_BLOCK_SIZE);
     HeartBeatRequest {
@@ -121,7 +124,7 @@ fn usage_limits(master: &Master, state: &State) -> (Vec<UidLimit>, Vec<Quota>) {
 }
 
 /// The heartbeat fields that all meta nodes get.
-pub(super) fn meta_heartbeat(master: &Master, state: &State) -> HeartBeatRequest {
+fn meta_heartbeat(master: &Master, state: &State) -> HeartBeatRequest {
     let (users, quotas) = usage_limits(master, state);
     let enabled = |id| state.volumes.get(&id).is_some_and(|v| v.enable_quota);
     HeartBeatRequest {
