@@ -24,7 +24,8 @@ pub const PROTO_VERSION: u32 = 1;
 
 const FLAG_MULTI_VERSION: u8 = 0x80;
 const FLAG_VERSION_LIST: u8 = 0x40;
-const FLAG_PROTO_VERSION: u8 = 0x10;
+/// The extra header carries [`PROTO_VERSION`].
+pub const FLAG_PROTO_VERSION: u8 = 0x10;
 
 /// The header without its magic byte. All numbers are big-endian on the wire.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -17,8 +17,8 @@ use crate::result_code::ResultCode;
 use bytes::Bytes;
 
 pub use header::{
-    EncodedHeader, Header, EXTRA_LEN_MAX, HEADER_LEN, MAGIC, PACKET_ARG_BYTES_MAX,
-    PACKET_BODY_BYTES_MAX, PROTO_VERSION,
+    EncodedHeader, Header, EXTRA_LEN_MAX, FLAG_PROTO_VERSION, HEADER_LEN, MAGIC,
+    PACKET_ARG_BYTES_MAX, PACKET_BODY_BYTES_MAX, PROTO_VERSION,
 };
 pub use versions::{decode_versions, versions_len, Version, VERSIONS_MAX};
 

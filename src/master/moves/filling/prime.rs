@@ -13,7 +13,7 @@ use crate::plan::copies::known_for_secs;
 use crate::plan::moves::Reached;
 use crate::plan::waits::Reason;
 use crate::wire::opcode::Opcode;
-use crate::wire::packet::Packet;
+use crate::wire::packet::{Packet, FLAG_PROTO_VERSION};
 use crate::wire::reply::ApiError;
 use crate::wire::request::Extent;
 use crate::wire::result_code::ResultCode;
@@ -37,8 +37,6 @@ const LOOK_AGAIN: Duration = Duration::from_millis(250);
 const BEYOND_ANY_END: i64 = 1 << 42;
 /// The lock that refuses writes.
 const LOCKED_FOR_DELETION: u8 = 2;
-/// A cluster can forbid writes without this flag.
-const WITH_PROTO_VERSION: u8 = 0x10;
 
 pub(crate) async fn prime(target: Target<'_>) -> Result<Reached, ApiError> {
     let (replicas, from) = (target.replicas(), target.from);
@@ -146,7 +144,8 @@ async fn take_snapshot(target: Target<'_>) -> Result<(), ApiError> {
 /// overwrite of no bytes in no extent changes only the applied index. All hosts but the raft leader refuse it.
 async fn append_empty_entry(target: Target<'_>) {
     let mut request = Packet::request(Opcode::RANDOM_WRITE, 0, target.mv.partition, Bytes::new());
-    request.header.extent_type = NORMAL | WITH_PROTO_VERSION;
+    // A cluster can forbid writes without this flag.
+    request.header.extent_type = NORMAL | FLAG_PROTO_VERSION;
     join_all(target.from.iter().map(|host| target.master.call_plain(host, request.clone()))).await;
 }
 
