@@ -71,6 +71,12 @@ def stale(volume: Volume) -> None:
 def serve(volume: Volume) -> None:
     """The view follows the loss of a node, and then that of the Go leader."""
     cluster, (first, second, _) = volume.cluster, volume.hosts()
+
+    def is_measured() -> bool:
+        """Nodes measure a partition every one or two minutes."""
+        return all(it["UsedSize"] >= volume.layout.size for it in volume.record()["Replicas"])
+
+    wait_for("the partition's size", is_measured, 200, 2)
     inspect = Program(cluster.root, "inspect", MASTERS[0], "--serve", SERVED)
 
     def ctl(code: int, *words: str) -> str:
@@ -85,6 +91,10 @@ def serve(volume: Volume) -> None:
         require(" s old" in ctl(0, "ok-to-stop", second), "no age of the evidence")
         for thing in ("node", "disk", "volume", "partition", "move", "master"):
             ctl(0, thing, "list")
+        loss = "--lose", f"node={first}", "--set", "heal=on", "--json"
+        rehearsal = json.loads(Program(cluster.root, "rehearse", "--addr", SERVED, *loss).ends(0))
+        say(f"rehearsed: {rehearsal}")
+        require(rehearsal["BytesMoved"] >= volume.layout.size, "the rehearsal moves too few bytes")
         cluster.kill(first)
         ctl(1, "ok-to-stop", second)
         shows("NODE_DOWN")
