@@ -84,7 +84,7 @@ impl Source {
     /// The feature whose folder has the file.
     fn feature(&self) -> Option<&str> {
         let (feature, _) = self.path.strip_prefix("features/")?.split_once('/')?;
-        Some(feature)
+        Some(feature).filter(|it| *it != "hooks")
     }
 
     /// Lines that match, as `path:line`.
@@ -336,4 +336,18 @@ fn layers_are_found_in_uses() {
             && !names("my_tokio", "tokio")
     );
     assert_eq!(without_comment("let a = \"http://x\"; // async"), "let a = \"http://x\"; ");
+}
+
+#[test]
+fn every_extension_part_is_validated() {
+    let list = include_str!("../src/features/hooks/parts.rs");
+    let mut count = 0;
+    for source in sources().iter().filter(|it| it.path != "model/record/extension.rs") {
+        for (_, rest) in source.lines.iter().filter_map(|it| it.split_once("Extension for ")) {
+            let name = rest.trim_end_matches([' ', '{']);
+            assert!(list.contains(&format!("part::<{name}>")), "list {name} in parts.rs");
+            count += 1;
+        }
+    }
+    assert_eq!(count, list.matches("part::<").count() - list.matches("part::<T>").count());
 }

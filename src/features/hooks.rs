@@ -1,5 +1,7 @@
 //! What the core asks of the features: their work on the leader, and what nodes tell them.
 
+mod parts;
+
 use super::{
     autopilot, diagnostics, flash, flow_limits, lifecycle, meta_plans, scrub, slow, status,
     versions,
@@ -16,6 +18,7 @@ use crate::wire::prometheus::Page;
 use crate::wire::report::Response;
 use std::time::Duration;
 
+pub(crate) use parts::unreadable_parts;
 pub(crate) use scrub::run::once as scrub_once;
 /// What every master does for the features, and its answer when another one asks for their data.
 pub(crate) use status::run::{answer as answer_errand, record as on_every_master};

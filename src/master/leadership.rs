@@ -58,6 +58,8 @@ const VERSION_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 pub const DISKS_LOOK_INTERVAL: Duration = Duration::from_secs(2);
 /// Interval of looking at the connections to nodes whose reports are late.
 const CONTACTS_INTERVAL: Duration = Duration::from_secs(3);
+/// A master that cannot read a record tries to hand over leadership this often.
+const UNREADABLE_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// Period of the look at what nodes hold besides the records.
 const SURVEY_INTERVAL: Duration = Duration::from_secs(30);
 /// The leader asks the other masters for their backups and certificates this often.
@@ -250,6 +252,13 @@ impl Drop for Lasting {
 
 impl LeaderTasks {
     async fn begin(master: &Arc<Master>, role: &Role) -> Option<Self> {
+        // A leader of a later release may have stored it since this master started.
+        if let Some((key, why)) = hooks::unreadable_parts(&master.state()).pop() {
+            tracing::error!(key, why, "cannot lead with an unreadable record: upgrade this master");
+            master.raft.hand_over().await;
+            master.env.sleep(UNREADABLE_RETRY_INTERVAL).await;
+            return None;
+        }
         Branch::TermBegins.reach();
         tracing::info!(term = role.term.0, "this master is now the leader");
         let before =

@@ -6,6 +6,11 @@
 //!
 //! Invariant: no I/O and no rules of the cluster; bytes that do not parse are values.
 
+mod extension;
+
+#[doc(hidden)]
+pub use extension::Extension;
+
 use super::key::Key;
 use crate::go;
 use serde::de::{DeserializeOwned, IgnoredAny};
@@ -96,39 +101,7 @@ pub(super) fn decimal(value: &[u8]) -> Result<u64, Unreadable> {
 #[allow(clippy::box_collection)] // 8 bytes instead of 24 in each of millions of objects
 pub struct Extra(Option<Box<BTreeMap<String, Value>>>);
 
-/// State that a record keeps among its extra fields. A released record cannot get a field, and earlier
-/// releases write unknown ones again.
-#[doc(hidden)]
-pub trait Extension: Serialize + DeserializeOwned + Default + PartialEq {
-    /// The name of its field.
-    const NAME: &'static str;
-}
-
 impl Extra {
-    /// The default if it is absent.
-    #[doc(hidden)]
-    pub fn part<T: Extension>(&self) -> T {
-        let stored = self.0.as_ref().and_then(|fields| fields.get(T::NAME));
-        stored.and_then(|value| T::deserialize(value).ok()).unwrap_or_default()
-    }
-
-    /// The default is not stored.
-    #[doc(hidden)]
-    pub fn set_part<T: Extension>(&mut self, part: &T) {
-        if *part != T::default() {
-            let value = serde_json::to_value(part).expect("string keys and finite numbers");
-            return self.keep(T::NAME.to_owned(), value);
-        }
-        self.0.iter_mut().for_each(|fields| drop(fields.remove(T::NAME)));
-        self.0.take_if(|fields| fields.is_empty());
-    }
-
-    #[doc(hidden)]
-    pub fn edit<T: Extension>(&mut self, change: impl FnOnce(&mut T)) {
-        let mut part = self.part();
-        change(&mut part);
-        self.set_part(&part);
-    }
     /// Keeps a field.
     pub fn keep(&mut self, name: String, value: Value) {
         self.0.get_or_insert_with(Box::default).insert(name, value);

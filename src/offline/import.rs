@@ -11,6 +11,7 @@ mod unsupported;
 
 use crate::env::storage::{each_piece, piece_after, Pair};
 use crate::env::{Batch, Durability, Store, StoreError, View};
+use crate::features::hooks::unreadable_parts;
 use crate::ids::Index;
 use crate::model::{key, Key};
 use crate::state::{invariants, LoadError, State};
@@ -133,12 +134,10 @@ pub fn examine(source: &dyn View, cluster: &str) -> Result<Findings, ImportError
     {
         return Err(ImportError::OtherCluster { found: found.clone(), wanted: cluster.to_owned() });
     }
-    for key in state
-        .unreadable
-        .keys()
-        .filter_map(|key| std::str::from_utf8(key).ok())
-        .filter_map(Key::parse)
-    {
+    let records = state.unreadable.iter().map(|(key, bad)| (key.clone(), bad.reason.clone()));
+    let parts = unreadable_parts(&state).into_iter().map(|(key, why)| (key.into_bytes(), why));
+    let unreadable = Vec::from_iter(records.chain(parts));
+    for key in unreadable.iter().filter_map(|(key, _)| Key::parse(std::str::from_utf8(key).ok()?)) {
         let kind = kind(&key);
         if let Some(count) = kinds.get_mut(&kind) {
             *count -= 1;
@@ -152,11 +151,7 @@ pub fn examine(source: &dyn View, cluster: &str) -> Result<Findings, ImportError
     Ok(Findings {
         applied: state.applied,
         unknown: state.raw.iter().map(|(key, value)| (shown(key), value.len())).collect(),
-        unreadable: state
-            .unreadable
-            .iter()
-            .map(|(key, bad)| (shown(key), bad.reason.clone()))
-            .collect(),
+        unreadable: unreadable.into_iter().map(|(key, why)| (shown(&key), why)).collect(),
         odd: odd.collect(),
         kinds,
         left_out,

@@ -23,6 +23,7 @@ pub struct MetaScrubs {
 
 impl Extension for MetaScrubs {
     const NAME: &'static str = "meta";
+    const ITEM_KEYS: &'static [&'static str] = &["PartitionID"];
 }
 
 /// A run turns to meta partitions after its data partitions.

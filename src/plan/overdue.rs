@@ -128,6 +128,7 @@ pub struct Overdue {
 
 impl Extension for Overdue {
     const NAME: &'static str = "overdue";
+    const ITEM_KEYS: &'static [&'static str] = &["cause", "number", "deep", "nodes"];
 }
 
 impl Overdue {

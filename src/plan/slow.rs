@@ -85,6 +85,7 @@ pub struct Marks(pub Vec<Mark>);
 
 impl Extension for Marks {
     const NAME: &'static str = "slow";
+    const ITEM_KEYS: &'static [&'static str] = &["device"];
 }
 
 impl Marks {

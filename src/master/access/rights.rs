@@ -42,7 +42,7 @@ pub struct Grant {
 
 /// Part of a [`Right`]. An earlier release ignores it, and so grants less.
 #[derive(Default, PartialEq, Serialize, Deserialize)]
-struct RelaysBrowsers(bool);
+pub(crate) struct RelaysBrowsers(bool);
 
 impl Extension for RelaysBrowsers {
     const NAME: &'static str = "relays-browsers";

@@ -231,7 +231,7 @@ pub(super) fn remember(
     ending: Ending,
     wall_secs: i64,
 ) {
-    last.extra.set_part(&Displaced::default());
+    last.extra.remove_part::<Displaced>();
     let over = (state.past_moves.len() + 1).saturating_sub(limits::moves_remembered());
     let lately = wall_secs.saturating_sub(VIEWS_RENEWED_SECS.max(LATE_MAX.as_secs() as i64));
     // A long move has a low number, but its partition refuses appends after it like any other.

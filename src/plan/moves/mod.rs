@@ -418,5 +418,5 @@ fn source(peers: &InternedList<Peer>, mv: &Move) -> Peer {
 pub(crate) fn advance(mv: &mut Move, phase: Phase) {
     assert!(LEGAL.contains(&(mv.phase, phase)), "a move goes from {:?} to {phase:?}", mv.phase);
     mv.phase = phase;
-    mv.extra.set_part(&settling::Settling::default());
+    mv.extra.remove_part::<settling::Settling>();
 }

@@ -81,7 +81,7 @@ pub fn is_stalled(state: &State, mv: &Move) -> bool {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
 pub struct Displaced {
-    mv: Move,
+    pub mv: Move,
     pub disk: String,
     /// The generation of its drain.
     pub term: u64,

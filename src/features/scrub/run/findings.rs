@@ -26,7 +26,7 @@ const SUSPECTS_MAX: usize = 4_096;
 /// Marks a [`Damage`] whose certain findings have a proof. Release 857264c condemned by votes and
 /// absences without one.
 #[derive(Default, PartialEq, Serialize, Deserialize)]
-struct Proven(bool);
+pub(crate) struct Proven(bool);
 
 impl Extension for Proven {
     const NAME: &'static str = "proven";
