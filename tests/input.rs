@@ -4,6 +4,8 @@
 mod bench;
 #[path = "input/ecosystem.rs"]
 mod ecosystem;
+#[path = "input/graphql.rs"]
+mod graphql;
 
 use bench::{Bench, Sent};
 use cfs_master::api::route::{Effect, Route, Type};

@@ -43,8 +43,8 @@ const ROOTS: &[Root] = &[
     admin("loadMetaPartition", &load_meta_partition),
     admin("decommissionMetaPartition", &decommission_meta_partition),
     admin("decommissionMetaNode", &decommission_meta_node),
-    Root { name: "decommissionDisk", admin: false, resolve: &decommission_disk },
-    Root { name: "decommissionDataNode", admin: false, resolve: &decommission_data_node },
+    admin("decommissionDisk", &decommission_disk),
+    admin("decommissionDataNode", &decommission_data_node),
 ];
 
 fn done(message: &str) -> Result<Value, String> {

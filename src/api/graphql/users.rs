@@ -63,7 +63,24 @@ fn statistics(cluster: &Cluster<'_>, user: &User) -> Value {
     })
 }
 
+/// Every field shows users through this. Of another user, an ordinary one sees only the ID and the
+/// permissions on the caller's own volumes.
 fn shown(call: &Call, user: &User) -> Result<Value, String> {
+    if call.caller.is_admin || call.caller.id == user.user_id {
+        return in_full(call, user);
+    }
+    let mut visible = User { user_id: user.user_id.clone(), ..User::default() };
+    visible.policy.authorized_vols = user.policy.authorized_vols.clone();
+    visible.policy.authorized_vols.retain(|volume, _| is_owner(call, volume));
+    in_full(call, &visible)
+}
+
+fn is_owner(call: &Call, volume: &str) -> bool {
+    let caller = user(&call.ctx, &call.caller.id);
+    caller.is_ok_and(|it| it.policy.own_vols.iter().any(|own| own == volume))
+}
+
+fn in_full(call: &Call, user: &User) -> Result<Value, String> {
     let mut shown = value(user)?;
     let permissions = user
         .policy
@@ -178,23 +195,29 @@ async fn delete(call: Call) -> Result<Value, String> {
 }
 
 /// Only administrators may change the policy of a volume that they do not own.
-async fn update_policy(call: Call) -> Result<Value, String> {
-    let (id, volume, caller) = (call.text("userID"), call.text("volume"), &call.caller);
-    if !caller.is_admin {
-        if volume.is_empty() {
-            return Err(format!("user:[{}] need set userID", caller.id));
-        }
-        if !user(&call.ctx, &caller.id)?.policy.own_vols.iter().any(|own| own == volume) {
-            return Err(format!("user:[{}] is not volume:[{id}] onwer", caller.id));
-        }
+fn require_owner(call: &Call) -> Result<(), String> {
+    let caller = &call.caller;
+    match call.text("volume") {
+        volume if caller.is_admin || is_owner(call, volume) => Ok(()),
+        "" => Err(format!("user:[{}] need set userID", caller.id)),
+        _ => Err(format!("user:[{}] is not volume:[{}] onwer", caller.id, call.text("userID"))),
     }
+}
+
+async fn update_policy(call: Call) -> Result<Value, String> {
+    require_owner(&call)?;
+    let (id, volume) = (call.text("userID"), call.text("volume"));
     let policy = call.texts("policy");
     check_subdir(call.text("subdir"), &policy).map_err(text)?;
     let changed = master::users::update_user_policy(&call.ctx.master, id, volume, &policy).await;
     shown(&call, &changed.map_err(text)?)
 }
 
+/// A user may also give up its own permissions.
 async fn remove_policy(call: Call) -> Result<Value, String> {
+    if call.text("userID") != call.caller.id {
+        require_owner(&call)?;
+    }
     let changed = master::users::remove_user_policy(
         &call.ctx.master,
         call.text("userID"),
