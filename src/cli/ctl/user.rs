@@ -42,7 +42,7 @@ pub enum Command {
         volume: String,
         /// read-only, read-write, or policies such as action:oss:GetObject; separated by commas.
         permissions: String,
-        /// Restrict read-only or read-write to this directory.
+        /// Restrict mounts to this directory. S3 ignores the path, and grants the whole volume.
         #[arg(long)]
         path: Option<String>,
     },
@@ -122,11 +122,17 @@ impl Command {
                 let policy = typed::list(permissions)
                     .map(|it| policy(it, path.as_deref()))
                     .collect::<Result<Vec<_>, _>>()?;
-                let preview = format!(
+                let mut preview = format!(
                     "Change the permissions of {name} on volume {volume} from {} to {}.",
                     held(ctl, name, volume).await?,
                     policy.join(", ")
                 );
+                if policy.iter().any(|it| it.starts_with("perm:builtin:/")) {
+                    preview += &format!(
+                        "\nwarning: the path restricts only mounts. S3 ignores it: through an \
+                         object node, {name} has this permission on the whole volume."
+                    );
+                }
                 (
                     preview,
                     "/user/updatePolicy",
