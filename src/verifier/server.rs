@@ -16,14 +16,46 @@ use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use parking_lot::Mutex;
+use std::collections::VecDeque;
 use std::convert::Infallible;
+use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::{Notify, Semaphore};
 
-/// Connections that are served at a time. Each holds about a read's bytes.
-const CONNECTIONS_MAX: usize = 128;
+/// Signed orders that are served at a time. Each holds about a read's bytes.
+const ORDERS_MAX: usize = 128;
+/// Connections that have not presented a signature yet. One more closes the oldest: a master sends
+/// its order at once, so idle connections cannot keep it out.
+const UNSIGNED_MAX: usize = 128;
+/// Connections of both kinds, with signed orders that wait for their turn.
+const CONNECTIONS_MAX: usize = 512;
 const ACCEPT_AGAIN: Duration = Duration::from_millis(100);
 
 type Disks = Mutex<Pace<String>>;
+
+/// What all connections share.
+struct Limits {
+    disks: Disks,
+    orders: Semaphore,
+    /// Oldest first. Notifying one closes its connection.
+    unsigned: Mutex<VecDeque<Arc<Notify>>>,
+}
+
+impl Limits {
+    fn add_unsigned(&self) -> Arc<Notify> {
+        let mut all = self.unsigned.lock();
+        if all.len() == UNSIGNED_MAX {
+            all.pop_front().expect("it is full").notify_one();
+        }
+        let evicted = Arc::new(Notify::new());
+        all.push_back(evicted.clone());
+        evicted
+    }
+
+    fn remove_unsigned(&self, evicted: &Arc<Notify>) {
+        self.unsigned.lock().retain(|it| !Arc::ptr_eq(it, evicted));
+    }
+}
 
 pub struct Verifier {
     pub env: Env,
@@ -39,7 +71,11 @@ pub struct Verifier {
 impl Verifier {
     /// Serves until it is dropped.
     pub async fn serve(&self, listener: Box<dyn Listener>) {
-        let disks = &Disks::default();
+        let limits = &Limits {
+            disks: Disks::default(),
+            orders: Semaphore::new(ORDERS_MAX),
+            unsigned: Mutex::default(),
+        };
         let connections = stream::unfold(listener, |mut listener| async move {
             loop {
                 match listener.accept().await {
@@ -48,14 +84,15 @@ impl Verifier {
                 }
             }
         });
-        connections.for_each_concurrent(CONNECTIONS_MAX, |it| self.serve_one(it, disks)).await;
+        connections.for_each_concurrent(CONNECTIONS_MAX, |it| self.serve_one(it, limits)).await;
     }
 
-    async fn serve_one(&self, stream: Stream, disks: &Disks) {
+    async fn serve_one(&self, stream: Stream, limits: &Limits) {
+        let evicted = &limits.add_unsigned();
         let service = hyper::service::service_fn(|request| async move {
             let refusal = |status| Response::builder().status(status).body(Full::default());
             Ok::<_, Infallible>(
-                self.respond(request, disks).await.or_else(refusal).expect("a status"),
+                self.respond(request, limits, evicted).await.or_else(refusal).expect("a status"),
             )
         });
         let served = http1::Builder::new()
@@ -63,13 +100,19 @@ impl Verifier {
             .auto_date_header(false)
             .serve_connection(HyperIo(stream), service);
         // After any error the master reads the bytes itself.
-        let _ = self.env.until(self.env.now() + TIMEOUT, served).await;
+        tokio::select! {
+            biased;
+            _ = self.env.until(self.env.now() + TIMEOUT, served) => {}
+            () = evicted.notified() => {}
+        }
+        limits.remove_unsigned(evicted);
     }
 
     async fn respond(
         &self,
         request: Request<Incoming>,
-        disks: &Disks,
+        limits: &Limits,
+        evicted: &Arc<Notify>,
     ) -> Result<Response<Full<Bytes>>, StatusCode> {
         let (head, body) = request.into_parts();
         if head.uri.path() != PATH {
@@ -80,12 +123,14 @@ impl Verifier {
         if !is_signed(&head.headers, mac(&self.key, &body, &[])) {
             return Err(StatusCode::UNAUTHORIZED);
         }
+        limits.remove_unsigned(evicted);
         let order = serde_json::from_slice(&body).ok().filter(is_within_limits);
         let order = order.ok_or(StatusCode::BAD_REQUEST)?;
         if !self.nodes.contains(&order.node) {
             return Err(StatusCode::FORBIDDEN);
         }
-        let mut hashes = self.hash(&order, disks).await;
+        let _turn = limits.orders.acquire().await;
+        let mut hashes = self.hash(&order, &limits.disks).await;
         self.fault.iter().for_each(|fault| fault(&mut hashes));
         let text = serde_json::to_vec(&hashes).expect("numbers");
         let signed = Response::builder().header(SIGNATURE, signature(mac(&self.key, &body, &text)));
