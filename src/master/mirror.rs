@@ -8,6 +8,7 @@ use crate::go::json;
 use crate::ids::PartitionId;
 use crate::model::PartitionKind;
 use crate::nodes::CallError;
+use crate::plan::capability::RAFT_STATUS;
 use crate::plan::cluster::Cluster;
 use crate::plan::life::Life;
 use crate::plan::partition::{life, Partition};
@@ -85,6 +86,9 @@ async fn query(master: &Master, (kind, addr): &NodeKey, stopping: &[&str]) -> Re
     }
     let (moment, reports) = (master.moment(), master.reports());
     let (cluster, state) = (moment.view(&reports), &moment.state);
+    if *kind == PartitionKind::Meta {
+        RAFT_STATUS.require(&reports, [addr]).map_err(|why| why.to_string())?;
+    }
     let mut ids = Vec::from_iter(
         state.data_partitions_on(addr).filter_map(|it| shared(&cluster, &**it, addr, stopping)),
     );

@@ -12,6 +12,7 @@ mod tests;
 pub use case::{Chooser, Facts, NewReplica, Room, Site};
 pub use judge::{Case, Force, Overrides, Rule};
 
+use crate::capability::MOVES;
 use crate::limits::{DATA_NODE_RESERVED, GIB};
 use crate::liveness::Liveness;
 use crate::maintenance::is_in_maintenance;
@@ -38,6 +39,7 @@ pub static OF_NODES: &[&Rule] = &[
     &MAINTENANCE,
     &UNRESPONSIVE,
     &ZONE_CLOSED,
+    &RELEASE,
 ];
 
 /// Rules that also look at the replica: its volume, or the nodes of the other replicas.
@@ -224,6 +226,15 @@ static ZONE_CLOSED: Rule = Rule {
     },
     force: always,
     text: |_| ApiError::internal("its zone is closed"),
+};
+
+pub(crate) static RELEASE: Rule = Rule {
+    is_broken: |case| {
+        case.replica.chooser != Chooser::Creation
+            && MOVES.is_missing(case.cluster.reports, case.node.addr)
+    },
+    force: always,
+    text: |case| MOVES.refusal(case.node.addr),
 };
 
 pub(crate) static HOST: Rule = Rule {

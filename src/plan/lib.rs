@@ -2,6 +2,7 @@
 //!
 //! * `reports`: what nodes reported. `liveness`, `life`: whether a node, or a replica, is alive.
 //! * `cluster`, `rules`: the state, the time and the settings that a decision is based on.
+//! * `capability`: which behaviour of nodes needs which release.
 //! * `changed`: which volumes a round of checks looks at.
 //! * `eligibility`, `usable`: which nodes may take a replica. `placement`: which do. `node_set`: which set takes a node.
 //! * `data_partition`, `meta_partition`, `volume`: their status, creation, splits and deletion.
@@ -26,6 +27,7 @@
 pub mod adoption;
 pub mod autopilot;
 pub mod broken;
+pub mod capability;
 pub mod changed;
 pub mod cluster;
 pub mod compare;

@@ -132,6 +132,9 @@ pub enum Reason {
     // Operators.
     Paused,
     Upgrade,
+    OldNode {
+        why: String,
+    },
     OnlyVersion {
         from: String,
     },
@@ -247,7 +250,9 @@ impl Reason {
             | LeftoverNodeDown
             | MembersUnknown => Awaits::Node,
             NextSearch { .. } | NoTarget { .. } | Reserved { .. } => Awaits::Room,
-            Paused | Upgrade | OnlyVersion { .. } | DutyNotOn { .. } => Awaits::Operator,
+            Paused | Upgrade | OldNode { .. } | OnlyVersion { .. } | DutyNotOn { .. } => {
+                Awaits::Operator
+            }
             DutyHeld { brake, .. } | NodeHeld { brake, .. } => end_of_brake(*brake),
             Obstacle(obstacle) => end_of_obstacle(*obstacle),
             Copying { .. }
@@ -343,6 +348,7 @@ impl fmt::Display for Reason {
             Reserved { why } => write!(f, "other new replicas reserve disk space for a moment: {why}"),
 
             Paused => write!(f, "paused: request the decommission again to resume it"),
+            OldNode { why } => f.write_str(why),
             Upgrade => f.write_str(UPGRADE_FIRST),
             OnlyVersion { from } => write!(f, "{from} may have the only correct version of an extent: see cfs-master ctl scrub --status"),
             DutyNotOn { duty, mode } => write!(f, "{0} is set to {1}; to enable it: cfs-master ctl autopilot set {0} on", duty.text(), mode.text()),

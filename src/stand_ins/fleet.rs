@@ -6,6 +6,7 @@ use super::report::{leads, Said};
 use super::serve::Server;
 use crate::env::Env;
 use crate::wire::peer::Peer;
+use crate::wire::release::Release;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use serde_json::{json, Map, Value};
@@ -218,6 +219,7 @@ pub(super) struct Node {
     pub unloaded: BTreeSet<u64>,
     /// See [`Fleet::copy_slowly`].
     pub page_takes: Option<Duration>,
+    pub release: Release,
     /// See [`Fleet::fail_to_store`].
     cannot_store: bool,
     /// Wakes the task that writes the partitions to disk.
@@ -758,6 +760,7 @@ impl Node {
             loads_for: None,
             unloaded: BTreeSet::new(),
             page_takes: None,
+            release: Release::default(),
             cannot_store: false,
             changed: Arc::default(),
             restarts: Arc::default(),

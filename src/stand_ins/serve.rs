@@ -128,6 +128,7 @@ impl Fleet {
             (kind, response)
         };
         let Some(body) = response.and_then(|response| task.answered(&response)) else { return };
+        let body = self.as_posted_by(addr, body);
         // A node of v3.5.3 does not send a lost report again.
         let _ = self.ask::<IgnoredAny>(env, addr, Method::POST, response_path(kind), body).await;
     }

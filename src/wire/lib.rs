@@ -10,6 +10,7 @@ pub mod packet;
 pub mod peer;
 pub mod prometheus;
 pub mod qos;
+pub mod release;
 pub mod reply;
 pub mod report;
 pub mod request;

@@ -6,6 +6,8 @@ use crate::api::route::*;
 use crate::go;
 use crate::go::json::{parse_start, Object};
 use crate::master::heartbeat;
+use crate::wire::opcode::Opcode;
+use crate::wire::release::Release;
 use crate::wire::reply::ApiError;
 
 /// The example of an answer: a heartbeat of the node at this address.
@@ -76,6 +78,13 @@ pub async fn take(ctx: Ctx) -> Result<Reply, ApiError> {
         || state.lc_nodes.contains_key(addr);
     if is_registered {
         ctx.master.node_releases.hear(addr, ctx.header("user-agent"), ctx.master.env.wall().secs());
+    }
+    let is_heartbeat =
+        matches!(task.opcode, Opcode::DATA_NODE_HEARTBEAT | Opcode::META_NODE_HEARTBEAT);
+    if let Some(release) =
+        (is_registered && is_heartbeat).then(|| Release::of_heartbeat(body)).flatten()
+    {
+        ctx.master.live().reports.set_release(addr, release);
     }
     heartbeat::task_answered(&ctx.master, task, repeats).await;
     Ok(Reply::text("200"))

@@ -82,6 +82,12 @@ impl Rebuild {
         println!("querying the nodes: this takes up to {} seconds", NODES_ANSWER_WITHIN.as_secs());
         let census = census::take(&env, (listen, config.own_addr()), nodes, NODES_ANSWER_WITHIN);
         let census = census.await.map_err(|why| format!("{listen}: {why}"))?;
+        if let Some(addr) = census.without_members().first().filter(|_| !self.force) {
+            return Err(format!(
+                "nothing written: {addr} does not report raft members, which needs CubeFS v3.5.2 or later. \
+                 Restore a backup, or add --force to leave out such replicas until their nodes are upgraded"
+            ));
+        }
         let media = MediaType(config.legacy_data_media_type).or_legacy(MediaType::SSD);
         let (now, cluster) = (env.wall().secs(), config.cluster_name.as_str());
         let given =

@@ -203,7 +203,7 @@ pub async fn fsck(ctx: Ctx) -> Result<Reply, ApiError> {
     let skipped = fsck::skipped(&moment.state, volume.map(|it| it.id));
     let checked =
         FsckView::of(partitions.saturating_sub(skipped), found).with_volumes(&moment.state);
-    let view = FsckReply { checked, skipped };
+    let view = FsckReply { checked, skipped, members_unknown: fsck::without_members(&cluster) };
     ctx.verdict(&view, view.text())
 }
 

@@ -363,17 +363,31 @@ pub(super) struct FsckReply {
     #[serde(flatten)]
     pub checked: FsckView,
     pub skipped: usize,
+    /// The nodes whose raft groups could not be checked.
+    pub members_unknown: Vec<String>,
 }
 
 impl FsckReply {
     pub fn text(&self) -> String {
-        match self.skipped {
-            0 => self.checked.text(),
-            some => format!(
-                "{}partitions skipped because a move is in progress: {some}\n",
-                self.checked.text()
-            ),
+        let Self { checked, skipped, members_unknown } = self;
+        let mut text = checked.text();
+        if !members_unknown.is_empty() {
+            if checked.ok {
+                text = format!(
+                    "OK: master metadata and nodes agree on {} partitions\n",
+                    checked.partitions
+                );
+            }
+            let nodes = printable(&abridged(members_unknown.clone(), NAMED_MAX));
+            let _ = writeln!(
+                text,
+                "raft members not checked, because these nodes are too old: {nodes}"
+            );
         }
+        if *skipped > 0 {
+            let _ = writeln!(text, "partitions skipped because a move is in progress: {skipped}");
+        }
+        text
     }
 }
 

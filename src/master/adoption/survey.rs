@@ -5,6 +5,7 @@ use crate::limits;
 use crate::master::Master;
 use crate::model::{Key, PartitionKind, Restored, Survey};
 use crate::mutants::mutant;
+use crate::plan::capability::LOST_DISKS;
 use crate::plan::cluster::Cluster;
 use crate::plan::unrecorded::{ids_ahead, is_surveyed, silent_hosts, unrecorded, was_restored};
 use crate::state::{State, Txn};
@@ -37,10 +38,13 @@ pub(crate) async fn survey_nodes(master: &Master) {
     let is_calm = !has_unrecorded
         && now.since(since) >= limits::NODE_LOADS_WITHIN
         && cluster.nodes().all(|(kind, addr, _)| is_surveyed(state, addr) || is_up(kind, addr));
+    let has_all_disks = |addr: &str| {
+        cluster.data_node(addr).lost_disks.is_empty() && !LOST_DISKS.is_missing(&reports, addr)
+    };
     let has_loaded = |kind, addr: &str| {
         let start = reports.newcomers.starts.get(&(kind, addr.to_owned()));
         start.is_none_or(|it| moment.now >= it.at + limits::NODE_LOADS_WITHIN)
-            && (kind == PartitionKind::Meta || cluster.data_node(addr).lost_disks.is_empty())
+            && (kind == PartitionKind::Meta || has_all_disks(addr))
     };
     // A single report may be older than the deletion of a partition.
     let is_lasting = has_unrecorded && since < now;

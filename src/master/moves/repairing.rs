@@ -9,6 +9,7 @@ use crate::master::replica::Replicas;
 use crate::master::Master;
 use crate::model::{DataPartition, PartitionKind};
 use crate::mutants::mutant;
+use crate::plan::capability::REPAIRING_FLAG;
 use crate::plan::copies::{ended_within, hides_replica, VIEWS_RENEWED_SECS};
 use crate::plan::data_partition::leader;
 use crate::plan::moves::{Answer, LATE_MAX};
@@ -63,6 +64,9 @@ async fn set_flag(master: &Master, id: PartitionId, flag: bool) {
     let via = {
         let moment = master.moment();
         let Some(dp) = moment.state.data_partitions.get(&id) else { return };
+        if REPAIRING_FLAG.require(&master.live().reports, &dp.hosts).is_err() {
+            return;
+        }
         let leader = leader(&moment.view(&master.live().reports), &**dp);
         let mut hosts = dp.hosts.to_vec();
         hosts.sort_by_key(|host| Some(host.as_str()) != leader.as_deref());

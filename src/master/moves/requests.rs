@@ -17,6 +17,7 @@ use crate::model::{
     Phase, RestoreReplica, Task,
 };
 use crate::mutants::mutant;
+use crate::plan::capability::may_copy;
 use crate::plan::cluster::Cluster;
 use crate::plan::eligibility::{Chooser, NewReplica, Site};
 use crate::plan::life::Life;
@@ -277,6 +278,7 @@ impl Requests<'_> {
         let mp = txn.meta_partition(id).ok_or(errors::META_PARTITION_NOT_EXISTS)?;
         request.check(cluster, &mp)?;
         meta::allowed::may_gain(cluster, &mp, &to.addr)
+            .and_then(|()| may_copy(cluster, &*mp, &request.from))
             .and_then(|()| meta::allowed::is_time(&mp, wall))
             .map_err(|why| request.wrapped(&mp, &why))?;
         txn.expect_absent(&Key::Leftover(PartitionKind::Meta, id, to.addr.clone()).to_string());

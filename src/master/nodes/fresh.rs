@@ -4,6 +4,7 @@ use crate::master::heartbeat::{heartbeat_opcode, Heartbeats};
 use crate::master::Master;
 use crate::model::PartitionKind;
 use crate::nodes::{new_task, CallError};
+use crate::plan::capability::REQUEST_ID;
 use crate::plan::reports::{NodeKey, Visitor};
 use crate::wire::report::Response;
 use crate::wire::task::Subject;
@@ -65,7 +66,11 @@ async fn ask(
     (kind, addr): &NodeKey,
 ) -> Result<(), String> {
     let request = heartbeats.lock().get(*kind, addr);
-    let task = new_task(&master.env, addr, heartbeat_opcode(*kind), Subject::Node, request);
+    let mut task = new_task(&master.env, addr, heartbeat_opcode(*kind), Subject::Node, request);
+    if REQUEST_ID.is_missing(&master.live().reports, addr) {
+        // Every release repeats this one.
+        task.id.clone_from(&task.request_id);
+    }
     let (tell, told) = oneshot::channel();
     master.awaited.0.lock().insert(task.request_id.clone(), tell);
     let _waiting = Waiting(&master.awaited, task.request_id.clone());

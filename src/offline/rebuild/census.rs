@@ -5,7 +5,9 @@ use crate::env::Env;
 use crate::model::PartitionKind;
 use crate::nodes::{encode, new_task, NodeClient, Shared};
 use crate::wire::opcode::Opcode;
-use crate::wire::report::{DataNodeHeartbeatResponse, MetaNodeHeartbeatResponse, Response};
+use crate::wire::report::{
+    DataNodeHeartbeatResponse, MetaNodeHeartbeatResponse, ReplicaReport, Response,
+};
 use crate::wire::request::HeartBeatRequest;
 use crate::wire::task::{EncodedTask, Subject};
 use std::collections::{BTreeMap, BTreeSet};
@@ -36,6 +38,17 @@ impl Census {
             PartitionKind::Data => self.data.contains_key(addr),
             PartitionKind::Meta => self.meta.contains_key(addr),
         }
+    }
+
+    /// The nodes that have replicas, and name the raft members of none. Old releases do not.
+    #[doc(hidden)]
+    pub fn without_members(&self) -> Vec<&str> {
+        fn lack(replicas: &[impl ReplicaReport]) -> bool {
+            !replicas.is_empty() && replicas.iter().all(|it| it.members().is_empty())
+        }
+        let data = self.data.iter().map(|(addr, it)| (addr, lack(&it.partition_reports)));
+        let meta = self.meta.iter().map(|(addr, it)| (addr, lack(&it.meta_partition_reports)));
+        data.chain(meta).filter_map(|(addr, lacks)| lacks.then_some(addr.as_str())).collect()
     }
 
     /// The members of all raft groups that were told of.

@@ -6,6 +6,7 @@ use super::outages::{OF_ALL, TOGETHER_MIN};
 use super::part::{Flaws, Part, Replica};
 use super::planner::{Place, Planner};
 use super::status::{Cause, Obstacle};
+use crate::capability::MOVES;
 use crate::copies::may_hold_only_version;
 use crate::model::{Duty, PartitionKind};
 use crate::moves::meta::allowed::is_time;
@@ -187,7 +188,10 @@ impl Planner<'_> {
         let is_early = self.history.backs_off(part.key, duty)
             || (part.awaits_scrub && duty != Duty::Heal)
             || meta.is_some_and(|it| is_time(it, cluster.wall_secs).is_err());
+        let hosts = part.replicas.iter().map(|it| &self.layout.nodes[it.node]);
+        let hosts = hosts.filter(|it| !it.is_lost).map(|it| it.addr);
         match meta {
+            _ if MOVES.require(cluster.reports, hosts).is_err() => Err(Obstacle::Forbidden),
             Some(_) if cluster.state.settings.forbid_mp_decommission => Err(Obstacle::Forbidden),
             _ if is_early && !self.is_preview => Err(Obstacle::BackingOff),
             _ => Ok(()),

@@ -87,7 +87,7 @@ impl Obstacle {
             Self::NoHealthyCopy => "no healthy replica to copy from, or the faulty one may have the only correct version, by a scrub's finding or a restart of the others; start its node, or choose one, remove the others and add new ones",
             Self::NoTarget => "no eligible node has room; add nodes or free space",
             Self::CommonCause => "many running nodes have lost replicas; check their disks, or replace the replicas: cfs-master ctl autopilot run heal",
-            Self::Forbidden => "moves of meta partitions are disabled; to enable them: cfs-master ctl settings set ForbidMpDecommission false",
+            Self::Forbidden => "a host needs an upgrade (NODE_VERSION in health), or moves of meta partitions are disabled; to enable those: cfs-master ctl settings set ForbidMpDecommission false",
             Self::SingleReplica => "a single replica moves only on request, because that blocks writes",
             Self::NotWhole => "a replica is unhealthy, missing or surplus, or a failed operation has not been reset",
             Self::MayReturn => "waiting for the replica to return; a node that has just started gets 10 minutes to load it",

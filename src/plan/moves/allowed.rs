@@ -1,10 +1,11 @@
 //! Whether a data partition may lose or gain a replica.
 
 use super::BACK_WITHIN;
+use crate::capability::may_copy;
 use crate::cluster::Cluster;
 use crate::copies::is_complete;
 use crate::data_partition::{leader, life, live_hosts};
-use crate::eligibility::{Chooser, NewReplica, Site, LEFTOVER, MEDIUM};
+use crate::eligibility::{Chooser, NewReplica, Site, LEFTOVER, MEDIUM, RELEASE};
 use crate::life::Life;
 use crate::liveness::Liveness;
 use crate::model::{DataPartition, InternedList, Move, PartitionKind, PartitionStatus};
@@ -375,6 +376,7 @@ pub fn may_gain(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> Result
         let hosts = dp.hosts.join(" ");
         return Err(ApiError::internal(format!("action[addDataReplica] [{id}] already has hosts [{hosts}], one more than its replica count")));
     }
+    may_copy(cluster, dp, "")?;
     if keeps_majority(cluster, dp) == Some(false) {
         return Err(ApiError::internal(format!(
             "action[addDataReplica] [{id}] the raft group would have no quorum"
@@ -385,7 +387,7 @@ pub fn may_gain(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> Result
     }
     replica
         .on(cluster, &node)
-        .require(&[&LEFTOVER])
+        .require(&[&LEFTOVER, &RELEASE])
         .map_err(|why| ApiError::internal(format!("action[addDataReplica] [{id}] {why}")))
 }
 

@@ -19,6 +19,7 @@ use super::{
     LATE_MAX, PATIENCE_SECS, RETRY_AFTER_SECS, RETRY_LACKING_AFTER, UPGRADE_FIRST,
 };
 use crate::autopilot::Cause;
+use crate::capability::may_copy;
 use crate::copies::{is_complete, may_hold_only_version, VIEWS_RENEWED_SECS};
 use crate::life::Life;
 use crate::model::{DataPartition, Duty, Ending, Move, PartitionKind, Phase, Task};
@@ -149,6 +150,9 @@ fn waiting(view: &View<'_>, dp: &DataPartition) -> Action {
     }
     if allowed::has_unheard_hosts(cluster, dp) {
         return wait(Reason::NewMasterLeader);
+    }
+    if let Err(why) = may_copy(cluster, dp, &mv.from) {
+        return Action::Change(failed(view, why));
     }
     let mut left = cluster.state.leftovers_of(PartitionKind::Data, dp.partition_id);
     // A restart does not wait for a node that is down: the log might be cut meanwhile.

@@ -4,6 +4,7 @@ use super::attempts::Paused;
 use super::fields;
 use super::movable::Stamp;
 use super::origin::Origin;
+use crate::capability::{may_copy, MOVES};
 use crate::cluster::Cluster;
 use crate::data_partition::lost_its_leader;
 use crate::ids::NodeSetId;
@@ -147,6 +148,11 @@ pub fn judge(
             "dataPartitionID :{id} not find zone for addr {}",
             request.from
         )));
+    }
+    if let Err(why) = may_copy(cluster, dp, &request.from)
+        .and_then(|()| MOVES.require(cluster.reports, [&request.to]))
+    {
+        return Verdict::Refuse(why);
     }
     match request.kind {
         DecommissionType::AUTO => automatic(cluster, dp, request),

@@ -21,6 +21,7 @@ use super::{
     Answer, Ask, MoveChange,
 };
 use super::{BACK_WITHIN, JOIN_TRIES, LATE_MAX, RETRY_LACKING_AFTER};
+use crate::capability::may_copy;
 use crate::life::Life;
 use crate::model::{Ending, MetaPartition, Move, PartitionKind, Phase, Task};
 use crate::partition::{life, Partition};
@@ -257,6 +258,9 @@ fn joining(view: &View<'_>, mp: &MetaPartition) -> Action {
     if allowed::has_unheard_hosts(&view.cluster, mp) {
         return wait(Reason::NewMasterLeader);
     }
+    if let Err(why) = may_copy(&view.cluster, mp, "") {
+        return Action::Change(not_joined(view, why));
+    }
     if let Err(why) = allowed::may_join(&view.cluster, mp, &mv.from, &mv.to.addr) {
         return match view.has_source() {
             true => Action::Change(not_joined(view, why)),
@@ -328,6 +332,9 @@ fn repairing(view: &View<'_>, mp: &MetaPartition) -> Action {
             true => retract(),
             false => wait(Reason::TargetDown { to: to.to_owned() }),
         };
+    }
+    if let Err(why) = may_copy(cluster, mp, "") {
+        return wait(Reason::OldNode { why: why.to_string() });
     }
     if let Some(why) = view.failing_for(cluster.state.settings.effective_dp_repair_time_out()) {
         return Action::Change(view.give_up(why));

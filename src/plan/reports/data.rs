@@ -6,11 +6,14 @@ use super::data_partition::{DataContents, DataReplica};
 use super::node::{no_longer, DataNodeReport};
 use super::repeats::Repeats;
 use super::Reports;
+use crate::capability::REPAIRING_FLAG;
 use crate::cluster::Moment;
 use crate::go::List;
 use crate::limits::{DATA_NODE_RESERVED, NODE_TIMEOUT};
 use crate::model::topology::zone_or_default;
-use crate::model::{DataNode, DataPartition, DecommissionStatus, InternedList, PartitionKind};
+use crate::model::{
+    DataNode, DataPartition, DecommissionStatus, InternedList, PartitionKind, PartitionStatus,
+};
 use crate::rules::Rules;
 use crate::state::State;
 use crate::wire::peer::Peer;
@@ -53,7 +56,11 @@ pub fn apply_data_heartbeat(
     let mut strays = if partition_reports.is_nil() { List::NIL } else { List::EMPTY };
     let link = reports.data_node_mut(addr).last.link.clone();
     let (mut texts, mut told) = (repeats.read.iter().copied(), Vec::new());
-    for report in partition_reports {
+    let lacks_flag = REPAIRING_FLAG.is_missing(reports, addr);
+    for mut report in partition_reports {
+        // An absent flag does not say that a repair is over. Only the status does.
+        report.is_repairing |=
+            lacks_flag && report.partition_status == i64::from(PartitionStatus::RECOVERING.0);
         let text = texts.next();
         match record_of(state, &report).filter(|partition| partition.has_host(addr)) {
             Some(partition) => {

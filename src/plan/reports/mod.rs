@@ -41,6 +41,7 @@ use crate::limits::{silent_node_avoided_for, NODE_TIMEOUT};
 use crate::model::{MediaType, PartitionKind};
 use crate::slow::Marks;
 use crate::state::ByText;
+use crate::wire::release::Release;
 use imbl::{OrdMap, OrdSet};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -75,6 +76,7 @@ pub struct Reports {
     silent: Arc<Silent>,
     slow: Arc<Marks>,
     flapping: Arc<BTreeMap<String, usize>>,
+    old_nodes: Arc<BTreeMap<String, Release>>,
 }
 
 /// What is known of nodes whose reports are late, by address.
@@ -148,6 +150,21 @@ impl Reports {
         self.flapping = Arc::new(nodes);
     }
 
+    /// The nodes that lack some [capability](crate::capability).
+    #[doc(hidden)]
+    pub fn old_nodes(&self) -> &BTreeMap<String, Release> {
+        &self.old_nodes
+    }
+
+    #[doc(hidden)]
+    pub fn set_release(&mut self, addr: &str, release: Release) {
+        if self.old_nodes.get(addr).copied().unwrap_or_default() != release {
+            let nodes = Arc::make_mut(&mut self.old_nodes);
+            nodes.insert(addr.to_owned(), release);
+            nodes.retain(|_, it| *it < Release::default());
+        }
+    }
+
     /// When this master became leader.
     pub fn since(&self) -> Duration {
         self.since
@@ -218,12 +235,14 @@ impl Reports {
     /// The record of a data node is gone.
     pub fn forget_data_node(&mut self, addr: &str) {
         self.data_nodes.remove(addr);
+        self.set_release(addr, Release::default());
         self.newcomers.starts.remove(&(PartitionKind::Data, addr.to_owned()));
     }
 
     /// The record of a meta node is gone.
     pub fn forget_meta_node(&mut self, addr: &str) {
         self.meta_nodes.remove(addr);
+        self.set_release(addr, Release::default());
         self.newcomers.starts.remove(&(PartitionKind::Meta, addr.to_owned()));
     }
 

@@ -2,6 +2,7 @@
 
 use crate::ids::{PartitionId, VolumeId};
 use crate::model::{DataPartition, InternedList, Move, PartitionKind, Phase, Volume};
+use crate::plan::capability;
 use crate::plan::cluster::Cluster;
 use crate::plan::copies::describe;
 use crate::plan::life::Life;
@@ -100,6 +101,14 @@ fn has_begun(mv: &Move) -> bool {
 pub(crate) fn skipped(state: &State, volume: Option<VolumeId>) -> usize {
     let asked = state.moves.values().filter(|mv| volume.is_none_or(|it| it == mv.volume));
     asked.filter(|mv| has_begun(mv)).count()
+}
+
+/// The nodes that are too old to report the raft members of their replicas.
+pub(crate) fn without_members(cluster: &Cluster<'_>) -> Vec<String> {
+    let old = cluster
+        .nodes()
+        .filter(|(kind, addr, _)| capability::members(*kind).is_missing(cluster.reports, addr));
+    old.map(|(_, addr, _)| addr.to_owned()).collect()
 }
 
 fn look<P: Partition>(cluster: &Cluster<'_>, partition: &P, found: &mut Vec<Mismatch>) {

@@ -86,6 +86,7 @@ pub(crate) fn codes() -> Vec<&'static str> {
         .into_iter()
         .chain(["NODE_FROZEN", "SCRUB_OVERDUE", "EXTENTS_ABSENT", "MASTER_STANDBY"])
         .chain(["NODE_SLOW", "DISK_SLOW", "NODE_FLAPPING", "ZONE_NAMES", "META_REPLICAS_DIFFER"])
+        .chain(["NODE_VERSION"])
         .collect()
 }
 
@@ -210,6 +211,7 @@ pub(crate) fn symptoms(
         .chain(services::problems(&known.outages))
         .chain([
             nodes::frozen(cluster),
+            nodes::too_old(cluster),
             nodes::twin_zones(cluster),
             moves(cluster),
             new_leader(cluster),

@@ -8,6 +8,7 @@ use crate::model::{
     PastMove, Phase, Volume,
 };
 use crate::plan::broken::{fault_of, faults_on};
+use crate::plan::capability::{may_copy, MOVES};
 use crate::plan::cluster::Cluster;
 use crate::plan::copies::{describe, is_condemned};
 use crate::plan::eligibility::{NewReplica, Site};
@@ -127,6 +128,7 @@ fn answer<P: Partition>(
     if hosts != wanted {
         because.push(format!("it has {hosts} replicas instead of {wanted}"));
     }
+    because.extend(may_copy(cluster, partition, "").err().map(|why| why.to_string()));
     if seen.leader.is_none() && seen.live > 0 {
         because.push("no replica reports being the raft leader".into());
     }
@@ -362,6 +364,7 @@ fn about_node(cluster: &Cluster<'_>, node: &Site<'_>, held: usize) -> Answer {
         format!("it holds no replicas; to remove it: cfs-master ctl node drain {addr}"),
     );
     let mut because = any.on(cluster, node).objections();
+    because.extend(MOVES.require(cluster.reports, [addr]).err().map(|why| why.to_string()));
     because.extend(
         cluster.reports.slow().current().filter(|it| it.device.node == addr).map(slow_text),
     );

@@ -15,6 +15,7 @@ use crate::master::replica::{on, Replicas};
 use crate::master::Master;
 use crate::model::{DataPartition, Finding, FindingKind, PartitionKind};
 use crate::mutants::mutant;
+use crate::plan::capability::REPAIRING_FLAG;
 use crate::plan::compare::PAGE;
 use crate::plan::life::Life;
 use crate::plan::overdue::{Overdue, Restart};
@@ -125,6 +126,11 @@ impl<'a> Examiner<'a> {
         Ok(offset.map(|offset| Finding { extent, offset, kind, nodes, certain }))
     }
 
+    /// A condemned replica is hidden from clients, so every host has to refuse their appends.
+    fn may_condemn(&self) -> bool {
+        REPAIRING_FLAG.require(&self.replicas.master.live().reports, &self.dp.hosts).is_ok()
+    }
+
     /// What most replicas have deleted is dead space on the others.
     fn is_minority(&self, hosts: &[String]) -> bool {
         !hosts.is_empty() && hosts.len() * 2 <= self.dp.hosts.len()
@@ -153,7 +159,8 @@ impl<'a> Examiner<'a> {
                 } else if !self.is_minority(&nodes) {
                     continue;
                 } else if nodes.iter().all(has_vanished) || mutant!("an absence is damage") {
-                    seen.findings.push(Finding { extent, offset, kind, nodes, certain: true });
+                    let certain = self.may_condemn();
+                    seen.findings.push(Finding { extent, offset, kind, nodes, certain });
                 } else {
                     seen.absences.push((extent, offset + 1));
                 }
@@ -208,6 +215,7 @@ impl<'a> Examiner<'a> {
                 Evidence { groups: &groups, crcs: &crcs, restarts: &restarts, has_copy, known };
             Blame { nodes: finding.nodes, certain: finding.certain } =
                 blame::of_difference(&state, &self.dp, &evidence);
+            finding.certain &= self.may_condemn();
             finding
         };
         Ok(with_crcs.into_iter().map(judge).collect())

@@ -8,6 +8,7 @@ use crate::master::loading::load_meta_replica;
 use crate::master::Master;
 use crate::model::{MetaPartition, PartitionKind, ScrubRun};
 use crate::nodes::meta_dump::{Item, Replica, Row, DUMPS, REPLICATED};
+use crate::plan::capability::RAFT_STATUS;
 use crate::plan::meta_scrub::{are_level, counts_differ, difference, next_partition, MetaScrubs};
 use crate::plan::reading::Reading;
 use crate::wire::report::MetaPartitionLoadResponse as Loaded;
@@ -91,6 +92,9 @@ impl Examiner<'_> {
         if let Some(host) = self.mp.hosts.iter().find(is_down) {
             return Err(format!("the replica on {host} is down"));
         }
+        RAFT_STATUS
+            .require(&master.live().reports, &self.mp.hosts)
+            .map_err(|why| why.to_string())?;
         let loads = self.mp.hosts.iter().map(|host| load_meta_replica(master, id, host));
         try_join_all(loads).await.map_err(|why| why.to_string())
     }

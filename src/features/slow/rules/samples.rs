@@ -5,6 +5,7 @@
 use crate::ids::PartitionId;
 use crate::model::PartitionKind;
 use crate::mutants::mutant;
+use crate::plan::capability::META_PING;
 use crate::plan::cluster::Cluster;
 use crate::plan::eligibility::Site;
 use crate::plan::slow::Device;
@@ -222,6 +223,7 @@ fn groups(cluster: &Cluster<'_>) -> Vec<Vec<Peer>> {
         .state
         .meta_nodes
         .values()
+        .filter(|it| !META_PING.is_missing(cluster.reports, &it.addr))
         .map(|it| (Site::meta(cluster, it), &cluster.meta_node(&it.addr).partitions));
     let mut zones: BTreeMap<_, Vec<Peer>> = BTreeMap::new();
     for (site, held) in data.chain(meta).filter(|it| it.0.liveness().is_active()) {

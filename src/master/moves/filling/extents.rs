@@ -136,7 +136,11 @@ pub(crate) async fn bytes_up_to(
 ) -> Result<u64, CallError> {
     let mut request = Packet::request(Opcode::GET_PARTITION_SIZE, 0, id, Bytes::new());
     request.header.extent_id = number;
-    Ok(two_numbers(host, &master.call_plain(host, request).await?)?.0)
+    // A second number follows from v3.4.0 on.
+    let reply = master.call_plain(host, request).await?;
+    let bytes =
+        reply.first_chunk().ok_or_else(|| unclear(host, "expected a number in the response"))?;
+    Ok(u64::from_be_bytes(*bytes))
 }
 
 fn two_numbers(host: &str, reply: &[u8]) -> Result<(u64, u64), CallError> {

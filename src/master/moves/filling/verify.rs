@@ -44,6 +44,10 @@ pub(crate) async fn verify(target: Target<'_>) -> Result<Reached, ApiError> {
     {
         return store(target, Settling::default()).await;
     }
+    // A host that has not refused appends meanwhile would have more than the new replica.
+    if let Some(why) = wrong_extents(target, &target.wanted().await?).await? {
+        return Ok(Reached::Flawed(ApiError::internal(why)));
+    }
     Ok(Reached::Verified { evidence, bytes_read: settling.bytes_read })
 }
 

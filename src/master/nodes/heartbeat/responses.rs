@@ -55,7 +55,8 @@ fn without_repeats(master: &Master, body: &[u8]) -> Option<(Incoming, Repeats)> 
 
 /// Takes in the response to an asynchronous task.
 pub async fn task_answered(master: &Master, mut task: Incoming, repeats: Repeats) {
-    let Some(awaited) = master.awaited.take(&task.request_id) else {
+    let request = if task.request_id.is_empty() { &task.id } else { &task.request_id };
+    let Some(awaited) = master.awaited.take(request) else {
         return take_answer(master, task, repeats).await;
     };
     let (addr, asked) = (task.operator_addr.clone(), master.env.now().0);

@@ -5,6 +5,7 @@
 
 use super::View;
 use crate::broken::is_broken;
+use crate::capability::may_copy;
 use crate::copies::is_complete;
 use crate::life::Life;
 use crate::model::{DataPartition, Ending, PartitionKind, PartitionStatus, Phase};
@@ -105,6 +106,13 @@ pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Action {
     }
     if !cluster.state.verifies() {
         return wait(Reason::Upgrade);
+    }
+    if let Err(why) = may_copy(cluster, dp, "") {
+        // A copy that a Go master has begun may be needed, because its old replica left first.
+        return match view.has_source() && from.len() == all {
+            true => Action::Change(view.give_up(why)),
+            false => wait(Reason::OldNode { why: why.to_string() }),
+        };
     }
     let patience = match mv.phase {
         Phase::Repairing => cluster.state.settings.effective_dp_repair_time_out(),

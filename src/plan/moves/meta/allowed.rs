@@ -1,7 +1,7 @@
 //! Whether a meta partition may lose or gain a replica.
 
 use crate::cluster::Cluster;
-use crate::eligibility::{Chooser, NewReplica, Site, DRAINING, LEFTOVER};
+use crate::eligibility::{Chooser, NewReplica, Site, DRAINING, LEFTOVER, RELEASE};
 use crate::meta_partition::{leader, live_hosts};
 use crate::model::{MetaPartition, PartitionKind};
 use crate::moves::{BACK_WITHIN, LATE_MAX};
@@ -207,7 +207,7 @@ pub fn may_gain(cluster: &Cluster<'_>, mp: &MetaPartition, addr: &str) -> Result
     let replica = NewReplica::meta(cluster, Chooser::Request, mp, "");
     replica
         .on(cluster, &node)
-        .require(&[&LEFTOVER])
+        .require(&[&LEFTOVER, &RELEASE])
         .map_err(|why| ApiError::internal(format!("vol[{vol}],mp[{id}] {why}")))
 }
 

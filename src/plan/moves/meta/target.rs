@@ -2,6 +2,7 @@
 
 use super::allowed;
 use super::size::MetaSizes;
+use crate::capability::may_copy;
 use crate::cluster::Cluster;
 use crate::eligibility::{Chooser, NewReplica, Room};
 use crate::model::{MetaPartition, PartitionKind};
@@ -20,6 +21,7 @@ pub fn choose(
     (from, given): (&str, Option<&str>),
     random: &mut Random<'_>,
 ) -> Result<Peer, ApiError> {
+    may_copy(cluster, mp, from)?;
     let sizes = MetaSizes::default();
     let replica = |chooser| NewReplica {
         room: Some(Room::Meta(&sizes, mp)),
@@ -49,6 +51,7 @@ pub fn fits(
     from: &str,
     to: &str,
 ) -> Result<(), ApiError> {
+    may_copy(cluster, mp, from)?;
     NewReplica::meta(cluster, Chooser::Request, mp, from)
         .on(cluster, &allowed::site(cluster, to)?)
         .check()

@@ -6,6 +6,7 @@ use crate::model::{DataNode, DecommissionStatus, Duty, PartitionKind};
 use crate::plan::adoption::with_wrong_id;
 use crate::plan::autopilot::record_of;
 use crate::plan::broken::faults_on;
+use crate::plan::capability::{self, MOVES};
 use crate::plan::cluster::Cluster;
 use crate::plan::liveness::Liveness;
 use crate::plan::moves::disks::on_disk;
@@ -141,6 +142,15 @@ pub(super) fn frozen(cluster: &Cluster<'_>) -> Option<Symptom> {
         Severity::Warning,
         "storage nodes that accept connections but do not respond",
         "kill them (kill -9) and start them again. Do not resume them: a meta node would replay old requests, which can damage files",
+    )
+}
+
+pub(super) fn too_old(cluster: &Cluster<'_>) -> Option<Symptom> {
+    Cases::of(cluster.reports.old_nodes().iter().map(capability::describe)).problem(
+        "NODE_VERSION",
+        Severity::Warning,
+        "storage nodes that are too old, so their partitions cannot be healed or drained",
+        MOVES.refusal("them (docs/reference/node-releases.md)").to_string(),
     )
 }
 

@@ -5,6 +5,8 @@ use super::{agree, ctl, Context, Triage, NAMED_MAX};
 use crate::ids::{PartitionId, VolumeId};
 use crate::model::{Duty, PartitionKey, PartitionKind};
 use crate::plan::autopilot::{explain, record_of, Obstacle};
+use crate::plan::capability::MOVES;
+use crate::plan::cluster::Cluster;
 use crate::plan::moves::origin::Origin;
 use crate::plan::moves::precedence::is_stalled;
 use crate::plan::moves::settling::ON_DISK_AFTER;
@@ -29,6 +31,8 @@ pub struct Loss {
     pub without_quorum: usize,
     /// Working partitions of which every node that is up is a host.
     without_target: usize,
+    /// Working partitions that cannot be rebuilt until nodes are upgraded.
+    too_old: usize,
     moving: usize,
     bytes: u64,
     /// Data nodes that are up.
@@ -74,6 +78,8 @@ impl Loss {
                 return loss.without_quorum += 1;
             }
             *loss.working.entry(left).or_default() += 1;
+            let is_too_old = needs_upgrade(cluster, key, |host| !are_down || !nodes.contains(host));
+            loss.too_old += usize::from(is_too_old);
             loss.moving += usize::from(mv.is_some_and(|it| !is_stalled(state, it)));
             loss.without_target += usize::from(hosts <= wanted && up[kind as usize] <= voting);
             let reported =
@@ -154,6 +160,27 @@ impl Loss {
     }
 }
 
+/// A host that takes part in the copy is too old, or every other node is.
+fn needs_upgrade(
+    cluster: &Cluster<'_>,
+    (kind, id): PartitionKey,
+    takes_part: impl Fn(&str) -> bool,
+) -> bool {
+    if cluster.reports.old_nodes().is_empty() {
+        return false;
+    }
+    let hosts = match kind {
+        PartitionKind::Data => cluster.state.data_partitions.get(&id).map(|it| &it.hosts),
+        PartitionKind::Meta => cluster.state.meta_partitions.get(&id).map(|it| &it.hosts),
+    };
+    let Some(hosts) = hosts else { return false };
+    let is_old = |addr: &str| MOVES.is_missing(cluster.reports, addr);
+    let nodes = cluster.nodes().filter_map(|(of, addr, _)| (of == kind).then_some(addr));
+    let mut spares = nodes.filter(|addr| hosts.iter().all(|it| it != addr)).peekable();
+    hosts.iter().any(|it| takes_part(it) && is_old(it))
+        || (spares.peek().is_some() && spares.all(is_old))
+}
+
 /// Hosts, wanted replicas and lost replicas. Only for the first lost host, so that a partition counts once.
 fn counts(
     partition: &impl Partition,
@@ -188,6 +215,10 @@ impl Triage<'_> {
         let reason = remedy.waits_for.or_else(|| cx.autopilot.reason_of_duty(&record, Duty::Heal));
         let (next, mut action) = match reason {
             _ if all == 0 => (String::new(), by_itself),
+            _ if loss.too_old > 0 => {
+                let text = format!("{} cannot be rebuilt, because nodes are too old", count(loss.too_old, "partition"));
+                (text, ("bring the replicas back, or upgrade the nodes that NODE_VERSION lists", String::new()))
+            }
             _ if loss.moving > 0 => {
                 let text = format!("rebuilding is in progress: {} with {} left, which should take about {takes}", count(all, "partition"), size(loss.bytes));
                 (text, by_itself)
@@ -206,9 +237,9 @@ impl Triage<'_> {
             _ => (format!("rebuilding starts shortly, and should take about {takes}"), by_itself),
         };
         let mut next = Vec::from_iter(Some(next).filter(|it| !it.is_empty()));
-        next.extend(blocked.filter(|_| loss.without_target < all).map(|(why, number)| {
-            format!("{} blocked: {}", count(*number, "partition"), why.text())
-        }));
+        next.extend(blocked.filter(|_| loss.without_target.max(loss.too_old) < all).map(
+            |(why, number)| format!("{} blocked: {}", count(*number, "partition"), why.text()),
+        ));
         if loss.without_quorum > 0 {
             next.push("Partitions without a quorum wait for their replicas".into());
             action = ("bring the replicas back now, which loses nothing. Only if they are permanently lost, preview a recovery:", with_nodes(&["recover"], nodes));

@@ -1,0 +1,92 @@
+//! Which behaviour of storage nodes needs which release of CubeFS.
+//!
+//! Every heartbeat shows its node's release, so that of a live node is known. A node that this
+//! leader has not heard is not known to lack anything: work asks again at each step.
+
+use crate::cluster::Cluster;
+use crate::model::PartitionKind;
+use crate::partition::Partition;
+use crate::reports::Reports;
+use crate::wire::release::Release;
+use crate::wire::reply::ApiError;
+
+/// A behaviour that the master relies on.
+#[derive(Clone, Copy)]
+pub struct Capability {
+    since: Release,
+    /// What needs it, for operators.
+    purpose: &'static str,
+}
+
+const fn since(since: Release, purpose: &'static str) -> Capability {
+    Capability { since, purpose }
+}
+
+/// A response repeats its task's `RequestID`.
+pub const REQUEST_ID: Capability = since(Release::V3_4_0, "matching a report to its request");
+/// A data replica reports its raft members.
+const DATA_MEMBERS: Capability = since(Release::V3_4_0, "checking raft members");
+/// A meta node responds to a request for an applied index.
+pub const META_PING: Capability = since(Release::V3_5_0, "measuring response times");
+/// A meta replica reports its raft members.
+const META_MEMBERS: Capability = since(Release::V3_5_2, "checking raft members");
+/// A data node reports its lost disks.
+pub const LOST_DISKS: Capability = since(Release::V3_5_2, "finding lost disks");
+/// A data replica refuses appends and deletions on request, and reports that. Otherwise they bypass
+/// a replica that is hidden from clients.
+pub const REPAIRING_FLAG: Capability = since(Release::V3_5_2, "hiding a replica");
+/// A meta replica shows whether its raft runs, and what it has stored.
+pub const RAFT_STATUS: Capability = since(Release::V3_5_2, "checking a meta replica");
+/// The last two, and a new data replica shows that it has not started raft.
+pub const MOVES: Capability = since(Release::V3_5_2, "moving or rebuilding a replica");
+
+/// Replicas of this kind report their raft members.
+pub fn members(kind: PartitionKind) -> Capability {
+    match kind {
+        PartitionKind::Data => DATA_MEMBERS,
+        PartitionKind::Meta => META_MEMBERS,
+    }
+}
+
+impl Capability {
+    pub fn is_missing(self, reports: &Reports, addr: &str) -> bool {
+        reports.old_nodes().get(addr).is_some_and(|it| *it < self.since)
+    }
+
+    /// # Errors
+    /// One of the nodes lacks it.
+    pub fn require(
+        self,
+        reports: &Reports,
+        nodes: impl IntoIterator<Item = impl AsRef<str>>,
+    ) -> Result<(), ApiError> {
+        let old = nodes.into_iter().find(|it| self.is_missing(reports, it.as_ref()));
+        old.map_or(Ok(()), |it| Err(self.refusal(it.as_ref())))
+    }
+
+    pub fn refusal(self, nodes: &str) -> ApiError {
+        let Self { since, purpose } = self;
+        ApiError::internal(format!("{purpose} needs CubeFS {since} or later: upgrade {nodes}"))
+    }
+}
+
+/// May the partition get a new replica, in place of the one on `from` if that is not empty? A node
+/// that is down leaves the raft group before the copy, so its release does not matter.
+///
+/// # Errors
+/// A host is too old.
+pub fn may_copy<P: Partition>(
+    cluster: &Cluster<'_>,
+    partition: &P,
+    from: &str,
+) -> Result<(), ApiError> {
+    let takes_part = |host: &&String| {
+        *host != from || cluster.reports.liveness(P::KIND, host, cluster.now).is_active()
+    };
+    MOVES.require(cluster.reports, partition.hosts().iter().filter(takes_part))
+}
+
+/// An old node, for lists.
+pub fn describe((addr, release): (&String, &Release)) -> String {
+    format!("{addr} ({release} or older)")
+}
