@@ -114,7 +114,7 @@ impl Inspect {
 
     /// Prints the report. False: it has a problem, a finding or an obstacle.
     async fn report(&self, inspection: &Inspection, feed: &Feed) -> Result<bool, String> {
-        let (name, obstacles) = (feed.catalog.name(), feed.catalog.obstacles());
+        let (name, obstacles) = (feed.catalog.name(), feed.obstacles());
         let (age, mut is_ok) = (
             inspection.evidence_age().await.as_secs(),
             obstacles.is_empty() && feed.unreached.is_empty(),

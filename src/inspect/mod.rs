@@ -9,12 +9,14 @@ mod catalog;
 mod comparison;
 mod evidence;
 mod nodes;
+mod releases;
 mod sandbox;
 mod source;
 mod update;
 
 pub use catalog::Catalog;
 pub use comparison::Inventory;
+pub use releases::missing_upgrades;
 pub use source::{Source, RATE_DEFAULT};
 
 use crate::api::service::Service;
@@ -126,6 +128,13 @@ impl Inspection {
 }
 
 impl Feed {
+    /// What an operator should settle before a takeover.
+    pub fn obstacles(&self) -> Vec<String> {
+        let master = self.inspection.master();
+        let upgrades = releases::obstacles(&master.state(), master.reports().old_nodes());
+        [self.catalog.obstacles(), upgrades].concat()
+    }
+
     /// Reads the cluster again, which takes 16 s at least. After a failure the earlier evidence stays.
     ///
     /// # Errors

@@ -1,6 +1,7 @@
 //! Puts evidence into the mirror, and runs a leader's checks on it.
 
 use super::evidence::Evidence;
+use super::releases::old_nodes;
 use crate::env::Mono;
 use crate::features::hooks;
 use crate::limits;
@@ -53,8 +54,12 @@ pub(super) async fn update(master: &Master, evidence: Evidence<'_>) -> Result<()
     };
     replace(master, state.damage.values().filter(has_left), []).await?;
 
+    let old = old_nodes(&master.env, &master.state()).await;
     let moment = master.moment();
     let mut reports = Live::new(&moment.state, Mono(moment.now - LEADS_FOR)).reports;
+    for (addr, release) in old {
+        reports.set_release(&addr, release);
+    }
     evidence.report(&moment, &mut reports);
     {
         let live = &mut *master.live();

@@ -82,6 +82,12 @@ pub async fn read(
 ) -> Result<Vec<Reply>, String> {
     let failed = |why: String| format!("{addr}{}: {why}", read.target());
     let response = send(env, addr, read, within).await.map_err(failed)?;
+    if matches!(read, Read::NodeSets) && response.status() == StatusCode::NOT_FOUND {
+        return Err(format!(
+            "the master at {addr} is older than v3.4.0: upgrade the cluster through v3.4.0 and \
+             v3.5.0 to v3.5.2 or later first"
+        ));
+    }
     let replies = serde_json::Deserializer::from_slice(response.body()).into_iter();
     replies.collect::<Result<Vec<Reply>, _>>().ok().filter(|it| !it.is_empty()).ok_or_else(|| {
         let body = quoted(String::from_utf8_lossy(response.body()).trim());

@@ -38,6 +38,9 @@ pub struct Takeover {
     /// Rehearse beside the running Go master, and change nothing.
     #[arg(long)]
     check: bool,
+    /// Accept storage nodes older than v3.5.2. Their partitions cannot be healed or drained until they are upgraded.
+    #[arg(long, conflicts_with = "back")]
+    allow_old_nodes: bool,
     /// Give the cluster back to the Go masters, with all changes since the takeover.
     #[arg(long, conflicts_with = "check")]
     back: bool,
@@ -58,9 +61,9 @@ impl Takeover {
             println!("warning: {warning}");
         }
         match (self.check, self.back) {
-            (true, _) => check::rehearse(&site).await.map(|()| None),
+            (true, _) => check::rehearse(&site, self.allow_old_nodes).await.map(|()| None),
             (_, true) => back::roll_back(&site, &self.without).await.map(|()| None),
-            _ => forward::take_over(site).await.map(Some),
+            _ => forward::take_over(site, self.allow_old_nodes).await.map(Some),
         }
     }
 }

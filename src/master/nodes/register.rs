@@ -88,7 +88,7 @@ pub async fn register_data_node(master: &Master, mut r: Registration) -> Result<
                     "invalid mediaType({}) in req when adding datanode({}), and cluster LegacyDataMediaType not set",
                     r.media_type.0, r.addr
                 ))
-                .more("mediaType in the data node's configuration must be 1 (SSD) or 2 (HDD)"));
+                .more("mediaType in the data node's configuration must be 1 (SSD) or 2 (HDD). A node older than v3.5.0 has no such key: set legacyDataMediaType on every master, then request /admin/setNodeInfo?dataMediaType=N"));
             }
             if let Some(node) = txn.data_node_by_addr(&r.addr) {
                 let mut node = (*node).clone();

@@ -8,8 +8,9 @@ use crate::cli::stores::source::{full, state_of};
 use cfs_master::env::rocks::StoppedStore;
 use cfs_master::env::tokio::production;
 use cfs_master::ids::Index;
-use cfs_master::inspect::{Catalog, Inventory, Source, RATE_DEFAULT};
+use cfs_master::inspect::{missing_upgrades, Catalog, Inventory, Source, RATE_DEFAULT};
 use cfs_master::internal::wire::reply::{abridged, printable};
+use cfs_master::state::State;
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, TcpListener, TcpStream, ToSocketAddrs};
 use std::time::{Duration, Instant};
@@ -22,23 +23,23 @@ const CACHED_FOR: Duration = Duration::from_secs(6);
 const COMPARISONS_MAX: usize = 3;
 
 /// `takeover --check`.
-pub(super) async fn rehearse(site: &Site) -> Result<(), String> {
+pub(super) async fn rehearse(site: &Site, allows_old_nodes: bool) -> Result<(), String> {
     if is_retired(&site.go.store_dir)? {
         return Err("this Go master has been taken over already".into());
     }
     check_machine(site).await?;
     let (mut source, mut left) = (go_leader(site), COMPARISONS_MAX);
     let catalog = loop {
-        let catalog = Catalog::read(&mut source)
-            .await
-            .map_err(|why| format!("no Go leader responds: {why}"))?;
+        let catalog = Catalog::read(&mut source).await.map_err(unreadable_leader)?;
         check_peers(site, &catalog)?;
         let began = Instant::now();
         let store = open_live(site)?;
         check_records(site, &store)?;
         println!("Reading the store took {:.1} s.", began.elapsed().as_secs_f64());
         left -= 1;
-        match compare(&catalog, &Inventory::stored(&state_of(&store)?)) {
+        let state = state_of(&store)?;
+        check_releases(&state, allows_old_nodes).await?;
+        match compare(&catalog, &Inventory::stored(&state)) {
             Ok(()) => break catalog,
             Err(why) if left == 0 => return Err(why),
             Err(_) => tokio::time::sleep(CACHED_FOR).await,
@@ -51,6 +52,22 @@ pub(super) async fn rehearse(site: &Site) -> Result<(), String> {
     let [file, store, wal] =
         [&site.new_file, &site.new.store_dir, &site.new.wal_dir].map(|it| it.display());
     println!("This master is ready, and nothing was changed. A takeover will use {file}, {store} and {wal}.");
+    Ok(())
+}
+
+pub(super) fn unreadable_leader(why: String) -> String {
+    format!("cannot read the cluster from a Go leader: {why}")
+}
+
+pub(super) async fn check_releases(state: &State, allows_old_nodes: bool) -> Result<(), String> {
+    let missing = printable(&missing_upgrades(&production(), state).await.join("; "));
+    if missing.is_empty() {
+        return Ok(());
+    }
+    if !allows_old_nodes {
+        return Err(format!("{missing}. To take over anyway, pass --allow-old-nodes"));
+    }
+    println!("warning: {missing}");
     Ok(())
 }
 

@@ -2,14 +2,15 @@
 //! repeated, because the Go master may have run again.
 
 use super::check::{
-    check_machine, check_peers, check_records, compare, go_leader, open_live, unreachable,
+    check_machine, check_peers, check_records, check_releases, compare, go_leader, open_live,
+    unreachable, unreadable_leader,
 };
 use super::directories::{self, has_store, is_retired};
 use super::site::Site;
 use super::{held, once_stopped, Awaited, GO_RESPONDS_WITHIN, POLL_INTERVAL};
 use crate::cli::preflight::{ROLLED_BACK, TAKING_OVER};
 use crate::cli::stores::import::imported;
-use crate::cli::stores::source::full;
+use crate::cli::stores::source::{full, state_of};
 use crate::cli::stores::target::fill;
 use cfs_master::config::Config;
 use cfs_master::env::rocks::StoppedStore;
@@ -27,6 +28,8 @@ use tokio::time::sleep;
 const READ_INTERVAL: Duration = Duration::from_secs(3);
 /// The pause between two requests to the other masters, once this one has stopped.
 const PROBE_INTERVAL: Duration = Duration::from_millis(100);
+/// Attempts to read the Go leader. Together they outlast an election.
+const READS_MAX: usize = 6;
 const COMPARISONS_MAX: usize = 100;
 
 /// The master that a takeover has prepared.
@@ -36,11 +39,11 @@ pub struct Ready {
     pub config_text: String,
 }
 
-pub(super) async fn take_over(site: Site) -> Result<Ready, String> {
+pub(super) async fn take_over(site: Site, allows_old_nodes: bool) -> Result<Ready, String> {
     let (mut env, (go, new)) = (production(), (&site.go.store_dir, &site.new.store_dir));
     let _lock = directories::lock(go)?;
     if !is_retired(go)? {
-        let mut served = prepare(&site).await?;
+        let mut served = prepare(&site, allows_old_nodes).await?;
         let listener = tokio::select! {
             biased;
             bound = once_go_has_stopped(&env, &site) => bound?,
@@ -65,7 +68,7 @@ pub(super) async fn take_over(site: Site) -> Result<Ready, String> {
 }
 
 /// Finds every fault that can be found while the Go master can just continue. Returns what its leader serves.
-async fn prepare(site: &Site) -> Result<Option<Catalog>, String> {
+async fn prepare(site: &Site, allows_old_nodes: bool) -> Result<Option<Catalog>, String> {
     check_machine(site).await?;
     let mark = site.new.store_dir.join(ROLLED_BACK);
     if mark.exists() && !directories::has_run_since(&site.go, &mark) {
@@ -74,12 +77,10 @@ async fn prepare(site: &Site) -> Result<Option<Catalog>, String> {
                 .into(),
         );
     }
-    check_records(site, &open_live(site)?)?;
-    let mut served = None;
-    let running = go_masters(&production(), site, READ_INTERVAL).await;
-    if Quorum::new(running.len(), site.go.peers.len()).holds() {
-        served = Catalog::read(&mut go_leader(site)).await.ok();
-    }
+    let store = open_live(site)?;
+    check_records(site, &store)?;
+    check_releases(&state_of(&store)?, allows_old_nodes).await?;
+    let served = read_go_leader(site).await?;
     if let Some(catalog) = &served {
         check_peers(site, catalog)?;
         // A master may be down because its takeover is ahead of this one.
@@ -92,6 +93,23 @@ async fn prepare(site: &Site) -> Result<Option<Catalog>, String> {
     mark_unfinished(&site.new.store_dir)?;
     site.write_config()?;
     Ok(served)
+}
+
+/// `None`: too few Go masters run to have a leader. They may also be electing one, or stopping.
+async fn read_go_leader(site: &Site) -> Result<Option<Catalog>, String> {
+    let mut attempts = 0;
+    loop {
+        let running = go_masters(&production(), site, READ_INTERVAL).await;
+        if !Quorum::new(running.len(), site.go.peers.len()).holds() {
+            return Ok(None);
+        }
+        attempts += 1;
+        match Catalog::read(&mut go_leader(site)).await {
+            Ok(catalog) => return Ok(Some(catalog)),
+            Err(why) if attempts == READS_MAX => return Err(unreadable_leader(why)),
+            Err(_) => sleep(READ_INTERVAL).await,
+        }
+    }
 }
 
 /// This master's directories were emptied. Without a running group, empty masters would found an empty cluster.
