@@ -111,6 +111,8 @@ pub const OF_TESTS: &[Mutant] = &[
     Mutant { name: "applied indexes prove every copy", caught_by: "data_moves" },
     Mutant { name: "an unseen snapshot is trusted", caught_by: "data_moves" },
     Mutant { name: "any CRC proves an extent untouched", caught_by: "data_moves" },
+    Mutant { name: "the larger replica of a pair is forced out", caught_by: "pairs" },
+    Mutant { name: "a lower count removes the largest replica", caught_by: "pairs" },
     Mutant { name: "verifiers are trusted", caught_by: "scrub" },
     Mutant { name: "recent moves go by the wall clock", caught_by: "scenarios" },
 ];

@@ -9,7 +9,7 @@ use crate::model::own::Handover;
 use crate::model::record::Extension;
 use crate::model::{Extra, Record, Unreadable};
 use crate::plan::adoption::RunningId;
-use crate::plan::autopilot::{Kept, Lowered};
+use crate::plan::autopilot::{Kept, LastSizes, Lowered};
 use crate::plan::copies::HiddenSource;
 use crate::plan::meta_scrub::MetaScrubs;
 use crate::plan::moves::attempts::Paused;
@@ -24,7 +24,7 @@ use std::sync::Arc;
 
 type Check = fn(&Extra) -> Result<(), Unreadable>;
 
-const AUTOPILOT: &[Check] = &[part::<Handover>, part::<Kept>, part::<Marks>];
+const AUTOPILOT: &[Check] = &[part::<Handover>, part::<Kept>, part::<LastSizes>, part::<Marks>];
 const DAMAGE: &[Check] = &[part::<Proven>];
 const MOVE: &[Check] =
     &[part::<HiddenSource>, part::<Origin>, part::<Paused>, part::<Settling>, displaced];

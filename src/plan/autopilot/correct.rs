@@ -10,6 +10,7 @@ use crate::capability::MOVES;
 use crate::copies::may_hold_only_version;
 use crate::model::{Duty, PartitionKind};
 use crate::moves::meta::allowed::is_time;
+use crate::mutants::mutant;
 use crate::partition::may_be_loading;
 
 use std::time::Duration;
@@ -74,15 +75,23 @@ impl Planner<'_> {
     }
 
     /// Removes the replica without which the rest is placed best; among equals a follower on the fullest node.
+    /// One that reports more bytes than all others stays: see `last_sizes.rs`.
     fn lower(&mut self, part: &Part<'_>) {
         let (layout, rule) = (&self.layout, self.layout.rule(part));
         let cost =
             |it: &Replica| (layout.flaws(&rule, layout.staying(part, Some(it.node))), it.leads);
         let fill = |it: &Replica| layout.nodes[it.node].load.fill();
+        let reports = layout.cluster.reports.data_partition(part.key.1);
+        let size = |it: &Replica| Some(reports?.replica(layout.nodes[it.node].addr)?.contents.used);
+        let is_covered = |it: &Replica| {
+            part.replicas.iter().any(|other| other != it && size(other) >= size(it))
+                || mutant!("a lower count removes the largest replica")
+        };
         let from = part
             .replicas
             .iter()
             .copied()
+            .filter(is_covered)
             .min_by(|a, b| cost(a).cmp(&cost(b)).then(fill(b).total_cmp(&fill(a))));
         let from = from.filter(|_| part.replicas.len() > part.volume.dp_replica_num.into());
         if let Some(source) = self.source(Duty::Replicas, part) {
@@ -90,13 +99,19 @@ impl Planner<'_> {
         }
     }
 
-    /// An operator allows healing two replicas from their survivor. Every acknowledged write needed both,
-    /// and the lost one cannot commit alone.
+    /// An operator allows healing two replicas from their survivor. Every acknowledged overwrite needed
+    /// both, and the lost one cannot commit alone.
     fn may_force(&self, part: &Part<'_>, lost: Replica) -> bool {
         (part.key.0, part.count, part.replicas.len(), part.healthy())
             == (PartitionKind::Data, 2, 2, 1)
             && !lost.is_live
             && Kept::of(&self.record).heals_pairs
+    }
+
+    fn may_have_more(&self, part: &Part<'_>, lost: Replica) -> bool {
+        let layout = &self.layout;
+        layout.last_sizes.may_have_more(&layout.cluster, part.key.1, layout.nodes[lost.node].addr)
+            && !mutant!("the larger replica of a pair is forced out")
     }
 
     /// Whether the replica may have the only right version: by a finding, and by the others' restarts.
@@ -134,7 +149,7 @@ impl Planner<'_> {
         if (!live.holds() || (part.leader().is_none() && !self.is_preview)) && !is_forced {
             Err(Obstacle::NoQuorum)
         } else if is_disputed
-            || (is_forced && is_unchecked)
+            || (is_forced && (is_unchecked || self.may_have_more(part, faulty)))
             || !part.replicas.iter().any(Replica::is_readable)
         {
             Err(Obstacle::NoHealthyCopy)

@@ -1,6 +1,7 @@
 //! Nodes and disks as they will be when the moves in flight have ended.
 
 use super::history::History;
+use super::last_sizes::LastSizes;
 use super::part::Replica;
 use crate::broken;
 use crate::cluster::Cluster;
@@ -117,6 +118,7 @@ pub(super) struct Layout<'a> {
     /// The replicas of the partitions that a preview has moved.
     pub imagined: BTreeMap<PartitionKey, Vec<Replica>>,
     pub overdue: Overdue,
+    pub last_sizes: LastSizes,
     pub memory: MetaSizes,
     positions: BTreeMap<(PartitionKind, &'a str), usize>,
 }
@@ -135,6 +137,7 @@ impl<'a> Layout<'a> {
             zones,
             imagined,
             overdue,
+            last_sizes: record.extra.part(),
             memory: MetaSizes::default(),
             positions,
         };

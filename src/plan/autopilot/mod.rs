@@ -17,6 +17,7 @@ mod brakes;
 mod correct;
 mod history;
 mod kept;
+mod last_sizes;
 mod layout;
 mod leaders;
 mod level;
@@ -32,6 +33,8 @@ mod tests;
 pub use brakes::explain;
 #[doc(hidden)]
 pub use kept::{Kept, Lowered};
+#[doc(hidden)]
+pub use last_sizes::LastSizes;
 #[doc(hidden)]
 pub use outages::meets_fuse;
 pub use preview::{Preview, Snapshot, WhatIf};
@@ -160,6 +163,7 @@ impl Pilot {
         record.given_up.retain(|_, at| record.clock < *at + DAY_SECS);
         record.spent.retain(|(at, _)| record.clock < at + DAY_SECS);
         outages::follow(cluster, &mut record, &senses.probed);
+        LastSizes::follow(cluster, &mut record);
         let is_same =
             |record: &Autopilot| Autopilot { clock: stored.clock, ..record.clone() } == *stored;
         let is_idle = self.planned.as_ref().is_some_and(|(then, until)| {

@@ -18,6 +18,8 @@ pub struct DataTimes {
     pub last_loaded_wall_secs: i64,
     /// Its bytes in the sum of its volume.
     pub(super) counted: u64,
+    /// The last size that both replicas of a pair reported at the same time, bytes.
+    pub(super) agreed: u64,
 }
 
 /// What a replica holds, and the state of its files.
@@ -87,6 +89,13 @@ impl DataPartitionReports {
     /// Bytes used: the most that a replica reports.
     pub fn used(&self) -> u64 {
         self.replicas.iter().map(|r| r.contents.used).max().unwrap_or(0)
+    }
+
+    /// The size that one of a pair has reported, or 0 if the other has reported that very size too:
+    /// then only deletions can have made it smaller. `None`: it has not reported.
+    pub(crate) fn unmatched_size(&self, addr: &str) -> Option<u64> {
+        let used = self.replica(addr).filter(|it| !it.assumed)?.contents.used;
+        Some(if used == self.more.agreed { 0 } else { used })
     }
 
     /// Bytes of the partition as last reported; `None` before a report.

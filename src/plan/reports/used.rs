@@ -15,6 +15,14 @@ impl Reports {
     pub fn count_use(&mut self, record: &DataPartition) {
         let Some(reported) = self.data_partition(record.partition_id) else { return };
         let (before, now) = (reported.more.counted, reported.used());
+        let reports_it =
+            |host: &String| reported.replica(host).is_some_and(|it| it.contents.used == now);
+        if reported.more.agreed != now
+            && record.hosts.len() == 2
+            && record.hosts.iter().all(reports_it)
+        {
+            self.data_partition_mut(record.partition_id).more.agreed = now;
+        }
         if before != now {
             self.data_partition_mut(record.partition_id).more.counted = now;
             self.add_use(record, before, now);
