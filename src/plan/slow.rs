@@ -19,6 +19,8 @@ pub const DUTY: &str = "slow";
 pub const OTHERS_MIN: usize = 3;
 /// With this many, no more are created for it.
 const OTHERS_ENOUGH: usize = 10;
+/// Creations for a detour end when so many new partitions have landed on avoided devices.
+const MISPLACED_MAX: usize = 20;
 
 pub fn mode(record: &Autopilot) -> DutyMode {
     record.settings.modes.get(DUTY).copied().unwrap_or_default()
@@ -69,6 +71,8 @@ pub struct Mark {
     pub evidence: String,
     /// How often it has been avoided before, without a quiet day in between.
     pub relapses: u32,
+    /// The highest ID of a data partition when the duty began to avoid it.
+    pub last_partition: u64,
 }
 
 impl Mark {
@@ -172,7 +176,7 @@ pub(crate) fn missing_partitions(
     let count = |is_slow: bool| {
         let all =
             of_medium(cluster, volume, media).filter(|it| marks.under(it).is_some() == is_slow);
-        all.filter(|it| is_writable_soon(cluster, it, &facts)).take(2 * OTHERS_ENOUGH).count()
+        all.filter(|it| is_writable_soon(cluster, it, &facts)).take(OTHERS_ENOUGH).count()
     };
     let can_avoid = || {
         let demand = Demand::data(cluster, volume, media);
@@ -180,9 +184,12 @@ pub(crate) fn missing_partitions(
             choose_for(cluster, &mut Selectors::default(), (&demand, Some(volume)), &mut || 0);
         chosen.is_ok_and(|it| it.hosts.iter().all(|host| !marks.avoids_node(host)))
     };
-    // The upper bound ends a series of creations that all land on the slow node.
+    let avoided = marks.0.iter().filter(|it| it.steering == Steering::Avoided);
+    let last_before = avoided.map(|it| it.last_partition).max().unwrap_or_default();
+    let new = of_medium(cluster, volume, media).take_while(|it| it.partition_id.0 > last_before);
+    let is_futile = new.filter(|it| marks.under(it).is_some()).nth(MISPLACED_MAX - 1).is_some();
     match count(true) {
-        slow if (1..2 * OTHERS_ENOUGH).contains(&slow) && can_avoid() => {
+        slow @ 1.. if !is_futile && can_avoid() => {
             (2 * slow).clamp(OTHERS_MIN, OTHERS_ENOUGH).saturating_sub(count(false))
         }
         _ => 0,

@@ -78,6 +78,7 @@ pub fn judge(cluster: &Cluster<'_>, samples: &Samples) -> Marks {
             // It is recovering together with the others.
             Steering::TooMany
         } else {
+            it.last_partition = cluster.state.data_partitions.get_max().map_or(0, |(id, _)| id.0);
             Steering::Avoided
         };
     }
