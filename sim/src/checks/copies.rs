@@ -3,6 +3,7 @@
 
 use super::Violation;
 use crate::nodes::Kind;
+use cfs_master::internal::plan::moves::settling::Settling;
 use cfs_master::model::{Move, PartitionKey, PartitionKind, Phase};
 use cfs_master::state::State;
 
@@ -17,6 +18,11 @@ pub fn counted(state: &State, key @ (kind, id): PartitionKey) -> Vec<String> {
     let new = state.moves.get(&key).map(|mv| &**mv).filter(is_unverified);
     let is_new = |host: &String| new.is_some_and(|mv| mv.to.addr == *host);
     hosts.into_iter().flatten().filter(|host| !is_new(host)).collect()
+}
+
+/// The master has declared the new data replica verified. It counts only once it is on disk.
+pub fn is_declared_verified(mv: &Move) -> bool {
+    mv.extra.part::<Settling>().evidence.is_some()
 }
 
 /// T6. `lost` says what a replica lacks.

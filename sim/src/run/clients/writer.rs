@@ -5,7 +5,7 @@ use crate::checks::exemptions::Exemption;
 use crate::checks::{copies, Violation};
 use crate::nodes::{Fleet, Write};
 use crate::world::entropy::Stream;
-use cfs_master::model::{PartitionKey, PartitionKind};
+use cfs_master::model::{PartitionKey, PartitionKind, Phase};
 use cfs_master::state::State;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -20,6 +20,9 @@ const FOLLOWED_FOR: Duration = Duration::from_secs(150);
 const FOLLOWED_MAX: usize = 12;
 /// Nobody overwrites one partition in so many.
 const IDLE_ONE_IN: u64 = 4;
+/// Overwrites continue through the verification of one move in so many. In the others they end with
+/// the copy: a partition has few pages, so they would soon repair what the copy has lost.
+const BUSY_ONE_IN: u64 = 3;
 
 struct Followed {
     /// The hosts as the client knows them, and since when.
@@ -89,6 +92,7 @@ impl Writer {
             if now >= it.view.1 + VIEW_KEPT_FOR {
                 it.view = (counted.clone(), now);
             }
+            let verifying = mv.filter(|it| it.phase == Phase::Verifying);
             if *kind == PartitionKind::Data {
                 let write = match self.stream.below(20) {
                     0 if self.appends => Write::Append,
@@ -96,11 +100,16 @@ impl Writer {
                     _ => Write::Overwrite,
                 };
                 let draw = self.stream.below(u64::MAX);
-                let is_idle = write == Write::Overwrite && id.0 % IDLE_ONE_IN == 0;
+                let keeps_evidence = verifying.is_some_and(|it| it.number % BUSY_ONE_IN != 0);
+                let is_idle =
+                    write == Write::Overwrite && (id.0 % IDLE_ONE_IN == 0 || keeps_evidence);
                 let is_written = !is_idle && fleet.write(wall, id.0, &it.view.0, write, draw);
                 self.written += u64::from(is_written && mv.is_some());
             }
-            copies::are_complete(*key, &counted, |kind, host| {
+            let verified = verifying.filter(|it| copies::is_declared_verified(it));
+            let judged =
+                Vec::from_iter(counted.iter().chain(verified.map(|it| &it.to.addr)).cloned());
+            copies::are_complete(*key, &judged, |kind, host| {
                 fleet.lost_besides_rot(kind, host, id.0)
             })?;
             it.counted = counted;
