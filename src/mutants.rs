@@ -199,6 +199,7 @@ const AUTOPILOT: &[Mutant] = &[
     Mutant { name: "advice is carried out", caught_by: "P1" },
     Mutant { name: "a node is given up at once", caught_by: "P3" },
     Mutant { name: "moves in flight take no budget", caught_by: "P5" },
+    Mutant { name: "a running copy takes no slot", caught_by: "G13, P5 or P6" },
     Mutant { name: "nodes that fail together are given up", caught_by: "O10" },
     Mutant { name: "new partitions ignore racks", caught_by: "G11" },
     Mutant { name: "a decommission ignores racks", caught_by: "G12" },

@@ -85,6 +85,12 @@ impl Fleet {
         }
     }
 
+    /// The node has a replica of the data partition, and has yet to copy some of it.
+    #[doc(hidden)]
+    pub fn lacks_extents(&self, addr: &str, pid: u64) -> bool {
+        self.lock().has_all_extents(addr, pid) == Some(false)
+    }
+
     /// A meta node deletes the first small file of a partition.
     pub fn delete_small_file(&self, pid: u64, hosts: &[String]) -> bool {
         self.lock().delete(hosts, pid, (1, 0, PAGE), true).is_ok()

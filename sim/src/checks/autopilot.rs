@@ -3,10 +3,10 @@
 use super::exemptions::Exemption;
 use super::ground::{distinct, machine, Ground};
 use super::placement::first;
+use super::slots::{has_copied, lacks_quorum};
 use super::Violation;
 use cfs_master::internal::plan::autopilot::{record_of, Cause, Kept};
 use cfs_master::internal::plan::moves::origin::Origin;
-use cfs_master::internal::plan::moves::settling::has_copied;
 use cfs_master::limits::GIB;
 use cfs_master::model::{Duty, Move, PartitionKind, Phase, Task};
 use cfs_master::state::State;
@@ -52,7 +52,12 @@ pub fn check(ground: &Ground<'_>, last: &State, mv: &Move, is_new: bool) -> Resu
         require(away >= wait, "P3", mv, &format!("starts after {away} s instead of {wait} s"))?;
     }
     match records[0].settings == records[1].settings {
-        true => budgets(state, mv, |it| ground.has_leader((it.kind, it.partition))),
+        true => budgets(
+            state,
+            mv,
+            |it| ground.has_leader((it.kind, it.partition)),
+            |it| has_copied(fleet, it),
+        ),
         false => Ok(()),
     }
 }
@@ -67,7 +72,7 @@ pub fn limits(ground: &Ground<'_>, mv: &Move) -> Result<(), Violation> {
     let key = |it: &Move| (it.kind, it.partition);
     let copies = |it: &&Move| {
         let is_filled = matches!(it.phase, Phase::Electing | Phase::Leaving | Phase::Retracting)
-            || has_copied(it);
+            || has_copied(ground.fleet, it);
         it.duty.is_some()
             && it.to_given
             && it.number <= mv.number
@@ -134,20 +139,11 @@ pub fn budgets(
     state: &State,
     mv: &Move,
     has_leader: impl Fn(&Move) -> bool,
+    has_copied: impl Fn(&Move) -> bool,
 ) -> Result<(), Violation> {
     let record = record_of(state);
     // A move copies nothing without a quorum. A fake group has a leader whenever it has a quorum.
-    let is_stalled = |it: &Move| {
-        let hosts = match it.kind {
-            PartitionKind::Data => state.data_partitions.get(&it.partition).map(|it| &it.hosts),
-            PartitionKind::Meta => state.meta_partitions.get(&it.partition).map(|it| &it.hosts),
-        };
-        !has_leader(it)
-            || hosts.is_some_and(|all| {
-                all.iter().filter(|host| record.outages.contains_key(*host)).count() * 2
-                    >= all.len()
-            })
-    };
+    let is_stalled = |it: &Move| !has_leader(it) || lacks_quorum(state, it);
     let is_filled = |it: &Move| {
         has_copied(it)
             || (it.task == Task::Relay

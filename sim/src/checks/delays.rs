@@ -1,9 +1,9 @@
 //! G7: a deletion that waits can be taken back for as long as was promised, whatever the clocks say.
 
 use super::Violation;
+use crate::checks::deletions::is_finally_deleted;
 use cfs_master::ids::VolumeId;
 use cfs_master::model::Volume;
-use cfs_master::plan::volume::may_be_removed;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -23,7 +23,7 @@ impl Delays {
         volume: Option<&Volume>,
     ) -> Result<(), Violation> {
         super::ran("delays");
-        if let Some(volume) = volume.filter(|volume| !may_be_removed(volume)) {
+        if let Some(volume) = volume.filter(|volume| !is_finally_deleted(volume)) {
             if volume.waits_for_deletion() {
                 let left = volume.deletion_remaining_secs.unwrap_or_default().unsigned_abs();
                 self.0.entry(id).or_insert(now + Duration::from_secs(left));

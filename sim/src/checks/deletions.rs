@@ -6,8 +6,13 @@
 use super::Violation;
 use crate::nodes::{Deletion, Kind};
 use cfs_master::ids::{PartitionId, VolumeId};
-use cfs_master::plan::volume::may_be_removed;
+use cfs_master::model::{Volume, VolumeStatus};
 use cfs_master::state::State;
+
+/// As v3.5.3 stores it: a deletion that can still be cancelled also forbids the volume.
+pub fn is_finally_deleted(volume: &Volume) -> bool {
+    volume.status == VolumeStatus::MARK_DELETE && !volume.forbidden
+}
 
 /// Judges a deletion that is about to happen.
 pub fn check(state: &State, deletion: &Deletion<'_>) -> Result<(), Violation> {
@@ -35,7 +40,7 @@ pub fn check(state: &State, deletion: &Deletion<'_>) -> Result<(), Violation> {
 }
 
 fn stays(state: &State, volume: VolumeId) -> bool {
-    state.volumes.get(&volume).is_some_and(|volume| !may_be_removed(volume))
+    state.volumes.get(&volume).is_some_and(|volume| !is_finally_deleted(volume))
 }
 
 #[cfg(test)]

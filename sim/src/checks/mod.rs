@@ -48,6 +48,7 @@ pub mod references;
 pub mod repeat;
 pub mod replies;
 pub mod settings;
+pub mod slots;
 pub mod stops;
 pub mod successes;
 pub mod survival;

@@ -5,7 +5,7 @@ use super::Violation;
 use cfs_master::env::{Batch, Op};
 use cfs_master::ids::PartitionId;
 use cfs_master::model::Damage;
-use cfs_master::model::{key, Key, Move, PartitionKind};
+use cfs_master::model::{key, Key, Move, PartitionKind, Phase};
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -159,7 +159,11 @@ impl Records {
         let hosts = match Key::parse(key) {
             Some(Key::Move(PartitionKind::Data, _)) => {
                 let mv = serde_json::from_slice::<Move>(value).ok();
-                Vec::from_iter(mv.as_ref().and_then(Move::unverified).map(str::to_owned))
+                let lacks_proof = |it: &Move| match it.phase {
+                    Phase::Waiting | Phase::Deleting => false,
+                    phase => phase == Phase::Retracting || it.transfer.evidence.is_none(),
+                };
+                Vec::from_iter(mv.filter(lacks_proof).map(|it| it.to.addr))
             }
             Some(Key::Damage(_)) => {
                 let findings = serde_json::from_slice::<Damage>(value).unwrap_or_default().findings;

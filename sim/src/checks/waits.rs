@@ -3,13 +3,13 @@
 //! Work that truly waits for something that does not end by itself *stands*. A run does not wait for it.
 
 use super::ground::Ground;
+use super::slots::is_paused;
 use super::Violation;
 use cfs_master::internal::plan::autopilot::{record_of, Kept, Obstacle};
 use cfs_master::internal::plan::waits::{Awaits, Reason};
 use cfs_master::limits::GROUP_VERSION;
 use cfs_master::master::moves::LeftoverKey;
 use cfs_master::model::{Brake, Duty, Move, PartitionKey, PartitionKind, Phase, QuietKind};
-use cfs_master::plan::moves::queue::is_paused;
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::{discriminant, Discriminant};
 use std::time::Duration;
@@ -90,7 +90,7 @@ fn truth(ground: &Ground<'_>, work: &Work, reason: &Reason) -> Truth {
 
         Retry { .. } | Copying { .. } | Verifying { .. } | Scrub | LeftoverInUse => Truth::Busy,
         NoTarget { .. } | Obstacle(self::Obstacle::NoTarget) => given(has_no_spare()),
-        Paused => given(mv.is_some_and(|it| is_paused(state, it))),
+        Paused => given(mv.is_some_and(|it| is_paused(it))),
         Upgrade => given(!state.verifies()),
         OnlyVersion { .. } => given(is_damaged),
         DutyNotOn { duty, mode } => given(record.mode(*duty) == *mode),

@@ -1,6 +1,7 @@
 //! The engine of rehearsals, in steps of one autopilot round, with what the benchmarks check and count.
 
 use crate::checks::autopilot::budgets;
+use crate::checks::slots::is_past_copy;
 use crate::world::entropy::Stream;
 use cfs_master::ids::PartitionId;
 use cfs_master::master::rehearsal::{Engine, Event, Link};
@@ -62,7 +63,10 @@ impl Model {
         let (proposed, started) = (decision.moves.len(), self.start(decision));
         assert_eq!(started.moves.len(), proposed, "a move was refused");
         for it in started.moves {
-            assert_eq!(budgets(&self.state, &self.state.moves[&it.key], |_| true), Ok(()));
+            assert_eq!(
+                budgets(&self.state, &self.state.moves[&it.key], |_| true, is_past_copy),
+                Ok(())
+            );
             assert!(!self.left.contains(&(it.key.1, it.to.clone())), "it returns: {it:?}");
             self.left.insert((it.key.1, it.from));
         }

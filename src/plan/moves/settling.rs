@@ -4,6 +4,7 @@
 
 use crate::model::record::Extension;
 use crate::model::{Evidence, Move, PartitionKind, Phase};
+use crate::mutants::mutant;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -28,4 +29,6 @@ impl Extension for Settling {
 pub fn has_copied(mv: &Move) -> bool {
     (mv.kind, mv.phase) == (PartitionKind::Data, Phase::Verifying)
         || mv.extra.part::<Settling>().evidence.is_some()
+        || (matches!(mv.phase, Phase::Priming | Phase::Repairing)
+            && mutant!("a running copy takes no slot"))
 }

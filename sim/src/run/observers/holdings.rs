@@ -1,13 +1,13 @@
 //! The replicas that nodes hold, those that they should hold, and pending work of the masters.
 
 use crate::checks::agreement::{self, Replica, Replicas};
+use crate::checks::deletions::is_finally_deleted;
 use crate::checks::exemptions::Exemption;
 use crate::checks::waits::{Waits, Work};
 use crate::checks::Violation;
 use crate::nodes::{Fleet, Kind};
 use cfs_master::ids::PartitionId;
 use cfs_master::model::{Move, PartitionKind, Phase};
-use cfs_master::plan::volume::may_be_removed;
 use cfs_master::state::State;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -77,7 +77,7 @@ pub fn without_majority(fleet: &Fleet, wanted: &Replicas, lost: &[String]) -> BT
 /// Work that the masters have begun and not finished. Moves that `stand` are left out.
 pub fn pending(state: &State, stands: impl Fn(&Move) -> bool) -> Vec<String> {
     let mut found = Vec::new();
-    for volume in state.volumes.values().filter(|volume| may_be_removed(volume)) {
+    for volume in state.volumes.values().filter(|volume| is_finally_deleted(volume)) {
         found.push(format!("volume {} is still being deleted", volume.name));
     }
     found.extend(

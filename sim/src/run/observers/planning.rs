@@ -8,7 +8,7 @@ use crate::checks::diff::{changes, new};
 use crate::checks::exemptions::Exemption;
 use crate::checks::ground::Ground;
 use crate::checks::waits::Waits;
-use crate::checks::{autopilot, causes, concurrency, placement, references, Violation};
+use crate::checks::{autopilot, causes, concurrency, placement, references, slots, Violation};
 use crate::nodes::Fleet;
 use crate::tally;
 use cfs_master::master::live::Live;
@@ -236,7 +236,7 @@ fn chosen(
         placement::target(ground, mv)?;
     }
     match has_begun && old.is_some() {
-        true => concurrency::check(ground.state, mv),
+        true => concurrency::check(ground.state, mv, |it| slots::has_copied(ground.fleet, it)),
         false => Ok(()),
     }
 }

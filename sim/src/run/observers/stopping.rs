@@ -1,5 +1,6 @@
 //! Asks a master whether nodes may stop, and has a yes judged.
 
+use crate::checks::deletions::is_finally_deleted;
 use crate::checks::exemptions::Exemption;
 use crate::checks::stops::judge;
 use crate::http::{self, query};
@@ -9,7 +10,6 @@ use crate::world::entropy::Stream;
 use ::http::Method;
 use bytes::Bytes;
 use cfs_master::env::Env;
-use cfs_master::plan::volume::may_be_removed;
 use serde_json::Value;
 use std::time::Duration;
 
@@ -69,7 +69,7 @@ pub async fn ask(
     });
     for (kind, id, volume, hosts, hosts_before) in data.chain(meta) {
         // A deleted volume needs no quorum: the masters are deleting its replicas.
-        let is_needed = after.volumes.get(&volume).is_some_and(|it| !may_be_removed(it));
+        let is_needed = after.volumes.get(&volume).is_some_and(|it| !is_finally_deleted(it));
         if is_needed && hosts_before == Some(hosts) {
             let name = format!("{kind} partition {id}");
             let judged = judge(&name, &hosts.to_vec(), &stopping, |host| lacks(id.0, host));

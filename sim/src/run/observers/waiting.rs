@@ -1,13 +1,13 @@
 //! All work that there is, with what the leader says that it waits for.
 
 use super::planning::Leader;
+use crate::checks::deletions::is_finally_deleted;
 use crate::checks::ground::Ground;
 use crate::checks::waits::{Stated, Work};
-use cfs_master::internal::plan::moves::precedence::Rank;
+use cfs_master::internal::plan::moves::precedence::{RECOVER, SCRUB_REPAIR};
 use cfs_master::internal::plan::waits::{Awaits, Reason};
 use cfs_master::model::{Brake, Duty, Ending, Move, PartitionKey, PartitionKind, Phase};
 use cfs_master::plan::autopilot::record_of;
-use cfs_master::plan::volume::may_be_removed;
 
 pub fn stated(ground: &Ground<'_>, Leader { live, .. }: &Leader<'_>) -> Vec<Stated> {
     let (state, record, pilot) = (ground.state, record_of(ground.state), live.pilot());
@@ -55,10 +55,11 @@ fn lacking<'a>(ground: &Ground<'a>, addr: &'a str) -> impl Iterator<Item = Parti
         (mv.kind, mv.phase) == (PartitionKind::Data, Phase::Waiting)
             && mv.from != addr
             && has_source
-            && Rank::of_move(mv) < Rank::Heal
+            && mv.duty != Some(Duty::Heal)
+            && ![RECOVER, SCRUB_REPAIR].contains(&&*mv.actor)
     };
     let needed = data.chain(meta).filter(|(.., volume)| {
-        state.volumes.get(volume).is_some_and(|it| !may_be_removed(it))
+        state.volumes.get(volume).is_some_and(|it| !is_finally_deleted(it))
             && !state.volume_intents.contains_key(volume)
     });
     needed

@@ -3,6 +3,7 @@
 
 use crate::checks::audit::{Audit, Exchange};
 use crate::checks::deletions;
+use crate::checks::deletions::is_finally_deleted;
 use crate::checks::durable::Writes;
 use crate::checks::records::{self, Records, Shown};
 use crate::checks::tasks::{self, Tasks};
@@ -15,7 +16,6 @@ use crate::world::memory::Seen as Held;
 use crate::world::probe::Seen;
 use crate::world::HostId;
 use cfs_master::ids::PartitionId;
-use cfs_master::plan::volume::may_be_removed;
 use cfs_master::state::State;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -128,7 +128,7 @@ impl Watch {
             ),
         };
         // The hosts of a deleted volume lose their replicas, and stay in its records meanwhile.
-        if volume.and_then(|id| state.volumes.get(&id)).is_none_or(|it| may_be_removed(it)) {
+        if volume.and_then(|id| state.volumes.get(&id)).is_none_or(|it| is_finally_deleted(it)) {
             return Ok(());
         }
         command.succeeded(held, inner.records.lacked(kind, id, addr, (*begun, *ended)))
