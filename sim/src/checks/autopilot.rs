@@ -38,6 +38,17 @@ pub fn check(ground: &Ground<'_>, last: &State, mv: &Move, is_new: bool) -> Resu
         return Ok(());
     }
     crate::tally::count(format!("autopilot/{}", duty.text()));
+    let hosts = ground.hosts((mv.kind, mv.partition), &[]).len();
+    let wants_fewer = |it: &State| {
+        it.volumes.get(&mv.volume).is_some_and(|it| usize::from(it.dp_replica_num) < hosts)
+    };
+    let lowers = (duty, mv.task) == (Duty::Replicas, Task::Remove);
+    require(
+        !lowers || states.into_iter().any(wants_fewer),
+        "G5",
+        mv,
+        "removes a replica that its volume wants",
+    )?;
     let records = states.map(record_of);
     require(
         records.iter().any(|it| it.allows(duty)),
@@ -119,12 +130,17 @@ fn is_whole(ground: &Ground<'_>, mv: &Move) -> bool {
     others.all(|(_, it)| is_well(it.addr)) && !ground.state.damage.contains_key(&mv.partition)
 }
 
+/// The window, in minutes after midnight, has opened more recently than it has closed.
+pub fn is_in_window((from, to): (u32, u32), wall: i64) -> bool {
+    let since = |minute: u32| (wall / 60 - i64::from(minute)).rem_euclid(24 * 60);
+    since(from) < since(to)
+}
+
 /// P7. `bytes`: what `balance` has started in this run, which is shorter than a day.
 pub fn allowance(ground: &Ground<'_>, mv: &Move, bytes: u64) -> Result<(), Violation> {
     let settings = &record_of(ground.state).settings;
-    let since = |minute: u32| (ground.wall / 60 - i64::from(minute)).rem_euclid(24 * 60);
     // The commit may come in the minute after the decision.
-    let is_open = |(from, to)| since(from) < since(to) || since(to) == 0;
+    let is_open = |it| is_in_window(it, ground.wall) || is_in_window(it, ground.wall - 60);
     require(settings.window.is_none_or(is_open), "P7", mv, "starts outside the window")?;
     require(
         settings.balance_gib == 0 || bytes <= settings.balance_gib * GIB,

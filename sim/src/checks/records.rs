@@ -327,7 +327,7 @@ pub fn names_it(text: &str, name: &str) -> bool {
 }
 
 /// The fields of a reply that say something else than those of the same name in the record. It may
-/// leave out `hidden` hosts.
+/// leave out `hidden` hosts, but not all hosts.
 fn differences(
     kind: Kind,
     record: &Map<String, Value>,
@@ -345,6 +345,7 @@ fn differences(
                 let is_shown =
                     |host: &&str| shown.iter().any(|it| it == host) || !hidden.contains(host);
                 hosts.split('_').filter(is_shown).collect::<Vec<_>>().join("_") == shown.join("_")
+                    && shown.is_empty() == hosts.is_empty()
             }
             _ => stored == said,
         };

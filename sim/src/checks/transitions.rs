@@ -3,7 +3,7 @@
 //! decreases, in a split. Between two looks there may be several steps.
 
 use super::Violation;
-use cfs_master::model::{DataPartition, PartitionKind};
+use cfs_master::model::{DataPartition, PartitionKind, Task};
 use cfs_master::state::State;
 
 /// The part of a record whose changes are restricted.
@@ -60,23 +60,27 @@ pub fn check(id: u64, before: Option<&Shape>, after: Option<&Shape>) -> Result<(
     }
 }
 
-/// A partition's replica count rises only as far as its volume asks, in one of the two states. A move of the
-/// autopilot also counts its replica if the volume's count has been lowered since it started.
-pub fn growth(
+/// A partition's replica count changes only as far as its volume asks, in one of the two states. A move of the
+/// autopilot also changes it if the volume's count has been changed back since it started.
+pub fn replica_count(
     states: [&State; 2],
     old: &DataPartition,
     new: &DataPartition,
 ) -> Result<(), Violation> {
     let (id, count) = (new.partition_id, new.replica_num);
+    let rises = count > old.replica_num;
     let asks = |state: &State| {
-        state.volumes.get(&new.vol_id).is_some_and(|it| it.dp_replica_num >= count)
-            || state.moves.get(&(PartitionKind::Data, id)).is_some_and(|it| it.duty.is_some())
+        let wanted = state.volumes.get(&new.vol_id).map(|it| it.dp_replica_num);
+        let mv = state.moves.get(&(PartitionKind::Data, id)).filter(|it| it.duty.is_some());
+        wanted.is_some_and(|it| if rises { it >= count } else { it <= count })
+            || mv.is_some_and(|it| rises || it.task == Task::Remove)
     };
-    match count <= old.replica_num || states.into_iter().any(asks) {
+    match count == old.replica_num || states.into_iter().any(asks) {
         true => Ok(()),
-        false => {
-            Err(Violation::new("G5", format!("{id} gets more replicas than its volume wants")))
-        }
+        false => Err(Violation::new(
+            "G5",
+            format!("{id} gets {count} replicas, which its volume does not want"),
+        )),
     }
 }
 
@@ -94,7 +98,7 @@ mod tests {
             let volume = Volume::clone(&stage.state.volumes[&dp.vol_id]);
             stage.change(|txn| txn.put(Volume { dp_replica_num, ..volume }));
             let [old, new] = [2, 3].map(|replica_num| DataPartition { replica_num, ..dp.clone() });
-            growth([&stage.state; 2], &old, &new).is_ok()
+            replica_count([&stage.state; 2], &old, &new).is_ok()
         };
         assert!(passes(3) && !passes(2));
     }

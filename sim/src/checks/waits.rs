@@ -2,12 +2,13 @@
 //!
 //! Work that truly waits for something that does not end by itself *stands*. A run does not wait for it.
 
+use super::autopilot::is_in_window;
 use super::ground::Ground;
 use super::slots::is_paused;
 use super::Violation;
 use cfs_master::internal::plan::autopilot::{record_of, Kept, Obstacle};
 use cfs_master::internal::plan::waits::{Awaits, Reason};
-use cfs_master::limits::GROUP_VERSION;
+use cfs_master::limits::{GIB, GROUP_VERSION};
 use cfs_master::master::moves::LeftoverKey;
 use cfs_master::model::{Brake, Duty, Move, PartitionKey, PartitionKind, Phase, QuietKind};
 use std::collections::{BTreeMap, BTreeSet};
@@ -123,8 +124,10 @@ fn truth(ground: &Ground<'_>, work: &Work, reason: &Reason) -> Truth {
                 given(!record.given_up.is_empty() || record.outages.values().any(|it| it.is_lost))
             }
             Brake::HealFirst => unless(!record.outages.is_empty(), wait + 60),
-            Brake::Window => given(record.settings.window.is_some()),
-            Brake::Budget => given(record.settings.balance_gib > 0),
+            Brake::Window => {
+                given(record.settings.window.is_some_and(|it| !is_in_window(it, ground.wall)))
+            }
+            Brake::Budget => given(is_budget_spent(ground)),
         },
         Obstacle(obstacle) => match obstacle {
             self::Obstacle::NoQuorum => given(
@@ -152,6 +155,42 @@ fn truth(ground: &Ground<'_>, work: &Work, reason: &Reason) -> Truth {
         _ if reason.awaits() == Awaits::Time => unless(is_blocked(ground, work), OUTDATED_FOR),
         _ => Truth::Behind,
     }
+}
+
+/// What is left of the daily budget does not suffice for all replicas of some partition.
+fn is_budget_spent(ground: &Ground<'_>) -> bool {
+    let record = record_of(ground.state);
+    let budget = record.settings.balance_gib * GIB;
+    let spent: u64 = record.spent.iter().map(|(_, bytes)| bytes).sum();
+    let partitions = ground.state.data_partitions.values();
+    let mut costs = partitions
+        .map(|it| ground.size((PartitionKind::Data, it.partition_id)) * it.hosts.len() as u64);
+    budget > 0 && costs.any(|cost| spent + cost > budget)
+}
+
+/// Whether the move holds something that the work says it waits for.
+fn holds_up(ground: &Ground<'_>, mv: &Move, (work, reason): &Stated) -> bool {
+    let (kind, id) = match work {
+        Work::Move(key) | Work::Repair(key, _) => *key,
+        Work::Leftover((kind, id, _)) => (*kind, *id),
+        Work::Outage(_) | Work::Duty(_) => return false,
+    };
+    let shares_volume =
+        || ground.state.data_partitions.get(&id).is_some_and(|it| it.vol_id == mv.volume);
+    mv.kind == kind
+        && match reason {
+            Some(Reason::NodeLimit { node, .. }) => mv.repaired_from == *node,
+            Some(Reason::DiskLimit { node, disk, .. }) => {
+                mv.repaired_from == *node && mv.repaired_from_disk == *disk
+            }
+            Some(Reason::VolumeLimit { .. }) => shares_volume(),
+            Some(Reason::SetLimit { set, .. }) => {
+                ground.site(kind, &mv.to.addr).is_some_and(|it| it.set == *set)
+            }
+            // It waits for a slot or room on whichever node will be its target.
+            Some(Reason::Queued | Reason::Reserved { .. }) => !mv.to.addr.is_empty(),
+            _ => mv.partition == id,
+        }
 }
 
 /// By how many seconds a wall clock that was ahead has dated a partition's moves into the future.
@@ -263,9 +302,16 @@ impl Waits {
                 _ => self.open.push((work, reason)),
             }
         }
-        match self.standing.iter().any(|it| matches!(it, Work::Move(key) if runs(key))) {
-            true => self.standing.extend(behind.into_iter().map(|it| it.0)),
-            false => self.open.append(&mut behind),
+        let moves = ground.state.moves.iter();
+        let stuck =
+            moves.filter(|(key, _)| runs(key) && self.standing.contains(&Work::Move(**key)));
+        let stuck = Vec::from_iter(stuck.map(|(_, mv)| mv));
+        for stated in behind {
+            if stuck.iter().any(|mv| holds_up(ground, mv, &stated)) {
+                self.standing.insert(stated.0);
+            } else {
+                self.open.push(stated);
+            }
         }
         Ok(ends)
     }
@@ -305,6 +351,7 @@ fn shown(ground: &Ground<'_>, work: &Work, reason: Option<&Reason>) -> Shown {
 mod tests {
     use super::*;
     use crate::checks::ground::tests::{addr, move_to, Stage, KEY};
+    use cfs_master::model::Autopilot;
 
     /// Whether a move may show this reason for so many seconds, and whether it stands then.
     fn judged(stage: &mut Stage, reason: Reason, secs: u64) -> Option<bool> {
@@ -335,5 +382,28 @@ mod tests {
         assert_eq!(judged(&mut stage, no_room(), 1_000), Some(true));
         stage.fleet.down(&addr(2));
         assert_eq!(judged(&mut stage, Reason::NoLeader, 1_000), Some(true));
+    }
+
+    #[test]
+    fn an_open_window_and_an_unspent_budget_hold_nothing() {
+        for (window, spent, stands) in [((0, 60), 0, None), ((60, 120), 99 * GIB, Some(true))] {
+            let mut stage = Stage::new();
+            let mut record = Autopilot { spent: vec![(0, spent)], ..Autopilot::default() };
+            record.settings.window = Some(window);
+            record.settings.balance_gib = 100;
+            stage.change(|txn| txn.put(record));
+            for brake in [Brake::Window, Brake::Budget] {
+                let reason = Reason::DutyHeld { duty: Duty::Balance, brake };
+                assert_eq!(judged(&mut stage, reason, 1_000), stands, "{brake:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_standing_move_excuses_only_the_work_that_it_holds_up() {
+        let stage = Stage::new();
+        let mv = Move { repaired_from: addr(0), ..move_to(6) };
+        let behind = |n| (Work::Move(KEY), Some(Reason::NodeLimit { node: addr(n), used: 1 }));
+        assert_eq!([0, 2].map(|n| holds_up(&stage.ground(), &mv, &behind(n))), [true, false]);
     }
 }

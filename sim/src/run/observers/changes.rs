@@ -77,7 +77,8 @@ pub fn look_at_changes(last: &State, state: &State) -> Result<(), Violation> {
         old.zip(new).map_or(Ok(()), |(old, new)| drains::check(old, new))?;
     }
     for (_, old, new) in changes(&last.data_partitions, &state.data_partitions) {
-        old.zip(new).map_or(Ok(()), |(old, new)| transitions::growth([last, state], old, new))?;
+        old.zip(new)
+            .map_or(Ok(()), |(old, new)| transitions::replica_count([last, state], old, new))?;
     }
     judge(&last.volumes, &state.volumes, |id| id.0, volume_shape)?;
     judge(&last.meta_partitions, &state.meta_partitions, |id| id.0, meta_shape)?;

@@ -1,6 +1,7 @@
 //! The replicas that nodes hold, those that they should hold, and pending work of the masters.
 
 use crate::checks::agreement::{self, Replica, Replicas};
+use crate::checks::copies;
 use crate::checks::deletions::is_finally_deleted;
 use crate::checks::exemptions::Exemption;
 use crate::checks::waits::{Waits, Work};
@@ -135,12 +136,22 @@ impl Agreement {
         let under_way = state.moves.values().filter(|mv| mv.phase != Phase::Waiting);
         let under_way: BTreeSet<Partition> =
             under_way.map(|mv| (word(mv.kind), mv.partition.0)).collect();
-        it.excuse(&mut sides, Exemption::Standing, |partition| under_way.contains(&partition));
         it.excuse(&mut sides, Exemption::Discarded, |(kind, id)| {
             kind == "data" && is_discarded(id)
         });
         it.excuse(&mut sides, Exemption::LostQuorum, |partition| stuck.contains(&partition));
-        it.differences = agreement::differences(&sides[0], &sides[1]);
+        // A standing move explains other raft members, but not the loss of a replica that stays.
+        for mv in state.moves.values().filter(|mv| mv.phase != Phase::Waiting) {
+            let staying = copies::counted(state, (mv.kind, mv.partition))
+                .into_iter()
+                .filter(|host| *host != mv.from);
+            let places = staying.map(|host| (word(mv.kind), host, mv.partition.0));
+            let missing =
+                places.filter(|it| sides[0].contains_key(it) && !sides[1].contains_key(it));
+            it.differences.extend(missing.map(|it| format!("{it:?} is missing beside a move")));
+        }
+        it.excuse(&mut sides, Exemption::Standing, |partition| under_way.contains(&partition));
+        it.differences.extend(agreement::differences(&sides[0], &sides[1]));
         it
     }
 
