@@ -31,6 +31,8 @@ pub struct LogView {
     pub commit: u64,
     /// The last index before the log.
     pub base: u64,
+    /// The same for the synced log, which lacks the last compaction until that is synced.
+    pub synced_base: u64,
     /// Entries that may be new since the last view, by index (see [`Logs::wanted`]), and those of
     /// them that are synced.
     pub entries: BTreeMap<u64, Entry>,
@@ -43,7 +45,7 @@ impl LogView {
     }
 
     fn holds_synced(&self, index: u64, entry: Entry) -> bool {
-        self.base >= index || self.synced.get(&index) == Some(&entry)
+        self.synced_base >= index || self.synced.get(&index) == Some(&entry)
     }
 }
 
@@ -202,6 +204,7 @@ mod tests {
             leads,
             commit,
             base: 0,
+            synced_base: 0,
             synced: entries.clone(),
             entries,
         }

@@ -43,7 +43,12 @@ pub fn read(cluster: &Cluster, n: usize, logs: &Logs) -> Reading {
     view.synced = entries(&disk, Contents::Durable, from);
     let value =
         |key: &[u8]| disk.value(Path::new(LOG_DIR), Contents::Durable, key).unwrap_or_default();
-    view.base = value(b"base").first_chunk::<8>().map_or(0, |bytes| u64::from_be_bytes(*bytes));
+    let base = |contents| {
+        let bytes = disk.value(Path::new(LOG_DIR), contents, b"base").unwrap_or_default();
+        bytes.first_chunk().map_or(0, |bytes| u64::from_be_bytes(*bytes))
+    };
+    view.base = base(Contents::Current);
+    view.synced_base = base(Contents::Durable);
     let hard_state = value(b"hard_state");
     promise.disk = hash_bytes(0, &value(b"incarnation"));
     (promise.term, promise.vote) = (field(&hard_state, 1), field(&hard_state, 2));
