@@ -10,6 +10,8 @@ mod drains;
 mod late_effects;
 mod meta_moves;
 mod nodes;
+mod old_nodes;
+mod pairs;
 mod reports;
 mod scrub;
 mod slow_nodes;

@@ -23,11 +23,11 @@ async fn ended(it: &OnPartition, started: Value) -> Value {
     panic!("the scrub does not end");
 }
 
-async fn scrub(it: &OnPartition, more: &str) -> Value {
+pub async fn scrub(it: &OnPartition, more: &str) -> Value {
     ended(it, it.ask(&format!("/scrub/start?id={}{more}", it.id)).await).await
 }
 
-fn found(status: &Value) -> Value {
+pub fn found(status: &Value) -> Value {
     let findings = status["Findings"].as_array().unwrap().iter();
     findings.map(|it| json!([it["Extent"], it["Kind"], it["Nodes"], it["Certain"]])).collect()
 }

@@ -55,6 +55,10 @@ impl OnPartition {
         done(&self.cluster, &self.env, &format!("{target}{format}")).await
     }
 
+    pub async fn pass(&self, secs: u32) {
+        self.cluster.world().sleep(SEC * secs).await;
+    }
+
     pub async fn hosts(&self) -> Vec<String> {
         led(&self.cluster).await.1.data_partitions[&self.key().1].hosts.to_vec()
     }
