@@ -3,6 +3,8 @@
 //! A *mirror* is a master in memory. It gets its records and reports from the cluster's leader, and applies the
 //! daemon's own rules and views to them.
 //!
+//! Its futures are boxed, so that a program that awaits them does not compile the master a second time.
+//!
 //! Invariant: masters are reached only through `nodes::go_master`, and nodes only from within `sandbox.rs`.
 
 mod catalog;
@@ -31,6 +33,7 @@ use crate::master::mirror::{Freshness, Mirror};
 use crate::master::Master;
 use crate::start::consensus;
 use evidence::Evidence;
+use futures::future::LocalBoxFuture;
 use http::Request;
 use nodes::Nodes;
 use serde_json::json;
@@ -63,25 +66,30 @@ impl Inspection {
     ///
     /// # Errors
     /// No leader responds.
-    pub async fn start(env: &Env, mut source: Source) -> Result<(Self, Feed), String> {
-        let (catalog, env) = (Catalog::read(&mut source).await?, sandbox::around(env));
-        let read_at = env.now();
-        let config = json!({
-            "role": "master", "id": "1", "ip": "127.0.0.1", "listen": "17010", "peers": "1:127.0.0.1:17010",
-            "replicaPort": sandbox::NO_PORT, "walDir": "wal", "storeDir": "store", "retainLogs": "100",
-            "clusterName": catalog.name(),
-        });
-        let (config, _) =
-            Config::parse("inspect", &config.to_string()).map_err(|why| why.to_string())?;
-        let master = consensus(env, config).await.map_err(|why| why.to_string())?.master;
-        let mirror = master.mirror.get_or_init(Arc::default).clone();
-        master.env.spawn("leadership", master.clone().run());
-        let _ = master.watch_leadership().wait_for(|it| it.why_not_ready().is_none()).await;
-        let inspection = Self { service: Service::new(master), mirror };
-        Ok((
-            inspection.clone(),
-            Feed { inspection, source, read_at, catalog, unreached: Vec::new() },
-        ))
+    pub fn start(
+        env: &Env,
+        mut source: Source,
+    ) -> LocalBoxFuture<'_, Result<(Self, Feed), String>> {
+        Box::pin(async move {
+            let (catalog, env) = (Catalog::read(&mut source).await?, sandbox::around(env));
+            let read_at = env.now();
+            let config = json!({
+                "role": "master", "id": "1", "ip": "127.0.0.1", "listen": "17010", "peers": "1:127.0.0.1:17010",
+                "replicaPort": sandbox::NO_PORT, "walDir": "wal", "storeDir": "store", "retainLogs": "100",
+                "clusterName": catalog.name(),
+            });
+            let (config, _) =
+                Config::parse("inspect", &config.to_string()).map_err(|why| why.to_string())?;
+            let master = consensus(env, config).await.map_err(|why| why.to_string())?.master;
+            let mirror = master.mirror.get_or_init(Arc::default).clone();
+            master.env.spawn("leadership", master.clone().run());
+            let _ = master.watch_leadership().wait_for(|it| it.why_not_ready().is_none()).await;
+            let inspection = Self { service: Service::new(master), mirror };
+            Ok((
+                inspection.clone(),
+                Feed { inspection, source, read_at, catalog, unreached: Vec::new() },
+            ))
+        })
     }
 
     fn master(&self) -> &Arc<Master> {
@@ -89,13 +97,15 @@ impl Inspection {
     }
 
     /// The body of the response to a route, such as `/health?format=json`.
-    pub async fn get(&self, target: &str) -> String {
-        let request = Request::get(target).body(Default::default()).expect("a valid target");
-        let (route, peer) =
-            (find(request.uri().path()).expect("a route"), ([127, 0, 0, 1], 0).into());
-        let response = self.service.answer_from(&self.mirror, route, peer, request).await;
-        let body = axum::body::to_bytes(response.into_body(), usize::MAX).await;
-        String::from_utf8_lossy(&body.unwrap_or_default()).into_owned()
+    pub fn get<'a>(&'a self, target: &'a str) -> LocalBoxFuture<'a, String> {
+        Box::pin(async move {
+            let request = Request::get(target).body(Default::default()).expect("a valid target");
+            let (route, peer) =
+                (find(request.uri().path()).expect("a route"), ([127, 0, 0, 1], 0).into());
+            let response = self.service.answer_from(&self.mirror, route, peer, request).await;
+            let body = axum::body::to_bytes(response.into_body(), usize::MAX).await;
+            String::from_utf8_lossy(&body.unwrap_or_default()).into_owned()
+        })
     }
 
     pub async fn evidence_age(&self) -> Duration {
@@ -107,23 +117,37 @@ impl Inspection {
     ///
     /// # Errors
     /// The address cannot be bound.
-    pub async fn serve(&self, env: &Env, addr: SocketAddr) -> Result<SocketAddr, String> {
-        let served =
-            api::serve(env, self.master().clone(), Ports { api: addr, prof: None, exporter: None });
-        served.await.map(|it| it.addr()).map_err(|why| format!("cannot listen on {addr}: {why}"))
+    pub fn serve<'a>(
+        &'a self,
+        env: &'a Env,
+        addr: SocketAddr,
+    ) -> LocalBoxFuture<'a, Result<SocketAddr, String>> {
+        Box::pin(async move {
+            let served = api::serve(
+                env,
+                self.master().clone(),
+                Ports { api: addr, prof: None, exporter: None },
+            );
+            served
+                .await
+                .map(|it| it.addr())
+                .map_err(|why| format!("cannot listen on {addr}: {why}"))
+        })
     }
 
     /// Compares the replicas of all data partitions, or those of one volume, at `mib` MiB/s.
     ///
     /// # Errors
     /// The scrub cannot start.
-    pub async fn scrub(
+    pub fn scrub(
         &self,
         volume: Option<VolumeId>,
         deep: bool,
         mib: u64,
-    ) -> Result<(), String> {
-        hooks::scrub_once(self.master(), volume, deep, mib).await.map_err(|why| why.to_string())
+    ) -> LocalBoxFuture<'_, Result<(), String>> {
+        Box::pin(async move {
+            hooks::scrub_once(self.master(), volume, deep, mib).await.map_err(|why| why.to_string())
+        })
     }
 }
 
@@ -139,17 +163,19 @@ impl Feed {
     ///
     /// # Errors
     /// The leader does not respond, or has changed.
-    pub async fn refresh(&mut self) -> Result<(), String> {
-        let outcome = self.read().await;
-        if let Err(why) = &outcome {
-            self.inspection.mirror.freshness.write().await.failure = Some(why.clone());
-            // This finds the next leader.
-            if let Ok(catalog) = Catalog::read(&mut self.source).await {
-                self.catalog = catalog;
+    pub fn refresh(&mut self) -> LocalBoxFuture<'_, Result<(), String>> {
+        Box::pin(async move {
+            let outcome = self.read().await;
+            if let Err(why) = &outcome {
+                self.inspection.mirror.freshness.write().await.failure = Some(why.clone());
+                // This finds the next leader.
+                if let Ok(catalog) = Catalog::read(&mut self.source).await {
+                    self.catalog = catalog;
+                }
+                self.read_at = self.inspection.master().env.now();
             }
-            self.read_at = self.inspection.master().env.now();
-        }
-        outcome
+            outcome
+        })
     }
 
     async fn read(&mut self) -> Result<(), String> {

@@ -12,7 +12,7 @@ use crate::wire::release::Release;
 use crate::wire::reply::abridged;
 use crate::wire::request::MetaPartitionRequest;
 use crate::wire::task::Subject;
-use futures::future::{join_all, BoxFuture};
+use futures::future::{join_all, LocalBoxFuture};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,7 +26,7 @@ const NODES_NAMED_MAX: usize = 10;
 type OldNodes = BTreeMap<String, Release>;
 
 /// What has to be upgraded before a takeover of these records.
-pub fn missing_upgrades<'a>(env: &'a Env, state: &'a State) -> BoxFuture<'a, Vec<String>> {
+pub fn missing_upgrades<'a>(env: &'a Env, state: &'a State) -> LocalBoxFuture<'a, Vec<String>> {
     Box::pin(async move { obstacles(state, &old_nodes(&sandbox::around(env), state).await) })
 }
 
