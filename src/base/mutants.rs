@@ -3,6 +3,7 @@
 
 /// Whether this process runs with the planted bug: the variable `MUTANT` names it.
 #[cfg(feature = "mutants")]
+#[inline]
 pub fn on(name: &str) -> bool {
     static CHOSEN: std::sync::OnceLock<Option<String>> = std::sync::OnceLock::new();
     CHOSEN.get_or_init(|| std::env::var("MUTANT").ok()).as_deref() == Some(name)

@@ -2,6 +2,7 @@
 
 mod coverage;
 mod mutants;
+mod planted;
 mod replay;
 mod scale;
 mod shrink;
@@ -31,6 +32,7 @@ ci/sim sweep N KIND        the same with N random seeds of one kind
 ci/sim check N             run the seeds 1 to N; SIM_MINUTES=M stops after M minutes
 ci/sim stored              run the seeds in sim/seeds.txt, as CI does
 ci/sim renew [N]           sweep N random seeds (default 1,000), and store a few that have the same coverage
+ci/sim planted [NAME]      prove that each planted bug is caught by its run in sim/planted.txt, as CI does; --store saves the runs that replace drifted ones
 ci/sim mutants [N [NAME]]  measure how soon each planted bug is found, within N seeds (default 2,000); NAME is one bug, one direction, or `directions` for all directions
 ci/sim autopilot N [NAME]  run the autopilot's benchmarks with N seeds; exit code 1 if a goal is missed
 ci/sim replay …            run any of these from an incremental build, which compiles faster but runs slower
@@ -56,17 +58,40 @@ struct Run {
 
 #[derive(Subcommand)]
 enum Command {
-    One { kind: String, seed: String },
-    OneScenario { file: String },
+    One {
+        kind: String,
+        seed: String,
+    },
+    OneScenario {
+        file: String,
+    },
     Shrink(Shrink),
-    Scenario { file: String },
+    Scenario {
+        file: String,
+    },
     Show(Run),
-    Sweep { count: u64, from_or_kind: Option<String> },
+    Sweep {
+        count: u64,
+        from_or_kind: Option<String>,
+    },
     Check(Check),
     Stored,
-    Renew { count: Option<u64> },
-    Mutants { count: Option<u64>, name: Option<String> },
-    Autopilot { count: u64, name: Option<String> },
+    Renew {
+        count: Option<u64>,
+    },
+    Planted {
+        name: Option<String>,
+        #[arg(long)]
+        store: bool,
+    },
+    Mutants {
+        count: Option<u64>,
+        name: Option<String>,
+    },
+    Autopilot {
+        count: u64,
+        name: Option<String>,
+    },
     Costs,
 }
 
@@ -101,6 +126,10 @@ fn parse_kind(word: &str) -> Result<Profile, &'static str> {
 
 pub fn main() -> u8 {
     cfs_sim::world::memory::count_by(|| alloc_metrics::thread_metrics().allocated_bytes);
+    if let Some(name) = mutants::unknown_choice() {
+        eprintln!("MUTANT={name:?} is not a planted bug of this build: src/mutants.rs lists them");
+        return 2;
+    }
     match Arguments::try_parse() {
         Ok(Arguments { command: Some(command), .. }) => dispatch(command),
         Ok(Arguments { run, .. }) => {
@@ -141,6 +170,7 @@ fn dispatch(command: Command) -> u8 {
         Command::Check(it) => sweep::run(&Vec::from_iter(1..=it.count), "mixed").code,
         Command::Stored => stored::run(),
         Command::Renew { count } => stored::renew(count.unwrap_or(RENEWED_FROM)),
+        Command::Planted { name, store } => planted::run(name.as_deref(), store),
         Command::Mutants { count, name } => mutants::run(count, name.as_deref()),
         Command::Autopilot { count, name } => scale::run(count, name.as_deref()),
         Command::Costs => {

@@ -3,7 +3,7 @@
 use super::again;
 use super::sweep::spread;
 use super::worker::{self, Line};
-use cfs_master::mutants::{Mutant, DIRECTIONS};
+use cfs_master::mutants::{Mutant, DIRECTIONS, OF_TESTS};
 use cfs_sim::run::options::{Options, Profile};
 use cfs_sim::run::variants::directions;
 
@@ -17,6 +17,18 @@ const SCENARIOS: &str = "sim/scenarios";
 
 /// A seed, and which directions are open in its run.
 type Seed = (u64, [(&'static str, bool); 10]);
+
+/// Those that a seed or a scenario catches.
+pub fn of_runs() -> impl Iterator<Item = &'static Mutant> {
+    DIRECTIONS.iter().flat_map(|(_, mutants)| *mutants)
+}
+
+/// The value of `MUTANT`, if it would switch nothing on.
+pub fn unknown_choice() -> Option<String> {
+    let name = std::env::var("MUTANT").ok().filter(|it| !it.is_empty())?;
+    let is_known = of_runs().chain(OF_TESTS).any(|it| it.name == name);
+    (!is_known || !cfg!(feature = "mutants")).then_some(name)
+}
 
 /// What a failed run says after the hash of its trace; the rest of a long verdict is in the replay.
 fn verdict(line: &Line) -> String {

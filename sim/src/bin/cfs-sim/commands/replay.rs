@@ -33,7 +33,7 @@ pub fn with(file: &str, then: impl FnOnce(Options) -> u8) -> u8 {
     }
 }
 
-fn read(file: &str) -> Result<Options, String> {
+pub fn read(file: &str) -> Result<Options, String> {
     std::fs::read_to_string(file)
         .map_err(|error| error.to_string())
         .and_then(|lines| text::parse(&lines))

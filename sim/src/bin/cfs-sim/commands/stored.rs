@@ -9,11 +9,14 @@ const FILE: &str = "sim/seeds.txt";
 const HEADING: &str =
     "# Chosen by coverage. `ci/sim renew` writes this file, and `ci/sim stored` runs it.";
 
-/// Runs the stored seeds.
+/// Runs the stored seeds. Fails also if `SIM_MINUTES` has left one out.
 pub fn run() -> u8 {
     let text = std::fs::read_to_string(FILE).map_err(|why| why.to_string());
     match text.and_then(|text| parse(&text)) {
-        Ok(seeds) => sweep::run(&seeds, "mixed").code,
+        Ok(seeds) => {
+            let swept = sweep::run(&seeds, "mixed");
+            swept.code.max(u8::from(swept.lines.len() < seeds.len()))
+        }
         Err(why) => {
             eprintln!("{FILE}: {why}");
             2
@@ -45,10 +48,14 @@ pub fn renew(count: u64) -> u8 {
     0
 }
 
-fn parse(text: &str) -> Result<Vec<u64>, String> {
+/// The lines of a file, without comments.
+pub fn entries(text: &str) -> impl Iterator<Item = &str> {
     let lines = text.trim_start_matches('\u{feff}').lines().map(str::trim);
-    let seeds = lines
-        .filter(|line| !line.is_empty() && !line.starts_with('#'))
+    lines.filter(|line| !line.is_empty() && !line.starts_with('#'))
+}
+
+fn parse(text: &str) -> Result<Vec<u64>, String> {
+    let seeds = entries(text)
         .map(|line| line.parse().map_err(|_| format!("{line:?} is not a seed")))
         .collect::<Result<Vec<u64>, _>>()?;
     (!seeds.is_empty()).then_some(seeds).ok_or_else(|| "it has no seed".to_owned())

@@ -28,32 +28,38 @@ pub fn spread(
     seeds: &[u64],
     profile: &str,
     environment: &[(&str, &str)],
-    mut each: impl FnMut(Line) -> bool,
+    each: impl FnMut(Line) -> bool,
+) {
+    let run = |seed: &u64| {
+        let profile = Profile::of_word(profile).unwrap_or_else(|| seed::profile(*seed));
+        worker::apart(&["one", profile.word(), &seed.to_string()], *seed, profile, environment)
+    };
+    on_all_cores(seeds, run, each);
+}
+
+/// Hands over the result of each job as it comes. `false` from `each` ends it.
+pub fn on_all_cores<J: Sync, R: Send>(
+    jobs: &[J],
+    run: impl Fn(&J) -> R + Sync,
+    mut each: impl FnMut(R) -> bool,
 ) {
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let next = AtomicUsize::new(0);
-    let (send, lines) = mpsc::channel();
+    let (send, results) = mpsc::channel();
     std::thread::scope(|scope| {
         for _ in 0..cores {
-            let (send, next) = (send.clone(), &next);
+            let (send, next, run) = (send.clone(), &next, &run);
             scope.spawn(move || {
-                while let Some(seed) = seeds.get(next.fetch_add(1, Ordering::Relaxed)) {
-                    let profile = Profile::of_word(profile).unwrap_or_else(|| seed::profile(*seed));
-                    let line = worker::apart(
-                        &["one", profile.word(), &seed.to_string()],
-                        *seed,
-                        profile,
-                        environment,
-                    );
-                    if send.send(line).is_err() {
+                while let Some(job) = jobs.get(next.fetch_add(1, Ordering::Relaxed)) {
+                    if send.send(run(job)).is_err() {
                         return;
                     }
                 }
             });
         }
         drop(send);
-        for line in lines {
-            if !each(line) {
+        for result in results {
+            if !each(result) {
                 break;
             }
         }
