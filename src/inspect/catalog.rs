@@ -14,6 +14,7 @@ use crate::plan::volume::may_be_removed;
 use crate::view::masters::MasterView;
 use crate::wire::peer::Peer;
 use crate::wire::report::RaftStatus;
+use futures::future::BoxFuture;
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -114,33 +115,36 @@ impl Catalog {
     ///
     /// # Errors
     /// No leader responds.
-    pub async fn read(source: &mut Source) -> Result<Self, String> {
-        let mut it = Self { cluster: source.find_leader().await?, ..Self::default() };
-        let mut settings = source.all::<ClusterValue>(Read::Settings).await?.into_iter();
-        it.settings = settings
-            .find(|one| one.name == it.cluster.name)
-            .ok_or("the cluster has no settings")?;
-        for zone in source.get::<Topology>(Read::Topology).await?.zones {
-            let media = [MediaType::SSD, MediaType::HDD]
-                .into_iter()
-                .find(|it| it.text() == zone.data_media_type);
-            let closed = zone.status == "unavailable";
-            it.zones.push(Zone { closed, ..Zone::new(zone.name, media.unwrap_or_default()) });
-        }
-        let sets: List<NodeSetView> = source.get(Read::NodeSets).await?;
-        it.node_sets.extend(sets.into_iter().map(|it| NodeSet::new(it.id, it.capacity, it.zone)));
-        let nodes = it.cluster.nodes();
-        let ids: BTreeMap<String, NodeId> = nodes.map(|it| (it.addr.clone(), it.id)).collect();
-        for listed in source.get::<List<ListedVolume>>(Read::Volumes).await? {
-            let volume =
-                source.find(Read::Volume(&listed.name)).await?.map(|it| volume(&listed, it));
-            match volume.filter(|it| !may_be_removed(it)) {
-                Some(volume) => it.read_partitions(source, volume, &ids).await?,
-                None => drop(it.purged.insert(listed.name)),
+    pub fn read(source: &mut Source) -> BoxFuture<'_, Result<Self, String>> {
+        Box::pin(async move {
+            let mut it = Self { cluster: source.find_leader().await?, ..Self::default() };
+            let mut settings = source.all::<ClusterValue>(Read::Settings).await?.into_iter();
+            it.settings = settings
+                .find(|one| one.name == it.cluster.name)
+                .ok_or("the cluster has no settings")?;
+            for zone in source.get::<Topology>(Read::Topology).await?.zones {
+                let media = [MediaType::SSD, MediaType::HDD]
+                    .into_iter()
+                    .find(|it| it.text() == zone.data_media_type);
+                let closed = zone.status == "unavailable";
+                it.zones.push(Zone { closed, ..Zone::new(zone.name, media.unwrap_or_default()) });
             }
-        }
-        it.raft = source.raft_status().await?;
-        Ok(it)
+            let sets: List<NodeSetView> = source.get(Read::NodeSets).await?;
+            it.node_sets
+                .extend(sets.into_iter().map(|it| NodeSet::new(it.id, it.capacity, it.zone)));
+            let nodes = it.cluster.nodes();
+            let ids: BTreeMap<String, NodeId> = nodes.map(|it| (it.addr.clone(), it.id)).collect();
+            for listed in source.get::<List<ListedVolume>>(Read::Volumes).await? {
+                let volume =
+                    source.find(Read::Volume(&listed.name)).await?.map(|it| volume(&listed, it));
+                match volume.filter(|it| !may_be_removed(it)) {
+                    Some(volume) => it.read_partitions(source, volume, &ids).await?,
+                    None => drop(it.purged.insert(listed.name)),
+                }
+            }
+            it.raft = source.raft_status().await?;
+            Ok(it)
+        })
     }
 
     async fn read_partitions(

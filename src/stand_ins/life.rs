@@ -5,6 +5,7 @@ use super::fleet::{Breach, Deletion, Fleet, Kind, Part};
 use super::http;
 use super::masters::Failure;
 use crate::env::Env;
+use futures::future::BoxFuture;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -43,25 +44,27 @@ pub fn registration(kind: Kind, addr: &str, zone: &str, media: &str) -> String {
 
 impl Fleet {
     /// The process of one node on a host of its own, until it is killed.
-    pub async fn run(self: Arc<Self>, env: Env, addr: String) {
-        let Some(restarts) = self.lock().node(&addr).map(|node| node.restarts.clone()) else {
-            return;
-        };
-        loop {
-            self.start(&env, &addr).await;
-            let works = async {
-                loop {
-                    env.sleep(COMPARE_EVERY).await;
-                    self.compare_ids(&env, &addr).await;
-                }
+    pub fn run(self: Arc<Self>, env: Env, addr: String) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let Some(restarts) = self.lock().node(&addr).map(|node| node.restarts.clone()) else {
+                return;
             };
-            tokio::select! {
-                biased;
-                () = restarts.notified() => self.down(&addr),
-                () = works => {}
+            loop {
+                self.start(&env, &addr).await;
+                let works = async {
+                    loop {
+                        env.sleep(COMPARE_EVERY).await;
+                        self.compare_ids(&env, &addr).await;
+                    }
+                };
+                tokio::select! {
+                    biased;
+                    () = restarts.notified() => self.down(&addr),
+                    () = works => {}
+                }
+                env.sleep(RESTARTS_AFTER).await;
             }
-            env.sleep(RESTARTS_AFTER).await;
-        }
+        })
     }
 
     /// Starts the process until it has loaded its replicas.

@@ -11,6 +11,7 @@ use crate::wire::packet::Packet;
 use crate::wire::result_code::ResultCode;
 use ::http::Method;
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use serde::de::IgnoredAny;
 use serde::Deserialize;
 use serde_json::json;
@@ -57,29 +58,36 @@ impl Server {
 impl Fleet {
     /// The node's process listens (again). Errors: the address cannot be bound, the store cannot be
     /// read.
-    pub async fn up(self: &Arc<Self>, env: &Env, addr: &str) -> io::Result<()> {
-        let at = addr.parse().map_err(|_| {
-            io::Error::new(io::ErrorKind::InvalidInput, format!("no address: {addr}"))
-        })?;
-        let store = match &self.options.dir {
-            Some(dir) => Some(self.open(env, dir, addr).await?),
-            None => None,
-        };
-        let listener = env.network.listen(at).await?;
-        let connections = Connections::default();
-        let acceptor = env.spawn(
-            "stand-in acceptor",
-            accept(self.clone(), env.clone(), addr.to_owned(), listener, connections.clone()),
-        );
-        let keeper = store
-            .map(|store| env.spawn("stand-in keeper", keep(self.clone(), addr.to_owned(), store)));
-        let mut state = self.lock();
-        if let Some(node) = state.node(addr) {
-            node.view.up = true;
-            node.started = env.wall().secs();
-            node.server = Some(Server { acceptor, keeper, connections });
-        }
-        Ok(())
+    pub fn up<'a>(
+        self: &'a Arc<Self>,
+        env: &'a Env,
+        addr: &'a str,
+    ) -> BoxFuture<'a, io::Result<()>> {
+        Box::pin(async move {
+            let at = addr.parse().map_err(|_| {
+                io::Error::new(io::ErrorKind::InvalidInput, format!("no address: {addr}"))
+            })?;
+            let store = match &self.options.dir {
+                Some(dir) => Some(self.open(env, dir, addr).await?),
+                None => None,
+            };
+            let listener = env.network.listen(at).await?;
+            let connections = Connections::default();
+            let acceptor = env.spawn(
+                "stand-in acceptor",
+                accept(self.clone(), env.clone(), addr.to_owned(), listener, connections.clone()),
+            );
+            let keeper = store.map(|store| {
+                env.spawn("stand-in keeper", keep(self.clone(), addr.to_owned(), store))
+            });
+            let mut state = self.lock();
+            if let Some(node) = state.node(addr) {
+                node.view.up = true;
+                node.started = env.wall().secs();
+                node.server = Some(Server { acceptor, keeper, connections });
+            }
+            Ok(())
+        })
     }
 
     /// Opens the node's store; a node that knows of nothing yet takes its partitions from there.
