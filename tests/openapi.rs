@@ -4,6 +4,8 @@
 
 #[path = "support/bench.rs"]
 mod bench;
+#[path = "support/nets.rs"]
+mod nets;
 
 use bench::{Answer, Bench, Sent};
 use cfs_master::api::route::{self, Input, Route, Type};

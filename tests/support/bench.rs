@@ -1,9 +1,7 @@
 //! The HTTP service of a real master, in this process and without sockets, on the cluster that
 //! `tests/vectors/store` holds.
 
-#[path = "nets.rs"]
-mod nets;
-
+use crate::nets;
 use axum::body::Body;
 use bytes::Bytes;
 use cfs_master::api::service::Service;

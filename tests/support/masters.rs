@@ -2,7 +2,7 @@
 //! their own.
 
 #[path = "config.rs"]
-mod config;
+pub mod config;
 #[path = "nets.rs"]
 pub mod nets;
 

@@ -1,4 +1,4 @@
-//! Lists every [`Extension`] part with the record that has it. `tests/arrows.rs` checks that none
+//! Lists every [`Extension`] part with the record that has it. `tests/suite/arrows.rs` checks that none
 //! is missing.
 
 use super::diagnostics::rules::health::Muted;

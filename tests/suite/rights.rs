@@ -1,9 +1,6 @@
 //! Every route with every role and without one, in each mode, and what is kept of the changes.
 
-#[path = "support/bench.rs"]
-mod bench;
-
-use bench::{Bench, Sent};
+use crate::bench::{Bench, Sent};
 use cfs_master::api::route::{Effect, Route};
 use cfs_master::api::table::routes;
 use cfs_master::model::{Counter, Volume};

@@ -1,14 +1,14 @@
 //! An ordinary user aims every top-level field of GraphQL at what belongs to others.
 
-use super::bench::Bench;
 use super::{posted, VOLUME};
+use crate::bench::Bench;
 use cfs_master::master::users::password_hash;
 use regex::{Captures, Regex};
 use serde_json::{json, Value};
 
 const SCHEMAS: [(&str, &str); 2] = [
-    ("/api/cluster", include_str!("../../src/api/graphql/cluster.graphql")),
-    ("/api/user", include_str!("../../src/api/graphql/user.graphql")),
+    ("/api/cluster", include_str!("../../../src/api/graphql/cluster.graphql")),
+    ("/api/user", include_str!("../../../src/api/graphql/user.graphql")),
 ];
 const ACCESS_KEY: &str = "GuestAccessKey01";
 const SECRET_KEY: &str = "GuestSecretKey012345678901234567";

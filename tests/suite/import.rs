@@ -1,15 +1,10 @@
 //! `cfs-master import` on the store that a v3.5.3 master left (`tests/vectors/store`, its records
 //! as text in `records.jsonl`): as an operator runs it, then masters of this build on what it made.
 
-#[path = "support/http.rs"]
-mod http;
-#[path = "support/masters.rs"]
-mod masters;
-
+use crate::masters::Masters;
+use crate::raw::{call, Request};
 use cfs_master::env::tokio::production;
 use cfs_master::env::{Batch, Durability, Store};
-use http::{call, Request};
-use masters::Masters;
 use serde_json::{json, Map, Value};
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -50,7 +45,7 @@ fn records() -> BTreeMap<String, String> {
             .map(|pair: Value| (text(&pair["key"]), text(&pair["value"])))
             .unwrap()
     };
-    include_str!("vectors/records.jsonl").lines().map(pair).collect()
+    include_str!("../vectors/records.jsonl").lines().map(pair).collect()
 }
 
 /// The records whose key begins so, read as JSON.

@@ -20,4 +20,4 @@ fn run(name: &str, case: fn(Bench) -> BoxFuture<'static, ()>) {
     });
 }
 
-cfs_sim::contract_tests!(crate::run);
+cfs_sim::contract_tests!(crate::seams::run);

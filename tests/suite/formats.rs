@@ -4,14 +4,9 @@
 //! then its storage nodes hung, and it was killed while it moved replicas, made a volume and deleted
 //! another. No later change touches these files. A new format gets a folder of its own beside them.
 
-#[path = "support/http.rs"]
-mod http;
-#[path = "support/masters.rs"]
-mod masters;
-
+use crate::masters::Masters;
+use crate::raw::{call, Request};
 use cfs_master::env::tokio::production;
-use http::{call, Request};
-use masters::Masters;
 use serde_json::{json, Map, Value};
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -142,7 +137,8 @@ fn master_of_format_3(net: u8) -> (Masters, PathBuf) {
 
 /// Starts the master. It answers as release 857264c did, and keeps what operators have stored.
 async fn assert_format_3_is_whole(lab: &mut Masters, store: &Path) -> Value {
-    let then: Value = serde_json::from_str(include_str!("released/format-3/answers.json")).unwrap();
+    let then: Value =
+        serde_json::from_str(include_str!("../released/format-3/answers.json")).unwrap();
     let before = records(store).await;
     lab.start(1).unwrap();
     let history = "/moves?history=true";

@@ -1,13 +1,10 @@
 //! The programs around CubeFS. Replays their requests from `tests/vectors/ecosystem` against a master
 //! with fake nodes, and judges each response as its caller does.
 
-#[path = "../support/config.rs"]
-mod config;
-#[path = "../support/http.rs"]
-mod raw;
-
+use super::sent;
 use crate::bench::{Bench, Sent};
-use crate::sent;
+use crate::masters::config;
+use crate::raw;
 use cfs_master::config::Config;
 use cfs_master::env::tokio::production;
 use cfs_master::stand_ins::{Fleet, FleetOptions, Mishap, Shape};
@@ -133,7 +130,7 @@ impl Cluster {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_scripts_of_the_helm_chart_can_run_twice() {
     let cluster = Cluster::start(210).await;
-    cluster.replay(include_str!("../vectors/ecosystem/helm.json")).await;
+    cluster.replay(include_str!("../../vectors/ecosystem/helm.json")).await;
     cluster.running.stop().await;
 }
 
@@ -159,7 +156,7 @@ async fn a_volume_is_a_duplicate_only_once_it_is_complete() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_csi_driver_can_repeat_each_call() {
     let cluster = Cluster::start(212).await;
-    for reply in cluster.replay(include_str!("../vectors/ecosystem/csi.json")).await {
+    for reply in cluster.replay(include_str!("../../vectors/ecosystem/csi.json")).await {
         assert!(reply["data"].is_string() || reply["data"].is_null(), "{reply}");
     }
     cluster.running.stop().await;
@@ -187,7 +184,7 @@ async fn the_dashboard_works_under_enforce_once_its_address_relays_browsers() {
     }
     let listed = cluster.get("/right/list?format=json").await;
     assert_eq!(listed["data"][1]["RelaysBrowsers"], true, "{listed}");
-    cluster.replay(include_str!("../vectors/ecosystem/dashboard.json")).await;
+    cluster.replay(include_str!("../../vectors/ecosystem/dashboard.json")).await;
     cluster.running.stop().await;
 }
 

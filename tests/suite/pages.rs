@@ -33,7 +33,7 @@ fn every_page_that_is_named_is_in_the_repository() {
     // The tests of released behaviour are never edited, so they name pages as they were. The
     // links that `openapi.rs` writes are checked in its page.
     let is_exempt = |file: &Path| {
-        file.ends_with("tests/pages.rs")
+        file.ends_with("tests/suite/pages.rs")
             || file.ends_with("tests/openapi.rs")
             || file.starts_with(root.join("tests/released"))
     };

@@ -1,13 +1,9 @@
 //! Requests that say more, or something else, than their route reads.
 
-#[path = "support/bench.rs"]
-mod bench;
-#[path = "input/ecosystem.rs"]
 mod ecosystem;
-#[path = "input/graphql.rs"]
 mod graphql;
 
-use bench::{Bench, Sent};
+use crate::bench::{Bench, Sent};
 use cfs_master::api::route::{Effect, Route, Type};
 use cfs_master::api::table::routes;
 use cfs_master::limits;
@@ -59,7 +55,7 @@ fn acting(bench: &Bench, route: &Route) -> Sent {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn no_route_acts_on_a_request_for_a_dry_run() {
-    let bench = Bench::start(91, json!({})).await;
+    let bench = Bench::start(232, json!({})).await;
     let before = changes(&bench).await;
     let spellings = [
         ("plan", "true"),
@@ -106,7 +102,7 @@ async fn no_route_acts_on_a_request_for_a_dry_run() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_is_not_understood_is_refused_or_named() {
-    let bench = Bench::start(92, json!({})).await;
+    let bench = Bench::start(233, json!({})).await;
     let key = auth_key(&bench);
     let update = |more| sent("/vol/update", &[("name", VOLUME), ("authKey", &key), more]);
     let said = refusal(&bench, &update(("capacty", "500"))).await;

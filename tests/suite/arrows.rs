@@ -193,7 +193,7 @@ fn each_layer_names_only_those_below_it() {
         }
         let Some(allowed) = arrows.get(layer) else {
             wrong.push(format!(
-                "src/{}: give the layer {layer} its arrows in tests/arrows.rs",
+                "src/{}: give the layer {layer} its arrows in tests/suite/arrows.rs",
                 source.path
             ));
             continue;
@@ -232,7 +232,7 @@ fn only_its_own_folder_names_a_feature() {
 
 #[test]
 fn views_and_limits_name_nothing_above_them() {
-    let released = include_str!("../src/released/limits.rs");
+    let released = include_str!("../../src/released/limits.rs");
     let mut wrong = Vec::new();
     for source in sources().iter().filter(|it| !it.path.ends_with("tests.rs")) {
         let is_low = source.path.starts_with("view/") || source.path == "limits.rs";
@@ -340,7 +340,7 @@ fn layers_are_found_in_uses() {
 
 #[test]
 fn every_extension_part_is_validated() {
-    let list = include_str!("../src/features/hooks/parts.rs");
+    let list = include_str!("../../src/features/hooks/parts.rs");
     let mut count = 0;
     for source in sources().iter().filter(|it| it.path != "model/record/extension.rs") {
         for (_, rest) in source.lines.iter().filter_map(|it| it.split_once("Extension for ")) {
