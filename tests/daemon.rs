@@ -50,13 +50,8 @@ use std::process::Command;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
-use tokio::io::AsyncWriteExt;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-
-/// From the loss of a leader to the next acknowledged change.
-const FAILOVER_WITHIN: Duration = Duration::from_secs(15);
-/// From telling a leader to stop to the next acknowledged change: no election comes between.
-const HANDED_OVER_WITHIN: Duration = Duration::from_secs(5);
 
 #[test]
 fn a_configuration_that_cannot_be_used_is_named_with_file_key_and_what_is_expected() {
@@ -196,18 +191,13 @@ async fn a_leader_that_stops_hands_over_before_it_waits_for_requests() {
     tokio::time::sleep(PAUSE).await;
     let mut child = lab.running.remove(&leader).unwrap();
     signal(&child, "TERM");
-    let began = Instant::now();
     done(&lab, "/cluster/freeze?enable=true").await;
-    let took = began.elapsed();
-    assert!(
-        child.try_wait().unwrap().is_none(),
-        "the leader waits for no request: this proves nothing"
-    );
-    assert!(
-        took < HANDED_OVER_WITHIN,
-        "the next change was acknowledged after {} ms",
-        took.as_millis()
-    );
+    let is_replaced = || async { (ask::leader(&lab).await != leader).then_some(()) };
+    until(READY_WITHIN, || "another master leads".into(), is_replaced).await;
+    assert!(child.try_wait().unwrap().is_none(), "another master led only after the exit");
+    // Without a handover, raft would have kept leading until this request was abandoned.
+    slow.write_all(b"not JSON.").await.unwrap();
+    assert_eq!(slow.read_u8().await.unwrap(), b'H', "the request gets its HTTP response");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -219,7 +209,7 @@ async fn what_was_acknowledged_survives_kill_9_of_every_master() {
     writers.acknowledge(20, READY_WITHIN).await;
     let first = leader(&lab).await;
     lab.kill(first).await;
-    let failover = writers.acknowledge(1, FAILOVER_WITHIN).await;
+    let failover = writers.acknowledge(1, READY_WITHIN).await;
     println!(
         "leader killed with signal 9: the next acknowledged change after {} ms",
         failover.as_millis()

@@ -1,6 +1,8 @@
 //! Simulated clusters as ordinary tests: the scenarios of `sim/scenarios` and a few seeds.
 //! `SEED=8241 cargo test --test simulation replay -- --nocapture` runs any other seed.
-#![cfg(madsim)]
+
+#[cfg(not(madsim))]
+compile_error!("the simulation needs --cfg madsim: unset RUSTFLAGS, or add that flag to it");
 
 use cfs_sim::run::options::Options;
 use cfs_sim::run::report::Verdict;

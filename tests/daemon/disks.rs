@@ -24,10 +24,6 @@ fn may_mount(test: &str) -> bool {
         return true;
     }
     let unshare = ["--map-root-user", "--mount", "--kill-child"];
-    if !Command::new("unshare").args(unshare).arg("true").status().is_ok_and(|did| did.success()) {
-        println!("skipped: `unshare --map-root-user --mount` is not allowed here");
-        return false;
-    }
     // Its directories can be removed once its mounts are gone.
     let temporary = tempfile::tempdir().unwrap();
     let again = Command::new("unshare")
@@ -79,11 +75,8 @@ impl FuseDisk {
 
 /// On a disk that hangs no write ends or fails, not even one to the log.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs a mount namespace, /dev/fuse and bindfs; ci/check runs it where it can"]
 async fn a_leader_whose_disk_hangs_is_followed_by_another_and_ends() {
-    if !std::path::Path::new("/dev/fuse").exists() {
-        println!("skipped: there is no /dev/fuse here");
-        return;
-    }
     if !may_mount("disks::a_leader_whose_disk_hangs_is_followed_by_another_and_ends") {
         return;
     }
@@ -119,6 +112,7 @@ async fn a_leader_whose_disk_hangs_is_followed_by_another_and_ends() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs a mount namespace; ci/check runs it where it can"]
 async fn a_leader_whose_disk_is_full_says_so_ends_and_is_followed_by_another() {
     if !may_mount("disks::a_leader_whose_disk_is_full_says_so_ends_and_is_followed_by_another") {
         return;

@@ -53,7 +53,7 @@ async fn no_change_is_refused_because_others_are_made_at_the_same_time() {
             let outcome = |target: String| {
                 let addr = addr.clone();
                 async move {
-                    loop {
+                    for _ in 0..20 {
                         let (headers, target) = (Vec::new(), target.as_str());
                         let request = Request { method: "GET", target, headers, body: None };
                         // Speed is not judged here: other tests share the machine.
@@ -67,6 +67,7 @@ async fn no_change_is_refused_because_others_are_made_at_the_same_time() {
                             return reply;
                         }
                     }
+                    panic!("{target} does not end")
                 }
             };
             let replies = join_all(targets.into_iter().map(outcome)).await;

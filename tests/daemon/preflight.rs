@@ -147,10 +147,8 @@ async fn keys_of_the_first_start_and_a_closed_zone_outlive_a_restart() {
 }
 
 #[tokio::test]
+#[ignore = "needs IPv6; ci/check runs it where it can"]
 async fn a_master_runs_on_an_ipv6_address() {
-    if std::net::TcpListener::bind("[::1]:0").is_err() {
-        return println!("skipped: this machine has no IPv6");
-    }
     let own =
         json!({"ip": "::1", "listen": 17099, "replicaPort": 15999, "peers": "1:[::1]:17099,"});
     let mut lab = Masters::new(99, 1, keys(&own, json!({}))).unwrap();
