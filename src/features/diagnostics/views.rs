@@ -70,6 +70,8 @@ pub struct HealthView {
     /// How many have told each version.
     pub(super) node_versions: BTreeMap<String, usize>,
     pub(super) client_versions: BTreeMap<String, usize>,
+    #[serde(skip)]
+    has_nodes: bool,
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -108,6 +110,7 @@ impl HealthView {
         let (alive, voters) = voters_without(masters, &[]);
         let status = problems.first().map_or("ok", |it| it.severity.word());
         Self {
+            has_nodes: cluster.nodes().next().is_some(),
             status,
             group_version: cluster.state.group_version(),
             masters: MayFail {
@@ -189,6 +192,10 @@ impl HealthView {
             line(|fail| fail.whole),
         );
         self.limits.iter().for_each(|limit| _ = writeln!(text, "  {limit}"));
+        if !self.has_nodes {
+            text +=
+                "no storage node has registered yet: start some (docs/operating/add-nodes.md)\n";
+        }
         let _ = writeln!(text, "master group version: {}", self.group_version);
         let _ = writeln!(
             text,

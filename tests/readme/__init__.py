@@ -1,0 +1,1 @@
+"""Follows the README as a new user would."""
