@@ -4,6 +4,7 @@
 //! The files of this folder are never changed to fit a change of the program. Where a test no longer
 //! compiles or passes, a user's client, file, script or program fails too.
 
+mod flags;
 mod format_2;
 mod packets;
 mod paths;

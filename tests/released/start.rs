@@ -162,15 +162,18 @@ fn missing(operation: &Value, promised: &BTreeMap<&str, &str>, body: bool) -> Ve
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_route_has_its_methods_and_parameters() {
+    assert_routes(include_str!("routes.txt"), 395).await;
+    assert_routes(include_str!("routes-e13ceffe.txt"), 470).await;
+}
+
+async fn assert_routes(routes: &str, count: usize) {
     let world = world();
     let running = master(&world).await;
     let document: Value =
         serde_json::from_str(&get(&world, 17010, "/openapi.json").await.1).unwrap();
     running.stop().await;
     let (mut operations, mut all) = (0, Vec::new());
-    for line in
-        include_str!("routes.txt").lines().filter(|line| !line.is_empty() && !line.starts_with('#'))
-    {
+    for line in routes.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
         let mut words = line.split(' ');
         let (methods, path) = (words.next().unwrap(), words.next().unwrap());
         let promised = words.filter_map(|word| word.split_once(':')).collect();
@@ -186,7 +189,7 @@ async fn every_route_has_its_methods_and_parameters() {
         }
     }
     assert!(all.is_empty(), "{}", all.join("\n"));
-    assert_eq!(operations, 395);
+    assert_eq!(operations, count);
 }
 
 /// A sum that raft keeps: each command is a number that is added.

@@ -4,6 +4,8 @@
 //! then its storage nodes hung, and it was killed while it moved replicas, made a volume and deleted
 //! another. No later change touches these files. A new format gets a folder of its own beside them.
 
+mod parts;
+
 use crate::masters::Masters;
 use crate::raw::{call, Request};
 use cfs_master::env::tokio::production;

@@ -1,0 +1,143 @@
+//! `released/format-3-parts` is the store of format 3 after e13ceffe has led it. Requests set some
+//! extension parts, and the others were committed through that release's library.
+
+use super::{copy, get, master_of_format_3, records, Records};
+use crate::masters::Masters;
+use serde_json::{json, Value};
+use std::io::Read;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Output};
+
+/// The start of a key, and the parts of such a record.
+const PARTS: [(&str, &[&str]); 9] = [
+    ("~autopilot", &["handover", "kept", "slow"]),
+    ("~damage#", &["proven"]),
+    ("~move#", &["displaced", "hidden-source", "origin", "paused", "settling"]),
+    ("#dn#", &["running-id"]),
+    ("#mn#", &["running-id"]),
+    ("~grant#", &["relays-browsers"]),
+    ("~integrity", &["meta", "overdue", "reading", "starts", "windows"]),
+    ("~quiet#", &["muted"]),
+    ("#vol#", &["RemovesReplicas"]),
+];
+
+fn released(name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released/format-3-parts").join(name)
+}
+
+fn parts() -> impl Iterator<Item = (&'static str, &'static str)> {
+    PARTS.into_iter().flat_map(|(kind, names)| names.iter().map(move |name| (kind, *name)))
+}
+
+fn find<'a>(records: &'a Records, kind: &str, name: &str) -> Option<&'a Value> {
+    records.iter().filter(|(key, _)| key.starts_with(kind)).find_map(|(_, it)| it.get(name))
+}
+
+fn daemon() -> Command {
+    Command::new(env!("CARGO_BIN_EXE_cfs-master"))
+}
+
+fn restore(lab: &Masters, backup: &Path, flags: &[&str]) -> Output {
+    let config = lab.configure(1).unwrap();
+    daemon()
+        .args(["restore", "--from"])
+        .arg(backup)
+        .arg("-c")
+        .arg(config)
+        .args(flags)
+        .output()
+        .unwrap()
+}
+
+/// The backup, unpacked, with one part edited.
+fn edited(lab: &Masters, (kind, name): (&str, &str), edit: fn(&mut Value)) -> PathBuf {
+    let mut text = String::new();
+    let packed = std::fs::File::open(released("records.backup.gz")).unwrap();
+    flate2::read::GzDecoder::new(packed).read_to_string(&mut text).unwrap();
+    let line = text.lines().find(|it| it.starts_with(kind) && it.contains(&format!("{name:?}:")));
+    let (_, old) = line.unwrap().split_once('\t').unwrap();
+    let mut record: Value = serde_json::from_str(old).unwrap();
+    edit(&mut record[name]);
+    let file = lab.dir.path().join("edited");
+    std::fs::write(&file, text.replace(old, &record.to_string())).unwrap();
+    file
+}
+
+/// Starts the master, which shows the settings as e13ceffe did and keeps what operators have stored.
+async fn assert_is_whole(lab: &mut Masters, store: &Path) {
+    let then: Value =
+        serde_json::from_slice(&std::fs::read(released("answers.json")).unwrap()).unwrap();
+    let before = records(store).await;
+    lab.start(1).unwrap();
+    let history = "/moves?history=true";
+    assert_eq!(get(lab, history).await, then[history]);
+    for target in ["/scrub/status?format=json", "/autopilot?format=json"] {
+        assert_eq!(get(lab, target).await["Settings"], then[target]["Settings"]);
+    }
+    lab.kill(1).await;
+    let after = records(store).await;
+    // The leader's rounds advance these.
+    let changing = ["kept", "muted", "overdue", "slow", "starts"];
+    for (kind, name) in parts().filter(|(_, name)| !changing.contains(name)) {
+        assert_eq!(find(&after, kind, name), find(&before, kind, name), "{name}");
+    }
+}
+
+#[tokio::test]
+async fn a_master_continues_with_every_part() {
+    let (mut lab, store) = master_of_format_3(241);
+    copy(released("store"), &store);
+    copy(released("wal"), Path::new(lab.config(1)["walDir"].as_str().unwrap()));
+    let stored = records(&store).await;
+    for (kind, name) in parts() {
+        assert!(find(&stored, kind, name).is_some(), "{name}");
+    }
+    assert_is_whole(&mut lab, &store).await;
+}
+
+#[tokio::test]
+async fn a_master_starts_on_a_backup_with_every_part() {
+    let (mut lab, store) = master_of_format_3(242);
+    let ended = restore(&lab, &released("records.backup.gz"), &[]);
+    assert!(ended.status.success(), "{ended:?}");
+    assert_is_whole(&mut lab, &store).await;
+}
+
+#[test]
+fn check_names_every_unreadable_part() {
+    let (lab, _) = master_of_format_3(243);
+    for part @ (_, name) in parts() {
+        let file = edited(&lab, part, |it| *it = json!("x"));
+        let ended = daemon().arg("check").arg(file).output().unwrap();
+        let said = String::from_utf8_lossy(&ended.stdout);
+        assert_eq!(ended.status.code(), Some(1), "{name}: {ended:?}");
+        assert!(
+            said.contains(&format!("part {name}: ")) && said.contains(" 1 unreadable"),
+            "{said}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn no_master_starts_with_an_unreadable_part() {
+    let (mut lab, _) = master_of_format_3(244);
+    let file = edited(&lab, ("~integrity", "reading"), |it| it["verifier-port"] = json!("x"));
+    assert!(!restore(&lab, &file, &[]).status.success());
+    assert!(restore(&lab, &file, &["--keep-unreadable"]).status.success());
+    lab.start(1).unwrap();
+    let exit = tokio::time::timeout(super::DONE_WITHIN, lab.running.get_mut(&1).unwrap().wait());
+    assert!(!exit.await.unwrap().unwrap().success());
+    assert!(lab.printed(1).contains("part reading: invalid type"), "{}", lab.printed(1));
+}
+
+#[tokio::test]
+async fn an_unknown_member_survives_a_change_of_its_part() {
+    let (mut lab, store) = master_of_format_3(245);
+    let file = edited(&lab, ("~integrity", "reading"), |it| it["future"] = json!(1));
+    assert!(restore(&lab, &file, &[]).status.success());
+    lab.start(1).unwrap();
+    get(&lab, "/scrub/set?masterMiB=30&format=json").await;
+    lab.kill(1).await;
+    let reading = &records(&store).await["~integrity"]["reading"];
+    assert_eq!([&reading["master-mib"], &reading["future"]], [30, 1]);
+}
