@@ -22,6 +22,7 @@ use super::partition::{may_be_loading, Partition};
 use super::reports::NodeKey;
 use super::strays::{strays, unloaded_strays, Stray};
 use super::unrecorded::{is_unrecorded, own_id, record_of, recorded_ids, unrecorded, was_restored};
+use crate::capability;
 use crate::ids::{NodeId, PartitionId, VolumeId};
 use crate::limits::{GIB, NODE_LOADS_WITHIN};
 use crate::model::{PartitionKey, PartitionKind, Volume};
@@ -391,7 +392,12 @@ impl Making<'_> {
             if !seen.has_leader && (is_recorded || !takes_any) {
                 if !is_remnant || (kind == PartitionKind::Meta && is_recorded) {
                     leaderless.push(*of);
-                    self.plan.to_lead.extend(seen.on.keys().next().map(|on| (*of, on.clone())));
+                    // An old node would not show the outcome of an election.
+                    let shows_leader =
+                        |on: &&String| !capability::members(kind).is_missing(cluster.reports, on);
+                    self.plan
+                        .to_lead
+                        .extend(seen.on.keys().find(shows_leader).map(|on| (*of, on.clone())));
                 }
                 continue;
             }

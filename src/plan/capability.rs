@@ -26,6 +26,8 @@ const fn since(since: Release, purpose: &'static str) -> Capability {
 pub const REQUEST_ID: Capability = since(Release::V3_4_0, "matching a report to its request");
 /// A data replica reports its raft members.
 const DATA_MEMBERS: Capability = since(Release::V3_4_0, "checking raft members");
+/// A data replica skips a raft entry of an unknown type, instead of applying it as a write.
+pub const SKIPS_ENTRIES: Capability = since(Release::V3_4_0, "resuming appends");
 /// A meta node responds to a request for an applied index.
 pub const META_PING: Capability = since(Release::V3_5_0, "measuring response times");
 /// A meta replica reports its raft members.

@@ -343,14 +343,14 @@ impl fmt::Display for Reason {
             MayNotLeave { node, why } => write!(f, "{node} cannot be removed yet: {why}"),
             MayNotJoin { why } | NoTarget { why } => f.write_str(why),
             LeftoverNodeDown => write!(f, "the node is down"),
-            MembersUnknown => write!(f, "no host has reported the raft members yet"),
+            MembersUnknown => write!(f, "no host has reported the raft members yet; nodes older than v3.5.2 may need an upgrade"),
 
             Reserved { why } => write!(f, "other new replicas reserve disk space for a moment: {why}"),
 
             Paused => write!(f, "paused: request the decommission again to resume it"),
             OldNode { why } => f.write_str(why),
             Upgrade => f.write_str(UPGRADE_FIRST),
-            OnlyVersion { from } => write!(f, "{from} may have the only correct version of an extent: see cfs-master ctl scrub --status"),
+            OnlyVersion { from } => write!(f, "{from} may have the only correct version of an extent, by a finding (cfs-master ctl scrub --status) or by its reported size"),
             DutyNotOn { duty, mode } => write!(f, "{0} is set to {1}; to enable it: cfs-master ctl autopilot set {0} on", duty.text(), mode.text()),
 
             DutyHeld { duty, brake } => write!(f, "{} is held: {}", duty.text(), explain(*brake)),

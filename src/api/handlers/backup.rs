@@ -10,6 +10,7 @@ use crate::master::adoption::{catch_up, missing_with, search};
 use crate::master::users::{is_user_id, why_no_user_id};
 use crate::model::PartitionKind;
 use crate::plan::adoption::{Decision, Orders};
+use crate::plan::capability;
 use crate::plan::unrecorded::was_restored;
 use crate::view::adoption::{AdmissionView, AdoptionView};
 use crate::wire::reply::{errors, quoted, ApiError};
@@ -117,6 +118,12 @@ pub async fn adoption(ctx: Ctx) -> Result<Reply, ApiError> {
     }
     if was_restored(&master.state()) {
         search(master, &named).await?;
+        let (moment, reports) = (master.moment(), master.reports());
+        for (kind, addr, _) in
+            moment.view(&reports).nodes().filter(|_| master.is_restored() && !orders.force)
+        {
+            capability::members(kind).require(&reports, [addr])?;
+        }
     }
     let plan =
         if yes { catch_up(master, &orders, &hdd).await? } else { missing_with(master, &orders) };

@@ -11,6 +11,7 @@ use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::master::fresh::{report_now, STARTING};
 use crate::model::{PartitionKey, PartitionKind};
+use crate::plan::capability::MOVES;
 use crate::plan::liveness::Liveness;
 use crate::wire::reply::ApiError;
 use crate::wire::verdict::Verdict;
@@ -69,6 +70,10 @@ pub async fn recover(ctx: Ctx) -> Result<Reply, ApiError> {
         // A node that has just died counts as live for some seconds.
         Err(why) => return Ok(Reply::refused(&why, &()).with_verdict(Verdict::No)),
     };
+    let reports = master.reports();
+    for it in work.broken.iter().chain(&work.missing) {
+        failed.extend(MOVES.require(&reports, &it.left).err().map(|why| (it.of, why)));
+    }
     let mut known = work.broken;
     known.retain(|it| !unreachable.contains_key(&it.of));
     let mut view = RecoveryView::of(&master.state(), &known, work.incomplete.len());

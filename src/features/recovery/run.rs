@@ -10,6 +10,7 @@ use crate::master::moves::replicas::{delete_data_replica, makes_way, Deletion};
 use crate::master::Master;
 use crate::model::{PartitionKey, PartitionKind, Task};
 use crate::mutants::mutant;
+use crate::plan::capability::MOVES;
 use crate::wire::reply::ApiError;
 use futures::stream::{self, StreamExt};
 use parking_lot::Mutex;
@@ -95,6 +96,10 @@ async fn take_off(
     is_forced: bool,
 ) -> Result<(), ApiError> {
     let (kind, id) = broken.of;
+    // Without a replacement, only a restored quorum is worth the removal.
+    if !is_forced {
+        MOVES.require(&master.reports(), broken.left.iter().chain(&broken.lost))?;
+    }
     let mut lost = broken.lost.clone();
     let under_way = || master.state().moves.get(&broken.of).cloned();
     // Its own removal of an earlier request comes first.

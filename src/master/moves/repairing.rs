@@ -9,7 +9,7 @@ use crate::master::replica::Replicas;
 use crate::master::Master;
 use crate::model::{DataPartition, PartitionKind};
 use crate::mutants::mutant;
-use crate::plan::capability::REPAIRING_FLAG;
+use crate::plan::capability::{REPAIRING_FLAG, SKIPS_ENTRIES};
 use crate::plan::copies::{ended_within, hides_replica, VIEWS_RENEWED_SECS};
 use crate::plan::data_partition::leader;
 use crate::plan::moves::{Answer, LATE_MAX};
@@ -64,7 +64,9 @@ async fn set_flag(master: &Master, id: PartitionId, flag: bool) {
     let via = {
         let moment = master.moment();
         let Some(dp) = moment.state.data_partitions.get(&id) else { return };
-        if REPAIRING_FLAG.require(&master.live().reports, &dp.hosts).is_err() {
+        // A flag that only the newer hosts have got must still be cleared there.
+        let needed = if flag { REPAIRING_FLAG } else { SKIPS_ENTRIES };
+        if needed.require(&master.live().reports, &dp.hosts).is_err() {
             return;
         }
         let leader = leader(&moment.view(&master.live().reports), &**dp);

@@ -21,6 +21,9 @@ const ALWAYS_FRESH: Duration = Duration::from_secs(1 << 32);
 
 impl Engine {
     pub(super) fn report_all(&mut self) {
+        for (addr, node) in &self.world.nodes {
+            self.live.reports.set_release(addr, node.release);
+        }
         let state = self.state.clone();
         Vec::from_iter(self.world.nodes.keys().cloned()).iter().for_each(|it| self.report_node(it));
         state.data_partitions.keys().for_each(|id| self.report((PartitionKind::Data, *id)));

@@ -10,6 +10,7 @@ use crate::plan::moves::room::size_of;
 use crate::plan::partition::{self, leader, lives};
 use crate::plan::reports::sum;
 use crate::state::State;
+use crate::wire::release::Release;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -58,6 +59,8 @@ pub struct Node {
     pub replicas: BTreeMap<PartitionId, usize>,
     /// Replicas with I/O errors.
     pub failing: Vec<u64>,
+    #[serde(default)]
+    pub release: Release,
 }
 
 impl Node {
@@ -197,7 +200,8 @@ fn reported(cluster: &Cluster<'_>, kind: PartitionKind, addr: &str) -> Node {
     } else {
         Link::Down
     };
-    let mut node = Node { kind, link, ..Node::default() };
+    let release = cluster.reports.old_nodes().get(addr).copied().unwrap_or_default();
+    let mut node = Node { kind, link, release, ..Node::default() };
     if kind == PartitionKind::Meta {
         let report = cluster.meta_node(addr);
         return Node { disks: vec![Disk::new("", report.total, report.used)], ..node };

@@ -111,7 +111,6 @@ impl Planner<'_> {
     fn may_have_more(&self, part: &Part<'_>, lost: Replica) -> bool {
         let layout = &self.layout;
         layout.last_sizes.may_have_more(&layout.cluster, part.key.1, layout.nodes[lost.node].addr)
-            && !mutant!("the larger replica of a pair is forced out")
     }
 
     /// Whether the replica may have the only right version: by a finding, and by the others' restarts.

@@ -8,7 +8,9 @@
 use crate::cluster::Cluster;
 use crate::ids::PartitionId;
 use crate::model::record::Extension;
-use crate::model::Autopilot;
+use crate::model::{Autopilot, DataPartition, PartitionKind};
+use crate::mutants::mutant;
+use crate::state::State;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -36,6 +38,14 @@ fn reported(cluster: &Cluster<'_>, id: PartitionId, addr: &str) -> Option<u64> {
     cluster.reports.data_partition(id)?.unmatched_size(addr)
 }
 
+/// A change of its replica count may be in progress.
+fn may_become_pair(state: &State, dp: &DataPartition) -> bool {
+    dp.replica_num == 2
+        || dp.hosts.len() == 2
+        || state.moves.contains_key(&(PartitionKind::Data, dp.partition_id))
+        || state.volumes.get(&dp.vol_id).is_some_and(|it| it.dp_replica_num == 2)
+}
+
 impl LastSizes {
     /// Stores the sizes of nodes that have gone down, and forgets those of nodes that are back.
     pub(super) fn follow(cluster: &Cluster<'_>, record: &mut Autopilot) {
@@ -47,7 +57,10 @@ impl LastSizes {
             if all.contains_key(addr) || cluster.data_node(addr).heard_at.is_none() {
                 continue;
             }
-            let pairs = cluster.state.data_partitions_on(addr).filter(|it| it.replica_num == 2);
+            let pairs = cluster
+                .state
+                .data_partitions_on(addr)
+                .filter(|it| may_become_pair(cluster.state, it));
             let sizes =
                 pairs.map(|it| (it.partition_id.0, reported(cluster, it.partition_id, addr)));
             let unmatched = BTreeMap::from_iter(sizes.filter(|(_, size)| *size != Some(0)));
@@ -60,7 +73,7 @@ impl LastSizes {
     }
 
     /// True also if no leader has seen the size of the replica on `lost`.
-    pub(super) fn may_have_more(&self, cluster: &Cluster<'_>, id: PartitionId, lost: &str) -> bool {
+    pub(crate) fn may_have_more(&self, cluster: &Cluster<'_>, id: PartitionId, lost: &str) -> bool {
         let stored = || self.0.get(lost)?.unmatched.get(&id.0).copied().unwrap_or(Some(0));
         let replicas = cluster.reports.data_partition(id).into_iter().flat_map(|it| &it.replicas);
         let is_host =
@@ -68,5 +81,6 @@ impl LastSizes {
         let mut survivors = replicas.filter(|it| *it.addr != *lost && is_host(&it.addr));
         let size = reported(cluster, id, lost).or_else(stored);
         size.is_none_or(|size| !survivors.any(|it| it.contents.used >= size))
+            && !mutant!("the larger replica of a pair is forced out")
     }
 }

@@ -18,7 +18,7 @@ use super::{
     BACK_WITHIN, BEGIN_AFTER_SECS, ELECTED_WITHIN, ELECTIONS_MAX, ELECTION_INTERVAL, JOIN_TRIES,
     LATE_MAX, PATIENCE_SECS, RETRY_AFTER_SECS, RETRY_LACKING_AFTER, UPGRADE_FIRST,
 };
-use crate::autopilot::Cause;
+use crate::autopilot::{record_of, Cause, LastSizes};
 use crate::capability::may_copy;
 use crate::copies::{is_complete, may_hold_only_version, VIEWS_RENEWED_SECS};
 use crate::life::Life;
@@ -127,7 +127,17 @@ fn waiting(view: &View<'_>, dp: &DataPartition) -> Action {
     if let Some(end) = withdrawn(view, dp) {
         return end;
     }
-    if is_automatic(mv) && may_hold_only_version(cluster.state, dp, &mv.from) {
+    let forces_pair = mv.raft_force && dp.replica_num == 2 && dp.hosts.len() == 2 && !from_is_gone;
+    let may_have_more = || {
+        record_of(cluster.state).extra.part::<LastSizes>().may_have_more(
+            cluster,
+            mv.partition,
+            &mv.from,
+        )
+    };
+    if is_automatic(mv)
+        && (may_hold_only_version(cluster.state, dp, &mv.from) || (forces_pair && may_have_more()))
+    {
         let reason = Reason::OnlyVersion { from: mv.from.clone() };
         return match mv.duty {
             Some(_) => finish(Ending::Cancelled, Some(ApiError::internal(reason.to_string()))),

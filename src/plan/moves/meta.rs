@@ -334,7 +334,7 @@ fn repairing(view: &View<'_>, mp: &MetaPartition) -> Action {
         };
     }
     if let Err(why) = may_copy(cluster, mp, "") {
-        return wait(Reason::OldNode { why: why.to_string() });
+        return view.beside_old_node(why);
     }
     if let Some(why) = view.failing_for(cluster.state.settings.effective_dp_repair_time_out()) {
         return Action::Change(view.give_up(why));

@@ -4,6 +4,7 @@ use super::{
     finish, wait, Action, AfterAnswer, Answer, Ask, Memory, MoveChange, Next, Reached,
     IN_DOUBT_FOR, LATE_MAX,
 };
+use crate::capability::members;
 use crate::cluster::Cluster;
 use crate::ids::Term;
 use crate::life::Life;
@@ -116,8 +117,19 @@ impl<'a, P: Movable> MoveOf<'a, P> {
         self.mv.term == self.term
             && replica.is_some_and(|r| {
                 r.heard_at() >= asked + IN_DOUBT_FOR
+                    && !members(P::KIND).is_missing(self.cluster.reports, &r.addr)
                     && !r.local_peers.differ_from(partition.peers())
             })
+    }
+
+    /// A copy in progress cannot be verified. It is abandoned only while all old replicas are live: a
+    /// Go master removes the old one first.
+    pub(super) fn beside_old_node(&self, why: ApiError) -> Action {
+        let (live, all) = self.old_hosts();
+        match self.has_source() && live.len() == all {
+            true => Action::Change(self.give_up(why)),
+            false => wait(Reason::OldNode { why: why.to_string() }),
+        }
     }
 
     pub(super) fn replica(&self, addr: &str) -> Option<&'a Replica<P::Contents>> {

@@ -108,11 +108,7 @@ pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Action {
         return wait(Reason::Upgrade);
     }
     if let Err(why) = may_copy(cluster, dp, "") {
-        // A copy that a Go master has begun may be needed, because its old replica left first.
-        return match view.has_source() && from.len() == all {
-            true => Action::Change(view.give_up(why)),
-            false => wait(Reason::OldNode { why: why.to_string() }),
-        };
+        return view.beside_old_node(why);
     }
     let patience = match mv.phase {
         Phase::Repairing => cluster.state.settings.effective_dp_repair_time_out(),
