@@ -169,16 +169,23 @@ fn is_within_limits(order: &Order) -> bool {
 mod tests {
     use super::*;
     use crate::verifier::ask;
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-    #[tokio::test]
-    async fn another_key_another_node_and_too_much_work_are_refused() {
-        let (env, node) = (crate::env::tokio::production(), "127.0.0.1:1".to_owned());
+    /// Its port, and an order that it accepts.
+    async fn start(env: &Env) -> (u16, Order) {
+        let node = "127.0.0.1:1".to_owned();
         let listener = env.network.listen("127.0.0.1:0".parse().unwrap()).await.unwrap();
         let (port, nodes) = (listener.local_addr().port(), vec![node.clone()]);
         let verifier =
             Verifier { env: env.clone(), key: "k".into(), nodes, disk_mib: 1, fault: None };
         env.spawn("verifier", async move { verifier.serve(listener).await });
-        let ping = Order { node, ..Order::default() };
+        (port, Order { node, ..Order::default() })
+    }
+
+    #[tokio::test]
+    async fn another_key_another_node_and_too_much_work_are_refused() {
+        let env = crate::env::tokio::production();
+        let (port, ping) = start(&env).await;
         let with = |spans| Order { spans, ..ping.clone() };
         for (key, order, refusal) in [
             ("k", ping.clone(), None),
@@ -193,5 +200,26 @@ mod tests {
         ] {
             assert_eq!(ask(&env, port, key, &order).await.err().as_deref(), refusal);
         }
+    }
+
+    #[tokio::test]
+    async fn idle_connections_make_way_for_a_master() {
+        let env = crate::env::tokio::production();
+        let (port, ping) = start(&env).await;
+        let mut idle = Vec::new();
+        for _ in 0..2 * UNSIGNED_MAX {
+            idle.push(
+                env.network
+                    .connect(([127, 0, 0, 1], port).into(), env.now() + TIMEOUT)
+                    .await
+                    .unwrap(),
+            );
+        }
+        assert!(ask(&env, port, "k", &ping).await.is_ok());
+        assert!(idle[0].read_u8().await.is_err());
+        // This one is still open, so no timeout has made the room.
+        let newest = idle.last_mut().unwrap();
+        newest.write_all(b"GET / HTTP/1.1\r\n\r\n").await.unwrap();
+        assert_eq!(newest.read_u8().await.unwrap(), b'H');
     }
 }
