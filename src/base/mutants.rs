@@ -3,19 +3,18 @@
 
 /// Whether this process runs with the planted bug: the variable `MUTANT` names it.
 #[cfg(feature = "mutants")]
-#[inline]
 pub fn on(name: &str) -> bool {
-    static CHOSEN: std::sync::OnceLock<Option<String>> = std::sync::OnceLock::new();
-    CHOSEN.get_or_init(|| std::env::var("MUTANT").ok()).as_deref() == Some(name)
+    std::env::var("MUTANT").is_ok_and(|it| it == name)
 }
 
 /// True in a process that runs with this planted bug.
 #[cfg(feature = "mutants")]
 #[macro_export]
 macro_rules! mutant {
-    ($name:literal) => {
-        $crate::mutants::on($name)
-    };
+    ($name:literal) => {{
+        static IS_ON: std::sync::OnceLock<bool> = std::sync::OnceLock::new();
+        *IS_ON.get_or_init(|| $crate::mutants::on($name))
+    }};
 }
 
 /// True in a process that runs with this planted bug.

@@ -12,6 +12,7 @@ mod meta_moves;
 mod nodes;
 mod old_nodes;
 mod pairs;
+mod planted;
 mod reports;
 mod scrub;
 mod slow_nodes;
