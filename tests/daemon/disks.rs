@@ -29,7 +29,7 @@ fn may_mount(test: &str) -> bool {
     let again = Command::new("unshare")
         .args(unshare)
         .arg(std::env::current_exe().unwrap())
-        .args(["--exact", test, "--nocapture"])
+        .args(["--exact", "--ignored", test, "--nocapture"])
         .env(OWN_MOUNTS, "1")
         .env("TMPDIR", temporary.path())
         .output()
