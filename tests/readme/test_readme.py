@@ -55,7 +55,10 @@ class FirstSteps(unittest.TestCase):
         command = "cargo metadata --locked --format-version=1"
         command += " --filter-platform=x86_64-unknown-linux-gnu"
         packages = json.loads(subprocess.check_output(command.split()))["packages"]
-        needed = max(version(it["rust_version"] or "1.0") for it in packages)
+        # The metadata also lists optional dependencies that are never built.
+        tree = subprocess.check_output(["cargo", "tree", "--workspace"], text=True)
+        built = [it for it in packages if f"{it['name']} v{it['version']}" in tree]
+        needed = max(version(it["rust_version"] or "1.0") for it in built)
         self.assertEqual(version(re.search(r"Rust ([\d.]+) or newer", README)[1]), needed)
 
     def test_setup_names_what_it_cannot_install(self):
