@@ -177,7 +177,7 @@ impl Cluster {
                 until_done(env, leader, &create).await?;
             }
             let done = filled.fetch_add(1, Ordering::Relaxed) + 1;
-            if size.volumes >= 100 && done % (size.volumes / 10) == 0 {
+            if size.volumes >= 100 && done.is_multiple_of(size.volumes / 10) {
                 eprintln!("created {done} of {} volumes", size.volumes);
             }
             Ok::<_, String>(())

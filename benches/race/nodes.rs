@@ -321,8 +321,8 @@ impl Node {
         let head = head.to_string();
         let head = head.strip_suffix('}').expect("an object");
         let every = self.switches.unlisted.load(Ordering::Relaxed) + 1;
-        let lists =
-            self.kind == Kind::Meta || self.turn.fetch_add(1, Ordering::Relaxed) % every == 0;
+        let lists = self.kind == Kind::Meta
+            || self.turn.fetch_add(1, Ordering::Relaxed).is_multiple_of(every);
         (format!(r#"{head},"{name}":["#), if lists { reports.list.clone() } else { Arc::default() })
     }
 }

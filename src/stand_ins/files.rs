@@ -38,7 +38,7 @@ pub struct Order {
 impl Files {
     /// A new partition with this range of inodes.
     pub fn begin(&mut self, pid: u64, start: u64, end: u64) {
-        if self.are_made && pid % BUSY_ONE_IN == 0 {
+        if self.are_made && pid.is_multiple_of(BUSY_ONE_IN) {
             self.cursors.entry(pid).or_insert(end.min(start + INODES_AT_FIRST));
         }
     }

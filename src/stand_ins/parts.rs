@@ -49,8 +49,11 @@ impl State {
             return Some(DISKS[0]);
         }
         let one_in = if self.varies { 4 } else { 2 };
-        let in_turn =
-            DISKS.into_iter().cycle().skip(usize::from(pid % one_in == 0)).take(DISKS.len());
+        let in_turn = DISKS
+            .into_iter()
+            .cycle()
+            .skip(usize::from(pid.is_multiple_of(one_in)))
+            .take(DISKS.len());
         in_turn.into_iter().find(|disk| !avoided.iter().any(|it| it == disk))
     }
 

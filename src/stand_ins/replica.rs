@@ -112,7 +112,7 @@ impl Group {
             group.at_first.entry(id).or_default().append(id, n * PAGE, &page(n), 0);
         };
         (0..2).for_each(|n| append(FIRST_EXTENT, n));
-        if pid % 3 != 0 {
+        if !pid.is_multiple_of(3) {
             (0..3).for_each(|n| append(1, n));
             group.at_first.entry(1).or_default().punch(PAGE, PAGE);
         }

@@ -119,7 +119,7 @@ impl State {
     pub(super) fn usage(&self, pid: u64) -> (u64, bool) {
         let factor = self.weights.map_or(1, |(factor, last)| if pid <= last { factor } else { 0 });
         match self.varies {
-            true => ((pid * 211 % 900 * factor) << 20, pid % 11 == 0),
+            true => ((pid * 211 % 900 * factor) << 20, pid.is_multiple_of(11)),
             false => (GIB, false),
         }
     }

@@ -67,7 +67,8 @@ impl Load {
     }
 
     fn caller(&self, number: usize) -> Caller {
-        let answer_within = if number % 2 == 0 { ANSWER_WITHIN } else { IMPATIENT_ANSWER_WITHIN };
+        let answer_within =
+            if number.is_multiple_of(2) { ANSWER_WITHIN } else { IMPATIENT_ANSWER_WITHIN };
         Caller {
             env: self.env.clone(),
             number,

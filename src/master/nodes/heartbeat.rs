@@ -88,7 +88,8 @@ fn between_reports(master: &Master, node: &DataNode) -> Option<PartitionId> {
     let (now, round) = (master.env.now().0, limits::HEARTBEAT_INTERVAL.as_secs());
     let every = master.config.data_node_report_interval;
     // In each round another part of the nodes reports.
-    let has_turn = (now.as_secs() / round + node.id.0) % (every.as_secs() / round).max(1) == 0;
+    let has_turn =
+        (now.as_secs() / round + node.id.0).is_multiple_of((every.as_secs() / round).max(1));
     let live = master.live();
     let report = live.reports.data_node(&node.addr)?;
     let is_late = now.saturating_sub(report.heard_at?) >= every;

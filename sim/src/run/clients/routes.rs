@@ -250,7 +250,7 @@ fn value(stream: &mut Stream, path: &str, input: &Input, volume: &str) -> String
         (_, "flowRKey" | "flowWKey") => "1073741824".into(),
         (_, "dpRepairBlockSize") => "524288".into(),
         _ => match input.kind {
-            Type::Bool => (number % 2 == 0).to_string(),
+            Type::Bool => number.is_multiple_of(2).to_string(),
             Type::F64 => "0.9".into(),
             Type::U32 | Type::U64 | Type::I32 | Type::I64 => (1 + number % 3).to_string(),
             Type::Text => {

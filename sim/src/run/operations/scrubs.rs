@@ -13,7 +13,7 @@ const SCRUBBED: &str = "scrubbed";
 
 impl Desk {
     pub(super) async fn scrub(&mut self) -> Judged {
-        if self.options.seed % 2 == 0 {
+        if self.options.seed.is_multiple_of(2) {
             self.order(&format!("/verifier/set?port={}", cfs_master::verifier::PORT_DEFAULT))
                 .await?;
             self.pass(45).await?;

@@ -113,7 +113,7 @@ pub fn run(seeds: &[u64], profile: &str) -> Swept {
 /// Runs every failed seed and some of the others again, and further ones with wall clocks ahead.
 /// Returns the number of the first, and how many ended otherwise.
 fn replay_some(lines: &[Line]) -> (usize, usize) {
-    let is_one_in = |n: usize| n % REPLAY_ONE_IN == 0;
+    let is_one_in = |n: usize| n.is_multiple_of(REPLAY_ONE_IN);
     let chosen = |wanted: &dyn Fn(usize, &Line) -> bool| -> Vec<&Line> {
         lines
             .iter()
