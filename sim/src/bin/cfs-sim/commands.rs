@@ -32,7 +32,7 @@ ci/sim sweep N KIND        the same with N random seeds of one kind
 ci/sim check N             run the seeds 1 to N; SIM_MINUTES=M stops after M minutes
 ci/sim stored              run the seeds in sim/seeds.txt, as CI does
 ci/sim renew [N]           sweep N random seeds (default 1,000), and store a few that have the same coverage
-ci/sim planted [NAME]      prove that each planted bug is caught by its run in sim/planted.txt, as CI does; --store saves the runs that replace drifted ones
+ci/sim planted [NAME]      prove that planted bugs are caught by their runs in sim/planted.txt, as CI does; --store saves the runs that replace drifted ones
 ci/sim mutants [N [NAME]]  measure how soon each planted bug is found, within N seeds (default 2,000); NAME is one bug, one direction, or `directions` for all directions
 ci/sim autopilot N [NAME]  run the autopilot's benchmarks with N seeds; exit code 1 if a goal is missed
 ci/sim replay …            run any of these from an incremental build, which compiles faster but runs slower
