@@ -8,6 +8,7 @@ mod flags;
 mod format_2;
 mod packets;
 mod paths;
+mod shapes;
 mod start;
 mod tasks;
 mod world;
