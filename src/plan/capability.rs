@@ -82,10 +82,20 @@ pub fn may_copy<P: Partition>(
     partition: &P,
     from: &str,
 ) -> Result<(), ApiError> {
-    let takes_part = |host: &&String| {
-        *host != from || cluster.reports.liveness(P::KIND, host, cluster.now).is_active()
+    may_copy_among(cluster, P::KIND, partition.hosts().iter().map(String::as_str), from)
+}
+
+/// The same for a partition with these hosts.
+pub(crate) fn may_copy_among<'a>(
+    cluster: &Cluster<'_>,
+    kind: PartitionKind,
+    hosts: impl Iterator<Item = &'a str>,
+    from: &str,
+) -> Result<(), ApiError> {
+    let takes_part = |host: &&str| {
+        *host != from || cluster.reports.liveness(kind, host, cluster.now).is_active()
     };
-    MOVES.require(cluster.reports, partition.hosts().iter().filter(takes_part))
+    MOVES.require(cluster.reports, hosts.filter(takes_part))
 }
 
 /// An old node, for lists.

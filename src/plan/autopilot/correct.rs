@@ -6,7 +6,7 @@ use super::outages::{OF_ALL, TOGETHER_MIN};
 use super::part::{Flaws, Part, Replica};
 use super::planner::{Place, Planner};
 use super::status::{Cause, Obstacle};
-use crate::capability::MOVES;
+use crate::capability::may_copy_among;
 use crate::copies::may_hold_only_version;
 use crate::model::{Duty, PartitionKind};
 use crate::moves::meta::allowed::is_time;
@@ -75,7 +75,7 @@ impl Planner<'_> {
     }
 
     /// Removes the replica without which the rest is placed best; among equals a follower on the fullest node.
-    /// One that reports more bytes than all others stays: see `last_sizes.rs`.
+    /// One that reports more bytes than all others stays: see `last_sizes.rs`. All are live, so all have reported.
     fn lower(&mut self, part: &Part<'_>) {
         let (layout, rule) = (&self.layout, self.layout.rule(part));
         let cost =
@@ -202,10 +202,11 @@ impl Planner<'_> {
         let is_early = self.history.backs_off(part.key, duty)
             || (part.awaits_scrub && duty != Duty::Heal)
             || meta.is_some_and(|it| is_time(it, cluster.wall_secs).is_err());
-        let hosts = part.replicas.iter().map(|it| &self.layout.nodes[it.node]);
-        let hosts = hosts.filter(|it| !it.is_lost).map(|it| it.addr);
+        let addr = |it: Replica| self.layout.nodes[it.node].addr;
+        let hosts = part.replicas.iter().copied().map(addr);
+        let from = self.layout.faulty(part).map_or("", addr);
         match meta {
-            _ if MOVES.require(cluster.reports, hosts).is_err() => Err(Obstacle::Forbidden),
+            _ if may_copy_among(cluster, kind, hosts, from).is_err() => Err(Obstacle::Forbidden),
             Some(_) if cluster.state.settings.forbid_mp_decommission => Err(Obstacle::Forbidden),
             _ if is_early && !self.is_preview => Err(Obstacle::BackingOff),
             _ => Ok(()),
