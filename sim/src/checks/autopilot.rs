@@ -66,7 +66,8 @@ pub fn check(ground: &Ground<'_>, last: &State, mv: &Move, is_new: bool) -> Resu
         true => budgets(
             state,
             mv,
-            |it| ground.has_leader((it.kind, it.partition)),
+            // A move copies nothing without a quorum. A fake group has a leader whenever it has a quorum.
+            |it| !ground.has_leader((it.kind, it.partition)) || lacks_quorum(ground, it),
             |it| has_copied(fleet, it),
         ),
         false => Ok(()),
@@ -154,12 +155,10 @@ pub fn allowance(ground: &Ground<'_>, mv: &Move, bytes: u64) -> Result<(), Viola
 pub fn budgets(
     state: &State,
     mv: &Move,
-    has_leader: impl Fn(&Move) -> bool,
+    is_stalled: impl Fn(&Move) -> bool,
     has_copied: impl Fn(&Move) -> bool,
 ) -> Result<(), Violation> {
     let record = record_of(state);
-    // A move copies nothing without a quorum. A fake group has a leader whenever it has a quorum.
-    let is_stalled = |it: &Move| !has_leader(it) || lacks_quorum(state, it);
     let is_filled = |it: &Move| {
         has_copied(it)
             || (it.task == Task::Relay

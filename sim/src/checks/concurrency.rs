@@ -1,25 +1,19 @@
 //! G13: a decommission starts only within the limits of its target's node set, its source and its volume.
 
-use super::slots::{is_paused, lacks_quorum};
 use super::Violation;
 use cfs_master::model::{Move, PartitionKind, Phase};
 use cfs_master::plan::moves::queue::SET_LIMIT_DEFAULT;
 use cfs_master::state::State;
 
 /// Judges the state in which `mv` has just got its target. Moves that copy nothing now do not count.
-pub fn check(
-    state: &State,
-    mv: &Move,
-    has_copied: impl Fn(&Move) -> bool,
-) -> Result<(), Violation> {
+pub fn check(state: &State, mv: &Move, is_idle: impl Fn(&Move) -> bool) -> Result<(), Violation> {
     super::ran("concurrency");
-    let is_stalled = |it: &Move| is_paused(it) || (!it.raft_force && lacks_quorum(state, it));
     let copies = |it: &Move| {
         it.kind == PartitionKind::Data
             && it.task.is_decommission()
             && it.phase != Phase::Waiting
             && !it.to.addr.is_empty()
-            && (it.number == mv.number || !(is_stalled(it) || has_copied(it)))
+            && (it.number == mv.number || !is_idle(it))
     };
     if !copies(mv) {
         return Ok(());

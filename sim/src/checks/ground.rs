@@ -30,6 +30,8 @@ pub struct Ground<'a> {
     pub known: &'a BTreeSet<String>,
     /// Until when the leader may count a whole partition size against a node that was given a replica.
     pub reserving: &'a BTreeMap<String, Duration>,
+    /// The bytes that `balance` has started to move, by the fake nodes' sizes.
+    pub balanced: u64,
 }
 
 /// A node as placement sees it.
@@ -231,6 +233,7 @@ pub(super) mod tests {
 
     /// Eight data nodes take turns over two zones. Partition 1 of a volume in `z1` has the first three there.
     pub struct Stage {
+        pub balanced: u64,
         pub state: State,
         pub fleet: Arc<Fleet>,
         rules: Rules,
@@ -261,8 +264,13 @@ pub(super) mod tests {
             let shape = Shape { data: 8, meta: 0, zones: 2, hdd: 0, net: 7 };
             let fleet = Fleet::new(Vec::new(), &shape, FleetOptions::default());
             let known = fleet.addrs().into_iter().collect();
-            let mut it =
-                Self { state: State::new(), fleet: fleet.clone(), rules: Rules::default(), known };
+            let mut it = Self {
+                state: State::new(),
+                fleet: fleet.clone(),
+                rules: Rules::default(),
+                known,
+                balanced: 0,
+            };
             let volume = Volume {
                 zone_name: "z1".into(),
                 ..Volume::new(VolumeId(1), "v", "o", 1, StorageClass::REPLICA_SSD)
@@ -308,6 +316,7 @@ pub(super) mod tests {
                 wall: 0,
                 known: &self.known,
                 reserving: const { &BTreeMap::new() },
+                balanced: self.balanced,
             }
         }
     }

@@ -2,10 +2,10 @@
 //! judged, so this goes by the fake nodes and the stored records.
 
 use super::copies::is_declared_verified;
+use super::ground::Ground;
 use crate::nodes::Fleet;
 use cfs_master::internal::plan::moves::attempts::Paused;
 use cfs_master::model::{Move, PartitionKind, Phase};
-use cfs_master::state::State;
 
 /// The record says that the copy is over.
 pub fn is_past_copy(mv: &Move) -> bool {
@@ -21,13 +21,22 @@ pub fn is_paused(mv: &Move) -> bool {
     mv.extra.part::<Paused>().0
 }
 
-/// Half of the partition's hosts are recorded as unreachable.
-pub fn lacks_quorum(state: &State, mv: &Move) -> bool {
+/// Half of the partition's hosts are recorded as unreachable. A record may lag, but does not count for a
+/// node that has long been well.
+pub fn lacks_quorum(ground: &Ground<'_>, mv: &Move) -> bool {
+    let state = ground.state;
     let hosts = match mv.kind {
         PartitionKind::Data => state.data_partitions.get(&mv.partition).map(|it| &it.hosts),
         PartitionKind::Meta => state.meta_partitions.get(&mv.partition).map(|it| &it.hosts),
     };
     hosts.zip(state.autopilot.as_ref()).is_some_and(|(hosts, record)| {
-        hosts.iter().filter(|host| record.outages.contains_key(*host)).count() * 2 >= hosts.len()
+        let is_down =
+            |host: &&String| record.outages.contains_key(*host) && !ground.known.contains(*host);
+        hosts.iter().filter(is_down).count() * 2 >= hosts.len()
     })
+}
+
+/// A decommission that has begun copies nothing now.
+pub fn is_idle(ground: &Ground<'_>, mv: &Move) -> bool {
+    is_paused(mv) || (!mv.raft_force && lacks_quorum(ground, mv)) || has_copied(ground.fleet, mv)
 }

@@ -161,7 +161,9 @@ fn truth(ground: &Ground<'_>, work: &Work, reason: &Reason) -> Truth {
 fn is_budget_spent(ground: &Ground<'_>) -> bool {
     let record = record_of(ground.state);
     let budget = record.settings.balance_gib * GIB;
-    let spent: u64 = record.spent.iter().map(|(_, bytes)| bytes).sum();
+    // The first move of a partition may pay for all three replicas.
+    let recorded: u64 = record.spent.iter().map(|(_, bytes)| bytes).sum();
+    let spent = recorded.min(3 * ground.balanced);
     let partitions = ground.state.data_partitions.values();
     let mut costs = partitions
         .map(|it| ground.size((PartitionKind::Data, it.partition_id)) * it.hosts.len() as u64);
@@ -388,7 +390,8 @@ mod tests {
     fn an_open_window_and_an_unspent_budget_hold_nothing() {
         for (window, spent, stands) in [((0, 60), 0, None), ((60, 120), 99 * GIB, Some(true))] {
             let mut stage = Stage::new();
-            let mut record = Autopilot { spent: vec![(0, spent)], ..Autopilot::default() };
+            stage.balanced = spent;
+            let mut record = Autopilot { spent: vec![(0, 99 * GIB)], ..Autopilot::default() };
             record.settings.window = Some(window);
             record.settings.balance_gib = 100;
             stage.change(|txn| txn.put(record));

@@ -64,7 +64,7 @@ impl Model {
         assert_eq!(started.moves.len(), proposed, "a move was refused");
         for it in started.moves {
             assert_eq!(
-                budgets(&self.state, &self.state.moves[&it.key], |_| true, is_past_copy),
+                budgets(&self.state, &self.state.moves[&it.key], |_| false, is_past_copy),
                 Ok(())
             );
             assert!(!self.left.contains(&(it.key.1, it.to.clone())), "it returns: {it:?}");

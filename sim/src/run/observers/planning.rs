@@ -51,8 +51,6 @@ pub struct Planning {
     well: BTreeMap<String, (Epoch, Duration)>,
     /// When nodes or settings last changed, and the commits since.
     reshaped: (Duration, u64),
-    /// The bytes that `balance` has started to move.
-    balanced: u64,
 }
 
 /// What the last leader went by.
@@ -62,6 +60,7 @@ struct View {
     wall: i64,
     known: BTreeSet<String>,
     reserving: BTreeMap<String, Duration>,
+    balanced: u64,
 }
 
 impl View {
@@ -73,6 +72,7 @@ impl View {
             wall: self.wall,
             known: &self.known,
             reserving: &self.reserving,
+            balanced: self.balanced,
         }
     }
 }
@@ -134,6 +134,7 @@ impl Planning {
         };
         let is_fresh = !self.commits_at_once
             && (now < self.reshaped.0 + DECIDED_BEFORE.0 || self.reshaped.1 < DECIDED_BEFORE.1);
+        let mut balanced = self.view.balanced;
         let ground = &self.view.ground(state, fleet);
         for (_, intent) in new(&last.create_intents, &state.create_intents) {
             let judged = state
@@ -146,9 +147,10 @@ impl Planning {
             let Some(mv) = mv else { continue };
             let old = old.filter(|it| it.number == mv.number).map(|it| &**it);
             autopilot::check(ground, last, mv, old.is_none())?;
-            let judged = chosen(ground, last, old, mv, &mut self.balanced);
+            let judged = chosen(ground, last, old, mv, &mut balanced);
             Exemption::FreshChange.excuses(judged, is_fresh)?;
         }
+        self.view.balanced = balanced;
         Ok(())
     }
 
@@ -236,7 +238,7 @@ fn chosen(
         placement::target(ground, mv)?;
     }
     match has_begun && old.is_some() {
-        true => concurrency::check(ground.state, mv, |it| slots::has_copied(ground.fleet, it)),
+        true => concurrency::check(ground.state, mv, |it| slots::is_idle(ground, it)),
         false => Ok(()),
     }
 }
