@@ -35,7 +35,6 @@ const CORE: &[Mutant] = &[
     Mutant { name: "what an earlier process wrote is taken for synced", caught_by: "R7 or R8" },
     Mutant { name: "disk of another master", caught_by: "R8" },
     Mutant { name: "log compacted before the state is synced", caught_by: "L1" },
-    Mutant { name: "log begins behind an unsynced state", caught_by: "L1" },
     Mutant { name: "install without a mark", caught_by: "L1" },
     Mutant { name: "snapshot index one too low", caught_by: "L1" },
     Mutant { name: "snapshot without its last pair", caught_by: "D2, R12 or L1" },
@@ -59,9 +58,7 @@ const CORE: &[Mutant] = &[
     Mutant { name: "volume acknowledged before it is complete", caught_by: "A1 or T4" },
     Mutant { name: "stale read after losing leadership", caught_by: "A1 or C1" },
     Mutant { name: "follower answers for the leader", caught_by: "A1 or A8" },
-    Mutant { name: "role of a raft that stands still", caught_by: "A1" },
     Mutant { name: "refusal without a body", caught_by: "A2" },
-    Mutant { name: "requests go round between masters", caught_by: "A2, an assertion" },
     Mutant { name: "known node gets a new id", caught_by: "A3, G2 or L1" },
     Mutant { name: "time-out read as created", caught_by: "T2" },
     Mutant { name: "answer of another request", caught_by: "T2" },
@@ -77,16 +74,13 @@ const CORE: &[Mutant] = &[
     Mutant { name: "tombstone goes at once", caught_by: "T4" },
     Mutant { name: "unfinished volume stays", caught_by: "T4" },
     Mutant { name: "volume's record removed first", caught_by: "G2" },
-    Mutant { name: "a node hosts again before its old replica is settled", caught_by: "T3 or T4" },
-    Mutant { name: "nodes obey who may lead no more", caught_by: "T3, T4 or A1" },
-    Mutant { name: "last healthy replica drained", caught_by: "T3 or L1" },
     Mutant { name: "two moves of a partition at once", caught_by: "G3, T4 or T6" },
     Mutant { name: "rollback of a move forgets peers", caught_by: "G3" },
     Mutant { name: "lost answer to a step of a move read as no", caught_by: "T3 or T4" },
-    Mutant { name: "doubts of the leader before are forgotten", caught_by: "T3 or T4" },
-    Mutant { name: "a replica that its node reports no more counts as live", caught_by: "T4" },
-    Mutant { name: "a report waits as long as a question", caught_by: "L1" },
-    Mutant { name: "a repeated report is not compared again", caught_by: "T4" },
+    Mutant {
+        name: "a replica that its node reports no more counts as live",
+        caught_by: "T4 or O10",
+    },
     Mutant { name: "what has changed is checked late", caught_by: "A1 or A11" },
     Mutant { name: "rights are not asked for", caught_by: "A5" },
     Mutant { name: "the leader takes a follower for the caller", caught_by: "A5" },
@@ -100,7 +94,6 @@ const MOVES: &[Mutant] = &[
     Mutant { name: "appends resume before clients know the new replica", caught_by: "T6" },
     Mutant { name: "an empty meta replica counts as complete", caught_by: "T6" },
     Mutant { name: "a meta snapshot is stored at once", caught_by: "T6" },
-    Mutant { name: "a move forces a future host out", caught_by: "T6" },
 ];
 
 /// Those that only a test of `sim/tests` finds, whose file `caught_by` names. Sweeps leave them out.
@@ -114,18 +107,41 @@ pub const OF_TESTS: &[Mutant] = &[
     Mutant { name: "the larger replica of a pair is forced out", caught_by: "pairs" },
     Mutant { name: "a lower count removes the largest replica", caught_by: "pairs" },
     Mutant { name: "verifiers are trusted", caught_by: "scrub" },
+    Mutant { name: "log begins behind an unsynced state", caught_by: "masters" },
+    Mutant { name: "role of a raft that stands still", caught_by: "masters" },
+    Mutant { name: "nodes obey who may lead no more", caught_by: "masters" },
+    Mutant { name: "requests go round between masters", caught_by: "forwarding" },
+    Mutant { name: "no leader is said at once", caught_by: "forwarding" },
+    Mutant { name: "a report waits as long as a question", caught_by: "forwarding" },
+    Mutant { name: "doubts of the leader before are forgotten", caught_by: "late_effects" },
+    Mutant {
+        name: "a node hosts again before its old replica is settled",
+        caught_by: "late_effects",
+    },
+    Mutant { name: "a move forces a future host out", caught_by: "late_effects" },
+    Mutant { name: "a disk that is not known is listed", caught_by: "late_effects" },
+    Mutant { name: "a drain succeeds with replicas left", caught_by: "late_effects" },
+    Mutant { name: "a repeated report is not compared again", caught_by: "reports" },
+    Mutant { name: "a report of ports brings old members back", caught_by: "reports" },
+    Mutant { name: "a split leaves no inodes to spare", caught_by: "reports" },
+    Mutant { name: "views wait for silent nodes", caught_by: "reports" },
+    Mutant { name: "a new member does not count", caught_by: "data_moves" },
+    Mutant { name: "a dead host stays the source of repairs", caught_by: "data_moves" },
+    Mutant { name: "last healthy replica drained", caught_by: "data_moves" },
+    Mutant { name: "nodes that fail together are given up", caught_by: "dead_node" },
+    Mutant { name: "adopted ids are given again", caught_by: "restores" },
+    Mutant { name: "a node that came after the backup gets a new id", caught_by: "restores" },
+    Mutant { name: "adoption forgets the replicas of a restarting node", caught_by: "restores" },
+    Mutant { name: "the inodes of a missing partition are given again", caught_by: "restores" },
     Mutant { name: "recent moves go by the wall clock", caught_by: "scenarios" },
 ];
 
 const NODES: &[Mutant] = &[
-    Mutant { name: "no leader is said at once", caught_by: "T3" },
-    Mutant { name: "partitions under way are not listed", caught_by: "T3" },
-    Mutant { name: "a disk that is not known is listed", caught_by: "T3" },
+    Mutant { name: "partitions under way are not listed", caught_by: "T3 or A4" },
     Mutant { name: "every refusal ends a data node", caught_by: "T3" },
     Mutant { name: "a node takes any id", caught_by: "T3 or A1" },
     Mutant { name: "a replica is added where most are down", caught_by: "T3" },
     Mutant { name: "a discard is taken back without replicas", caught_by: "T4" },
-    Mutant { name: "a split leaves no inodes to spare", caught_by: "G9" },
     Mutant { name: "a new replica is the first host", caught_by: "G10" },
     Mutant { name: "a part of the reports lifts a limit", caught_by: "T5" },
     Mutant { name: "the next leader forgets who is over his limit", caught_by: "T5" },
@@ -142,11 +158,8 @@ const CLIENTS: &[Mutant] = &[
 ];
 
 const LOSSES: &[Mutant] = &[
-    Mutant { name: "a dead host stays the source of repairs", caught_by: "T4" },
-    Mutant { name: "a new member does not count", caught_by: "T4" },
     Mutant { name: "a replica goes on counting a member that left", caught_by: "T4" },
     Mutant { name: "a master is removed while another is down", caught_by: "L1" },
-    Mutant { name: "views wait for silent nodes", caught_by: "A1" },
     Mutant { name: "a move is answered when it begins", caught_by: "A9" },
 ];
 
@@ -161,7 +174,7 @@ const MACHINES: &[Mutant] = &[
 
 const CLOCKS: &[Mutant] = &[
     Mutant { name: "a jump of the clock ends a delay", caught_by: "G7" },
-    Mutant { name: "rounds go by the wall clock", caught_by: "L1" },
+    Mutant { name: "rounds go by the wall clock", caught_by: "L1 or L5" },
 ];
 
 const DAMAGE: &[Mutant] = &[
@@ -178,7 +191,6 @@ const WORK: &[Mutant] = &[
 const UPGRADES: &[Mutant] = &[
     Mutant { name: "v3.5.3's unfinished deletion is forgotten", caught_by: "T4" },
     Mutant { name: "an old replica that has left is awaited", caught_by: "T4 or T6" },
-    Mutant { name: "a report of ports brings old members back", caught_by: "G3" },
     Mutant { name: "what an older release wrote counts as damage", caught_by: "L1" },
     Mutant { name: "messages of an older release are ignored", caught_by: "L1" },
 ];
@@ -187,12 +199,8 @@ const DISASTERS: &[Mutant] = &[
     Mutant { name: "a restored list has the records alone", caught_by: "B1" },
     Mutant { name: "partitions join the record of their name", caught_by: "B1 or B2" },
     Mutant { name: "a replica that was being moved counts", caught_by: "B2" },
-    Mutant { name: "adopted ids are given again", caught_by: "B2" },
-    Mutant { name: "adoption forgets the replicas of a restarting node", caught_by: "B2" },
-    Mutant { name: "a node that came after the backup gets a new id", caught_by: "B1 or B2" },
     Mutant { name: "an uncertain id is shown", caught_by: "B1" },
     Mutant { name: "a move holds up the recovery", caught_by: "B2" },
-    Mutant { name: "the inodes of a missing partition are given again", caught_by: "B2" },
 ];
 
 const AUTOPILOT: &[Mutant] = &[
@@ -200,7 +208,6 @@ const AUTOPILOT: &[Mutant] = &[
     Mutant { name: "a node is given up at once", caught_by: "P3" },
     Mutant { name: "moves in flight take no budget", caught_by: "P5" },
     Mutant { name: "a running copy takes no slot", caught_by: "G13, P5 or P6" },
-    Mutant { name: "nodes that fail together are given up", caught_by: "O10" },
     Mutant { name: "new partitions ignore racks", caught_by: "G11" },
     Mutant { name: "a decommission ignores racks", caught_by: "G12" },
     Mutant { name: "the autopilot ignores machines", caught_by: "G12" },
@@ -209,7 +216,6 @@ const AUTOPILOT: &[Mutant] = &[
     Mutant { name: "balance has no daily budget", caught_by: "P7" },
     Mutant { name: "a window over midnight never closes", caught_by: "P7" },
     Mutant { name: "a shared rack is blamed on zones", caught_by: "P8" },
-    Mutant { name: "a drain succeeds with replicas left", caught_by: "O1" },
     Mutant { name: "a drain fails behind another move", caught_by: "G15" },
     Mutant { name: "a rotten majority is right", caught_by: "O2" },
     Mutant { name: "an unreachable node has restarted", caught_by: "O10" },

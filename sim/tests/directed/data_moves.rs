@@ -298,3 +298,47 @@ fn earlier_overwrites_are_compared_too_if_the_snapshot_was_not_seen() {
         assert!(moved.attempts[0].error.contains("extent 1025"), "{:?}", moved.attempts);
     });
 }
+
+#[test]
+fn overwrites_resume_when_a_host_dies_during_a_long_copy() {
+    on_partition(AGED, |it| async move {
+        let fleet = it.cluster.fleet();
+        fleet.addrs().iter().for_each(|addr| fleet.copy_slowly(addr, Some(SEC * 60)));
+        it.decommission("").await;
+        it.until(Phase::Repairing, true).await;
+        it.kill(&it.hosts().await[1]);
+        assert!(!it.write(Write::Overwrite).await);
+        it.pass(30).await;
+        assert!(it.write(Write::Overwrite).await, "overwrites still fail");
+    });
+}
+
+/// Nodes repair from the first host.
+#[test]
+fn a_first_host_that_dies_during_a_move_loses_its_place() {
+    on_partition(AGED, |it| async move {
+        it.decommission("").await;
+        it.until(Phase::Verifying, true).await;
+        let first = it.hosts().await.remove(0);
+        it.pass(10).await;
+        it.kill(&first);
+        it.pass(30).await;
+        assert_ne!(it.hosts().await[0], first, "the first host is dead");
+    });
+}
+
+#[test]
+fn no_force_removes_the_last_healthy_replica() {
+    on_partition(AGED, |it| async move {
+        let hosts = it.hosts().await;
+        hosts[1..].iter().for_each(|host| it.report(host, it.id, "PartitionStatus", -1));
+        it.pass(15).await;
+        let target = format!(
+            "/dataReplica/delete?id={}&addr={}&raftForceDel=true&force=true",
+            it.id, hosts[0]
+        );
+        crate::support::reply(&it.cluster, &it.env, &target).await;
+        it.pass(15).await;
+        assert!(it.cluster.fleet().serves(&hosts[0], it.id), "the healthy replica is gone");
+    });
+}

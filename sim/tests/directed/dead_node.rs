@@ -54,3 +54,14 @@ fn a_node_keeps_its_replicas_while_it_retries_a_refused_registration() {
         assert!(!it.hosts().await.contains(&hosts[2]));
     });
 }
+
+#[test]
+fn nodes_that_fail_together_are_not_healed() {
+    on_partition(AGED, |it| async move {
+        it.ask("/autopilot/set?duty=heal&mode=on&wait=1m&format=json").await;
+        it.hosts().await[..2].iter().for_each(|host| it.kill(host));
+        it.pass(300).await;
+        let (_, state) = led(&it.cluster).await;
+        assert!(state.moves.is_empty() && state.past_moves.is_empty(), "replicas were moved");
+    });
+}

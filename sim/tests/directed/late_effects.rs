@@ -1,16 +1,33 @@
 //! Requests that take effect later than they seem to: after an error, after a timeout, or after their
 //! volume was marked deleted.
 
-use crate::support::led;
-use crate::support::partition::{on_partition, AGED};
+use crate::support::partition::{on_partition, OnPartition, AGED};
+use crate::support::{led, reply};
 use cfs_master::ids::PartitionId;
 use cfs_master::master::users::update_user_policy;
+use cfs_master::model::DecommissionStatus;
+use cfs_master::model::PartitionKind;
 use cfs_master::model::Phase;
 use cfs_master::wire::opcode::Opcode;
 use cfs_sim::nodes::{Kind, Mishap, Write};
+use serde_json::json;
 use std::time::Duration;
 
 const SEC: Duration = Duration::from_secs(1);
+
+async fn assert_rolled_back(it: &OnPartition) {
+    let fleet = it.cluster.fleet();
+    let state = led(&it.cluster).await.1;
+    let dp = &state.data_partitions[&PartitionId(it.id)];
+    assert!(!state.moves.values().next().unwrap().attempts.is_empty(), "the attempt failed");
+    for node in fleet.dump().iter().filter(|it| it.kind == Kind::Data && dp.has_host(&it.addr)) {
+        let members = &node.parts[&it.id].peers;
+        assert!(
+            members.iter().all(|peer| dp.has_host(&peer.addr)),
+            "a member is no host: {members:?}"
+        );
+    }
+}
 
 #[test]
 fn a_member_that_joined_despite_a_deposed_leaders_error_is_removed_again() {
@@ -19,14 +36,7 @@ fn a_member_that_joined_despite_a_deposed_leaders_error_is_removed_again() {
         fleet.mishap(None, Opcode::ADD_DATA_PARTITION_RAFT_MEMBER.0, Mishap::Depose, 1);
         it.decommission("").await;
         it.cluster.world().sleep(SEC * 20).await;
-        let state = led(&it.cluster).await.1;
-        let dp = &state.data_partitions[&PartitionId(it.id)];
-        assert!(!state.moves.values().next().unwrap().attempts.is_empty(), "the attempt failed");
-        for node in fleet.dump().iter().filter(|it| it.kind == Kind::Data && dp.has_host(&it.addr))
-        {
-            let members = &node.parts[&it.id].peers;
-            assert!(members.iter().all(|peer| dp.has_host(&peer.addr)), "{members:?}");
-        }
+        assert_rolled_back(&it).await;
     });
 }
 
@@ -63,5 +73,110 @@ fn permissions_granted_during_a_deletion_do_not_outlive_the_volume() {
         let state = led(&it.cluster).await.1;
         assert!(state.volumes.values().all(|volume| volume.name != "vol1"));
         assert!(!state.users["bob"].policy.authorized_vols.contains_key("vol1"));
+    });
+}
+
+#[test]
+fn a_member_that_the_previous_leader_added_is_removed_again() {
+    on_partition(AGED, |it| async move {
+        let (fleet, add) = (it.cluster.fleet(), Opcode::ADD_DATA_PARTITION_RAFT_MEMBER);
+        fleet.mishap(None, add.0, Mishap::AnswerLate(SEC * 20), 1);
+        fleet.mishap(None, add.0, Mishap::Refuse, 1_000);
+        it.decommission("").await;
+        it.next_request(add).await;
+        it.pass(1).await;
+        it.cluster.fail_over();
+        it.pass(25).await;
+        assert_rolled_back(&it).await;
+    });
+}
+
+#[test]
+fn a_node_gets_no_replica_while_a_deletion_is_in_flight() {
+    on_partition(AGED, |it| async move {
+        let fleet = it.cluster.fleet();
+        fleet.mishap(None, Opcode::DELETE_DATA_PARTITION.0, Mishap::DoLate(SEC * 110), 1);
+        it.decommission("").await;
+        let old = it.until_moved(false).await.last.from;
+        it.pass(10).await;
+        fleet.take_log();
+        let hosts = it.hosts().await;
+        let spare = fleet.addrs().into_iter().find(|it| *it != old && !hosts.contains(it)).unwrap();
+        it.ask(&format!("/admin/setNodeRdOnly?addr={spare}&nodeType=2&rdOnly=true")).await;
+        it.decommission("").await;
+        it.pass(50).await;
+        assert!(fleet.is_late());
+        let add = Opcode::ADD_DATA_PARTITION_RAFT_MEMBER.0;
+        assert!(fleet.take_log().iter().all(|it| it.op != add), "the node has joined again");
+    });
+}
+
+/// Only a leftover keeps the node from becoming a host, which the late request would expel.
+#[test]
+fn a_forced_removal_in_flight_has_a_leftover() {
+    on_partition(AGED, |it| async move {
+        let (fleet, id, state) = (it.cluster.fleet(), PartitionId(it.id), led(&it.cluster).await.1);
+        let dp = &state.data_partitions[&id];
+        let mut others = fleet.addrs().into_iter().filter(|addr| !dp.has_host(addr));
+        let (stray, target) = (others.next().unwrap(), others.next().unwrap());
+        let mut members = dp.peers.to_vec();
+        members.extend(state.peer(PartitionKind::Data, &stray));
+        it.report(&dp.hosts[1], it.id, "LocalPeers", json!(members));
+        it.pass(10).await;
+        let add = format!("/dataReplica/add?id={id}&addr={target}");
+        let judged = async {
+            it.next_request(Opcode::REMOVE_DATA_PARTITION_RAFT_MEMBER).await;
+            let state = led(&it.cluster).await.1;
+            assert!(state.leftovers.contains_key(&(PartitionKind::Data, id, stray)), "no leftover");
+        };
+        futures::future::join(reply(&it.cluster, &it.env, &add), judged).await;
+    });
+}
+
+/// A starting node sets aside a replica that is listed on another disk.
+#[test]
+fn a_replica_whose_creation_is_unanswered_is_not_listed_on_a_wrong_disk() {
+    on_partition(AGED, |it| async move {
+        let (fleet, create) = (it.cluster.fleet(), Opcode::CREATE_DATA_PARTITION);
+        fleet.mishap(None, create.0, Mishap::AnswerLate(SEC * 20), 1);
+        it.decommission("").await;
+        it.next_request(create).await;
+        let to = it.until(Phase::Creating, false).await.to.addr;
+        let node = it.ask(&format!("/dataNode/get?addr={to}")).await;
+        let listed = node["PersistenceDataPartitionsWithDiskPath"].as_array().unwrap();
+        let place = json!({"PartitionId": it.id, "Disk": fleet.held(&to)[&it.id]});
+        assert!(listed.is_empty() || listed.contains(&place), "wrong disk: {listed:?}");
+    });
+}
+
+#[test]
+fn a_drain_does_not_succeed_beside_a_replica_that_it_has_missed() {
+    on_partition(AGED, |it| async move {
+        let fleet = it.cluster.fleet();
+        fleet.mishap(None, Opcode::CREATE_DATA_PARTITION.0, Mishap::AnswerLate(SEC * 20), 3);
+        let drain = async {
+            let new = it.find(false, |state| state.create_intents.values().next().cloned()).await;
+            let addr = new.hosts[0].clone();
+            // The new replica is alone on its disk, so the drain does not know that disk.
+            for id in fleet.held(&addr).into_keys().filter(|id| *id != new.id.0) {
+                it.report(&addr, id, "DiskPath", "/disk3");
+            }
+            it.pass(8).await;
+            it.ask(&format!("/dataNode/decommission?addr={addr}")).await;
+            addr
+        };
+        let creation = it.ask("/dataPartition/create?name=vol1&count=1&force=true");
+        let (_, addr) = futures::future::join(creation, drain).await;
+        let endings = [DecommissionStatus::SUCCESS, DecommissionStatus::FAIL];
+        let status = it
+            .find(false, |state| {
+                Some(state.data_node_by_addr(&addr)?.decommission_status)
+                    .filter(|it| endings.contains(it))
+            })
+            .await;
+        assert!(
+            status != DecommissionStatus::SUCCESS || fleet.held(&addr).is_empty(),
+            "a replica is left"
+        );
     });
 }

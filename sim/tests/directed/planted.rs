@@ -13,15 +13,36 @@ const CASES: &[(&str, &str, &str)] = &[
     ("the larger replica of a pair is forced out", "a_pair_is_healed", "forced out"),
     ("a lower count removes the largest replica", "a_lower_count", "the largest replica stays"),
     ("verifiers are trusted", "the_findings_are_the_same", "Blind"),
+    ("log begins behind an unsynced state", "a_bootstrap", "does not start"),
+    ("role of a raft that stands still", "a_paused_leader", "two masters lead"),
+    ("nodes obey who may lead no more", "a_leader_that_has_just", "without a quorum"),
+    ("requests go round between masters", "a_request_is", "at most once"),
+    ("no leader is said at once", "a_starting_node", "was refused"),
+    ("a report waits as long as a question", "a_master_without", "was held"),
+    ("doubts of the leader before are forgotten", "a_member_that_the", "is no host"),
+    ("a node hosts again before its old replica is settled", "a_node_gets", "joined again"),
+    ("a move forces a future host out", "a_forced_removal", "no leftover"),
+    ("a disk that is not known is listed", "a_replica_whose", "wrong disk"),
+    ("a drain succeeds with replicas left", "a_drain", "a replica is left"),
+    ("a repeated report is not compared again", "an_unchanged_report", "set aside"),
+    ("a report of ports brings old members back", "outdated_raft_ports", "is no host"),
+    ("a split leaves no inodes to spare", "a_split", "the range ends"),
+    ("views wait for silent nodes", "clients_learn", "is stale"),
+    ("a silent member stays when a host dies", "overwrites_resume_when", "still fail"),
+    ("a new member does not count", "overwrites_resume_when", "still fail"),
+    ("a dead host stays the source of repairs", "a_first_host", "is dead"),
+    ("last healthy replica drained", "no_force", "is gone"),
+    ("nodes that fail together are given up", "nodes_that_fail", "were moved"),
+    ("adopted ids are given again", "a_second_restore", "no new ID"),
+    ("a node that came after the backup gets a new id", "a_node_that", "and later as"),
+    ("adoption forgets the replicas of a restarting node", "adoption_waits", "was forgotten"),
+    ("the inodes of a missing partition are given again", "the_inodes", "ranges overlap"),
 ];
-
-/// No test is known to catch it.
-const UNPROVEN: &str = "a silent member stays when a host dies";
 
 #[test]
 fn each_bug_fails_its_test() {
     // `scenarios.rs` plants its own.
-    for bug in OF_TESTS.iter().filter(|it| it.caught_by != "scenarios" && it.name != UNPROVEN) {
+    for bug in OF_TESTS.iter().filter(|it| it.caught_by != "scenarios") {
         let (_, test, failure) = CASES.iter().find(|(name, ..)| *name == bug.name).expect(bug.name);
         let mut again = Command::new(std::env::current_exe().unwrap());
         let ran = again.arg(format!("{}::{test}", bug.caught_by)).env("MUTANT", bug.name).output();

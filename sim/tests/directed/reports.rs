@@ -1,7 +1,12 @@
-//! Data nodes that report rarely.
+//! What follows from nodes' reports, also from rare and outdated ones.
 
+use crate::support::partition::{on_partition, OnPartition, AGED};
 use crate::support::{done, led, visitor};
+use cfs_master::ids::PartitionId;
+use cfs_master::master::reported;
+use cfs_master::plan::reports::Correction;
 use cfs_master::wire::opcode::Opcode;
+use cfs_sim::nodes::Mishap;
 use cfs_sim::run::options::Options;
 use cfs_sim::run::Cluster;
 use cfs_sim::world::{self, Crash};
@@ -34,5 +39,73 @@ fn a_data_node_that_reports_rarely_is_missed_as_soon_as_any() {
         cluster.kill_node(0, Crash::Process);
         world.sleep(SEC * 25).await;
         assert_eq!(done(&cluster, &env, &view).await["IsActive"], false);
+    });
+}
+
+/// Commits what an outdated report has said.
+async fn commit_late(it: &OnPartition, correction: Correction) {
+    let master = it.cluster.master(led(&it.cluster).await.0).unwrap();
+    master.commit("test", |_, txn| Ok(reported::record(txn, &correction))).await.unwrap().unwrap();
+}
+
+#[test]
+fn an_unchanged_report_corrects_an_outdated_disk() {
+    on_partition(AGED, |it| async move {
+        let (partition, addr) = (PartitionId(it.id), it.hosts().await.remove(0));
+        commit_late(
+            &it,
+            Correction::ReplicaDisk { partition, addr: addr.clone(), disk: "/old".into() },
+        )
+        .await;
+        it.pass(15).await;
+        it.kill(&addr);
+        it.start(&addr);
+        it.pass(5).await;
+        assert!(it.cluster.fleet().serves(&addr, it.id), "the replica was set aside");
+    });
+}
+
+#[test]
+fn outdated_raft_ports_change_no_members() {
+    on_partition(AGED, |it| async move {
+        let partition = PartitionId(it.id);
+        let peers = led(&it.cluster).await.1.data_partitions[&partition].peers.to_vec();
+        it.decommission("").await;
+        it.until_moved(false).await;
+        commit_late(&it, Correction::DataPeers { partition, peers }).await;
+        let dp = &led(&it.cluster).await.1.data_partitions[&partition];
+        assert!(dp.peers.iter().all(|it| dp.has_host(&it.addr)), "a member is no host");
+    });
+}
+
+#[test]
+fn a_split_leaves_room_for_the_files_created_since_the_report() {
+    on_partition(AGED, |it| async move {
+        let state = led(&it.cluster).await.1;
+        let last = state.meta_partitions.values().max_by_key(|it| it.start).unwrap();
+        let (id, reported) = (last.partition_id, last.start + 5_000_000);
+        last.hosts.iter().for_each(|host| it.report(host, id.0, "MaxInodeID", reported));
+        let end = it
+            .find(false, |state| Some(state.meta_partitions[&id].end).filter(|end| *end < last.end))
+            .await;
+        assert!(end > reported + 500_000, "the range ends at {end}");
+    });
+}
+
+#[test]
+fn clients_learn_a_new_leader_while_creations_hang() {
+    on_partition(AGED, |it| async move {
+        let (fleet, create) = (it.cluster.fleet(), Opcode::CREATE_DATA_PARTITION);
+        fleet.mishap(None, create.0, Mishap::AnswerLate(SEC * 29), 1_000);
+        fleet.addrs()[..5].iter().for_each(|addr| it.report(addr, 0, "PartitionStatus", 1));
+        it.next_request(create).await;
+        for host in it.hosts().await.into_iter().cycle().take(12) {
+            it.ask(&format!("/dataPartition/changeleader?id={}&addr={host}", it.id)).await;
+            it.pass(13).await;
+            let view = it.ask("/client/partitions?name=vol1").await;
+            let mut shown = view["DataPartitions"].as_array().unwrap().iter();
+            let shown = shown.find(|dp| dp["PartitionID"] == it.id).unwrap();
+            assert_eq!(shown["LeaderAddr"], host, "the view is stale");
+        }
     });
 }

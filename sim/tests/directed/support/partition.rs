@@ -4,12 +4,13 @@ use super::{done, led, visitor, SEC};
 use cfs_master::env::{Env, Purpose};
 use cfs_master::ids::PartitionId;
 use cfs_master::model::{Move, PartitionKey, PartitionKind, PastMove, Phase};
+use cfs_master::wire::opcode::Opcode;
 use cfs_sim::checks::copies;
 use cfs_sim::nodes::{Kind, Write};
 use cfs_sim::run::options::Options;
 use cfs_sim::run::Cluster;
 use cfs_sim::world::{self, Crash};
-use serde_json::Value;
+use serde_json::{Map, Value};
 use std::future::Future;
 use std::time::Duration;
 
@@ -69,8 +70,37 @@ impl OnPartition {
     }
 
     pub fn kill(&self, addr: &str) {
-        let node = self.cluster.fleet().addrs().iter().position(|it| it == addr).expect("a node");
-        self.cluster.kill_node(node, Crash::Power);
+        self.cluster.kill_node(self.position(addr), Crash::Power);
+    }
+
+    pub fn start(&self, addr: &str) {
+        self.cluster.start_node(self.position(addr));
+    }
+
+    fn position(&self, addr: &str) -> usize {
+        self.cluster.fleet().addrs().iter().position(|it| it == addr).expect("a node")
+    }
+
+    /// From now on the node reports this member of a replica, or of all with `id` 0.
+    pub fn report(&self, addr: &str, id: u64, member: &str, value: impl Into<Value>) {
+        let members = Map::from_iter([(member.to_owned(), value.into())]);
+        self.cluster.fleet().report(addr, Map::new(), members, id);
+    }
+
+    /// Nodes and clients still reach this master.
+    pub fn cut_from_masters(&self, n: usize) {
+        let masters = self.cluster.masters();
+        for other in masters.iter().filter(|it| **it != masters[n]) {
+            self.cluster.world().cut(masters[n], *other);
+        }
+    }
+
+    /// Waits for the next request of this kind to any node, and returns its time.
+    pub async fn next_request(&self, opcode: Opcode) -> Duration {
+        let fleet = self.cluster.fleet();
+        fleet.take_log();
+        self.find(false, |_| fleet.take_log().into_iter().find(|it| it.op == opcode.0)).await;
+        self.cluster.world().now()
     }
 
     /// Decommissions the last host.
@@ -91,7 +121,7 @@ impl OnPartition {
     }
 
     /// Looks every millisecond, with or without overwrites, until `find` finds something.
-    async fn find<T>(
+    pub async fn find<T>(
         &self,
         writes: bool,
         find: impl Fn(&cfs_master::state::State) -> Option<T>,

@@ -13,9 +13,8 @@ use std::sync::Mutex;
 const FILE: &str = "sim/planted.txt";
 const HEADING: &str = "\
 # Each planted bug, and the seed or scenario that catches it. src/mutants.rs has the expected codes.
-# `ci/sim planted` runs this file, and with --store rewrites it. With `none`, no run is known yet.
+# `ci/sim planted` runs this file, and with --store rewrites it.
 ";
-const NO_RUN: &str = "none";
 /// Where a scenario that replaces a drifted run is written, and where `--store` keeps it.
 const TRIED: &str = "target/planted";
 const KEPT: &str = "sim/planted";
@@ -44,8 +43,6 @@ fn check_all(only: Option<&str>, stores: bool) -> Result<u8, String> {
     if let Some(bug) = bugs.iter().find(|it| !before.contains_key(it.name)) {
         return Err(format!("{FILE} has no run for {:?}: find one with ci/sim mutants", bug.name));
     }
-    let (unproven, bugs): (Vec<_>, Vec<_>) =
-        bugs.into_iter().partition(|it| before[it.name] == NO_RUN);
     let prover = Prover::default();
     let mut drifted = Vec::new();
     let mut failed = 0;
@@ -72,15 +69,8 @@ fn check_all(only: Option<&str>, stores: bool) -> Result<u8, String> {
     } else if !drifted.is_empty() {
         println!("to save these searches next time: ci/sim planted --store");
     }
-    for bug in &unproven {
-        println!("NOT RUN  {}: no run is known that catches it", bug.name);
-    }
-    println!(
-        "planted: {} passed, {failed} failed, {} not run",
-        bugs.len() - failed,
-        unproven.len()
-    );
-    Ok(u8::from(failed > 0 || bugs.is_empty()))
+    println!("planted: {} passed, {failed} failed", bugs.len() - failed);
+    Ok(u8::from(failed > 0))
 }
 
 fn parse(text: &str) -> Result<BTreeMap<String, Run>, String> {
