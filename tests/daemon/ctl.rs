@@ -210,7 +210,10 @@ fn a_token_manages_volumes_users_and_quotas() {
     let secret = anna("user create guest")["Data"]["secret_key"].take();
     assert!(!anna("user list").to_string().contains(secret.as_str().unwrap()));
     anna("user set guest --description 'a&b=c'");
-    anna("user grant guest Logs-2024 read-only --path pub/");
+    for (path, warns) in [("", false), ("--path pub/", true)] {
+        let granted = anna(&format!("user grant guest Logs-2024 read-only {path}"));
+        assert_eq!(granted["Preview"].to_string().contains("S3 ignores"), warns);
+    }
     let guest = anna("user show guest --secret");
     assert_eq!(
         json!([guest["secret_key"], guest["description"], guest["policy"]["authorized_vols"]]),
