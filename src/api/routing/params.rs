@@ -37,7 +37,7 @@ impl Params {
 
     /// The first value of a parameter that is read as this type, or "".
     fn find(&self, key: &str, kind: Type) -> &str {
-        if let Some(route) = self.route.filter(|_| cfg!(debug_assertions)) {
+        if let Some(route) = self.route.filter(|_| crate::limits::ASSERTS) {
             route.assert_reads(key, kind);
         }
         self.form.get(key)

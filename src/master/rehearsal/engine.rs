@@ -140,7 +140,9 @@ impl Engine {
         let (command, index) = (txn.finish("", 0), Index(self.state.applied.0 + 1));
         drop(moment);
         let outcome = Arc::make_mut(&mut self.state).apply(index, &command).0;
-        debug_assert_eq!(outcome, crate::state::Outcome::Done);
+        if crate::limits::ASSERTS {
+            assert_eq!(outcome, crate::state::Outcome::Done);
+        }
         built
     }
 
