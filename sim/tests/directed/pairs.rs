@@ -1,6 +1,7 @@
 //! The autopilot keeps a replica that has reported more data than those that would stay.
 
 use crate::support::partition::{on_partition, OnPartition, AGED};
+use crate::support::reply;
 use cfs_master::limits::GIB;
 use cfs_sim::world::Crash;
 use serde_json::{json, Map};
@@ -17,8 +18,7 @@ async fn lower(it: &OnPartition, count: usize) -> Vec<String> {
 }
 
 async fn report_size(it: &OnPartition, host: &str, bytes: u64) {
-    let size = Map::from_iter([("Used".to_owned(), json!(bytes))]);
-    it.cluster.fleet().report(host, Map::new(), size, it.id);
+    it.report(host, it.id, "Used", bytes);
     it.pass(15).await;
 }
 
@@ -63,4 +63,26 @@ fn a_pair_is_healed_only_if_the_survivor_has_had_as_much() {
             assert_eq!(has_left, is_healed, "forced out: {sizes:?} {failover:?}");
         });
     }
+}
+
+#[test]
+fn an_operator_can_recover_a_pair_whose_larger_replica_is_on_a_broken_disk() {
+    on_partition(AGED, |it| async move {
+        let (fleet, hosts) = (it.cluster.fleet(), lower(&it, 2).await);
+        let recover = format!("/recover?addr={}&yes=true&format=json", hosts[0]);
+        fleet.bad_disk(&hosts[0], &fleet.held(&hosts[0])[&it.id]);
+        it.pass(15).await;
+        reply(&it.cluster, &it.env, &recover).await;
+        assert_eq!(it.hosts().await, hosts, "a replica that still works stays");
+
+        let stopped = json!({"PartitionStatus": -1, "Used": 2 * GIB});
+        fleet.report(&hosts[0], Map::new(), stopped.as_object().unwrap().clone(), it.id);
+        for _ in 0..2 {
+            it.pass(15).await;
+            it.ask(&recover).await;
+        }
+        it.until_moved(false).await;
+        let after = it.counted().await;
+        assert!(after.len() == 2 && !after.contains(&hosts[0]), "{after:?}");
+    });
 }

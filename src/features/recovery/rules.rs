@@ -2,6 +2,7 @@
 
 use crate::ids::{PartitionId, VolumeId};
 use crate::model::{DataPartition, Move, PartitionKey, PartitionKind, PastMove, Phase};
+use crate::plan::broken::is_broken;
 use crate::plan::cluster::Cluster;
 use crate::plan::copies::unverified;
 use crate::plan::life::Life;
@@ -82,7 +83,11 @@ fn look<P: Partition>(
         |host: &&String| match cluster.reports.liveness(P::KIND, host, cluster.now).is_active() {
             // The master itself has the replicas deleted.
             true if is_deleted => false,
-            true => named.contains(host) && new != Some(host) && is_lost(cluster, partition, host),
+            true => {
+                named.contains(host)
+                    && new != Some(host)
+                    && (is_lost(cluster, partition, host) || stalls_pair(cluster, of, host))
+            }
             false => named.contains(host),
         };
     let (lost, mut stay): (Vec<&String>, Vec<&String>) =
@@ -96,6 +101,16 @@ fn look<P: Partition>(
     let left = stay.iter().filter(lives).map(|host| (*host).clone()).collect();
     let broken = Broken { of, volume, lost: lost.into_iter().cloned().collect(), left };
     (!broken.lost.is_empty()).then(|| (broken, quorum(partition, stay.len()).holds()))
+}
+
+/// The node has stopped this one of two data replicas because its disk is broken. No move can replace it.
+fn stalls_pair(cluster: &Cluster<'_>, (kind, id): PartitionKey, host: &str) -> bool {
+    let dp = cluster.state.data_partitions.get(&id).filter(|_| kind == PartitionKind::Data);
+    dp.is_some_and(|dp| {
+        dp.hosts.len() == 2
+            && is_broken(cluster, dp, host)
+            && life(cluster, &**dp, host) == Life::Dead
+    })
 }
 
 /// A host that may still have the last replica of a data partition: it is unreachable, but was not named as lost.
