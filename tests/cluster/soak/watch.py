@@ -102,6 +102,19 @@ class Watch:
         blocked = {it["Duty"]: it["Blocked"] for it in pilot["Duties"] if it["Blocked"]}
         if is_news("pilot", (self.brakes, blocked)):
             say(f"autopilot: unreachable {self.brakes}, blocked {blocked}")
+        if any(it["Obstacle"] == "no-healthy-copy" for it in blocked.get("heal", [])):
+            self._recover_pairs()
+
+    def _recover_pairs(self) -> None:
+        """Accepts the survivor, as `health` advises. Under appends its reported size may lag."""
+        names = self.problems.get("REPLICA_LOST", []) + self.problems.get("DISK_BROKEN", [])
+        lost = {it.split()[0] for it in names} - {it.addr for it in self.lab.nodes if it.down_since}
+        lost |= {it.addr for it in self.lab.nodes if it.is_gone}
+        for partition, hosts in self.lab.data_partitions(PAIRS).items():
+            if f"dp {partition} of {PAIRS}" in self.problems.get("PARTITION_NO_MAJORITY", []):
+                for host in lost.intersection(hosts):
+                    count("recover commands", "data")
+                    self.lab.ctl("recover", host, "--yes")
 
     def _findings(self) -> None:
         for it in self.lab.get("/scrub/status", 8, format="json")["Findings"]:
