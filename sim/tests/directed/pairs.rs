@@ -77,6 +77,11 @@ fn an_operator_can_recover_a_pair_whose_larger_replica_is_on_a_broken_disk() {
 
         let stopped = json!({"PartitionStatus": -1, "Used": 2 * GIB});
         fleet.report(&hosts[0], Map::new(), stopped.as_object().unwrap().clone(), it.id);
+        it.report(&hosts[1], it.id, "PartitionStatus", -1);
+        it.pass(15).await;
+        assert_ne!(reply(&it.cluster, &it.env, &recover).await["code"], 0, "no healthy survivor");
+
+        fleet.truth(&hosts[1]);
         for _ in 0..2 {
             it.pass(15).await;
             it.ask(&recover).await;

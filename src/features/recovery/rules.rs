@@ -7,7 +7,7 @@ use crate::plan::cluster::Cluster;
 use crate::plan::copies::unverified;
 use crate::plan::life::Life;
 use crate::plan::margin::quorum;
-use crate::plan::moves::allowed::lacks_replica;
+use crate::plan::moves::allowed::{is_healthy, lacks_replica};
 use crate::plan::moves::attempts::Paused;
 use crate::plan::partition::{is_lost, is_reported, life, Partition};
 use crate::plan::volume::may_be_removed;
@@ -104,10 +104,12 @@ fn look<P: Partition>(
 }
 
 /// The node has stopped this one of two data replicas because its disk is broken. No move can replace it.
+/// Most of its files may be readable, so it counts as lost only beside a healthy replica.
 fn stalls_pair(cluster: &Cluster<'_>, (kind, id): PartitionKey, host: &str) -> bool {
     let dp = cluster.state.data_partitions.get(&id).filter(|_| kind == PartitionKind::Data);
     dp.is_some_and(|dp| {
         dp.hosts.len() == 2
+            && dp.hosts.iter().any(|other| is_healthy(cluster, dp, other))
             && is_broken(cluster, dp, host)
             && life(cluster, &**dp, host) == Life::Dead
     })
