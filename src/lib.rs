@@ -33,6 +33,9 @@
 
 pub mod api;
 pub mod config;
+#[cfg(feature = "simulation")]
+#[doc(hidden)]
+pub mod embedded;
 pub mod features;
 #[doc(hidden)]
 pub mod inspect;

@@ -16,6 +16,8 @@ pub const CONSTANT: &str = "constant/";
 
 /// Changes of the record of a move that were committed.
 pub const MOVE_STEPS: &str = "move-steps";
+/// Copies that the real verification has accepted.
+pub const VERIFICATIONS: &str = "verifications";
 
 /// It has happened once more.
 pub fn count(name: impl Into<String>) {

@@ -290,7 +290,8 @@ impl LeaderTasks {
             m.standby.ended().await;
             carry_out_moves(m, term).await;
         }));
-        for round in ROUNDS.iter().chain(hooks::ROUNDS) {
+        let runs = |it: &&Round| master.only_rounds.get().is_none_or(|all| all.contains(&it.name));
+        for round in ROUNDS.iter().chain(hooks::ROUNDS).filter(runs) {
             let (m, lasting) = (master.clone(), Lasting(round.name, ends.clone()));
             tasks.push(master.env.spawn(round.name, async move {
                 let _lasting = lasting;

@@ -84,6 +84,8 @@ pub struct Master {
     pub(crate) standby: Arc<standby::Standby>,
     /// Set before it runs, and only by `inspect`.
     pub(crate) mirror: OnceLock<Arc<mirror::Mirror>>,
+    /// Set before it runs, and only by the simulation.
+    pub(crate) only_rounds: OnceLock<&'static [&'static str]>,
 }
 
 impl Master {
@@ -126,6 +128,7 @@ impl Master {
             recorded: Recorded::default(),
             standby,
             mirror: OnceLock::new(),
+            only_rounds: OnceLock::new(),
         });
         let (weak, scan) = (Arc::downgrade(&master), compare::scanner(&master));
         master.raft.run_errands(Box::new(move |errand| match errand == safeguards::ERRAND {

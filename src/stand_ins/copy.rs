@@ -3,12 +3,14 @@
 
 use super::extent::{is_tiny, PAGE};
 use super::fleet::{Fleet, State};
+use super::harm::{Cause, Harm};
+use super::replica::LISTED_AFTER;
 use crate::env::Env;
 use crate::wire::request::RepairExtentsRequest;
 use std::ops::Range;
 use std::time::Duration;
 
-/// How long a page is in flight, where new replicas take time.
+/// How long a piece is in flight, where new replicas take time.
 const IN_FLIGHT_FOR: Duration = Duration::from_millis(700);
 
 /// Bytes, or a hole.
@@ -16,6 +18,8 @@ struct Piece {
     extent: u64,
     range: Range<u64>,
     data: Option<Vec<u8>>,
+    /// The pages that a fault has hit on the source.
+    harmed: Vec<u64>,
 }
 
 impl State {
@@ -23,22 +27,29 @@ impl State {
     fn fetch(&mut self, from: &str, to: &str, pid: u64, extent: u64, end: u64) -> Option<Piece> {
         let offset = self.replica(to, pid)?.0.extent(extent)?.size;
         self.node(from).filter(|node| node.is_reachable())?;
+        let (now, pages) = (self.now, if self.varies { 8 } else { 1 });
+        self.replica(from, pid).filter(|_| offset < end)?.0.touch(extent, false, now);
         let source = self.replica(from, pid)?.0.extent(extent)?;
         let (range, is_data) = match is_tiny(extent) {
             true => source.run_at(offset, PAGE),
-            false => (offset..end.min(offset + PAGE), true),
+            false => (offset..end.min(offset + pages * PAGE), true),
         };
         let data = if is_data { Some(source.read(range.clone())?.to_vec()) } else { None };
-        (offset < end && !range.is_empty()).then_some(Piece { extent, range, data })
+        let harmed =
+            source.harmed.keys().copied().filter(|it| range.contains(&(it * PAGE))).collect();
+        (!range.is_empty()).then_some(Piece { extent, range, data, harmed })
     }
 
     /// `None`: the replica refuses it.
-    fn land(&mut self, to: &str, pid: u64, piece: Piece) -> Option<()> {
+    fn land(&mut self, to: &str, pid: u64, mut piece: Piece) -> Option<()> {
         let now = self.now;
         let (replica, _) = self.replica(to, pid)?;
         let is_locked =
             replica.locked.contains(&piece.extent) || replica.deleted.contains(&piece.extent);
-        if let Some(data) = piece.data.as_ref().filter(|_| !is_locked) {
+        if let Some(data) = piece.data.as_mut().filter(|_| !is_locked) {
+            if replica.defect.take_if(|it| *it == Harm::WrongCopy).is_some() {
+                data[0] ^= 1;
+            }
             replica.will_write(piece.extent, piece.range.start, data.len(), now);
             replica.copied += data.len() as u64;
         }
@@ -47,6 +58,7 @@ impl State {
             Some(data) => extent.append(piece.extent, piece.range.start, &data, now),
             None => extent.append_hole(piece.range).then_some(())?,
         }
+        extent.harmed.extend(piece.harmed.into_iter().map(|page| (page, Cause::Inherited)));
         Some(())
     }
 
@@ -56,8 +68,14 @@ impl State {
             return;
         }
         let is_up = self.node(from).is_some_and(|node| node.view.up);
+        let now = self.now;
         let Some((source, _)) = self.replica(from, pid).filter(|_| is_up) else { return };
-        let sizes: Vec<(u64, u64)> = source.extents.iter().map(|(id, it)| (*id, it.size)).collect();
+        // An extent that keeps growing is never listed, so it is never repaired.
+        let listed = source
+            .extents
+            .iter()
+            .filter(|(id, it)| is_tiny(**id) || it.appended + LISTED_AFTER < now);
+        let sizes: Vec<(u64, u64)> = listed.map(|(id, it)| (*id, it.size)).collect();
         for (extent, end) in sizes {
             if let Some((replica, _)) = self.replica(to, pid) {
                 replica.extents.entry(extent).or_default();
@@ -72,7 +90,7 @@ impl State {
 }
 
 impl Fleet {
-    /// Each page of a copy that the node is ordered to make takes this long.
+    /// Each piece of a copy that the node is ordered to make takes this long.
     #[doc(hidden)]
     pub fn copy_slowly(&self, addr: &str, page_takes: Option<Duration>) {
         self.lock().node(addr).into_iter().for_each(|node| node.page_takes = page_takes);

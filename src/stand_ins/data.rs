@@ -2,13 +2,14 @@
 
 use super::extent::{is_tiny, Extent, FILE_BYTES_MAX};
 use super::fleet::{Kind, State};
-use super::replica::{Entry, FIRST_EXTENT, LISTED_AFTER};
+use super::replica::{Entry, FIRST_EXTENT, LISTED_AFTER, SECOND};
 use crate::wire::opcode::Opcode;
 use crate::wire::packet::Packet;
 use crate::wire::request::Extent as Listed;
 use crate::wire::result_code::ResultCode;
 use bytes::Bytes;
-use serde_json::{json, Value};
+use serde::Serialize;
+use serde_json::Value;
 
 /// A read is answered in pieces of this size, bytes.
 const BLOCK: u64 = 128 << 10;
@@ -55,6 +56,26 @@ fn ok(packet: &Packet, data: impl Into<Bytes>) -> Replies {
     Ok(vec![packet.reply(ResultCode::OK, data.into())])
 }
 
+/// An extent in a listing.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Watermark {
+    deleted: bool,
+    #[serde(rename = "Crc")]
+    crc: u32,
+    file_id: u64,
+    size: u64,
+    mod_time: i64,
+    snap_size: u64,
+    snap_pre_alloc_size: u64,
+    #[serde(rename = "applyID")]
+    stamp: u64,
+}
+
+fn list(packet: &Packet, extents: impl Iterator<Item = Watermark>) -> Replies {
+    ok(packet, serde_json::to_vec(&Vec::from_iter(extents)).expect("numbers"))
+}
+
 fn describe(state: &mut State, addr: &str, packet: &Packet, body: &Value) -> Replies {
     let (header, now) = (&packet.header, state.now);
     let (replica, _) = state.replica(addr, header.partition_id.0).ok_or(NO_PARTITION)?;
@@ -68,7 +89,17 @@ fn describe(state: &mut State, addr: &str, packet: &Packet, body: &Value) -> Rep
         let has_crc = !is_tiny(id) && kept.is_known(extent, now);
         let crc = if has_crc { extent.stored_crc() } else { 0 };
         let snapshot_end = if is_tiny(id) { 0 } else { Listed::SIZE_MAX };
-        json!({"fileId": id, "size": extent.size, "snapSize": snapshot_end, "Crc": crc, "applyID": kept.stamp})
+        let modified = if is_tiny(id) { extent.modified_at_start } else { extent.appended };
+        Watermark {
+            deleted: false,
+            crc,
+            file_id: id,
+            size: extent.size,
+            mod_time: modified / SECOND,
+            snap_size: snapshot_end,
+            snap_pre_alloc_size: 0,
+            stamp: kept.stamp,
+        }
     };
     match header.opcode {
         Opcode::GET_APPLIED_ID => ok(packet, numbers(&[replica.applied])),
@@ -79,13 +110,13 @@ fn describe(state: &mut State, addr: &str, packet: &Packet, body: &Value) -> Rep
         _ if header.extent_type & 1 == 1 => {
             let normal = replica.extents.iter().filter(|(id, _)| !is_tiny(**id));
             let old = normal.filter(|(_, extent)| extent.appended + LISTED_AFTER < now);
-            ok(packet, Value::from_iter(old.map(|(id, extent)| listed(*id, extent))).to_string())
+            list(packet, old.map(|(id, extent)| listed(*id, extent)))
         }
         _ => {
             let asked = body.as_array().into_iter().flatten().filter_map(Value::as_u64);
             let (tiny, empty) = (asked.filter(|id| is_tiny(*id)), Extent::default());
             let tiny = tiny.map(|id| listed(id, replica.extents.get(&id).unwrap_or(&empty)));
-            ok(packet, Value::from_iter(tiny).to_string())
+            list(packet, tiny)
         }
     }
 }

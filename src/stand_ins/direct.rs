@@ -94,7 +94,7 @@ impl Fleet {
                 return state.create_data(addr, pid, part.clone(), *is_new, &avoided);
             }
             Call::Create { part, .. } => state.create_meta(addr, pid, part.clone(), false),
-            Call::Delete => state.delete_replica(addr, pid),
+            Call::Delete => state.delete_replica(addr, pid, None),
             Call::RemoveMember { peer, force } if holds || kind == Kind::Data => {
                 state.remove_member(addr, pid, peer, *force, false)?
             }

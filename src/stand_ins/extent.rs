@@ -1,7 +1,8 @@
 //! An extent file of a data node: its bytes, its holes, and the size that the node has recorded.
 
+use super::harm::Cause;
 use crate::wire::request::Extent as Listed;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 /// Holes are made of pages, and tiny extents grow by whole ones. Bytes.
@@ -25,8 +26,13 @@ pub struct Extent {
     pub size: u64,
     /// Unix nanoseconds of the last append or copy.
     pub appended: i64,
-    /// Offsets of bytes that the disk has inverted. The stored CRC does not know of them.
-    rotten: BTreeSet<u64>,
+    /// The file's time, which overwrites change too. A node reads it only when it starts after a crash.
+    pub modified: i64,
+    pub modified_at_start: i64,
+    /// By page: the bytes that the stored CRC covers, where the file has others. A page stands for a block.
+    pub summed: BTreeMap<u64, Vec<u8>>,
+    /// The pages that a fault has hit since they were last written.
+    pub harmed: BTreeMap<u64, Cause>,
 }
 
 /// How a node keeps the CRC of a normal extent.
@@ -52,8 +58,11 @@ impl Extent {
         let (start, end) = (offset as usize, offset as usize + data.len());
         self.file.resize(self.file.len().max(end), 0);
         self.file[start..end].copy_from_slice(data);
-        self.pages.extend(offset / PAGE..(end as u64).div_ceil(PAGE));
-        self.rotten.retain(|at| !(offset..end as u64).contains(at));
+        for page in offset / PAGE..(end as u64).div_ceil(PAGE) {
+            self.pages.insert(page);
+            self.summed.remove(&page);
+            self.harmed.remove(&page);
+        }
     }
 
     /// An append, or a piece of a copy.
@@ -62,6 +71,7 @@ impl Extent {
         let end = offset + data.len() as u64;
         self.size = if is_tiny(id) { end.next_multiple_of(PAGE) } else { self.size.max(end) };
         self.appended = now;
+        self.modified = now;
     }
 
     /// Copies a hole. A node refuses one that lies before the end of the file.
@@ -108,25 +118,35 @@ impl Extent {
         self.pages.len() as u64 * PAGE
     }
 
+    /// The pages that are no holes.
+    pub(super) fn pages(&self) -> impl Iterator<Item = u64> + '_ {
+        self.pages.iter().copied()
+    }
+
+    /// As much of the page as the file has.
+    pub(super) fn page(&self, page: u64) -> &[u8] {
+        self.file.chunks(PAGE as usize).nth(page as usize).unwrap_or_default()
+    }
+
     /// The disk inverts a byte.
     pub(crate) fn rot(&mut self, offset: u64) {
+        let written = self.page(offset / PAGE).to_vec();
+        self.summed.entry(offset / PAGE).or_insert(written);
         self.file[offset as usize] ^= 0xFF;
-        self.rotten.insert(offset);
     }
 
     /// The CRC-32 of the CRCs that its blocks had when they were written.
     pub(crate) fn stored_crc(&self) -> u32 {
         let mut written = self.file.clone();
-        self.rotten.iter().for_each(|at| written[*at as usize] ^= 0xFF);
+        for (page, bytes) in &self.summed {
+            written[(page * PAGE) as usize..][..bytes.len()].copy_from_slice(bytes);
+        }
         let blocks = written.chunks(128 << 10).flat_map(|it| crc32fast::hash(it).to_be_bytes());
         crc32fast::hash(&blocks.collect::<Vec<_>>())
     }
 
-    /// Has it every byte that `wanted` has outside its holes?
-    pub(crate) fn has_all_of(&self, wanted: &Self, from: u64) -> bool {
-        wanted.pages.iter().all(|page| {
-            let range = from.max(page * PAGE)..(wanted.file.len() as u64).min((page + 1) * PAGE);
-            self.read(range.clone()) == wanted.read(range)
-        })
+    /// The pages of `wanted` that it lacks, or has with other bytes.
+    pub(super) fn wrong_pages<'a>(&'a self, wanted: &'a Self) -> impl Iterator<Item = u64> + 'a {
+        wanted.pages().filter(|page| !self.page(*page).starts_with(wanted.page(*page)))
     }
 }

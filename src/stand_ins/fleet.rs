@@ -1,5 +1,6 @@
 //! The shared state of all stand-in nodes, and the functions by which tests control them.
 
+use super::backups::Former;
 use super::files::Files;
 use super::replica::{Group, Replica};
 use super::report::{leads, Said};
@@ -187,6 +188,7 @@ pub(super) struct Node {
     pub said: BTreeMap<u64, Said>,
     /// The contents of data replicas that somebody has asked for.
     pub replicas: BTreeMap<u64, Replica>,
+    pub former: BTreeMap<u64, Former>,
     pub answers: BTreeMap<u8, Bytes>,
     pub mishaps: Mishaps,
     pub server: Option<Server>,
@@ -240,8 +242,8 @@ pub(super) struct State {
     pub varies: bool,
     /// See [`Fleet::weigh`].
     pub weights: Option<(u64, u64)>,
-    /// See [`Fleet::rot`].
-    pub rotted: BTreeSet<u64>,
+    /// See [`Fleet::spoil_copies`].
+    pub spoils_copies: bool,
     /// The leaders that partitions were told to have.
     pub leaders: BTreeMap<(Kind, u64), u64>,
     /// Faults for the next operations on any node.
@@ -338,6 +340,7 @@ impl State {
         if node.heard > 0 {
             node.silence = node.silence.max(now - node.heard);
         }
+        node.expire_backups(now);
         node.heard = now;
         if node.view.kind == Kind::Meta {
             node.heartbeats += 1;
@@ -386,6 +389,7 @@ pub struct Fleet {
     pub(super) masters: Vec<String>,
     pub(super) options: FleetOptions,
     pub(super) before_deletions: OnceLock<BeforeDeletion>,
+    pub(super) reports_to: OnceLock<Box<dyn Fn(Bytes) + Send + Sync>>,
     state: Mutex<State>,
 }
 
@@ -416,6 +420,7 @@ impl Fleet {
             masters,
             options,
             before_deletions: OnceLock::new(),
+            reports_to: OnceLock::new(),
             state: Mutex::new(state),
         })
     }
@@ -617,6 +622,7 @@ impl Fleet {
         let mut state = self.lock();
         state.mishaps = Mishaps::default();
         state.mishaps_of_moves = Mishaps::default();
+        state.spoils_copies = false;
         for node in &mut state.nodes {
             node.mishaps = Mishaps::default();
             node.is_cut_off = false;
@@ -742,6 +748,7 @@ impl Node {
             lies: 0,
             said: BTreeMap::new(),
             replicas: BTreeMap::new(),
+            former: BTreeMap::new(),
             heartbeats: 0,
             answers: BTreeMap::new(),
             mishaps: Mishaps::default(),

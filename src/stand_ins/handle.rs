@@ -133,7 +133,14 @@ pub(super) fn handle(
             ok("")
         }
         Opcode::DELETE_DATA_PARTITION | Opcode::DELETE_META_PARTITION => {
-            state.delete_replica(addr, pid);
+            let disk = state.node(addr).and_then(|it| Some(it.view.parts.get(&pid)?.disk.clone()));
+            state.delete_replica(addr, pid, disk.filter(|_| request["Force"] == true));
+            ok("")
+        }
+        Opcode::DELETE_BACKUP_DIRECTORIES => {
+            if let Some(node) = state.node(addr) {
+                node.delete_backups(|disk| disk == text("DiskPath"));
+            }
             ok("")
         }
         Opcode::UPDATE_META_PARTITION => {
@@ -165,7 +172,7 @@ pub(super) fn handle(
                 return refuse(format!("inodeCount({inodes}) or dentryCount(0) is not zero"));
             }
             if backs_up {
-                state.delete_replica(addr, pid);
+                state.delete_replica(addr, pid, None);
             }
             ok("")
         }

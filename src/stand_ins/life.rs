@@ -230,7 +230,7 @@ impl Fleet {
             self.announce_deletion(addr, kind, pid, false);
             let mut state = self.lock();
             state.set_aside.insert((addr.to_owned(), pid));
-            state.delete_replica(addr, pid);
+            state.delete_replica(addr, pid, Some(super::backups::SET_ASIDE.into()));
         }
     }
 

@@ -6,6 +6,7 @@
 //! own, `cfs-master dev` and the HTTP chapters run them all in one process on loopback. In place of
 //! raft groups of partitions they share memory: the leader, the members and the log of each.
 
+mod backups;
 mod copy;
 mod data;
 mod deletions;
@@ -15,6 +16,7 @@ mod files;
 mod fleet;
 mod group;
 mod handle;
+mod harm;
 mod helpers;
 pub mod http;
 mod life;
@@ -28,6 +30,7 @@ mod report;
 mod serve;
 mod sites;
 mod task;
+mod truth;
 mod v3_6;
 mod writes;
 
@@ -40,6 +43,12 @@ pub use handle::response_path;
 pub use helpers::Helper;
 pub use life::registration;
 pub use writes::{Damage, Write};
+#[doc(hidden)]
+pub use {
+    harm::{Cause, Harm},
+    power::Lost,
+    truth::{Holding, Holdings, Page},
+};
 
 /// The volume whose meta partitions report no file bytes.
 pub const EMPTY_VOLUME: &str = "placed";

@@ -1,5 +1,6 @@
 //! A node creates and deletes its replicas, and tries to lead their raft groups.
 
+use super::backups::Former;
 use super::fleet::{Breach, Kind, Part, State};
 use super::replica::{Entry, SECOND};
 use super::report::DISKS;
@@ -86,18 +87,19 @@ impl State {
         }
     }
 
-    pub(super) fn delete_replica(&mut self, addr: &str, pid: u64) {
+    /// `backup_on`: where a data node keeps a backup.
+    pub(super) fn delete_replica(&mut self, addr: &str, pid: u64, backup_on: Option<String>) {
         let measured_at = self.now + SPACE_MEASURED_EVERY;
-        if let Some(node) = self.node(addr) {
-            let gone = node.view.parts.remove(&pid).zip(node.replicas.remove(&pid));
+        let Some(node) = self.node(addr) else { return };
+        if let Some((part, replica)) = node.view.parts.remove(&pid).zip(node.replicas.remove(&pid))
+        {
             // Reopened before its copy, a new replica has reserved the whole size of its partition.
-            if let Some((part, _)) =
-                gone.filter(|(_, it)| it.opened > 0 && it.bytes_up_to(u64::MAX) == 0)
-            {
+            if replica.opened > 0 && replica.bytes_up_to(u64::MAX) == 0 {
                 node.reserved = (part.total, measured_at);
             }
-            node.changed.notify_one();
+            node.former.insert(pid, Former { replica, backup_on });
         }
+        node.changed.notify_one();
     }
 
     pub(super) fn try_to_lead(&mut self, addr: &str, pid: u64) {

@@ -6,7 +6,9 @@
 
 use super::extent::{is_tiny, Crc, Extent, PAGE};
 use super::fleet::{Kind, Part, State};
-use super::power::Unsynced;
+use super::harm::Harm;
+use super::power::Undo;
+use super::truth::Page;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub const SECOND: i64 = 1_000_000_000;
@@ -29,6 +31,8 @@ const CRC_BACK_AFTER: i64 = 61 * SECOND;
 const OPEN_FOR: i64 = 1_800 * SECOND;
 /// The lowest number of a normal extent.
 pub(crate) const FIRST_EXTENT: u64 = 1_025;
+/// Its pages in random worlds. Otherwise it has two.
+const VARIED_PAGES: u64 = 16;
 
 pub type Extents = BTreeMap<u64, Extent>;
 
@@ -62,6 +66,12 @@ pub struct Group {
     pub last_extent: u64,
     /// Deletions that reached only some hosts: extent, offset and length, and when a meta node retries.
     pub unfinished: Vec<((u64, u64, u64), i64)>,
+    /// Counts the writes of clients, and the new replicas.
+    pub writes: u64,
+    copies: u64,
+    pub next_copy: Option<Harm>,
+    /// The pages of an open file, which may have missed a newer host, and when they were appended.
+    pub bypassed: BTreeMap<Page, i64>,
 }
 
 #[derive(Default)]
@@ -91,7 +101,11 @@ pub struct Replica {
     pub deleted: BTreeSet<u64>,
     /// Extents whose files are gone. They are listed until the node tries to open them.
     pub vanished: BTreeSet<u64>,
-    pub unsynced: Unsynced,
+    /// The writes that may not be on disk, oldest first.
+    pub unsynced: Vec<Undo>,
+    pub has_slow_disk: bool,
+    /// What is still to go wrong with its copy.
+    pub defect: Option<Harm>,
     /// Its disk or a power loss has changed it.
     pub was_damaged: bool,
     /// Bytes that copies have written to it.
@@ -105,13 +119,13 @@ impl Group {
 
     /// A partition that has been in use. Its number decides what it holds: most have small files
     /// with a deleted one among them, and a log that was cut.
-    fn used(pid: u64, now: i64) -> Self {
+    fn used(pid: u64, pages: u64, now: i64) -> Self {
         let page = |n: u64| vec![(pid + n) as u8 | 1; PAGE as usize];
         let mut group = Self { next_cut: now + FIRST_CUT_AFTER, ..Self::default() };
         let mut append = |id: u64, n: u64| {
             group.at_first.entry(id).or_default().append(id, n * PAGE, &page(n), 0);
         };
-        (0..2).for_each(|n| append(FIRST_EXTENT, n));
+        (0..pages).for_each(|n| append(FIRST_EXTENT, n));
         if !pid.is_multiple_of(3) {
             (0..3).for_each(|n| append(1, n));
             group.at_first.entry(1).or_default().punch(PAGE, PAGE);
@@ -151,6 +165,15 @@ impl Replica {
         self.extents.range(..=last).map(|(_, extent)| extent.size).sum()
     }
 
+    /// The pages that the entries which it has not passed will overwrite.
+    pub(super) fn pending<'a>(&self, group: &'a Group) -> impl Iterator<Item = Page> + 'a {
+        let done = self.passed.checked_sub(group.cut).map_or(usize::MAX, |it| it as usize);
+        group.entries.iter().skip(done).filter_map(|entry| match entry {
+            Entry::Overwrite { extent, offset, .. } => Some((*extent, offset / PAGE)),
+            _ => None,
+        })
+    }
+
     /// Applies what it has not passed yet, unless an entry stops its raft.
     fn follow(&mut self, group: &Group, part: &mut Part, now: i64) {
         if now >= self.reconnects_at {
@@ -169,6 +192,7 @@ impl Replica {
                 Entry::Overwrite { extent, .. } if self.locked.contains(extent) => {
                     return part.is_stopped = true;
                 }
+                Entry::Overwrite { .. } if self.defect == Some(Harm::LostReplay) => {}
                 Entry::Overwrite { extent, offset, data } => {
                     self.touch(*extent, true, now);
                     self.will_write(*extent, *offset, data.len(), now);
@@ -182,6 +206,7 @@ impl Replica {
                 self.applied = self.passed;
             }
         }
+        self.defect.take_if(|_| !self.is_new && pending > 0);
         for (id, extent) in &self.extents {
             let crc = self.crcs.entry(*id).or_default();
             if !crc.is_known(extent, now) {
@@ -194,8 +219,9 @@ impl Replica {
 impl State {
     pub fn group(&mut self, pid: u64) -> &mut Group {
         let (now, is_used) = (self.now, self.repairs);
+        let pages = if self.varies { VARIED_PAGES } else { 2 };
         self.groups.entry(pid).or_insert_with(|| match is_used {
-            true => Group::used(pid, now),
+            true => Group::used(pid, pages, now),
             false => Group { next_cut: now + FIRST_CUT_AFTER, ..Group::default() },
         })
     }
@@ -225,8 +251,18 @@ impl State {
     /// The node has created an empty replica, which is to be repaired.
     pub(crate) fn created_empty(&mut self, addr: &str, pid: u64) {
         let now = self.now;
+        if self.replica(addr, pid).is_none() {
+            return;
+        }
+        let spoils = self.spoils_copies;
+        let group = self.group(pid);
+        group.copies += 1;
+        let turn = (group.copies + pid) as usize;
+        let drawn = (spoils && turn.is_multiple_of(3)).then(|| Harm::OF_COPIES[turn / 3 % 3]);
+        let defect = group.next_copy.take().or(drawn);
+        let has_slow_disk = defect == Some(Harm::SlowDisk);
         if let Some((replica, _)) = self.replica(addr, pid) {
-            *replica = Replica::new(now);
+            *replica = Replica { defect, has_slow_disk, ..Replica::new(now) };
         }
     }
 

@@ -61,7 +61,9 @@ pub(super) fn heartbeat(state: &mut State, addr: &str) -> Option<Vec<u8>> {
     let say = |(pid, part): (&u64, &Part)| {
         let (leader, cursor) =
             (state.leader(node.view.kind, *pid, &part.peers), state.files.cursor(*pid));
-        let is_plain = node.over_part.is_empty() && part.vol != LIMITED_VOLUME;
+        let is_plain = node.over_part.is_empty()
+            && open_file_bytes(state, node, *pid) == 0
+            && part.vol != LIMITED_VOLUME;
         let holds = |said: &Said| (said.leader, said.cursor, &said.part) == (leader, cursor, part);
         let said = before.remove(pid).filter(|said| is_plain && holds(said)).unwrap_or_else(|| {
             let text = to_raw_value(&report(state, node, (pid, part))).expect("a report is JSON");
@@ -182,7 +184,7 @@ pub(super) fn data_partition(
         partition_id: PartitionId(*pid),
         partition_status: state.status(*pid, part).into(),
         total: part.total,
-        used: state.usage(*pid).0,
+        used: state.usage(*pid).0 + open_file_bytes(state, node, *pid),
         disk_path: part.disk.clone(),
         is_leader: leads(state, node, *pid, part),
         extent_count: 64,
@@ -192,6 +194,12 @@ pub(super) fn data_partition(
         is_repairing: part.is_repairing,
         ..Default::default()
     }
+}
+
+/// Only an open file makes the reported sizes of replicas differ.
+fn open_file_bytes(state: &State, node: &Node, pid: u64) -> u64 {
+    let open = state.groups.get(&pid).and_then(|it| it.bypassed.keys().next());
+    open.and_then(|(id, _)| node.replicas.get(&pid)?.extents.get(id)).map_or(0, |it| it.size)
 }
 
 /// The memory of a meta node, and what it uses of it.

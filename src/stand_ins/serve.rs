@@ -124,6 +124,12 @@ impl Fleet {
         }
     }
 
+    /// Nodes pass their responses to `take` instead of posting them. It can be set once.
+    #[doc(hidden)]
+    pub fn report_to(&self, take: impl Fn(Bytes) + Send + Sync + 'static) {
+        assert!(self.reports_to.set(Box::new(take)).is_ok(), "another callback is set already");
+    }
+
     /// Posts the task back with its response.
     async fn respond(&self, env: &Env, addr: &str, task: Task, post: Post) {
         let (kind, response) = {
@@ -136,6 +142,9 @@ impl Fleet {
             (kind, response)
         };
         let Some(body) = response.and_then(|response| task.answered(&response)) else { return };
+        if let Some(take) = self.reports_to.get() {
+            return take(body);
+        }
         let body = self.as_posted_by(addr, body);
         // A node of v3.5.3 does not send a lost report again.
         let _ = self.ask::<IgnoredAny>(env, addr, Method::POST, response_path(kind), body).await;

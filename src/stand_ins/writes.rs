@@ -2,6 +2,7 @@
 
 use super::extent::{is_tiny, PAGE};
 use super::fleet::{Fleet, Kind, State};
+use super::harm::Cause;
 use super::replica::{Entry, FIRST_EXTENT};
 
 /// What a client does to a data partition.
@@ -28,8 +29,19 @@ pub enum Damage {
 
 /// Files that a partition gets at most, to keep comparisons short.
 const EXTENTS_MAX: usize = 5;
+/// In random worlds, all but one overwrite in so many go to the first pages of an extent. Otherwise the workload
+/// would soon repair whatever was lost.
+const COLD_ONE_IN: u64 = 16;
+const HOT_BYTES: u64 = 2 * PAGE;
 
 impl State {
+    /// A page that carries the number of its write.
+    fn next_page(&mut self, pid: u64, draw: u64) -> Vec<u8> {
+        let group = self.group(pid);
+        group.writes += 1;
+        [draw, group.writes].map(u64::to_be_bytes).concat().repeat(PAGE as usize / 16)
+    }
+
     /// Has the replica every extent at its full length? Overwrites are not looked at.
     pub(crate) fn has_all_extents(&self, addr: &str, pid: u64) -> Option<bool> {
         let node = self.nodes.iter().find(|node| node.view.addr == addr)?;
@@ -52,7 +64,8 @@ impl Fleet {
             return false;
         }
         state.advance(pid);
-        let data = draw.to_be_bytes().repeat(PAGE as usize / 8);
+        let data = state.next_page(pid, draw);
+        let varies = state.varies;
         let files = &state.group(pid).acknowledged;
         let (count, last) = (files.len(), files.keys().copied().fold(FIRST_EXTENT, u64::max));
         match write {
@@ -61,7 +74,8 @@ impl Fleet {
                     let pages = (0..extent.size).step_by(PAGE as usize);
                     pages.filter(|at| extent.run_at(*at, PAGE).1).map(|at| (*id, at))
                 });
-                let pages: Vec<(u64, u64)> = pages.collect();
+                let is_hot = varies && !(draw >> 32).is_multiple_of(COLD_ONE_IN);
+                let pages = Vec::from_iter(pages.filter(|(_, at)| !is_hot || *at < HOT_BYTES));
                 let Some(&(extent, offset)) = pages.get(draw as usize % pages.len().max(1)) else {
                     return false;
                 };
@@ -83,6 +97,17 @@ impl Fleet {
                 last > FIRST_EXTENT && state.delete(hosts, pid, (last, 0, 0), true).is_ok()
             }
         }
+    }
+
+    /// A client appends a page to a file that it has kept open since these were the hosts.
+    #[doc(hidden)]
+    pub fn append_to_open_file(&self, pid: u64, hosts: &[String]) -> bool {
+        let mut state = self.lock();
+        let (data, now) = (state.next_page(pid, 0), state.now);
+        let size = state.group(pid).acknowledged.get(&FIRST_EXTENT).map_or(0, |it| it.size);
+        let is_written = state.append(hosts, pid, FIRST_EXTENT, size, &data).is_ok();
+        state.group(pid).bypassed.extend(is_written.then_some(((FIRST_EXTENT, size / PAGE), now)));
+        is_written
     }
 
     /// The node has a replica of the data partition, and has yet to copy some of it.
@@ -110,6 +135,7 @@ impl Fleet {
     /// The node has no such extent, or it is too short.
     pub fn damage(&self, addr: &str, pid: u64, extent: u64, damage: Damage) {
         let mut state = self.lock();
+        let cause = Cause::Silent(state.now);
         let (replica, _) = state.replica(addr, pid).expect("a replica");
         replica.was_damaged = true;
         let file = replica.extents.get_mut(&extent).expect("an extent");
@@ -118,32 +144,8 @@ impl Fleet {
             Damage::Stale(offset) => file.overwrite(offset, &[0xEE; PAGE as usize]),
             Damage::Lost => drop(replica.vanished.insert(extent)),
         }
-    }
-
-    /// The disk inverts a byte of an intact replica. Copies spread it, until [`Self::undo_rot`].
-    #[doc(hidden)]
-    pub fn rot(&self, addr: &str, pid: u64) {
-        if self.is_intact(addr, pid) && self.lock().rotted.insert(pid) {
-            self.damage(addr, pid, FIRST_EXTENT, Damage::Rot(0));
-        }
-    }
-
-    /// Gives the bytes that [`Self::rot`] has inverted their acknowledged values, on every replica.
-    #[doc(hidden)]
-    pub fn undo_rot(&self) {
-        let state = &mut *self.lock();
-        for pid in &state.rotted {
-            let right =
-                state.groups.get(pid).and_then(|it| it.acknowledged.get(&FIRST_EXTENT)?.read(0..1));
-            for replica in state.nodes.iter_mut().filter_map(|node| node.replicas.get_mut(pid)) {
-                let file = replica.extents.get_mut(&FIRST_EXTENT).zip(right);
-                if let Some((file, right)) =
-                    file.filter(|(it, right)| it.read(0..1).is_some_and(|it| it != *right))
-                {
-                    file.overwrite(0, right);
-                    replica.was_damaged = true;
-                }
-            }
+        if let Damage::Rot(offset) | Damage::Stale(offset) = damage {
+            file.harmed.insert(offset / PAGE, cause);
         }
     }
 
@@ -193,14 +195,13 @@ impl Fleet {
         self.lacks(kind, addr, pid, false)
     }
 
-    /// The same, but for the byte that [`Self::rot`] has inverted.
+    /// The same, but for the pages that a fault has destroyed.
     #[doc(hidden)]
-    pub fn lost_besides_rot(&self, kind: Kind, addr: &str, pid: u64) -> Option<String> {
-        let has_rotted = self.lock().rotted.contains(&pid);
-        self.lacks(kind, addr, pid, has_rotted)
+    pub fn lost_without_fault(&self, kind: Kind, addr: &str, pid: u64) -> Option<String> {
+        self.lacks(kind, addr, pid, true)
     }
 
-    fn lacks(&self, kind: Kind, addr: &str, pid: u64, skips_rot: bool) -> Option<String> {
+    fn lacks(&self, kind: Kind, addr: &str, pid: u64, skips_faults: bool) -> Option<String> {
         let mut state = self.lock();
         if kind == Kind::Meta {
             let is_empty = state.node(addr)?.view.parts.get(&pid)?.is_recovering;
@@ -213,12 +214,12 @@ impl Fleet {
         let (replica, group) = (&node.replicas[&pid], &state.groups[&pid]);
         let (held, acknowledged) = (&replica.extents, &group.acknowledged);
         for (id, wanted) in acknowledged {
-            let from = u64::from(skips_rot && *id == FIRST_EXTENT);
+            let counts = |page| !skips_faults || group.cause(replica, (*id, page)).is_none();
             match held.get(id).filter(|_| !replica.vanished.contains(id)) {
-                Some(extent) if extent.size < wanted.size => {
+                Some(extent) if extent.size < wanted.size && counts(extent.size / PAGE) => {
                     return Some(format!("an append to extent {id}"))
                 }
-                Some(extent) if follows && !extent.has_all_of(wanted, from) => {
+                Some(extent) if follows && extent.wrong_pages(wanted).any(counts) => {
                     return Some(format!("an overwrite of extent {id}"))
                 }
                 Some(_) => {}

@@ -26,10 +26,11 @@ pub enum Exemption {
     Adoption,
     Condemned,
     StalledCopy,
+    NoEvidence,
 }
 
 /// Each exemption with its invariant and its case, in the order of their declaration.
-pub const ALL: [(Exemption, &str); 17] = [
+pub const ALL: [(Exemption, &str); 18] = [
     (Exemption::LostQuorum, "T4: a partition without quorum after a loss"),
     (Exemption::Standing, "T4: work that truly waits for a lost node, room or an operator"),
     (Exemption::Discarded, "T4: a discarded partition"),
@@ -50,6 +51,7 @@ pub const ALL: [(Exemption, &str); 17] = [
     (Exemption::Adoption, "G2 to G5, G7, A11: restored records that adoption has not completed"),
     (Exemption::Condemned, "T7: a replica that a scrub has condemned"),
     (Exemption::StalledCopy, "P5: an earlier move whose partition has no quorum"),
+    (Exemption::NoEvidence, "T6, T11, T12: damage that no reachable node could show"),
 ];
 
 /// How often a check met its subject, and how often it was excused then.

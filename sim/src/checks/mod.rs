@@ -8,6 +8,7 @@ pub mod audit;
 pub mod autopilot;
 pub mod blame;
 pub mod bounds;
+pub mod bytes;
 pub mod causes;
 pub mod claims;
 pub mod cluster_state;

@@ -85,6 +85,7 @@ pub fn execute(options: &Options) -> Finished {
                 }
                 (Profile::Moves, _) => super::moves::play(world, &drawn).await,
                 (Profile::Operations, _) => super::operations::play(world, &drawn, observer).await,
+                (Profile::Bytes, _) => super::dense::play(world, &drawn).await,
                 (Profile::Raft, _) => super::consensus::play(world, &drawn, observer).await,
                 _ => {
                     let run = Run::new(world, history, drawn, observer);
@@ -214,6 +215,7 @@ impl Run {
             &options,
         );
         cluster.fleet().vary();
+        cluster.fleet().spoil_copies(options.spoils_copies());
         world.set_buffer(options.buffer);
         world.set_price_of_work(options.work);
         Self {
@@ -396,7 +398,6 @@ impl Run {
         if self.world().now() < self.options.length {
             self.observer.look_at_inodes(self.cluster.fleet().make_files())?;
         } else {
-            self.cluster.fleet().undo_rot();
             self.observer.look_at_waits(&self.cluster)?;
         }
         let now = self.world().now();

@@ -7,6 +7,8 @@ mod clients;
 mod consensus;
 pub mod cpu_limit;
 #[cfg(madsim)]
+mod dense;
+#[cfg(madsim)]
 mod disaster;
 #[cfg(madsim)]
 mod execute;
@@ -40,7 +42,7 @@ use observers::{
 pub use setup::start;
 #[cfg(madsim)]
 pub use setup::verifiers;
-pub use setup::{chores, options, scenario, seed, shrink, variants, workload};
+pub use setup::{chores, incidents, options, scenario, seed, shrink, variants, workload};
 #[cfg(madsim)]
 use setup::{cluster, decommissioned, inherited, released};
 use setup::{keys, parts, swarm};

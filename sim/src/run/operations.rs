@@ -18,7 +18,6 @@ mod meta_drains;
 mod node_sets;
 mod placement;
 mod precedence;
-mod proof;
 mod quotas;
 mod races;
 mod racks;
@@ -130,9 +129,6 @@ impl Desk {
             Chore::CleanUp => self.clean_up().await,
             Chore::Explain => self.explain().await,
             Chore::Cache => self.cache().await,
-            Chore::LosePower => self.lose_power().await,
-            Chore::HalfDelete => self.half_delete().await,
-            Chore::HideDamage => self.hide_damage().await,
             Chore::StoreMeta => self.store_meta().await,
             Chore::DrainBesideDead => self.drain_beside_dead().await,
             Chore::SilenceLeader => self.silence_leader().await,

@@ -101,6 +101,8 @@ limits! {
     backup_compression: u32 = 1, small: 0;
     /// Partitions of each kind that a cluster may get between a backup and its return.
     ids_since_backup_max: u64 = 100_000, small: 200;
+    /// Up to this size the replicas of a partition are read at once. A larger copy waits for its CRCs.
+    read_at_once_bytes: u64 = 2 << 30, small: 1;
 }
 
 /// Those that are small in this thread.

@@ -10,6 +10,7 @@ mod stored;
 mod sweep;
 mod worker;
 
+use cfs_sim::run::incidents;
 use cfs_sim::run::options::{Options, Profile};
 use cfs_sim::run::seed;
 use clap::{Args, Parser, Subcommand};
@@ -30,6 +31,7 @@ ci/sim show SEED [KIND]    print a seed as a scenario
 ci/sim sweep N [FROM]      run N seeds on all cores, starting at FROM or chosen at random; one in 20 is replayed in a new process (exit code 112 if the trace differs)
 ci/sim sweep N KIND        the same with N random seeds of one kind
 ci/sim check N             run the seeds 1 to N; SIM_MINUTES=M stops after M minutes
+ci/sim faults [N]          run every single fault at every step as a run of bytes, or every Nth
 ci/sim stored              run the seeds in sim/seeds.txt, as CI does
 ci/sim renew [N]           sweep N random seeds (default 1,000), and store a few that have the same coverage
 ci/sim planted [NAME]      prove that planted bugs are caught by their runs in sim/planted.txt, as CI does; --store saves the runs that replace drifted ones
@@ -37,7 +39,7 @@ ci/sim mutants [N [NAME]]  measure how soon each planted bug is found, within N 
 ci/sim autopilot N [NAME]  run the autopilot's benchmarks with N seeds; exit code 1 if a goal is missed
 ci/sim replay …            run any of these from an incremental build, which compiles faster but runs slower
 With RUST_LOG=cfs_master=info a replay shows the program's log lines too; SIM_TRACE=FILE writes every event to FILE.
-A seed is a number or any word, such as a commit hash. KIND is survivable (the default), storm, swarm, moves, raft or operations; in a sweep the last digit of a seed selects it.";
+A seed is a number or any word, such as a commit hash. KIND is survivable (the default), storm, swarm, moves, raft, bytes or operations; in a sweep the last digit of a seed selects it.";
 
 #[derive(Parser)]
 #[command(args_conflicts_with_subcommands = true)]
@@ -76,6 +78,9 @@ enum Command {
     },
     Check(Check),
     Stored,
+    Faults {
+        every: Option<std::num::NonZeroUsize>,
+    },
     Renew {
         count: Option<u64>,
     },
@@ -168,6 +173,10 @@ fn dispatch(command: Command) -> u8 {
             kind => sweep::run(&sweep::fresh_seeds(count), kind.unwrap_or("mixed")).code,
         },
         Command::Check(it) => sweep::run(&Vec::from_iter(1..=it.count), "mixed").code,
+        Command::Faults { every } => {
+            let seeds = (0..incidents::single_faults()).step_by(every.map_or(1, usize::from));
+            sweep::run(&Vec::from_iter(seeds), Profile::Bytes.word()).code
+        }
         Command::Stored => stored::run(),
         Command::Renew { count } => stored::renew(count.unwrap_or(RENEWED_FROM)),
         Command::Planted { name, store } => planted::run(name.as_deref(), store),

@@ -2,6 +2,7 @@
 
 use crate::nodes::Kind;
 use crate::run::chores::Chore;
+use crate::run::incidents::{Incident, Job};
 use crate::run::routes::Request;
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -92,6 +93,11 @@ pub enum Op {
     },
     /// A linearizable read of the records of transactions.
     ReadRecords,
+    /// In a run of bytes: work on all its partitions, and the faults that hit it.
+    Job {
+        job: Job,
+        incidents: Vec<Incident>,
+    },
     /// A procedure of the manual; the number chooses its nodes and its variant.
     Chore {
         chore: Chore,

@@ -75,7 +75,11 @@ pub fn target(op: &Op, zones: usize) -> String {
         Op::DeleteUser { user } => ("/user/delete", vec![("user", user.as_str())]),
         Op::GetUser { user } => ("/user/info", vec![("user", user.as_str())]),
         Op::Other { target } => return target.clone(),
-        Op::Transact { .. } | Op::Alter { .. } | Op::ReadRecords | Op::Chore { .. } => {
+        Op::Transact { .. }
+        | Op::Alter { .. }
+        | Op::ReadRecords
+        | Op::Chore { .. }
+        | Op::Job { .. } => {
             unreachable!("an operation of another kind of run")
         }
         Op::Move { .. }

@@ -110,7 +110,7 @@ impl Writer {
             let judged =
                 Vec::from_iter(counted.iter().chain(verified.map(|it| &it.to.addr)).cloned());
             copies::are_complete(*key, &judged, |kind, host| {
-                fleet.lost_besides_rot(kind, host, id.0)
+                fleet.lost_without_fault(kind, host, id.0)
             })?;
             it.counted = counted;
         }

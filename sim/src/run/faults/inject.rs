@@ -1,6 +1,7 @@
 //! Begins and ends each fault of the schedule at its time.
 
 use crate::checks::Violation;
+use crate::nodes::Harm;
 use crate::run::calm::Calm;
 use crate::run::cluster::Cluster;
 use crate::run::crash_point::{CrashPoint, HTTP_PORT, RAFT_PORT};
@@ -15,6 +16,7 @@ use crate::run::steps::{Armed, InMove, Steps};
 use crate::run::timeline::{self, Due, Timeline};
 use crate::run::together::{Pair, Together};
 use crate::run::watch::Watch;
+use crate::world::entropy::mix;
 use crate::world::entropy::Stream;
 use crate::world::network::link::{Latency, Link};
 use crate::world::probe::Verdict;
@@ -613,7 +615,8 @@ impl Injector {
         let held =
             state.data_partitions_on(addr).filter(|it| !it.is_discard).map(|it| it.partition_id);
         let chosen = held.min_by_key(|id| !state.moves.contains_key(&(PartitionKind::Data, *id)));
-        chosen.into_iter().for_each(|id| fleet.rot(addr, id.0));
+        let harm = Harm::OF_REPLICAS[node as usize % Harm::OF_REPLICAS.len()];
+        chosen.into_iter().for_each(|id| fleet.harm(addr, id.0, harm, mix(node)));
     }
 
     fn arm(&self, host: HostId, point: CrashPoint, after: u32, times: u32, verdict: Verdict) {

@@ -3,6 +3,7 @@
 
 use super::changes::{look_at_changes, look_at_hosts};
 use super::waiting;
+use crate::checks::bytes::Bytes;
 use crate::checks::convergence::{Convergence, Effort};
 use crate::checks::diff::{changes, new};
 use crate::checks::exemptions::Exemption;
@@ -45,6 +46,7 @@ pub struct Planning {
     pub commits_at_once: bool,
     pub waits: Waits,
     pub convergence: Convergence,
+    bytes: Bytes,
     term: u64,
     view: View,
     /// Since when each node has been well and unchanged.
@@ -124,6 +126,11 @@ impl Planning {
         // The first records were inherited or restored.
         if last.applied.0 == 0 {
             return Ok(());
+        }
+        // In runs of moves no bytes are compared, and no backup is kept.
+        if !self.commits_at_once && !is_incomplete(last) {
+            self.bytes.committed(fleet, last, state)?;
+            self.bytes.look(fleet, state)?;
         }
         let judged = look_at_changes(last, state).and_then(|()| references::check(last, state));
         Exemption::Adoption.excuses(judged, is_incomplete(last))?;

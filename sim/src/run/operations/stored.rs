@@ -1,8 +1,9 @@
-//! O11: a finished move is on disk, is copied once, and serves no stale bytes meanwhile.
+//! O11: a finished move is copied once, and serves no stale bytes meanwhile.
 
-use super::desk::{Desk, CHECKED_WITHIN};
+use super::desk::{Desk, CHECKED_WITHIN, REPORTED_WITHIN};
 use super::{Judged, VOLUME};
 use crate::nodes::{Kind, Write};
+use cfs_master::ids::PartitionId;
 use std::time::Duration;
 
 const OWN: &str = "stored";
@@ -10,6 +11,29 @@ const OWN: &str = "stored";
 const VIEW_KEPT_FOR: u64 = 60;
 
 impl Desk {
+    /// Creates a volume. Returns a data partition of it that has small files, and its hosts.
+    pub(super) async fn own_partition(
+        &mut self,
+        volume: &str,
+        replicas: u8,
+    ) -> Judged<(u64, Vec<String>)> {
+        self.create(volume, &format!("dpCount=3&replicaNum={replicas}&{}", self.zones(false)))
+            .await?;
+        self.pass(REPORTED_WITHIN).await?;
+        let id =
+            self.holders(Kind::Data, volume).into_keys().find(|id| id % 3 != 0).unwrap_or_default();
+        Ok((id, self.hosts_of(id)))
+    }
+
+    pub(super) fn hosts_of(&self, id: u64) -> Vec<String> {
+        self.state().data_partitions[&PartitionId(id)].hosts.to_vec()
+    }
+
+    pub(super) fn write(&mut self, id: u64, hosts: &[String], write: Write) -> bool {
+        let draw = self.stream.below(u64::MAX);
+        self.fleet().write(self.env.wall().0, id, hosts, write, draw)
+    }
+
     /// A meta replica moves to a node that cannot store it at first.
     pub(super) async fn store_meta(&mut self) -> Judged {
         self.create(OWN, &format!("dpCount=3&{}", self.zones(false))).await?;
@@ -44,7 +68,7 @@ impl Desk {
         self.delete(OWN).await
     }
 
-    /// A copy outlasts its request. Its target loses power as soon as the old replica has left.
+    /// A copy outlasts its request.
     pub(super) async fn copy_slowly(&mut self) -> Judged {
         let (id, hosts) = self.own_partition(OWN, 3).await?;
         let (all, writer) = (self.nodes(Kind::Data), self.writer.take());
@@ -61,9 +85,7 @@ impl Desk {
         let (copied, held) =
             (self.fleet().bytes_copied(&new, id), self.fleet().bytes_on_disk(&new, id));
         self.expect(copied <= held, format!("{held} bytes are not copied as {copied}"))?;
-        self.stop(&new);
-        self.fleet().lose_power(&new, self.env.wall().0);
-        self.start(&new);
+
         self.moves_end().await?;
         self.is_complete(OWN)?;
         self.is_complete(VOLUME)?;

@@ -2,6 +2,7 @@
 
 use super::verifiers::{self, Mood};
 use crate::checks::Sample;
+use crate::nodes::Lost;
 use crate::nodes::{Fleet, FleetOptions, Helper, Shape};
 use crate::run::crash_point::{LOG_DIR, STATE_DIR};
 use crate::run::fault::Loss;
@@ -406,10 +407,14 @@ impl Cluster {
         self.inner.verifier_mood.lock().expect("lock")
     }
 
-    /// Ends a storage node. Its store stays.
+    /// Ends a storage node. A power loss destroys what it has not synced.
     pub fn kill_node(&self, n: usize, crash: Crash) {
         let (host, addr) = &self.nodes()[n];
         self.fleet().down(addr);
+        if crash == Crash::Power {
+            let turn = (self.world().seed() / 10) as usize + n;
+            self.fleet().lose_power(addr, Lost::ALL[turn % Lost::ALL.len()]);
+        }
         self.world().kill(*host, crash);
     }
 

@@ -5,6 +5,7 @@ pub mod chores;
 pub(super) mod cluster;
 #[cfg(madsim)]
 pub(super) mod decommissioned;
+pub mod incidents;
 #[cfg(madsim)]
 pub(super) mod inherited;
 pub(super) mod keys;

@@ -29,11 +29,20 @@ pub enum Profile {
     Raft,
     /// An operator follows the manual on a healthy cluster.
     Operations,
+    /// One master without HTTP works on three partitions whose replicas get damaged.
+    Bytes,
 }
 
 impl Profile {
-    pub const ALL: [Self; 6] =
-        [Self::Survivable, Self::Storm, Self::Swarm, Self::Moves, Self::Raft, Self::Operations];
+    pub const ALL: [Self; 7] = [
+        Self::Survivable,
+        Self::Storm,
+        Self::Swarm,
+        Self::Moves,
+        Self::Raft,
+        Self::Operations,
+        Self::Bytes,
+    ];
 
     pub fn word(self) -> &'static str {
         match self {
@@ -43,6 +52,7 @@ impl Profile {
             Profile::Moves => "moves",
             Profile::Raft => "raft",
             Profile::Operations => "operations",
+            Profile::Bytes => "bytes",
         }
     }
 
@@ -149,6 +159,7 @@ impl Options {
             Profile::Moves => return variants::with_autopilot(parts::of_moves(seed)),
             Profile::Raft => return parts::of_raft(seed),
             Profile::Operations => return chores::draw(seed),
+            Profile::Bytes => return super::incidents::draw(seed),
             _ => Self::plain(seed, profile),
         };
         if profile == Profile::Swarm {
@@ -314,6 +325,11 @@ impl Options {
         self.retain_logs == 1 || self.buffer < BUFFER_BYTES
     }
 
+    /// In a third of the runs copies go wrong on purpose.
+    pub fn spoils_copies(&self) -> bool {
+        Stream::new(self.seed, &["options", "copies"]).chance(333)
+    }
+
     /// A cluster to which nothing happens, for tests of one thing.
     pub fn calm() -> Self {
         Self {
@@ -366,7 +382,9 @@ pub(super) fn small_limits(seed: u64) -> Vec<String> {
     if !stream.chance(250) {
         return Vec::new();
     }
-    NAMES.iter().filter(|_| stream.chance(333)).map(|name| (*name).to_owned()).collect()
+    // Whole masters would spend most of their time waiting for CRCs.
+    let names = NAMES.iter().filter(|it| **it != super::incidents::AWAITS_CRCS);
+    names.filter(|_| stream.chance(333)).map(|name| (*name).to_owned()).collect()
 }
 
 /// Storage nodes that start in the very moment in which a master's fault begins: one for every third

@@ -9,9 +9,10 @@ pub fn parse(text: &str) -> u64 {
     text.parse().unwrap_or_else(|_| hash_bytes(0, text.trim().to_lowercase().as_bytes()))
 }
 
-/// The profile of a seed in sweeps and tests, by its last digit.
+/// The profile of a seed in sweeps and tests, by its last digits.
 pub fn profile(seed: u64) -> Profile {
     match seed % 10 {
+        _ if seed % 100 == 49 => Profile::Bytes,
         0..=1 => Profile::Survivable,
         2 | 6 => Profile::Operations,
         3 => Profile::Storm,

@@ -11,7 +11,7 @@ use cfs_sim::run::fault::CLASSES;
 use cfs_sim::run::options::Profile;
 use cfs_sim::run::routes;
 use cfs_sim::run::together::{all_pairs, Pair};
-use cfs_sim::tally::{CONSTANT, MOVE_STEPS, VARIED};
+use cfs_sim::tally::{CONSTANT, MOVE_STEPS, VARIED, VERIFICATIONS};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The rarest pairs of classes are named.
@@ -154,8 +154,8 @@ fn print_model(sums: &BTreeMap<String, u64>) {
 /// Prints the faults and steps of moves per CPU second, for each kind of run and for all.
 fn print_rates(lines: &[Line]) {
     println!(
-        "{:<11} {:>6} {:>8} {:>13} {:>17}",
-        "kind", "seeds", "CPU s", "faults/CPU s", "move steps/CPU s"
+        "{:<11} {:>6} {:>8} {:>13} {:>17} {:>20}",
+        "kind", "seeds", "CPU s", "faults/CPU s", "move steps/CPU s", "verifications/CPU s"
     );
     for profile in Profile::ALL.map(Some).into_iter().chain([None]) {
         let of: Vec<&Line> =
@@ -170,10 +170,11 @@ fn print_rates(lines: &[Line]) {
         let (kind, secs) =
             (profile.map_or("all", Profile::word), sum(CPU_MILLIS).max(1.0) / 1_000.0);
         println!(
-            "{kind:<11} {:>6} {secs:>8.0} {:>13.0} {:>17.0}",
+            "{kind:<11} {:>6} {secs:>8.0} {:>13.0} {:>17.0} {:>20.1}",
             of.len(),
             sum("fault/") / secs,
-            sum(MOVE_STEPS) / secs
+            sum(MOVE_STEPS) / secs,
+            sum(VERIFICATIONS) / secs
         );
     }
 }

@@ -1,0 +1,265 @@
+//! The oracle of bytes. Faults may destroy versions of a page; the master may not.
+//!
+//! * T6: it calls no wrong copy verified without a finding.
+//! * T11: it does not remove the last right copy of a page, or replace a right copy with a wrong one.
+//! * T12: no power loss can destroy what replaces a removed copy, and a backup stays while it is needed.
+//!
+//! **The rule of evidence:** the master answers for what reachable nodes could have shown it when the
+//! attempt began. [`was_visible`] applies it, and [`Exemption::NoEvidence`] counts it.
+
+use super::copies::{counted, is_declared_verified};
+use super::diff::changes;
+use super::exemptions::Exemption;
+use super::Violation;
+use crate::nodes::{Cause, Fleet, Holding, Holdings, Page};
+use crate::tally;
+use cfs_master::ids::PartitionId;
+use cfs_master::model::{Duty, Move, PartitionKind, Phase, Task};
+use cfs_master::state::State;
+use std::collections::{BTreeMap, BTreeSet};
+
+const SECOND: i64 = 1_000_000_000;
+/// A node's restart or size has been reported by then.
+const REPORTED_WITHIN: i64 = 30 * SECOND;
+
+/// A data replica that has stopped being a host.
+struct Removal {
+    id: PartitionId,
+    from: String,
+    /// The replica that has replaced it, if any.
+    heir: Option<String>,
+    /// When the attempt began, by the nodes' clock.
+    began: i64,
+    /// An operator has accepted the loss.
+    is_forced: bool,
+    frees_space: bool,
+}
+
+#[derive(Default)]
+pub struct Bytes {
+    /// When the present attempt of each move began.
+    began: BTreeMap<PartitionId, i64>,
+    /// Those whose nodes still have the replica or its backup.
+    undoable: Vec<Removal>,
+}
+
+/// The pages that a replica lacks, and will not get from its raft log.
+pub fn lacks(it: &Holding) -> impl Iterator<Item = (Page, Option<Cause>)> + '_ {
+    it.wrong
+        .iter()
+        .filter(|(page, _)| !it.pending.contains(page))
+        .map(|(page, cause)| (*page, *cause))
+}
+
+pub fn has(it: &Holding, page: Page) -> bool {
+    !it.wrong.contains_key(&page) || it.pending.contains(&page)
+}
+
+/// Whether the master could know that `wrong` lacks a page which `right` has.
+fn was_visible(cause: Option<Cause>, [wrong, right]: [&Holding; 2], began: i64, now: i64) -> bool {
+    match (cause, right.unreachable_since) {
+        // Its last report had its size.
+        (Some(Cause::Bypassed(at)), Some(since)) => at + REPORTED_WITHIN < since,
+        (_, Some(_)) => false,
+        _ if wrong.unreachable_since.is_some() => false,
+        (Some(Cause::Silent(at) | Cause::Bypassed(at)), _) => at < began,
+        (Some(Cause::Power(at)), _) => at < began || at + REPORTED_WITHIN < now,
+        (Some(Cause::Inherited) | None, _) => true,
+    }
+}
+
+fn has_finding(state: &State, id: PartitionId, extent: u64) -> bool {
+    state.damage.get(&id).is_some_and(|it| it.findings.iter().any(|it| it.extent == extent))
+}
+
+fn hosts<'a>(state: &State, id: PartitionId, all: &'a Holdings) -> Vec<&'a Holding> {
+    let hosts = counted(state, (PartitionKind::Data, id));
+    hosts.iter().filter_map(|it| all.by_node.get(it)).collect()
+}
+
+impl Bytes {
+    /// Judges one commit.
+    pub fn committed(
+        &mut self,
+        fleet: &Fleet,
+        last: &State,
+        state: &State,
+    ) -> Result<(), Violation> {
+        for ((kind, id), old, new) in changes(&last.moves, &state.moves) {
+            let Some(new) = new.filter(|_| *kind == PartitionKind::Data) else { continue };
+            if old.is_none_or(|it| it.phase == Phase::Waiting || it.number != new.number) {
+                self.began.insert(*id, fleet.holdings(id.0).now);
+            }
+            if is_declared_verified(new) && !old.is_some_and(|it| is_declared_verified(it)) {
+                tally::count(tally::VERIFICATIONS);
+                self.verified(state, new, &fleet.holdings(id.0))?;
+            }
+        }
+        for (id, old, new) in changes(&last.data_partitions, &state.data_partitions) {
+            let Some((_, new)) = old.zip(new).filter(|it| !it.1.is_discard) else { continue };
+            let key = (PartitionKind::Data, *id);
+            let mv = last.moves.get(&key).map(|it| &**it);
+            self.undoable.retain(|it| it.id != *id || !new.has_host(&it.from));
+            let has_left = |it: &String| !new.has_host(it) && mv.is_none_or(|mv| mv.to.addr != *it);
+            for from in counted(last, key).into_iter().filter(has_left) {
+                let removal = self.removal(last, *id, from, mv);
+                let all = fleet.holdings(id.0);
+                removal.check(&all, &hosts(state, *id, &all), |it| has_finding(last, *id, it))?;
+                self.undoable.push(removal);
+            }
+        }
+        Ok(())
+    }
+
+    /// Judges the removals that have become final since the last call.
+    pub fn look(&mut self, fleet: &Fleet, state: &State) -> Result<(), Violation> {
+        for removal in std::mem::take(&mut self.undoable) {
+            if fleet.keeps(&removal.from, removal.id.0) {
+                self.undoable.push(removal);
+            } else {
+                let all = fleet.holdings(removal.id.0);
+                removal.check_deletion(&all, &hosts(state, removal.id, &all))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn removal(&self, state: &State, id: PartitionId, from: String, mv: Option<&Move>) -> Removal {
+        let outage = state.autopilot.as_ref().and_then(|it| it.outages.get(&from));
+        let is_forced =
+            |mv: &Move| mv.duty.is_none() && (mv.raft_force || mv.extra.get("forced") == true);
+        Removal {
+            id,
+            heir: mv.filter(|it| it.task == Task::Relay).map(|it| it.to.addr.clone()),
+            began: self.began.get(&id).copied().unwrap_or_default(),
+            is_forced: mv.is_some_and(is_forced) || outage.is_some_and(|it| it.is_approved),
+            frees_space: mv.is_some_and(|it| it.duty == Some(Duty::Space)),
+            from,
+        }
+    }
+
+    /// T6. What no fault explains is judged by [`super::copies`].
+    fn verified(&self, state: &State, mv: &Move, all: &Holdings) -> Result<(), Violation> {
+        let (id, to) = (mv.partition, &mv.to.addr);
+        let Some(new) = all.by_node.get(to) else { return Ok(()) };
+        let began = self.began.get(&id).copied().unwrap_or_default();
+        for (page, cause) in lacks(new).filter(|(page, _)| !has_finding(state, id, page.0)) {
+            let mut right = hosts(state, id, all).into_iter().filter(|it| has(it, page));
+            let is_evident = right.any(|it| {
+                it.unreachable_since.is_none() && was_visible(cause, [new, it], began, all.now)
+            });
+            let text = format!(
+                "the copy of partition {id} on {to} is verified, and lacks {page:?}: {cause:?}"
+            );
+            Exemption::NoEvidence.excuses(Err(Violation::new("T6", text)), !is_evident)?;
+        }
+        Ok(())
+    }
+}
+
+impl Removal {
+    fn violation(&self, invariant: &'static str, what: String) -> Result<(), Violation> {
+        Err(Violation::new(
+            invariant,
+            format!("{} has left partition {} {what}", self.from, self.id),
+        ))
+    }
+
+    fn check(
+        &self,
+        all: &Holdings,
+        staying: &[&Holding],
+        has_finding: impl Fn(u64) -> bool,
+    ) -> Result<(), Violation> {
+        super::ran("bytes");
+        let Some(old) = all.by_node.get(&self.from).filter(|_| !self.is_forced) else {
+            return Ok(());
+        };
+        let heir = self.heir.as_ref().and_then(|it| all.by_node.get(it));
+        let heirs = heir.map_or(staying.to_vec(), |it| vec![it]);
+        for page in only_on(old, &heirs) {
+            let visible =
+                |it: &&Holding| was_visible(it.wrong[&page], [it, old], self.began, all.now);
+            let is_known = old.unreachable_since.is_some() && has_finding(page.0);
+            let is_last = staying.iter().all(|it| !has(it, page));
+            let which = if is_last { "the last" } else { "an unreplaced" };
+            let causes = Vec::from_iter(heirs.iter().map(|it| it.wrong[&page]));
+            let verdict =
+                self.violation("T11", format!("with {which} right copy of {page:?}: {causes:?}"));
+            Exemption::NoEvidence
+                .excuses(verdict, !(is_known && is_last) && !heirs.iter().all(visible))?;
+        }
+        match heir.filter(|it| !it.has_slow_disk).and_then(|it| it.exposed.first()) {
+            Some(page) => self.violation("T12", format!("before the copy of {page:?} is on disk")),
+            None => Ok(()),
+        }
+    }
+
+    fn check_deletion(&self, all: &Holdings, staying: &[&Holding]) -> Result<(), Violation> {
+        let Some(old) =
+            all.by_node.get(&self.from).filter(|_| !self.frees_space && !staying.is_empty())
+        else {
+            return Ok(());
+        };
+        let heir = self.heir.as_ref().and_then(|it| all.by_node.get(it));
+        if let Some(page) = heir.and_then(|it| it.exposed.first()) {
+            return self.violation(
+                "T12",
+                format!("without a backup, and the copy of {page:?} is not on disk"),
+            );
+        }
+        for page in only_on(old, staying) {
+            let visible =
+                |it: &&Holding| was_visible(it.wrong[&page], [it, old], self.began, all.now);
+            let verdict = self.violation(
+                "T12",
+                format!("with the last right copy of {page:?}, and has no backup"),
+            );
+            let is_needed = (self.is_forced || heir.is_some()) && staying.iter().all(visible);
+            Exemption::NoEvidence.excuses(verdict, !is_needed)?;
+        }
+        Ok(())
+    }
+}
+
+/// The pages that `old` has, and all `others` lack.
+fn only_on(old: &Holding, others: &[&Holding]) -> BTreeSet<Page> {
+    let lacking = others.iter().flat_map(|it| lacks(it)).map(|(page, _)| page);
+    lacking
+        .filter(|page| !old.wrong.contains_key(page) && others.iter().all(|it| !has(it, *page)))
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn verdict(new: Holding, is_forced: bool) -> Option<&'static str> {
+        let by_node = [("old".into(), Holding::default()), ("new".into(), new.clone())].into();
+        let removal = Removal {
+            id: PartitionId(1),
+            from: "old".into(),
+            heir: Some("new".into()),
+            began: 5,
+            is_forced,
+            frees_space: false,
+        };
+        removal
+            .check(&Holdings { now: 9, by_node }, &[&new], |_| false)
+            .err()
+            .map(|it| it.invariant)
+    }
+
+    #[test]
+    fn only_force_or_later_damage_excuses_a_worse_copy() {
+        let wrong = |cause| Holding { wrong: [((1, 0), Some(cause))].into(), ..Holding::default() };
+        assert_eq!(verdict(wrong(Cause::Inherited), false), Some("T11"));
+        assert_eq!(verdict(wrong(Cause::Silent(4)), false), Some("T11"));
+        assert_eq!(verdict(wrong(Cause::Silent(6)), false), None);
+        assert_eq!(verdict(wrong(Cause::Inherited), true), None);
+        assert_eq!(
+            verdict(Holding { exposed: [(1, 0)].into(), ..Holding::default() }, false),
+            Some("T12")
+        );
+    }
+}

@@ -1,0 +1,86 @@
+//! What each copy of a data partition has of the acknowledged pages, for the oracle of bytes.
+
+use super::extent::{is_tiny, Extent};
+use super::fleet::{Fleet, Node};
+use super::harm::Cause;
+use super::replica::{Group, Replica};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// An extent, and the number of a page in it.
+pub type Page = (u64, u64);
+
+/// A replica, or one that its node has given up.
+#[derive(Clone, Debug, Default)]
+pub struct Holding {
+    /// Since when its node is down or cut off, unix nanoseconds.
+    pub unreachable_since: Option<i64>,
+    /// The pages that it lacks or has with other bytes, and the fault behind that, if any.
+    pub wrong: BTreeMap<Page, Option<Cause>>,
+    /// Those of them that its raft log will correct.
+    pub pending: BTreeSet<Page>,
+    /// Those that contradict an extent CRC which the node lists.
+    pub against_crc: BTreeSet<Page>,
+    /// Copied pages that a power loss would destroy now.
+    pub exposed: BTreeSet<Page>,
+    pub has_slow_disk: bool,
+}
+
+/// The copies of a partition by node, at `now`, unix nanoseconds.
+#[derive(Clone, Debug, Default)]
+pub struct Holdings {
+    pub now: i64,
+    pub by_node: BTreeMap<String, Holding>,
+}
+
+impl Group {
+    pub(super) fn cause(&self, replica: &Replica, page: Page) -> Option<Cause> {
+        let harmed = replica.extents.get(&page.0).and_then(|it| it.harmed.get(&page.1));
+        harmed.copied().or(self.bypassed.get(&page).map(|at| Cause::Bypassed(*at)))
+    }
+}
+
+fn holding(node: &Node, pid: u64, group: &Group, now: i64) -> Option<Holding> {
+    let former = node.former.get(&pid);
+    let replica = node.replicas.get(&pid).or(former.map(|it| &it.replica))?;
+    let exposed = replica.unsynced.iter().filter(|it| it.is_copy && now < it.on_disk_at);
+    let mut holding = Holding {
+        unreachable_since: (!node.is_reachable()).then_some(node.heard),
+        pending: replica.pending(group).collect(),
+        exposed: exposed.map(|it| (it.extent, it.page)).collect(),
+        has_slow_disk: replica.has_slow_disk,
+        ..Holding::default()
+    };
+    let absent = Extent::default();
+    for (id, wanted) in &group.acknowledged {
+        let file = replica.extents.get(id).unwrap_or(&absent);
+        let crc = replica.crcs.get(id).copied().unwrap_or_default();
+        for page in file.wrong_pages(wanted) {
+            holding.wrong.insert((*id, page), group.cause(replica, (*id, page)));
+            if !is_tiny(*id) && crc.is_known(file, now) && file.summed.contains_key(&page) {
+                holding.against_crc.insert((*id, page));
+            }
+        }
+    }
+    Some(holding)
+}
+
+impl Fleet {
+    #[doc(hidden)]
+    pub fn holdings(&self, pid: u64) -> Holdings {
+        let state = self.lock();
+        let of = |node: &Node| {
+            let holding = holding(node, pid, state.groups.get(&pid)?, state.now)?;
+            Some((node.view.addr.clone(), holding))
+        };
+        Holdings { now: state.now, by_node: state.nodes.iter().filter_map(of).collect() }
+    }
+
+    /// The node has a replica of the partition, or its backup.
+    #[doc(hidden)]
+    pub fn keeps(&self, addr: &str, pid: u64) -> bool {
+        self.lock().node(addr).is_some_and(|node| {
+            node.replicas.contains_key(&pid)
+                || node.former.get(&pid).is_some_and(|it| it.backup_on.is_some())
+        })
+    }
+}
