@@ -19,6 +19,8 @@ use crate::wire::report::Response;
 use std::time::Duration;
 
 pub(crate) use parts::unreadable_parts;
+/// Compares replicas before a move relies on them.
+pub(crate) use scrub::run::inquiry::inquire;
 pub(crate) use scrub::run::once as scrub_once;
 /// What every master does for the features, and its answer when another one asks for their data.
 pub(crate) use status::run::{answer as answer_errand, record as on_every_master};

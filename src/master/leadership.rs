@@ -52,6 +52,8 @@ pub const META_LOAD_INTERVAL: Duration = Duration::from_secs(10);
 pub const REPAIRING_CHECK_INTERVAL: Duration = Duration::from_secs(300);
 /// Interval of checking whether partitions that have moved may take appends again.
 const MOVED_CHECK_INTERVAL: Duration = Duration::from_secs(5);
+/// Interval of releasing the backups of removed replicas.
+const BACKUPS_INTERVAL: Duration = Duration::from_secs(30);
 /// Interval of asking the masters for their versions while the group's is lower.
 const VERSION_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// Disks and nodes that are being decommissioned are checked this often.
@@ -185,6 +187,9 @@ const ROUNDS: &[Round] = &[
     }),
     Round::changing("hidden replicas", MOVED_CHECK_INTERVAL, |m, term| {
         Box::pin(protect_all_hidden(m, term))
+    }),
+    Round::changing("backups of replicas", BACKUPS_INTERVAL, |m, term| {
+        Box::pin(super::moves::backups::round(m, term))
     }),
     Round::changing("raft logs of copies", MOVED_CHECK_INTERVAL, |m, term| {
         Box::pin(limit_logs(m, term))

@@ -34,6 +34,8 @@ pub mod replicas;
 pub mod requests;
 
 mod autopilot;
+pub(crate) mod backups;
+mod departure;
 pub(crate) mod displace;
 mod drains;
 mod filling;
@@ -43,7 +45,7 @@ mod tracker;
 // Released paths.
 pub use drains::{disks, meta_nodes, nodes};
 pub use filling::extents;
-pub(crate) use filling::log_growth;
+pub(crate) use filling::{log_growth, survivors};
 pub mod adopt {}
 
 use crate::master::cleanup::still_leads;
@@ -51,6 +53,7 @@ use crate::master::moves::ask::{ask_leftover, ask_nodes, expel_leftover};
 use crate::master::moves::begin::begin_moves;
 use crate::master::moves::changes::{change_move, end_leftover};
 use crate::master::moves::import::{adopt_decommissions, import_moves};
+use crate::plan::waits::Reason;
 pub use disks::DiskDecommission;
 pub use meta::MetaMove;
 pub use meta_nodes::MetaNodeDecommission;
@@ -79,11 +82,13 @@ pub struct Moves {
     wake: Notify,
     /// Counts the changes of moves.
     changed: watch::Sender<u64>,
+    /// Tells that a long step has stored its result.
+    proofs: watch::Sender<()>,
 }
 
 impl Default for Moves {
     fn default() -> Self {
-        Self { wake: Notify::new(), changed: watch::Sender::new(0) }
+        Self { wake: Notify::new(), changed: watch::Sender::new(0), proofs: watch::Sender::new(()) }
     }
 }
 
@@ -120,7 +125,14 @@ pub(crate) async fn carry_out_moves(master: Arc<Master>, term: Term) {
         let (due, look_at) = decide(&master, term, |it| it.due(&busy));
         // A replica is filled for hours, within the limits of moves. Short steps do not wait for that.
         let state = master.state();
-        let is_short = |job: &Job| !matches!(job, Job::Move(key) if state.moves.get(key).is_some_and(|mv| mv.phase.fills()));
+        let is_long = |mv: &Move| {
+            mv.phase.fills()
+                || matches!(master.live().reason_of(mv), Some(Reason::Comparing { .. }))
+        };
+        let is_short = |job: &Job| match job {
+            Job::Move(key) => !state.moves.get(key).is_some_and(|mv| is_long(mv)),
+            _ => true,
+        };
         let mut short = busy.iter().filter(|job| is_short(job)).count();
         for job in due {
             if is_short(&job) && short >= limits::moves_at_a_time() {
@@ -170,8 +182,12 @@ async fn work_on_move(master: &Master, key: PartitionKey, term: Term) {
 
 /// Returns when this request is no longer the move's next step.
 async fn overtaken(master: &Master, mv: &Move, ask: &Ask, term: Term) {
+    let mut stored = master.moves.proofs.subscribe();
     loop {
-        master.env.sleep(limits::MOVES_LOOK_INTERVAL).await;
+        let _ = master
+            .env
+            .until(master.env.now() + limits::MOVES_LOOK_INTERVAL, stored.changed())
+            .await;
         match decide(master, term, |it| it.action((mv.kind, mv.partition))) {
             Some((now, Action::Ask(next))) if *now == *mv && next == *ask => {}
             _ => return,

@@ -1,12 +1,15 @@
 //! Which replicas count as complete copies, and when a data partition must refuse appends.
 
+use crate::cluster::Cluster;
 use crate::ids::PartitionId;
+use crate::life::Life;
 use crate::model::record::Extension;
 use crate::model::{
     DataPartition, Ending, Finding, FindingKind, InternedList, Move, PartitionKey, PartitionKind,
     PastMove, Phase, Task,
 };
 use crate::mutants::mutant;
+use crate::partition::life;
 use crate::state::State;
 use serde::{Deserialize, Serialize};
 
@@ -49,24 +52,51 @@ pub fn describe(Finding { extent, offset, kind, nodes, certain }: &Finding) -> S
     format!("extent {extent} {what} on {}{doubt}", nodes.join(" and "))
 }
 
+/// The finding names every old host but this one.
+fn names_all_others(state: &State, dp: &DataPartition, addr: &str, finding: &Finding) -> bool {
+    let new = state.moves.get(&(PartitionKind::Data, dp.partition_id)).map(|mv| &mv.to.addr);
+    dp.hosts.iter().filter(|host| Some(*host) != new && !finding.nodes.contains(host)).eq([addr])
+}
+
+fn findings<'a>(state: &'a State, dp: &DataPartition) -> impl Iterator<Item = &'a Finding> {
+    state.damage.get(&dp.partition_id).into_iter().flat_map(|it| &it.findings)
+}
+
 /// A finding is uncertain, and the version on this host may be right and on no other.
 pub fn may_hold_only_version(state: &State, dp: &DataPartition, addr: &str) -> bool {
-    let findings = state.damage.get(&dp.partition_id).into_iter().flat_map(|it| &it.findings);
-    findings.filter(|it| !it.certain && dp.has_host(addr)).any(|it| {
-        let is_named = |host: &str| it.nodes.iter().any(|node| node == host);
-        match is_named(addr) {
-            true => it.kind == FindingKind::Differs,
-            false => dp.hosts.iter().filter(|host| !is_named(host)).count() == 1,
-        }
+    findings(state, dp).filter(|it| !it.certain && dp.has_host(addr)).any(|it| {
+        (it.kind == FindingKind::Differs && it.nodes.iter().any(|node| node == addr))
+            || names_all_others(state, dp, addr, it)
     }) && !mutant!("an uncertain version is removed")
 }
 
-/// Clients are not told of this condemned replica. If all are condemned, they are told of all.
-pub fn is_hidden(state: &State, dp: &DataPartition, addr: &str) -> bool {
+/// All other replicas are condemned for one page.
+pub fn holds_only_right_version(state: &State, dp: &DataPartition, addr: &str) -> bool {
+    findings(state, dp).any(|it| it.certain && names_all_others(state, dp, addr, it))
+}
+
+/// Clients are not told of this condemned replica while a complete one is up.
+fn is_hidden(state: &State, dp: &DataPartition, addr: &str) -> bool {
     let key = (PartitionKind::Data, dp.partition_id);
     is_condemned(state, key, addr)
         && dp.hosts.iter().any(|host| is_complete(state, key, host))
         && !mutant!("clients read a condemned replica")
+}
+
+/// Clients are not told of it now. One damaged page must not make its other pages unreadable.
+pub fn is_withheld(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> bool {
+    let (state, key) = (cluster.state, (PartitionKind::Data, dp.partition_id));
+    let is_up = |host: &str| {
+        life(cluster, dp, host) != Life::Dead || mutant!("the only live replica is hidden")
+    };
+    // Each uncertain version on it has to be on the other replica too.
+    let agrees = |host: &String| {
+        findings(state, dp)
+            .filter(|it| !it.certain)
+            .all(|it| !it.nodes.iter().any(|node| node == host || node == addr))
+    };
+    is_hidden(state, dp, addr)
+        && dp.hosts.iter().any(|host| is_complete(state, key, host) && is_up(host) && agrees(host))
 }
 
 /// Appends and deletions would bypass a hidden replica.
@@ -84,12 +114,25 @@ impl Extension for HiddenSource {
     const NAME: &'static str = "hidden-source";
 }
 
-/// The hosts that clients are told. They would read wrong bytes from an unverified or damaged replica.
+/// The hosts that clients are told while all are up. They would read wrong bytes from an unverified or damaged replica.
 pub fn hosts_for_clients(state: &State, dp: &DataPartition) -> InternedList<String> {
+    hosts_without(state, dp, |host| is_hidden(state, dp, host))
+}
+
+/// The same by what is up now.
+pub fn hosts_in_view(cluster: &Cluster<'_>, dp: &DataPartition) -> InternedList<String> {
+    hosts_without(cluster.state, dp, |host| is_withheld(cluster, dp, host))
+}
+
+fn hosts_without(
+    state: &State,
+    dp: &DataPartition,
+    is_hidden: impl Fn(&str) -> bool,
+) -> InternedList<String> {
     let mut hosts = dp.hosts.clone();
     let new = unverified(state, (PartitionKind::Data, dp.partition_id));
     if new.is_some() || hides_replica(state, dp) {
-        hosts.retain(|host| Some(host.as_str()) != new && !is_hidden(state, dp, host));
+        hosts.retain(|host| Some(host.as_str()) != new && !is_hidden(host));
     }
     hosts
 }

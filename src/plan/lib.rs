@@ -26,12 +26,14 @@
 
 pub mod adoption;
 pub mod autopilot;
+pub mod backups;
 pub mod broken;
 pub mod capability;
 pub mod changed;
 pub mod cluster;
 pub mod compare;
 pub mod copies;
+pub mod corrupt;
 pub mod data_partition;
 pub mod eligibility;
 pub mod empty_partitions;

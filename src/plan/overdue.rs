@@ -8,11 +8,12 @@
 use crate::ids::PartitionId;
 use crate::model::record::Extension;
 use crate::model::{DataPartition, Ending, PartitionKind, PastMove};
+use crate::moves::gate::Proof;
 use crate::mutants::mutant;
 use crate::state::State;
 use rangemap::RangeSet;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 /// Beyond these limits entries are merged. That only makes more partitions due.
@@ -32,6 +33,9 @@ pub struct Restart {
     /// Those of the nodes that were only unreachable. If one turns out to have restarted, that is a new entry.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub unreachable: BTreeSet<String>,
+    /// Earlier writes were on disk when the nodes went down, unix seconds. `None`: unknown.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub at_risk_since: Option<i64>,
 }
 
 impl Restart {
@@ -95,18 +99,25 @@ impl Owed {
             self.restarts[0].nodes.extend(oldest.nodes);
             self.restarts[0].is_observed |= oldest.is_observed;
             self.restarts[0].unreachable.clear();
+            self.restarts[0].at_risk_since =
+                self.restarts[0].at_risk_since.min(oldest.at_risk_since);
         }
         self.limit_ranges();
     }
 }
 
 /// The scrub that a partition is owed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub struct Due {
     pub cause: Cause,
     /// The newest restart that it is for; 0: none.
     pub restart: u64,
     pub deep: bool,
+    /// The extents that were written since then are read, unix seconds.
+    pub at_risk_since: Option<i64>,
+    /// So are those without a CRC.
+    pub reads_without_crc: bool,
     /// Unix seconds.
     pub since: i64,
 }
@@ -124,6 +135,9 @@ pub struct Overdue {
     away: BTreeSet<String>,
     /// When the last finished run over the whole cluster started, unix seconds.
     pub covered: i64,
+    /// By partition: the scrub that has begun, and the extent at which it resumes.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    positions: BTreeMap<u64, (Due, u64)>,
 }
 
 impl Extension for Overdue {
@@ -141,7 +155,7 @@ impl Overdue {
     }
 
     /// The nodes' partitions with ids up to `last` become due.
-    pub fn add_restart(&mut self, restart: Restart, last: PartitionId, wall_secs: i64) {
+    pub fn add_restart(&mut self, mut restart: Restart, last: PartitionId, wall_secs: i64) {
         let is_included = |old: &Restart| {
             old.is_observed == restart.is_observed
                 && old.nodes.is_subset(&restart.nodes)
@@ -152,6 +166,9 @@ impl Overdue {
             .into_iter()
             .partition(|it| it.number > 0 && it.restarts.iter().all(is_included));
         self.scrubs = others;
+        for old in included.iter().flat_map(|it| &it.restarts) {
+            restart.at_risk_since = restart.at_risk_since.min(old.at_risk_since);
+        }
         self.last_restart += 1;
         let new = Owed {
             number: self.last_restart,
@@ -177,14 +194,19 @@ impl Overdue {
         self.add(id, (Cause::Skipped, deep), wall_secs);
     }
 
-    /// Adds the partitions whose moves have left a new replica since the last call.
+    /// Adds the partitions whose moves have ended without a complete proof since the last call.
     pub fn add_copies(&mut self, state: &State, wall_secs: i64) {
         let all = state.past_moves.keys().map(|number| *number..number + 1).collect();
         let known = std::mem::replace(&mut self.moves, all);
-        for past in
-            state.past_moves.values().filter(|it| !known.contains(&it.number) && has_copied(it))
-        {
-            self.add(past.partition, (Cause::Copied, false), wall_secs);
+        for past in state.past_moves.values().filter(|it| !known.contains(&it.number)) {
+            let proof: Proof = past.last.extra.part();
+            if has_copied(past)
+                && (!proof.is_complete || state.damage.contains_key(&past.partition))
+            {
+                self.add(past.partition, (Cause::Copied, false), wall_secs);
+            } else if proof.is_made && !proof.is_complete && past.ending == Ending::Done {
+                self.add(past.partition, (Cause::Copied, true), wall_secs);
+            }
         }
     }
 
@@ -202,10 +224,12 @@ impl Overdue {
         });
         self.scrubs[at].partitions.insert(id.0..id.0 + 1);
         self.scrubs[at].limit_ranges();
+        self.positions.remove(&id.0);
     }
 
     /// These partitions no longer owe what they did in `seen`.
     pub fn settle(&mut self, done: &RangeSet<u64>, seen: &Self) {
+        self.positions.retain(|id, _| !done.contains(id));
         for mut owed in std::mem::take(&mut self.scrubs) {
             let same = seen
                 .scrubs
@@ -226,6 +250,17 @@ impl Overdue {
         }
     }
 
+    /// The extent at which this scrub of the partition resumes.
+    pub fn position(&self, id: PartitionId, due: Due) -> u64 {
+        self.positions.get(&id.0).filter(|it| it.0 == due).map_or(0, |it| it.1)
+    }
+
+    pub fn set_position(&mut self, id: PartitionId, due: Due, extent: u64) {
+        if self.positions.len() < RANGES_MAX || self.positions.contains_key(&id.0) {
+            self.positions.insert(id.0, (due, extent));
+        }
+    }
+
     /// The ids of all partitions that may be due.
     pub fn candidates(&self) -> RangeSet<u64> {
         self.scrubs.iter().flat_map(|it| it.partitions.iter().cloned()).collect()
@@ -233,11 +268,15 @@ impl Overdue {
 
     pub fn due(&self, dp: &DataPartition) -> Option<Due> {
         let all = self.scrubs.iter().filter(|it| !dp.is_discard && it.includes(dp));
+        let restarts = || self.restarts(dp.partition_id).filter(|it| it.count(dp) > 0);
+        let undated = || restarts().filter(|it| it.at_risk_since.is_none());
         Some(Due {
             cause: all.clone().map(|it| it.cause).max()?,
             restart: all.clone().map(|it| it.number).max()?,
-            // Equal CRCs can be stored beside stale bytes. With one restart, a later vote finds those.
-            deep: all.clone().any(|it| it.deep) || self.may_share_loss(dp),
+            // Equal CRCs can be stored beside stale bytes.
+            deep: all.clone().any(|it| it.deep) || undated().any(|it| it.is_observed),
+            at_risk_since: restarts().filter_map(|it| it.at_risk_since).min(),
+            reads_without_crc: self.has_copy(dp.partition_id) || undated().next().is_some(),
             since: all.map(|it| it.since).min()?,
         })
     }
@@ -266,10 +305,6 @@ impl Overdue {
         let is_away = self.away.contains(host) || mutant!("an unreachable node has restarted");
         let mut seen = self.restarts(id).filter(|it| it.is_observed);
         seen.any(|it| it.has_restarted(host) || (is_away && it.nodes.contains(host)))
-    }
-
-    pub fn has_restarted_host(&self, dp: &DataPartition) -> bool {
-        dp.hosts.iter().any(|host| self.has_restarted(dp.partition_id, host))
     }
 
     /// All hosts but this one and `new` were seen to go down together.
@@ -308,6 +343,25 @@ impl Overdue {
         let age = u64::try_from(wall_secs.saturating_sub(since)).unwrap_or_default();
         age * u64::from(!state.data_partitions.is_empty())
     }
+}
+
+/// The extents that a restart may have damaged, from the time and the size of each.
+///
+/// File times come from the nodes' clocks. In case those are behind, the newest extents from before `since` count
+/// too, within limits that keep the cost low.
+pub fn at_risk(extents: impl Iterator<Item = (u64, i64, u64)>, since: i64) -> BTreeSet<u64> {
+    const MARGIN_SECS: i64 = 2 * 3_600;
+    const MARGIN_BYTES: u64 = 512 << 20;
+    let mut recent = Vec::from_iter(extents.filter(|it| it.1 >= since.saturating_sub(MARGIN_SECS)));
+    recent.sort_by_key(|it| std::cmp::Reverse(it.1));
+    let mut room = Some(MARGIN_BYTES);
+    recent.retain(|(_, modified, bytes)| {
+        if *modified < since {
+            room = room.and_then(|it| it.checked_sub(*bytes));
+        }
+        room.is_some()
+    });
+    recent.into_iter().map(|it| it.0).collect()
 }
 
 fn others<'a>(

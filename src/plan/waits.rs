@@ -3,7 +3,7 @@
 use crate::autopilot::{explain, Obstacle};
 use crate::ids::NodeSetId;
 use crate::model::{Brake, Duty, DutyMode};
-use crate::moves::settling::ON_DISK_AFTER;
+use crate::moves::settling::{ON_DISK_AFTER, ON_SLOW_DISK_AFTER};
 use crate::moves::{BACK_WITHIN, BEGIN_AFTER_SECS, UPGRADE_FIRST};
 use cfs_master_base::spans::age;
 use std::fmt;
@@ -63,6 +63,10 @@ pub enum Reason {
         secs: u64,
     },
     Flush {
+        to: String,
+    },
+    /// The same where the old replica has no room to stay as a backup.
+    SlowFlush {
         to: String,
     },
     AppendsPaused,
@@ -165,6 +169,13 @@ pub enum Reason {
         done: u64,
         all: u64,
     },
+    Crcs {
+        bytes: u64,
+    },
+    Comparing {
+        done: u64,
+        all: u64,
+    },
     Scrub,
     LeftoverOn {
         node: String,
@@ -228,6 +239,7 @@ impl Reason {
             | ViewsLackTarget { .. }
             | ViewsHaveTarget { .. }
             | Flush { .. }
+            | SlowFlush { .. }
             | AppendsPaused
             | Backoff { .. }
             | NodeMayReturn { .. }
@@ -257,6 +269,8 @@ impl Reason {
             Obstacle(obstacle) => end_of_obstacle(*obstacle),
             Copying { .. }
             | Verifying { .. }
+            | Crcs { .. }
+            | Comparing { .. }
             | Scrub
             | LeftoverOn { .. }
             | LeftoverInZone
@@ -322,6 +336,7 @@ impl fmt::Display for Reason {
             ViewsLackTarget { from, to, secs } => write!(f, "{from} will be removed in {secs} s, once all clients know about {to}"),
             ViewsHaveTarget { to, secs } => write!(f, "{to} had a replica a moment ago: waiting {secs} s until no client reads from it"),
             Flush { to } => write!(f, "the copy is correct; {to} gets {} s to write it to disk", ON_DISK_AFTER.as_secs()),
+            SlowFlush { to } => write!(f, "the copy is correct; {to} gets {} s to write it to disk, because the old disk has no room for a backup", ON_SLOW_DISK_AFTER.as_secs()),
             AppendsPaused => write!(f, "it takes no appends for about two minutes after a move, until all clients know its hosts"),
             Backoff { secs } => write!(f, "waiting {} after the previous move", age(*secs)),
             NodeMayReturn { secs } => write!(f, "the autopilot rebuilds its replicas unless it is back within {}", age(*secs)),
@@ -359,6 +374,8 @@ impl fmt::Display for Reason {
 
             Copying { to, done, all } => write!(f, "{to} copies: {} of {} MiB", done >> 20, all >> 20),
             Verifying { to, done, all } => write!(f, "{to} is being verified: {} of {} MiB", done >> 20, all >> 20),
+            Crcs { bytes } => write!(f, "waiting for the nodes to compute the CRCs of {} MiB, which they do 10 minutes after a copy", bytes >> 20),
+            Comparing { done, all } => write!(f, "the replicas are being compared: {} of {} MiB", done >> 20, all >> 20),
             Scrub => write!(f, "the other hosts have restarted, and may have lost overwrites: the partition is scrubbed first"),
             LeftoverOn { node } => write!(f, "the replica from the previous attempt is being deleted on {node}"),
             LeftoverInZone => write!(f, "an earlier replica in the same zone is still being deleted"),

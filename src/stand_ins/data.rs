@@ -1,5 +1,6 @@
 //! The packets by which clients and other nodes read and write a data replica.
 
+use super::deletions::{is_beyond_end, BEYOND_END};
 use super::extent::{is_tiny, Extent, FILE_BYTES_MAX};
 use super::fleet::{Kind, State};
 use super::replica::{Entry, FIRST_EXTENT, LISTED_AFTER, SECOND};
@@ -49,7 +50,15 @@ pub fn answer(state: &mut State, addr: &str, packet: &Packet, body: &Value) -> O
         }
         false => Err(NO_PARTITION),
     };
-    Some(replies.unwrap_or_else(|(code, text)| vec![packet.reply(code, text.into())]))
+    Some(replies.unwrap_or_else(|why| vec![refusal(packet, why)]))
+}
+
+/// It repeats the argument of the request.
+fn refusal(packet: &Packet, (code, text): Refusal) -> Packet {
+    let mut reply = packet.reply(code, text.into());
+    reply.arg = packet.arg.clone();
+    reply.header.arg_len = packet.header.arg_len;
+    reply
 }
 
 fn ok(packet: &Packet, data: impl Into<Bytes>) -> Replies {
@@ -88,7 +97,6 @@ fn describe(state: &mut State, addr: &str, packet: &Packet, body: &Value) -> Rep
         let kept = replica.crcs.get(&id).copied().unwrap_or_default();
         let has_crc = !is_tiny(id) && kept.is_known(extent, now);
         let crc = if has_crc { extent.stored_crc() } else { 0 };
-        let snapshot_end = if is_tiny(id) { 0 } else { Listed::SIZE_MAX };
         let modified = if is_tiny(id) { extent.modified_at_start } else { extent.appended };
         Watermark {
             deleted: false,
@@ -96,9 +104,9 @@ fn describe(state: &mut State, addr: &str, packet: &Packet, body: &Value) -> Rep
             file_id: id,
             size: extent.size,
             mod_time: modified / SECOND,
-            snap_size: snapshot_end,
+            snap_size: Listed::SIZE_MAX,
             snap_pre_alloc_size: 0,
-            stamp: kept.stamp,
+            stamp: if has_crc { kept.stamp } else { 0 },
         }
     };
     match header.opcode {
@@ -141,24 +149,42 @@ fn read(state: &mut State, addr: &str, packet: &Packet, _: &Value) -> Replies {
         extent.reopen(header.extent_id);
     }
     let start = header.extent_offset as u64;
-    if !is_tiny(header.extent_id) && start > extent.size {
-        return Err(MISMATCH);
-    }
+
     let beyond = match part.is_recovering {
         true => (ResultCode::DP_REPAIR_ERR, "data partition is repairing"),
         false => (ResultCode::INTRA_GROUP_NET_ERR, "EOF"),
     };
-    let data = extent.read(start..start.saturating_add(header.size.into())).ok_or(beyond)?;
-    let offsets = (start..).step_by(BLOCK as usize);
-    Ok(offsets.zip(data.chunks(BLOCK as usize)).map(|(at, data)| piece(packet, at, data)).collect())
+    // Such a read ignores the end of the file.
+    let pads = is_tiny(header.extent_id) && header.opcode == Opcode::EXTENT_REPAIR_READ;
+    let end = start.saturating_add(u64::from(header.size).min(2 * FILE_BYTES_MAX));
+    let mut replies = Vec::new();
+    for at in (start..end).step_by(BLOCK as usize) {
+        let (len, rest) =
+            (BLOCK.min(end - at) as usize, extent.file.get(at as usize..).unwrap_or_default());
+        let is_outside = !is_tiny(header.extent_id) && at > extent.size;
+        if is_outside || (rest.len() < len && !pads) {
+            let mut error = refusal(packet, if is_outside { MISMATCH } else { beyond });
+            error.header.extent_offset = at as i64;
+            replies.push(error);
+            break;
+        }
+        let mut data = rest[..len.min(rest.len())].to_vec();
+        data.resize(len, 0);
+        let mut reply = piece(packet, at, &data);
+        reply.header.extent_type |= 1;
+        replies.push(reply);
+    }
+    Ok(replies)
 }
 
 /// Nothing is answered beyond the end of the file.
 fn read_with_holes(state: &mut State, addr: &str, packet: &Packet, _: &Value) -> Replies {
     let header = &packet.header;
     let (replica, _) = state.replica(addr, header.partition_id.0).ok_or(NO_PARTITION)?;
-    let extent =
-        replica.extent(header.extent_id).filter(|_| is_tiny(header.extent_id)).ok_or(MISMATCH)?;
+    let extent = replica
+        .extent(header.extent_id)
+        .filter(|_| is_tiny(header.extent_id))
+        .ok_or((ResultCode::INTRA_GROUP_NET_ERR, "not a tiny extent"))?;
     let start = header.extent_offset as u64;
     let end = start.saturating_add(header.size.into()).min(extent.file.len() as u64);
     let (mut offset, mut replies) = (start, Vec::new());
@@ -195,7 +221,12 @@ fn append(state: &mut State, addr: &str, packet: &Packet, _: &Value) -> Replies 
     let creates = header.opcode == Opcode::CREATE_EXTENT;
     // The first host chooses the place.
     if header.remaining_followers > 0 && creates {
-        id = replica.extents.keys().map(|id| id + 1).fold(FIRST_EXTENT, u64::max);
+        id = replica
+            .extents
+            .keys()
+            .chain(&replica.deleted)
+            .map(|id| id + 1)
+            .fold(FIRST_EXTENT, u64::max);
     } else if header.remaining_followers > 0 && header.extent_type & 1 == 0 {
         (id, offset) = (1, replica.extents.get(&1).map_or(0, |extent| extent.size));
     }
@@ -230,7 +261,17 @@ fn delete(state: &mut State, addr: &str, packet: &Packet, body: &Value) -> Repli
         let number = |name: &str| key[name].as_u64().unwrap_or_default();
         let id = if is_batch { number("ExtentId") } else { header.extent_id };
         let place = (id, number("ExtentOffset"), number("Size"));
-        state.delete(&hosts, header.partition_id.0, place, is_batch)?;
+        let pid = header.partition_id.0;
+        let is_own = is_beyond_end(&state.replica(addr, pid).ok_or(NO_PARTITION)?.0.extents, place);
+        let deleted = state.delete(&hosts, pid, place, is_batch);
+        // A retry is up to the sender.
+        state.group(pid).unfinished.retain(|(it, _)| *it != place);
+        match deleted {
+            Err((code, text)) if code == BEYOND_END.0 && !is_own => {
+                return Ok(vec![packet.reply(code, text.into())])
+            }
+            deleted => deleted?,
+        }
     }
     ok(packet, "")
 }
@@ -276,6 +317,9 @@ impl State {
         let now = self.now;
         for host in hosts {
             let (replica, _) = self.replica(host, pid).ok_or(NO_PARTITION)?;
+            if is_tiny(id) || replica.extents.contains_key(&id) {
+                return Err((ResultCode::INTRA_GROUP_NET_ERR, "extent already exists"));
+            }
             replica.extents.entry(id).or_default().appended = now;
         }
         Ok(())

@@ -4,12 +4,20 @@ use super::data::{Refusal, NO_PARTITION};
 use super::extent::is_tiny;
 use super::fleet::State;
 use super::replica::{Extents, SECOND};
+use crate::wire::result_code::ResultCode;
 
 /// A meta node retries a failed deletion this often, without a limit.
 const RETRY_EVERY: i64 = 91 * SECOND;
 
 /// A normal extent, or the offset and length of a range in a tiny one.
 type Place = (u64, u64, u64);
+
+/// A host that lacks the range of a tiny extent refuses. That does not stop the others.
+pub(super) const BEYOND_END: Refusal = (ResultCode::TINY_RECOVER_ERR, "tiny extent is recovering");
+
+pub(super) fn is_beyond_end(extents: &Extents, (id, offset, len): Place) -> bool {
+    is_tiny(id) && offset.saturating_add(len) > extents.get(&id).map_or(0, |it| it.size)
+}
 
 fn delete(extents: &mut Extents, (id, offset, len): Place) {
     match extents.get_mut(&id) {
@@ -31,16 +39,22 @@ impl State {
         let (first, followers) = hosts.split_at(hosts.len().min(1));
         self.takes_appends(first, pid, is_batch)?;
         let (mut outcome, mut reached) = (Ok(()), 0);
+        let mut refusal = Ok(());
         for host in followers.iter().chain(first) {
             outcome = self.takes_appends(std::slice::from_ref(host), pid, is_batch);
             if outcome.is_err() {
                 break;
             }
             let (replica, _) = self.replica(host, pid).ok_or(NO_PARTITION)?;
+            if is_beyond_end(&replica.extents, place) {
+                refusal = Err(BEYOND_END);
+                continue;
+            }
             delete(&mut replica.extents, place);
             replica.deleted.extend((!is_tiny(place.0)).then_some(place.0));
             reached += 1;
         }
+        let outcome = outcome.and(refusal);
         if is_batch && reached > 0 {
             let retry_at = self.now + RETRY_EVERY;
             let group = self.group(pid);

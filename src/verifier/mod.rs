@@ -46,6 +46,9 @@ pub(crate) struct Order {
 pub struct Hashes {
     /// For each span its blocks, up to the first read that failed.
     pub spans: Vec<Vec<u64>>,
+    /// The CRC-32 of the same blocks, as data nodes store them.
+    #[serde(default)]
+    pub crcs: Vec<Vec<u32>>,
     pub bytes_read: u64,
 }
 

@@ -142,7 +142,7 @@ impl Verifier {
         let (mut reader, mut all) =
             (Reader::new(env, &order.node, order.partition), Hashes::default());
         for (extent, range) in &order.spans {
-            let mut hashes = Vec::new();
+            let (mut hashes, mut crcs) = (Vec::new(), Vec::new());
             for start in range.clone().step_by(limits::READ_BYTES as usize) {
                 let len = limits::READ_BYTES.min(range.end - start);
                 let begins = disks.lock().charge(disk.clone(), len, self.disk_mib, env.now().0);
@@ -150,9 +150,11 @@ impl Verifier {
                 let Ok(read) = reader.read(*extent, start..start + len).await else { break };
                 disks.lock().refund(disk, len.saturating_sub(read.received), self.disk_mib);
                 hashes.extend(read.bytes.chunks(BLOCK).map(|block| hash(block, order.seed)));
+                crcs.extend(read.bytes.chunks(BLOCK).map(crc32fast::hash));
                 all.bytes_read += read.received;
             }
             all.spans.push(hashes);
+            all.crcs.push(crcs);
         }
         all
     }

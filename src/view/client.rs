@@ -9,7 +9,7 @@ use crate::go::List;
 use crate::model::pools::{self, DEFAULT_REGION, MEMORY_STORE};
 use crate::model::{DataPartition, MetaPartition, PartitionStatus, Volume, VolumeType};
 use crate::plan::cluster::Cluster;
-use crate::plan::copies::{hosts_for_clients, is_hidden};
+use crate::plan::copies::{hosts_in_view, is_withheld};
 use crate::plan::slow::Detour;
 use crate::plan::volume::{class_stats, Facts};
 use crate::plan::{data_partition, meta_partition};
@@ -128,10 +128,10 @@ fn data_partition_view(
         partition_id: p.partition_id.0,
         status: seen.status.0,
         replica_num: p.replica_num,
-        hosts: hosts_for_clients(cluster.state, p),
+        hosts: hosts_in_view(cluster, p),
         leader_addr: seen
             .leader
-            .filter(|it| !is_hidden(cluster.state, p, it))
+            .filter(|it| !is_withheld(cluster, p, it))
             .map(|it| it.to_string())
             .unwrap_or_default(),
         epoch: 0,

@@ -82,6 +82,8 @@ fn truth(ground: &Ground<'_>, work: &Work, reason: &Reason) -> Truth {
         ViewsLackTarget { .. } | ViewsHaveTarget { .. } => {
             Truth::Timer(130 + dated_ahead(ground, key).min(130))
         }
+        SlowFlush { .. } => Truth::Timer(600),
+        Crcs { .. } => Truth::Timer(180),
         Backoff { .. } => Truth::Timer(300),
         NodeMayReturn { .. } => Truth::Timer(wait + 60),
         // A wall clock that was set back can double these.
@@ -89,7 +91,12 @@ fn truth(ground: &Ground<'_>, work: &Work, reason: &Reason) -> Truth {
         NextSearch { .. } => unless(has_no_spare(), 2 * 300),
         LeftoverOn { .. } | LeftoverInZone | Leftover { .. } => Truth::Timer(2 * 180),
 
-        Retry { .. } | Copying { .. } | Verifying { .. } | Scrub | LeftoverInUse => Truth::Busy,
+        Retry { .. }
+        | Copying { .. }
+        | Verifying { .. }
+        | Comparing { .. }
+        | Scrub
+        | LeftoverInUse => Truth::Busy,
         NoTarget { .. } | Obstacle(self::Obstacle::NoTarget) => given(has_no_spare()),
         Paused => given(mv.is_some_and(|it| is_paused(it))),
         Upgrade => given(!state.verifies()),

@@ -10,7 +10,6 @@ const CASES: &[(&str, &str, &str)] = &[
     ("applied indexes prove every copy", "earlier_overwrites", "an overwrite of"),
     ("an unseen snapshot is trusted", "earlier_overwrites", "an overwrite of"),
     ("any CRC proves an extent untouched", "a_normal_extent_is_read", "right: ([], "),
-    ("the larger replica of a pair is forced out", "a_pair_is_healed", "forced out"),
     ("a lower count removes the largest replica", "a_lower_count", "the largest replica stays"),
     ("verifiers are trusted", "the_findings_are_the_same", "Blind"),
     ("log begins behind an unsynced state", "a_bootstrap", "does not start"),

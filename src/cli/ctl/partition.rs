@@ -47,6 +47,9 @@ pub enum Command {
         partition: Partition,
         #[arg(value_name = "HOST[:PORT]")]
         node: String,
+        /// Remove a data replica without a comparison, even if it may be the only correct one. Its node keeps a backup.
+        #[arg(long, conflicts_with = "meta")]
+        force: bool,
         /// Do not ask for confirmation.
         #[arg(long)]
         yes: bool,
@@ -82,8 +85,8 @@ impl Command {
             Self::AddReplica { partition, node, wait } => {
                 add(ctl, &partition.find(ctl).await?, node, *wait).await
             }
-            Self::RemoveReplica { partition, node, yes } => {
-                remove(ctl, &partition.find(ctl).await?, node, *yes).await
+            Self::RemoveReplica { partition, node, force, yes } => {
+                remove(ctl, &partition.find(ctl).await?, node, *force, *yes).await
             }
         }
     }
@@ -166,7 +169,7 @@ async fn add(ctl: &Ctl, it: &PartitionRow, node: &str, wait: bool) -> Outcome {
     }
 }
 
-async fn remove(ctl: &Ctl, it: &PartitionRow, node: &str, yes: bool) -> Outcome {
+async fn remove(ctl: &Ctl, it: &PartitionRow, node: &str, force: bool, yes: bool) -> Outcome {
     let node = &*node::address(ctl, node, &[&it.kind]).await?;
     let others = it.replicas.iter().filter(|it| it.node != node);
     let others: Vec<String> = others.map(|it| format!("\n  {} ({})", it.node, it.state)).collect();
@@ -179,8 +182,7 @@ async fn remove(ctl: &Ctl, it: &PartitionRow, node: &str, yes: bool) -> Outcome 
         others.concat()
     ));
     change.confirm(yes)?;
-    change
-        .send(to(&format!("/{}Replica/delete", it.kind)).with("id", it.id).with("addr", node))
-        .await?;
+    let request = to(&format!("/{}Replica/delete", it.kind)).with("id", it.id).with("addr", node);
+    change.send(if force { request.with("force", true) } else { request }).await?;
     change.done(format!("Removed the replica on {node}."))
 }

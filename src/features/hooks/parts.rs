@@ -10,9 +10,12 @@ use crate::model::record::Extension;
 use crate::model::{Extra, Record, Unreadable};
 use crate::plan::adoption::RunningId;
 use crate::plan::autopilot::{Kept, LastSizes, Lowered};
+use crate::plan::backups::{Backups, Undoable};
 use crate::plan::copies::HiddenSource;
+use crate::plan::corrupt::Corrupt;
 use crate::plan::meta_scrub::MetaScrubs;
 use crate::plan::moves::attempts::Paused;
+use crate::plan::moves::gate::{Forced, Proof};
 use crate::plan::moves::origin::Origin;
 use crate::plan::moves::precedence::Displaced;
 use crate::plan::moves::settling::Settling;
@@ -26,12 +29,27 @@ type Check = fn(&Extra) -> Result<(), Unreadable>;
 
 const AUTOPILOT: &[Check] = &[part::<Handover>, part::<Kept>, part::<LastSizes>, part::<Marks>];
 const DAMAGE: &[Check] = &[part::<Proven>];
-const MOVE: &[Check] =
-    &[part::<HiddenSource>, part::<Origin>, part::<Paused>, part::<Settling>, displaced];
+const LEFTOVER: &[Check] = &[part::<Undoable>];
+const MOVE: &[Check] = &[
+    part::<Forced>,
+    part::<HiddenSource>,
+    part::<Origin>,
+    part::<Paused>,
+    part::<Proof>,
+    part::<Settling>,
+    displaced,
+];
 const NODE: &[Check] = &[part::<RunningId>];
 const RIGHT: &[Check] = &[part::<RelaysBrowsers>];
-const SCRUB: &[Check] =
-    &[part::<MetaScrubs>, part::<Overdue>, part::<Reading>, part::<Starts>, part::<Windows>];
+const SCRUB: &[Check] = &[
+    part::<Backups>,
+    part::<Corrupt>,
+    part::<MetaScrubs>,
+    part::<Overdue>,
+    part::<Reading>,
+    part::<Starts>,
+    part::<Windows>,
+];
 const SILENCE: &[Check] = &[part::<Muted>];
 const VOLUME: &[Check] = &[part::<Lowered>];
 
@@ -43,6 +61,7 @@ pub(crate) fn unreadable_parts(state: &State) -> Vec<(String, String)> {
     [
         failures(&state.autopilot, |it| check(&it.extra, AUTOPILOT)),
         failures(state.damage.values(), |it| check(&it.extra, DAMAGE)),
+        failures(state.leftovers.values(), |it| check(&it.extra, LEFTOVER)),
         failures(state.moves.values(), |it| check(&it.extra, MOVE)),
         failures(state.past_moves.values(), |it| check(&it.last.extra, MOVE)),
         failures(state.data_nodes.values(), |it| check(&it.extra, NODE)),

@@ -3,8 +3,10 @@
 use super::rules::covers;
 use crate::go::GoTime;
 use crate::model::{Damage, FindingKind, PartitionKind, ScrubRun, ScrubSettings};
+use crate::plan::backups::Backups;
 use crate::plan::cluster::Cluster;
 use crate::plan::copies::describe;
+use crate::plan::corrupt::Corrupt;
 use crate::plan::meta_scrub::{MetaFinding, MetaRun, MetaScrubs};
 use crate::plan::overdue::Overdue;
 use crate::plan::reading::Reading;
@@ -30,6 +32,8 @@ pub struct StatusView {
     finding_count: usize,
     findings: Vec<FindingView>,
     meta_findings: Vec<MetaFinding>,
+    /// Removed replicas that their nodes still keep.
+    backups: Vec<BackupsView>,
     /// Partitions that the master scrubs by itself, after a skip, a restart of a host, or a move.
     overdue: usize,
     /// Partitions in which a replica lacks bytes, most likely because a deletion is under way.
@@ -91,6 +95,49 @@ struct SettingsView {
     #[serde(rename = "ScrubDiskMiB")]
     scrub_disk_mib: u64,
     meta_http_port: u16,
+}
+
+#[derive(Clone, Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct BackupsView {
+    node: String,
+    disk: String,
+    partitions: Vec<u64>,
+}
+
+fn backups(state: &State) -> Vec<BackupsView> {
+    let mut views = Vec::new();
+    for (node, mut all) in Backups::of(state).0 {
+        all.sort_by(|a, b| a.disk.cmp(&b.disk));
+        views.extend(all.chunk_by(|a, b| a.disk == b.disk).map(|it| BackupsView {
+            node: node.clone(),
+            disk: it[0].disk.clone(),
+            partitions: it.iter().map(|it| it.partition.0).collect(),
+        }));
+    }
+    views
+}
+
+/// Damage that all replicas share.
+fn corruptions(state: &State, only: Option<&ScrubRun>) -> Vec<FindingView> {
+    let all = Corrupt::of(state);
+    let covered = all.iter().filter(|(id, _)| only.is_none_or(|run| covers(state, run, *id)));
+    covered
+        .filter_map(|(id, it)| {
+            let dp = state.data_partitions.get(&id)?;
+            Some(FindingView {
+                partition_id: id.0,
+                vol_name: dp.vol_name.to_string(),
+                extent: it.extent,
+                offset: it.offset,
+                kind: FindingKind::Differs,
+                nodes: dp.hosts.to_vec(),
+                certain: it.certain,
+                since: GoTime::of_secs(it.since),
+                text: it.to_string(),
+            })
+        })
+        .collect()
 }
 
 /// The verifier of a data node, as the leader knows it.
@@ -177,8 +224,9 @@ impl StatusView {
         };
         let findings =
             damage().flat_map(|damage| damage.findings.iter().map(move |it| (damage, it)));
-        let finding_count = damage().map(|damage| damage.findings.len()).sum();
-        let findings = findings.take(SHOWN_MAX).map(|(damage, finding)| FindingView {
+        let corruptions = corruptions(state, only);
+        let finding_count = corruptions.len() + damage().map(|it| it.findings.len()).sum::<usize>();
+        let findings = findings.map(|(damage, finding)| FindingView {
             partition_id: damage.partition.0,
             vol_name: state
                 .data_partitions
@@ -214,7 +262,8 @@ impl StatusView {
             ended,
             repairing: damage().filter(|it| is_repaired(it)).count(),
             finding_count,
-            findings: findings.collect(),
+            findings: corruptions.into_iter().chain(findings).take(SHOWN_MAX).collect(),
+            backups: backups(state),
             meta_findings,
             settings: SettingsView {
                 interval_hours,
@@ -244,6 +293,9 @@ impl StatusView {
                 "partitions queued after a skip, a node restart or a move: {}",
                 self.overdue
             );
+        }
+        for BackupsView { node, disk, partitions } in &self.backups {
+            let _ = writeln!(text, "backups of removed replicas on {node} {disk}: {partitions:?}");
         }
         if self.suspected > 0 {
             let _ = writeln!(
@@ -309,7 +361,8 @@ impl StatusView {
 pub fn gauges(page: &mut Page, state: &State) {
     for (label, certain) in [("true", true), ("false", false)] {
         let findings = state.damage.values().flat_map(|damage| &damage.findings);
-        let count = findings.filter(|finding| finding.certain == certain).count();
+        let count = findings.filter(|finding| finding.certain == certain).count()
+            + Corrupt::of(state).iter().filter(|it| it.1.certain == certain).count();
         page.gauge("scrub_findings", &[("certain", label)], count as f64);
     }
 }

@@ -9,8 +9,8 @@ use crate::master::Master;
 use crate::model::{DataPartition, Ending, Key, Leftover, Move, PartitionKind, Phase, Task};
 use crate::plan::cluster::Cluster;
 use crate::plan::moves::allowed::is_healthy;
+use crate::plan::moves::gate::{permit, Basis};
 use crate::plan::moves::MoveChange;
-use crate::plan::partition::Partition;
 use crate::wire::reply::{errors, ApiError};
 use cfs_master_base::quorum::Quorum;
 
@@ -36,13 +36,12 @@ pub async fn abandon(master: &Master, actor: &str, mv: &Move) -> Result<(), ApiE
                     return Err(ApiError::internal(format!("the incomplete replica on {addr} may be the only copy left"))
                         .more("start another of the partition's nodes, or discard its data with /admin/setDpDiscard"));
                 }
-                let mut rest = DataPartition::clone(&dp);
-                rest.remove_host(addr);
-                rest.replicas.retain(|replica| replica.addr != addr);
-                rest.is_recover = false;
-                txn.put(rest);
+                let mut rest = DataPartition { is_recover: false, ..DataPartition::clone(&dp) };
                 let may_copy = mv.phase == Phase::Repairing;
-                txn.put(Leftover { force: true, may_copy, ..stray(&dp, addr, stamp.secs, term) });
+                let mut left = Leftover { may_copy, ..stray(&dp, addr, stamp.secs, term) };
+                permit(&cluster, &dp, addr, Basis::Force)?.take_off(&mut rest, &mut left);
+                txn.put(rest);
+                txn.put(left);
                 taken_off = Some(addr.to_owned());
             }
             // A meta replica is filled by raft, so one that is a host can stay.

@@ -2,13 +2,13 @@
 
 use super::decide;
 use super::filling::target::Target;
-use super::filling::{copy, prime, verify};
+use super::filling::{copy, prime, removal, verify};
 use super::members::{self, Group};
 use crate::ids::{PartitionId, Term};
 use crate::master::moves::ask_meta::ask_meta;
 use crate::master::replica::Replicas;
 use crate::master::Master;
-use crate::model::{DataPartition, Leftover, Move, PartitionKey, PartitionKind};
+use crate::model::{DataPartition, Leftover, Move, PartitionKey, PartitionKind, Phase};
 use crate::mutants::mutant;
 use crate::nodes::CallError;
 use crate::plan::moves::room::{size_of, Incoming};
@@ -81,6 +81,11 @@ impl<'a> Hosts<'a> {
             let request = MetaPartitionRequest { partition_id: id };
             return self.call(on, Opcode::DELETE_META_PARTITION, request).await;
         }
+        // With `force`, a data node keeps a backup.
+        let force = match super::backups::record(self.master, id, on).await {
+            Ok(keeps) => keeps.unwrap_or(force),
+            Err(why) => return Answer::No(why),
+        };
         let decommission_type =
             self.master.state().data_partitions.get(&id).map_or(0, |dp| dp.decommission_type.0);
         let request = DeleteDataPartitionRequest {
@@ -189,6 +194,9 @@ pub(crate) async fn ask_nodes(master: &Master, mv: &Move, ask: &Ask) -> Answer {
         Ask::Restore { on, disk } => hosts.restore(on, disk).await,
         Ask::Prime { from } => prime::prime(Target { master, mv, from }).await.into(),
         Ask::Copy { from } => copy::copy(Target { master, mv, from }).await.into(),
+        Ask::Verify { from } if mv.phase == Phase::Leaving => {
+            removal::compare(Target { master, mv, from }).await.into()
+        }
         Ask::Verify { from } => verify::verify(Target { master, mv, from }).await.into(),
         Ask::Repair { from, .. } => {
             copy::copy(Target { master, mv, from: std::slice::from_ref(from) }).await.into()

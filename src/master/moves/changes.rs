@@ -6,15 +6,14 @@ use crate::ids::Term;
 use crate::limits;
 use crate::master::moves::repairing::end_repairing;
 use crate::model::{
-    Damage, DataPartition, Ending, FindingKind, InternedList, Key, Leftover, MetaPartition, Move,
-    PartitionKey, PartitionKind, PastMove, Phase,
+    DataPartition, Ending, InternedList, Key, Leftover, MetaPartition, Move, PartitionKey,
+    PartitionKind, PastMove, Phase,
 };
 use crate::plan::cluster::Cluster;
 use crate::plan::copies::{HiddenSource, VIEWS_RENEWED_SECS};
 use crate::plan::moves::movable::{apply_change, Effect, Stamp};
-use crate::plan::moves::precedence::{Displaced, Rank};
+use crate::plan::moves::precedence::Displaced;
 use crate::plan::moves::{MoveChange, LATE_MAX};
-use crate::plan::overdue::Overdue;
 use crate::state::{State, Txn};
 use crate::wire::peer::Peer;
 use crate::wire::reply::ApiError;
@@ -169,13 +168,17 @@ pub(crate) fn make(
         }
     };
     let key: PartitionKey = (mv.kind, mv.partition);
-    if let Some(left) = &effect.left {
-        let had_findings = *change == MoveChange::Left && forget_damage(txn, left);
-        if had_findings {
-            now.extra.set_part(&HiddenSource(true));
+    if let Some(mut left) = effect.left.clone() {
+        if mv.kind == PartitionKind::Data && *change == MoveChange::Left {
+            super::departure::record(state, txn, mv, &mut left);
+            if state.damage.contains_key(&mv.partition) {
+                now.extra.set_part(&HiddenSource(true));
+            }
+        } else if let Some(earlier) = state.leftovers.get(&(key.0, key.1, left.addr.clone())) {
+            left.force |= earlier.force;
+            left.extra = earlier.extra.clone();
         }
-        let keeps_backup = had_findings || (*change == MoveChange::Left && is_in_doubt(state, mv));
-        txn.put(Leftover { force: keeps_backup || left.force, ..left.clone() });
+        txn.put(left);
     }
     if let Some(addr) = &effect.confirmed {
         txn.delete::<Leftover>(&Key::Leftover(key.0, key.1, addr.clone()).to_string());
@@ -189,37 +192,6 @@ pub(crate) fn make(
         }
     }
     effect
-}
-
-/// The old data replica may be better than it seems, so its node is to keep a backup: the master has
-/// taken it for damaged, or the other hosts were down together since their last scrub.
-fn is_in_doubt(state: &State, mv: &Move) -> bool {
-    let dp = state.data_partitions.get(&mv.partition).filter(|_| mv.kind == PartitionKind::Data);
-    dp.is_some_and(|dp| {
-        (mv.verifies_bytes && Rank::of_move(mv) == Rank::Heal)
-            || Overdue::of(state).were_others_down(dp, &mv.from, &mv.to.addr)
-    })
-}
-
-/// Takes a replica that has left out of the scrubber's findings. True: its partition has some, so the
-/// node is to keep a backup, in case the replica was the right one.
-fn forget_damage(txn: &mut Txn, left: &Leftover) -> bool {
-    let key = Key::Damage(left.partition).to_string();
-    let Some(damage) = txn.read::<Damage>(&key).filter(|_| left.kind == PartitionKind::Data) else {
-        return false;
-    };
-    let mut rest = Damage::clone(&damage);
-    rest.forget(&left.addr);
-    // Until they are judged again, any host may be the last one with a version.
-    let hosts = txn.data_partition(left.partition).map(|dp| dp.hosts.to_vec()).unwrap_or_default();
-    for it in rest.findings.iter_mut().filter(|it| !it.certain && it.kind == FindingKind::Differs) {
-        it.nodes.clone_from(&hosts);
-    }
-    match rest.findings.is_empty() {
-        true => txn.delete::<Damage>(&key),
-        false => txn.put(rest),
-    }
-    true
 }
 
 /// Stores a move that has ended, and deletes the two oldest if there are too many. Those of the last

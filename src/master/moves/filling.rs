@@ -4,6 +4,8 @@ pub(super) mod copy;
 pub mod extents;
 pub(crate) mod log_growth;
 pub(super) mod prime;
+pub(super) mod removal;
+pub(crate) mod survivors;
 pub(super) mod target;
 mod untouched;
 pub(super) mod verify;

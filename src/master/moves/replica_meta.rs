@@ -15,13 +15,12 @@ use crate::model::{
 };
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
-use crate::plan::copies::may_hold_only_version;
 use crate::plan::moves::allowed;
+use crate::plan::moves::gate::{self, Basis};
 use crate::plan::moves::precedence::Rank;
 use crate::plan::moves::queue::best_target;
 use crate::plan::moves::replica_meta::Repair;
 use crate::plan::moves::room::Incoming;
-use crate::plan::partition::Partition;
 use crate::state::{State, Txn};
 use crate::wire::reply::{errors, ApiError};
 
@@ -190,16 +189,15 @@ async fn repair_one(
             if is_busy || dp.restore_replica == RestoreReplica::RUNNING {
                 return Err(busy());
             }
-            if let Repair::TakeOff(addr) | Repair::Forget(addr) = repair {
-                if may_hold_only_version(state, &dp, addr) {
-                    let why = "the replica may have the only correct version of an extent";
-                    return Err(ApiError::internal(why));
-                }
-            }
+            let (moment, reports) = (master.moment_of(state), master.reports());
+            let permit =
+                |addr: &str| gate::permit(&moment.view(&reports), &dp, addr, Basis::Absent);
             let mut changed = DataPartition::clone(&dp);
             let left = |addr: &str| unwanted_member(&dp, addr, wall, term);
             match repair {
                 Repair::TakeOff(addr) => {
+                    // Its move compares the replicas, and asks again.
+                    drop(permit(addr)?);
                     let from_id = member_id(&dp.peers, addr).unwrap_or_default();
                     if dp.decommission_status == DecommissionStatus::FAIL {
                         changed.reset_decommission();
@@ -215,15 +213,9 @@ async fn repair_one(
                     txn.put(left(addr));
                 }
                 Repair::Forget(addr) => {
-                    let rules = master.rules_of(state);
-                    allowed::healthy_replica_is_left(
-                        &master.view_of(state, &rules, &master.live().reports),
-                        &dp,
-                        addr,
-                    )?;
-                    changed.remove_host(addr);
-                    changed.replicas.retain(|replica| replica.addr != *addr);
-                    txn.put(left(addr));
+                    let mut left = left(addr);
+                    permit(addr)?.take_off(&mut changed, &mut left);
+                    txn.put(left);
                 }
                 Repair::AddOne => {
                     let to = target.as_deref().unwrap_or_default();

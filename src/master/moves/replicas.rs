@@ -15,6 +15,7 @@ use crate::model::{
 };
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
+use crate::plan::moves::gate::{permit, Basis};
 use crate::plan::moves::precedence::{yields, Rank};
 use crate::plan::moves::{allowed, Answer, ASK_AGAIN_AFTER};
 use crate::state::{State, Txn};
@@ -32,7 +33,7 @@ const META_MOVE_AWAITED_FOR: Duration = Duration::from_secs(15);
 pub struct Deletion {
     /// The raft group may be changed without its leader.
     pub raft_force: bool,
-    /// Deletes even if too few replicas are left, but never the last healthy one.
+    /// Deletes without a comparison, and even if too few replicas are left, but never the last healthy one.
     pub force: bool,
 }
 
@@ -378,5 +379,7 @@ pub(super) fn check_deletion(
     if !how.force && !how.raft_force {
         allowed::may_lose(cluster, dp, addr, false)?;
     }
-    allowed::healthy_replica_is_left(cluster, dp, addr)
+    // The move compares the replicas, and asks again.
+    let basis = if how.force || how.raft_force { Basis::Force } else { Basis::Absent };
+    permit(cluster, dp, addr, basis).map(drop).map_err(ApiError::from)
 }

@@ -22,6 +22,7 @@ use crate::plan::cluster::Cluster;
 use crate::plan::eligibility::{Chooser, NewReplica, Site};
 use crate::plan::life::Life;
 use crate::plan::moves::attempts::Paused;
+use crate::plan::moves::gate::Forced;
 use crate::plan::moves::mark::{self, DecommissionRequest, Verdict};
 use crate::plan::moves::movable::Stamp;
 use crate::plan::moves::origin::Origin;
@@ -223,7 +224,8 @@ impl Requests<'_> {
             )));
         }
         let from_id = member_id(&dp.peers, addr).unwrap_or(node.id);
-        let base = Move { raft_force: how.raft_force, ..asked(&dp, actor, wall, term) };
+        let mut base = Move { raft_force: how.raft_force, ..asked(&dp, actor, wall, term) };
+        base.extra.set_part(&Forced(how.force));
         txn.put(DataPartition { offline_peer_id: from_id.0, ..(*dp).clone() });
         start(txn, removal(addr, from_id, base)).map_err(|_| performing())
     }

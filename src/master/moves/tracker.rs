@@ -62,6 +62,9 @@ pub(super) struct Attempt {
     /// What has been found equal, by source and extent, and the bytes read for that.
     pub compared: BTreeMap<(String, u64), RangeSet<u64>>,
     pub bytes_read: u64,
+    /// The extents that were compared with the other replicas too, and the hosts that took part.
+    pub proven: BTreeSet<u64>,
+    pub witnesses: Vec<(String, i64)>,
     /// When the target last got bytes that it does not sync.
     pub written_at: Option<Mono>,
     pub is_empty: bool,

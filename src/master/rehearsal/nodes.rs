@@ -8,7 +8,7 @@ use crate::ids::VolumeId;
 use crate::model::{Evidence, Move, PartitionKey, PartitionKind, PartitionStatus, Phase};
 use crate::plan::copies::is_complete;
 use crate::plan::margin::quorum;
-use crate::plan::moves::settling::ON_DISK_AFTER;
+use crate::plan::moves::settling::proof_takes;
 use crate::plan::moves::{Answer, Ask, Reached};
 use crate::plan::partition::Partition;
 use crate::plan::reports::{sum, LocalPeers, Reports};
@@ -18,6 +18,15 @@ use std::time::Duration;
 
 /// A replica is reported only when it changes, with a time that no later heartbeat passes.
 const ALWAYS_FRESH: Duration = Duration::from_secs(1 << 32);
+
+/// The host whose replica a move fills, or compares before it leaves.
+fn subject(mv: &Move) -> &str {
+    if mv.phase == Phase::Leaving {
+        &mv.from
+    } else {
+        &mv.to.addr
+    }
+}
 
 impl Engine {
     pub(super) fn report_all(&mut self) {
@@ -166,7 +175,7 @@ impl Engine {
                     .into_iter()
                     .chain(from)
                     .find(|it| self.world.serves(it, key.1));
-                let Some(source) = source.filter(|_| self.world.serves(&mv.to.addr, key.1)) else {
+                let Some(source) = source.filter(|_| self.world.serves(subject(mv), key.1)) else {
                     return Some(refusal());
                 };
                 return self.fill(mv, ask, source, job).map(Answer::Reached);
@@ -189,7 +198,7 @@ impl Engine {
         let (key, now) = ((mv.kind, mv.partition), self.now);
         let (size, speeds) = (self.world.partition(key).size, self.speeds);
         let ends =
-            [source, &mv.to.addr].map(|it| (it.to_owned(), self.world.nodes[it].replicas[&key.1]));
+            [source, subject(mv)].map(|it| (it.to_owned(), self.world.nodes[it].replicas[&key.1]));
         self.active_at = now;
         let (verifies, bytes, until) = match (ask, job) {
             (_, Some(job)) if job.left > 0 || now < job.until => {
@@ -212,11 +221,16 @@ impl Engine {
             (Ask::Verify { .. }, None) if mv.kind == PartitionKind::Data => {
                 let percent = match self.random.rand_range(0..100) < speeds.overwritten_percent {
                     _ if mv.verifies_bytes || self.state.damage.contains_key(&key.1) => 100,
+                    _ if mv.phase == Phase::Leaving => 100,
                     true => speeds.compared_percent.min(100),
                     false => 0,
                 };
                 self.verified = self.verified.saturating_add(size / 100 * percent);
-                (true, size / 100 * percent, now + ON_DISK_AFTER * u32::from(size > 0))
+                (
+                    true,
+                    size / 100 * percent,
+                    now + proof_takes(size) * u32::from(mv.phase != Phase::Leaving),
+                )
             }
             // A meta replica gets its snapshot while the master waits to verify it.
             (_, None) => {

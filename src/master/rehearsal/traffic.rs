@@ -2,7 +2,7 @@
 
 use crate::limits::GIB;
 use crate::model::{Ending, PartitionKey};
-use crate::plan::moves::settling::ON_DISK_AFTER;
+use crate::plan::moves::settling::proof_takes;
 use crate::plan::reading::Reading;
 use crate::plan::reports::sum;
 use crate::state::State;
@@ -61,8 +61,10 @@ fn measured_mib(state: &State) -> Option<u64> {
                 && mv.transfer.bytes_copied >= GIB
         })
     };
-    let fixed = (PRIMING_TAKES + ON_DISK_AFTER).as_secs();
-    let secs = sum(plain().map(|it| it.ended.abs_diff(it.last.asked).saturating_sub(fixed).max(1)));
+    let fixed = |bytes| (PRIMING_TAKES + proof_takes(bytes)).as_secs();
+    let secs = sum(plain().map(|it| {
+        it.ended.abs_diff(it.last.asked).saturating_sub(fixed(it.last.transfer.bytes_copied)).max(1)
+    }));
     sum(plain().map(|it| it.last.transfer.bytes_copied >> 20)).checked_div(secs).map(|it| it.max(1))
 }
 

@@ -3,6 +3,7 @@
 use crate::env::Mono;
 use crate::ids::{NodeId, PartitionId};
 use crate::master::moves::ask::Hosts;
+use crate::master::moves::extents::{list, Listing};
 use crate::master::moves::members::ask_each;
 use crate::master::moves::repairing::setting_flag;
 use crate::master::Master;
@@ -70,7 +71,12 @@ impl Replicas<'_> {
         index.ok_or_else(|| ApiError::internal(format!("{host} did not return an applied index")))
     }
 
-    /// The lowest and the highest of them.
+    pub(crate) async fn listings(&self, hosts: &[String]) -> Result<Vec<Listing>, ApiError> {
+        let of = |host| async move { list(self.master, host, self.id).await.map_err(on(host)) };
+        try_join_all(hosts.iter().map(|host| of(host.as_str()))).await
+    }
+
+    /// The lowest and the highest applied index.
     pub(crate) async fn applied_range(&self, hosts: &[String]) -> Result<(u64, u64), ApiError> {
         let all = try_join_all(hosts.iter().map(|host| self.applied(host))).await?;
         Ok((all.iter().copied().min().unwrap_or(0), all.iter().copied().max().unwrap_or(0)))

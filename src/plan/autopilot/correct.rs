@@ -9,6 +9,7 @@ use super::status::{Cause, Obstacle};
 use crate::capability::may_copy_among;
 use crate::copies::may_hold_only_version;
 use crate::model::{Duty, PartitionKind};
+use crate::moves::gate::is_kept_by_findings;
 use crate::moves::meta::allowed::is_time;
 use crate::mutants::mutant;
 use crate::partition::may_be_loading;
@@ -120,7 +121,10 @@ impl Planner<'_> {
             state.data_partitions.get(&part.key.1).filter(|_| part.key.0 == PartitionKind::Data);
         dp.map_or((false, false), |dp| {
             (
-                may_hold_only_version(state, dp, addr),
+                match replica.is_live {
+                    true => may_hold_only_version(state, dp, addr),
+                    false => is_kept_by_findings(state, dp, addr),
+                },
                 self.layout.overdue.may_be_only_right(dp, addr),
             )
         })
@@ -200,7 +204,6 @@ impl Planner<'_> {
         let (cluster, (kind, id)) = (&self.layout.cluster, part.key);
         let meta = cluster.state.meta_partitions.get(&id).filter(|_| kind == PartitionKind::Meta);
         let is_early = self.history.backs_off(part.key, duty)
-            || (part.awaits_scrub && duty != Duty::Heal)
             || meta.is_some_and(|it| is_time(it, cluster.wall_secs).is_err());
         let addr = |it: Replica| self.layout.nodes[it.node].addr;
         let hosts = part.replicas.iter().copied().map(addr);

@@ -56,8 +56,6 @@ pub(super) struct Part<'a> {
     pub is_plain: bool,
     /// It may gain a replica: at most a queued move or a scrub's findings are on it.
     pub may_grow: bool,
-    /// A host has restarted since its last scrub.
-    pub awaits_scrub: bool,
 }
 
 impl Part<'_> {
@@ -136,7 +134,6 @@ impl<'a> Layout<'a> {
                     is_plain: is_unmarked && !state.damage.contains_key(&id),
                     may_grow: is_unmarked
                         || state.moves.get(&key).is_some_and(|mv| mv.phase == Phase::Waiting),
-                    awaits_scrub: self.overdue.has_restarted_host(dp),
                 }
             }
             PartitionKind::Meta => {
@@ -151,7 +148,6 @@ impl<'a> Layout<'a> {
                     count: mp.replica_num.into(),
                     is_plain,
                     may_grow: is_plain,
-                    awaits_scrub: false,
                 }
             }
         };

@@ -282,9 +282,7 @@ impl<'a> Planner<'a> {
             (_, Duty::Heal) => self.volumes.get(&id).copied().unwrap_or_default(),
             _ => self.disturbed.get(&id).map_or(0, others),
         };
-        if (moving > 0 && (moving + 1) * 2 > state.data_partition_count_of(id))
-            || (part.awaits_scrub && duty != Duty::Heal && !self.is_preview)
-        {
+        if moving > 0 && (moving + 1) * 2 > state.data_partition_count_of(id) {
             return None;
         }
         // Appends need all hosts, so beside a lost node nothing depends on which one is first. But the

@@ -4,31 +4,33 @@
 //! then does the old one leave, unless it is dead. `records.rs` changes the records.
 
 mod filling;
+mod leaving;
 mod records;
 
 use super::attempts::{self, Paused};
+use super::gate::{self, Basis, Refusal};
 use super::movable::{is_relieved, Effect, Movable, MoveOf, Stamp};
 use super::origin::Origin;
 use super::precedence::is_automatic;
 use super::{
-    allowed, finish, source, wait, wait_to_remove, wait_until, Action, AfterAnswer, Answer, Ask,
+    allowed, finish, wait, wait_to_remove, wait_until, Action, AfterAnswer, Answer, Ask,
     MoveChange, Reached,
 };
 use super::{
     BACK_WITHIN, BEGIN_AFTER_SECS, ELECTED_WITHIN, ELECTIONS_MAX, ELECTION_INTERVAL, JOIN_TRIES,
     LATE_MAX, PATIENCE_SECS, RETRY_AFTER_SECS, RETRY_LACKING_AFTER, UPGRADE_FIRST,
 };
-use crate::autopilot::{record_of, Cause, LastSizes};
+use crate::autopilot::Cause;
 use crate::capability::may_copy;
 use crate::copies::{is_complete, may_hold_only_version, VIEWS_RENEWED_SECS};
 use crate::life::Life;
 use crate::model::{DataPartition, Duty, Ending, Move, PartitionKind, Phase, Task};
 use crate::mutants::mutant;
-use crate::partition::{is_lost, life, may_be_loading};
+use crate::partition::{life, may_be_loading};
 use crate::quorum::Quorum;
 use crate::volume::may_be_removed;
 use crate::waits::Reason;
-use crate::wire::reply::{errors, ApiError};
+use crate::wire::reply::ApiError;
 use std::time::Duration;
 
 type View<'a> = MoveOf<'a, DataPartition>;
@@ -37,7 +39,7 @@ type View<'a> = MoveOf<'a, DataPartition>;
 pub(super) fn action(view: &View<'_>, dp: &DataPartition) -> Action {
     match view.mv.phase {
         Phase::Waiting => waiting(view, dp),
-        Phase::Leaving => leaving(view, dp),
+        Phase::Leaving => leaving::next(view, dp),
         Phase::Joining => joining(view, dp),
         Phase::Creating => filling::creating(view, dp),
         Phase::Priming | Phase::Repairing | Phase::Verifying => filling::next(view, dp),
@@ -127,17 +129,13 @@ fn waiting(view: &View<'_>, dp: &DataPartition) -> Action {
     if let Some(end) = withdrawn(view, dp) {
         return end;
     }
-    let forces_pair = mv.raft_force && dp.replica_num == 2 && dp.hosts.len() == 2 && !from_is_gone;
-    let may_have_more = || {
-        record_of(cluster.state).extra.part::<LastSizes>().may_have_more(
-            cluster,
-            mv.partition,
-            &mv.from,
-        )
+    let is_needed = || {
+        matches!(gate::permit(cluster, dp, &mv.from, Basis::Move(mv)), Err(Refusal::OnlyVersion(_)))
     };
-    if is_automatic(mv)
-        && (may_hold_only_version(cluster.state, dp, &mv.from) || (forces_pair && may_have_more()))
-    {
+    // A live replica that is known to be right can be the source of its own replacement.
+    let is_source = life(cluster, dp, &mv.from) != Life::Dead
+        && !may_hold_only_version(cluster.state, dp, &mv.from);
+    if is_automatic(mv) && !is_source && is_needed() {
         let reason = Reason::OnlyVersion { from: mv.from.clone() };
         return match mv.duty {
             Some(_) => finish(Ending::Cancelled, Some(ApiError::internal(reason.to_string()))),
@@ -240,71 +238,6 @@ fn secs_left(began: i64, pause: i64, wall_secs: i64) -> i64 {
     }
 }
 
-fn leaving(view: &View<'_>, dp: &DataPartition) -> Action {
-    let (mv, cluster) = (view.mv, &view.cluster);
-    if let Some(wait) = view.not_yet() {
-        return wait;
-    }
-    let is_lost = life(cluster, dp, &mv.to.addr) == Life::Dead;
-    if is_relieved(mv) && (is_lost || mv.unverified().is_some()) && dp.has_host(&mv.from) {
-        // The new replica has died, or a master of version 2 came so far without verification. An
-        // earlier request may still be executed.
-        let since = view.memory.since.unwrap_or_default();
-        match allowed::is_member(cluster, dp, &mv.from, since) {
-            Some(false) => {}
-            Some(true) if view.is_settled() && is_lost => return lost(view),
-            Some(true) if view.is_settled() => return doubted(view),
-            _ if is_lost => {
-                let (from, to) = (mv.from.clone(), mv.to.addr.clone());
-                return wait(Reason::VerifiedTargetDown { from, to });
-            }
-            _ => return wait(Reason::LateRemoval { node: mv.from.clone() }),
-        }
-    } else if mv.task == Task::Replace
-        && !view.in_doubt()
-        && !mv.to.addr.is_empty()
-        && !allowed::leaves_first(cluster, dp, mv)
-    {
-        let why = ApiError::internal(format!("{} is up: the new replica is added first", mv.from));
-        return Action::Change(failed(view, why));
-    }
-    let doubt = view.in_doubt();
-    let is_early =
-        mv.task.is_decommission() && view.lasted().as_secs() < PATIENCE_SECS.unsigned_abs();
-    let give_up = |why: ApiError| match doubt || is_relieved(mv) || is_early {
-        // The move cannot be given up: the replica may have left already, or its replacement is
-        // there. In the first minute a missing host may return.
-        true => wait_to_remove(&mv.from, &why),
-        false => Action::Change(failed(view, why)),
-    };
-    if let Err(why) = allowed::healthy_replica_is_left(cluster, dp, &mv.from) {
-        return give_up(why);
-    }
-    // Beside a dead member the nodes may refuse to remove any other one.
-    let must_go_first = mv.raft_force && life(cluster, dp, &mv.from) == Life::Dead;
-    if let (Err(why), false) = (allowed::majority_is_left(cluster, dp, &mv.from), must_go_first) {
-        return wait_to_remove(&mv.from, &why);
-    }
-    let via = match view.leader() {
-        // By force each host acts alone, so those that stay must be asked.
-        Some(leader) if !mv.raft_force || leader != mv.from => vec![leader],
-        _ if mv.raft_force => staying_holders(view, dp),
-        _ => return give_up(errors::NO_LEADER),
-    };
-    if via.is_empty() {
-        return give_up(ApiError::internal(format!("no host but {} has a replica", mv.from)));
-    }
-    Action::Ask(Ask::RemoveMember { via, peer: source(&dp.peers, mv), force: mv.raft_force })
-}
-
-/// The hosts that stay, live ones first. A node without the replica would confirm any removal.
-fn staying_holders(view: &View<'_>, dp: &DataPartition) -> Vec<String> {
-    let stays = |host: &&String| **host != view.mv.from && !is_lost(&view.cluster, dp, host);
-    let mut hosts: Vec<String> = dp.hosts.iter().filter(stays).cloned().collect();
-    hosts.sort_by_key(|host| life(&view.cluster, dp, host) != Life::Live);
-    hosts
-}
-
 fn joining(view: &View<'_>, dp: &DataPartition) -> Action {
     let mv = view.mv;
     if dp.has_host(&mv.to.addr) {
@@ -387,7 +320,7 @@ fn is_blocked(view: &View<'_>) -> bool {
         && view.lasted() >= LATE_MAX + BACK_WITHIN
 }
 
-/// Verifies a replica that a master of version 2 took for complete.
+/// Verifies the new replica again, or for the first time after a master of version 2.
 fn doubted(view: &View<'_>) -> Action {
     match view.cluster.state.verifies() {
         true => Action::Change(MoveChange::Doubted),
@@ -441,17 +374,16 @@ fn retracting(view: &View<'_>, dp: &DataPartition) -> Action {
     if let Some(wait) = view.not_yet() {
         return wait;
     }
-    if dp.has_host(&mv.to.addr) {
-        if let Err(why) = allowed::healthy_replica_is_left(cluster, dp, &mv.to.addr) {
-            return wait_to_remove(&mv.to.addr, &why);
-        }
-    }
+    let permit = match gate::permit(cluster, dp, &mv.to.addr, Basis::Rollback) {
+        Ok(permit) => permit,
+        Err(why) => return wait_to_remove(&mv.to.addr, &why.into()),
+    };
     let ((live, all), peer) = (view.old_hosts(), mv.to.clone());
     match view.leader().filter(|_| all > 1 && !view.needs_target()) {
-        Some(leader) => Action::Ask(Ask::RemoveMember { via: vec![leader], peer, force: false }),
+        Some(leader) => Action::Ask(permit.remove(vec![leader], peer, false)),
         // Force would restore no quorum, and the target may have overwrites that the live hosts lack.
         None if !Quorum::new(live.len(), all).holds() => view.needed(),
-        None => Action::Ask(Ask::Forget { via: live, peer }),
+        None => Action::Ask(permit.forget(live, peer)),
     }
 }
 

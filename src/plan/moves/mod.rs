@@ -20,6 +20,7 @@ pub mod data;
 pub mod disks;
 pub mod drain;
 pub mod fields;
+pub mod gate;
 pub mod leftover;
 pub mod mark;
 pub mod meta;
@@ -91,7 +92,7 @@ pub enum Ask {
     Prime { from: Vec<String> },
     /// Let it copy all extents, and then start its raft.
     Copy { from: Vec<String> },
-    /// Prove that the new replica is complete.
+    /// Prove that the new replica is complete. In phase `Leaving`: that the others have all that the old one has.
     Verify { from: Vec<String> },
     /// [`Ask::Copy`] from one host. A released name: the planner does not use it.
     Repair { on: String, from: String },
@@ -177,7 +178,7 @@ pub enum MoveChange {
     RepairedFrom { host: String },
     /// The new replica is complete.
     Verified { evidence: Evidence, bytes_read: u64 },
-    /// A master of version 2 took it for complete: verify it.
+    /// Its proof is outdated, or a master of version 2 took it for complete: verify it.
     Doubted,
     /// The raft group has a leader.
     Elected,
@@ -419,4 +420,7 @@ pub(crate) fn advance(mv: &mut Move, phase: Phase) {
     assert!(LEGAL.contains(&(mv.phase, phase)), "a move goes from {:?} to {phase:?}", mv.phase);
     mv.phase = phase;
     mv.extra.remove_part::<settling::Settling>();
+    if !matches!(phase, Phase::Electing | Phase::Leaving | Phase::Deleting) {
+        mv.extra.remove_part::<gate::Proof>();
+    }
 }

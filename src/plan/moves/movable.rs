@@ -330,9 +330,13 @@ pub fn apply_change<P: Movable>(
         }
         effect.ending = Some(*ending);
     }
+    // A comparison settles no request of an earlier leader.
+    let is_comparison = mv.phase == Phase::Leaving && matches!(change, MoveChange::Verified { .. });
     partition.change(change, mv, stamp, &mut effect);
-    mv.since = stamp.secs;
-    mv.term = stamp.term;
+    if !is_comparison {
+        mv.since = stamp.secs;
+        mv.term = stamp.term;
+    }
     effect
 }
 
@@ -350,6 +354,9 @@ fn note(change: &MoveChange, mv: &mut Move, stamp: &Stamp) {
         MoveChange::Primed { .. } => format!("{} started copying", mv.to.addr),
         MoveChange::Copied { bytes, .. } => format!("{} has copied {bytes} bytes", mv.to.addr),
         MoveChange::CaughtUp => format!("{} has caught up", mv.to.addr),
+        MoveChange::Verified { .. } if mv.phase == Phase::Leaving => {
+            "the replicas were compared".to_owned()
+        }
         MoveChange::Verified { evidence, .. } => {
             let by =
                 if *evidence == Evidence::Bytes { "byte comparison" } else { "applied indexes" };

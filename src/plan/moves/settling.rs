@@ -2,14 +2,31 @@
 //!
 //! A data node syncs neither what it copies nor what it replays, and no request makes it do so.
 
+use crate::limits;
 use crate::model::record::Extension;
 use crate::model::{Evidence, Move, PartitionKind, Phase};
 use crate::mutants::mutant;
+use crate::wire::request::Extent;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
 /// Linux writes a dirty page back after 35 s by default. The rest is for a busy disk.
 pub const ON_DISK_AFTER: Duration = Duration::from_secs(60);
+/// Linux only starts the writeback then. Until this time the old replica stays, or its backup does.
+pub const ON_SLOW_DISK_AFTER: Duration = Duration::from_secs(600);
+/// A node computes the CRC of an extent this long after its last append or copy.
+pub const CRC_AFTER: Duration = Duration::from_secs(600);
+
+/// How long a copy of this size usually waits for its disk and its CRCs, for estimates.
+pub fn proof_takes(bytes: u64) -> Duration {
+    // A node computes ten CRCs a second, and starts a pass every minute.
+    let computing = Duration::from_secs(60 + bytes / Extent::SIZE_MAX / 10);
+    match bytes {
+        0 => Duration::ZERO,
+        _ if bytes <= limits::read_at_once_bytes() => ON_DISK_AFTER,
+        _ => CRC_AFTER + computing,
+    }
+}
 
 /// Part of a move in phase `Verifying`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]

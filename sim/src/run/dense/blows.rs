@@ -73,8 +73,13 @@ impl Run {
                 self.ids().into_iter().for_each(|id| self.write(id, Write::Overwrite));
                 victims.iter().for_each(|it| self.rig.stop(it, Some(lost), SEC));
             }
-            Blow::Outage(_) => self.rig.stop(&victims[0], None, 80 * SEC),
-            Blow::OpenFile => drop(self.open_files.insert(id, victims)),
+            Blow::Outage(_) => {
+                self.rig.stop(&victims[0], None, *self.stream.pick(&[80, 80, 700]) * SEC)
+            }
+            Blow::OpenFile => {
+                let known = (victims.len() - 1).max(1);
+                self.open_files.entry(id).or_insert(victims[..known].to_vec());
+            }
             Blow::HalfDeletion => {
                 self.rig.stop(&victims[victims.len() - 1], None, SEC);
                 self.rig.fleet.delete_small_file(id.0, &victims);

@@ -142,6 +142,9 @@ impl Scene {
     async fn verify(&self, mv: &Move, from: &str) -> Result<Reached, ApiError> {
         let (key, to, id) = ((mv.kind, mv.partition), mv.to.addr.as_str(), mv.partition.0);
         let verified = Reached::Verified { evidence: Evidence::Bytes, bytes_read: 0 };
+        if to.is_empty() {
+            return self.send_all(key, &[(from, Call::Find)]).await.map(|()| verified);
+        }
         if mv.kind == PartitionKind::Meta {
             self.send_all(key, &[(from, Call::Find), (to, Call::Find)]).await?;
             return self

@@ -55,9 +55,9 @@ pub enum Blow {
     Harm(Harm, Victims),
     /// Just after an overwrite.
     Power(Lost, Victims),
-    /// The nodes stop for over a minute.
+    /// The nodes stop for a minute, or until fresh extents have CRCs.
     Outage(Victims),
-    /// A client opens a file, and keeps appending to the hosts that it knows now.
+    /// A client keeps appending to a file that it opened before the last host was added.
     OpenFile,
     /// A deletion reaches only some hosts.
     HalfDeletion,

@@ -5,6 +5,7 @@ use crate::model::{DataPartition, InternedList, Move, PartitionKind, Phase, Volu
 use crate::plan::capability;
 use crate::plan::cluster::Cluster;
 use crate::plan::copies::describe;
+use crate::plan::corrupt::Corrupt;
 use crate::plan::life::Life;
 use crate::plan::partition::{leader, lives, Findings, Found, Partition};
 use crate::plan::strays::{self, Stray};
@@ -53,7 +54,13 @@ fn damage(cluster: &Cluster<'_>, volume: Option<&Volume>) -> Vec<Mismatch> {
         id,
         what: format!("has replicas that differ: {}", describe(finding)),
     };
-    findings.map(mismatch).collect()
+    let corrupt = Corrupt::of(cluster.state);
+    let corrupt = corrupt.iter().filter(|(id, _)| is_asked(id)).map(|(id, it)| Mismatch {
+        kind: PartitionKind::Data,
+        id,
+        what: format!("has corrupt data: {it}"),
+    });
+    findings.map(mismatch).chain(corrupt).collect()
 }
 
 /// Returns how many partitions there are.

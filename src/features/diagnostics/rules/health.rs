@@ -86,6 +86,7 @@ pub(crate) fn codes() -> Vec<&'static str> {
         .into_iter()
         .chain(["NODE_FROZEN", "SCRUB_OVERDUE", "EXTENTS_ABSENT", "MASTER_STANDBY"])
         .chain(["NODE_SLOW", "DISK_SLOW", "NODE_FLAPPING", "ZONE_NAMES", "META_REPLICAS_DIFFER"])
+        .chain(["DATA_CORRUPT"])
         .chain(["NODE_VERSION"])
         .collect()
 }

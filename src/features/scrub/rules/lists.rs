@@ -20,6 +20,17 @@ impl Listed {
         self.0.iter().map(|extent| extent.source.clone()).collect()
     }
 
+    /// The replicas that have this byte.
+    pub(crate) fn having(&self, offset: u64) -> Self {
+        Self(
+            self.0
+                .iter()
+                .filter(|it| it.ranges().any(|it| it.contains(&offset)))
+                .cloned()
+                .collect(),
+        )
+    }
+
     /// The part that all of them have.
     pub fn common(&self) -> Extent {
         let least = |of: fn(&Extent) -> u64| self.0.iter().map(of).min().unwrap_or_default();

@@ -12,6 +12,10 @@ use std::time::Duration;
 /// A node that fails this soon after another one has restarted may have lost the same overwrites: Linux
 /// keeps pages dirty for 35 s, and a failure shows after 18 s.
 const TOGETHER: Duration = Duration::from_secs(90);
+/// A write is on disk after this time, and a failure is noticed.
+const SAFE_AFTER_SECS: i64 = 300;
+/// The masters may lose power too, so they store this often which nodes were still up.
+const CHECKED_EVERY_SECS: u64 = 600;
 
 /// Part of the scrubber's record.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,10 +26,29 @@ pub(crate) struct Starts {
     /// The nodes that have restarted within [`TOGETHER`], and those that were down meanwhile.
     recent: BTreeSet<String>,
     down: BTreeSet<String>,
+    /// When the processes in `times` last ran for certain, unix seconds; earlier for those in `silent`.
+    checked: Option<i64>,
+    silent: BTreeMap<String, Option<i64>>,
 }
 
 impl Extension for Starts {
     const NAME: &'static str = "starts";
+}
+
+impl Starts {
+    fn last_up(&self, addr: &str) -> Option<i64> {
+        self.silent.get(addr).copied().unwrap_or(self.checked)
+    }
+
+    fn check(&mut self, down: &BTreeSet<String>, wall_secs: i64) {
+        self.silent.retain(|addr, _| down.contains(addr));
+        if self.checked.is_none_or(|at| at.abs_diff(wall_secs) >= CHECKED_EVERY_SECS)
+            && !self.times.is_empty()
+        {
+            self.silent = down.iter().map(|addr| (addr.clone(), self.last_up(addr))).collect();
+            self.checked = Some(wall_secs);
+        }
+    }
 }
 
 /// What a leader knows besides.
@@ -65,6 +88,7 @@ impl Watch {
             .recent
             .retain(|addr| now < *self.noticed.entry(addr.clone()).or_insert(now) + TOGETHER);
         let (mut has_restart, mut down) = (false, BTreeSet::new());
+        let mut last_up = Some(cluster.wall_secs);
         for addr in addrs() {
             let (report, liveness) = cluster.heard_data_node(addr);
             if !liveness.is_active() {
@@ -73,6 +97,7 @@ impl Watch {
                 let before = starts.times.insert(addr.clone(), report.start_time);
                 if before.is_some_and(|it| it != 0) && holds(addr) {
                     has_restart = true;
+                    last_up = last_up.min(starts.last_up(addr)).min(Some(report.start_time));
                     starts.recent.insert(addr.clone());
                     self.noticed.insert(addr.clone(), now);
                 }
@@ -83,6 +108,8 @@ impl Watch {
             cluster.data_node(addr).heard_at.is_some_and(|at| now <= at + NODE_TIMEOUT)
         };
         overdue.retain_away(|addr| holds(addr) && !has_reported(addr));
+        let unreported = addrs().filter(|it| holds(it) && !has_reported(it)).cloned().collect();
+        starts.check(&unreported, cluster.wall_secs);
         if starts.recent.is_empty() {
             return starts.down.clear();
         }
@@ -95,7 +122,12 @@ impl Watch {
             let is_known = |addr: &&String| starts.times.get(*addr).is_some_and(|it| *it != 0);
             let unreachable = down.difference(&starts.recent).filter(is_known).cloned().collect();
             overdue.add_restart(
-                Restart { nodes, is_observed: true, unreachable },
+                Restart {
+                    nodes,
+                    is_observed: true,
+                    unreachable,
+                    at_risk_since: last_up.map(|it| it - SAFE_AFTER_SECS),
+                },
                 last,
                 cluster.wall_secs,
             );

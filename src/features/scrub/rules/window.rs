@@ -9,6 +9,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Partitions that a deep scrub with verifiers has begun at a time.
 pub const WIDTH: usize = 512;
+/// A step reads whole extents up to this much of each replica, bytes. Each step lists all extents again, so
+/// those of owed scrubs through verifiers, which are ten times as fast, are larger.
+pub const STEP_BYTES: u64 = 256 << 20;
+pub const OWED_STEP_BYTES: u64 = 2 << 30;
 
 /// Part of the scrubber's record: by the number of a run under way.
 #[derive(Default, PartialEq, Serialize, Deserialize)]
@@ -24,6 +28,28 @@ pub struct Window {
     open: Vec<(PartitionId, u64)>,
     /// All other partitions below this one are done.
     end: PartitionId,
+}
+
+/// The first of these partitions on each disk, but only so many that masters read.
+pub fn lanes<T: Copy>(
+    state: &State,
+    open: &[(PartitionId, T)],
+    mut by_masters: usize,
+    has_verifiers: impl Fn(&DataPartition) -> bool,
+) -> Vec<(PartitionId, T)> {
+    let mut busy = BTreeSet::new();
+    let is_free = |(id, _): &(PartitionId, T)| {
+        let Some(dp) = state.data_partitions.get(id) else { return true };
+        let disks = || dp.hosts.iter().map(|host| (host, dp.disk_on(host)));
+        let cost = usize::from(!has_verifiers(dp));
+        let is_free = cost <= by_masters && !disks().any(|it| busy.contains(&it));
+        if is_free {
+            by_masters -= cost;
+            busy.extend(disks());
+        }
+        is_free
+    };
+    open.iter().copied().filter(is_free).collect()
 }
 
 impl Window {
@@ -62,16 +88,7 @@ impl Window {
         state: &State,
         has_verifiers: impl Fn(&DataPartition) -> bool,
     ) -> Vec<(PartitionId, u64)> {
-        let (mut busy, mut masters_read) = (BTreeSet::new(), false);
-        let is_free = |(id, _): &(PartitionId, u64)| {
-            let Some(dp) = state.data_partitions.get(id) else { return true };
-            let disks = || dp.hosts.iter().map(|host| (host, dp.disk_on(host)));
-            let is_free = !disks().any(|it| busy.contains(&it))
-                && (has_verifiers(dp) || !std::mem::replace(&mut masters_read, true));
-            busy.extend(disks().filter(|_| is_free));
-            is_free
-        };
-        self.open.iter().copied().filter(is_free).collect()
+        lanes(state, &self.open, 1, has_verifiers)
     }
 
     /// `None`: the partition is done, or skipped.

@@ -7,11 +7,11 @@ use super::restarts;
 use crate::features::scrub::rules::blame::{self, Blame, Crcs, Evidence};
 use crate::features::scrub::rules::lists::{by_extent, Listed};
 use crate::ids::PartitionId;
-use crate::master::compare::{compare, crc_of, Difference, Span, Use};
+use crate::master::compare::{compare, crc_of, Difference, Holes, Span, Use, Vanished};
 use crate::master::fresh::report_now;
-use crate::master::moves::extents::extents;
+use crate::master::moves::extents::Listing;
 use crate::master::moves::replica_meta::changes_members;
-use crate::master::replica::{on, Replicas};
+use crate::master::replica::Replicas;
 use crate::master::Master;
 use crate::model::{DataPartition, Finding, FindingKind, PartitionKind};
 use crate::mutants::mutant;
@@ -20,8 +20,8 @@ use crate::plan::compare::PAGE;
 use crate::plan::life::Life;
 use crate::plan::overdue::{Overdue, Restart};
 use crate::plan::partition::lives;
-use crate::wire::reply::ApiError;
-use futures::future::try_join_all;
+use crate::wire::reply::{errors, ApiError};
+use crate::wire::request::Extent;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,6 +30,8 @@ use std::time::Duration;
 const IN_FLIGHT_FOR: Duration = Duration::from_secs(3);
 /// About what one extent takes in a node's list, bytes.
 const LISTED_BYTES: u64 = 150;
+/// Every host lists an extent this long after its last append.
+const LISTED_AFTER_SECS: i64 = 120;
 
 /// An extent, and a size whose last byte at most half of the replicas lack.
 pub(super) type Absence = (u64, u64);
@@ -40,13 +42,25 @@ pub(super) struct Seen {
     pub absences: Vec<Absence>,
 }
 
+/// What reading has shown, before anything is judged.
+#[derive(Default)]
+pub(super) struct Differences {
+    pub pages: Vec<Difference>,
+    vanished: Vanished,
+}
+
 /// The replicas of a partition, all of which are up.
 pub(super) struct Examiner<'a> {
-    replicas: Replicas<'a>,
+    pub replicas: Replicas<'a>,
+    pub of: Use,
     pub dp: Arc<DataPartition>,
     /// When the processes of the hosts started, as known before anything was read.
     starts: Vec<i64>,
     pub bytes_read: u64,
+    /// What the hosts have listed last.
+    pub listings: Vec<Listing>,
+    /// The extents whose replicas are equal, with the CRC of what was read.
+    pub equal: Vec<(Listed, u32)>,
 }
 
 /// The hosts that lack the page.
@@ -55,6 +69,10 @@ pub(super) fn lacking(page: &Difference) -> &[String] {
         FindingKind::Missing => &page.groups[1],
         FindingKind::Differs => &page.holes,
     }
+}
+
+pub(super) fn page_start(offset: u64) -> u64 {
+    offset - offset % PAGE as u64
 }
 
 pub(super) fn is_same_page(one: &Finding, other: &Finding) -> bool {
@@ -82,18 +100,56 @@ impl<'a> Examiner<'a> {
         if let Some((host, _)) = down {
             return Err(refuse(&format!("the replica on {host} is down")));
         }
-        let starts = starts(master, &dp);
-        Ok(Self { replicas: Replicas { master, id }, dp, starts, bytes_read: 0 })
+        Ok(Self::new(master, dp, Use::Scrub))
     }
 
-    pub async fn lists(&self) -> Result<BTreeMap<u64, Listed>, ApiError> {
-        let (Replicas { master, id }, hosts) = (self.replicas, &self.dp.hosts.to_vec());
-        let list = |host| async move { extents(master, host, id).await.map_err(on(host)) };
-        let lists = try_join_all(hosts.iter().map(|host| list(host.as_str()))).await?;
+    /// Only these hosts, whether or not the partition moves.
+    pub fn among(
+        master: &'a Master,
+        id: PartitionId,
+        hosts: &[String],
+        of: Use,
+    ) -> Result<Self, ApiError> {
+        let dp = master.state().data_partitions.get(&id).cloned();
+        let mut dp = Arc::unwrap_or_clone(dp.ok_or(errors::DATA_PARTITION_NOT_EXISTS)?);
+        dp.hosts.retain(|it| hosts.contains(it));
+        Ok(Self::new(master, dp.into(), of))
+    }
+
+    fn new(master: &'a Master, dp: Arc<DataPartition>, of: Use) -> Self {
+        let (replicas, starts) = (Replicas { master, id: dp.partition_id }, starts(master, &dp));
+        Self { replicas, of, dp, starts, bytes_read: 0, listings: Vec::new(), equal: Vec::new() }
+    }
+
+    /// While the partition takes appends, the extents that only some hosts list yet are left out.
+    pub async fn lists(&mut self) -> Result<BTreeMap<u64, Listed>, ApiError> {
+        let hosts = &self.dp.hosts.to_vec();
+        self.listings = self.replicas.listings(hosts).await?;
+        let lists = Vec::from_iter(
+            self.listings.iter().map(|it| Vec::from_iter(it.extents.values().cloned())),
+        );
         let bytes = lists.iter().map(Vec::len).sum::<usize>() as u64 * LISTED_BYTES;
         // Only now is their size known.
-        self.replicas.await_turn(hosts, Use::Scrub, bytes).await;
-        Ok(by_extent(lists))
+        self.replicas.await_turn(hosts, self.of, bytes).await;
+        let mut lists = by_extent(lists);
+        if !self.has_listed_all() {
+            let settled = self.replicas.master.env.wall().secs() - LISTED_AFTER_SECS;
+            lists.retain(|id, it| {
+                it.0.len() == hosts.len()
+                    || self.listings.iter().all(|it| it.modified(*id) < Some(settled))
+            });
+        }
+        Ok(lists)
+    }
+
+    pub fn has_listed_all(&self) -> bool {
+        self.listings.iter().all(|it| it.is_complete)
+    }
+
+    /// The listings may lack an extent that was last written before a host restarted.
+    pub fn may_miss_writes_before_restart(&self) -> bool {
+        let settled = self.replicas.master.env.wall().secs() - LISTED_AFTER_SECS;
+        !self.has_listed_all() && self.starts.iter().any(|it| *it > settled)
     }
 
     /// The hosts that list less of an extent than this size.
@@ -138,32 +194,87 @@ impl<'a> Examiner<'a> {
 
     /// Reads these extents on all replicas that have them.
     pub async fn read(&mut self, lists: &BTreeMap<u64, &Listed>) -> Result<Seen, ApiError> {
+        let differences = self.differences(lists).await?;
+        self.judge(lists, differences).await
+    }
+
+    /// At least one page for each pair of replicas that differ in an extent.
+    pub async fn differences(
+        &mut self,
+        lists: &BTreeMap<u64, &Listed>,
+    ) -> Result<Differences, ApiError> {
+        let mut all = Differences::default();
         let mut by_hosts: BTreeMap<Vec<String>, Vec<Span>> = BTreeMap::new();
-        for (extent, listed) in lists.iter().filter(|(_, listed)| listed.0.len() > 1) {
-            let spans = listed.common().ranges().map(|range| Span { extent: *extent, range });
-            by_hosts.entry(listed.hosts()).or_default().extend(spans);
+        for (id, listed) in lists.iter().filter(|(_, it)| it.0.len() > 1 || !it.lacks_crc()) {
+            let common = Extent { id: *id, ..listed.common() };
+            by_hosts.entry(listed.hosts()).or_default().extend(Span::all_of(&common));
+            let longer = listed.having(common.size);
+            if longer.0.len() > 1 && common.size < longer.common().size {
+                let range = page_start(common.size)..longer.common().size;
+                by_hosts.entry(longer.hosts()).or_default().push(Span { extent: *id, range });
+            }
         }
-        let (mut seen, mut differing) = (Seen::default(), Vec::new());
-        for (hosts, spans) in &by_hosts {
-            let (compared, vanished) = compare(self.replicas, hosts, spans, Use::Scrub).await?;
+        while let Some((hosts, spans)) = by_hosts.pop_first() {
+            let (compared, read) =
+                compare(self.replicas, &hosts, &spans, (self.of, Holes::First)).await?;
             self.bytes_read += compared.bytes_read;
+            for listed in
+                spans.iter().map(|it| lists[&it.extent]).filter(|it| it.0.len() == hosts.len())
+            {
+                let first = &listed.0[0];
+                let is_equal = compared.differences.iter().all(|it| it.extent != first.id)
+                    && listed.0.iter().all(|it| it.bytes() == first.bytes());
+                self.equal.extend(
+                    read.crc_of(first).filter(|_| is_equal).map(|crc| (listed.clone(), crc)),
+                );
+            }
+            all.vanished.extend(read.vanished);
             if !compared.differences.is_empty() {
                 self.replicas.master.env.sleep(IN_FLIGHT_FOR).await;
             }
-            for Difference { extent, offset, .. } in compared.differences {
-                let Some(page) = self.page(lists[&extent], extent, offset).await? else { continue };
-                let (nodes, offset, kind) = (lacking(&page).to_vec(), page.offset, page.kind);
-                let has_vanished = |host: &String| vanished.contains(&(extent, host.clone()));
-                if nodes.is_empty() {
-                    differing.push((lists[&extent], page));
-                } else if !self.is_minority(&nodes) {
-                    continue;
-                } else if nodes.iter().all(has_vanished) || mutant!("an absence is damage") {
-                    let certain = self.may_condemn();
-                    seen.findings.push(Finding { extent, offset, kind, nodes, certain });
-                } else {
-                    seen.absences.push((extent, offset + 1));
+            for first in compared.differences {
+                let page = self.page(lists[&first.extent], first.extent, first.offset).await?;
+                // The comparison has stopped here. Replicas that agree so far may differ further on.
+                if first.kind == FindingKind::Missing || first.holes.is_empty() {
+                    let start = page_start(first.offset) + PAGE as u64 * u64::from(page.is_none());
+                    let groups = match (&page, first.kind) {
+                        (_, FindingKind::Missing) => &first.groups[..1],
+                        (Some(_), _) => &first.groups[..],
+                        (None, _) => std::slice::from_ref(&hosts),
+                    };
+                    let rest =
+                        spans.iter().filter(|it| it.extent == first.extent && it.range.end > start);
+                    let rest = rest
+                        .map(|it| Span { range: start.max(it.range.start)..it.range.end, ..*it });
+                    for group in groups.iter().filter(|it| it.len() > 1) {
+                        by_hosts.entry(group.clone()).or_default().extend(rest.clone());
+                    }
                 }
+                all.pages.extend(page.filter(|it| !all.pages.contains(it)));
+            }
+        }
+        Ok(all)
+    }
+
+    pub async fn judge(
+        &mut self,
+        lists: &BTreeMap<u64, &Listed>,
+        Differences { pages, vanished }: Differences,
+    ) -> Result<Seen, ApiError> {
+        let (mut seen, mut differing) = (Seen::default(), Vec::new());
+        for page in pages {
+            let (nodes, Difference { extent, offset, kind, .. }) =
+                (lacking(&page).to_vec(), page.clone());
+            let has_vanished = |host: &String| vanished.contains(&(extent, host.clone()));
+            if nodes.is_empty() {
+                differing.push((lists[&extent], page));
+            } else if !self.is_minority(&nodes) {
+                continue;
+            } else if nodes.iter().all(has_vanished) || mutant!("an absence is damage") {
+                let certain = self.may_condemn();
+                seen.findings.push(Finding { extent, offset, kind, nodes, certain });
+            } else {
+                seen.absences.push((extent, offset + 1));
             }
         }
         seen.findings.extend(self.blame(differing).await?);
@@ -177,13 +288,14 @@ impl<'a> Examiner<'a> {
         extent: u64,
         offset: u64,
     ) -> Result<Option<Difference>, ApiError> {
+        let listed = listed.having(offset);
         let Some(end) = listed.common().ranges().map(|it| it.end).find(|end| *end > offset) else {
             return Ok(None);
         };
-        let start = offset - offset % PAGE as u64;
+        let start = page_start(offset);
         let span = Span { extent, range: start..end.min(start + PAGE as u64) };
         let (mut compared, _) =
-            compare(self.replicas, &listed.hosts(), &[span], Use::Scrub).await?;
+            compare(self.replicas, &listed.hosts(), &[span], (self.of, Holes::First)).await?;
         self.bytes_read += compared.bytes_read;
         Ok(compared.differences.pop())
     }

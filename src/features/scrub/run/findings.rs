@@ -60,6 +60,32 @@ pub(super) async fn record(
     is_outdated: impl Fn(&Finding) -> bool + Send + Sync,
     repair: bool,
 ) -> Result<(), ApiError> {
+    store(master, examined, found, &is_outdated, By::Scrub { repair }).await
+}
+
+/// Adds what the partition's move has found.
+pub(super) async fn record_during_move(
+    master: &Master,
+    examined: &DataPartition,
+    found: &[Finding],
+) -> Result<(), ApiError> {
+    store(master, examined, found, &|_| false, By::Move).await
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum By {
+    Scrub { repair: bool },
+    Move,
+}
+
+async fn store(
+    master: &Master,
+    examined: &DataPartition,
+    found: &[Finding],
+    is_outdated: &(dyn Fn(&Finding) -> bool + Sync),
+    by: By,
+) -> Result<(), ApiError> {
+    let repair = by == By::Scrub { repair: true };
     let (id, wall) = (examined.partition_id, master.env.wall().secs());
     if found.is_empty() && !master.state().damage.contains_key(&id) {
         return Ok(());
@@ -69,7 +95,7 @@ pub(super) async fn record(
     }
     let key = Key::Damage(id).to_string();
     let committed = master.commit("scrub", |state, txn| {
-        let is_moving = changes_members(state, id);
+        let is_moving = by != By::Move && changes_members(state, id);
         let dp = txn.data_partition(id).filter(|dp| dp.peers == examined.peers && !is_moving);
         let dp = dp.ok_or_else(|| ApiError::internal("its hosts changed during the scrub"))?;
         let before = txn.read::<Damage>(&key);
@@ -95,7 +121,9 @@ pub(super) async fn record(
             return Ok(());
         }
         let mut reordered = DataPartition::clone(&dp);
-        if let Some(good) = dp.hosts.iter().find(|host| !damage.condemns(host)) {
+        if let Some(good) =
+            dp.hosts.iter().find(|host| examined.has_host(host) && !damage.condemns(host))
+        {
             reordered.hosts.edit(|hosts| hosts.sort_by_key(|host| host != good));
         }
         // Also unchanged: its checks then count its copies again.
@@ -201,7 +229,7 @@ async fn confirm(
     let (mut judged, mut to_judge) = (Judged::new(), Vec::new());
     for finding @ Finding { extent, offset, kind, nodes, certain } in known {
         let Some(listed) = lists.get(extent) else {
-            ended.push(finding);
+            ended.extend(examiner.has_listed_all().then_some(finding));
             continue;
         };
         let (is_absence, most) = (*kind == FindingKind::Missing, listed.expected(1));

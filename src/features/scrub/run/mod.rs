@@ -1,8 +1,10 @@
 //! Starts scrubs, and works on them.
 
 mod condemned;
+mod corrupt;
 mod examine;
 pub mod findings;
+pub(crate) mod inquiry;
 mod meta;
 mod overdue;
 pub(crate) mod restarts;
@@ -17,11 +19,12 @@ use crate::master::version::require_verification;
 use crate::master::Master;
 use crate::model::{Key, Scrub, ScrubRun};
 use crate::plan::meta_scrub::MetaScrubs;
-use crate::plan::overdue::Overdue;
+use crate::plan::overdue::{Due, Overdue};
 use crate::plan::reading::Reading;
 use crate::state::Txn;
 use crate::wire::reply::ApiError;
 use futures::future::join_all;
+use rangemap::RangeSet;
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -38,6 +41,9 @@ const BETWEEN_PARTITIONS: Duration = Duration::from_millis(50);
 pub(crate) struct Scrubber {
     restarts: Watch,
     passes: overdue::Passes,
+    corrupt: corrupt::Memory,
+    /// What each partition owed when a deep run, by its number, began to read it.
+    debts: BTreeMap<(u64, PartitionId), Due>,
     judged: BTreeMap<PartitionId, findings::Judged>,
 }
 
@@ -89,7 +95,10 @@ pub async fn work(master: &Master) {
         let _ = start(master, "scrub schedule", order).await;
     }
     findings::confirm_due(master).await;
-    if let Some(run) = master.state().scrub.as_deref().and_then(rules::current).cloned() {
+    corrupt::check_due(master).await;
+    let is_behind = master.live().features.scrubber.passes.is_running();
+    let current = master.state().scrub.as_deref().and_then(rules::current).cloned();
+    if let Some(run) = current.filter(|it| !(it.scheduled && is_behind)) {
         work_on(master, run).await;
     }
     overdue::work(master).await;
@@ -128,9 +137,11 @@ async fn work_on(master: &Master, mut run: ScrubRun) {
     let (depth, repair) = (if run.deep { Depth::Bytes } else { Depth::Crcs }, run.repair);
     let read = |from: (PartitionId, u64)| async move {
         let mut bytes_read = 0;
-        (from.0, step(master, from, depth, repair, &mut bytes_read).await, bytes_read)
+        (from, step(master, from, depth, repair, &mut bytes_read).await, bytes_read)
     };
-    master.comparisons.is_wide.store(is_wide, Ordering::Relaxed);
+    let wide_mib = if is_wide { scrub.extra.part::<Reading>().scrub_disk_mib } else { 0 };
+    master.comparisons.wide_mib.store(wide_mib, Ordering::Relaxed);
+    let (owed, mut paid) = (scrub.extra.part::<Overdue>(), RangeSet::new());
     let (until, mut skipped) = (master.env.now() + TURN, Vec::new());
     while run.ended.is_none() && master.env.now() < until {
         window.fill(&master.state(), &run, if is_wide { WIDTH } else { 1 });
@@ -139,8 +150,11 @@ async fn work_on(master: &Master, mut run: ScrubRun) {
             run.ended = Some(master.env.wall().secs());
             break;
         }
-        for (id, next, bytes_read) in join_all(lanes.into_iter().map(read)).await {
+        for ((id, from), next, bytes_read) in join_all(lanes.into_iter().map(read)).await {
             run.bytes_read += bytes_read;
+            if run.deep && pays(master, &owed, (run.number, id), from, &next) {
+                paid.insert(id.0..id.0 + 1);
+            }
             window.advance(id, next.clone().ok().flatten());
             match next {
                 Ok(next) => run.compared += u64::from(next.is_none()),
@@ -156,7 +170,7 @@ async fn work_on(master: &Master, mut run: ScrubRun) {
             master.env.sleep(BETWEEN_PARTITIONS).await;
         }
     }
-    master.comparisons.is_wide.store(false, Ordering::Relaxed);
+    master.comparisons.wide_mib.store(0, Ordering::Relaxed);
     let stored = change(master, "scrub", |_, scrub| {
         let same = scrub.runs.iter_mut().find(|it| it.number == run.number && it.ended.is_none());
         let Some(same) = same else { return Ok(()) };
@@ -169,6 +183,7 @@ async fn work_on(master: &Master, mut run: ScrubRun) {
             all.retain(|number, _| find(number).is_some_and(|it| it.ended.is_none()));
         });
         scrub.extra.edit(|overdue: &mut Overdue| {
+            overdue.settle(&paid, &owed);
             skipped
                 .iter()
                 .for_each(|id| overdue.add_skipped(*id, run.deep, master.env.wall().secs()));
@@ -181,6 +196,26 @@ async fn work_on(master: &Master, mut run: ScrubRun) {
     if let Err(why) = stored.await {
         tracing::info!(run = run.number, %why, "could not save scrub progress: will retry");
     }
+}
+
+/// Whether this step of a deep run settles what its partition owes: all of it was read after the debt arose.
+fn pays(
+    master: &Master,
+    owed: &Overdue,
+    key @ (_, id): (u64, PartitionId),
+    from: u64,
+    next: &Result<Option<u64>, ApiError>,
+) -> bool {
+    let (state, debts) = (master.state(), &mut master.live().features.scrubber.debts);
+    let before = debts.remove(&key);
+    let Some(dp) = state.data_partitions.get(&id) else { return false };
+    let Some(due) = owed.due(dp).filter(|due| from == 0 || before == Some(*due)) else {
+        return false;
+    };
+    if let Ok(Some(_)) = next {
+        debts.insert(key, due);
+    }
+    *next == Ok(None) && !overdue::is_disputed(&state, owed, dp)
 }
 
 /// A new leader would take a node that it has not heard for one that is down.

@@ -3,20 +3,23 @@
 use super::step::{step, Depth};
 use super::{change, TURN};
 use crate::env::Mono;
+use crate::features::scrub::rules::window::{lanes, WIDTH};
 use crate::ids::PartitionId;
 use crate::master::Master;
-use crate::model::{DataPartition, FindingKind, PartitionKind};
-use crate::plan::overdue::{Cause, Due, Overdue};
+use crate::model::{DataPartition, FindingKind, PartitionKind, Phase};
+use crate::plan::overdue::{Due, Overdue};
 use crate::state::State;
+use futures::future::join_all;
 use rangemap::RangeSet;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 /// The pause between passes: at least this, and this many times what the last one spent in vain.
 const RETRY_AFTER: Duration = Duration::from_secs(10);
 const RETRY_FACTOR: u32 = 10;
-/// A restarted node computes the CRCs of its extents again. Waiting for that saves reading them.
-const CRCS_AWAITED_SECS: i64 = 6 * 3_600;
+/// Partitions without verifiers that are scrubbed at a time. They share one read limit.
+const BY_MASTERS_MAX: usize = 4;
 /// Partitions that one turn examines.
 const LOOKS_MAX: usize = 20_000;
 
@@ -30,55 +33,67 @@ pub(crate) struct Passes {
     held: BTreeMap<PartitionId, Due>,
 }
 
+impl Passes {
+    pub fn is_running(&self) -> bool {
+        self.pass.is_some()
+    }
+}
+
 #[derive(Default)]
 struct Pass {
     last_restart: u64,
     next: u64,
     /// Partitions that were taken out of turn.
     early: BTreeSet<PartitionId>,
-    /// The partition in work, what it was owed then, and the extent to go on with.
-    at: Option<(PartitionId, Due, u64)>,
+    /// The partitions in work, the most urgent first.
+    open: Vec<PartitionId>,
     wasted: Duration,
 }
 
 impl Pass {
-    /// Partitions with findings or a queued move come first. Adds those that owe nothing to `done`.
-    /// `None` after the last one, and when `looks` are used up.
-    fn next_due(
+    /// Opens further partitions, first those with findings or a queued move. Adds those that owe nothing to `done`.
+    /// Returns whether all have been opened.
+    fn fill(
         &mut self,
-        (state, overdue): (&State, &Overdue),
+        state: &State,
+        overdue: &Overdue,
         done: &mut RangeSet<u64>,
         looks: &mut usize,
-    ) -> Option<(PartitionId, Due, u64)> {
-        let moving = state.moves.keys().filter(|it| it.0 == PartitionKind::Data).map(|it| &it.1);
-        let urgent = state.damage.keys().chain(moving).filter(|id| !self.early.contains(id));
-        let mut urgent =
-            urgent.filter_map(|id| Some((*id, overdue.due(state.data_partitions.get(id)?)?, 0)));
-        if let Some(first) = urgent.next() {
-            self.early.insert(first.0);
-            return Some(first);
+    ) -> bool {
+        let moving = state
+            .moves
+            .values()
+            .filter(|it| (it.kind, it.phase) == (PartitionKind::Data, Phase::Waiting));
+        for id in state.damage.keys().chain(moving.map(|it| &it.partition)) {
+            if state.data_partitions.get(id).is_some_and(|dp| overdue.due(dp).is_some())
+                && self.early.insert(*id)
+            {
+                self.open.retain(|it| it != id);
+                self.open.insert(0, *id);
+            }
         }
         for range in overdue.candidates() {
             self.next = self.next.max(range.start);
             while self.next < range.end {
-                *looks = looks.checked_sub(1)?;
+                if *looks == 0 || self.open.len() >= WIDTH {
+                    return false;
+                }
+                *looks -= 1;
                 let rest = PartitionId(self.next)..PartitionId(range.end);
                 let dp = state.data_partitions.range(rest).next().map(|it| it.1);
                 let end = dp.map_or(range.end, |dp| dp.partition_id.0 + 1);
-                let due = dp.and_then(|dp| Some((dp.partition_id, overdue.due(dp)?, 0)));
+                let due = dp.filter(|dp| overdue.due(dp).is_some()).map(|dp| dp.partition_id);
                 let free = std::mem::replace(&mut self.next, end)..end - u64::from(due.is_some());
                 done.extend(Some(free).filter(|it| !it.is_empty()));
-                if due.is_some_and(|it| !self.early.contains(&it.0)) {
-                    return due;
-                }
+                self.open.extend(due.filter(|it| !self.early.contains(it)));
             }
         }
-        None
+        true
     }
 }
 
 /// A vote on the partition would be certain if its restarts and copies were forgotten.
-fn is_disputed(state: &State, overdue: &Overdue, dp: &DataPartition) -> bool {
+pub(super) fn is_disputed(state: &State, overdue: &Overdue, dp: &DataPartition) -> bool {
     let mut findings = state.damage.get(&dp.partition_id).into_iter().flat_map(|it| &it.findings);
     findings.any(|it| !it.certain && it.kind == FindingKind::Differs)
         && (overdue.has_copy(dp.partition_id) || overdue.joint_restarts(dp).next().is_some())
@@ -102,42 +117,58 @@ pub(super) async fn work(master: &Master) {
         )
     };
     let (mut done, mut looks, mut is_over) = (RangeSet::new(), LOOKS_MAX, false);
-    let until = env.now() + TURN;
-    while env.now() < until {
+    let (until, mut positions) = (env.now() + TURN, BTreeMap::new());
+    // Stale replicas serve reads meanwhile, so these scrubs get as much of a disk as moves do.
+    let disk_mib = master.state().scrub.as_ref().map(|it| it.settings).unwrap_or_default().disk_mib;
+    master.comparisons.wide_mib.store(disk_mib, Ordering::Relaxed);
+    while env.now() < until && !is_over && (looks > 0 || !pass.open.is_empty()) {
         let (state, began) = (master.state(), env.now());
-        let next =
-            pass.at.take().or_else(|| pass.next_due((&state, &overdue), &mut done, &mut looks));
-        let Some((id, due, from)) = next else {
-            is_over = looks > 0;
-            break;
+        let has_opened_all = pass.fill(&state, &overdue, &mut done, &mut looks);
+        let due = |id: &PartitionId| {
+            let dp = state.data_partitions.get(id)?;
+            let due = overdue.due(dp)?;
+            (held.get(id) != Some(&due) || !is_disputed(&state, &overdue, dp)).then_some((*id, due))
         };
-        let Some(dp) = state.data_partitions.get(&id) else { continue };
-        if held.get(&id) == Some(&due) && is_disputed(&state, &overdue, dp) {
-            continue;
+        let open = Vec::from_iter(pass.open.iter().filter_map(due));
+        pass.open = open.iter().map(|it| it.0).collect();
+        let lanes =
+            lanes(&state, &open, BY_MASTERS_MAX, |dp| master.has_verifiers(dp.hosts.iter()));
+        let steps = lanes.iter().map(|&(id, due)| {
+            let from = positions.get(&id).map_or(overdue.position(id, due), |(_, extent)| *extent);
+            async move { step(master, (id, from), Depth::Owed(due), false, &mut 0).await }
+        });
+        let results = join_all(steps).await;
+        if results.iter().all(Result::is_err) {
+            pass.wasted += env.now().since(began);
         }
-        let is_patient = env.wall().secs() < due.since + CRCS_AWAITED_SECS;
-        let depth = match due {
-            Due { deep: true, .. } => Depth::Bytes,
-            Due { cause: Cause::Skipped, .. } => Depth::Crcs,
-            _ => Depth::CrcsOrBytes { is_patient: is_patient && from == 0 },
-        };
-        match step(master, (id, from), depth, false, &mut 0).await {
-            Ok(Some(extent)) => pass.at = Some((id, due, extent)),
-            Ok(None) if is_disputed(&master.state(), &overdue, dp) => drop(held.insert(id, due)),
-            Ok(None) if overdue.due(dp) == Some(due) => done.insert(id.0..id.0 + 1),
-            Ok(None) => {}
-            Err(why) => {
-                tracing::debug!(partition = id.0, %why, "overdue scrub skipped: will retry");
-                pass.wasted += env.now().since(began);
+        for ((id, due), result) in lanes.into_iter().zip(results) {
+            match result {
+                Ok(Some(extent)) => {
+                    positions.insert(id, (due, extent));
+                    continue;
+                }
+                Ok(None) if is_disputed(&master.state(), &overdue, &state.data_partitions[&id]) => {
+                    drop(held.insert(id, due))
+                }
+                Ok(None) => done.insert(id.0..id.0 + 1),
+                Err(why) => {
+                    tracing::debug!(partition = id.0, %why, "overdue scrub skipped: will retry")
+                }
             }
+            pass.open.retain(|it| *it != id);
         }
+        is_over = has_opened_all && pass.open.is_empty();
         env.give_way().await;
     }
+    master.comparisons.wide_mib.store(0, Ordering::Relaxed);
     let settled = change(master, "scrub", |_, scrub| {
-        scrub.extra.edit(|it: &mut Overdue| it.settle(&done, &overdue));
+        scrub.extra.edit(|it: &mut Overdue| {
+            positions.iter().for_each(|(id, (due, extent))| it.set_position(*id, *due, *extent));
+            it.settle(&done, &overdue);
+        });
         Ok(())
     });
-    if !done.is_empty() {
+    if !done.is_empty() || !positions.is_empty() {
         if let Err(why) = settled.await {
             tracing::info!(%why, "could not save the progress of overdue scrubs: will retry");
         }

@@ -1,28 +1,31 @@
 //! One step of a scrub: some extents of one partition.
 
 use super::examine::Examiner;
-use super::findings;
+use super::{corrupt, findings};
 use crate::features::scrub::rules::lists::Listed;
+use crate::features::scrub::rules::window::{OWED_STEP_BYTES, STEP_BYTES};
 use crate::ids::PartitionId;
+use crate::master::moves::extents;
 use crate::master::Master;
 use crate::model::{Finding, FindingKind};
+use crate::mutants::mutant;
+use crate::plan::corrupt::Corrupt;
+use crate::plan::overdue::Due;
 use crate::plan::reports::sum;
 use crate::wire::reply::ApiError;
 use crate::wire::request::Extent;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-/// A step reads whole extents up to this much of each replica, bytes.
-const STEP_BYTES: u64 = 256 << 20;
+/// Waiting so long for the nodes to compute many CRCs saves reading their extents.
+const CRCS_AWAITED_SECS: i64 = 6 * 3_600;
 
 /// Which extents are read.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Depth {
     /// Those whose CRCs differ.
     Crcs,
-    /// Also those that lack a CRC. If there are many of these, a patient step fails instead.
-    CrcsOrBytes {
-        is_patient: bool,
-    },
+    /// Also those that an owed scrub is for.
+    Owed(Due),
     Bytes,
 }
 
@@ -38,18 +41,48 @@ pub(super) async fn step(
         findings::try_to_confirm(master, id, Vec::new()).await;
     }
     let mut examiner = Examiner::of(master, id)?;
+    if from == 0 && Corrupt::of(&master.state()).0.contains_key(&id.0) {
+        corrupt::check(master, id).await?;
+    }
+    let applied = match depth {
+        Depth::Crcs => None,
+        _ => Some(examiner.replicas.applied_range(&examiner.dp.hosts.to_vec()).await?),
+    };
     let lists = examiner.lists().await?;
-    let unsummed = lists.iter().filter(|(id, it)| !Extent::SHARED.contains(id) && it.lacks_crc());
-    let is_early = depth == Depth::CrcsOrBytes { is_patient: true }
-        && sum(unsummed.map(|(_, it)| it.common().bytes())) > STEP_BYTES;
-    let is_read = |listed: &Listed| match depth {
-        Depth::Bytes => true,
-        Depth::CrcsOrBytes { .. } if !is_early && listed.lacks_crc() => true,
-        _ => listed.crcs_differ(),
+    let (mut at_risk, mut is_early, mut limit) = (BTreeSet::new(), false, STEP_BYTES);
+    if let Depth::Owed(due) = depth {
+        if examiner.may_miss_writes_before_restart() {
+            return Err(ApiError::internal("its newest extents are not listed yet"));
+        }
+        if let Some(since) = due.at_risk_since.filter(|_| !mutant!("equal CRCs settle a restart")) {
+            at_risk = extents::at_risk(&examiner.listings, since);
+        }
+        let unsummed =
+            lists.iter().filter(|(id, it)| !Extent::SHARED.contains(id) && it.lacks_crc());
+        is_early = due.reads_without_crc
+            && !due.deep
+            && from == 0
+            && master.env.wall().secs() < due.since + CRCS_AWAITED_SECS
+            && sum(unsummed.map(|(_, it)| it.common().bytes())) > STEP_BYTES;
+        if master.has_verifiers(examiner.dp.hosts.iter()) {
+            limit = OWED_STEP_BYTES;
+        }
+    }
+    let is_read = |id: &u64, listed: &Listed| {
+        listed.crcs_differ()
+            || match depth {
+                Depth::Crcs => false,
+                Depth::Owed(due) => {
+                    due.deep
+                        || at_risk.contains(id)
+                        || (due.reads_without_crc && !is_early && listed.lacks_crc())
+                }
+                Depth::Bytes => true,
+            }
     };
     let (mut to_read, mut bytes, mut next) = (BTreeMap::new(), 0, None);
-    for (extent, listed) in lists.range(from..).filter(|(_, listed)| is_read(listed)) {
-        if bytes >= STEP_BYTES {
+    for (extent, listed) in lists.range(from..).filter(|(id, listed)| is_read(id, listed)) {
+        if bytes >= limit {
             next = Some(*extent);
             break;
         }
@@ -67,6 +100,7 @@ pub(super) async fn step(
             && seen.findings.iter().all(|it| it.extent != old.extent)
     };
     findings::record(master, &examiner.dp, &seen.findings, is_equal_now, repair).await?;
+    corrupt::check_crcs(&mut examiner, applied).await?;
     match is_early {
         true => Err(ApiError::internal("many of its extents have no CRC yet")),
         false => Ok(next),

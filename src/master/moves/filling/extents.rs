@@ -5,13 +5,14 @@ use crate::go::{self, List};
 use crate::ids::PartitionId;
 use crate::master::Master;
 use crate::nodes::CallError;
+use crate::plan::overdue;
 use crate::plan::reports::sum;
 use crate::wire::opcode::Opcode;
 use crate::wire::packet::Packet;
 use crate::wire::request::Extent;
 use bytes::Bytes;
-use serde::de::DeserializeOwned;
-use std::collections::BTreeMap;
+use serde::Deserialize;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Questions about the extents of one replica.
 pub const EXTENT_QUESTIONS_MAX: usize = 4_096;
@@ -26,28 +27,96 @@ struct Range {
     last: (u64, u64),
 }
 
-/// All extents of a replica, with its node as their source.
+/// The extents of a replica, with its node as their source.
+#[derive(Clone, Default)]
+pub(crate) struct Listing {
+    pub extents: BTreeMap<u64, Extent>,
+    /// Unix seconds of each listed extent's last append. After a crash the node takes the file's time, which
+    /// overwrites change too.
+    modified: BTreeMap<u64, i64>,
+    /// It has the extents of the last minute too.
+    pub is_complete: bool,
+}
+
+impl Listing {
+    /// `None`: it lacks the extent.
+    pub fn modified(&self, id: u64) -> Option<i64> {
+        self.extents.get(&id).map(|_| self.modified.get(&id).copied().unwrap_or(i64::MAX))
+    }
+
+    /// 0: none.
+    pub fn crc(&self, id: u64) -> u32 {
+        self.extents.get(&id).map_or(0, |it| it.crc)
+    }
+
+    pub fn bytes(&self, id: u64) -> u64 {
+        self.extents.get(&id).map_or(0, Extent::bytes)
+    }
+}
+
+/// An extent as its node lists it.
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct Watermark {
+    pub file_id: u64,
+    pub size: u64,
+    snap_size: u64,
+    mod_time: i64,
+    #[serde(rename = "Crc")]
+    pub crc: u32,
+    /// The applied index at which the CRC was computed.
+    #[serde(rename = "applyID")]
+    pub stamp: Option<u64>,
+}
+
+/// The extents of these replicas that a restart may have damaged.
+pub(crate) fn at_risk(listings: &[Listing], since: i64) -> BTreeSet<u64> {
+    let ids = BTreeSet::from_iter(listings.iter().flat_map(|it| it.extents.keys().copied()));
+    let describe = |id| {
+        let modified = listings.iter().filter_map(|it| it.modified(id)).max()?;
+        Some((id, modified, listings.iter().map(|it| it.bytes(id)).max()?))
+    };
+    overdue::at_risk(ids.into_iter().filter_map(describe), since)
+}
+
+/// All extents of a replica that takes no appends.
 pub(crate) async fn extents(
     master: &Master,
     host: &str,
     id: PartitionId,
 ) -> Result<Vec<Extent>, CallError> {
     for _ in 0..LISTINGS_MAX {
-        if let Some(extents) = list_once(master, host, id).await? {
-            return Ok(extents);
+        let listing = list(master, host, id).await?;
+        if listing.is_complete {
+            return Ok(listing.extents.into_values().collect());
         }
     }
-    Err(unclear(host, "extents were deleted during every listing attempt"))
+    Err(unclear(host, "extents were written or deleted during every listing attempt"))
 }
 
-/// `None`: one was deleted meanwhile.
-async fn list_once(
+/// Sums from different moments cannot be subtracted. So if the replica changes meanwhile, the extents of the last
+/// minute are left out.
+pub(crate) async fn list(
     master: &Master,
     host: &str,
     id: PartitionId,
-) -> Result<Option<Vec<Extent>>, CallError> {
-    let mut extents = listed_extents(master, host, id).await?;
-    let mut ranges = vec![Range { after: (0, 0), last: last_extent(master, host, id).await? }];
+) -> Result<Listing, CallError> {
+    let listed = listed_extents(master, host, id).await?;
+    Ok(match with_unlisted(master, host, id, listed.extents.clone()).await? {
+        Some(extents) => Listing { extents, is_complete: true, ..listed },
+        None => listed,
+    })
+}
+
+/// `None`: the replica has changed meanwhile.
+async fn with_unlisted(
+    master: &Master,
+    host: &str,
+    id: PartitionId,
+    mut extents: BTreeMap<u64, Extent>,
+) -> Result<Option<BTreeMap<u64, Extent>>, CallError> {
+    let all = last_extent(master, host, id).await?;
+    let mut ranges = vec![Range { after: (0, 0), last: all }];
     let mut questions = 0;
     while let Some(Range { after, last }) = ranges.pop() {
         if last.0 <= after.0 {
@@ -63,7 +132,8 @@ async fn list_once(
         if last.0 - after.0 == 1 {
             if Extent::SHARED.contains(&last.0) {
                 // It has grown since it was listed.
-                extents.entry(last.0).and_modify(|extent| extent.size += missing);
+                let empty = Extent { id: last.0, source: host.to_owned(), ..Extent::default() };
+                extents.entry(last.0).or_insert(empty).size += missing;
                 continue;
             }
             let missing = missing + extents.get(&last.0).map_or(0, Extent::bytes);
@@ -79,37 +149,43 @@ async fn list_once(
         }
         questions += 1;
         if questions > EXTENT_QUESTIONS_MAX {
-            return Err(unclear(host, "too many new extents"));
+            return Ok(None);
         }
         let number = after.0 + (last.0 - after.0) / 2;
         let middle = (number, bytes_up_to(master, host, id, number).await?);
         ranges.extend([Range { after, last: middle }, Range { after: middle, last }]);
     }
-    Ok(Some(extents.into_values().collect()))
+    let is_unchanged = questions == 0 || last_extent(master, host, id).await?.1 == all.1;
+    Ok(is_unchanged.then_some(extents))
 }
 
-async fn listed_extents(
+pub(crate) async fn listed_extents(
     master: &Master,
     host: &str,
     id: PartitionId,
-) -> Result<BTreeMap<u64, Extent>, CallError> {
+) -> Result<Listing, CallError> {
     let shared: Vec<u64> = Extent::SHARED.collect();
     let shared = go::json::to_vec(&shared).expect("numbers");
-    let mut extents = BTreeMap::new();
+    let mut all = Listing::default();
     for asked in [(NORMAL, Bytes::new()), (0, shared.into())] {
-        for extent in listing::<Extent>(master, host, id, asked).await? {
-            extents.insert(extent.id, Extent { source: host.to_owned(), ..extent });
+        for it in listing(master, host, id, asked).await? {
+            let Watermark { file_id: id, size, snap_size: snapshot_end, crc, .. } = it;
+            if size > 0 || snapshot_end > Extent::SIZE_MAX {
+                all.extents
+                    .insert(id, Extent { id, size, snapshot_end, crc, source: host.to_owned() });
+                all.modified.insert(id, it.mod_time);
+            }
         }
     }
-    Ok(extents)
+    Ok(all)
 }
 
-pub(super) async fn listing<T: DeserializeOwned + Default>(
+pub(super) async fn listing(
     master: &Master,
     host: &str,
     id: PartitionId,
     (extent_type, body): (u8, Bytes),
-) -> Result<Vec<T>, CallError> {
+) -> Result<Vec<Watermark>, CallError> {
     let mut request = Packet::request(Opcode::GET_ALL_WATERMARKS, 0, id, body);
     request.header.extent_type = extent_type;
     let reply = master.call_plain(host, request).await?;

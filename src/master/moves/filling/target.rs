@@ -159,14 +159,28 @@ impl<'a> Target<'a> {
     pub(crate) fn wanted_of(&self, lists: &[Vec<Extent>]) -> Result<Vec<Extent>, ApiError> {
         let Self { master, mv, .. } = *self;
         let damage = master.state().damage.get(&mv.partition).cloned();
+        let findings =
+            |id: u64| damage.iter().flat_map(|it| &it.findings).filter(move |it| it.extent == id);
         let is_bad = |extent: &Extent| {
-            let mut findings = damage.iter().flat_map(|damage| &damage.findings);
-            findings
-                .any(|it| it.certain && it.extent == extent.id && it.nodes.contains(&extent.source))
+            findings(extent.id).any(|it| it.certain && it.nodes.contains(&extent.source))
+        };
+        // Where nobody knows which version is right, the new replica takes over that of the old one.
+        let is_passed_over = |extent: &Extent| {
+            let is_better = |it: &Extent| {
+                it.id == extent.id
+                    && it.source == mv.from
+                    && it.bytes() >= extent.bytes()
+                    && !is_bad(it)
+            };
+            extent.source != mv.from
+                && findings(extent.id).any(|it| !it.certain)
+                && lists.iter().flatten().any(is_better)
         };
         // A condemned replica can have more damage than the findings name.
         let is_condemned = damage.as_ref().is_some_and(|damage| damage.condemns(&mv.from));
-        let wanted = wanted(lists, if is_condemned { "" } else { &mv.from }, is_bad);
+        let wanted = wanted(lists, if is_condemned { "" } else { &mv.from }, |it| {
+            is_bad(it) || is_passed_over(it)
+        });
         match wanted.iter().find(|extent| is_bad(extent) && !self.has_all_hosts()) {
             Some(Extent { id, source, .. }) => Err(ApiError::internal(format!(
                 "extent {id} is damaged on {source}, and no other live replica has it"

@@ -4,7 +4,7 @@
 //! index. So a CRC with an old stamp proves that no later entry has written the extent. Opening a file clears
 //! its CRC too, so the witness is usually a host that was not copied from. Tiny extents have no CRC.
 
-use super::extents::{listing, NORMAL};
+use super::extents::{listing, Watermark, NORMAL};
 use super::prime::FIRST_JOINING;
 use super::target::Target;
 use crate::master::replica::on;
@@ -12,20 +12,7 @@ use crate::model::Baseline;
 use crate::mutants::mutant;
 use crate::wire::reply::ApiError;
 use bytes::Bytes;
-use serde::Deserialize;
 use std::collections::BTreeSet;
-
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Stamped {
-    #[serde(rename = "fileId")]
-    id: u64,
-    size: u64,
-    #[serde(rename = "Crc")]
-    crc: u32,
-    #[serde(rename = "applyID")]
-    stamp: Option<u64>,
-}
 
 /// Each with its size. All hosts must have applied what the new replica has replayed.
 pub(super) async fn untouched(
@@ -54,7 +41,7 @@ async fn stamped_before(
     index: u64,
 ) -> Result<BTreeSet<(u64, u64)>, ApiError> {
     let listed = listing(target.master, host, target.mv.partition, (NORMAL, Bytes::new()));
-    let is_old = |it: &Stamped| {
+    let is_old = |it: &Watermark| {
         it.crc != 0
             && (it.stamp.is_some_and(|it| it < index)
                 || mutant!("any CRC proves an extent untouched"))
@@ -64,6 +51,6 @@ async fn stamped_before(
         .map_err(on(host))?
         .into_iter()
         .filter(is_old)
-        .map(|it| (it.id, it.size))
+        .map(|it| (it.file_id, it.size))
         .collect())
 }

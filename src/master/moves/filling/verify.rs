@@ -1,48 +1,50 @@
 //! Proves that a new data replica is complete, by the cheapest evidence that is sound, and waits until
 //! it is on disk.
 
+use super::survivors;
 use super::target::Target;
 use super::untouched::untouched;
 use super::verify_bytes::first_difference;
+use crate::env::Mono;
 use crate::master::compare::Difference;
 use crate::master::fresh::report_now;
-use crate::model::{Baseline, Evidence, Move, PartitionKind, Record};
+use crate::model::{Baseline, Duty, Evidence, Move, PartitionKind, Record, Task};
 use crate::mutants::mutant;
+use crate::plan::backups::has_room;
 use crate::plan::compare::contested;
-use crate::plan::moves::settling::{Settling, ON_DISK_AFTER};
+use crate::plan::moves::gate::Proof;
+use crate::plan::moves::settling::{Settling, ON_DISK_AFTER, ON_SLOW_DISK_AFTER};
 use crate::plan::moves::Reached;
-use crate::plan::overdue::Overdue;
 use crate::plan::reports::sum;
 use crate::plan::waits::Reason;
 use crate::wire::reply::ApiError;
 use crate::wire::request::Extent;
 
 pub(crate) async fn verify(target: Target<'_>) -> Result<Reached, ApiError> {
-    let (env, to) = (&target.master.env, target.addr());
+    let to = target.addr();
     let settling: Settling = target.mv.extra.part();
     let Some(evidence) = settling.evidence else {
         let target_started = target.started();
         target.remember(|it| it.follow_start(target_started));
-        return match prove(target).await? {
-            Reached::Verified { evidence, bytes_read } if may_be_unsynced(target) => {
-                store(target, Settling { evidence: Some(evidence), bytes_read, target_started })
-                    .await
-            }
-            reached => Ok(reached),
+        let (evidence, mut proof) = match prove(target).await? {
+            Ok(proven) => proven,
+            Err(flaw) => return Ok(Reached::Flawed(ApiError::internal(flaw))),
         };
+        let (bytes_read, is_empty) = target.remember(|it| (it.bytes_read, it.is_empty));
+        proof.heirs.insert(to.to_owned(), target_started);
+        proof.may_be_unsynced = !is_empty && leaves_early(target);
+        let settling = Settling { evidence: Some(evidence), bytes_read, target_started };
+        return store(target, settling, proof).await;
     };
-    let written_at = target.remember(|it| *it.written_at.get_or_insert(env.now()));
-    if env.now() < written_at + ON_DISK_AFTER {
-        target.note_wait(Reason::Flush { to: to.to_owned() });
-        let times = if mutant!("a move waits longer than it says") { 3 } else { 1 };
-        env.clock.sleep_until(written_at + ON_DISK_AFTER * times).await;
+    if target.mv.transfer.bytes_copied > 0 || !target.remember(|it| it.is_empty) {
+        await_disk(target).await;
     }
     let all: Vec<String> = target.from.iter().cloned().chain([to.to_owned()]).collect();
     target.replicas().pass_markers(&all).await?;
     if started_now(target).await? != settling.target_started
         && !mutant!("a target survives a power loss")
     {
-        return store(target, Settling::default()).await;
+        return store(target, Settling::default(), Proof::default()).await;
     }
     // A host that has not refused appends meanwhile would have more than the new replica.
     if let Some(why) = wrong_extents(target, &target.wanted().await?).await? {
@@ -51,28 +53,61 @@ pub(crate) async fn verify(target: Target<'_>) -> Result<Reached, ApiError> {
     Ok(Reached::Verified { evidence, bytes_read: settling.bytes_read })
 }
 
-fn may_be_unsynced(target: Target<'_>) -> bool {
-    !target.remember(|it| it.is_empty) && !mutant!("a copy is on disk at once")
+fn written_at(target: Target<'_>) -> Mono {
+    target.remember(|it| *it.written_at.get_or_insert(target.master.env.now()))
+}
+
+/// The old replica will leave before a slow disk has the new one.
+fn leaves_early(target: Target<'_>) -> bool {
+    let Target { master, mv, .. } = target;
+    mv.task == Task::Relay
+        && master.env.now() < written_at(target) + ON_SLOW_DISK_AFTER
+        && (mv.duty == Some(Duty::Space) || has_room(&master.moment().view(&master.reports()), mv))
+}
+
+async fn await_disk(target: Target<'_>) {
+    let (env, to, proof) =
+        (&target.master.env, target.addr().to_owned(), target.mv.extra.part::<Proof>());
+    let is_final = target.mv.task == Task::Relay
+        && proof.is_made
+        && !proof.may_be_unsynced
+        && target.mv.transfer.bytes_copied > 0;
+    let (time, reason) = match is_final {
+        true => (ON_SLOW_DISK_AFTER, Reason::SlowFlush { to }),
+        false => (ON_DISK_AFTER, Reason::Flush { to }),
+    };
+    if !mutant!("a copy is on disk at once") {
+        target.note_wait(reason);
+        let times = if mutant!("a move waits longer than it says") { 3 } else { 1 };
+        env.clock.sleep_until(written_at(target) + time * times).await;
+    }
 }
 
 /// Changes the move's record, which ends this step.
-async fn store(target: Target<'_>, settling: Settling) -> Result<Reached, ApiError> {
+pub(super) async fn store(
+    target: Target<'_>,
+    settling: Settling,
+    proof: Proof,
+) -> Result<Reached, ApiError> {
     let stored = target.master.commit_record(&target.mv.actor, |txn| {
         let now = txn.read::<Move>(&target.mv.key()).filter(|now| **now == *target.mv)?;
         let mut mv = Move::clone(&now);
         mv.extra.set_part(&settling);
+        mv.extra.set_part(&proof);
         Some(mv)
     });
     stored.await?;
+    target.master.moves.proofs.send_replace(());
     std::future::pending().await
 }
 
-async fn prove(target: Target<'_>) -> Result<Reached, ApiError> {
+/// The inner error says what is wrong with the copy.
+async fn prove(target: Target<'_>) -> Result<Result<(Evidence, Proof), String>, ApiError> {
     let (replicas, to) = (target.replicas(), target.addr());
     let all: Vec<String> = target.from.iter().cloned().chain([to.to_owned()]).collect();
     let markers = replicas.pass_markers(&all).await?;
     // It has replayed the log now. Later overwrites are as safe as on any replica.
-    target.remember(|it| *it.written_at.get_or_insert(target.master.env.now()));
+    written_at(target);
     // The moves of version 2 had no verification.
     let as_before = [
         mutant!("a replica gets its snapshot after the copy"),
@@ -80,14 +115,14 @@ async fn prove(target: Target<'_>) -> Result<Reached, ApiError> {
         mutant!("tiny extents are not locked"),
     ];
     if as_before.contains(&true) {
-        return Ok(Reached::Verified { evidence: Evidence::AppliedIndex, bytes_read: 0 });
+        return Ok(Ok((Evidence::AppliedIndex, Proof::default())));
     }
     let (_, applied) = replicas.applied_range(&all).await?;
     let lists = target.lists().await?;
     let mut wanted = target.wanted_of(&lists)?;
     target.remember(|it| it.is_empty = wanted.is_empty());
     if let Some(why) = wrong_extents(target, &wanted).await? {
-        return Ok(Reached::Flawed(ApiError::internal(why)));
+        return Ok(Err(why));
     }
     let trusts_all = mutant!("applied indexes prove every copy");
     let baseline = match target.mv.transfer.baseline.filter(|_| !is_doubted(target) || trusts_all) {
@@ -97,6 +132,7 @@ async fn prove(target: Target<'_>) -> Result<Reached, ApiError> {
     // If the markers are all that the log has got, the sources have not changed since before the copy,
     // and the replica has missed nothing that it would have to replay.
     let is_unchanged = baseline.is_some_and(|it| applied == it.applied + markers || trusts_all);
+    let copied = wanted.clone();
     if let Some(baseline) = baseline {
         let untouched = if is_unchanged { None } else { Some(untouched(target, &baseline).await?) };
         let may_differ = |it: &Extent| match &untouched {
@@ -116,27 +152,39 @@ async fn prove(target: Target<'_>) -> Result<Reached, ApiError> {
     {
         let why =
             format!("the copy on {to} differs from {source} in extent {extent} at offset {offset}");
-        return Ok(Reached::Flawed(ApiError::internal(why)));
+        return Ok(Err(why));
+    }
+    // These planted bugs are in the comparison with the source, which the next one would make up for.
+    let trusts_source = [
+        trusts_all,
+        mutant!("a copy is compared with its source alone"),
+        mutant!("each extent comes from its source"),
+        mutant!("an unseen snapshot is trusted"),
+        mutant!("a target survives a power loss"),
+    ];
+    let proof = match trusts_source.contains(&true) {
+        true => Proof::default(),
+        false => survivors::prove(target, copied, is_unchanged).await?,
+    };
+    if let Some(why) = proof.objection {
+        return Ok(Err(why));
     }
     if !is_unchanged {
         // That took time: it must still be a member that follows, and no append may have passed it.
         replicas.pass_markers(&all).await?;
         if let Some(why) = wrong_extents(target, &target.wanted().await?).await? {
-            return Ok(Reached::Flawed(ApiError::internal(why)));
+            return Ok(Err(why));
         }
     }
     let evidence = if is_unchanged { Evidence::AppliedIndex } else { Evidence::Bytes };
-    Ok(Reached::Verified { evidence, bytes_read: target.remember(|it| it.bytes_read) })
+    Ok(Ok((evidence, proof)))
 }
 
 /// Only all bytes can prove the copy.
 fn is_doubted(target: Target<'_>) -> bool {
     let (state, id) = (target.master.state(), target.mv.partition);
-    let overdue = Overdue::of(&state);
-    target.mv.verifies_bytes
-        || !target.has_all_hosts()
-        || state.damage.contains_key(&id)
-        || target.from.iter().any(|host| overdue.has_restarted(id, host))
+
+    target.mv.verifies_bytes || !target.has_all_hosts() || state.damage.contains_key(&id)
 }
 
 /// A machine that lost power may have lost copied bytes.

@@ -1,7 +1,7 @@
 //! Compares a new data replica with its sources. After an error it resumes where it stopped.
 
 use super::target::Target;
-use crate::master::compare::{compare, Difference, Span, Use};
+use crate::master::compare::{compare, Difference, Holes, Span, Use};
 use crate::model::FindingKind;
 use crate::plan::compare::PAGE;
 use crate::plan::reports::sum;
@@ -12,9 +12,9 @@ use crate::wire::request::Extent;
 use serde_json::json;
 
 /// The position is noted after about so many bytes.
-const PIECE_BYTES: u64 = 64 << 20;
+pub(super) const PIECE_BYTES: u64 = 64 << 20;
 /// Longer comparisons by masters wait for their turn. Side by side, all would end late.
-const LONG_BYTES: u64 = 2 << 30;
+pub(super) const LONG_BYTES: u64 = 2 << 30;
 
 /// Compares each extent with the replica that it is to be a copy of. Returns the first difference, with
 /// that source.
@@ -85,7 +85,8 @@ async fn compare_piece(
 ) -> Result<Option<Difference>, ApiError> {
     let (hosts, mut punched) = ([source.to_owned(), target.addr().to_owned()], Vec::new());
     loop {
-        let (compared, _) = compare(target.replicas(), &hosts, spans, Use::Move).await?;
+        let (compared, _) =
+            compare(target.replicas(), &hosts, spans, (Use::Move, Holes::Each)).await?;
         target.remember(|it| it.bytes_read += compared.bytes_read);
         let is_deleted = |it: &Difference| {
             it.kind == FindingKind::Differs

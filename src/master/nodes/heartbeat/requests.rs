@@ -5,7 +5,9 @@ use crate::go::{duration, List};
 use crate::ids::VolumeId;
 use crate::master::Master;
 use crate::model::{DataNode, PartitionKind, Quota, UidLimit, Volume};
+use crate::mutants::mutant;
 use crate::nodes::encode;
+use crate::plan::backups;
 use crate::plan::usage_limits;
 use crate::state::State;
 use crate::wire::request::{
@@ -19,8 +21,8 @@ use std::time::Duration;
 /// Within a round, heartbeats show a change of the records after this time.
 pub const HEARTBEAT_KEPT_FOR: Duration = Duration::from_secs(1);
 
-/// Data nodes with the same zone and decommissioned disks get the same heartbeat.
-type Alike = (String, Vec<String>);
+/// Data nodes with the same zone, decommissioned disks and backup timeout get the same heartbeat.
+type Alike = (String, Vec<String>, bool);
 
 /// The heartbeats of one round or request. Building one goes through all volumes, so nodes share them.
 pub(crate) struct Heartbeats<'a> {
@@ -29,13 +31,22 @@ pub(crate) struct Heartbeats<'a> {
     made_at: Mono,
     meta: Option<Arc<RawValue>>,
     data: Option<HeartBeatRequest>,
+    backup_holders: Option<BTreeSet<String>>,
     encoded: BTreeMap<Alike, Arc<RawValue>>,
 }
 
 impl<'a> Heartbeats<'a> {
     pub fn new(master: &'a Master) -> Self {
         let (state, made_at) = (master.state(), master.env.now());
-        Self { master, state, made_at, meta: None, data: None, encoded: BTreeMap::new() }
+        Self {
+            master,
+            state,
+            made_at,
+            meta: None,
+            data: None,
+            backup_holders: None,
+            encoded: BTreeMap::new(),
+        }
     }
 
     /// The heartbeat of a node, also of one without a record.
@@ -53,14 +64,24 @@ impl<'a> Heartbeats<'a> {
         }
         let common = self.data.get_or_insert_with(|| data_heartbeat(master, state));
         let Some(node) = state.data_node_by_addr(addr) else { return encode(common) };
-        let alike = (node.zone_name.clone(), node.decommissioned_disks.to_vec());
-        self.encoded.entry(alike).or_insert_with(|| for_node(state, node, common)).clone()
+        let holds =
+            self.backup_holders.get_or_insert_with(|| backups::holders(state)).contains(addr);
+        let alike = (node.zone_name.clone(), node.decommissioned_disks.to_vec(), holds);
+        self.encoded.entry(alike).or_insert_with(|| for_node(state, node, holds, common)).clone()
     }
 }
 
 /// The heartbeat with what concerns a node's disks and its zone.
-fn for_node(state: &State, node: &DataNode, common: &HeartBeatRequest) -> Arc<RawValue> {
+fn for_node(
+    state: &State,
+    node: &DataNode,
+    holds_backups: bool,
+    common: &HeartBeatRequest,
+) -> Arc<RawValue> {
     let mut request = common.clone();
+    if holds_backups && !mutant!("nodes delete backups by themselves") {
+        request.dp_backup_timeout = duration::to_text(backups::HELD_FOR.as_nanos() as i64);
+    }
     request.decommission_disks = node.decommissioned_disks.clone();
     if let Some(zone) = state.zones.get(node.effective_zone_name()) {
         request.qos_iops_read_limit = zone.qos_iops_r_limit;

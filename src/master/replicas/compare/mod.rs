@@ -20,14 +20,16 @@ use crate::master::replica::Replicas;
 use crate::master::Master;
 use crate::model::FindingKind;
 use crate::plan::reading::Pace;
+use crate::verifier::BLOCK;
 use crate::wire::reply::ApiError;
+use crate::wire::request::Extent;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use scan::{Scan, Scanned};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
@@ -39,7 +41,7 @@ const LONG_MAX: usize = 8;
 /// The leader does a scan itself when another master has not answered by then.
 const SCAN_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Differences that one comparison returns at most.
+/// Differences that a comparison with [`Holes::Each`] returns at most.
 const DIFFERENCES_MAX: usize = 1_024;
 
 /// A range of an extent.
@@ -49,6 +51,13 @@ pub struct Span {
     pub range: Range<u64>,
 }
 
+impl Span {
+    pub(crate) fn all_of(extent: &Extent) -> impl Iterator<Item = Self> {
+        let id = extent.id;
+        extent.ranges().map(move |range| Self { extent: id, range })
+    }
+}
+
 /// What all comparisons of a leader share.
 pub struct Comparisons {
     pace: Mutex<Pace<pace::Limit>>,
@@ -56,20 +65,20 @@ pub struct Comparisons {
     turn: AtomicUsize,
     own_scans: Semaphore,
     pub(crate) long: Semaphore,
-    /// The scrubber reads many partitions at a time.
-    pub(crate) is_wide: AtomicBool,
+    /// MiB/s for each disk while the scrubber reads many partitions at a time; otherwise 0.
+    pub(crate) wide_mib: AtomicU64,
     verifiers: Mutex<BTreeMap<String, verifiers::Standing>>,
 }
 
 impl Default for Comparisons {
     fn default() -> Self {
-        let (pace, turn, is_wide, verifiers) = Default::default();
+        let (pace, turn, wide_mib, verifiers) = Default::default();
         Self {
             pace,
             turn,
             own_scans: Semaphore::new(SCANS_MAX),
             long: Semaphore::new(LONG_MAX),
-            is_wide,
+            wide_mib,
             verifiers,
         }
     }
@@ -85,6 +94,34 @@ pub struct Compared {
 /// Extents whose files are gone from these hosts, which have not deleted them.
 pub(crate) type Vanished = BTreeSet<(u64, String)>;
 
+/// What a comparison has learned besides differences.
+#[derive(Default)]
+pub(crate) struct Read {
+    pub vanished: Vanished,
+    /// The CRCs of the first host's blocks, by extent and offset.
+    crcs: BTreeMap<(u64, u64), u32>,
+}
+
+impl Read {
+    /// The CRC that a node would compute of a normal extent. `None`: not all of it was read, or a verifier
+    /// of an earlier release has read it.
+    pub fn crc_of(&self, extent: &Extent) -> Option<u32> {
+        let mut crc = crc32fast::Hasher::new();
+        for offset in (0..extent.size).step_by(BLOCK) {
+            crc.update(&self.crcs.get(&(extent.id, offset))?.to_be_bytes());
+        }
+        (extent.bytes() == extent.size).then(|| crc.finalize())
+    }
+}
+
+/// Which of the pages that only some hosts have deleted a comparison returns.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Holes {
+    Each,
+    /// One for each extent and set of hosts.
+    First,
+}
+
 /// Compares these spans of the replicas on `hosts`.
 ///
 /// # Errors
@@ -93,10 +130,10 @@ pub(crate) async fn compare(
     replicas: Replicas<'_>,
     hosts: &[String],
     spans: &[Span],
-    of: Use,
-) -> Result<(Compared, Vanished), ApiError> {
+    (of, holes): (Use, Holes),
+) -> Result<(Compared, Read), ApiError> {
     let (mut compared, mut decided) = (Compared::default(), BTreeSet::new());
-    let (mut vanished, mut with_hole) = (Vanished::new(), BTreeSet::new());
+    let (mut all, mut with_hole) = (Read::default(), BTreeSet::new());
     for mut spans in scans(spans) {
         spans.retain(|span| !decided.contains(&span.extent));
         let scan = Scan { partition: replicas.id, hosts: hosts.to_vec(), spans };
@@ -106,20 +143,23 @@ pub(crate) async fn compare(
             scanned.bytes_read += read.bytes_read;
             scanned.suspects.extend(read.suspects);
             scanned.vanished.extend(read.vanished);
+            scanned.crcs.extend(read.crcs);
         }
-        vanished.extend(scanned.vanished);
+        all.vanished.extend(scanned.vanished);
+        all.crcs.extend(scanned.crcs);
         compared.bytes_read += scanned.bytes_read;
         for suspect in &scanned.suspects {
-            if decided.contains(&suspect.extent) || compared.differences.len() >= DIFFERENCES_MAX {
+            if decided.contains(&suspect.extent)
+                || (compared.differences.len() >= DIFFERENCES_MAX && holes == Holes::Each)
+            {
                 continue;
             }
             for found in
                 confirm::confirm(replicas, hosts, suspect, &mut compared.bytes_read).await?
             {
                 let is_last = found.kind == FindingKind::Missing || found.holes.is_empty();
-                // Deleted pages must not use up the limit, and hide damage from a scrub.
                 if is_last
-                    || of == Use::Move
+                    || holes == Holes::Each
                     || with_hole.insert((found.extent, found.holes.clone()))
                 {
                     compared.differences.push(found);
@@ -131,7 +171,7 @@ pub(crate) async fn compare(
             }
         }
     }
-    Ok((compared, vanished))
+    Ok((compared, all))
 }
 
 /// The CRC of a normal extent as its node stores it, from the bytes that it has now.

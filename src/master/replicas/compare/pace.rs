@@ -86,10 +86,10 @@ impl<'a> Charges<'a> {
 
     /// A scrub of many partitions has no total limit, and gets only a part of each disk.
     pub(super) async fn await_verifiers(&mut self, of: Use, disks: &[String]) {
-        if of == Use::Scrub && !self.master.comparisons.is_wide.load(Ordering::Relaxed) {
+        let mib = self.master.comparisons.wide_mib.load(Ordering::Relaxed);
+        if of == Use::Scrub && mib == 0 {
             self.pay(vec![Limit::Use(of)], self.settings().scrub_mib).await;
         } else if of == Use::Scrub {
-            let mib = Reading::of(&self.master.state()).scrub_disk_mib;
             self.pay(disks.iter().cloned().map(Limit::ScrubbedDisk).collect(), mib).await;
         }
         self.await_disks(disks).await;

@@ -25,6 +25,9 @@ pub(super) struct Scanned {
     pub suspects: Vec<Span>,
     #[serde(default)]
     pub vanished: Vanished,
+    /// Those of the first host's blocks, by extent and offset.
+    #[serde(default)]
+    pub crcs: Vec<((u64, u64), u32)>,
 }
 
 /// One reader for each host.
@@ -95,6 +98,8 @@ impl Scan {
                 };
                 for offset in (0..(end - start) as usize).step_by(BLOCK) {
                     let block = offset..(offset + BLOCK).min((end - start) as usize);
+                    let crc = crc32fast::hash(&read[0].bytes[block.clone()]);
+                    scanned.crcs.push(((*extent, start + offset as u64), crc));
                     if read.iter().any(|it| it.bytes[block.clone()] != read[0].bytes[block.clone()])
                     {
                         let range = start + block.start as u64..start + block.end as u64;

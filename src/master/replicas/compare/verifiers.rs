@@ -133,6 +133,10 @@ pub(super) async fn narrow(
         || mutant!("verifiers are trusted")
     {
         left.suspects = unequal(&scan.spans, &answers);
+        for (Span { extent, range }, crcs) in scan.spans.iter().zip(&answers[0].crcs) {
+            let blocks = range.clone().step_by(BLOCK).map(|offset| (*extent, offset));
+            left.crcs.extend(blocks.zip(crcs.iter().copied()));
+        }
     }
     Ok(left)
 }
@@ -196,7 +200,7 @@ mod tests {
     fn only_blocks_with_the_same_hash_everywhere_are_struck() {
         const B: u64 = BLOCK as u64;
         let span = |extent, range| Span { extent, range };
-        let answer = |blocks: &[u64]| Hashes { spans: vec![blocks.to_vec()], bytes_read: 0 };
+        let answer = |blocks: &[u64]| Hashes { spans: vec![blocks.to_vec()], ..Hashes::default() };
         let answers = [answer(&[1, 2, 3, 4]), answer(&[1, 9, 3, 4]), answer(&[1, 2, 3])];
         assert_eq!(
             unequal(&[span(7, 0..4 * B + 5), span(8, 0..1)], &answers),

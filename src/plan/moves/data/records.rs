@@ -3,6 +3,7 @@
 use crate::model::{
     DataPartition, Duty, Ending, Leftover, Move, Phase, ReplicaDisk, Task, Transfer,
 };
+use crate::moves::gate::Proof;
 use crate::moves::movable::{is_relieved, leftover, Effect, Stamp};
 use crate::moves::{advance, allowed, attempts, fields, MoveChange};
 use crate::mutants::mutant;
@@ -97,7 +98,14 @@ fn step(
             mv.transfer.baseline = None;
             Phase::Verifying
         }
-        MoveChange::Doubted => Phase::Verifying,
+        MoveChange::Doubted => {
+            mv.transfer.evidence = None;
+            Phase::Verifying
+        }
+        MoveChange::Verified { .. } if mv.phase == Phase::Leaving => {
+            mv.extra.set_part(&Proof { is_made: true, ..Proof::default() });
+            return None;
+        }
         MoveChange::RepairedFrom { host } => {
             dp.hosts.edit(|hosts| hosts.sort_by_key(|other| other != host));
             return None;

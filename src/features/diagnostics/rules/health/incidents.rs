@@ -187,6 +187,7 @@ fn effect_of(code: &str) -> &'static str {
         "PARTITION_SHORT" | "VOLUME_ZONES" | "ZONE_NAMES" => {
             "fewer failures are tolerated than intended"
         }
+        "DATA_CORRUPT" => "reads of these extents may return wrong bytes",
         "META_REPLICAS_DIFFER" => "files may vanish or change while the wrong replica leads",
         "FLASH_NODE_DOWN" | "FLASH_GROUP_DOWN" => "more reads miss the cache",
         "LC_NODE_DOWN" => "files neither expire nor change their storage class",

@@ -4,6 +4,7 @@ use super::{Cases, Severity, Symptom};
 use crate::model::FindingKind;
 use crate::plan::cluster::Cluster;
 use crate::plan::copies::describe;
+use crate::plan::corrupt::Corrupt;
 use crate::plan::meta_scrub::MetaScrubs;
 use crate::plan::overdue::{Cause, Overdue};
 use std::time::Duration;
@@ -11,7 +12,7 @@ use std::time::Duration;
 /// A scrub that has been due for longer is named.
 const OVERDUE_AFTER: Duration = Duration::from_secs(3_600);
 
-pub(super) fn problems(cluster: &Cluster<'_>) -> [Option<Symptom>; 5] {
+pub(super) fn problems(cluster: &Cluster<'_>) -> [Option<Symptom>; 6] {
     let age = |since: i64| {
         Duration::from_secs(
             u64::try_from(cluster.wall_secs.saturating_sub(since)).unwrap_or_default(),
@@ -34,11 +35,21 @@ pub(super) fn problems(cluster: &Cluster<'_>) -> [Option<Symptom>; 5] {
             overdue.add(format!("partition {id}: {why}"), Some(age(due.since)));
         }
     }
+    let mut corrupt = Cases::default();
+    for (id, it) in Corrupt::of(cluster.state).iter() {
+        corrupt.add(format!("partition {id}: {it}"), Some(age(it.since)));
+    }
     let mut meta = Cases::default();
     for it in MetaScrubs::of(cluster.state).findings(cluster.state, None) {
         meta.add(format!("meta partition {}: {}", it.partition, it.text), Some(age(it.since)));
     }
     [
+        corrupt.problem(
+            "DATA_CORRUPT",
+            Severity::Error,
+            "extents that may have no correct replica",
+            "list their files with cfs-master ctl files --findings, then restore or delete those",
+        ),
         meta.problem(
             "META_REPLICAS_DIFFER",
             Severity::Error,

@@ -1,0 +1,84 @@
+//! Compares all replicas for a move, stores the findings, and says whether the move would make the data worse.
+
+use super::examine::{lacking, page_start, Examiner};
+use super::{corrupt, findings};
+use crate::features::scrub::rules::lists::{by_extent, Listed};
+use crate::ids::PartitionId;
+use crate::master::compare::{Difference, Use};
+use crate::master::moves::survivors::{Inquiry, Ruling};
+use crate::master::Master;
+use crate::model::{Finding, FindingKind};
+use crate::wire::reply::ApiError;
+use crate::wire::request::Extent;
+use futures::future::BoxFuture;
+use std::collections::BTreeMap;
+
+pub(crate) fn inquire<'a>(
+    master: &'a Master,
+    id: PartitionId,
+    inquiry: Inquiry<'a>,
+) -> BoxFuture<'a, Result<Ruling, ApiError>> {
+    Box::pin(async move {
+        let Inquiry { hosts, listings, extents, new, .. } = inquiry;
+        let mut examiner = Examiner::among(master, id, hosts, Use::Move)?;
+        let mut lists: Vec<Vec<Extent>> = listings
+            .iter()
+            .map(|all| extents.iter().filter_map(|it| all.extents.get(&it.id).cloned()).collect())
+            .collect();
+        let old = by_extent(lists.clone());
+        lists.extend(new.map(|new| {
+            extents.iter().map(|it| Extent { source: new.clone(), crc: 0, ..it.clone() }).collect()
+        }));
+        let mut differences = examiner.differences(&borrowed(&by_extent(lists))).await?;
+        let pages = differences.pages.clone();
+        // The new replica has no vote: it has what its source gave it.
+        differences.pages.retain_mut(|page| {
+            page.groups
+                .iter_mut()
+                .chain([&mut page.holes])
+                .for_each(|it| it.retain(|host| Some(host) != new));
+            page.groups.retain(|it| !it.is_empty());
+            page.groups.len() > 1
+        });
+        let found = examiner.judge(&borrowed(&old), differences).await?.findings;
+        findings::record_during_move(master, &examiner.dp, &found).await?;
+        corrupt::check_crcs(&mut examiner, None).await?;
+        let worse = pages.iter().find(|page| is_worse(&inquiry, page, &found));
+        let objection = worse.map(|Difference { extent, offset, .. }| match new {
+   Some(new) => format!("the copy on {new} differs from an old replica in extent {extent} at offset {offset}"),
+   None => format!("no other replica has the same extent {extent} at offset {offset}"),
+  });
+        Ok(Ruling { bytes_read: examiner.bytes_read, objection })
+    })
+}
+
+fn borrowed(lists: &BTreeMap<u64, Listed>) -> BTreeMap<u64, &Listed> {
+    lists.iter().map(|(id, it)| (*id, it)).collect()
+}
+
+/// Whether the move adds a wrong version of the page, or loses one that may be right.
+fn is_worse(inquiry: &Inquiry<'_>, page: &Difference, found: &[Finding]) -> bool {
+    let group = |host: &String| page.groups.iter().find(|it| it.contains(host));
+    let condemning = |host: &String| {
+        let all = found
+            .iter()
+            .filter(|it| it.certain && it.extent == page.extent && it.nodes.contains(host));
+        Vec::from_iter(all.map(|it| page_start(it.offset)))
+    };
+    let is_wrong = |host: &String| {
+        lacking(page).contains(host) || condemning(host).contains(&page_start(page.offset))
+    };
+    // A file is deleted before any of its pages is.
+    if page.kind == FindingKind::Differs && page.holes.iter().any(|it| Some(it) != inquiry.new) {
+        return false;
+    }
+    let leaving = inquiry.leaving.filter(|it| !is_wrong(it)).and_then(group);
+    let Some(new) = inquiry.new.and_then(group) else {
+        return leaving.is_some_and(|it| it.len() == 1);
+    };
+    // A copy takes each extent from one host.
+    let has_better_source = inquiry.hosts.iter().any(|it| condemning(it).is_empty());
+    new.len() == 1
+        || leaving.is_some_and(|it| it != new)
+        || (new.iter().any(is_wrong) && has_better_source)
+}

@@ -1,0 +1,93 @@
+//! Records the backups of removed data replicas, and has them deleted (`plan::backups`).
+
+use crate::ids::{PartitionId, Term};
+use crate::master::cleanup::still_leads;
+use crate::master::heartbeat::send_heartbeat_now;
+use crate::master::Master;
+use crate::model::record::Extension;
+use crate::model::{Key, PartitionKind, Scrub};
+use crate::plan::backups::{Backups, Undoable};
+use crate::plan::corrupt::Corrupt;
+use crate::plan::overdue::Overdue;
+use crate::state::Txn;
+use crate::wire::opcode::Opcode;
+use crate::wire::reply::ApiError;
+use crate::wire::request::DiskRequest;
+use crate::wire::task::Subject;
+
+/// Changes a part of the scrubber's record.
+pub(super) fn edit_scrub_part<T: Extension>(txn: &mut Txn, edit: impl FnOnce(&mut T)) {
+    let before = txn.read::<Scrub>(&Key::Scrub.to_string()).unwrap_or_default();
+    let mut scrub = Scrub::clone(&before);
+    scrub.extra.edit(edit);
+    if scrub != *before && txn.base().verifies() {
+        txn.put(scrub);
+    }
+}
+
+async fn edit(master: &Master, edit: &(dyn Fn(&mut Backups) + Sync)) -> Result<(), ApiError> {
+    master
+        .commit("backups of replicas", |_, txn| {
+            edit_scrub_part(txn, edit);
+            Ok(())
+        })
+        .await
+}
+
+/// Precedes the request to delete a leftover. Returns whether its backup is still needed, if it is to get one.
+pub(super) async fn record(
+    master: &Master,
+    id: PartitionId,
+    addr: &str,
+) -> Result<Option<bool>, ApiError> {
+    let moment = master.moment();
+    let state = &moment.state;
+    let left = state.leftovers.get(&(PartitionKind::Data, id, addr.to_owned()));
+    let Some(backup) = left.and_then(|it| it.extra.part::<Undoable>().0) else { return Ok(None) };
+    if !backup.is_needed(&moment.view(&master.reports()), &Overdue::of(state), &Corrupt::of(state))
+    {
+        return Ok(Some(false));
+    }
+    let known = Backups::of(state).0.remove(addr).unwrap_or_default();
+    if known.iter().all(|it| it.is_released) {
+        send_heartbeat_now(master, PartitionKind::Data, addr);
+    }
+    if !known.contains(&backup) {
+        edit(master, &|all| all.0.entry(addr.to_owned()).or_default().push(backup.clone())).await?;
+    }
+    Ok(Some(true))
+}
+
+pub(crate) async fn round(master: &Master, term: Term) {
+    if !Backups::of(&master.state()).0.is_empty() {
+        if let Err(why) = delete_released(master, term).await {
+            tracing::info!(%why, "could not release backups of replicas: will retry");
+        }
+    }
+}
+
+async fn delete_released(master: &Master, term: Term) -> Result<(), ApiError> {
+    edit(master, &|all| all.release(&master.moment().view(&master.reports()))).await?;
+    let deletable = || {
+        let state = master.state();
+        Backups::of(&state).deletable(&state)
+    };
+    for place @ (addr, disk) in &deletable() {
+        let is_down = master.live().is_inactive(PartitionKind::Data, addr, master.env.now());
+        if is_down || !still_leads(master, term).await || !deletable().contains(place) {
+            continue;
+        }
+        let request = DiskRequest { disk_path: disk.clone() };
+        match master.call(addr, Opcode::DELETE_BACKUP_DIRECTORIES, Subject::Node, request).await {
+            // A node refuses a disk that it has lost. Its own timeout applies again.
+            Ok(_) | Err(crate::nodes::CallError::Refused { .. }) => {}
+            Err(_) => continue,
+        }
+        tracing::info!(node = addr, disk, "backups of removed replicas are no longer needed");
+        edit(master, &|all| {
+            all.0.entry(addr.clone()).or_default().retain(|it| it.disk != *disk || !it.is_released)
+        })
+        .await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,81 @@
+//! Compares a data replica that is not replaced with those that stay.
+
+use super::extents::{bytes_up_to, last_extent};
+use super::survivors::{bytes, Survey};
+use super::target::Target;
+use super::verify::store;
+use crate::master::fresh::report_now;
+use crate::master::replica::on;
+use crate::model::{PartitionKind, Task};
+use crate::plan::moves::precedence::is_automatic;
+use crate::plan::moves::settling::Settling;
+use crate::plan::moves::Reached;
+use crate::wire::reply::ApiError;
+use std::time::Duration;
+
+/// An operator's request has time to read this much of each replica.
+const AWAITED_BYTES: u64 = 256 << 20;
+/// An append has reached all hosts after this time. Sizes are compared so many times, because a deletion
+/// reaches them one by one too.
+const IN_FLIGHT_FOR: Duration = Duration::from_secs(1);
+const TRIES: u32 = 5;
+
+/// Stores the proof in the move, which ends this step. The gate decides what follows from it.
+pub(crate) async fn compare(target: Target<'_>) -> Result<Reached, ApiError> {
+    let Target { master, mv, .. } = target;
+    let mut survey = Survey::begin(target).await?;
+    let Some(leaving) = survey.leaving() else {
+        return store(target, Settling::default(), survey.proof).await;
+    };
+    let mut staying = survey.hosts.clone();
+    staying.remove(leaving);
+    survey.proof.heirs.extend(
+        target.remember(|it| it.witnesses.clone()).into_iter().filter(|it| it.0 != mv.from),
+    );
+    survey.proof.is_complete &= survey.listings.iter().all(|it| it.is_complete);
+    let mut open = Vec::from_iter(survey.listings[leaving].extents.values().cloned());
+    // Two replicas that stay can prove each other later, while the backup is kept.
+    if mv.task == Task::Remove
+        && !is_automatic(mv)
+        && staying.len() > 1
+        && bytes(&open) > AWAITED_BYTES
+    {
+        let doubtful = survey.doubtful();
+        open.retain(|it| {
+            doubtful.contains(&it.id) || (it.crc != 0 && !survey.matches(it.id, it.crc))
+        });
+        survey.proof.is_complete = false;
+    }
+    survey.retain_unproven(&mut open);
+    let mut proof = survey.inquire(&open).await?;
+    if !open.is_empty() {
+        // The gate has to see a restart during the comparison.
+        report_now(master, staying.iter().map(|it| (PartitionKind::Data, it.clone())).collect())
+            .await;
+    }
+    if proof.objection.is_none() && has_more(target, &staying).await? {
+        proof.objection =
+            Some(format!("{} has more bytes than any replica that would stay", mv.from));
+    }
+    store(target, Settling::default(), proof).await
+}
+
+/// A client that opened a file before the others became hosts appends to the old replica alone.
+async fn has_more(
+    Target { master, mv, .. }: Target<'_>,
+    staying: &[String],
+) -> Result<bool, ApiError> {
+    let id = mv.partition;
+    for n in 0..TRIES {
+        let (last, bytes) = last_extent(master, &mv.from, id).await.map_err(on(&mv.from))?;
+        if n > 0 {
+            master.env.sleep(IN_FLIGHT_FOR).await;
+        }
+        for host in staying {
+            if bytes_up_to(master, host, id, last).await.map_err(on(host))? >= bytes {
+                return Ok(false);
+            }
+        }
+    }
+    Ok(true)
+}

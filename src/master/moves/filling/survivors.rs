@@ -1,0 +1,298 @@
+//! Proves that a copy is no worse than the old replicas. Its source may be damaged, and the copy would hide
+//! that: its node computes new CRCs from the bytes that it receives.
+//!
+//! Those CRCs prove a large copy without a read, once they equal the stored CRCs of the old hosts. A small copy is
+//! read instead, beside a replica that was not its source. The scrubber judges whatever differs.
+
+use super::extents::{at_risk, listed_extents, Listing};
+use super::target::Target;
+use super::verify_bytes::{LONG_BYTES, PIECE_BYTES};
+use crate::features::hooks;
+use crate::limits;
+use crate::master::compare::{compare, Holes, Span, Use};
+use crate::master::replica::on;
+use crate::mutants::mutant;
+use crate::plan::moves::gate::{is_failing, Proof};
+use crate::plan::moves::settling::CRC_AFTER;
+use crate::plan::overdue::Overdue;
+use crate::plan::waits::Reason;
+use crate::wire::reply::ApiError;
+use crate::wire::request::Extent;
+use std::collections::BTreeSet;
+use std::time::Duration;
+use tokio::sync::SemaphorePermit;
+
+/// Between two listings while a copy gets its CRCs. Without progress for the second time, the rest is read.
+const POLL_INTERVAL: Duration = Duration::from_secs(60);
+const STALLED_AFTER: Duration = Duration::from_secs(900);
+/// A read clears the CRC of an extent until its node's next pass over the disk. Under overwrites it may never return.
+const RESTORED_WITHIN: Duration = Duration::from_secs(180);
+const RESTORED_WITHIN_IF_BUSY: Duration = Duration::from_secs(70);
+const RESTORED_POLL_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Extents on which the scrubber is to compare all replicas.
+pub(crate) struct Inquiry<'a> {
+    /// The old hosts, and what they list.
+    pub hosts: &'a [String],
+    pub listings: &'a [Listing],
+    pub extents: &'a [Extent],
+    /// The hosts of the new and of the leaving replica, if any.
+    pub new: Option<&'a String>,
+    pub leaving: Option<&'a String>,
+}
+
+#[derive(Default)]
+pub(crate) struct Ruling {
+    pub bytes_read: u64,
+    /// Why the move would make the partition worse.
+    pub objection: Option<String>,
+}
+
+pub(super) fn bytes(extents: &[Extent]) -> u64 {
+    extents.iter().map(Extent::bytes).fold(0, u64::saturating_add)
+}
+
+/// Cuts extents into the pieces after which progress is noted.
+fn pieces(extents: &[Extent]) -> Vec<&[Extent]> {
+    let mut size = 0;
+    let is_last = |it: &Extent| {
+        size = if size >= PIECE_BYTES { it.bytes() } else { size + it.bytes() };
+        size >= PIECE_BYTES
+    };
+    extents.split_inclusive(is_last).collect()
+}
+
+/// A comparison among the old hosts that can be read.
+pub(super) struct Survey<'a> {
+    pub target: Target<'a>,
+    pub hosts: Vec<String>,
+    pub listings: Vec<Listing>,
+    pub proof: Proof,
+}
+
+impl<'a> Survey<'a> {
+    /// Resumes the last one, unless its hosts have changed or restarted. After an error it leaves out failing disks.
+    pub async fn begin(target: Target<'a>) -> Result<Self, ApiError> {
+        let Target { master, mv, from } = target;
+        let (moment, reports) = (master.moment(), master.reports());
+        let (cluster, dp) =
+            (moment.view(&reports), moment.state.data_partitions.get(&mv.partition));
+        let has_failed = master.live().moves.progress(mv).memory.failed_at.is_some();
+        let mut hosts = from.to_vec();
+        hosts.retain(|it| !(has_failed && dp.is_some_and(|dp| is_failing(&cluster, dp, it))));
+        let all = dp.iter().flat_map(|it| it.hosts.iter());
+        let absent =
+            Vec::from_iter(all.filter(|it| **it != mv.to.addr && !hosts.contains(it)).cloned());
+        let mut witnesses =
+            Vec::from_iter(hosts.iter().map(|it| (it.clone(), cluster.data_node(it).start_time)));
+        witnesses.sort();
+        target.remember(|it| {
+            if it.witnesses != witnesses {
+                it.proven.clear();
+                it.witnesses = witnesses;
+            }
+        });
+        let proof =
+            Proof { is_made: true, is_complete: absent.is_empty(), absent, ..Proof::default() };
+        Ok(Self { target, listings: target.replicas().listings(&hosts).await?, hosts, proof })
+    }
+
+    pub fn leaving(&self) -> Option<usize> {
+        self.hosts.iter().position(|it| *it == self.target.mv.from)
+    }
+
+    pub fn retain_unproven(&self, extents: &mut Vec<Extent>) {
+        self.target.remember(|it| extents.retain(|extent| !it.proven.contains(&extent.id)));
+    }
+
+    /// The extents whose CRCs may be right beside wrong bytes, or the reverse.
+    pub fn doubtful(&self) -> BTreeSet<u64> {
+        let (state, id) = (self.target.master.state(), self.target.mv.partition);
+        let due = state.data_partitions.get(&id).and_then(|dp| Overdue::of(&state).due(dp));
+        let since =
+            due.and_then(
+                |it| if it.deep && it.restart > 0 { Some(i64::MIN) } else { it.at_risk_since },
+            );
+        let mut all = since.map(|it| at_risk(&self.listings, it)).unwrap_or_default();
+        all.extend(state.damage.get(&id).iter().flat_map(|it| &it.findings).map(|it| it.extent));
+        all
+    }
+
+    /// No old host stores another CRC.
+    pub fn matches(&self, id: u64, crc: u32) -> bool {
+        self.listings.iter().all(|it| [0, crc].contains(&it.crc(id)))
+    }
+
+    /// Masters read only a few large partitions at a time. Side by side, all would end late.
+    fn needs_turn(&self, extents: &[Extent]) -> bool {
+        bytes(extents) > PIECE_BYTES && !self.target.master.has_verifiers(&self.hosts)
+    }
+
+    pub async fn await_turn(&self, extents: &[Extent]) -> Option<SemaphorePermit<'a>> {
+        self.target.note_wait(Reason::Comparing { done: 0, all: bytes(extents) });
+        self.needs_turn(extents).then(|| self.target.master.comparisons.long.acquire())?.await.ok()
+    }
+
+    /// Strikes the extents that CRCs prove, until the rest is worth reading.
+    async fn await_crcs(&mut self, open: &mut Vec<Extent>) -> Result<(), ApiError> {
+        let Target { master, mv, .. } = self.target;
+        let (mut new, mut least, mut progressed_at) =
+            (Listing::default(), u64::MAX, master.env.now());
+        loop {
+            let doubtful = self.doubtful();
+            let counts = |id: u64| !Extent::SHARED.contains(&id) && !doubtful.contains(&id);
+            let has_crcs = |id: u64| {
+                new.crc(id) != 0
+                    && match self.leaving().filter(|at| self.listings[*at].bytes(id) > 0) {
+                        Some(at) => self.listings[at].crc(id) != 0,
+                        None => self.listings.iter().any(|it| it.crc(id) != 0),
+                    }
+            };
+            let is_proven = |id: &u64| {
+                counts(*id)
+                    && has_crcs(*id)
+                    && (self.matches(*id, new.crc(*id)) || mutant!("any CRC proves a copy"))
+            };
+            let proven = Vec::from_iter(open.iter().map(|it| it.id).filter(is_proven));
+            self.target.remember(|it| it.proven.extend(proven));
+            self.retain_unproven(open);
+            let awaited =
+                Vec::from_iter(open.iter().filter(|it| counts(it.id) && !has_crcs(it.id)).cloned());
+            let bytes = bytes(&awaited);
+            if bytes < least {
+                least = bytes;
+                progressed_at = master.env.now();
+            }
+            let has_turn =
+                !self.needs_turn(&awaited) || master.comparisons.long.available_permits() > 0;
+            if (bytes <= limits::read_at_once_bytes() && has_turn)
+                || master.env.now().since(progressed_at) > STALLED_AFTER
+            {
+                return Ok(());
+            }
+            self.target.note_progress(Reason::Crcs { bytes });
+            master.env.sleep(POLL_INTERVAL).await;
+            new =
+                listed_extents(master, &mv.to.addr, mv.partition).await.map_err(on(&mv.to.addr))?;
+            if new.extents.values().any(|it| it.crc != 0) {
+                self.listings = self.target.replicas().listings(&self.hosts).await?;
+            }
+        }
+    }
+
+    /// A host that has all of the extent and was not its source: the leaving one if possible.
+    fn witness(&self, extent: &Extent) -> Option<usize> {
+        let at = self
+            .leaving()
+            .into_iter()
+            .chain(0..self.hosts.len())
+            .find(|at| self.hosts[*at] != extent.source)?;
+        // The first host's timer may have copied it instead of the source.
+        (at > 0 && self.listings[at].bytes(extent.id) == extent.bytes()).then_some(at)
+    }
+
+    /// Strikes the extents that equal their witness and its CRC.
+    async fn read_beside_witnesses(&self, open: &mut Vec<Extent>) -> Result<(), ApiError> {
+        let (target, doubtful, all) = (self.target, self.doubtful(), bytes(open));
+        let mut done = 0;
+        for (at, host) in self.hosts.iter().enumerate() {
+            let own =
+                open.iter().filter(|it| self.witness(it) == Some(at) && !doubtful.contains(&it.id));
+            for piece in pieces(&Vec::from_iter(own.cloned())) {
+                let spans = Vec::from_iter(piece.iter().flat_map(Span::all_of));
+                let hosts = [target.addr().to_owned(), host.clone()];
+                let (compared, read) =
+                    compare(target.replicas(), &hosts, &spans, (Use::Move, Holes::First)).await?;
+                let is_equal = |extent: &&Extent| {
+                    compared.differences.is_empty()
+                        && read.crc_of(extent).is_none_or(|crc| self.matches(extent.id, crc))
+                };
+                target.remember(|it| {
+                    it.bytes_read += compared.bytes_read;
+                    it.proven.extend(piece.iter().filter(is_equal).map(|it| it.id));
+                });
+                done += bytes(piece);
+                target.note_progress(Reason::Comparing { done, all });
+            }
+        }
+        self.retain_unproven(open);
+        Ok(())
+    }
+
+    /// The copy has cleared the CRCs on its source, and only they can tell which replica has rotted.
+    async fn await_old_crcs(
+        &mut self,
+        open: &[Extent],
+        patience: Duration,
+    ) -> Result<(), ApiError> {
+        let env = &self.target.master.env;
+        let (until, aged) = (env.now() + patience, env.wall().secs() - CRC_AFTER.as_secs() as i64);
+        let is_cleared = |listing: &Listing| {
+            let mut normal = open.iter().filter(|it| !Extent::SHARED.contains(&it.id));
+            normal.any(|it| {
+                listing.crc(it.id) == 0 && listing.modified(it.id).is_some_and(|at| at < aged)
+            })
+        };
+        while self.listings.iter().any(is_cleared) && env.now() < until {
+            self.target.note_wait(Reason::Crcs { bytes: bytes(open) });
+            env.sleep(RESTORED_POLL_INTERVAL).await;
+            self.listings = self.target.replicas().listings(&self.hosts).await?;
+        }
+        Ok(())
+    }
+
+    /// Has the scrubber compare these extents on all replicas, and store its findings.
+    pub async fn inquire(mut self, open: &[Extent]) -> Result<Proof, ApiError> {
+        let Target { master, mv, .. } = self.target;
+        let _turn = self.await_turn(open).await;
+        let mut done = 0;
+        for extents in pieces(open) {
+            let inquiry = Inquiry {
+                hosts: &self.hosts,
+                listings: &self.listings,
+                extents,
+                new: Some(&mv.to.addr).filter(|it| !it.is_empty()),
+                leaving: self.leaving().map(|_| &mv.from),
+            };
+            let Ruling { bytes_read, objection } =
+                hooks::inquire(master, mv.partition, inquiry).await?;
+            // The rest is read too, so that the next attempt knows every damaged source.
+            let proven = extents.iter().map(|it| it.id).filter(|_| objection.is_none());
+            self.target.remember(|it| {
+                it.bytes_read += bytes_read;
+                it.proven.extend(proven);
+            });
+            self.proof.objection = self.proof.objection.or(objection);
+            done += bytes(extents);
+            self.target.note_progress(Reason::Comparing { done, all: bytes(open) });
+        }
+        Ok(self.proof)
+    }
+}
+
+/// `open`: the extents of the new replica, each with its source. `is_idle`: nothing was overwritten during the copy.
+pub(super) async fn prove(
+    target: Target<'_>,
+    mut open: Vec<Extent>,
+    is_idle: bool,
+) -> Result<Proof, ApiError> {
+    let mut survey = Survey::begin(target).await?;
+    if survey.hosts.is_empty() {
+        return Ok(survey.proof);
+    }
+    // Tiny extents have no CRC. If no replica leaves, redundancy does not wait until many of them are read.
+    let (tiny, normal): (Vec<_>, _) =
+        open.iter().cloned().partition(|it| Extent::SHARED.contains(&it.id));
+    if survey.leaving().is_none() && bytes(&tiny) > LONG_BYTES {
+        open = normal;
+        survey.proof.is_complete = false;
+    }
+    survey.await_crcs(&mut open).await?;
+    let turn = survey.await_turn(&open).await;
+    survey.read_beside_witnesses(&mut open).await?;
+    drop(turn);
+    survey
+        .await_old_crcs(&open, if is_idle { RESTORED_WITHIN } else { RESTORED_WITHIN_IF_BUSY })
+        .await?;
+    survey.inquire(&open).await
+}

@@ -1,0 +1,182 @@
+//! Removed data replicas that stay on their nodes as backups, so that an operator can undo the removal.
+//!
+//! Nodes of v3.4.0 to v3.5.3 count the age of a backup from 1970, and so delete it within five minutes.
+//! Heartbeats therefore give a node with a needed backup a timeout of [`HELD_FOR`], and the master has the
+//! backups deleted. That request covers a whole disk, so it waits for the last backup there.
+
+use crate::cluster::Cluster;
+use crate::copies::is_complete;
+use crate::corrupt::Corrupt;
+use crate::ids::PartitionId;
+use crate::model::record::Extension;
+use crate::model::{DataPartition, Leftover, Move, PartitionKind, Phase};
+use crate::moves::gate::Proof;
+use crate::moves::settling::ON_SLOW_DISK_AFTER;
+use crate::overdue::Overdue;
+use crate::partition::live_hosts;
+use crate::state::State;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+pub const HELD_FOR: Duration = Duration::from_secs(200 * 365 * 86_400);
+/// Backups of proven copies take at most one part in so many of a disk. More would mislead `balance`.
+const DISK_PARTS: u64 = 100;
+/// A restart so shortly before a removal may not have been reported.
+const UNREPORTED_SECS: i64 = 20;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Retention {
+    /// Until the partition is complete, scrubbed and without findings.
+    #[default]
+    UntilProven,
+    /// No scrub can show what only this replica had: until the cluster's `dpBackupTimeout`.
+    UntilTimeout,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
+pub struct Backup {
+    pub partition: PartitionId,
+    pub disk: String,
+    pub bytes: u64,
+    /// When the replica was removed, unix seconds.
+    pub since: i64,
+    pub retention: Retention,
+    /// It only waits for the other backups on its disk.
+    pub is_released: bool,
+}
+
+/// Part of a leftover: the backup that it is to become.
+#[derive(Default, PartialEq, Serialize, Deserialize)]
+pub struct Undoable(pub Option<Backup>);
+
+impl Extension for Undoable {
+    const NAME: &'static str = "undoable";
+}
+
+impl Undoable {
+    /// `dp` still has the replica.
+    pub fn mark(left: &mut Leftover, dp: &DataPartition, retention: Retention, bytes: u64) {
+        let Leftover { partition, since, .. } = *left;
+        let backup = |disk: &str| Backup {
+            partition,
+            disk: disk.to_owned(),
+            bytes,
+            since,
+            retention,
+            is_released: false,
+        };
+        left.force = true;
+        left.extra.set_part(&Self(dp.disk_on(&left.addr).map(backup)));
+    }
+}
+
+/// Part of the scrubber's record: by node.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Backups(pub BTreeMap<String, Vec<Backup>>);
+
+impl Extension for Backups {
+    const NAME: &'static str = "backups";
+    const ITEM_KEYS: &'static [&'static str] = &["partition", "since"];
+}
+
+impl Backup {
+    pub fn is_needed(&self, cluster: &Cluster<'_>, overdue: &Overdue, corrupt: &Corrupt) -> bool {
+        let (state, id) = (cluster.state, self.partition);
+        let Some(dp) = state.data_partitions.get(&id).filter(|_| !self.is_released) else {
+            return false;
+        };
+        let age =
+            Duration::from_secs(cluster.wall_secs.saturating_sub(self.since).max(0).unsigned_abs());
+        let mut sound = live_hosts(cluster, &**dp);
+        sound.retain(|host| is_complete(state, (PartitionKind::Data, id), host));
+        // What all hosts have lost with their power leaves no difference to find.
+        let has_restarted =
+            |host: &String| cluster.data_node(host).start_time > self.since - UNREPORTED_SECS;
+        let is_unproven = self.retention == Retention::UntilTimeout
+            || sound.len() < dp.hosts.len()
+            || state
+                .moves
+                .get(&(PartitionKind::Data, id))
+                .is_some_and(|_| sound.len() < dp.replica_num.into())
+            || state.damage.contains_key(&id)
+            || corrupt.0.contains_key(&id.0)
+            || overdue.due(dp).is_some()
+            || dp.hosts.iter().all(has_restarted);
+        age < ON_SLOW_DISK_AFTER
+            || (is_unproven && age < state.settings.effective_dp_backup_time_out())
+    }
+}
+
+impl Backups {
+    pub fn of(state: &State) -> Self {
+        state.scrub.as_ref().map(|it| it.extra.part()).unwrap_or_default()
+    }
+
+    /// Marks those that are no longer needed, and forgets the nodes that have left the cluster.
+    pub fn release(&mut self, cluster: &Cluster<'_>) {
+        let (overdue, corrupt) = (Overdue::of(cluster.state), Corrupt::of(cluster.state));
+        self.0
+            .retain(|addr, all| !all.is_empty() && cluster.state.data_node_by_addr(addr).is_some());
+        for backup in self.0.values_mut().flatten() {
+            backup.is_released = !backup.is_needed(cluster, &overdue, &corrupt);
+        }
+    }
+
+    /// The nodes and disks on which no backup is needed, or about to be made.
+    pub fn deletable(&self, state: &State) -> BTreeSet<(String, String)> {
+        let all = self.0.iter().flat_map(|(addr, all)| all.iter().map(move |it| (addr, it)));
+        let disks = |is_released: bool| -> BTreeSet<(String, String)> {
+            let those = all.clone().filter(|(_, it)| it.is_released == is_released);
+            those.map(|(addr, it)| (addr.clone(), it.disk.clone())).collect()
+        };
+        &(&disks(true) - &disks(false)) - &upcoming(state)
+    }
+}
+
+fn old_disk<'a>(state: &'a State, mv: &Move) -> Option<&'a str> {
+    state
+        .data_partitions
+        .get(&mv.partition)
+        .filter(|_| mv.kind == PartitionKind::Data)?
+        .disk_on(&mv.from)
+}
+
+/// The nodes and disks that may get a backup within a minute.
+fn upcoming(state: &State) -> BTreeSet<(String, String)> {
+    let moves = state
+        .moves
+        .values()
+        .filter(|mv| mv.phase == Phase::Leaving || mv.extra.part::<Proof>().may_be_unsynced);
+    let moves = moves.filter_map(|mv| Some((mv.from.clone(), old_disk(state, mv)?.to_owned())));
+    let left = state
+        .leftovers
+        .values()
+        .filter_map(|it| Some((it.addr.clone(), it.extra.part::<Undoable>().0?.disk)));
+    moves.chain(left).collect()
+}
+
+/// The nodes that must not delete backups by themselves.
+pub fn holders(state: &State) -> BTreeSet<String> {
+    let needed =
+        Backups::of(state).0.into_iter().filter(|(_, all)| all.iter().any(|it| !it.is_released));
+    needed.map(|it| it.0).chain(upcoming(state).into_iter().map(|it| it.0)).collect()
+}
+
+/// Whether the disk of the move's old replica has room for its backup.
+pub fn has_room(cluster: &Cluster<'_>, mv: &Move) -> bool {
+    let (state, disk) = (cluster.state, old_disk(cluster.state, mv));
+    let stats = &cluster.data_node(&mv.from).disk_stats;
+    let Some(stat) = stats.iter().find(|it| Some(&*it.disk_path) == disk) else { return true };
+    let kept = Backups::of(state).0.remove(&mv.from).unwrap_or_default();
+    let kept = kept.iter().filter(|it| it.disk == stat.disk_path).map(|it| it.bytes);
+    let coming = state.moves.values().filter(|it| {
+        it.from == mv.from
+            && old_disk(state, it) == disk
+            && (it.number == mv.number || it.extra.part::<Proof>().may_be_unsynced)
+    });
+    kept.chain(coming.map(|it| it.transfer.bytes_copied)).fold(0, u64::saturating_add)
+        <= stat.total / DISK_PARTS
+}

@@ -1,0 +1,227 @@
+//! The one gate for removing a data replica. Only [`permit`] makes a [`Permit`], from evidence about the
+//! replicas that stay, and only a `Permit` makes the request that removes a host.
+//!
+//! * A replica that can be read leaves only after it was compared with those that stay.
+//! * One that cannot be read leaves unless findings, sizes or restarts say that it may have more than they.
+//! * An operator's force replaces that evidence, but never removes the last healthy replica.
+
+use super::allowed::{healthy_replica_is_left, is_outside_group};
+use super::movable::is_relieved;
+use super::precedence::is_automatic;
+use super::Ask;
+use crate::autopilot::{record_of, LastSizes};
+use crate::backups::{Retention, Undoable};
+use crate::cluster::Cluster;
+use crate::copies::{holds_only_right_version, may_hold_only_version};
+use crate::life::Life;
+use crate::model::record::Extension;
+use crate::model::{DataPartition, Duty, Leftover, Move, Task};
+use crate::mutants::mutant;
+use crate::overdue::Overdue;
+use crate::partition::{life, Partition};
+use crate::state::State;
+use crate::wire::peer::Peer;
+use crate::wire::reply::ApiError;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// Part of a move: the result of comparing its replicas.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
+pub struct Proof {
+    pub is_made: bool,
+    /// Every extent was compared. Otherwise a scrub follows.
+    pub is_complete: bool,
+    /// The hosts that could not be read.
+    pub absent: Vec<String>,
+    /// When the nodes that take over had started, unix seconds. A power loss can undo what they had.
+    pub heirs: BTreeMap<String, i64>,
+    /// A slow disk may not have the new replica yet.
+    pub may_be_unsynced: bool,
+    /// What the leaving replica has, and those that stay lack.
+    pub objection: Option<String>,
+}
+
+impl Extension for Proof {
+    const NAME: &'static str = "proof";
+}
+
+/// Marks a move that an operator has requested with `force`.
+#[derive(Default, PartialEq, Serialize, Deserialize)]
+pub struct Forced(pub bool);
+
+impl Extension for Forced {
+    const NAME: &'static str = "forced";
+}
+
+/// What a removal rests on.
+#[derive(Clone, Copy)]
+pub enum Basis<'a> {
+    /// The proof or the force in this move, whose old replica it is.
+    Move(&'a Move),
+    /// It cannot be read, or is no raft member.
+    Absent,
+    /// It is the new replica of a move that is rolled back, so it has only what the others gave it.
+    Rollback,
+    /// The raft group has already removed it at a request that had a permit.
+    Removed,
+    /// An operator's request, which is in the audit log.
+    Force,
+}
+
+#[derive(Debug, PartialEq)]
+pub enum Refusal {
+    /// No healthy replica would stay.
+    Needed(ApiError),
+    /// The replicas have to be compared, or compared again.
+    Uncompared,
+    /// It may have bytes that no other replica has.
+    OnlyVersion(ApiError),
+}
+
+impl From<Refusal> for ApiError {
+    fn from(refusal: Refusal) -> Self {
+        match refusal {
+            Refusal::Needed(why) | Refusal::OnlyVersion(why) => why,
+            Refusal::Uncompared => Self::internal("the replicas have not been compared yet"),
+        }
+    }
+}
+
+/// The replica on this node may be removed now.
+#[must_use]
+pub struct Permit(String);
+
+/// # Errors
+/// The replica on `addr` has to stay.
+pub fn permit(
+    cluster: &Cluster<'_>,
+    dp: &DataPartition,
+    addr: &str,
+    basis: Basis<'_>,
+) -> Result<Permit, Refusal> {
+    if !(dp.is_discard && matches!(basis, Basis::Force)) {
+        healthy_replica_is_left(cluster, dp, addr).map_err(Refusal::Needed)?;
+    }
+    match basis {
+        _ if dp.is_discard || !dp.has_host(addr) => {}
+        Basis::Move(mv) if !is_forced(mv) => check_move(cluster, dp, mv)?,
+        Basis::Absent => check_findings(cluster.state, dp, addr)?,
+        _ => {}
+    }
+    Ok(Permit(addr.to_owned()))
+}
+
+impl Permit {
+    pub(super) fn remove(self, via: Vec<String>, peer: Peer, force: bool) -> Ask {
+        assert_eq!(self.0, peer.addr);
+        Ask::RemoveMember { via, peer, force }
+    }
+
+    pub(super) fn forget(self, via: Vec<String>, peer: Peer) -> Ask {
+        assert_eq!(self.0, peer.addr);
+        Ask::Forget { via, peer }
+    }
+
+    /// Takes the host off the record without its raft group. Its node keeps a backup.
+    pub fn take_off(self, dp: &mut DataPartition, left: &mut Leftover) {
+        Undoable::mark(left, dp, Retention::UntilTimeout, 0);
+        dp.remove_host(&self.0);
+        dp.replicas.retain(|replica| replica.addr != self.0);
+    }
+}
+
+fn is_forced(mv: &Move) -> bool {
+    mv.extra.part::<Forced>().0 || (mv.raft_force && !is_automatic(mv))
+}
+
+/// A new replica has taken over every version that the old one had.
+pub fn has_heir(mv: &Move) -> bool {
+    is_relieved(mv) && !mv.extra.part::<Proof>().absent.contains(&mv.from)
+}
+
+fn only_version(why: String) -> Refusal {
+    let remedy = "see cfs-master ctl scrub --status; to remove it anyway: cfs-master ctl partition remove-replica --force";
+    Refusal::OnlyVersion(ApiError::internal(why).more(remedy))
+}
+
+fn check_move(cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move) -> Result<(), Refusal> {
+    let (state, from, proof) = (cluster.state, &mv.from, mv.extra.part::<Proof>());
+    // Such a move has begun because the replica was dead.
+    let leaves_first = mv.task == Task::Replace && !mv.to.addr.is_empty();
+    let is_readable = life(cluster, dp, from) == Life::Live
+        && !is_outside_group(cluster, dp, from)
+        && !leaves_first
+        && !mv.raft_force;
+    let has_restarted = |(addr, started): (&String, &i64)| {
+        let node = cluster.data_node(addr);
+        node.heard_at.is_some() && node.start_time != *started
+    };
+    let is_outdated = (proof.heirs.iter().any(has_restarted)
+        && !mutant!("a target survives a power loss"))
+        || (is_readable && proof.absent.contains(from) && !is_failing(cluster, dp, from));
+    if !has_heir(mv) {
+        check_findings(state, dp, from)?;
+    }
+    if mv.raft_force && dp.hosts.len() == 2 && has_more_than_survivor(cluster, dp, from) {
+        return Err(only_version(format!("{from} may have writes that the other replica lacks")));
+    }
+    let needs_comparison = match is_relieved(mv) {
+        true => is_outdated,
+        false => {
+            is_readable && (is_outdated || !proof.is_made) && !mutant!("a removal compares nothing")
+        }
+    };
+    if needs_comparison && state.verifies() {
+        return Err(Refusal::Uncompared);
+    }
+    proof.objection.map_or(Ok(()), |why| Err(only_version(why)))
+}
+
+/// Reads of this replica may fail.
+pub fn is_failing(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> bool {
+    crate::broken::is_broken(cluster, dp, addr)
+        || super::mark::bad_hosts(cluster.reports, dp).contains(&addr)
+}
+
+fn has_more_than_survivor(cluster: &Cluster<'_>, dp: &DataPartition, lost: &str) -> bool {
+    let sizes: LastSizes = record_of(cluster.state).extra.part();
+    sizes.may_have_more(cluster, dp.partition_id, lost)
+        || Overdue::of(cluster.state).may_be_only_right(dp, lost)
+}
+
+fn has_own_version(state: &State, dp: &DataPartition, addr: &str) -> bool {
+    may_hold_only_version(state, dp, addr) || holds_only_right_version(state, dp, addr)
+}
+
+/// Findings keep the replica, unless an operator has approved its node as lost.
+pub fn is_kept_by_findings(state: &State, dp: &DataPartition, addr: &str) -> bool {
+    let outage = state.autopilot.as_ref().and_then(|it| it.outages.get(addr));
+    has_own_version(state, dp, addr) && !outage.is_some_and(|it| it.is_approved)
+}
+
+fn check_findings(state: &State, dp: &DataPartition, addr: &str) -> Result<(), Refusal> {
+    match is_kept_by_findings(state, dp, addr) {
+        true => Err(only_version(format!("{addr} may have the only correct version of an extent"))),
+        false => Ok(()),
+    }
+}
+
+/// How long the old replica of a move stays on its node as a backup. `None`: those that stay are proven.
+pub fn retention(state: &State, dp: &DataPartition, mv: &Move) -> Option<Retention> {
+    let proof: Proof = mv.extra.part();
+    let was_compared = proof.is_made && !proof.absent.contains(&mv.from);
+    let may_have_more = mv.raft_force
+        || is_forced(mv)
+        || has_own_version(state, dp, &mv.from)
+        || Overdue::of(state).were_others_down(dp, &mv.from, &mv.to.addr);
+    if !was_compared && may_have_more {
+        return Some(Retention::UntilTimeout);
+    }
+    // A backup would keep a full disk full.
+    let is_exposed = proof.may_be_unsynced
+        && mv.duty != Some(Duty::Space)
+        && !mutant!("a slow disk gets no backup");
+    let is_proven = proof.is_complete && !is_exposed && !state.damage.contains_key(&mv.partition);
+    (!is_proven).then_some(Retention::UntilProven)
+}
