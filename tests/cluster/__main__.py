@@ -1,6 +1,8 @@
 """Runs cases on one cluster. `ci/cluster` calls it, inside namespaces of its own."""
 
+import argparse
 import os
+import random
 import sys
 import traceback
 from concurrent.futures import ThreadPoolExecutor
@@ -20,7 +22,9 @@ def prepare(run: Run, cases: list[Case]) -> None:
     cluster.boot()
     say("the cluster is up")
     if any(case.body is None for case in cases):
-        run.comparison = Comparison(cluster)
+        run.comparison = Comparison(cluster, run.seed)
+        if any(case.name == "fake" for case in cases):
+            run.comparison.begin()
     layouts = list(dict.fromkeys(case.layout for case in cases if case.layout))
     with ThreadPoolExecutor(len(layouts) or 1) as pool:
         volumes = list(pool.map(lambda layout: Volume(cluster, layout), layouts))
@@ -34,7 +38,10 @@ def play(run: Run, case: Case, aged: set[Volume]) -> None:
     run.cluster.restore()
     if case.body is None or case.layout is None:
         assert run.comparison is not None
-        run.comparison.finish()
+        if case.name == "fake":
+            run.comparison.finish()
+        else:
+            run.comparison.play_sequence()
         return
     volume = run.volumes[case.layout]
     if case.layout.aged and volume not in aged:
@@ -48,11 +55,13 @@ def describe(error: Exception) -> str:
     return str(error) if isinstance(error, Failure) else traceback.format_exc()
 
 
-def run_cases(root: Path, names: list[str]) -> int:
+def run_cases(root: Path, names: list[str], seed: int) -> int:
     is_go = os.environ.get("MASTER") == "go"
     master = None if is_go else Path(os.environ["CFS_MASTER"])
     cluster = Cluster(root, Programs(Path(os.environ["CUBEFS_BIN"]), master))
-    run = Run(cluster, int(os.environ.get("ROUNDS", "1")))
+    run = Run(cluster, int(os.environ.get("ROUNDS", "1")), seed)
+    if "fake" in names:
+        names = [*names, "fake-random"]
     cases = [case for case in CASES if case.name in names or not names]
     for case in cases:
         if is_go and not case.with_go:
@@ -94,13 +103,21 @@ def check_names(names: list[str]) -> int:
     return 0
 
 
+def parse(words: tuple[str, ...]) -> argparse.Namespace:
+    parser = argparse.ArgumentParser("ci/cluster", add_help=False)
+    parser.add_argument("names", nargs="*", metavar="NAME")
+    parser.add_argument("--seed", type=int, default=random.randrange(1_000_000))
+    return parser.parse_intermixed_args(words)
+
+
 def main(command: str, *arguments: str) -> int:
     if command == "list":
         print("\n".join(f"{case.name:14} {case.summary}" for case in CASES))
         return 0
     if command == "check":
-        return check_names(list(arguments))
-    return run_cases(Path(arguments[0]), list(arguments[1:]))
+        return check_names(parse(arguments).names)
+    options = parse(arguments[1:])
+    return run_cases(Path(arguments[0]), options.names, options.seed)
 
 
 if __name__ == "__main__":

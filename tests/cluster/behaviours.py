@@ -227,8 +227,8 @@ def repair_reads(s: Scratch) -> Observations:
     s.first.delete_range(TINY, 2 * PAGE, 2 * PAGE)
     for op in (Op.STREAM_FOLLOWER_READ, Op.EXTENT_REPAIR_READ):
         parts = s.first.stream(op, NORMAL, 0, SIZES[NORMAL])
-        yield f"{op.name}: chunks", [(p.outcome, p.offset, len(p.body)) for p in parts], ANY
-        yield f"{op.name}: CRCs", all(p.crc == zlib.crc32(p.body) for p in parts), True
+        yield f"{op.name}: chunks", [(p.outcome, p.header.offset, len(p.body)) for p in parts], ANY
+        yield f"{op.name}: CRCs", all(p.header.crc == zlib.crc32(p.body) for p in parts), True
         beyond = s.first.stream(op, NORMAL, SIZES[NORMAL], PAGE)
         yield f"{op.name}: beyond the end", beyond[-1].outcome, ANY
         yield f"{op.name}: unknown extent", s.first.stream(op, 2000, 0, PAGE)[-1].outcome, ANY
@@ -236,7 +236,7 @@ def repair_reads(s: Scratch) -> Observations:
     expected = [(0, 2 * PAGE, 0), (2 * PAGE, 0, 2 * PAGE), (4 * PAGE, 4 * PAGE, 0)]
     yield (
         "tiny: offset, bytes, hole",
-        [(p.offset, len(p.body), p.hole_size) for p in parts],
+        [(p.header.offset, len(p.body), p.hole_size) for p in parts],
         expected,
     )
     yield "tiny: arguments", [p.argument.hex() for p in parts], ANY

@@ -11,7 +11,8 @@ from .api import Masters
 from .behaviours import ANY, SCRIPTS, Observations
 from .processes import Cluster
 from .scratch import Scratch
-from .verdict import Failure, Problems, say, wait_for
+from .sequence import lockstep
+from .verdict import Failure, Problems, require, say, wait_for
 
 PARTITION_ID_MIN = 900_000
 DEV_MASTERS = [f"127.0.7.{i}:17010" for i in range(1, 4)]
@@ -62,17 +63,28 @@ def start_stand_ins(cluster: Cluster) -> dict[str, int]:
 
 
 class Comparison:
-    """Begins with the scripts that wait for ten minutes, so that other cases can run meanwhile."""
+    """Both kinds of node, and the plays on them."""
 
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: Cluster, seed: int) -> None:
+        self.seed = seed
         self.nodes = {"real": cluster.masters.data_node_ids()}
         if not cluster.is_go:
             self.nodes["stand-in"] = start_stand_ins(cluster)
         self.cluster = cluster
         self.plays: dict[str, dict[str, Play]] = {}
-        self.threads = [machines.cut_meta_log(cluster)]
+        self.threads: list[threading.Thread] = []
+
+    def begin(self) -> None:
+        """Starts the scripts that wait for ten minutes, so that other cases can run meanwhile."""
+        self.threads.append(machines.cut_meta_log(self.cluster))
         self._start(behaviours.cut_log)
         self._start(behaviours.cleared_crcs)
+
+    def play_sequence(self) -> None:
+        found = lockstep.deviations(self.nodes["real"], self.nodes["stand-in"], self.seed)
+        for line in found:
+            say(f"fake: {line}")
+        require(not found, f"{len(found)} kinds of difference with --seed {self.seed}")
 
     def finish(self) -> None:
         for script in SCRIPTS:

@@ -6,7 +6,7 @@ import zlib
 from collections.abc import Callable
 from dataclasses import dataclass
 from enum import IntEnum
-from typing import BinaryIO
+from typing import BinaryIO, NamedTuple
 
 from .verdict import Unavailable
 
@@ -25,6 +25,8 @@ class Op(IntEnum):
     RANDOM_WRITE = 0x0F
     GET_APPLIED_ID = 0x10
     GET_PARTITION_SIZE = 0x11
+    SYNC_RANDOM_WRITE = 0x12
+    SYNC_WRITE = 0x13
     TINY_EXTENT_REPAIR_READ = 0x15
     GET_MAX_EXTENT_ID_AND_PARTITION_SIZE = 0x16
     LOAD_META_PARTITION = 0x44
@@ -45,6 +47,22 @@ OK = 0xF0
 OUTCOMES = {OK: "ok", 0xB6: "recovering", 0xF5: "not found", 0xFC: "try another host"}
 
 
+class Header(NamedTuple):
+    magic: int
+    extent_type: int
+    op: int
+    code: int
+    followers: int
+    crc: int
+    size: int
+    argument_size: int
+    partition: int
+    extent: int
+    offset: int
+    request_id: int
+    kernel_offset: int
+
+
 @dataclass(frozen=True)
 class Request:
     op: Op
@@ -53,21 +71,31 @@ class Request:
     offset: int = 0
     body: bytes = b""
     read_size: int = 0
+    followers: tuple[str, ...] = ()  # The addresses to which the node forwards it.
+    request_id: int = 1
+
+    @property
+    def argument(self) -> bytes:
+        return "".join(f"{it}/" for it in self.followers).encode()
 
     def encode(self) -> bytes:
         extent_type = int(self.extent not in TINY_EXTENTS)
-        sizes = zlib.crc32(self.body), self.read_size or len(self.body), 0
+        argument = self.argument
+        kind = extent_type, self.op, 0, len(self.followers)
+        sizes = zlib.crc32(self.body), self.read_size or len(self.body), len(argument)
         place = self.partition, self.extent, self.offset
-        return HEADER.pack(MAGIC, extent_type, self.op, 0, 0, *sizes, *place, 1, 0) + self.body
+        return HEADER.pack(MAGIC, *kind, *sizes, *place, self.request_id, 0) + argument + self.body
 
 
 @dataclass(frozen=True)
 class Reply:
-    code: int
-    offset: int
-    crc: int
+    header: Header
     argument: bytes
     body: bytes
+
+    @property
+    def code(self) -> int:
+        return self.header.code
 
     @property
     def outcome(self) -> str:
@@ -99,6 +127,24 @@ def exchange(
     return replies
 
 
+def exchange_all(address: str, request: Request) -> list[Reply]:
+    """All replies to a read, which may be none. The reply to a second request marks their end."""
+    host, port = address.split(":")
+    marker = Request(Op.GET_APPLIED_ID, request.partition, request_id=request.request_id + 1)
+    replies: list[Reply] = []
+    try:
+        with socket.create_connection((host, int(port)), 30) as connection:
+            connection.sendall(request.encode() + marker.encode())
+            with connection.makefile("rb") as stream:
+                while (reply := _read_reply(stream)).header.request_id != marker.request_id:
+                    replies.append(reply)
+                    if reply.code != OK:
+                        break  # After an error, a real node abandons the connection.
+    except OSError as error:
+        raise Unavailable(f"{request.op.name} to {address}: {error}") from error
+    return replies
+
+
 def _read_reply(stream: BinaryIO) -> Reply:
     def take(size: int) -> bytes:
         data = stream.read(size)
@@ -106,8 +152,7 @@ def _read_reply(stream: BinaryIO) -> Reply:
             raise ConnectionError("connection closed")
         return data
 
-    _, flags, _, code, _, crc, size, argument_size, _, _, offset, _, _ = HEADER.unpack(
-        take(HEADER.size)
-    )
+    header = Header(*HEADER.unpack(take(HEADER.size)))
+    flags = header.extent_type
     take(12 if flags & 0x10 else 8 if flags & 0x80 else 0)  # Version fields.
-    return Reply(code, offset, crc, take(argument_size), take(size))
+    return Reply(header, take(header.argument_size), take(header.size))

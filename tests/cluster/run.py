@@ -12,6 +12,7 @@ from .volume import Layout, Volume
 class Run:
     cluster: Cluster
     rounds: int
+    seed: int = 0
     volumes: dict[Layout, Volume] = field(default_factory=dict)
     rows: list[Row] = field(default_factory=list)
     comparison: Comparison | None = None

@@ -212,11 +212,11 @@ class Scratch:
     def overwrite(self, extent: int, page: int = 0) -> bytes:
         return wait_for("an overwrite", lambda: self.try_overwrite(extent, page), 60)
 
-    def settle(self) -> int:
+    def settle(self, every_s: float = 0.3) -> int:
         """Waits until the old replicas have applied the same index, and returns it."""
 
         def common() -> int | None:
-            time.sleep(0.3)
+            time.sleep(every_s)
             indexes = {replica.applied() for replica in self.old}
             return indexes.pop() if len(indexes) == 1 else None
 

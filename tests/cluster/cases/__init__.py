@@ -36,7 +36,8 @@ PILOTED = Layout("piloted", 1, 100 * MIB, aged=True)
 LARGE = Layout("large", 1, 1100 * MIB, aged=True)
 MEDIUM = Layout("medium", 1, 800 * MIB, aged=True)
 FILES = Layout("files", 600, 64 << 10, aged=True)
-EXTENTS = Layout("extents", 100, 16 * MIB, aged=True)
+# Above 2 GiB, a move waits for the nodes' CRCs instead of reading all replicas.
+EXTENTS = Layout("extents", 100, 22 * MIB, aged=True)
 FAULTS = Layout("faults", 1, 500 * MIB, aged=True)
 
 
@@ -61,6 +62,7 @@ CASES = [
     Case("quota", "a quota set by ctl stops a client", LEADER, tenants.quota, False),
     Case("grow", "raise a volume from 1 replica to 3", SINGLE, autopilot.grow, False),
     Case("memory", "a full meta node loses a replica", META, autopilot.memory, False),
+    Case("fake-random", "send random packets to real and fake nodes", None, None, False),
     Case("fake", "compare real data nodes with the stand-ins", None, None),
     Case("large", "move 1,100 MiB under overwrites", LARGE, moves.under_overwrites),
     Case("medium", "move 800 MiB under overwrites", MEDIUM, moves.under_overwrites),
