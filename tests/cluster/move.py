@@ -51,8 +51,8 @@ class Move:
         self.result = next(ended, {})
         return bool(self.result)
 
-    def wait(self) -> None:
-        deadline = time.monotonic() + MOVE_S_MAX
+    def wait(self, within_s: float = MOVE_S_MAX) -> None:
+        deadline = time.monotonic() + within_s
         while time.monotonic() < deadline:
             try:
                 if self.has_ended():

@@ -11,7 +11,8 @@ from ..run import Run
 from ..verdict import Problems, require, say, wait_for
 from ..volume import Volume
 
-DONE_WITHIN_S = 900
+# It includes 150 s for each of three moves from a single source.
+DONE_WITHIN_S = 1350
 
 
 def heal(run: Run, volume: Volume) -> None:

@@ -33,11 +33,12 @@ def young(run: Run, volume: Volume) -> None:
 
 
 def idle(run: Run, volume: Volume) -> None:
+    """The copy needs no comparison, but the replicas are compared before one leaves."""
     problems = Problems()
     for _ in range(run.rounds):
         row = _measure(run, volume, problems, writes=False)
         problems.check(
-            run.cluster.is_go or (row.proof, row.bytes_read) == ("applied-index", 0),
+            run.cluster.is_go or (row.proof == "applied-index" and row.bytes_read),
             f"the proof is {row.proof!r} with {row.bytes_read} bytes read",
         )
     problems.conclude()

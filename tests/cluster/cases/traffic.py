@@ -15,6 +15,8 @@ from ..verifiers import MASTER_GID, meter, start_verifier
 from ..volume import MIB, Volume
 from .incidents import ctl
 
+# A node computes the CRCs of a new replica after about 11 minutes.
+CRCS_WITHIN_S = 780
 Work = Callable[[Volume], int]  # Returns the bytes that it has moved or compared.
 
 
@@ -85,7 +87,7 @@ def _move(volume: Volume) -> int:
     move.start()
     wait_for("the copy", lambda: move.status().get("Phase") == "repairing", MOVE_S_MAX)
     with workload.running():
-        move.wait()
+        move.wait(MOVE_S_MAX + CRCS_WITHIN_S)
     workload.files = files
     require(move.source not in volume.hosts(), f"the move has failed: {move.result}")
     require(move.result["Proof"] == "bytes", f"no overwrite has met the copy: {move.result}")

@@ -14,12 +14,17 @@ import time
 import traceback
 from functools import partial
 from pathlib import Path
+from typing import TypeVar
 
 from ..processes import Programs
 from ..verdict import require, say
+from .archive import Archive
+from .counts import COUNT_CHANGE, change_counts
+from .damage import JOINT_LOSS, ROT, Damage
 from .faults import Faults
 from .journal import count, fail, figures, is_news, spawn, until, violations
-from .lab import FOLLOWERS, PAIRS, VOLUMES, Lab
+from .lab import ARCHIVE, VOLUMES, Lab
+from .open_file import LONG_OPEN, OpenFile
 from .truth import Truth
 from .verifiers import harass_verifiers
 from .watch import Watch
@@ -30,45 +35,42 @@ QUIET_WITHIN_S = 180
 # A v3.5.3 client retries an overwrite for 600 s. Each pause is up to twice the previous one,
 # without a limit, so its last one can take twice that time.
 CLIENT_GIVES_UP_WITHIN_S = 1800
+# A run of so many minutes fails unless each of these has occurred.
+ALL_EVENTS_MINUTES = 10
+EVENTS = (JOINT_LOSS, ROT, LONG_OPEN, COUNT_CHANGE)
+W = TypeVar("W", bound=Worker)
 
 
 class Soak:
     def __init__(self, root: Path, options: argparse.Namespace) -> None:
         programs = Programs(Path(os.environ["CUBEFS_BIN"]), Path(os.environ["CFS_MASTER"]))
-        self.options, self.lab = options, Lab(root, programs)
+        self.options = options
+        # A short run may have time for one change only, so the seed decides its direction.
+        self.lab = Lab(root, programs, resized_count=3 - options.seed % 2)
         self.workers: list[Worker] = []
         self.truth = Truth(self.lab, self.workers)
         self.watch = Watch(self.lab, self.truth)
         self.faults = Faults(self.lab, self.watch)
 
     def run(self) -> None:
-        options, faults = self.options, self.faults
+        options = self.options
         self.lab.boot()
         spawn(self.watch.run)
         spawn(self.watch.scrub)
         spawn(partial(harass_verifiers, self.lab, random.Random(options.seed), self.watch.finished))
-        for volume in VOLUMES:
-            point = self.lab.mount(volume, f"client-{volume}")
+        points = {volume: self.lab.mount(volume, f"client-{volume}") for volume in VOLUMES}
+        archive = self._add_worker(Archive, ARCHIVE, "cold", points.pop(ARCHIVE))
+        for volume, point in points.items():
             for role in PAUSES:
-                may_lag = partial(self._may_lag, volume)
-                self.workers.append(Worker(volume, role, len(self.workers), options.seed, may_lag))
-                self.workers[-1].point = point
+                self._add_worker(Worker, volume, role, point)
+            self._add_worker(OpenFile, volume, "open", point)
         threads = [spawn(worker.run) for worker in self.workers]
         require(
             until(lambda: all(it.is_ready for it in self.workers), 300), "no files were written"
         )
         are_cut = until(self._are_logs_truncated, options.warm * 60, 10)
         say(f"the faults begin; most raft logs are truncated: {bool(are_cut)}")
-        long, brief = (random.Random(f"{options.seed} {lane}") for lane in ("long", "brief"))
-        lanes = [
-            spawn(lambda: faults.deal(faults.long(), long, (5, 15), 75)),
-            spawn(lambda: faults.deal(faults.brief(), brief, (20, 60), 45)),
-        ]
-        time.sleep(options.minutes * 60)
-        faults.calm.set()
-        for lane in lanes:
-            lane.join()
-        say("the faults end")
+        self._inject(Damage(self.faults, archive))
         began = time.monotonic()
         if until(self._is_whole, options.settle * 60, 10):
             count("whole after, s", "the last fault", round(time.monotonic() - began))
@@ -83,9 +85,41 @@ class Soak:
         self._read_back()
         self._judge()
 
+    def _add_worker(self, kind: type[W], volume: str, role: str, point: Path) -> W:
+        may_lag, may_fail = partial(self._may_lag, volume), partial(self.watch.may_fail, volume)
+        worker = kind(volume, role, len(self.workers), self.options.seed, may_lag, may_fail)
+        worker.point = point
+        self.workers.append(worker)
+        return worker
+
+    def _inject(self, damage: Damage) -> None:
+        """Damage comes first, because it needs healthy hosts, which are rare later."""
+
+        def dice(lane: str) -> random.Random:
+            return random.Random(f"{self.options.seed} {lane}")
+
+        faults, end = self.faults, time.monotonic() + self.options.minutes * 60
+        for event, strike in ((JOINT_LOSS, damage.joint_loss), (ROT, damage.rot)):
+            spawn(partial(damage.repeat, strike, dice(event)))
+            until(partial(figures["events"].get, event), min(180, end - time.monotonic()))
+        spawn(lambda: change_counts(faults, dice("counts")))
+        lanes = [
+            spawn(lambda: faults.deal(faults.long(), dice("long"), (5, 15), 75)),
+            spawn(lambda: faults.deal(faults.brief(), dice("brief"), (20, 60), 45)),
+        ]
+        time.sleep(max(0, end - time.monotonic()))
+        faults.calm.set()
+        for lane in lanes:
+            lane.join()
+        with faults.deciding:  # Waits for a power loss that has begun.
+            say("the faults end")
+
+    def _unrepaired(self) -> list[str]:
+        return [f"{it} is not repaired" for it in list(self.watch.damaged.values())]
+
     def _may_lag(self, volume: str) -> bool:
         """A follower serves reads without asking its leader, and so does a stale replica."""
-        return volume in (FOLLOWERS, PAIRS) or time.monotonic() < self.faults.stale_until
+        return "followerRead" in VOLUMES[volume] or time.monotonic() < self.faults.stale_until
 
     def _are_logs_truncated(self) -> bool:
         replicas = [it for node in self.lab.nodes for it in node.replicas()]
@@ -93,7 +127,7 @@ class Soak:
         return sum(cut) * 3 >= len(cut)
 
     def _is_whole(self) -> bool:
-        defects = self.truth.defects()
+        defects = self._unrepaired() + self.truth.defects()
         if is_news("defects", defects):
             say(f"not whole: {defects[:8]}" if defects else "whole")
         return not defects and not any(it.fault for it in self.lab.nodes if not it.is_gone)
@@ -132,9 +166,12 @@ class Soak:
         differences = [it.text for it in self.truth.disk_differences() if it.is_used]
         found = {
             "not-whole": defects,
+            "unrepaired": self._unrepaired(),
             "replicas-differ": differences,
             "stuck-drain": [it.addr for it in self.lab.nodes if it.fault and not it.is_gone],
         }
+        if self.options.minutes >= ALL_EVENTS_MINUTES:
+            found["missing-event"] = [it for it in EVENTS if not figures["events"][it]]
         if not defects and not until(lambda: not self.truth.meta_differences(), 30, 5):
             found["meta-differs"] = self.truth.meta_differences()
         for kind, texts in found.items():

@@ -14,7 +14,7 @@ from ..api import Json
 from ..processes import GIB
 from ..verdict import say
 from .journal import TRANSIENT, count, fail, spawn, until
-from .lab import PAIRS, Lab
+from .lab import WITH_PAIRS, Lab
 from .nodes import DISK_GIB, Node
 from .power import Synced
 from .watch import Watch
@@ -34,7 +34,7 @@ class Faults:
         self.calm = threading.Event()  # The faults are to end.
         self.cancelled_from: set[str] = set()  # Nodes from which a move was cancelled.
         self.stale_until = 0.0
-        self._deciding = threading.Lock()
+        self.deciding = threading.Lock()  # While it is held, no other fault begins.
 
     def long(self) -> list[Fault]:
         both: list[Callable[[str, Dice], None]] = [self.death, self.revenant, self.drain]
@@ -70,17 +70,20 @@ class Faults:
 
     def _may_stop(self, node: Node, is_lasting: bool) -> bool:
         """Two replicas never allow a stop. One of them may go if the other can be healed from."""
+        damaged = list(self.watch.damaged.values())
+        if is_lasting and any(node.addr in it.right_hosts() for it in damaged):
+            return False  # Only the master is to blame if the last right copy goes.
         hidden = [it.addr for it in self.lab.nodes + self.lab.masters if it.is_hidden]
         answer = self.lab.get("/okToStop", addr=",".join({node.addr, *hidden}), format="json")
         blocked = answer["Blocked"]
-        if answer["MastersBlocked"] or any(it["VolName"] != PAIRS for it in blocked):
+        if answer["MastersBlocked"] or any(it["VolName"] not in WITH_PAIRS for it in blocked):
             return False
         is_enough = bool(answer["Ok"] or (blocked and all(it["Left"] > 0 for it in blocked)))
         return is_enough and (not is_lasting or node.kind != "data" or self._is_scrubbed(node))
 
     def _is_scrubbed(self, node: Node) -> bool:
         """No node that shares a pair with it may have lost overwrites of its own."""
-        pairs = [it for it in self.lab.data_partitions(PAIRS).values() if node.addr in it]
+        pairs = [it for it in self.lab.data_partitions(*WITH_PAIRS).values() if node.addr in it]
         others = [
             it for it in self.lab.nodes if it is not node and any(it.addr in p for p in pairs)
         ]
@@ -95,7 +98,7 @@ class Faults:
 
             def choose() -> Node | None:
                 with contextlib.ExitStack() as attempt:
-                    attempt.enter_context(self._deciding)
+                    attempt.enter_context(self.deciding)
                     for node in [it for it in candidates if not it.fault and not it.is_gone]:
                         if not self.calm.is_set() and (
                             not stops or self._may_stop(node, is_lasting)
@@ -261,7 +264,7 @@ class Faults:
 
     def _decidable(self, node: Node) -> set[int]:
         """Its partitions of three replicas whose other hosts have long been up and unchanged."""
-        now, pairs = time.monotonic(), self.lab.data_partitions(PAIRS)
+        now, pairs = time.monotonic(), self.lab.data_partitions(*WITH_PAIRS)
         steady = {
             it.addr
             for it in self.lab.nodes

@@ -1,4 +1,4 @@
-"""The cluster of a soak: two zones, three volumes, and a packet filter."""
+"""The cluster of a soak: two zones, five volumes, and a packet filter."""
 
 import contextlib
 import subprocess
@@ -16,10 +16,14 @@ from .nodes import Node, launch, shell
 
 ZONES = ("z1", "z2")
 PAIRS, FOLLOWERS = "pairs", "followers"
-VOLUMES: dict[str, dict[str, object]] = {
+RESIZED, ARCHIVE = "resized", "archive"
+WITH_PAIRS = (PAIRS, RESIZED)  # The volumes whose partitions may have two replicas.
+VOLUMES: dict[str, dict[str, int]] = {
     "plain": {"dpCount": 6},
     FOLLOWERS: {"dpCount": 4, "followerRead": True},
-    PAIRS: {"dpCount": 3, "followerRead": True, "replicaNum": 2},
+    PAIRS: {"dpCount": 3, "followerRead": True},
+    RESIZED: {"dpCount": 3, "mpCount": 1, "followerRead": True},
+    ARCHIVE: {"dpCount": 3, "mpCount": 1},
 }
 CLIENT_GID = 50999
 FILTER = """table ip soak {
@@ -31,12 +35,13 @@ FILTER = """table ip soak {
 
 
 class Lab:
-    def __init__(self, root: Path, programs: Programs) -> None:
+    def __init__(self, root: Path, programs: Programs, resized_count: int) -> None:
         self.root, self.programs = root, programs
         self.masters = [Node(root, programs, "master", number, "") for number in (1, 2, 3)]
         self.nodes: list[Node] = []
         self.clients: dict[str, subprocess.Popen[bytes]] = {}
         self.leader = ""
+        self.replica_counts = dict.fromkeys(VOLUMES, 3) | {PAIRS: 2, RESIZED: resized_count}
         self._cuts: Counter[tuple[int, str]] = Counter()
         self._lock = threading.Lock()
 
@@ -58,7 +63,8 @@ class Lab:
         self.ctl("settings", "set", "RackAwareLevel", "1")
         common = {"owner": OWNER, "capacity": 100, "dpSize": 11, "crossZone": True}
         for name, own in VOLUMES.items():
-            self.get("/admin/createVol", 90, name=name, zoneName=",".join(ZONES), **common, **own)
+            shape = common | own | {"replicaNum": self.replica_counts[name]}
+            self.get("/admin/createVol", 90, name=name, zoneName=",".join(ZONES), **shape)
         self.ctl("autopilot", "set", "all", "on", "--wait", "1m", "--heal-pairs", "true")
         self.ctl("scrub", "--interval-hours", "1", "--deep-interval-hours", "1")
 
@@ -118,6 +124,9 @@ class Lab:
     def moves(self) -> list[Json]:
         return list(self.get("/moves", 8, count=1000) or [])
 
+    def data_moves(self, partition: int) -> list[Json]:
+        return [it for it in self.moves() if (it["Kind"], it["PartitionID"]) == ("dp", partition)]
+
     def data_partitions(self, *volumes: str) -> dict[int, list[str]]:
         """The hosts that clients are told."""
         views = [self.get("/client/partitions", name=name) for name in volumes or VOLUMES]
@@ -134,6 +143,19 @@ class Lab:
     def replica(self, addr: str, partition: int) -> Path | None:
         node = self.node(addr)
         return next(iter(node.replicas(partition)), None) if node else None
+
+    def serves(self, addr: str, partition: int) -> bool:
+        """The node has the replica, and no fault other than a drain."""
+        node = self.node(addr)
+        if not node or node.down_since or (node.fault and not node.fault.startswith("drain")):
+            return False
+        return bool(node.replicas(partition))
+
+    def are_hosts_up(self, partition: int) -> bool:
+        return all(self.serves(host, partition) for host in self.data_hosts(partition))
+
+    def is_steady(self, partition: int) -> bool:
+        return self.are_hosts_up(partition) and not self.data_moves(partition)
 
     def mount(self, volume: str, name: str) -> Path:
         home = self.root / name

@@ -12,7 +12,7 @@ from ..disks import extent_sizes, read_extent
 from ..verdict import Unavailable
 from ..workload import BLOCK
 from .journal import TRANSIENT
-from .lab import PAIRS, Lab
+from .lab import Lab
 from .oracle import HEAD, describe, head
 from .worker import Worker
 
@@ -118,9 +118,9 @@ class Truth:
             for it in self.lab.moves()
             if is_healing(it) or it["Task"] != "relay" or it["Failures"]
         ]
-        pairs = self.lab.data_partitions(PAIRS)
-        for partition, hosts in self.lab.data_partitions().items():
-            found += self._group_defects("dp", partition, hosts, 2 if partition in pairs else 3)
+        for volume, wanted in self.lab.replica_counts.items():
+            for partition, hosts in self.lab.data_partitions(volume).items():
+                found += self._group_defects("dp", partition, hosts, wanted)
         for partition, hosts in self.lab.meta_partitions().items():
             found += self._group_defects("mp", partition, hosts, 3)
         return found

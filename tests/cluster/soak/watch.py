@@ -7,13 +7,16 @@ import time
 from ..api import Json
 from ..verdict import say
 from .journal import TRANSIENT, count, fail, is_news
-from .lab import PAIRS, Lab
+from .lab import ARCHIVE, RESIZED, VOLUMES, WITH_PAIRS, Lab
+from .pages import Pages
 from .truth import Truth, is_healing
 from .worker import Worker
 
 # A raft group may lack its quorum while a move is rolled back.
 NO_MAJORITY_FOR_S = 12
 SCRUB_EVERY_S = 45
+# Partitions take appends again, and clients have heard of that, this long after a disturbance.
+WRITABLE_WITHIN_S = 200
 
 
 class Watch:
@@ -24,22 +27,46 @@ class Watch:
         self.brakes: dict[str, str | None] = {}
         self.moves: dict[int, Json] = {}
         self.stale: set[tuple[int, str]] = set()  # Replicas that have really lost a write.
+        self.damaged: dict[int, Pages] = {}  # By partition, until it is repaired.
+        self.reported: set[tuple[int, int]] = set()  # The partition and extent of each finding.
+        self.quorum_due = 0.0  # After a joint power loss, which `ok-to-stop` has not allowed.
+        self.resized_at = float("-inf")  # The end of the last count change; infinite during one.
+        self._disturbed_at = float("-inf")
         self._no_majority: dict[str, float] = {}
 
     def run(self) -> None:
+        looks = self._processes, self._pages, self._health, self._moves, self._pilot, self._findings
         while not self.finished.wait(2):
-            for look in (self._processes, self._health, self._moves, self._pilot, self._findings):
+            if self._is_disturbed():
+                self._disturbed_at = time.monotonic()
+            for look in looks:
                 with contextlib.suppress(*TRANSIENT):
                     look()
 
     def scrub(self) -> None:
+        """Spares a damaged archive, so that moves and automatic scrubs meet the damage first."""
+        others = [it for it in VOLUMES if it != ARCHIVE]
         turn = 0
         while not Worker.stop.wait(SCRUB_EVERY_S):
             with contextlib.suppress(*TRANSIENT):
                 if not self.lab.get("/scrub/status", format="json")["Running"]:
                     turn += 1
-                    self.lab.get("/scrub/start", deep=turn % 4 == 0, format="json")
+                    volume = others[(turn + turn // 4) % len(others)]
+                    scope = {"volume": volume} if self.damaged else {}
+                    self.lab.get("/scrub/start", 25, deep=turn % 4 == 0, format="json", **scope)
                     count("scrubs", "deep" if turn % 4 == 0 else "plain")
+
+    def may_fail(self, volume: str, began: float) -> bool:
+        """A fault excuses a failed operation. A count change does so only in its own volume."""
+        since = began - WRITABLE_WITHIN_S
+        is_resized = volume == RESIZED and self.resized_at > since
+        return is_resized or self._disturbed_at > since or self._is_disturbed()
+
+    def _is_disturbed(self) -> bool:
+        nodes = self.lab.masters + self.lab.nodes
+        has_fault = any(it.fault or (it.down_since and not it.is_gone) for it in nodes)
+        moves = list(self.moves.values())
+        return has_fault or any(is_healing(it) and "Ending" not in it for it in moves)
 
     def health(self) -> dict[str, list[str]]:
         reply = self.lab.get("/health", 8, format="json")
@@ -66,13 +93,22 @@ class Watch:
         if is_news("leader", self.lab.leader):
             say(f"leader: {self.lab.leader}")
 
+    def _pages(self) -> None:
+        for partition, pages in list(self.damaged.items()):
+            self.stale |= {(partition, host) for host in pages.wrong_hosts()}
+            # The hosts can change between the request for them and the reads.
+            is_lost = not any(pages.right_hosts() for _ in range(2))
+            if is_lost and is_news(pages, "lost"):
+                fail("last-copy", f"no host has the acknowledged bytes of {pages}")
+
     def _health(self) -> None:
         asked = time.monotonic()
         self.problems = self.health()
         if is_news("health", self.problems):
             say(f"health: {self.problems}")
         # Two replicas have no quorum without either.
-        names = [it for it in self.problems.get("PARTITION_NO_MAJORITY", []) if PAIRS not in it]
+        names = self.problems.get("PARTITION_NO_MAJORITY", []) if asked > self.quorum_due else []
+        names = [it for it in names if not any(volume in it for volume in WITH_PAIRS)]
         self._no_majority = {name: self._no_majority.get(name, asked) for name in names}
         for name, since in self._no_majority.items():
             if asked - since > NO_MAJORITY_FOR_S and is_news(name, since):
@@ -110,8 +146,9 @@ class Watch:
         names = self.problems.get("REPLICA_LOST", []) + self.problems.get("DISK_BROKEN", [])
         lost = {it.split()[0] for it in names} - {it.addr for it in self.lab.nodes if it.down_since}
         lost |= {it.addr for it in self.lab.nodes if it.is_gone}
-        for partition, hosts in self.lab.data_partitions(PAIRS).items():
-            if f"dp {partition} of {PAIRS}" in self.problems.get("PARTITION_NO_MAJORITY", []):
+        stalled = self.problems.get("PARTITION_NO_MAJORITY", [])
+        for partition, hosts in self.lab.data_partitions(*WITH_PAIRS).items():
+            if any(f"dp {partition} of {volume}" in stalled for volume in WITH_PAIRS):
                 for host in lost.intersection(hosts):
                     count("recover commands", "data")
                     self.lab.ctl("recover", host, "--yes")
@@ -119,6 +156,7 @@ class Watch:
     def _findings(self) -> None:
         for it in self.lab.get("/scrub/status", 8, format="json")["Findings"]:
             partition, extent = it["PartitionID"], it["Extent"]
+            self.reported.add((partition, extent))
             hosts = self.lab.data_hosts(partition)
             if not is_news((partition, extent), (it["Kind"], it["Certain"], it["Nodes"])):
                 continue

@@ -21,14 +21,31 @@ PAUSES = {"large": 0.3, "log": 1.0, "small": 0.6}
 STALL_S = 15
 
 
+def detach_descriptors() -> None:
+    """Gives this thread a descriptor table of its own.
+
+    A child process would inherit the open files, and closing one waits for its stalled write: the
+    command that ends a fault would wait for its end.
+    """
+    assert ctypes.CDLL(None).unshare(CLONE_FILES) == 0
+    os.closerange(3, 1024)
+
+
 class Worker:
     stop = threading.Event()
 
     def __init__(
-        self, volume: str, role: str, number: int, seed: int, may_lag: Callable[[], bool]
+        self,
+        volume: str,
+        role: str,
+        number: int,
+        seed: int,
+        may_lag: Callable[[], bool],
+        may_fail: Callable[[float], bool],
     ) -> None:
         self.volume, self.role, self.folder = volume, role, f"{role}{number}"
         self.may_lag = may_lag
+        self.may_fail = may_fail  # It takes the time at which the operation began.
         self.random = random.Random(f"{seed} {number}")
         self.counter = number * 1_000_000
         self.files: list[File] = []
@@ -39,10 +56,7 @@ class Worker:
         self.is_ready = False
 
     def run(self) -> None:
-        # A descriptor table of its own. A child process would inherit the open files, and closing
-        # one waits for its stalled write: the command that ends a fault would wait for its end.
-        assert ctypes.CDLL(None).unshare(CLONE_FILES) == 0
-        os.closerange(3, 1024)
+        detach_descriptors()
         (self.point / self.folder).mkdir()
         for _ in range(6 * (self.role == "large")):
             if file := self._create(MIB):
@@ -86,6 +100,8 @@ class Worker:
         except OSError as error:
             count("failed operations", f"{self.volume} {what}")
             say(f"client: {self.volume} {what} failed: {error.strerror}")
+            if not self.may_fail(began):
+                fail("failed-operation", f"{self.volume} {what}, without a fault")
             time.sleep(1)
             return False
         finally:
@@ -136,8 +152,12 @@ class Worker:
     def _overwrite(self, file: File) -> None:
         if not (whole := file.size // BLOCK):
             return
-        first, version = self.random.randrange(whole), self._next()
+        first = self.random.randrange(whole)
         indexes = range(first, min(whole, first + self.random.choice([1, 1, 1, 4])))
+        self._overwrite_blocks(file, indexes)
+
+    def _overwrite_blocks(self, file: File, indexes: range) -> None:
+        first, version = indexes.start, self._next()
         data = b"".join(block(file.number, index, version) for index in indexes)
         is_acknowledged = self._attempt("overwrite", lambda: self._write(file, first * BLOCK, data))
         file.recent = [*file.recent[-20:], first]
