@@ -68,6 +68,7 @@ seeds! {
     seed_6_operations = 6,
     seed_7_moves = 7,
     seed_8_raft = 8,
+    seed_10049_bytes = 10_049,
 }
 
 /// Without SEED, seed 2.

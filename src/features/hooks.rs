@@ -22,6 +22,8 @@ pub(crate) use parts::unreadable_parts;
 /// Compares replicas before a move relies on them.
 pub(crate) use scrub::run::inquiry::inquire;
 pub(crate) use scrub::run::once as scrub_once;
+/// Makes the partitions of restarted nodes due for a scrub now.
+pub(crate) use scrub::run::restarts::record as record_restarts;
 /// What every master does for the features, and its answer when another one asks for their data.
 pub(crate) use status::run::{answer as answer_errand, record as on_every_master};
 

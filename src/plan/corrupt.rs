@@ -18,7 +18,8 @@ const ALL_MAX: usize = 1_024;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Sign {
-    /// The bytes contradict the CRCs that these hosts store. A copy computes its CRC from the damaged bytes.
+    /// The bytes contradict the CRCs that these hosts store; an empty name stands for those that have left.
+    /// A copy computes its CRC from the damaged bytes.
     Crcs(BTreeMap<String, u32>),
     /// The page differed on a replica that is gone. With its CRC, once it has been read.
     Page(Option<u32>),
@@ -30,7 +31,7 @@ pub struct Corruption {
     pub extent: u64,
     pub offset: u64,
     pub sign: Sign,
-    /// False: the replica that is gone may have been the wrong one.
+    /// False: the CRC or the replica that is gone may have been the wrong one.
     pub certain: bool,
     /// Unix seconds.
     pub since: i64,
@@ -99,7 +100,8 @@ impl Corrupt {
     pub fn forget(&mut self, id: PartitionId, addr: &str) {
         for it in self.0.get_mut(&id.0).into_iter().flatten() {
             if let Sign::Crcs(hosts) = &mut it.sign {
-                hosts.remove(addr);
+                let right = hosts.remove(addr);
+                hosts.extend(right.map(|crc| (String::new(), crc)));
             }
         }
     }

@@ -274,7 +274,8 @@ impl Overdue {
             cause: all.clone().map(|it| it.cause).max()?,
             restart: all.clone().map(|it| it.number).max()?,
             // Equal CRCs can be stored beside stale bytes.
-            deep: all.clone().any(|it| it.deep) || undated().any(|it| it.is_observed),
+            deep: all.clone().any(|it| it.deep)
+                || undated().any(|it| it.is_observed && it.count(dp) > 1),
             at_risk_since: restarts().filter_map(|it| it.at_risk_since).min(),
             reads_without_crc: self.has_copy(dp.partition_id) || undated().next().is_some(),
             since: all.map(|it| it.since).min()?,
@@ -296,6 +297,7 @@ impl Overdue {
     }
 
     /// Several hosts were seen to go down together.
+    #[cfg(any(test, feature = "testing"))]
     pub fn may_share_loss(&self, dp: &DataPartition) -> bool {
         self.joint_restarts(dp).any(|it| it.is_observed)
     }

@@ -42,7 +42,7 @@ impl State {
         [draw, group.writes].map(u64::to_be_bytes).concat().repeat(PAGE as usize / 16)
     }
 
-    /// Has the replica every extent at its full length? Overwrites are not looked at.
+    /// Has the replica every extent at its full length? Overwrites and open files are not looked at.
     pub(crate) fn has_all_extents(&self, addr: &str, pid: u64) -> Option<bool> {
         let node = self.nodes.iter().find(|node| node.view.addr == addr)?;
         let part = node.view.parts.get(&pid)?;
@@ -50,7 +50,8 @@ impl State {
             return Some(!part.is_stopped);
         };
         let size = |id| replica.extents.get(id).map_or(0, |extent| extent.size);
-        Some(group.acknowledged.iter().all(|(id, extent)| size(id) >= extent.size))
+        let is_bypassed = |id| group.bypassed.contains_key(&(u64::clone(id), size(id) / PAGE));
+        Some(group.acknowledged.iter().all(|(id, it)| size(id) >= it.size || is_bypassed(id)))
     }
 }
 

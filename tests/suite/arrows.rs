@@ -45,6 +45,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "master", "observe", "mutants",
         ],
     ),
+    ("embedded", &["config", "env", "master", "api", "start"]),
     ("stand_ins", &["ids", "limits", "go", "wire", "env", "nodes", "api"]),
     ("offline", &["ids", "limits", "wire", "model", "state", "env", "nodes", "master", "api"]),
     (
@@ -350,4 +351,23 @@ fn every_extension_part_is_validated() {
         }
     }
     assert_eq!(count, list.matches("part::<").count() - list.matches("part::<T>").count());
+}
+
+/// Released types cannot demand a permit, so this does.
+#[test]
+fn only_the_gate_removes_a_data_replica() {
+    let allowed = [
+        "plan/moves/gate.rs",
+        "plan/moves/data/records.rs",
+        "plan/moves/meta",
+        "plan/partition.rs",
+    ];
+    for source in sources().iter().filter(|it| {
+        !allowed.iter().any(|path| it.path.starts_with(path)) && !it.path.ends_with("tests.rs")
+    }) {
+        let removes = |line: &&String| {
+            line.contains(".remove_host(") || line.contains("Action::Ask(Ask::RemoveMember")
+        };
+        assert_eq!(source.lines.iter().find(removes), None, "{}", source.path);
+    }
 }

@@ -72,7 +72,6 @@ pub async fn play(world: World, options: &Options) -> Ended {
 
 impl Run {
     async fn work(&mut self, options: &Options) -> Judged {
-        self.pass(7).await?;
         for step in &options.steps {
             if let Op::Job { job, incidents } = &step.op {
                 self.perform(*job, incidents).await?;

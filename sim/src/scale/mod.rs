@@ -37,9 +37,10 @@ pub const SCENARIOS: [(&str, Scenario); 9] = [
 ];
 
 /// Too long for a test. They run only by name.
-pub const LONG: [(&str, Scenario); 2] = [
+pub const LONG: [(&str, Scenario); 3] = [
     ("verifiers", verification::ten_times_the_nodes),
     ("scrub", verification::a_petabyte_is_scrubbed),
+    ("restarts", verification::a_petabyte_restarts),
 ];
 
 impl Model {

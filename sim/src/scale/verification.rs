@@ -1,18 +1,21 @@
 //! How verification and scrubs grow with the cluster, with verifiers.
 
 use super::shape::{addr, Shape, DISK_BYTES};
-use super::{highest, Figure, DAY, MINUTE, NODES};
-use cfs_master::features::scrub::rules::window::{Window, WIDTH};
+use super::{highest, Figure, Model, DAY, HOUR, MINUTE, NODES};
+use cfs_master::features::scrub::rules::window::{
+    lanes, Window, BY_MASTERS_MAX, OWED_STEP_BYTES, STEP_BYTES, WIDTH,
+};
+use cfs_master::internal::plan::overdue::at_risk;
 use cfs_master::internal::plan::reading::{time_for, Reading};
 use cfs_master::master::rehearsal::{Event, Link};
-use cfs_master::model::ScrubRun;
+use cfs_master::model::{ScrubRun, ScrubSettings};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// Of a hard disk, MiB/s.
 const DISK_MIB: f64 = 150.0;
 /// What a scrub reads of each partition between two choices of partitions, and its pause then.
-const STEP: (u64, Duration) = (256 << 20, Duration::from_secs(2));
+const STEP: (u64, Duration) = (STEP_BYTES, Duration::from_secs(2));
 
 /// One node in 54 dies, and every byte is compared.
 pub fn ten_times_the_nodes(seed: u64) -> Vec<Figure> {
@@ -33,10 +36,14 @@ pub fn ten_times_the_nodes(seed: u64) -> Vec<Figure> {
     vec![("verified bytes per second: 54 nodes / 540 nodes", small / large, 1.0 / 8.0)]
 }
 
+fn petabyte(seed: u64) -> Model {
+    let fill = 3e15 / (1_200 * DISK_BYTES) as f64;
+    Shape { sets: 5, set_size: 20, disks: 12, fill, ..Shape::USUAL }.found(seed)
+}
+
 /// The scrubber's real choice of partitions, each read at the default limit.
 pub fn a_petabyte_is_scrubbed(seed: u64) -> Vec<Figure> {
-    let fill = 3e15 / (1_200 * DISK_BYTES) as f64;
-    let model = Shape { sets: 5, set_size: 20, disks: 12, fill, ..Shape::USUAL }.found(seed);
+    let model = petabyte(seed);
     let (state, mib) = (&model.state, Reading::default().scrub_disk_mib);
     let (mut window, mut took, mut most) = (Window::default(), Duration::ZERO, 0.0);
     loop {
@@ -64,4 +71,61 @@ pub fn a_petabyte_is_scrubbed(seed: u64) -> Vec<Figure> {
             10.0,
         ),
     ]
+}
+
+/// Every node has restarted, and one partition in a hundred was overwritten just before. For a rolling restart this is an
+/// upper bound: most of its scrubs end while it still runs.
+pub fn a_petabyte_restarts(seed: u64) -> Vec<Figure> {
+    let model = petabyte(seed);
+    let hours =
+        |has_verifiers, one_in| owed_scrubs(&model, has_verifiers, one_in).div_duration_f64(HOUR);
+    vec![
+        (
+            "1 PB restarts, with verifiers, all extents of 1 % overwritten: hours",
+            hours(true, 1),
+            1.0,
+        ),
+        ("1 PB restarts, without verifiers, 1 % of their extents: hours", hours(false, 100), 6.0),
+    ]
+}
+
+/// The scrubber's real choice of extents and of partitions, at the default limits. `one_in`: of the extents of an
+/// overwritten partition.
+fn owed_scrubs(model: &Model, has_verifiers: bool, one_in: u64) -> Duration {
+    /// A full partition has 20,000 extents, and each takes this much in a listing.
+    const EXTENT_BYTES: u64 = 6 << 20;
+    const LISTED_BYTES: u64 = 150;
+    const ROUND_TRIPS: Duration = Duration::from_millis(50);
+    const OUTAGE: i64 = 1_800_000_000;
+    let (limits, master_mib) = (ScrubSettings::default(), Reading::default().master_mib);
+    let extents = |id| model.world.data[&id].size / EXTENT_BYTES;
+    let mut queue = model.state.data_partitions.keys().map(|id| {
+        let written = (0..extents(*id) * u64::from(id.0 % 100 == 0))
+            .map(|n| (n, if n % one_in == 0 { OUTAGE } else { 0 }, EXTENT_BYTES));
+        (*id, at_risk(written, OUTAGE).len() as u64 * EXTENT_BYTES)
+    });
+    let step = if has_verifiers { OWED_STEP_BYTES } else { STEP_BYTES };
+    let (mut open, mut took) = (Vec::new(), Duration::ZERO);
+    loop {
+        open.extend(queue.by_ref().take(WIDTH - open.len()));
+        let lanes = lanes(&model.state, &open, BY_MASTERS_MAX, |_| has_verifiers);
+        // Listings queue for the leader's link, and each read follows its listing.
+        let (mut listed, mut read) = (Duration::ZERO, Duration::ZERO);
+        for (id, left) in &lanes {
+            listed += time_for(3 * extents(*id) * LISTED_BYTES, master_mib);
+            read = match has_verifiers {
+                true => read.max(listed + time_for(step.min(*left), limits.disk_mib)),
+                false => read + time_for(3 * step.min(*left), limits.scrub_mib),
+            };
+            let at = open.iter().position(|it| it.0 == *id).expect("it is open");
+            open[at].1 = left.saturating_sub(step);
+            if *left <= step {
+                open.remove(at);
+            }
+        }
+        if lanes.is_empty() {
+            return took;
+        }
+        took += ROUND_TRIPS + if has_verifiers { read } else { listed + read };
+    }
 }

@@ -1,5 +1,6 @@
 //! Records the backups of removed data replicas, and has them deleted (`plan::backups`).
 
+use crate::features::hooks;
 use crate::ids::{PartitionId, Term};
 use crate::master::cleanup::still_leads;
 use crate::master::heartbeat::send_heartbeat_now;
@@ -59,7 +60,8 @@ pub(super) async fn record(
 }
 
 pub(crate) async fn round(master: &Master, term: Term) {
-    if !Backups::of(&master.state()).0.is_empty() {
+    if !Backups::of(&master.state()).0.is_empty() && !master.reports().presumes(master.env.now().0)
+    {
         if let Err(why) = delete_released(master, term).await {
             tracing::info!(%why, "could not release backups of replicas: will retry");
         }
@@ -67,7 +69,10 @@ pub(crate) async fn round(master: &Master, term: Term) {
 }
 
 async fn delete_released(master: &Master, term: Term) -> Result<(), ApiError> {
-    edit(master, &|all| all.release(&master.moment().view(&master.reports()))).await?;
+    // Every restart that these reports show has to be on record.
+    let reports = master.reports();
+    hooks::record_restarts(master).await?;
+    edit(master, &|all| all.release(&master.moment().view(&reports))).await?;
     let deletable = || {
         let state = master.state();
         Backups::of(&state).deletable(&state)

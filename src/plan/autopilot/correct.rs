@@ -9,7 +9,7 @@ use super::status::{Cause, Obstacle};
 use crate::capability::may_copy_among;
 use crate::copies::may_hold_only_version;
 use crate::model::{Duty, PartitionKind};
-use crate::moves::gate::is_kept_by_findings;
+use crate::moves::gate::is_kept;
 use crate::moves::meta::allowed::is_time;
 use crate::mutants::mutant;
 use crate::partition::may_be_loading;
@@ -123,7 +123,7 @@ impl Planner<'_> {
             (
                 match replica.is_live {
                     true => may_hold_only_version(state, dp, addr),
-                    false => is_kept_by_findings(state, dp, addr),
+                    false => is_kept(&self.layout.cluster, dp, addr, &self.layout.last_sizes),
                 },
                 self.layout.overdue.may_be_only_right(dp, addr),
             )

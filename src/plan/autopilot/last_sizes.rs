@@ -8,7 +8,7 @@
 use crate::cluster::Cluster;
 use crate::ids::PartitionId;
 use crate::model::record::Extension;
-use crate::model::{Autopilot, DataPartition, PartitionKind};
+use crate::model::{Autopilot, DataPartition, Ending, PartitionKind, Task};
 use crate::mutants::mutant;
 use crate::state::State;
 use serde::{Deserialize, Serialize};
@@ -46,6 +46,18 @@ fn may_become_pair(state: &State, dp: &DataPartition) -> bool {
         || state.volumes.get(&dp.vol_id).is_some_and(|it| it.dp_replica_num == 2)
 }
 
+/// The replica on `addr` was once the only one, so an open file may still append to it alone.
+fn was_single(state: &State, dp: &DataPartition, addr: &str) -> bool {
+    let additions = || {
+        state.past_moves.values().filter(|it| {
+            (it.kind, it.partition, it.last.task, it.ending)
+                == (PartitionKind::Data, dp.partition_id, Task::Add, Ending::Done)
+        })
+    };
+    dp.peers.iter().next().is_some_and(|it| it.addr == addr)
+        && additions().count() + 1 >= dp.hosts.len()
+}
+
 impl LastSizes {
     /// Stores the sizes of nodes that have gone down, and forgets those of nodes that are back.
     pub(super) fn follow(cluster: &Cluster<'_>, record: &mut Autopilot) {
@@ -57,10 +69,9 @@ impl LastSizes {
             if all.contains_key(addr) || cluster.data_node(addr).heard_at.is_none() {
                 continue;
             }
-            let pairs = cluster
-                .state
-                .data_partitions_on(addr)
-                .filter(|it| may_become_pair(cluster.state, it));
+            let pairs = cluster.state.data_partitions_on(addr).filter(|it| {
+                may_become_pair(cluster.state, it) || was_single(cluster.state, it, addr)
+            });
             let sizes =
                 pairs.map(|it| (it.partition_id.0, reported(cluster, it.partition_id, addr)));
             let unmatched = BTreeMap::from_iter(sizes.filter(|(_, size)| *size != Some(0)));
@@ -82,5 +93,15 @@ impl LastSizes {
         let size = reported(cluster, id, lost).or_else(stored);
         size.is_none_or(|size| !survivors.any(|it| it.contents.used >= size))
             && !mutant!("the larger replica of a pair is forced out")
+    }
+
+    /// The same where the others keep their quorum. Their sizes differ for harmless reasons too.
+    pub(crate) fn may_have_open_file(
+        &self,
+        cluster: &Cluster<'_>,
+        dp: &DataPartition,
+        lost: &str,
+    ) -> bool {
+        self.may_have_more(cluster, dp.partition_id, lost) && was_single(cluster.state, dp, lost)
     }
 }

@@ -38,6 +38,8 @@ pub struct Proof {
     pub heirs: BTreeMap<String, i64>,
     /// A slow disk may not have the new replica yet.
     pub may_be_unsynced: bool,
+    /// The leaving replica took appends, so not all of its extents could be listed.
+    pub may_have_more: bool,
     /// What the leaving replica has, and those that stay lack.
     pub objection: Option<String>,
 }
@@ -106,7 +108,7 @@ pub fn permit(
     match basis {
         _ if dp.is_discard || !dp.has_host(addr) => {}
         Basis::Move(mv) if !is_forced(mv) => check_move(cluster, dp, mv)?,
-        Basis::Absent => check_findings(cluster.state, dp, addr)?,
+        Basis::Absent => check_records(cluster, dp, addr)?,
         _ => {}
     }
     Ok(Permit(addr.to_owned()))
@@ -161,13 +163,13 @@ fn check_move(cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move) -> Result<()
         && !mutant!("a target survives a power loss"))
         || (is_readable && proof.absent.contains(from) && !is_failing(cluster, dp, from));
     if !has_heir(mv) {
-        check_findings(state, dp, from)?;
+        check_records(cluster, dp, from)?;
     }
     if mv.raft_force && dp.hosts.len() == 2 && has_more_than_survivor(cluster, dp, from) {
         return Err(only_version(format!("{from} may have writes that the other replica lacks")));
     }
     let needs_comparison = match is_relieved(mv) {
-        true => is_outdated,
+        true => is_outdated || !proof.is_made,
         false => {
             is_readable && (is_outdated || !proof.is_made) && !mutant!("a removal compares nothing")
         }
@@ -194,14 +196,26 @@ fn has_own_version(state: &State, dp: &DataPartition, addr: &str) -> bool {
     may_hold_only_version(state, dp, addr) || holds_only_right_version(state, dp, addr)
 }
 
-/// Findings keep the replica, unless an operator has approved its node as lost.
-pub fn is_kept_by_findings(state: &State, dp: &DataPartition, addr: &str) -> bool {
-    let outage = state.autopilot.as_ref().and_then(|it| it.outages.get(addr));
-    has_own_version(state, dp, addr) && !outage.is_some_and(|it| it.is_approved)
+fn is_approved(state: &State, addr: &str) -> bool {
+    state.autopilot.as_ref().and_then(|it| it.outages.get(addr)).is_some_and(|it| it.is_approved)
 }
 
-fn check_findings(state: &State, dp: &DataPartition, addr: &str) -> Result<(), Refusal> {
-    match is_kept_by_findings(state, dp, addr) {
+/// Findings or its last size keep the replica, unless an operator has approved its node as lost.
+pub(crate) fn is_kept(
+    cluster: &Cluster<'_>,
+    dp: &DataPartition,
+    addr: &str,
+    sizes: &LastSizes,
+) -> bool {
+    let is_down = !cluster.heard_data_node(addr).1.is_active();
+    let may_have_more =
+        || is_down && dp.hosts.len() > 2 && sizes.may_have_open_file(cluster, dp, addr);
+    (has_own_version(cluster.state, dp, addr) || may_have_more())
+        && !is_approved(cluster.state, addr)
+}
+
+fn check_records(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> Result<(), Refusal> {
+    match is_kept(cluster, dp, addr, &record_of(cluster.state).extra.part()) {
         true => Err(only_version(format!("{addr} may have the only correct version of an extent"))),
         false => Ok(()),
     }
@@ -215,7 +229,7 @@ pub fn retention(state: &State, dp: &DataPartition, mv: &Move) -> Option<Retenti
         || is_forced(mv)
         || has_own_version(state, dp, &mv.from)
         || Overdue::of(state).were_others_down(dp, &mv.from, &mv.to.addr);
-    if !was_compared && may_have_more {
+    if proof.may_have_more || (!was_compared && may_have_more) {
         return Some(Retention::UntilTimeout);
     }
     // A backup would keep a full disk full.

@@ -13,6 +13,8 @@ const ENDS_WITHIN: u32 = 5_400;
 
 impl Run {
     pub(super) async fn perform(&mut self, job: Job, incidents: &[Incident]) -> Judged {
+        // The nodes report their replicas and leaders.
+        self.pass(7).await?;
         self.rig.note(format!("job: {job:?}"));
         let each = |id| incidents.iter().map(move |it| (id, *it));
         self.armed = self.ids().into_iter().flat_map(each).collect();

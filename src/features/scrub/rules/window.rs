@@ -9,6 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Partitions that a deep scrub with verifiers has begun at a time.
 pub const WIDTH: usize = 512;
+/// Owed scrubs without verifiers that run at a time. They share one read limit.
+pub const BY_MASTERS_MAX: usize = 4;
 /// A step reads whole extents up to this much of each replica, bytes. Each step lists all extents again, so
 /// those of owed scrubs through verifiers, which are ten times as fast, are larger.
 pub const STEP_BYTES: u64 = 256 << 20;

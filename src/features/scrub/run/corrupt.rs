@@ -14,6 +14,7 @@ use crate::nodes::read::Reader;
 use crate::plan::compare::PAGE;
 use crate::plan::copies::unverified;
 use crate::plan::corrupt::{Corrupt, Corruption, Sign};
+use crate::plan::overdue::Overdue;
 use crate::plan::partition::live_hosts;
 use crate::wire::reply::ApiError;
 use std::collections::BTreeMap;
@@ -73,12 +74,15 @@ pub(super) async fn check_crcs(
             && found.len() < FINDINGS_MAX
             && contradicts(crc_of(replicas, &first.source, first.id, first.size).await?)
         {
+            // The CRC may be the wrong one: an overwrite can overtake a node that computes it, and a power loss can undo it.
+            let certain = stored.len() > 1
+                && Overdue::of(&state).joint_restarts(&examiner.dp).next().is_none();
             let since = master.env.wall().secs();
             found.push(Corruption {
                 extent: first.id,
                 offset: 0,
                 sign: Sign::Crcs(stored),
-                certain: true,
+                certain,
                 since,
             });
         }
@@ -90,7 +94,13 @@ pub(super) async fn check_crcs(
         edit(master, &add).await
     } else {
         add(&mut master.live().features.scrubber.corrupt.suspects);
-        check(master, id).await
+        check(master, id).await?;
+        // The old replicas have to stay until their CRCs are back.
+        let is_open = master.live().features.scrubber.corrupt.suspects.0.contains_key(&id.0);
+        match is_open && examiner.of == Use::Move {
+            true => Err(ApiError::internal("an extent may not match its CRC")),
+            false => Ok(()),
+        }
     }
 }
 

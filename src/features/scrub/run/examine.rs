@@ -149,7 +149,15 @@ impl<'a> Examiner<'a> {
     /// The listings may lack an extent that was last written before a host restarted.
     pub fn may_miss_writes_before_restart(&self) -> bool {
         let settled = self.replicas.master.env.wall().secs() - LISTED_AFTER_SECS;
-        !self.has_listed_all() && self.starts.iter().any(|it| *it > settled)
+        let started = self.starts.iter().copied().max().unwrap_or_default();
+        // A node that repairs the end of an extent does not list it.
+        let hides = |it: &Listing| {
+            let is_old = |other: &Listing, id: u64| other.modified(id) < Some(started);
+            self.listings.iter().any(|other| {
+                other.extents.keys().any(|id| is_old(other, *id) && it.bytes(*id) == 0)
+            })
+        };
+        self.listings.iter().any(|it| !it.is_complete && (started > settled || hides(it)))
     }
 
     /// The hosts that list less of an extent than this size.
@@ -236,11 +244,13 @@ impl<'a> Examiner<'a> {
                 let page = self.page(lists[&first.extent], first.extent, first.offset).await?;
                 // The comparison has stopped here. Replicas that agree so far may differ further on.
                 if first.kind == FindingKind::Missing || first.holes.is_empty() {
-                    let start = page_start(first.offset) + PAGE as u64 * u64::from(page.is_none());
-                    let groups = match (&page, first.kind) {
-                        (_, FindingKind::Missing) => &first.groups[..1],
-                        (Some(_), _) => &first.groups[..],
-                        (None, _) => std::slice::from_ref(&hosts),
+                    // An earlier proof holds for its page alone: the condemned replica may be right in the next one.
+                    let goes_on = page.is_none() || self.is_condemned_page(&first);
+                    let start = page_start(first.offset) + PAGE as u64 * u64::from(goes_on);
+                    let groups = match first.kind {
+                        FindingKind::Missing => &first.groups[..1],
+                        FindingKind::Differs if goes_on => std::slice::from_ref(&hosts),
+                        FindingKind::Differs => &first.groups[..],
                     };
                     let rest =
                         spans.iter().filter(|it| it.extent == first.extent && it.range.end > start);
@@ -254,6 +264,12 @@ impl<'a> Examiner<'a> {
             }
         }
         Ok(all)
+    }
+
+    fn is_condemned_page(&self, Difference { extent, offset, .. }: &Difference) -> bool {
+        let page = Finding { extent: *extent, offset: *offset, ..Finding::default() };
+        let damage = self.replicas.master.state().damage.get(&self.replicas.id).cloned();
+        damage.is_some_and(|it| it.findings.iter().any(|it| it.certain && is_same_page(it, &page)))
     }
 
     pub async fn judge(

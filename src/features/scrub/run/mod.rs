@@ -28,7 +28,7 @@ use rangemap::RangeSet;
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
-use step::{step, Depth};
+use step::{step, Depth, Effort};
 
 /// A run stores its position this often, and lets a more urgent one go first.
 const TURN: Duration = Duration::from_secs(5);
@@ -136,8 +136,8 @@ async fn work_on(master: &Master, mut run: ScrubRun) {
         run.deep && run.partition.is_none() && scrub.extra.part::<Reading>().verifier_port != 0;
     let (depth, repair) = (if run.deep { Depth::Bytes } else { Depth::Crcs }, run.repair);
     let read = |from: (PartitionId, u64)| async move {
-        let mut bytes_read = 0;
-        (from, step(master, from, depth, repair, &mut bytes_read).await, bytes_read)
+        let mut effort = Effort::default();
+        (from, step(master, from, depth, repair, &mut effort).await, effort)
     };
     let wide_mib = if is_wide { scrub.extra.part::<Reading>().scrub_disk_mib } else { 0 };
     master.comparisons.wide_mib.store(wide_mib, Ordering::Relaxed);
@@ -150,9 +150,12 @@ async fn work_on(master: &Master, mut run: ScrubRun) {
             run.ended = Some(master.env.wall().secs());
             break;
         }
-        for ((id, from), next, bytes_read) in join_all(lanes.into_iter().map(read)).await {
+        for ((id, from), next, Effort { bytes_read, has_gap }) in
+            join_all(lanes.into_iter().map(read)).await
+        {
             run.bytes_read += bytes_read;
-            if run.deep && pays(master, &owed, (run.number, id), from, &next) {
+            let read = next.clone().ok().filter(|_| run.deep && !has_gap);
+            if pays(master, &owed, (run.number, id), from, read) {
                 paid.insert(id.0..id.0 + 1);
             }
             window.advance(id, next.clone().ok().flatten());
@@ -199,12 +202,13 @@ async fn work_on(master: &Master, mut run: ScrubRun) {
 }
 
 /// Whether this step of a deep run settles what its partition owes: all of it was read after the debt arose.
+/// `read`: the step has read every extent up to this one, or to the end.
 fn pays(
     master: &Master,
     owed: &Overdue,
     key @ (_, id): (u64, PartitionId),
     from: u64,
-    next: &Result<Option<u64>, ApiError>,
+    read: Option<Option<u64>>,
 ) -> bool {
     let (state, debts) = (master.state(), &mut master.live().features.scrubber.debts);
     let before = debts.remove(&key);
@@ -212,10 +216,10 @@ fn pays(
     let Some(due) = owed.due(dp).filter(|due| from == 0 || before == Some(*due)) else {
         return false;
     };
-    if let Ok(Some(_)) = next {
+    if let Some(Some(_)) = read {
         debts.insert(key, due);
     }
-    *next == Ok(None) && !overdue::is_disputed(&state, owed, dp)
+    read == Some(None) && !overdue::is_disputed(&state, owed, dp)
 }
 
 /// A new leader would take a node that it has not heard for one that is down.

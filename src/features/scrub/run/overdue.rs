@@ -1,9 +1,9 @@
 //! Works off the scrubs that are owed (`plan::overdue`), in passes over their partitions.
 
-use super::step::{step, Depth};
+use super::step::{step, Depth, Effort};
 use super::{change, TURN};
 use crate::env::Mono;
-use crate::features::scrub::rules::window::{lanes, WIDTH};
+use crate::features::scrub::rules::window::{lanes, BY_MASTERS_MAX, WIDTH};
 use crate::ids::PartitionId;
 use crate::master::Master;
 use crate::model::{DataPartition, FindingKind, PartitionKind, Phase};
@@ -18,8 +18,6 @@ use std::time::Duration;
 /// The pause between passes: at least this, and this many times what the last one spent in vain.
 const RETRY_AFTER: Duration = Duration::from_secs(10);
 const RETRY_FACTOR: u32 = 10;
-/// Partitions without verifiers that are scrubbed at a time. They share one read limit.
-const BY_MASTERS_MAX: usize = 4;
 /// Partitions that one turn examines.
 const LOOKS_MAX: usize = 20_000;
 
@@ -135,7 +133,9 @@ pub(super) async fn work(master: &Master) {
             lanes(&state, &open, BY_MASTERS_MAX, |dp| master.has_verifiers(dp.hosts.iter()));
         let steps = lanes.iter().map(|&(id, due)| {
             let from = positions.get(&id).map_or(overdue.position(id, due), |(_, extent)| *extent);
-            async move { step(master, (id, from), Depth::Owed(due), false, &mut 0).await }
+            async move {
+                step(master, (id, from), Depth::Owed(due), false, &mut Effort::default()).await
+            }
         });
         let results = join_all(steps).await;
         if results.iter().all(Result::is_err) {
@@ -148,7 +148,7 @@ pub(super) async fn work(master: &Master) {
                     continue;
                 }
                 Ok(None) if is_disputed(&master.state(), &overdue, &state.data_partitions[&id]) => {
-                    drop(held.insert(id, due))
+                    held.insert(id, due);
                 }
                 Ok(None) => done.insert(id.0..id.0 + 1),
                 Err(why) => {

@@ -21,7 +21,7 @@ pub(crate) async fn round(master: &Master) {
 }
 
 /// Commits what the last reports say.
-pub(super) async fn record(master: &Master) -> Result<(), ApiError> {
+pub(crate) async fn record(master: &Master) -> Result<(), ApiError> {
     let follow = |state: &State, scrub: &mut Scrub| -> Watch {
         let (mut starts, mut overdue): (Starts, Overdue) = (scrub.extra.part(), scrub.extra.part());
         let (moment, reports) = (master.moment_of(state), master.reports());

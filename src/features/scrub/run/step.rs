@@ -29,13 +29,21 @@ pub(super) enum Depth {
     Bytes,
 }
 
+/// What a step has done, even if it fails.
+#[derive(Default)]
+pub(super) struct Effort {
+    pub bytes_read: u64,
+    /// It may have left out an extent that a restart has damaged.
+    pub has_gap: bool,
+}
+
 /// Compares a partition from an extent on. Returns the extent to go on with, if any is left.
 pub(super) async fn step(
     master: &Master,
     (id, from): (PartitionId, u64),
     depth: Depth,
     repair: bool,
-    bytes_read: &mut u64,
+    effort: &mut Effort,
 ) -> Result<Option<u64>, ApiError> {
     if from == 0 && master.state().damage.contains_key(&id) {
         findings::try_to_confirm(master, id, Vec::new()).await;
@@ -49,9 +57,10 @@ pub(super) async fn step(
         _ => Some(examiner.replicas.applied_range(&examiner.dp.hosts.to_vec()).await?),
     };
     let lists = examiner.lists().await?;
+    effort.has_gap = examiner.may_miss_writes_before_restart();
     let (mut at_risk, mut is_early, mut limit) = (BTreeSet::new(), false, STEP_BYTES);
     if let Depth::Owed(due) = depth {
-        if examiner.may_miss_writes_before_restart() {
+        if effort.has_gap {
             return Err(ApiError::internal("its newest extents are not listed yet"));
         }
         if let Some(since) = due.at_risk_since.filter(|_| !mutant!("equal CRCs settle a restart")) {
@@ -61,6 +70,7 @@ pub(super) async fn step(
             lists.iter().filter(|(id, it)| !Extent::SHARED.contains(id) && it.lacks_crc());
         is_early = due.reads_without_crc
             && !due.deep
+            && due.at_risk_since.is_none()
             && from == 0
             && master.env.wall().secs() < due.since + CRCS_AWAITED_SECS
             && sum(unsummed.map(|(_, it)| it.common().bytes())) > STEP_BYTES;
@@ -81,7 +91,13 @@ pub(super) async fn step(
             }
     };
     let (mut to_read, mut bytes, mut next) = (BTreeMap::new(), 0, None);
-    for (extent, listed) in lists.range(from..).filter(|(id, listed)| is_read(id, listed)) {
+    let rest: Vec<_> = match (depth, from) {
+        // Newest first, so that it does not chase the appends that follow a restart.
+        (Depth::Owed(_), 0) => lists.iter().rev().collect(),
+        (Depth::Owed(_), _) => lists.range(..=from).rev().collect(),
+        _ => lists.range(from..).collect(),
+    };
+    for (extent, listed) in rest.into_iter().filter(|(id, listed)| is_read(id, listed)) {
         if bytes >= limit {
             next = Some(*extent);
             break;
@@ -90,7 +106,7 @@ pub(super) async fn step(
         to_read.insert(*extent, listed);
     }
     let seen = examiner.read(&to_read).await;
-    *bytes_read += examiner.bytes_read;
+    effort.bytes_read += examiner.bytes_read;
     let mut seen = seen?;
     seen.absences.extend(examiner.uneven(&lists));
     findings::suspect(master, id, seen.absences);

@@ -7,10 +7,12 @@ use super::verify::store;
 use crate::master::fresh::report_now;
 use crate::master::replica::on;
 use crate::model::{PartitionKind, Task};
+use crate::plan::moves::gate::Proof;
 use crate::plan::moves::precedence::is_automatic;
 use crate::plan::moves::settling::Settling;
 use crate::plan::moves::Reached;
 use crate::wire::reply::ApiError;
+use crate::wire::request::Extent;
 use std::time::Duration;
 
 /// An operator's request has time to read this much of each replica.
@@ -18,7 +20,7 @@ const AWAITED_BYTES: u64 = 256 << 20;
 /// An append has reached all hosts after this time. Sizes are compared so many times, because a deletion
 /// reaches them one by one too.
 const IN_FLIGHT_FOR: Duration = Duration::from_secs(1);
-const TRIES: u32 = 5;
+const TRIES: u32 = 10;
 
 /// Stores the proof in the move, which ends this step. The gate decides what follows from it.
 pub(crate) async fn compare(target: Target<'_>) -> Result<Reached, ApiError> {
@@ -32,7 +34,7 @@ pub(crate) async fn compare(target: Target<'_>) -> Result<Reached, ApiError> {
     survey.proof.heirs.extend(
         target.remember(|it| it.witnesses.clone()).into_iter().filter(|it| it.0 != mv.from),
     );
-    survey.proof.is_complete &= survey.listings.iter().all(|it| it.is_complete);
+
     let mut open = Vec::from_iter(survey.listings[leaving].extents.values().cloned());
     // Two replicas that stay can prove each other later, while the backup is kept.
     if mv.task == Task::Remove
@@ -53,29 +55,45 @@ pub(crate) async fn compare(target: Target<'_>) -> Result<Reached, ApiError> {
         report_now(master, staying.iter().map(|it| (PartitionKind::Data, it.clone())).collect())
             .await;
     }
-    if proof.objection.is_none() && has_more(target, &staying).await? {
-        proof.objection =
-            Some(format!("{} has more bytes than any replica that would stay", mv.from));
+    if proof.objection.is_none() {
+        compare_sizes(target, &staying, &mut proof).await?;
     }
     store(target, Settling::default(), proof).await
 }
 
 /// A client that opened a file before the others became hosts appends to the old replica alone.
-async fn has_more(
+async fn compare_sizes(
+    target: Target<'_>,
+    staying: &[String],
+    proof: &mut Proof,
+) -> Result<(), ApiError> {
+    let (replicas, from) = (target.replicas(), &target.mv.from);
+    for _ in 0..TRIES {
+        let old = replicas.listings(std::slice::from_ref(from)).await?.remove(0);
+        let others = replicas.listings(staying).await?;
+        let is_kept = |it: &Extent| others.iter().any(|other| other.bytes(it.id) >= it.bytes());
+        // The extents that are growing count only in the sum, where other appends can hide a small gap.
+        proof.may_have_more = !old.is_complete;
+        if old.extents.values().all(is_kept)
+            && (old.is_complete || is_sum_kept(target, staying).await?)
+        {
+            return Ok(());
+        }
+        target.master.env.sleep(IN_FLIGHT_FOR).await;
+    }
+    proof.objection = Some(format!("{from} has more bytes than any replica that would stay"));
+    Ok(())
+}
+
+async fn is_sum_kept(
     Target { master, mv, .. }: Target<'_>,
     staying: &[String],
 ) -> Result<bool, ApiError> {
-    let id = mv.partition;
-    for n in 0..TRIES {
-        let (last, bytes) = last_extent(master, &mv.from, id).await.map_err(on(&mv.from))?;
-        if n > 0 {
-            master.env.sleep(IN_FLIGHT_FOR).await;
-        }
-        for host in staying {
-            if bytes_up_to(master, host, id, last).await.map_err(on(host))? >= bytes {
-                return Ok(false);
-            }
+    let (last, bytes) = last_extent(master, &mv.from, mv.partition).await.map_err(on(&mv.from))?;
+    for host in staying {
+        if bytes_up_to(master, host, mv.partition, last).await.map_err(on(host))? >= bytes {
+            return Ok(true);
         }
     }
-    Ok(true)
+    Ok(false)
 }

@@ -23,7 +23,9 @@ use crate::wire::request::Extent;
 pub(crate) async fn verify(target: Target<'_>) -> Result<Reached, ApiError> {
     let to = target.addr();
     let settling: Settling = target.mv.extra.part();
-    let Some(evidence) = settling.evidence else {
+    // A leader of an earlier release has compared the copy with its source alone.
+    let Some(evidence) = settling.evidence.filter(|_| target.mv.extra.part::<Proof>().is_made)
+    else {
         let target_started = target.started();
         target.remember(|it| it.follow_start(target_started));
         let (evidence, mut proof) = match prove(target).await? {
@@ -31,6 +33,7 @@ pub(crate) async fn verify(target: Target<'_>) -> Result<Reached, ApiError> {
             Err(flaw) => return Ok(Reached::Flawed(ApiError::internal(flaw))),
         };
         let (bytes_read, is_empty) = target.remember(|it| (it.bytes_read, it.is_empty));
+        proof.is_made = true;
         proof.heirs.insert(to.to_owned(), target_started);
         proof.may_be_unsynced = !is_empty && leaves_early(target);
         let settling = Settling { evidence: Some(evidence), bytes_read, target_started };
@@ -69,7 +72,6 @@ async fn await_disk(target: Target<'_>) {
     let (env, to, proof) =
         (&target.master.env, target.addr().to_owned(), target.mv.extra.part::<Proof>());
     let is_final = target.mv.task == Task::Relay
-        && proof.is_made
         && !proof.may_be_unsynced
         && target.mv.transfer.bytes_copied > 0;
     let (time, reason) = match is_final {

@@ -112,6 +112,7 @@ fn step(
         }
         MoveChange::Verified { evidence, bytes_read } => {
             (mv.transfer.evidence, mv.transfer.bytes_read) = (Some(*evidence), *bytes_read);
+            mv.extra.edit(|it: &mut Proof| it.is_made = true);
             if mv.task == Task::Add {
                 // If the volume's count was lowered again, a surplus host would make it read-only.
                 dp.raise_replica_num(if mv.duty.is_some() { u8::MAX } else { stamp.wanted });
