@@ -180,3 +180,44 @@ pub fn has_room(cluster: &Cluster<'_>, mv: &Move) -> bool {
     kept.chain(coming.map(|it| it.transfer.bytes_copied)).fold(0, u64::saturating_add)
         <= stat.total / DISK_PARTS
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::world::{data_addr, World};
+
+    #[test]
+    fn a_disk_is_cleared_when_its_last_backup_is_no_longer_needed() {
+        let (mut world, _, dp) = World::with_data_partition(4);
+        let backup = |disk: &str, retention| Backup {
+            partition: dp.partition_id,
+            disk: disk.into(),
+            since: world.wall(),
+            retention,
+            ..Backup::default()
+        };
+        let all = vec![
+            backup("/a", Retention::UntilProven),
+            backup("/b", Retention::UntilProven),
+            backup("/b", Retention::UntilTimeout),
+        ];
+        let mut backups = Backups([(data_addr(1, 4), all)].into());
+        // Seconds that pass, whether the hosts report, and the disks that may be cleared then.
+        for (secs, are_up, expected) in [
+            (599, true, ""),
+            (3_600, false, ""),
+            (1, true, "/a"),
+            (6 * 86_400, true, "/a"),
+            (86_400, true, "/a/b"),
+        ] {
+            world.pass(secs);
+            if are_up {
+                world.hear_data_partitions(&[&dp]);
+            }
+            backups.release(&world.view());
+            let disks =
+                String::from_iter(backups.deletable(&world.state).into_iter().map(|it| it.1));
+            assert_eq!(disks, expected, "{secs}");
+        }
+    }
+}

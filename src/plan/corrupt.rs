@@ -140,3 +140,29 @@ impl Corrupt {
         });
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_record_is_bounded_but_names_every_partition() {
+        let mut corrupt = Corrupt::default();
+        for id in 0..70 {
+            for extent in 0..20 {
+                corrupt.add(
+                    PartitionId(id),
+                    Corruption {
+                        extent,
+                        offset: 0,
+                        sign: Sign::Page(None),
+                        certain: true,
+                        since: 0,
+                    },
+                );
+            }
+        }
+        assert_eq!((corrupt.0[&0].len(), corrupt.0[&69].len()), (PER_PARTITION_MAX, 1));
+        assert_eq!(corrupt.iter().count(), ALL_MAX + 6);
+    }
+}

@@ -410,7 +410,14 @@ mod tests {
         overdue.add_restart(restart(&[2]), PartitionId(7), 20);
         assert_eq!(
             overdue.due(&dp),
-            Some(Due { cause: Cause::Restart, restart: 3, deep: false, since: 10 })
+            Some(Due {
+                cause: Cause::Restart,
+                restart: 3,
+                deep: false,
+                at_risk_since: None,
+                reads_without_crc: true,
+                since: 10
+            })
         );
         let before = overdue.clone();
         overdue.add_restart(restart(&[2, 3]), PartitionId(7), 30);
@@ -449,5 +456,30 @@ mod tests {
         assert_eq!(overdue.oldest_scrub_secs(&world.state, 600), 500);
         overdue.settle(&overdue.candidates(), &overdue.clone());
         assert_eq!(overdue.oldest_scrub_secs(&world.state, 600), 100);
+    }
+
+    #[test]
+    fn a_scrub_resumes_until_another_restart_and_keeps_the_earliest_risk() {
+        let ((_, dp), mut overdue) = (partition(), Overdue::default());
+        let dated = |since| Restart { at_risk_since: Some(since), ..restart(&[1, 2]) };
+        let id = dp.partition_id;
+        overdue.add_restart(dated(100), id, 200);
+        let due = overdue.due(&dp).unwrap();
+        assert_eq!((due.deep, due.reads_without_crc, due.at_risk_since), (false, false, Some(100)));
+        overdue.set_position(id, due, 2_000);
+        let mut overdue: Overdue = serde_json::from_value(serde_json::json!(overdue)).unwrap();
+        assert_eq!(overdue.position(id, due), 2_000);
+        overdue.add_restart(dated(300), id, 400);
+        let due = overdue.due(&dp).unwrap();
+        assert_eq!((overdue.position(id, due), due.at_risk_since), (0, Some(100)));
+    }
+
+    #[test]
+    fn all_later_extents_are_at_risk_and_the_newest_earlier_ones() {
+        let of = |times: &[i64]| {
+            Vec::from_iter(at_risk((0..).zip(times).map(|(id, at)| (id, *at, 256 << 20)), 10_000))
+        };
+        assert_eq!(of(&[10_000, 10_001, 10_002, 2_799, 2_800]), [0, 1, 2, 4]);
+        assert_eq!(of(&[9_997, 9_998, 9_999, 10_000]), [1, 2, 3]);
     }
 }

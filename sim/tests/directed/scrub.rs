@@ -221,3 +221,29 @@ fn one_inode_more_is_a_finding_only_at_an_equal_index_and_survives_a_failover() 
         }
     });
 }
+
+#[test]
+fn a_new_cluster_schedules_deep_scrubs() {
+    on_partition(AGED, |it| async move {
+        assert_eq!(it.ask("/scrub/status").await["Settings"]["DeepIntervalHours"], 720);
+    });
+}
+
+#[test]
+fn rot_on_all_replicas_is_known_until_it_is_overwritten() {
+    on_partition(AGED, |it| async move {
+        let hosts = it.hosts().await;
+        for host in &hosts {
+            it.cluster.fleet().damage(host, it.id, 1_025, Damage::Rot(5_000));
+        }
+        assert_eq!(scrub(&it, "&deep=true&repair=true").await["Findings"][0]["Extent"], 1_025);
+        it.pass(200).await;
+        assert_eq!(it.ask("/health").await["Problems"][0]["Code"], "DATA_CORRUPT");
+        assert_eq!(it.hosts().await, hosts);
+        for _ in 0..700 {
+            it.write(Write::Overwrite).await;
+        }
+        it.pass(200).await;
+        assert_eq!(scrub(&it, "&deep=true").await["Ok"], true);
+    });
+}

@@ -9,6 +9,10 @@ use crate::tally;
 use cfs_master::ids::PartitionId;
 use cfs_master::model::{Move, Phase};
 use cfs_master::state::State;
+use std::time::Duration;
+
+/// Extents that were written just before it have CRCs afterwards.
+const LONG_OUTAGE: Duration = Duration::from_secs(700);
 
 fn stage(mv: &Move) -> Stage {
     match mv.phase {
@@ -71,11 +75,14 @@ impl Run {
             }
             Blow::Power(lost, _) => {
                 self.ids().into_iter().for_each(|id| self.write(id, Write::Overwrite));
-                victims.iter().for_each(|it| self.rig.stop(it, Some(lost), SEC));
+                let lasts = if self.stream.chance(150) { LONG_OUTAGE } else { SEC };
+                victims.iter().for_each(|it| self.rig.stop(it, Some(lost), lasts));
             }
-            Blow::Outage(_) => {
-                self.rig.stop(&victims[0], None, *self.stream.pick(&[80, 80, 700]) * SEC)
-            }
+            Blow::Outage(_) => self.rig.stop(
+                &victims[0],
+                None,
+                *self.stream.pick(&[80 * SEC, 80 * SEC, LONG_OUTAGE]),
+            ),
             Blow::OpenFile => {
                 let known = (victims.len() - 1).max(1);
                 self.open_files.entry(id).or_insert(victims[..known].to_vec());

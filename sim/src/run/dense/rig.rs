@@ -50,8 +50,8 @@ pub struct Rig {
 
 async fn start_master(world: &World, host: HostId) -> Embedded {
     let config = json!({
-               "role": "master", "ip": "10.0.0.1", "listen": "17010", "id": "1", "peers": "1:10.0.0.1:17010",
-               "walDir": "/log", "storeDir": "/state", "clusterName": "sim", "tickInterval": 60_000,
+        "role": "master", "ip": "10.0.0.1", "listen": "17010", "id": "1", "peers": "1:10.0.0.1:17010",
+        "walDir": "/log", "storeDir": "/state", "clusterName": "sim", "tickInterval": 60_000,
     });
     let (config, _) = Config::parse("sim.json", &config.to_string()).expect("our own");
     let (send, started) = oneshot::channel();
@@ -120,6 +120,7 @@ impl Rig {
                 set,
                 MediaType::SSD,
             );
+            self.fleet.switch_on(addr, node.id.0, self.wall());
             all.push(node.peer());
             txn.put(node);
         }
@@ -180,9 +181,9 @@ impl Rig {
     /// The records, if the master changes them before this time.
     pub async fn next_commit(&self, last: &State, until: Duration) -> Option<Arc<State>> {
         tokio::select! {
-                  biased;
-                  () = self.stored.notified() => {}
-                  () = self.world.sleep_until(until) => return None,
+            biased;
+            () = self.stored.notified() => {}
+            () = self.world.sleep_until(until) => return None,
         }
         // The master publishes a state just after it has stored it.
         for _ in 0..100 {
@@ -218,7 +219,12 @@ impl Rig {
     }
 
     pub fn stop(&mut self, addr: &str, power: Option<Lost>, lasts: Duration) {
-        self.fleet.down(addr);
+        if !self.down.contains_key(addr) {
+            // It reopens its replicas now, and reports late. So after a long outage their CRCs are back.
+            let id = self.state().data_node_by_addr(addr).expect("it is registered").id;
+            self.fleet.switch_on(addr, id.0, self.wall());
+            self.fleet.down(addr);
+        }
         power.into_iter().for_each(|lost| self.fleet.lose_power(addr, lost));
         self.world.kill(self.nodes[addr], Crash::Process);
         let until = self.down.entry(addr.to_owned()).or_default();
@@ -231,8 +237,7 @@ impl Rig {
                 self.down.insert(addr, until);
                 continue;
             }
-            let id = self.state().data_node_by_addr(&addr).expect("it is registered").id;
-            self.fleet.switch_on(&addr, id.0, self.wall());
+
             let fleet = self.fleet.clone();
             self.world.boot(self.nodes[&addr], |env| async move {
                 fleet.up(&env, &addr).await.expect("its port is free");

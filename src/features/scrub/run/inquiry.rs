@@ -44,10 +44,13 @@ pub(crate) fn inquire<'a>(
         findings::record_during_move(master, &examiner.dp, &found).await?;
         corrupt::check_crcs(&mut examiner, None).await?;
         let worse = pages.iter().find(|page| is_worse(&inquiry, page, &found));
-        let objection = worse.map(|Difference { extent, offset, .. }| match new {
-   Some(new) => format!("the copy on {new} differs from an old replica in extent {extent} at offset {offset}"),
-   None => format!("no other replica has the same extent {extent} at offset {offset}"),
-  });
+        let objection = worse.map(|Difference { extent, offset, .. }| {
+            let place = format!("extent {extent} at offset {offset}");
+            match new {
+                Some(new) => format!("the copy on {new} differs from an old replica in {place}"),
+                None => format!("no other replica has the same {place}"),
+            }
+        });
         Ok(Ruling { bytes_read: examiner.bytes_read, objection })
     })
 }

@@ -1,0 +1,45 @@
+//! What operators see of the gate for removals, and of backups.
+
+use crate::scrub::scrub;
+use crate::support::partition::{on_partition, AGED};
+use crate::support::reply;
+use cfs_sim::nodes::Damage;
+use serde_json::json;
+
+#[test]
+fn the_backup_of_a_moved_replica_is_listed_and_deleted_after_ten_minutes() {
+    on_partition(AGED, |it| async move {
+        it.decommission("").await;
+        let old = it.until_moved(false).await.last.from;
+        it.pass(500).await;
+        let listed = it.ask("/scrub/status").await["Backups"][0].take();
+        assert_eq!((&listed["Node"], &listed["Partitions"]), (&json!(old), &json!([it.id])));
+        assert!(it.cluster.fleet().keeps(&old, it.id));
+        it.pass(200).await;
+        assert!(!it.cluster.fleet().keeps(&old, it.id));
+        assert_eq!(it.ask("/scrub/status").await["Backups"], json!([]));
+    });
+}
+
+#[test]
+fn only_force_removes_the_last_right_replica_and_the_damage_stays_known() {
+    on_partition(AGED, |it| async move {
+        let hosts = it.hosts().await;
+        for host in &hosts[..2] {
+            it.cluster.fleet().damage(host, it.id, 1_025, Damage::Rot(5_000));
+        }
+        let delete = format!("/dataReplica/delete?id={}&addr={}", it.id, hosts[2]);
+        let refused = reply(&it.cluster, &it.env, &delete).await;
+        assert!(refused["msg"].as_str().unwrap().contains("--force"), "{refused}");
+        assert!(it.hosts().await.contains(&hosts[2]));
+
+        it.pass(70).await;
+        it.ask(&format!("{delete}&force=true")).await;
+        it.pass(900).await;
+        assert!(!it.hosts().await.contains(&hosts[2]));
+        assert!(it.cluster.fleet().keeps(&hosts[2], it.id));
+        assert_eq!(scrub(&it, "&deep=true").await["Findings"][0]["Extent"], 1_025);
+        let health = it.ask("/health").await.to_string();
+        assert!(health.contains("DATA_CORRUPT"), "{health}");
+    });
+}
