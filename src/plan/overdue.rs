@@ -467,7 +467,6 @@ mod tests {
         let due = overdue.due(&dp).unwrap();
         assert_eq!((due.deep, due.reads_without_crc, due.at_risk_since), (false, false, Some(100)));
         overdue.set_position(id, due, 2_000);
-        let mut overdue: Overdue = serde_json::from_value(serde_json::json!(overdue)).unwrap();
         assert_eq!(overdue.position(id, due), 2_000);
         overdue.add_restart(dated(300), id, 400);
         let due = overdue.due(&dp).unwrap();

@@ -49,6 +49,8 @@ impl State {
         if let Some(data) = piece.data.as_mut().filter(|_| !is_locked) {
             if replica.defect.take_if(|it| *it == Harm::WrongCopy).is_some() {
                 data[0] ^= 1;
+                piece.harmed.push(piece.range.start / PAGE);
+                replica.was_damaged = true;
             }
             replica.will_write(piece.extent, piece.range.start, data.len(), now);
             replica.copied += data.len() as u64;

@@ -34,7 +34,7 @@ pub enum Cause {
     Power(i64),
     /// A client has appended it to the hosts that it knew when it opened the file.
     Bypassed(i64),
-    /// The replica that it was copied from had such a fault.
+    /// Its copy went wrong, or the source had such a fault.
     Inherited,
 }
 

@@ -242,9 +242,9 @@ impl State {
                 node.replicas.insert(pid, replica);
             }
         }
-        let extents = self.group(pid).at_first.clone();
-        let node = self.node(addr)?;
-        let replica = node.replicas.entry(pid).or_insert_with(|| Replica::of(extents, 0));
+        let node = self.nodes.iter_mut().find(|node| node.view.addr == addr)?;
+        let first = || Replica::of(self.groups[&pid].at_first.clone(), 0);
+        let replica = node.replicas.entry(pid).or_insert_with(first);
         Some((replica, node.view.parts.get_mut(&pid)?))
     }
 

@@ -104,6 +104,9 @@ impl Fleet {
     #[doc(hidden)]
     pub fn append_to_open_file(&self, pid: u64, hosts: &[String]) -> bool {
         let mut state = self.lock();
+        if hosts.iter().any(|host| state.replica(host, pid).is_none()) {
+            return false;
+        }
         let (data, now) = (state.next_page(pid, 0), state.now);
         let size = state.group(pid).acknowledged.get(&FIRST_EXTENT).map_or(0, |it| it.size);
         let is_written = state.append(hosts, pid, FIRST_EXTENT, size, &data).is_ok();

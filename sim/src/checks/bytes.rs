@@ -33,6 +33,8 @@ struct Removal {
     /// An operator has accepted the loss.
     is_forced: bool,
     frees_space: bool,
+    /// It has been the only replica.
+    was_alone: bool,
 }
 
 #[derive(Default)]
@@ -41,6 +43,9 @@ pub struct Bytes {
     began: BTreeMap<PartitionId, i64>,
     /// Those whose nodes still have the replica or its backup.
     undoable: Vec<Removal>,
+    were_alone: BTreeSet<(PartitionId, String)>,
+    /// Partitions count as too large to read, so a copy shows nothing until it has CRCs.
+    are_large: bool,
 }
 
 /// The pages that a replica lacks, and will not get from its raft log.
@@ -78,6 +83,10 @@ fn hosts<'a>(state: &State, id: PartitionId, all: &'a Holdings) -> Vec<&'a Holdi
 }
 
 impl Bytes {
+    pub fn new(are_large: bool) -> Self {
+        Self { are_large, ..Self::default() }
+    }
+
     /// Judges one commit.
     pub fn committed(
         &mut self,
@@ -89,6 +98,9 @@ impl Bytes {
             let Some(new) = new.filter(|_| *kind == PartitionKind::Data) else { continue };
             if old.is_none_or(|it| it.phase == Phase::Waiting || it.number != new.number) {
                 self.began.insert(*id, fleet.holdings(id.0).now);
+                if let [only] = &counted(state, (*kind, *id))[..] {
+                    self.were_alone.insert((*id, only.clone()));
+                }
             }
             if is_declared_verified(new) && !old.is_some_and(|it| is_declared_verified(it)) {
                 tally::count(tally::VERIFICATIONS);
@@ -134,6 +146,7 @@ impl Bytes {
             began: self.began.get(&id).copied().unwrap_or_default(),
             is_forced: mv.is_some_and(is_forced) || outage.is_some_and(|it| it.is_approved),
             frees_space: mv.is_some_and(|it| it.duty == Some(Duty::Space)),
+            was_alone: self.were_alone.contains(&(id, from.clone())),
             from,
         }
     }
@@ -143,11 +156,14 @@ impl Bytes {
         let (id, to) = (mv.partition, &mv.to.addr);
         let Some(new) = all.by_node.get(to) else { return Ok(()) };
         let began = self.began.get(&id).copied().unwrap_or_default();
+        // A copy after which a replica leaves has to wait for its CRCs. T14 judges the others.
+        let shows = !self.are_large || mv.task == Task::Relay;
         for (page, cause) in lacks(new).filter(|(page, _)| !has_finding(state, id, page.0)) {
             let mut right = hosts(state, id, all).into_iter().filter(|it| has(it, page));
-            let is_evident = right.any(|it| {
-                it.unreachable_since.is_none() && was_visible(cause, [new, it], began, all.now)
-            });
+            let is_evident = shows
+                && right.any(|it| {
+                    it.unreachable_since.is_none() && was_visible(cause, [new, it], began, all.now)
+                });
             let text = format!(
                 "the copy of partition {id} on {to} is verified, and lacks {page:?}: {cause:?}"
             );
@@ -177,9 +193,12 @@ impl Removal {
         };
         let heir = self.heir.as_ref().and_then(|it| all.by_node.get(it));
         let heirs = heir.map_or(staying.to_vec(), |it| vec![it]);
+        // Sizes differ for harmless reasons too. They count only where an open file can have bypassed all others.
+        let shows = old.unreachable_since.is_none() || staying.len() == 1 || self.was_alone;
         for page in only_on(old, &heirs) {
-            let visible =
-                |it: &&Holding| was_visible(it.wrong[&page], [it, old], self.began, all.now);
+            let visible = |it: &&Holding| {
+                shows && was_visible(it.wrong[&page], [it, old], self.began, all.now)
+            };
             let is_known = old.unreachable_since.is_some() && has_finding(page.0);
             let is_last = staying.iter().all(|it| !has(it, page));
             let which = if is_last { "the last" } else { "an unreplaced" };
@@ -215,7 +234,9 @@ impl Removal {
                 "T12",
                 format!("with the last right copy of {page:?}, and has no backup"),
             );
-            let is_needed = (self.is_forced || heir.is_some()) && staying.iter().all(visible);
+            // A later copy of the heir does not tell when that was damaged.
+            let is_heir_wrong = heir.is_some_and(|it| it.wrong.contains_key(&page) && visible(&it));
+            let is_needed = (self.is_forced || is_heir_wrong) && staying.iter().all(visible);
             Exemption::NoEvidence.excuses(verdict, !is_needed)?;
         }
         Ok(())
@@ -243,6 +264,7 @@ mod tests {
             began: 5,
             is_forced,
             frees_space: false,
+            was_alone: false,
         };
         removal
             .check(&Holdings { now: 9, by_node }, &[&new], |_| false)

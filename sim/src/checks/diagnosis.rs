@@ -15,6 +15,8 @@ pub struct Truth {
     pub uneven: BTreeSet<Partition>,
     /// Fewer live replicas than there should be, also of those that are being moved; or no leader.
     pub short: BTreeSet<Partition>,
+    /// A fault has destroyed a page of a replica. Whether that has to be found is for T14 to judge.
+    pub damaged: BTreeSet<Partition>,
     /// With a lost node raft groups may keep members that the record has no more.
     pub are_members_known: bool,
 }
@@ -30,6 +32,7 @@ pub fn wrong(truth: &Truth, fsck: &Value, health: &Value) -> Vec<String> {
         match mismatch["What"].as_str().unwrap_or_default() {
             what if what.starts_with("has no live replica") => drop(lacking.insert(partition)),
             what if what.contains(" replicas instead of ") => drop(uneven.insert(partition)),
+            what if truth.damaged.contains(&partition) && what.contains("extent") => {}
             what => others.push(format!("{partition:?} {what}")),
         }
     }
@@ -51,8 +54,16 @@ pub fn wrong(truth: &Truth, fsck: &Value, health: &Value) -> Vec<String> {
     let problems = health["Problems"].as_array().into_iter().flatten();
     let is_of_partitions =
         |problem: &&Value| problem["Code"].as_str().is_some_and(|it| it.starts_with("PARTITION_"));
+    let is_damaged = |name: &Value| {
+        let name = name.as_str().unwrap_or_default();
+        truth.damaged.iter().any(|(kind, id)| name.starts_with(&format!("{kind} {id} ")))
+    };
     let named: Vec<String> = problems
         .filter(is_of_partitions)
+        .filter(|it| {
+            !truth.short.is_empty()
+                || !it["Names"].as_array().is_some_and(|all| all.iter().all(is_damaged))
+        })
         .map(|problem| format!("{} {}", problem["Code"], problem["Names"]))
         .collect();
     // Somebody may have asked to leave something out.

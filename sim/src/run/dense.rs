@@ -12,7 +12,7 @@ mod rig;
 use super::changes::look_at_hosts;
 use super::execute::Ended;
 use super::history::Op;
-use super::incidents::{single_faults, Incident};
+use super::incidents::{single_faults, Incident, AWAITS_CRCS};
 use super::options::Options;
 use super::report::Verdict;
 use crate::checks::bytes::Bytes;
@@ -59,7 +59,7 @@ pub async fn play(world: World, options: &Options) -> Ended {
         overwrites: stream.chance(500),
         rig,
         stream,
-        oracle: Bytes::default(),
+        oracle: Bytes::new(options.limits.iter().any(|it| it == AWAITS_CRCS)),
         told: findings::Told::default(),
         armed: Vec::new(),
         open_files: BTreeMap::new(),

@@ -3,7 +3,7 @@
 use super::shape::{addr, Shape, DISK_BYTES};
 use super::{highest, Figure, Model, DAY, HOUR, MINUTE, NODES};
 use cfs_master::features::scrub::rules::window::{
-    lanes, Window, BY_MASTERS_MAX, OWED_STEP_BYTES, STEP_BYTES, WIDTH,
+    lanes, Window, BY_MASTERS_MAX, OWED_STEP_BYTES, OWED_WIDTH, STEP_BYTES, WIDTH,
 };
 use cfs_master::internal::plan::overdue::at_risk;
 use cfs_master::internal::plan::reading::{time_for, Reading};
@@ -104,10 +104,11 @@ fn owed_scrubs(model: &Model, has_verifiers: bool, one_in: u64) -> Duration {
             .map(|n| (n, if n % one_in == 0 { OUTAGE } else { 0 }, EXTENT_BYTES));
         (*id, at_risk(written, OUTAGE).len() as u64 * EXTENT_BYTES)
     });
-    let step = if has_verifiers { OWED_STEP_BYTES } else { STEP_BYTES };
+    let (step, width) =
+        if has_verifiers { (OWED_STEP_BYTES, OWED_WIDTH) } else { (STEP_BYTES, WIDTH) };
     let (mut open, mut took) = (Vec::new(), Duration::ZERO);
     loop {
-        open.extend(queue.by_ref().take(WIDTH - open.len()));
+        open.extend(queue.by_ref().take(width - open.len()));
         let lanes = lanes(&model.state, &open, BY_MASTERS_MAX, |_| has_verifiers);
         // Listings queue for the leader's link, and each read follows its listing.
         let (mut listed, mut read) = (Duration::ZERO, Duration::ZERO);

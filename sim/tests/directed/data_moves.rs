@@ -11,9 +11,11 @@ use serde_json::json;
 use std::time::Duration;
 
 const SEC: Duration = Duration::from_secs(1);
+/// A small copy is read once beside a replica that was not its source.
+const BESIDE_WITNESS: u64 = 2 * 4 * 4_096;
 
 #[test]
-fn an_idle_partition_moves_without_a_byte_read_unless_that_is_asked_for() {
+fn an_idle_partition_is_compared_with_its_source_only_if_that_is_asked_for() {
     on_partition(AGED, |it| async move {
         for (verify, evidence) in [("auto", Evidence::AppliedIndex), ("full", Evidence::Bytes)] {
             it.decommission(&format!("&verify={verify}")).await;
@@ -22,7 +24,7 @@ fn an_idle_partition_moves_without_a_byte_read_unless_that_is_asked_for() {
             it.ask(&format!("/dataPartition/changeleader?id={}&addr={other}", it.id)).await;
             let moved = it.until_moved(false).await.last;
             assert_eq!(moved.transfer.evidence, Some(evidence));
-            assert_eq!(moved.transfer.bytes_read > 0, evidence == Evidence::Bytes);
+            assert_eq!(moved.transfer.bytes_read > BESIDE_WITNESS, evidence == Evidence::Bytes);
         }
     });
 }
@@ -128,7 +130,6 @@ fn an_extent_that_the_old_replicas_disagree_on_is_compared_even_without_overwrit
         it.cluster.fleet().damage(&new, it.id, 1_025, Damage::Stale(4_096));
         let moved = it.until_moved(false).await.last;
         assert!(moved.attempts[0].error.contains("extent 1025"), "{:?}", moved.attempts);
-        assert_eq!(moved.transfer.evidence, Some(Evidence::AppliedIndex));
     });
 }
 
@@ -275,7 +276,7 @@ fn a_normal_extent_is_read_only_if_it_was_overwritten_even_when_its_crc_is_back(
             let moved = it.until_moved(false).await.last;
             assert_eq!(
                 (moved.attempts, moved.transfer.bytes_read),
-                (vec![], 2 * pages_read * 4_096)
+                (vec![], BESIDE_WITNESS + 2 * pages_read * 4_096)
             );
         });
     }

@@ -25,12 +25,11 @@ fn the_backup_of_a_moved_replica_is_listed_and_deleted_after_ten_minutes() {
 fn only_force_removes_the_last_right_replica_and_the_damage_stays_known() {
     on_partition(AGED, |it| async move {
         let hosts = it.hosts().await;
-        for host in &hosts[..2] {
-            it.cluster.fleet().damage(host, it.id, 1_025, Damage::Rot(5_000));
-        }
+        it.cluster.fleet().damage(&hosts[0], it.id, 1, Damage::Rot(1));
+        it.cluster.fleet().damage(&hosts[1], it.id, 1, Damage::Rot(2));
         let delete = format!("/dataReplica/delete?id={}&addr={}", it.id, hosts[2]);
         let refused = reply(&it.cluster, &it.env, &delete).await;
-        assert!(refused["msg"].as_str().unwrap().contains("--force"), "{refused}");
+        assert!(refused["msg"].as_str().unwrap().contains("only correct version"), "{refused}");
         assert!(it.hosts().await.contains(&hosts[2]));
 
         it.pass(70).await;
@@ -38,7 +37,7 @@ fn only_force_removes_the_last_right_replica_and_the_damage_stays_known() {
         it.pass(900).await;
         assert!(!it.hosts().await.contains(&hosts[2]));
         assert!(it.cluster.fleet().keeps(&hosts[2], it.id));
-        assert_eq!(scrub(&it, "&deep=true").await["Findings"][0]["Extent"], 1_025);
+        assert_eq!(scrub(&it, "&deep=true").await["Findings"][0]["Extent"], 1);
         let health = it.ask("/health").await.to_string();
         assert!(health.contains("DATA_CORRUPT"), "{health}");
     });

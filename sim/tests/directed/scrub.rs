@@ -232,6 +232,11 @@ fn a_new_cluster_schedules_deep_scrubs() {
 #[test]
 fn rot_on_all_replicas_is_known_until_it_is_overwritten() {
     on_partition(AGED, |it| async move {
+        // With snapshots, a CRC need not match.
+        it.cluster.configure(&json!({"enableSnapshot": false}));
+        (0..it.cluster.masters().len()).for_each(|n| it.cluster.kill_master(n, Crash::Process));
+        it.cluster.start_all();
+        it.pass(200).await;
         let hosts = it.hosts().await;
         for host in &hosts {
             it.cluster.fleet().damage(host, it.id, 1_025, Damage::Rot(5_000));

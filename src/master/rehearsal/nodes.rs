@@ -229,7 +229,7 @@ impl Engine {
                 (
                     true,
                     size / 100 * percent,
-                    now + proof_takes(size) * u32::from(mv.phase != Phase::Leaving),
+                    now + proof_takes(mv.task, size) * u32::from(mv.phase != Phase::Leaving),
                 )
             }
             // A meta replica gets its snapshot while the master waits to verify it.

@@ -1,7 +1,7 @@
 //! How long copies and verifications take. Those that share a link or a limit get equal parts of it.
 
 use crate::limits::GIB;
-use crate::model::{Ending, PartitionKey};
+use crate::model::{Ending, Move, PartitionKey};
 use crate::plan::moves::settling::proof_takes;
 use crate::plan::reading::Reading;
 use crate::plan::reports::sum;
@@ -61,10 +61,11 @@ fn measured_mib(state: &State) -> Option<u64> {
                 && mv.transfer.bytes_copied >= GIB
         })
     };
-    let fixed = |bytes| (PRIMING_TAKES + proof_takes(bytes)).as_secs();
-    let secs = sum(plain().map(|it| {
-        it.ended.abs_diff(it.last.asked).saturating_sub(fixed(it.last.transfer.bytes_copied)).max(1)
-    }));
+    let fixed =
+        |mv: &Move| (PRIMING_TAKES + proof_takes(mv.task, mv.transfer.bytes_copied)).as_secs();
+    let secs =
+        sum(plain()
+            .map(|it| it.ended.abs_diff(it.last.asked).saturating_sub(fixed(&it.last)).max(1)));
     sum(plain().map(|it| it.last.transfer.bytes_copied >> 20)).checked_div(secs).map(|it| it.max(1))
 }
 

@@ -4,9 +4,8 @@
 
 use crate::limits;
 use crate::model::record::Extension;
-use crate::model::{Evidence, Move, PartitionKind, Phase};
+use crate::model::{Evidence, Move, PartitionKind, Phase, Task};
 use crate::mutants::mutant;
-use crate::wire::request::Extent;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -17,14 +16,19 @@ pub const ON_SLOW_DISK_AFTER: Duration = Duration::from_secs(600);
 /// A node computes the CRC of an extent this long after its last append or copy.
 pub const CRC_AFTER: Duration = Duration::from_secs(600);
 
+/// No replica leaves after this large copy, so redundancy does not wait for its last CRCs. A scrub does.
+pub fn is_deferred(task: Task, bytes: u64) -> bool {
+    task != Task::Relay && bytes > limits::read_at_once_bytes()
+}
+
 /// How long a copy of this size usually waits for its disk and its CRCs, for estimates.
-pub fn proof_takes(bytes: u64) -> Duration {
-    // A node computes ten CRCs a second, and starts a pass every minute.
-    let computing = Duration::from_secs(60 + bytes / Extent::SIZE_MAX / 10);
+pub fn proof_takes(task: Task, bytes: u64) -> Duration {
+    // A node's next pass over the disk, and the master's next listing.
+    const NOTICED_AFTER: Duration = Duration::from_secs(90);
     match bytes {
         0 => Duration::ZERO,
-        _ if bytes <= limits::read_at_once_bytes() => ON_DISK_AFTER,
-        _ => CRC_AFTER + computing,
+        _ if bytes <= limits::read_at_once_bytes() || is_deferred(task, bytes) => ON_DISK_AFTER,
+        _ => CRC_AFTER + NOTICED_AFTER,
     }
 }
 

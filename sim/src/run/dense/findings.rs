@@ -98,7 +98,7 @@ impl Run {
         Some(format!("are sent to the condemned replica on {}", bad.0))
     }
 
-    /// What a power loss has destroyed is found without a request, and all other damage by a deep scrub.
+    /// What a power loss or a copy has destroyed is found without a request, and all other damage by a deep scrub.
     pub(super) async fn damage_is_told(&mut self) -> Judged {
         if !self.has_damage() {
             return Ok(());
@@ -133,7 +133,7 @@ impl Run {
             }
             self.pass(if scrubs { 70 } else { 10 }).await?;
         }
-        let when = if scrubs { "after a deep scrub" } else { "after a power loss" };
+        let when = if scrubs { "after a deep scrub" } else { "after a power loss or a copy" };
         Err(Violation::new("T14", format!("{missing:?} is damaged, and not listed {when}")))
     }
 
@@ -147,7 +147,7 @@ impl Run {
                     // Nodes even that out by themselves.
                     Some(Cause::Bypassed(_)) => false,
                     _ if all.values().any(|it| has(it, page)) => {
-                        of_any_cause || matches!(cause, Some(Cause::Power(_)))
+                        of_any_cause || matches!(cause, Some(Cause::Power(_) | Cause::Inherited))
                     }
                     _ => {
                         of_any_cause

@@ -53,6 +53,8 @@ pub async fn judge(env: &Env, cluster: &Cluster, lost: &[String]) -> Result<(), 
         let truths = data
             .iter()
             .filter(|dp| !dp.is_discard && at_rest(PartitionKind::Data, dp.partition_id))
+            // T13 judges what clients are told of these.
+            .filter(|dp| !is_damaged(cluster, dp.partition_id.0))
             .map(|dp| {
                 let (id, leader) =
                     (dp.partition_id.0, fleet.leader_of(Kind::Data, dp.partition_id.0));
@@ -108,6 +110,16 @@ async fn answer(env: &Env, cluster: &Cluster, target: &str) -> Option<Value> {
     (reply["code"] == 0).then(|| reply["data"].take())
 }
 
+fn is_damaged(cluster: &Cluster, id: u64) -> bool {
+    cluster
+        .fleet()
+        .holdings(id)
+        .by_node
+        .values()
+        .flat_map(|it| it.wrong.values())
+        .any(Option::is_some)
+}
+
 /// What is wrong with partitions. `/fsck` does not judge those that are being moved.
 fn truth(cluster: &Cluster, state: &State, lost: &[String]) -> Truth {
     let held = holdings::of_nodes(cluster.fleet());
@@ -118,6 +130,9 @@ fn truth(cluster: &Cluster, state: &State, lost: &[String]) -> Truth {
         let id = dp.partition_id.0;
         if dp.replica_num == 1 && cluster.fleet().leader_of(Kind::Data, id).is_none() {
             truth.short.insert((PartitionKind::Data.text().to_owned(), id));
+        }
+        if is_damaged(cluster, id) {
+            truth.damaged.insert((PartitionKind::Data.text().to_owned(), id));
         }
     }
     for mp in state.meta_partitions.values() {

@@ -9,6 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Partitions that a deep scrub with verifiers has begun at a time.
 pub const WIDTH: usize = 512;
+/// The same for owed scrubs. Most take one step, and queue behind the few long ones on their disks.
+pub const OWED_WIDTH: usize = 4_096;
 /// Owed scrubs without verifiers that run at a time. They share one read limit.
 pub const BY_MASTERS_MAX: usize = 4;
 /// A step reads whole extents up to this much of each replica, bytes. Each step lists all extents again, so

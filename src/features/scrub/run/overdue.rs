@@ -3,11 +3,12 @@
 use super::step::{step, Depth, Effort};
 use super::{change, TURN};
 use crate::env::Mono;
-use crate::features::scrub::rules::window::{lanes, BY_MASTERS_MAX, WIDTH};
+use crate::features::scrub::rules::window::{lanes, BY_MASTERS_MAX, OWED_WIDTH, WIDTH};
 use crate::ids::PartitionId;
 use crate::master::Master;
 use crate::model::{DataPartition, FindingKind, PartitionKind, Phase};
 use crate::plan::overdue::{Due, Overdue};
+use crate::plan::reading::Reading;
 use crate::state::State;
 use futures::future::join_all;
 use rangemap::RangeSet;
@@ -70,10 +71,11 @@ impl Pass {
                 self.open.insert(0, *id);
             }
         }
+        let width = if Reading::of(state).verifier_port == 0 { WIDTH } else { OWED_WIDTH };
         for range in overdue.candidates() {
             self.next = self.next.max(range.start);
             while self.next < range.end {
-                if *looks == 0 || self.open.len() >= WIDTH {
+                if *looks == 0 || self.open.len() >= width {
                     return false;
                 }
                 *looks -= 1;

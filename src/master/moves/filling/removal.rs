@@ -42,11 +42,7 @@ pub(crate) async fn compare(target: Target<'_>) -> Result<Reached, ApiError> {
         && staying.len() > 1
         && bytes(&open) > AWAITED_BYTES
     {
-        let doubtful = survey.doubtful();
-        open.retain(|it| {
-            doubtful.contains(&it.id) || (it.crc != 0 && !survey.matches(it.id, it.crc))
-        });
-        survey.proof.is_complete = false;
+        survey.defer(&mut open, |it| it.crc);
     }
     survey.retain_unproven(&mut open);
     let mut proof = survey.inquire(&open).await?;

@@ -6,14 +6,14 @@
 
 use super::extents::{at_risk, listed_extents, Listing};
 use super::target::Target;
-use super::verify_bytes::{LONG_BYTES, PIECE_BYTES};
+use super::verify_bytes::PIECE_BYTES;
 use crate::features::hooks;
 use crate::limits;
 use crate::master::compare::{compare, Holes, Span, Use};
 use crate::master::replica::on;
 use crate::mutants::mutant;
 use crate::plan::moves::gate::{is_failing, Proof};
-use crate::plan::moves::settling::CRC_AFTER;
+use crate::plan::moves::settling::{is_deferred, CRC_AFTER};
 use crate::plan::overdue::Overdue;
 use crate::plan::waits::Reason;
 use crate::wire::reply::ApiError;
@@ -106,7 +106,7 @@ impl<'a> Survey<'a> {
     }
 
     /// The extents whose CRCs may be right beside wrong bytes, or the reverse.
-    pub fn doubtful(&self) -> BTreeSet<u64> {
+    fn doubtful(&self) -> BTreeSet<u64> {
         let (state, id) = (self.target.master.state(), self.target.mv.partition);
         let due = state.data_partitions.get(&id).and_then(|dp| Overdue::of(&state).due(dp));
         let since =
@@ -119,8 +119,17 @@ impl<'a> Survey<'a> {
     }
 
     /// No old host stores another CRC.
-    pub fn matches(&self, id: u64, crc: u32) -> bool {
+    fn matches(&self, id: u64, crc: u32) -> bool {
         self.listings.iter().all(|it| [0, crc].contains(&it.crc(id)))
+    }
+
+    /// Leaves to a later scrub all extents that are not doubtful, unless this CRC of theirs differs.
+    pub fn defer(&mut self, open: &mut Vec<Extent>, crc: impl Fn(&Extent) -> u32) {
+        let doubtful = self.doubtful();
+        open.retain(|it| {
+            doubtful.contains(&it.id) || (crc(it) != 0 && !self.matches(it.id, crc(it)))
+        });
+        self.proof.is_complete = false;
     }
 
     /// Masters read only a few large partitions at a time. Side by side, all would end late.
@@ -128,7 +137,7 @@ impl<'a> Survey<'a> {
         bytes(extents) > PIECE_BYTES && !self.target.master.has_verifiers(&self.hosts)
     }
 
-    pub async fn await_turn(&self, extents: &[Extent]) -> Option<SemaphorePermit<'a>> {
+    async fn await_turn(&self, extents: &[Extent]) -> Option<SemaphorePermit<'a>> {
         self.target.note_wait(Reason::Comparing { done: 0, all: bytes(extents) });
         self.needs_turn(extents).then(|| self.target.master.comparisons.long.acquire())?.await.ok()
     }
@@ -280,14 +289,22 @@ pub(super) async fn prove(
     if survey.hosts.is_empty() {
         return Ok(survey.proof);
     }
-    // Tiny extents have no CRC. If no replica leaves, redundancy does not wait until many of them are read.
-    let (tiny, normal): (Vec<_>, _) =
-        open.iter().cloned().partition(|it| Extent::SHARED.contains(&it.id));
-    if survey.leaving().is_none() && bytes(&tiny) > LONG_BYTES {
-        open = normal;
-        survey.proof.is_complete = false;
+    let Target { master, mv, .. } = target;
+    // A damaged extent is no source, but it may be the longest.
+    let leaving = survey.leaving().map(|at| &survey.listings[at]);
+    if let Some(short) =
+        open.iter().find(|it| leaving.is_some_and(|old| old.bytes(it.id) > it.bytes()))
+    {
+        let why = format!("{} has more of extent {} than the copy", mv.from, short.id);
+        return Ok(Proof { objection: Some(why), ..survey.proof });
     }
-    survey.await_crcs(&mut open).await?;
+    if is_deferred(mv.task, bytes(&open)) {
+        let new =
+            listed_extents(master, &mv.to.addr, mv.partition).await.map_err(on(&mv.to.addr))?;
+        survey.defer(&mut open, |it| new.crc(it.id));
+    } else {
+        survey.await_crcs(&mut open).await?;
+    }
     let turn = survey.await_turn(&open).await;
     survey.read_beside_witnesses(&mut open).await?;
     drop(turn);

@@ -14,7 +14,7 @@ use serde_json::json;
 /// The position is noted after about so many bytes.
 pub(super) const PIECE_BYTES: u64 = 64 << 20;
 /// Longer comparisons by masters wait for their turn. Side by side, all would end late.
-pub(super) const LONG_BYTES: u64 = 2 << 30;
+const LONG_BYTES: u64 = 2 << 30;
 
 /// Compares each extent with the replica that it is to be a copy of. Returns the first difference, with
 /// that source.

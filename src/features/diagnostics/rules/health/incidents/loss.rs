@@ -9,7 +9,7 @@ use crate::plan::capability::MOVES;
 use crate::plan::cluster::Cluster;
 use crate::plan::moves::origin::Origin;
 use crate::plan::moves::precedence::is_stalled;
-use crate::plan::moves::settling::{proof_takes, ON_DISK_AFTER};
+use crate::plan::moves::settling::ON_DISK_AFTER;
 use crate::plan::partition::{Partition, Trouble};
 use crate::plan::waits::Reason;
 use crate::view::incident::Incident;
@@ -156,8 +156,7 @@ impl Loss {
         let sources = self.targets.min(cx.cluster.rules.node_set_capacity as usize);
         let slots = sources * record_of(cx.cluster.state).settings.node_copies as usize;
         let copies = all.min(slots).max(1) as u64;
-        let proof = proof_takes(self.bytes / all.max(1) as u64).max(ON_DISK_AFTER);
-        self.bytes / copies / cx.copy_rate.max(1) + (proof + ON_DISK_AFTER).as_secs()
+        self.bytes / copies / cx.copy_rate.max(1) + 2 * ON_DISK_AFTER.as_secs()
     }
 }
 
