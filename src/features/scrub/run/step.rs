@@ -63,6 +63,9 @@ pub(super) async fn step(
         if effort.has_gap {
             return Err(ApiError::internal("its newest extents are not listed yet"));
         }
+        if examiner.dp.hosts.len() == 1 && examiner.dp.replica_num > 1 {
+            return Err(ApiError::internal("it has no second replica to compare"));
+        }
         if let Some(since) = due.at_risk_since.filter(|_| !mutant!("equal CRCs settle a restart")) {
             at_risk = extents::at_risk(&examiner.listings, since);
         }
