@@ -80,9 +80,15 @@ impl Run {
         let live = self.replicas(id).into_iter().filter(|(_, it)| it.unreachable_since.is_none());
         let (shown, hidden): (Vec<_>, Vec<_>) =
             live.partition(|(addr, _)| told.iter().any(|it| it == addr));
-        let is_found =
-            |page: &Page| damage.findings.iter().any(|it| (it.extent, it.offset / 4_096) == *page);
-        let lacking = shown.iter().flat_map(|it| lacks(&it.1)).map(|it| it.0).filter(is_found);
+        let is_found = |(page, cause): &(Page, Option<Cause>)| {
+            // A proof of an earlier difference says nothing about a later fault in the same page.
+            let is_later = matches!(cause, Some(Cause::Power(at) | Cause::Silent(at)) if at / 1_000_000_000 > damage.since);
+            damage
+                .findings
+                .iter()
+                .any(|it| (it.extent, it.offset / 4_096) == *page && !(it.certain && is_later))
+        };
+        let lacking = shown.iter().flat_map(|it| lacks(&it.1)).filter(is_found).map(|it| it.0);
         let lacking =
             Vec::from_iter(lacking.filter(|page| shown.iter().all(|it| !has(&it.1, *page))));
         let is_needed =

@@ -22,9 +22,8 @@ impl Problem {
         let [first, second] = [(); 2].map(|()| words.next().unwrap_or_default());
         let (kind, name) = match self.code.split_once('_').unwrap_or_default() {
             ("PARTITION", _) if first == "mp" => ("meta-partition", second),
-            ("PARTITION" | "REPLICAS" | "SCRUB" | "EXTENTS", _) | ("REPLICA", "DAMAGED") => {
-                ("data-partition", second.trim_end_matches(':'))
-            }
+            ("PARTITION" | "REPLICAS" | "SCRUB" | "EXTENTS" | "DATA", _)
+            | ("REPLICA", "DAMAGED") => ("data-partition", second.trim_end_matches(':')),
             ("META", _) => {
                 ("meta-partition", words.next().unwrap_or_default().trim_end_matches(':'))
             }
@@ -52,7 +51,9 @@ impl Problem {
             ("DISK", _) => &["disk", "list", &name],
             ("REPLICA", "LOST") => &["recover", &name],
             ("RESTORED", _) | ("REPLICA", "UNRECORDED") => &["adopt"],
-            ("REPLICA" | "REPLICAS" | "SCRUB" | "EXTENTS" | "META", _) => &["scrub", "--status"],
+            ("REPLICA" | "REPLICAS" | "SCRUB" | "EXTENTS" | "META" | "DATA", _) => {
+                &["scrub", "--status"]
+            }
             ("NODE", "HELD") => &["admit"],
             ("AUTOPILOT", "ADVICE") => &["autopilot", "plan"],
             ("AUTOPILOT", _) => &["autopilot"],
