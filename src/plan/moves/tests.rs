@@ -103,6 +103,11 @@ impl Stage<DataPartition> {
         stage
     }
 
+    /// Compares the replica that is to leave with those that stay.
+    fn compare(&mut self) {
+        assert_step!(self.well(), Next::Ask(Ask::Verify { .. }));
+    }
+
     /// These nodes have been down for so many seconds.
     fn lose(&mut self, lost: &[u64], secs: u64) {
         for _ in 0..secs / 6 {
@@ -250,6 +255,7 @@ fn a_wall_clock_that_jumps_does_not_let_a_late_packet_make_an_orphan() {
 #[test]
 fn a_refused_deletion_leaves_everything_as_it_was() {
     let mut stage = Stage::new(3).removing(2);
+    stage.compare();
     stage.step(no(), false);
     stage.assert_ended(Ending::Failed, &[1, 2, 3]);
     assert_eq!(stage.record.offline_peer_id, 0);
@@ -394,6 +400,7 @@ fn a_decommission_of_one_replica_too_many_only_takes_it_off() {
             repaired_from: Default::default(),
             old_first: true,
         });
+        stage.compare();
         let next = stage.well();
         assert_step!(next, Next::Ask(Ask::RemoveMember { peer, .. }) if peer.addr == node(2));
         stage.assert_ended(Ending::Done, &[1, 3]);
@@ -471,6 +478,7 @@ fn a_wall_clock_that_goes_back_by_an_hour_holds_no_move_up() {
 #[test]
 fn a_lost_deletion_keeps_its_node_out_until_it_is_over() {
     let mut stage = Stage::new(3).removing(2);
+    stage.compare();
     stage.well();
     stage.step(unknown(), false);
     assert_eq!(stage.ending, Some(Ending::Done));
@@ -485,6 +493,7 @@ fn a_lost_deletion_keeps_its_node_out_until_it_is_over() {
 #[test]
 fn a_lost_deletion_that_was_not_recorded_keeps_its_node_out_too() {
     let mut stage = Stage::new(3).removing(2);
+    stage.compare();
     stage.well();
     (stage.memory.asked_at, stage.memory.in_doubt) = (Some(stage.world.now), true);
     stage.hear_after(10);
@@ -578,6 +587,9 @@ fn a_forced_removal_of_the_leader_asks_the_hosts_that_stay() {
         let mut stage = Stage::new(3).removing(1);
         stage.mv.as_mut().expect("just asked for").raft_force = force;
         stage.hear();
+        if !force {
+            stage.compare();
+        }
         assert_step!(stage.next(), Next::Ask(Ask::RemoveMember { via: it, .. }) if it == via);
     }
 }
