@@ -7,6 +7,7 @@ use super::ground::Ground;
 use super::slots::is_paused;
 use super::Violation;
 use cfs_master::internal::plan::autopilot::{record_of, Kept, Obstacle};
+use cfs_master::internal::plan::moves::settling::Settling;
 use cfs_master::internal::plan::waits::{Awaits, Reason};
 use cfs_master::limits::{GIB, GROUP_VERSION};
 use cfs_master::master::moves::LeftoverKey;
@@ -342,6 +343,10 @@ fn shown(ground: &Ground<'_>, work: &Work, reason: Option<&Reason>) -> Shown {
     let round = |mv: &Move| match reason {
         Some(Reason::NextSearch { .. }) => 0,
         Some(Reason::Reserved { .. }) => ended.map(|it| it.ended).max().unwrap_or_default(),
+        // A restart of the target voids the proof, and the next proof has its own wait.
+        Some(Reason::Flush { .. } | Reason::SlowFlush { .. }) => {
+            mv.extra.part::<Settling>().target_started + i64::from(mv.failures)
+        }
         _ => mv.failures.into(),
     };
     let renewed = match work {

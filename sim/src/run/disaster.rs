@@ -269,7 +269,7 @@ impl Scene {
     async fn all_is_reachable(&self) -> Result<(), Verdict> {
         let (fleet, since) = (self.cluster.fleet(), self.now());
         loop {
-            let lost = |host: &str, pid| fleet.lost_write(Kind::Data, host, pid);
+            let lost = |host: &str, pid| fleet.lost_without_fault(Kind::Data, host, pid);
             let state = self.state().await;
             match self.estate().is_reachable(&state, &fleet.dump(), lost) {
                 Ok(()) => return Ok(()),
