@@ -138,9 +138,11 @@ class Soak:
         return not any(it.is_used for it in self.truth.disk_differences())
 
     def _unexpected_problems(self) -> dict[str, list[str]]:
-        """Those of `health`, without the dead nodes and disks that only an operator can remove."""
+        """Those of `health`, without the ones that rightly outlast the faults."""
         dead = {
             "NODE_DOWN": [it.addr for it in self.lab.nodes if it.is_gone],
+            # It lasts an hour. A joint power loss can be the third outage.
+            "NODE_FLAPPING": [it.addr for it in self.lab.nodes if it.faults >= 2],
             "DISK_BROKEN": [it.addr for it in self.lab.nodes if it.has_lost_disk],
         }
         return {

@@ -109,6 +109,7 @@ class Faults:
 
             if chosen := until(choose, APART_S * is_lasting, 10, self.calm):
                 chosen.fault = fault
+                chosen.faults += 1
                 count("faults", fault.split(",")[0])
             say(f"FAULT {fault}: {chosen.addr if chosen else 'no node may take it'}")
             try:

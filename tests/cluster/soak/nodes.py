@@ -51,6 +51,7 @@ class Node:
         self.process: subprocess.Popen[bytes] | None = None
         self.fault = ""  # The one that owns it.
         self.is_gone = False  # For good.
+        self.faults = 0  # So far.
         self.is_hidden = False  # It has a fault that the masters cannot know of yet.
         self.may_heal = False  # It has had a fault that justifies healing.
         self.has_lost_disk = False
