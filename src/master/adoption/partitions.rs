@@ -1,13 +1,16 @@
 //! Gives partitions the records that their raft groups call for.
 
-use crate::ids::Term;
+use crate::ids::{PartitionId, Term};
 use crate::limits;
+use crate::master::moves::backups::edit_scrub_part;
 use crate::master::moves::replicas::{asked_now, start};
 use crate::master::Master;
 use crate::model::{
-    DataPartition, InternedList, Key, MetaPartition, Move, PartitionKey, PartitionKind, Phase, Task,
+    Counter, DataPartition, InternedList, Key, MetaPartition, Move, PartitionKey, PartitionKind,
+    Phase, Task,
 };
 use crate::plan::adoption::{Group, Step, ACTOR};
+use crate::plan::overdue::{Overdue, Restart};
 use crate::state::{State, Txn};
 use crate::wire::peer::Peer;
 use crate::wire::reply::{errors, ApiError};
@@ -23,6 +26,9 @@ pub(super) async fn take(master: &Master, steps: &[Step]) -> Result<(), ApiError
     for steps in together.chunks(limits::records_per_commit_max()) {
         let wall = master.env.wall().secs();
         let taken = master.commit(ACTOR, |state, txn| {
+            if steps.iter().any(|it| matches!(subject(&it[0]), Some((PartitionKind::Data, _)))) {
+                owe_scrubs(state, txn, wall);
+            }
             steps
                 .iter()
                 .copied()
@@ -33,6 +39,15 @@ pub(super) async fn take(master: &Master, steps: &[Step]) -> Result<(), ApiError
     }
     master.moves.wake();
     Ok(())
+}
+
+/// No master has watched these replicas. They may have lost power together, so their majority proves nothing.
+fn owe_scrubs(state: &State, txn: &mut Txn<'_>, wall: i64) {
+    let nodes = state.data_nodes.values().map(|it| it.addr.clone()).collect();
+    let last = PartitionId(state.counter(Counter::DataPartition));
+    edit_scrub_part(txn, |it: &mut Overdue| {
+        it.add_restart(Restart { nodes, ..Restart::default() }, last, wall)
+    });
 }
 
 fn subject(step: &Step) -> Option<PartitionKey> {

@@ -17,7 +17,7 @@ use crate::wire::request::DiskRequest;
 use crate::wire::task::Subject;
 
 /// Changes a part of the scrubber's record.
-pub(super) fn edit_scrub_part<T: Extension>(txn: &mut Txn, edit: impl FnOnce(&mut T)) {
+pub(crate) fn edit_scrub_part<T: Extension>(txn: &mut Txn, edit: impl FnOnce(&mut T)) {
     let before = txn.read::<Scrub>(&Key::Scrub.to_string()).unwrap_or_default();
     let mut scrub = Scrub::clone(&before);
     scrub.extra.edit(edit);
