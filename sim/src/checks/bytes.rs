@@ -205,8 +205,8 @@ impl Removal {
             let causes = Vec::from_iter(heirs.iter().map(|it| it.wrong[&page]));
             let verdict =
                 self.violation("T11", format!("with {which} right copy of {page:?}: {causes:?}"));
-            Exemption::NoEvidence
-                .excuses(verdict, !(is_known && is_last) && !heirs.iter().all(visible))?;
+            let is_evident = (is_known && is_last) || heirs.iter().all(visible);
+            Exemption::NoEvidence.excuses(verdict, !is_evident)?;
         }
         match heir.filter(|it| !it.has_slow_disk).and_then(|it| it.exposed.first()) {
             Some(page) => self.violation("T12", format!("before the copy of {page:?} is on disk")),
