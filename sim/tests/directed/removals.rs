@@ -39,6 +39,6 @@ fn only_force_removes_the_last_right_replica_and_the_damage_stays_known() {
         assert!(it.cluster.fleet().keeps(&hosts[2], it.id));
         assert_eq!(scrub(&it, "&deep=true").await["Findings"][0]["Extent"], 1);
         let health = it.ask("/health").await.to_string();
-        assert!(health.contains("DATA_CORRUPT"), "{health}");
+        assert!(health.contains("REPLICAS_DIFFER"), "{health}");
     });
 }

@@ -245,9 +245,8 @@ fn rot_on_all_replicas_is_known_until_it_is_overwritten() {
         it.pass(200).await;
         assert_eq!(it.ask("/health").await["Problems"][0]["Code"], "DATA_CORRUPT");
         assert_eq!(it.hosts().await, hosts);
-        for _ in 0..700 {
-            it.write(Write::Overwrite).await;
-        }
+        // The fourth page is the rotten one.
+        assert!(it.cluster.fleet().write(it.env.wall().0, it.id, &hosts, Write::Overwrite, 3));
         it.pass(200).await;
         assert_eq!(scrub(&it, "&deep=true").await["Ok"], true);
     });
