@@ -217,6 +217,7 @@ fn append(state: &mut State, addr: &str, packet: &Packet, _: &Value) -> Replies 
     let (header, hosts) = (&packet.header, hosts(addr, packet));
     let pid = header.partition_id.0;
     let (mut id, mut offset) = (header.extent_id, header.extent_offset as u64);
+    let last_created = state.groups.get(&pid).map_or(0, |it| it.last_extent);
     let (replica, _) = state.replica(addr, pid).ok_or(NO_PARTITION)?;
     let creates = header.opcode == Opcode::CREATE_EXTENT;
     // The first host chooses the place.
@@ -224,14 +225,17 @@ fn append(state: &mut State, addr: &str, packet: &Packet, _: &Value) -> Replies 
         id = replica
             .extents
             .keys()
-            .chain(&replica.deleted)
+            .chain(replica.deleted.range(..=last_created.max(FIRST_EXTENT)))
             .map(|id| id + 1)
             .fold(FIRST_EXTENT, u64::max);
     } else if header.remaining_followers > 0 && header.extent_type & 1 == 0 {
         (id, offset) = (1, replica.extents.get(&1).map_or(0, |extent| extent.size));
     }
     match creates {
-        true => state.create_extent(&hosts, pid, id)?,
+        true => {
+            state.create_extent(&hosts, pid, id)?;
+            state.group(pid).last_extent = last_created.max(id);
+        }
         false => state.append(&hosts, pid, id, offset, &packet.data)?,
     }
     let mut reply = packet.reply(ResultCode::OK, Bytes::new());
