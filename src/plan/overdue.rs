@@ -30,6 +30,9 @@ pub struct Restart {
     pub nodes: BTreeSet<String>,
     /// False: nothing is known of their past, because no master has recorded their starts.
     pub is_observed: bool,
+    /// The masters had lost their records of these replicas, perhaps in a power loss that hit the nodes too.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_adoption: bool,
     /// Those of the nodes that were only unreachable. If one turns out to have restarted, that is a new entry.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub unreachable: BTreeSet<String>,
@@ -39,6 +42,11 @@ pub struct Restart {
 }
 
 impl Restart {
+    /// There is a reason to suspect that blocks and their CRCs do not match.
+    pub fn suggests_power_loss(&self) -> bool {
+        self.is_observed || self.is_adoption
+    }
+
     fn has_restarted(&self, host: &str) -> bool {
         self.nodes.contains(host) && !self.unreachable.contains(host)
     }
@@ -98,6 +106,7 @@ impl Owed {
             let oldest = self.restarts.remove(0);
             self.restarts[0].nodes.extend(oldest.nodes);
             self.restarts[0].is_observed |= oldest.is_observed;
+            self.restarts[0].is_adoption |= oldest.is_adoption;
             self.restarts[0].unreachable.clear();
             self.restarts[0].at_risk_since =
                 self.restarts[0].at_risk_since.min(oldest.at_risk_since);
@@ -155,9 +164,19 @@ impl Overdue {
     }
 
     /// The nodes' partitions with ids up to `last` become due.
-    pub fn add_restart(&mut self, mut restart: Restart, last: PartitionId, wall_secs: i64) {
+    pub fn add_restart(&mut self, restart: Restart, last: PartitionId, wall_secs: i64) {
+        self.add_restart_of(restart, std::iter::once(0..last.0 + 1).collect(), wall_secs);
+    }
+
+    /// Those of these partitions that are on the nodes become due.
+    pub fn add_restart_of(
+        &mut self,
+        mut restart: Restart,
+        mut partitions: RangeSet<u64>,
+        wall_secs: i64,
+    ) {
         let is_included = |old: &Restart| {
-            old.is_observed == restart.is_observed
+            (old.is_observed, old.is_adoption) == (restart.is_observed, restart.is_adoption)
                 && old.nodes.is_subset(&restart.nodes)
                 && !restart.unreachable.iter().any(|it| old.has_restarted(it))
         };
@@ -169,14 +188,16 @@ impl Overdue {
         for old in included.iter().flat_map(|it| &it.restarts) {
             restart.at_risk_since = restart.at_risk_since.min(old.at_risk_since);
         }
+        partitions.extend(included.iter().flat_map(|it| it.partitions.iter().cloned()));
         self.last_restart += 1;
-        let new = Owed {
+        let mut new = Owed {
             number: self.last_restart,
-            partitions: std::iter::once(0..last.0 + 1).collect(),
+            partitions,
             restarts: vec![restart],
             since: included.iter().map(|it| it.since).fold(wall_secs, i64::min),
             ..Owed::default()
         };
+        new.limit_ranges();
         let is_full = self.scrubs.len() >= SCRUBS_MAX;
         match self.scrubs.iter_mut().rfind(|it| is_full && it.number > 0) {
             Some(newest) => newest.merge(new),
@@ -275,7 +296,7 @@ impl Overdue {
             restart: all.clone().map(|it| it.number).max()?,
             // Equal CRCs can be stored beside stale bytes.
             deep: all.clone().any(|it| it.deep)
-                || undated().any(|it| it.is_observed && it.count(dp) > 1),
+                || undated().any(|it| it.suggests_power_loss() && it.count(dp) > 1),
             at_risk_since: restarts().filter_map(|it| it.at_risk_since).min(),
             reads_without_crc: self.has_copy(dp.partition_id) || undated().next().is_some(),
             since: all.map(|it| it.since).min()?,

@@ -1,13 +1,12 @@
 //! Gives partitions the records that their raft groups call for.
 
-use crate::ids::{PartitionId, Term};
+use crate::ids::Term;
 use crate::limits;
 use crate::master::moves::backups::edit_scrub_part;
 use crate::master::moves::replicas::{asked_now, start};
 use crate::master::Master;
 use crate::model::{
-    Counter, DataPartition, InternedList, Key, MetaPartition, Move, PartitionKey, PartitionKind,
-    Phase, Task,
+    DataPartition, InternedList, Key, MetaPartition, Move, PartitionKey, PartitionKind, Phase, Task,
 };
 use crate::plan::adoption::{Group, Step, ACTOR};
 use crate::plan::overdue::{Overdue, Restart};
@@ -26,14 +25,10 @@ pub(super) async fn take(master: &Master, steps: &[Step]) -> Result<(), ApiError
     for steps in together.chunks(limits::records_per_commit_max()) {
         let wall = master.env.wall().secs();
         let taken = master.commit(ACTOR, |state, txn| {
-            if steps.iter().any(|it| matches!(subject(&it[0]), Some((PartitionKind::Data, _)))) {
-                owe_scrubs(state, txn, wall);
-            }
-            steps
-                .iter()
-                .copied()
-                .flatten()
-                .try_for_each(|step| take_one(state, txn, step, wall, term))
+            let steps = || steps.iter().copied().flatten();
+            steps().try_for_each(|step| take_one(state, txn, step, wall, term))?;
+            owe_scrubs(state, txn, steps().filter_map(subject), wall);
+            Ok(())
         });
         taken.await?;
     }
@@ -42,12 +37,23 @@ pub(super) async fn take(master: &Master, steps: &[Step]) -> Result<(), ApiError
 }
 
 /// No master has watched these replicas. They may have lost power together, so their majority proves nothing.
-fn owe_scrubs(state: &State, txn: &mut Txn<'_>, wall: i64) {
-    let nodes = state.data_nodes.values().map(|it| it.addr.clone()).collect();
-    let last = PartitionId(state.counter(Counter::DataPartition));
-    edit_scrub_part(txn, |it: &mut Overdue| {
-        it.add_restart(Restart { nodes, ..Restart::default() }, last, wall)
-    });
+fn owe_scrubs(
+    state: &State,
+    txn: &mut Txn<'_>,
+    adopted: impl Iterator<Item = PartitionKey>,
+    wall: i64,
+) {
+    let ids = adopted.filter(|it| it.0 == PartitionKind::Data).map(|it| it.1);
+    let records = Vec::from_iter(ids.filter_map(|id| txn.data_partition(id)));
+    if records.is_empty() {
+        return;
+    }
+    // With all nodes in it, each entry replaces the one before.
+    let registered = state.data_nodes.values().map(|it| &it.addr);
+    let nodes = registered.chain(records.iter().flat_map(|it| it.hosts.iter())).cloned().collect();
+    let restart = Restart { nodes, is_adoption: true, ..Restart::default() };
+    let ids = records.iter().map(|it| it.partition_id.0).map(|id| id..id + 1).collect();
+    edit_scrub_part(txn, |it: &mut Overdue| it.add_restart_of(restart, ids, wall));
 }
 
 fn subject(step: &Step) -> Option<PartitionKey> {

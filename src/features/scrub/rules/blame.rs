@@ -61,7 +61,7 @@ impl Evidence<'_> {
             self.crcs.iter().any(|other| {
                 right.contains(&other.host)
                     && other.computed == own.stored
-                    && !self.restarts_of([suspect, &other.host]).any(|it| it.is_observed)
+                    && !self.restarts_of([suspect, &other.host]).any(Restart::suggests_power_loss)
             })
         })
     }

@@ -125,6 +125,7 @@ impl Watch {
                 Restart {
                     nodes,
                     is_observed: true,
+                    is_adoption: false,
                     unreachable,
                     at_risk_since: last_up.map(|it| it - SAFE_AFTER_SECS),
                 },

@@ -337,7 +337,7 @@ impl<'a> Examiner<'a> {
             let mut finding = Finding { extent, offset, kind, ..Finding::default() };
             // After a joint restart a later page of the extent may be right on the condemned host alone.
             let same = earlier.iter().find(|it| it.certain && is_same_page(it, &finding));
-            let same = same.filter(|_| !restarts.iter().any(|it| it.is_observed));
+            let same = same.filter(|_| !restarts.iter().any(Restart::suggests_power_loss));
             let known = same.map_or(&[][..], |it| &it.nodes);
             let evidence =
                 Evidence { groups: &groups, crcs: &crcs, restarts: &restarts, has_copy, known };
