@@ -7,7 +7,6 @@ use super::ground::Ground;
 use super::slots::is_paused;
 use super::Violation;
 use cfs_master::internal::plan::autopilot::{record_of, Kept, Obstacle};
-use cfs_master::internal::plan::moves::settling::Settling;
 use cfs_master::internal::plan::waits::{Awaits, Reason};
 use cfs_master::limits::{GIB, GROUP_VERSION};
 use cfs_master::master::moves::LeftoverKey;
@@ -343,9 +342,9 @@ fn shown(ground: &Ground<'_>, work: &Work, reason: Option<&Reason>) -> Shown {
     let round = |mv: &Move| match reason {
         Some(Reason::NextSearch { .. }) => 0,
         Some(Reason::Reserved { .. }) => ended.map(|it| it.ended).max().unwrap_or_default(),
-        // A restart of the target voids the proof, and the next proof has its own wait.
-        Some(Reason::Flush { .. } | Reason::SlowFlush { .. }) => {
-            mv.extra.part::<Settling>().target_started + i64::from(mv.failures)
+        // A target that has restarted may have lost the copy, so its disk gets the whole time again.
+        Some(Reason::Flush { to } | Reason::SlowFlush { to }) => {
+            ground.fleet.epoch(to).map_or(0, |it| it.0) + i64::from(mv.failures)
         }
         _ => mv.failures.into(),
     };

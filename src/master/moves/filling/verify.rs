@@ -19,6 +19,9 @@ use crate::plan::reports::sum;
 use crate::plan::waits::Reason;
 use crate::wire::reply::ApiError;
 use crate::wire::request::Extent;
+use std::time::Duration;
+
+const RESTART_POLL_INTERVAL: Duration = Duration::from_secs(10);
 
 pub(crate) async fn verify(target: Target<'_>) -> Result<Reached, ApiError> {
     let to = target.addr();
@@ -39,14 +42,20 @@ pub(crate) async fn verify(target: Target<'_>) -> Result<Reached, ApiError> {
         let settling = Settling { evidence: Some(evidence), bytes_read, target_started };
         return store(target, settling, proof).await;
     };
-    if target.mv.transfer.bytes_copied > 0 || !target.remember(|it| it.is_empty) {
-        await_disk(target).await;
+    let has_restarted = |started: i64| {
+        started != settling.target_started && !mutant!("a target survives a power loss")
+    };
+    let (env, until) = (&target.master.env, begin_flush(target));
+    while env.now() < until {
+        // 0: it has not reported to this leader yet.
+        if target.started() != 0 && has_restarted(target.started()) {
+            return store(target, Settling::default(), Proof::default()).await;
+        }
+        env.clock.sleep_until(until.min(env.now() + RESTART_POLL_INTERVAL)).await;
     }
     let all: Vec<String> = target.from.iter().cloned().chain([to.to_owned()]).collect();
     target.replicas().pass_markers(&all).await?;
-    if started_now(target).await? != settling.target_started
-        && !mutant!("a target survives a power loss")
-    {
+    if has_restarted(started_now(target).await?) {
         return store(target, Settling::default(), Proof::default()).await;
     }
     // A host that has not refused appends meanwhile would have more than the new replica.
@@ -68,9 +77,13 @@ fn leaves_early(target: Target<'_>) -> bool {
         && (mv.duty == Some(Duty::Space) || has_room(&master.moment().view(&master.reports()), mv))
 }
 
-async fn await_disk(target: Target<'_>) {
-    let (env, to, proof) =
-        (&target.master.env, target.addr().to_owned(), target.mv.extra.part::<Proof>());
+/// Shows the wait for the target's disk, and returns its end.
+fn begin_flush(target: Target<'_>) -> Mono {
+    let is_empty = target.mv.transfer.bytes_copied == 0 && target.remember(|it| it.is_empty);
+    if is_empty || mutant!("a copy is on disk at once") {
+        return target.master.env.now();
+    }
+    let (to, proof) = (target.addr().to_owned(), target.mv.extra.part::<Proof>());
     let is_final = target.mv.task == Task::Relay
         && !proof.may_be_unsynced
         && target.mv.transfer.bytes_copied > 0;
@@ -78,11 +91,9 @@ async fn await_disk(target: Target<'_>) {
         true => (ON_SLOW_DISK_AFTER, Reason::SlowFlush { to }),
         false => (ON_DISK_AFTER, Reason::Flush { to }),
     };
-    if !mutant!("a copy is on disk at once") {
-        target.note_wait(reason);
-        let times = if mutant!("a move waits longer than it says") { 3 } else { 1 };
-        env.clock.sleep_until(written_at(target) + time * times).await;
-    }
+    target.note_wait(reason);
+    let times = if mutant!("a move waits longer than it says") { 3 } else { 1 };
+    written_at(target) + time * times
 }
 
 /// Changes the move's record, which ends this step.
