@@ -27,7 +27,7 @@ pub(super) async fn take(master: &Master, steps: &[Step]) -> Result<(), ApiError
         let taken = master.commit(ACTOR, |state, txn| {
             let steps = || steps.iter().copied().flatten();
             steps().try_for_each(|step| take_one(state, txn, step, wall, term))?;
-            owe_scrubs(state, txn, steps().filter_map(subject), wall);
+            owe_scrubs(state, txn, steps(), wall);
             Ok(())
         });
         taken.await?;
@@ -37,22 +37,25 @@ pub(super) async fn take(master: &Master, steps: &[Step]) -> Result<(), ApiError
 }
 
 /// No master has watched these replicas. They may have lost power together, so their majority proves nothing.
-fn owe_scrubs(
+fn owe_scrubs<'a>(
     state: &State,
     txn: &mut Txn<'_>,
-    adopted: impl Iterator<Item = PartitionKey>,
+    steps: impl Iterator<Item = &'a Step>,
     wall: i64,
 ) {
-    let ids = adopted.filter(|it| it.0 == PartitionKind::Data).map(|it| it.1);
-    let records = Vec::from_iter(ids.filter_map(|id| txn.data_partition(id)));
-    if records.is_empty() {
+    let adopted = Vec::from_iter(steps.filter_map(|step| match step {
+        Step::Change { of: (PartitionKind::Data, id), group }
+        | Step::New { of: (PartitionKind::Data, id), group, .. } => Some((id.0, group)),
+        _ => None,
+    }));
+    if adopted.is_empty() {
         return;
     }
+    let hosts = adopted.iter().flat_map(|(_, group)| &group.members).map(|it| &it.addr);
     // With all nodes in it, each entry replaces the one before.
-    let registered = state.data_nodes.values().map(|it| &it.addr);
-    let nodes = registered.chain(records.iter().flat_map(|it| it.hosts.iter())).cloned().collect();
+    let nodes = state.data_nodes.values().map(|it| &it.addr).chain(hosts).cloned().collect();
     let restart = Restart { nodes, is_adoption: true, ..Restart::default() };
-    let ids = records.iter().map(|it| it.partition_id.0).map(|id| id..id + 1).collect();
+    let ids = adopted.iter().map(|(id, _)| *id..id + 1).collect();
     edit_scrub_part(txn, |it: &mut Overdue| it.add_restart_of(restart, ids, wall));
 }
 
