@@ -3,13 +3,13 @@
 use super::shape::{addr, Shape, DISK_BYTES};
 use super::{highest, Figure, Model, DAY, HOUR, MINUTE, NODES};
 use cfs_master::features::scrub::rules::window::{
-    lanes, Window, BY_MASTERS_MAX, OWED_STEP_BYTES, OWED_WIDTH, STEP_BYTES, WIDTH,
+    lanes, sort_by_backlog, Window, BY_MASTERS_MAX, OWED_STEP_BYTES, OWED_WIDTH, STEP_BYTES, WIDTH,
 };
 use cfs_master::internal::plan::overdue::at_risk;
 use cfs_master::internal::plan::reading::{time_for, Reading};
 use cfs_master::master::rehearsal::{Event, Link};
 use cfs_master::model::{ScrubRun, ScrubSettings};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// Of a hard disk, MiB/s.
@@ -107,12 +107,15 @@ fn owed_scrubs(model: &Model, has_verifiers: bool, one_in: u64) -> Duration {
     let (step, width) =
         if has_verifiers { (OWED_STEP_BYTES, OWED_WIDTH) } else { (STEP_BYTES, WIDTH) };
     let (mut open, mut took) = (Vec::new(), Duration::ZERO);
+    let mut begun = BTreeSet::new();
     loop {
         open.extend(queue.by_ref().take(width - open.len()));
+        sort_by_backlog(&model.state, &mut open, |it| !begun.contains(&it.0));
         let lanes = lanes(&model.state, &open, BY_MASTERS_MAX, |_| has_verifiers);
         // Listings queue for the leader's link, and each read follows its listing.
         let (mut listed, mut read) = (Duration::ZERO, Duration::ZERO);
         for (id, left) in &lanes {
+            begun.insert(*id);
             listed += time_for(3 * extents(*id) * LISTED_BYTES, master_mib);
             read = match has_verifiers {
                 true => read.max(listed + time_for(step.min(*left), limits.disk_mib)),

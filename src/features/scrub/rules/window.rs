@@ -5,6 +5,7 @@ use crate::model::record::Extension;
 use crate::model::{DataPartition, Scrub, ScrubRun};
 use crate::state::State;
 use serde::{Deserialize, Serialize};
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Partitions that a deep scrub with verifiers has begun at a time.
@@ -34,6 +35,27 @@ pub struct Window {
     end: PartitionId,
 }
 
+fn disks(dp: &DataPartition) -> impl Iterator<Item = (&String, Option<&str>)> {
+    dp.hosts.iter().map(|host| (host, dp.disk_on(host)))
+}
+
+/// Sorts by `rank`, and then puts the partitions of the disks with the longest queues first: those would end last.
+pub fn sort_by_backlog<T, R: Ord>(
+    state: &State,
+    open: &mut [(PartitionId, T)],
+    rank: impl Fn(&(PartitionId, T)) -> R,
+) {
+    let disks_of =
+        |id: PartitionId| state.data_partitions.get(&id).into_iter().flat_map(|dp| disks(dp));
+    let mut queues = BTreeMap::new();
+    for disk in open.iter().flat_map(|it| disks_of(it.0)) {
+        *queues.entry(disk).or_insert(0_usize) += 1;
+    }
+    open.sort_by_cached_key(|it| {
+        (rank(it), Reverse(disks_of(it.0).map(|disk| queues[&disk]).max()))
+    });
+}
+
 /// The first of these partitions on each disk, but only so many that masters read.
 pub fn lanes<T: Copy>(
     state: &State,
@@ -44,12 +66,11 @@ pub fn lanes<T: Copy>(
     let mut busy = BTreeSet::new();
     let is_free = |(id, _): &(PartitionId, T)| {
         let Some(dp) = state.data_partitions.get(id) else { return true };
-        let disks = || dp.hosts.iter().map(|host| (host, dp.disk_on(host)));
         let cost = usize::from(!has_verifiers(dp));
-        let is_free = cost <= by_masters && !disks().any(|it| busy.contains(&it));
+        let is_free = cost <= by_masters && !disks(dp).any(|it| busy.contains(&it));
         if is_free {
             by_masters -= cost;
-            busy.extend(disks());
+            busy.extend(disks(dp));
         }
         is_free
     };

@@ -3,7 +3,9 @@
 use super::step::{step, Depth, Effort};
 use super::{change, TURN};
 use crate::env::Mono;
-use crate::features::scrub::rules::window::{lanes, BY_MASTERS_MAX, OWED_WIDTH, WIDTH};
+use crate::features::scrub::rules::window::{
+    lanes, sort_by_backlog, BY_MASTERS_MAX, OWED_WIDTH, WIDTH,
+};
 use crate::ids::PartitionId;
 use crate::master::Master;
 use crate::model::{DataPartition, FindingKind, PartitionKind, Phase};
@@ -129,12 +131,18 @@ pub(super) async fn work(master: &Master) {
             let due = overdue.due(dp)?;
             (held.get(id) != Some(&due) || !is_disputed(&state, &overdue, dp)).then_some((*id, due))
         };
-        let open = Vec::from_iter(pass.open.iter().filter_map(due));
+        let mut open = Vec::from_iter(pass.open.iter().filter_map(due));
+        let position =
+            |id, due| positions.get(&id).map_or(overdue.position(id, due), |(_, extent)| *extent);
+        // One that has begun and not ended in a step is long.
+        sort_by_backlog(&state, &mut open, |&(id, due)| {
+            (!pass.early.contains(&id), position(id, due) == 0)
+        });
         pass.open = open.iter().map(|it| it.0).collect();
         let lanes =
             lanes(&state, &open, BY_MASTERS_MAX, |dp| master.has_verifiers(dp.hosts.iter()));
         let steps = lanes.iter().map(|&(id, due)| {
-            let from = positions.get(&id).map_or(overdue.position(id, due), |(_, extent)| *extent);
+            let from = position(id, due);
             async move {
                 step(master, (id, from), Depth::Owed(due), false, &mut Effort::default()).await
             }
