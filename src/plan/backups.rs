@@ -12,6 +12,7 @@ use crate::model::record::Extension;
 use crate::model::{DataPartition, Leftover, Move, PartitionKind, Phase};
 use crate::moves::gate::Proof;
 use crate::moves::settling::ON_SLOW_DISK_AFTER;
+use crate::mutants::mutant;
 use crate::overdue::Overdue;
 use crate::partition::live_hosts;
 use crate::state::State;
@@ -80,6 +81,22 @@ pub struct Backups(pub BTreeMap<String, Vec<Backup>>);
 impl Extension for Backups {
     const NAME: &'static str = "backups";
     const ITEM_KEYS: &'static [&'static str] = &["partition", "since"];
+}
+
+/// Part of the scrubber's record: when the last restore of the masters ended, unix seconds.
+#[derive(Default, PartialEq, Serialize, Deserialize)]
+pub struct RestoredAt(pub Option<i64>);
+
+impl Extension for RestoredAt {
+    const NAME: &'static str = "restored-at";
+}
+
+/// After a restore, any node may have a needed backup that the records lack.
+pub fn are_all_held(state: &State, wall_secs: i64) -> bool {
+    let ended = state.scrub.as_ref().and_then(|it| it.extra.part::<RestoredAt>().0);
+    let timeout = state.settings.effective_dp_backup_time_out().as_secs();
+    (state.restored.is_some() || ended.is_some_and(|at| at.abs_diff(wall_secs) < timeout))
+        && !mutant!("a restore forgets backups")
 }
 
 impl Backup {

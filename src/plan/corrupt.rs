@@ -41,8 +41,12 @@ impl fmt::Display for Corruption {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { extent, offset, .. } = self;
         match (&self.sign, self.certain) {
+            // A CRC does not tell which block was wrong, so no overwrite can end this.
+            (Sign::Crcs(hosts), _) if hosts.keys().all(String::is_empty) => {
+                write!(f, "extent {extent} did not match its CRC before its replicas were moved")
+            }
             (Sign::Crcs(_), _) => {
-                write!(f, "extent {extent} does not match its CRC on any replica")
+                write!(f, "extent {extent} does not match its CRC, and no replica has other bytes")
             }
             (_, true) => write!(f, "extent {extent} is damaged at offset {offset} on all replicas"),
             (_, false) => write!(

@@ -236,6 +236,14 @@ impl Overdue {
         self.scrubs.iter().any(|it| it.cause == Cause::Copied && it.partitions.contains(&id.0))
     }
 
+    /// All these replicas may have their bytes from one source, and have not been compared with the others.
+    pub fn may_share_source(&self, state: &State, id: PartitionId, hosts: &[String]) -> bool {
+        let copies = hosts.iter().filter(|host| copied_at(state, id, host).is_some()).count();
+        // The history may have lost the move.
+        (self.has_copy(id) && hosts.len() <= copies.max(1) + 1)
+            || self.restarts(id).any(|it| !it.is_observed)
+    }
+
     fn add(&mut self, id: PartitionId, (cause, deep): (Cause, bool), wall_secs: i64) {
         let known = self.scrubs.iter().position(|it| (it.cause, it.deep) == (cause, deep));
         let at = known.unwrap_or_else(|| {
@@ -393,6 +401,12 @@ fn others<'a>(
     new: &'a str,
 ) -> impl Iterator<Item = &'a String> {
     dp.hosts.iter().filter(move |host| *host != addr && *host != new)
+}
+
+/// When a move that is still in the history made the replica on this host, unix seconds.
+pub fn copied_at(state: &State, id: PartitionId, host: &str) -> Option<i64> {
+    let mut copies = state.past_moves.values().rev().filter(|past| has_copied(past));
+    copies.find(|past| past.partition == id && past.last.to.addr == host).map(|past| past.ended)
 }
 
 /// The move has left a new data replica. One that failed after its verification has kept it.

@@ -2,6 +2,7 @@
 
 use super::fleet::Node;
 use super::replica::{Replica, SECOND};
+use super::Fleet;
 use crate::go::duration;
 
 const EXPIRES_EVERY: i64 = 300 * SECOND;
@@ -23,10 +24,30 @@ impl Node {
     }
 
     /// Nodes of v3.4.0 to v3.5.3 count the age of every backup from 1970.
+    fn are_backups_expired(&self, now: i64) -> bool {
+        let timeout = self.orders["DpBackupTimeout"].as_str().and_then(duration::parse);
+        timeout.is_some_and(|nanos| now > nanos)
+    }
+
     pub(super) fn expire_backups(&mut self, now: i64) {
-        if now / EXPIRES_EVERY != self.heard / EXPIRES_EVERY {
-            let timeout = self.orders["DpBackupTimeout"].as_str().and_then(duration::parse);
-            self.delete_backups(|_| timeout.is_some_and(|nanos| now > nanos));
+        if now / EXPIRES_EVERY != self.heard / EXPIRES_EVERY && self.are_backups_expired(now) {
+            self.delete_backups(|_| true);
         }
+    }
+}
+
+impl Fleet {
+    /// The backups that their nodes would keep without further orders: node and partition.
+    #[doc(hidden)]
+    pub fn held_backups(&self) -> Vec<(String, u64)> {
+        let (state, mut all) = (self.lock(), Vec::new());
+        for node in state.nodes.iter().filter(|it| !it.are_backups_expired(state.now)) {
+            let kept = node
+                .former
+                .iter()
+                .filter(|(pid, it)| it.backup_on.is_some() && !node.replicas.contains_key(pid));
+            all.extend(kept.map(|(pid, _)| (node.view.addr.clone(), *pid)));
+        }
+        all
     }
 }

@@ -89,6 +89,10 @@ impl State {
 
     /// `backup_on`: where a data node keeps a backup.
     pub(super) fn delete_replica(&mut self, addr: &str, pid: u64, backup_on: Option<String>) {
+        if self.node(addr).and_then(|it| it.replicas.get(&pid)).is_some_and(|it| it.has_wrong_crc())
+        {
+            self.group(pid).had_wrong_crc = true;
+        }
         let measured_at = self.now + SPACE_MEASURED_EVERY;
         let Some(node) = self.node(addr) else { return };
         if let Some((part, replica)) = node.view.parts.remove(&pid).zip(node.replicas.remove(&pid))

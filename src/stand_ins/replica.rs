@@ -70,6 +70,8 @@ pub struct Group {
     pub writes: u64,
     copies: u64,
     pub next_copy: Option<Harm>,
+    /// A replica that contradicted its CRC has been removed.
+    pub had_wrong_crc: bool,
     /// The pages of an open file, which may have missed a newer host, and when they were appended.
     pub bypassed: BTreeMap<Page, i64>,
 }

@@ -3,7 +3,7 @@
 use super::extent::{is_tiny, Extent};
 use super::fleet::{Fleet, Node};
 use super::harm::Cause;
-use super::replica::{Group, Replica};
+use super::replica::{Group, Replica, SECOND};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// An extent, and the number of a page in it.
@@ -14,6 +14,8 @@ pub type Page = (u64, u64);
 pub struct Holding {
     /// Since when its node is down or cut off, unix nanoseconds.
     pub unreachable_since: Option<i64>,
+    /// When its node's process started, unix nanoseconds.
+    pub started: i64,
     /// The pages that it lacks or has with other bytes, and the fault behind that, if any.
     pub wrong: BTreeMap<Page, Option<Cause>>,
     /// Those of them that its raft log will correct.
@@ -23,6 +25,8 @@ pub struct Holding {
     /// Copied pages that a power loss would destroy now.
     pub exposed: BTreeSet<Page>,
     pub has_slow_disk: bool,
+    /// The bytes of a page contradict its stored CRC, whichever is right.
+    pub has_wrong_crc: bool,
 }
 
 /// The copies of a partition by node, at `now`, unix nanoseconds.
@@ -39,15 +43,26 @@ impl Group {
     }
 }
 
+impl Replica {
+    pub(super) fn has_wrong_crc(&self) -> bool {
+        self.extents
+            .values()
+            .any(|it| it.summed.iter().any(|(page, bytes)| it.page(*page) != bytes))
+    }
+}
+
 fn holding(node: &Node, pid: u64, group: &Group, now: i64) -> Option<Holding> {
     let former = node.former.get(&pid);
     let replica = node.replicas.get(&pid).or(former.map(|it| &it.replica))?;
     let exposed = replica.unsynced.iter().filter(|it| it.is_copy && now < it.on_disk_at);
     let mut holding = Holding {
-        unreachable_since: (!node.is_reachable()).then_some(node.heard),
+        unreachable_since: (!node.is_reachable() || node.unloaded.contains(&pid))
+            .then_some(node.heard),
+        started: node.started * SECOND,
         pending: replica.pending(group).collect(),
         exposed: exposed.map(|it| (it.extent, it.page)).collect(),
         has_slow_disk: replica.has_slow_disk,
+        has_wrong_crc: replica.has_wrong_crc(),
         ..Holding::default()
     };
     let absent = Extent::default();
@@ -73,6 +88,12 @@ impl Fleet {
             Some((node.view.addr.clone(), holding))
         };
         Holdings { now: state.now, by_node: state.nodes.iter().filter_map(of).collect() }
+    }
+
+    /// A replica of the partition contradicted its CRC when it was deleted.
+    #[doc(hidden)]
+    pub fn had_wrong_crc(&self, pid: u64) -> bool {
+        self.lock().groups.get(&pid).is_some_and(|it| it.had_wrong_crc)
     }
 
     /// The node has a replica of the partition, or its backup.

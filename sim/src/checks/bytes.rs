@@ -21,6 +21,8 @@ use std::collections::{BTreeMap, BTreeSet};
 const SECOND: i64 = 1_000_000_000;
 /// A node's restart or size has been reported by then.
 const REPORTED_WITHIN: i64 = 30 * SECOND;
+/// A node that is back has had a heartbeat by then.
+const NOTICED_WITHIN: i64 = 8 * SECOND;
 
 /// A data replica that has stopped being a host.
 struct Removal {
@@ -33,6 +35,8 @@ struct Removal {
     /// An operator has accepted the loss.
     is_forced: bool,
     frees_space: bool,
+    /// It has left before its replacement joined, as a dead replica does.
+    left_first: bool,
     /// It has been the only replica.
     was_alone: bool,
 }
@@ -146,6 +150,7 @@ impl Bytes {
             began: self.began.get(&id).copied().unwrap_or_default(),
             is_forced: mv.is_some_and(is_forced) || outage.is_some_and(|it| it.is_approved),
             frees_space: mv.is_some_and(|it| it.duty == Some(Duty::Space)),
+            left_first: mv.is_some_and(|it| it.task == Task::Replace),
             was_alone: self.were_alone.contains(&(id, from.clone())),
             from,
         }
@@ -195,6 +200,11 @@ impl Removal {
         let heirs = heir.map_or(staying.to_vec(), |it| vec![it]);
         // Sizes differ for harmless reasons too. They count only where an open file can have bypassed all others.
         let shows = old.unreachable_since.is_none() || staying.len() == 1 || self.was_alone;
+        // A node that has only just started is still down for the master.
+        let shows = shows
+            && !(self.left_first
+                && old.unreachable_since.is_none()
+                && all.now < old.started + NOTICED_WITHIN);
         for page in only_on(old, &heirs) {
             let visible = |it: &&Holding| {
                 shows && was_visible(it.wrong[&page], [it, old], self.began, all.now)

@@ -17,6 +17,9 @@ pub struct Truth {
     pub short: BTreeSet<Partition>,
     /// A fault has destroyed a page of a replica. Whether that has to be found is for T14 to judge.
     pub damaged: BTreeSet<Partition>,
+    /// A replica contradicts its CRC, or one that is gone did. Nothing shows in which block.
+    pub with_wrong_crc: BTreeSet<Partition>,
+    pub had_wrong_crc: BTreeSet<Partition>,
     /// With a lost node raft groups may keep members that the record has no more.
     pub are_members_known: bool,
 }
@@ -33,6 +36,10 @@ pub fn wrong(truth: &Truth, fsck: &Value, health: &Value) -> Vec<String> {
             what if what.starts_with("has no live replica") => drop(lacking.insert(partition)),
             what if what.contains(" replicas instead of ") => drop(uneven.insert(partition)),
             what if truth.damaged.contains(&partition) && what.contains("extent") => {}
+            what if truth.with_wrong_crc.contains(&partition)
+                && what.contains("does not match its CRC") => {}
+            what if truth.had_wrong_crc.contains(&partition)
+                && what.contains("did not match its CRC") => {}
             what => others.push(format!("{partition:?} {what}")),
         }
     }

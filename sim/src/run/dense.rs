@@ -46,6 +46,9 @@ struct Run {
     /// The hosts of each open file.
     open_files: BTreeMap<PartitionId, Vec<String>>,
     overwrites: bool,
+    has_written: bool,
+    /// Partitions count as too large to read at once.
+    are_large: bool,
     looks_at: Duration,
 }
 
@@ -54,12 +57,15 @@ pub async fn play(world: World, options: &Options) -> Ended {
     let mut stream = world.stream(&["bytes"]);
     let rig = Rig::found(world, options, &mut stream).await;
     rig.fleet.spoil_copies(options.spoils_copies() && options.seed >= single_faults());
+    let are_large = options.limits.iter().any(|it| it == AWAITS_CRCS);
     let mut run = Run {
+        are_large,
+        has_written: false,
         state: rig.state(),
         overwrites: stream.chance(500),
         rig,
         stream,
-        oracle: Bytes::new(options.limits.iter().any(|it| it == AWAITS_CRCS)),
+        oracle: Bytes::new(are_large),
         told: findings::Told::default(),
         armed: Vec::new(),
         open_files: BTreeMap::new(),
@@ -96,6 +102,7 @@ impl Run {
     }
 
     fn write(&mut self, id: PartitionId, write: Write) {
+        self.has_written = true;
         let draw = self.stream.next_u64();
         self.rig.fleet.write(self.rig.wall(), id.0, &self.hosts(id), write, draw);
     }

@@ -10,7 +10,7 @@ use crate::model::record::Extension;
 use crate::model::{Extra, Record, Unreadable};
 use crate::plan::adoption::RunningId;
 use crate::plan::autopilot::{Kept, LastSizes, Lowered};
-use crate::plan::backups::{Backups, Undoable};
+use crate::plan::backups::{Backups, RestoredAt, Undoable};
 use crate::plan::copies::HiddenSource;
 use crate::plan::corrupt::Corrupt;
 use crate::plan::meta_scrub::MetaScrubs;
@@ -47,6 +47,7 @@ const SCRUB: &[Check] = &[
     part::<MetaScrubs>,
     part::<Overdue>,
     part::<Reading>,
+    part::<RestoredAt>,
     part::<Starts>,
     part::<Windows>,
 ];

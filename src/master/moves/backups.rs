@@ -7,7 +7,7 @@ use crate::master::heartbeat::send_heartbeat_now;
 use crate::master::Master;
 use crate::model::record::Extension;
 use crate::model::{Key, PartitionKind, Scrub};
-use crate::plan::backups::{Backups, Undoable};
+use crate::plan::backups::{are_all_held, Backups, Undoable};
 use crate::plan::corrupt::Corrupt;
 use crate::plan::overdue::Overdue;
 use crate::state::Txn;
@@ -73,6 +73,9 @@ async fn delete_released(master: &Master, term: Term) -> Result<(), ApiError> {
     let reports = master.reports();
     hooks::record_restarts(master).await?;
     edit(master, &|all| all.release(&master.moment().view(&reports))).await?;
+    if are_all_held(&master.state(), master.env.wall().secs()) {
+        return Ok(());
+    }
     let deletable = || {
         let state = master.state();
         Backups::of(&state).deletable(&state)

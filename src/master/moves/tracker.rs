@@ -65,6 +65,7 @@ pub(super) struct Attempt {
     /// The extents that were compared with the other replicas too, and the hosts that took part.
     pub proven: BTreeSet<u64>,
     pub witnesses: Vec<(String, i64)>,
+    pub has_awaited_crcs: bool,
     /// When the target last got bytes that it does not sync.
     pub written_at: Option<Mono>,
     pub is_empty: bool,

@@ -16,6 +16,11 @@ pub const ON_SLOW_DISK_AFTER: Duration = Duration::from_secs(600);
 /// A node computes the CRC of an extent this long after its last append or copy.
 pub const CRC_AFTER: Duration = Duration::from_secs(600);
 
+/// So much of each replica is read in seconds, also while an operator's request waits.
+pub fn quickly_read_bytes() -> u64 {
+    limits::read_at_once_bytes() / 8
+}
+
 /// No replica leaves after this large copy, so redundancy does not wait for its last CRCs. A scrub does.
 pub fn is_deferred(task: Task, bytes: u64) -> bool {
     task != Task::Relay && bytes > limits::read_at_once_bytes()

@@ -121,7 +121,9 @@ impl Run {
 
     async fn is_listed(&mut self, scrubs: bool) -> Judged {
         let mut missing = None;
-        for _ in 0..if scrubs { 3 } else { 20 } {
+        // The scrub of a large copy waits for its CRCs.
+        let looks = if self.are_large { 90 } else { 20 };
+        for _ in 0..if scrubs { 3 } else { looks } {
             self.moves_end().await?;
             // A scrub clears the CRCs that it reads, so they are looked at first.
             let before = self.evident(scrubs);
@@ -157,7 +159,7 @@ impl Run {
                     }
                     _ => {
                         of_any_cause
-                            && (all.values().all(|it| it.against_crc.contains(&page))
+                            && (self.crcs_show(&all, page)
                                 || self.told.proven.contains(&(id, page)))
                     }
                 };
@@ -165,6 +167,15 @@ impl Run {
             }
         }
         evident
+    }
+
+    /// All replicas contradict their CRC, but for copies of one that does. After a later write, its CRC may be the wrong part.
+    fn crcs_show(&self, all: &BTreeMap<String, Holding>, page: Page) -> bool {
+        let contradicts = |it: &Holding| it.against_crc.contains(&page);
+        let is_copy = |it: &Holding| {
+            !self.has_written && it.wrong.get(&page) == Some(&Some(Cause::Inherited))
+        };
+        all.values().any(contradicts) && all.values().all(|it| contradicts(it) || is_copy(it))
     }
 
     /// The oracle judges each backup that is deleted. The others must be listed.

@@ -69,7 +69,10 @@ impl Run {
                 Job::MoveLast => format!("/dataPartition/decommission?id={id}&addr={last}"),
                 Job::Raise => update(dp.replica_num + 1),
                 Job::Lower => update(dp.replica_num - 1),
-                _ => format!("/dataReplica/delete?id={id}&addr={first}"),
+                _ => format!(
+                    "/dataReplica/delete?id={id}&addr={}",
+                    self.stream.pick(&dp.hosts.to_vec())
+                ),
             });
         }
         self.a_move_begins(if matches!(job, Job::Raise | Job::Lower) { 100 } else { 2 }).await

@@ -29,6 +29,7 @@ impl Scene {
     pub(super) async fn restore(&mut self, kind: Disaster) -> Result<(), Verdict> {
         let (backup, late) = self.a_day().await;
         let backup = backup.filter(|_| kind == Disaster::Restore);
+        let mut held = Vec::new();
         for round in 0..1 + u64::from(self.stream.chance(350)) {
             self.mark(if round > 0 {
                 "restores again"
@@ -38,6 +39,7 @@ impl Scene {
                 "rebuilds"
             });
             self.lose_masters().await;
+            held.extend(self.cluster.fleet().held_backups());
             let away = if self.stream.chance(300) { late.clone() } else { Vec::new() };
             away.iter().for_each(|node| self.cluster.kill_node(*node, Crash::Power));
             self.fill(backup.as_ref(), &late).await;
@@ -68,6 +70,12 @@ impl Scene {
         if self.stream.chance(150) {
             self.mark("nodes are surveyed");
             self.sleep(limits::NODE_LOADS_WITHIN + SEC * 90).await;
+        }
+        if let Some((addr, id)) =
+            held.iter().find(|(addr, id)| !self.cluster.fleet().keeps(addr, *id))
+        {
+            let what = format!("{addr} has lost its backup of partition {id} with the masters");
+            return Err(Violation::new("T12", what).into());
         }
         self.restart_all_in_turn().await?;
         self.all_is_reachable().await

@@ -4,6 +4,7 @@ use super::{Scene, SEC};
 use crate::checks::{copies, stops};
 use crate::run::report::Verdict;
 use cfs_master::wire::reply::code;
+use serde_json::Value;
 use std::time::Duration;
 
 impl Scene {
@@ -12,7 +13,7 @@ impl Scene {
     pub(super) async fn restart_all_in_turn(&mut self) -> Result<(), Verdict> {
         let nodes: Vec<usize> =
             (0..self.cluster.nodes().len()).filter(|node| self.is_up(*node)).collect();
-        for node in nodes {
+        'nodes: for node in nodes {
             let (addr, since) = (self.addr(node), self.now());
             // The remains of a deleted volume may never have a majority again.
             loop {
@@ -31,6 +32,12 @@ impl Scene {
                 }) {
                     break;
                 }
+                // Only a repair, which nobody has asked for, would end this refusal.
+                if blocked
+                    .is_some_and(|all| all.iter().any(|it| self.is_damaged_elsewhere(it, &addr)))
+                {
+                    continue 'nodes;
+                }
                 self.converges(since, format!("{addr} may never stop: {reply}"))?;
                 self.sleep(SEC * 3).await;
             }
@@ -45,5 +52,16 @@ impl Scene {
         }
         self.sleep(SEC * 25).await;
         Ok(())
+    }
+
+    /// A fault has destroyed a page on another replica of this entry's partition.
+    fn is_damaged_elsewhere(&self, blocked: &Value, addr: &str) -> bool {
+        let Some(id) = blocked["PartitionID"].as_u64().filter(|_| blocked["Kind"] == "dp") else {
+            return false;
+        };
+        let fleet = self.cluster.fleet();
+        fleet.holdings(id).by_node.iter().any(|(host, it)| {
+            host != addr && fleet.serves(host, id) && it.wrong.values().any(Option::is_some)
+        })
     }
 }

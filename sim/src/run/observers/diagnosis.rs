@@ -131,9 +131,12 @@ fn truth(cluster: &Cluster, state: &State, lost: &[String]) -> Truth {
         if dp.replica_num == 1 && cluster.fleet().leader_of(Kind::Data, id).is_none() {
             truth.short.insert((PartitionKind::Data.text().to_owned(), id));
         }
-        if is_damaged(cluster, id) {
-            truth.damaged.insert((PartitionKind::Data.text().to_owned(), id));
-        }
+        let name = || (PartitionKind::Data.text().to_owned(), id);
+        let copies = cluster.fleet().holdings(id).by_node;
+        let mut hosts = dp.hosts.iter().filter_map(|it| copies.get(it));
+        truth.damaged.extend(is_damaged(cluster, id).then(name));
+        truth.with_wrong_crc.extend(hosts.any(|it| it.has_wrong_crc).then(name));
+        truth.had_wrong_crc.extend(cluster.fleet().had_wrong_crc(id).then(name));
     }
     for mp in state.meta_partitions.values() {
         look(&**mp, state, &held, lost, &mut truth);

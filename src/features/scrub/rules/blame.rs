@@ -8,7 +8,7 @@ use crate::limits;
 use crate::model::{DataPartition, PartitionKind};
 use crate::mutants::mutant;
 use crate::plan::copies::{is_condemned, is_inherited};
-use crate::plan::overdue::{has_copied, Restart};
+use crate::plan::overdue::{copied_at, Restart};
 use crate::state::State;
 
 /// The hosts that deviate, and whether they are surely the damaged ones.
@@ -106,10 +106,7 @@ fn originals<'a>(
     most: &'a [String],
     others: &[String],
 ) -> Vec<&'a String> {
-    let is_copy = |host: &String| {
-        let mut copies = state.past_moves.values().filter(|past| has_copied(past));
-        copies.any(|past| past.partition == dp.partition_id && past.last.to.addr == *host)
-    };
+    let is_copy = |host: &String| copied_at(state, dp.partition_id, host).is_some();
     let knows_all_moves = state.past_moves.len() < limits::moves_remembered()
         && !is_inherited(state, dp.partition_id);
     // Peers are in the order of their age. Had the older ones been damaged, the youngest would be too.

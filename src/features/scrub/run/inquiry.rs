@@ -21,6 +21,7 @@ pub(crate) fn inquire<'a>(
     Box::pin(async move {
         let Inquiry { hosts, listings, extents, new, .. } = inquiry;
         let mut examiner = Examiner::among(master, id, hosts, Use::Move)?;
+        examiner.listings = listings.to_vec();
         let mut lists: Vec<Vec<Extent>> = listings
             .iter()
             .map(|all| extents.iter().filter_map(|it| all.extents.get(&it.id).cloned()).collect())
@@ -51,12 +52,19 @@ pub(crate) fn inquire<'a>(
                 None => format!("no other replica has the same {place}"),
             }
         });
-        Ok(Ruling { bytes_read: examiner.bytes_read, objection })
+        let may_have_more = pages.iter().any(|page| is_only_on_leaving(&inquiry, page));
+        Ok(Ruling { bytes_read: examiner.bytes_read, objection, may_have_more })
     })
 }
 
 fn borrowed(lists: &BTreeMap<u64, Listed>) -> BTreeMap<u64, &Listed> {
     lists.iter().map(|(id, it)| (*id, it)).collect()
+}
+
+/// All other replicas have a hole there. That is mostly a deletion, but a power loss can leave one too.
+fn is_only_on_leaving(inquiry: &Inquiry<'_>, page: &Difference) -> bool {
+    let having = page.groups.iter().flatten().filter(|host| !page.holes.contains(host));
+    !page.holes.is_empty() && inquiry.leaving.is_some_and(|leaving| having.eq([leaving]))
 }
 
 /// Whether the move adds a wrong version of the page, or loses one that may be right.

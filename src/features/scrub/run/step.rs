@@ -10,6 +10,7 @@ use crate::master::Master;
 use crate::model::{Finding, FindingKind};
 use crate::mutants::mutant;
 use crate::plan::corrupt::Corrupt;
+use crate::plan::moves::settling::quickly_read_bytes;
 use crate::plan::overdue::Due;
 use crate::plan::reports::sum;
 use crate::wire::reply::ApiError;
@@ -76,7 +77,7 @@ pub(super) async fn step(
             && due.at_risk_since.is_none()
             && from == 0
             && master.env.wall().secs() < due.since + CRCS_AWAITED_SECS
-            && sum(unsummed.map(|(_, it)| it.common().bytes())) > STEP_BYTES;
+            && sum(unsummed.map(|(_, it)| it.common().bytes())) > quickly_read_bytes();
         if master.has_verifiers(examiner.dp.hosts.iter()) {
             limit = OWED_STEP_BYTES;
         }

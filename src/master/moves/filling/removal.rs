@@ -7,16 +7,16 @@ use super::verify::store;
 use crate::master::fresh::report_now;
 use crate::master::replica::on;
 use crate::model::{PartitionKind, Task};
+use crate::mutants::mutant;
 use crate::plan::moves::gate::Proof;
 use crate::plan::moves::precedence::is_automatic;
-use crate::plan::moves::settling::Settling;
+use crate::plan::moves::settling::{quickly_read_bytes, Settling};
 use crate::plan::moves::Reached;
+use crate::plan::overdue::Overdue;
 use crate::wire::reply::ApiError;
 use crate::wire::request::Extent;
 use std::time::Duration;
 
-/// An operator's request has time to read this much of each replica.
-const AWAITED_BYTES: u64 = 256 << 20;
 /// An append has reached all hosts after this time. Sizes are compared so many times, because a deletion
 /// reaches them one by one too.
 const IN_FLIGHT_FOR: Duration = Duration::from_secs(1);
@@ -36,11 +36,14 @@ pub(crate) async fn compare(target: Target<'_>) -> Result<Reached, ApiError> {
     );
 
     let mut open = Vec::from_iter(survey.listings[leaving].extents.values().cloned());
+    let state = master.state();
     // Two replicas that stay can prove each other later, while the backup is kept.
     if mv.task == Task::Remove
         && !is_automatic(mv)
         && staying.len() > 1
-        && bytes(&open) > AWAITED_BYTES
+        && bytes(&open) > quickly_read_bytes()
+        && (!Overdue::of(&state).may_share_source(&state, mv.partition, &staying)
+            || mutant!("a copy vouches for its source"))
     {
         survey.defer(&mut open, |it| it.crc);
     }
@@ -68,11 +71,11 @@ async fn compare_sizes(
         let old = replicas.listings(std::slice::from_ref(from)).await?.remove(0);
         let others = replicas.listings(staying).await?;
         let is_kept = |it: &Extent| others.iter().any(|other| other.bytes(it.id) >= it.bytes());
-        // The extents that are growing count only in the sum, where other appends can hide a small gap.
-        proof.may_have_more = !old.is_complete;
         if old.extents.values().all(is_kept)
             && (old.is_complete || is_sum_kept(target, staying).await?)
         {
+            // The extents that are growing count only in the sum, where other appends can hide a small gap.
+            proof.may_have_more |= !old.is_complete;
             return Ok(());
         }
         target.master.env.sleep(IN_FLIGHT_FOR).await;

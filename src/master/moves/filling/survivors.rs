@@ -25,6 +25,8 @@ use tokio::sync::SemaphorePermit;
 /// Between two listings while a copy gets its CRCs. Without progress for the second time, the rest is read.
 const POLL_INTERVAL: Duration = Duration::from_secs(60);
 const STALLED_AFTER: Duration = Duration::from_secs(900);
+/// A node needs 100 ms for each CRC. Where so many extents fit into what is read at once, reading is far faster.
+const SMALL_EXTENTS: u64 = 2_048;
 /// A read clears the CRC of an extent until its node's next pass over the disk. Under overwrites it may never return.
 const RESTORED_WITHIN: Duration = Duration::from_secs(180);
 const RESTORED_WITHIN_IF_BUSY: Duration = Duration::from_secs(70);
@@ -46,6 +48,8 @@ pub(crate) struct Ruling {
     pub bytes_read: u64,
     /// Why the move would make the partition worse.
     pub objection: Option<String>,
+    /// The leaving replica has bytes that the others seem to have deleted.
+    pub may_have_more: bool,
 }
 
 pub(super) fn bytes(extents: &[Extent]) -> u64 {
@@ -89,6 +93,7 @@ impl<'a> Survey<'a> {
         target.remember(|it| {
             if it.witnesses != witnesses {
                 it.proven.clear();
+                it.has_awaited_crcs = false;
                 it.witnesses = witnesses;
             }
         });
@@ -103,6 +108,24 @@ impl<'a> Survey<'a> {
 
     pub fn retain_unproven(&self, extents: &mut Vec<Extent>) {
         self.target.remember(|it| extents.retain(|extent| !it.proven.contains(&extent.id)));
+    }
+
+    /// What is not proven is read again by each retry, so it must not postpone the move's timeout.
+    fn note_read<'e>(
+        &self,
+        bytes_read: u64,
+        proven: impl Iterator<Item = &'e Extent>,
+        how_far: Reason,
+    ) {
+        let proven = Vec::from_iter(proven.map(|it| it.id));
+        match proven.is_empty() {
+            true => self.target.note_wait(how_far),
+            false => self.target.note_progress(how_far),
+        }
+        self.target.remember(|it| {
+            it.bytes_read += bytes_read;
+            it.proven.extend(proven);
+        });
     }
 
     /// The extents whose CRCs may be right beside wrong bytes, or the reverse.
@@ -174,18 +197,23 @@ impl<'a> Survey<'a> {
             }
             let has_turn =
                 !self.needs_turn(&awaited) || master.comparisons.long.available_permits() > 0;
-            if (bytes <= limits::read_at_once_bytes() && has_turn)
+            let worth_reading =
+                limits::read_at_once_bytes() * (awaited.len() as u64 / SMALL_EXTENTS).max(1);
+            if (bytes <= worth_reading && has_turn)
+                || self.target.remember(|it| it.has_awaited_crcs)
                 || master.env.now().since(progressed_at) > STALLED_AFTER
             {
+                self.target.remember(|it| it.has_awaited_crcs = true);
                 return Ok(());
             }
-            self.target.note_progress(Reason::Crcs { bytes });
+            self.target.note_wait(Reason::Crcs { bytes });
             master.env.sleep(POLL_INTERVAL).await;
             new =
                 listed_extents(master, &mv.to.addr, mv.partition).await.map_err(on(&mv.to.addr))?;
             if new.extents.values().any(|it| it.crc != 0) {
                 self.listings = self.target.replicas().listings(&self.hosts).await?;
             }
+            self.target.note_progress(Reason::Crcs { bytes });
         }
     }
 
@@ -216,12 +244,12 @@ impl<'a> Survey<'a> {
                     compared.differences.is_empty()
                         && read.crc_of(extent).is_none_or(|crc| self.matches(extent.id, crc))
                 };
-                target.remember(|it| {
-                    it.bytes_read += compared.bytes_read;
-                    it.proven.extend(piece.iter().filter(is_equal).map(|it| it.id));
-                });
                 done += bytes(piece);
-                target.note_progress(Reason::Comparing { done, all });
+                self.note_read(
+                    compared.bytes_read,
+                    piece.iter().filter(is_equal),
+                    Reason::Comparing { done, all },
+                );
             }
         }
         self.retain_unproven(open);
@@ -263,17 +291,14 @@ impl<'a> Survey<'a> {
                 new: Some(&mv.to.addr).filter(|it| !it.is_empty()),
                 leaving: self.leaving().map(|_| &mv.from),
             };
-            let Ruling { bytes_read, objection } =
+            let Ruling { bytes_read, objection, may_have_more } =
                 hooks::inquire(master, mv.partition, inquiry).await?;
             // The rest is read too, so that the next attempt knows every damaged source.
-            let proven = extents.iter().map(|it| it.id).filter(|_| objection.is_none());
-            self.target.remember(|it| {
-                it.bytes_read += bytes_read;
-                it.proven.extend(proven);
-            });
-            self.proof.objection = self.proof.objection.or(objection);
+            let proven = extents.iter().filter(|_| objection.is_none() && !may_have_more);
             done += bytes(extents);
-            self.target.note_progress(Reason::Comparing { done, all: bytes(open) });
+            self.note_read(bytes_read, proven, Reason::Comparing { done, all: bytes(open) });
+            self.proof.objection = self.proof.objection.or(objection);
+            self.proof.may_have_more |= may_have_more;
         }
         Ok(self.proof)
     }

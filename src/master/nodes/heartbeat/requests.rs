@@ -117,12 +117,14 @@ fn common_heartbeat(master: &Master, state: &State) -> HeartBeatRequest {
 fn data_heartbeat(master: &Master, state: &State) -> HeartBeatRequest {
     let sizes = state.volumes.values().map(|v| (&v.name, v.effective_dp_repair_block_size()));
     let unusual = sizes.filter(|(_, size)| *size != Volume::REPAIR_BLOCK_SIZE);
+    let backup_timeout = match backups::are_all_held(state, master.env.wall().secs()) {
+        true => backups::HELD_FOR,
+        false => state.settings.effective_dp_backup_time_out(),
+    };
     HeartBeatRequest {
         enable_disk_qos: state.settings.disk_qos_enable,
         vol_dp_repair_block_size: Some(unusual.map(|(name, size)| (name.clone(), size)).collect()),
-        dp_backup_timeout: duration::to_text(
-            state.settings.effective_dp_backup_time_out().as_nanos() as i64,
-        ),
+        dp_backup_timeout: duration::to_text(backup_timeout.as_nanos() as i64),
         direct_read_vols: names(state, |v| v.direct_read),
         ignore_tiny_recover_vols: names(state, |v| v.ignore_tiny_recover),
         data_node_gogc: state.settings.data_node_gogc,
