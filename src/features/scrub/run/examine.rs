@@ -3,22 +3,18 @@
 //! Bytes that a replica lacks prove nothing. A deletion reaches the replicas one by one, and a meta node
 //! retries a failed one only after minutes. No packet tells a deleted extent from a lost one.
 
-use super::restarts;
-use crate::features::scrub::rules::blame::{self, Blame, Crcs, Evidence};
+mod judge;
+
 use crate::features::scrub::rules::lists::{by_extent, Listed};
 use crate::ids::PartitionId;
-use crate::master::compare::{compare, crc_of, Difference, Holes, Span, Use, Vanished};
-use crate::master::fresh::report_now;
+use crate::master::compare::{compare, Difference, Holes, Span, Use, Vanished};
 use crate::master::moves::extents::Listing;
 use crate::master::moves::replica_meta::changes_members;
 use crate::master::replica::Replicas;
 use crate::master::Master;
-use crate::model::{DataPartition, Finding, FindingKind, PartitionKind};
-use crate::mutants::mutant;
-use crate::plan::capability::REPAIRING_FLAG;
+use crate::model::{DataPartition, Finding, FindingKind};
 use crate::plan::compare::PAGE;
 use crate::plan::life::Life;
-use crate::plan::overdue::{Overdue, Restart};
 use crate::plan::partition::lives;
 use crate::wire::reply::{errors, ApiError};
 use crate::wire::request::Extent;
@@ -190,11 +186,6 @@ impl<'a> Examiner<'a> {
         Ok(offset.map(|offset| Finding { extent, offset, kind, nodes, certain }))
     }
 
-    /// A condemned replica is hidden from clients, so every host has to refuse their appends.
-    fn may_condemn(&self) -> bool {
-        REPAIRING_FLAG.require(&self.replicas.master.live().reports, &self.dp.hosts).is_ok()
-    }
-
     /// What most replicas have deleted is dead space on the others.
     fn is_minority(&self, hosts: &[String]) -> bool {
         !hosts.is_empty() && hosts.len() * 2 <= self.dp.hosts.len()
@@ -272,31 +263,6 @@ impl<'a> Examiner<'a> {
         damage.is_some_and(|it| it.findings.iter().any(|it| it.certain && is_same_page(it, &page)))
     }
 
-    pub async fn judge(
-        &mut self,
-        lists: &BTreeMap<u64, &Listed>,
-        Differences { pages, vanished }: Differences,
-    ) -> Result<Seen, ApiError> {
-        let (mut seen, mut differing) = (Seen::default(), Vec::new());
-        for page in pages {
-            let (nodes, Difference { extent, offset, kind, .. }) =
-                (lacking(&page).to_vec(), page.clone());
-            let has_vanished = |host: &String| vanished.contains(&(extent, host.clone()));
-            if nodes.is_empty() {
-                differing.push((lists[&extent], page));
-            } else if !self.is_minority(&nodes) {
-                continue;
-            } else if nodes.iter().all(has_vanished) || mutant!("an absence is damage") {
-                let certain = self.may_condemn();
-                seen.findings.push(Finding { extent, offset, kind, nodes, certain });
-            } else {
-                seen.absences.push((extent, offset + 1));
-            }
-        }
-        seen.findings.extend(self.blame(differing).await?);
-        Ok(seen)
-    }
-
     /// How the page with this offset differs now.
     pub async fn page(
         &mut self,
@@ -314,70 +280,5 @@ impl<'a> Examiner<'a> {
             compare(self.replicas, &listed.hosts(), &[span], (self.of, Holes::First)).await?;
         self.bytes_read += compared.bytes_read;
         Ok(compared.differences.pop())
-    }
-
-    /// Judges pages that differ, each with its extent as listed before it was read.
-    pub async fn blame(
-        &mut self,
-        pages: Vec<(&Listed, Difference)>,
-    ) -> Result<Vec<Finding>, ApiError> {
-        if pages.is_empty() {
-            return Ok(Vec::new());
-        }
-        let mut with_crcs = Vec::new();
-        for (listed, page) in pages {
-            with_crcs.push((self.crcs(listed, page.extent).await?, page));
-        }
-        let restarts = self.joint_restarts().await?;
-        let state = self.replicas.master.state();
-        let has_copy = Overdue::of(&state).has_copy(self.replicas.id);
-        let earlier = state.damage.get(&self.replicas.id).map_or(&[][..], |it| &it.findings);
-        let judge = |(crcs, page): (Vec<Crcs>, Difference)| {
-            let Difference { extent, offset, kind, groups, .. } = page;
-            let mut finding = Finding { extent, offset, kind, ..Finding::default() };
-            // After a joint restart a later page of the extent may be right on the condemned host alone.
-            let same = earlier.iter().find(|it| it.certain && is_same_page(it, &finding));
-            let same = same.filter(|_| !restarts.iter().any(Restart::suggests_power_loss));
-            let known = same.map_or(&[][..], |it| &it.nodes);
-            let evidence =
-                Evidence { groups: &groups, crcs: &crcs, restarts: &restarts, has_copy, known };
-            Blame { nodes: finding.nodes, certain: finding.certain } =
-                blame::of_difference(&state, &self.dp, &evidence);
-            finding.certain &= self.may_condemn();
-            finding
-        };
-        Ok(with_crcs.into_iter().map(judge).collect())
-    }
-
-    /// Empty if no replica has stored one.
-    async fn crcs(&mut self, listed: &Listed, extent: u64) -> Result<Vec<Crcs>, ApiError> {
-        let (mut all, has_any) = (Vec::new(), listed.0.iter().any(|it| it.crc != 0));
-        for it in listed.0.iter().filter(|it| has_any && it.bytes() == it.size) {
-            let computed = crc_of(self.replicas, &it.source, extent, it.size).await?;
-            self.bytes_read += it.size;
-            all.push(Crcs { host: it.source.clone(), stored: it.crc, computed });
-        }
-        Ok(all)
-    }
-
-    /// By reports that are newer than all that was read.
-    async fn joint_restarts(&self) -> Result<Vec<Restart>, ApiError> {
-        let (master, hosts) = (self.replicas.master, &self.dp.hosts.to_vec());
-        // A mirror sees no restarts, and repairs nothing.
-        if master.mirror.get().is_some() {
-            return Ok(Vec::new());
-        }
-        let nodes = hosts.iter().map(|host| (PartitionKind::Data, host.clone())).collect();
-        if let Some(((_, host), why)) = report_now(master, nodes).await.pop_first() {
-            return Err(ApiError::internal(format!("{host} does not report: {why}")));
-        }
-        if starts(master, &self.dp) != self.starts {
-            return Err(ApiError::internal("a host restarted during the scrub"));
-        }
-        restarts::record(master).await?;
-        // A log without entries has had no overwrite to lose.
-        let has_entries = self.replicas.applied_range(hosts).await?.1 > 0;
-        let overdue = Overdue::of(&master.state());
-        Ok(overdue.joint_restarts(&self.dp).filter(|_| has_entries).cloned().collect())
     }
 }

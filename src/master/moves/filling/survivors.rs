@@ -4,33 +4,22 @@
 //! Those CRCs prove a large copy without a read, once they equal the stored CRCs of the old hosts. A small copy is
 //! read instead, beside a replica that was not its source. The scrubber judges whatever differs.
 
+mod crcs;
+
 use super::extents::{at_risk, listed_extents, Listing};
 use super::target::Target;
 use super::verify_bytes::PIECE_BYTES;
 use crate::features::hooks;
-use crate::limits;
 use crate::master::compare::{compare, Holes, Span, Use};
 use crate::master::replica::on;
-use crate::mutants::mutant;
 use crate::plan::moves::gate::{is_failing, Proof};
-use crate::plan::moves::settling::{is_deferred, CRC_AFTER};
+use crate::plan::moves::settling::is_deferred;
 use crate::plan::overdue::Overdue;
 use crate::plan::waits::Reason;
 use crate::wire::reply::ApiError;
 use crate::wire::request::Extent;
 use std::collections::BTreeSet;
-use std::time::Duration;
 use tokio::sync::SemaphorePermit;
-
-/// Between two listings while a copy gets its CRCs. Without progress for the second time, the rest is read.
-const POLL_INTERVAL: Duration = Duration::from_secs(60);
-const STALLED_AFTER: Duration = Duration::from_secs(900);
-/// A node needs 100 ms for each CRC. Where so many extents fit into what is read at once, reading is far faster.
-const SMALL_EXTENTS: u64 = 2_048;
-/// A read clears the CRC of an extent until its node's next pass over the disk. Under overwrites it may never return.
-const RESTORED_WITHIN: Duration = Duration::from_secs(180);
-const RESTORED_WITHIN_IF_BUSY: Duration = Duration::from_secs(70);
-const RESTORED_POLL_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Extents on which the scrubber is to compare all replicas.
 pub(crate) struct Inquiry<'a> {
@@ -165,58 +154,6 @@ impl<'a> Survey<'a> {
         self.needs_turn(extents).then(|| self.target.master.comparisons.long.acquire())?.await.ok()
     }
 
-    /// Strikes the extents that CRCs prove, until the rest is worth reading.
-    async fn await_crcs(&mut self, open: &mut Vec<Extent>) -> Result<(), ApiError> {
-        let Target { master, mv, .. } = self.target;
-        let (mut new, mut least, mut progressed_at) =
-            (Listing::default(), u64::MAX, master.env.now());
-        loop {
-            let doubtful = self.doubtful();
-            let counts = |id: u64| !Extent::SHARED.contains(&id) && !doubtful.contains(&id);
-            let has_crcs = |id: u64| {
-                new.crc(id) != 0
-                    && match self.leaving().filter(|at| self.listings[*at].bytes(id) > 0) {
-                        Some(at) => self.listings[at].crc(id) != 0,
-                        None => self.listings.iter().any(|it| it.crc(id) != 0),
-                    }
-            };
-            let is_proven = |id: &u64| {
-                counts(*id)
-                    && has_crcs(*id)
-                    && (self.matches(*id, new.crc(*id)) || mutant!("any CRC proves a copy"))
-            };
-            let proven = Vec::from_iter(open.iter().map(|it| it.id).filter(is_proven));
-            self.target.remember(|it| it.proven.extend(proven));
-            self.retain_unproven(open);
-            let awaited =
-                Vec::from_iter(open.iter().filter(|it| counts(it.id) && !has_crcs(it.id)).cloned());
-            let bytes = bytes(&awaited);
-            if bytes < least {
-                least = bytes;
-                progressed_at = master.env.now();
-            }
-            let has_turn =
-                !self.needs_turn(&awaited) || master.comparisons.long.available_permits() > 0;
-            let worth_reading =
-                limits::read_at_once_bytes() * (awaited.len() as u64 / SMALL_EXTENTS).max(1);
-            if (bytes <= worth_reading && has_turn)
-                || self.target.remember(|it| it.has_awaited_crcs)
-                || master.env.now().since(progressed_at) > STALLED_AFTER
-            {
-                self.target.remember(|it| it.has_awaited_crcs = true);
-                return Ok(());
-            }
-            self.target.note_wait(Reason::Crcs { bytes });
-            master.env.sleep(POLL_INTERVAL).await;
-            new =
-                listed_extents(master, &mv.to.addr, mv.partition).await.map_err(on(&mv.to.addr))?;
-            if new.extents.values().any(|it| it.crc != 0) {
-                self.listings = self.target.replicas().listings(&self.hosts).await?;
-            }
-            self.target.note_progress(Reason::Crcs { bytes });
-        }
-    }
-
     /// A host that has all of the extent and was not its source: the leaving one if possible.
     fn witness(&self, extent: &Extent) -> Option<usize> {
         let at = self
@@ -253,28 +190,6 @@ impl<'a> Survey<'a> {
             }
         }
         self.retain_unproven(open);
-        Ok(())
-    }
-
-    /// The copy has cleared the CRCs on its source, and only they can tell which replica has rotted.
-    async fn await_old_crcs(
-        &mut self,
-        open: &[Extent],
-        patience: Duration,
-    ) -> Result<(), ApiError> {
-        let env = &self.target.master.env;
-        let (until, aged) = (env.now() + patience, env.wall().secs() - CRC_AFTER.as_secs() as i64);
-        let is_cleared = |listing: &Listing| {
-            let mut normal = open.iter().filter(|it| !Extent::SHARED.contains(&it.id));
-            normal.any(|it| {
-                listing.crc(it.id) == 0 && listing.modified(it.id).is_some_and(|at| at < aged)
-            })
-        };
-        while self.listings.iter().any(is_cleared) && env.now() < until {
-            self.target.note_wait(Reason::Crcs { bytes: bytes(open) });
-            env.sleep(RESTORED_POLL_INTERVAL).await;
-            self.listings = self.target.replicas().listings(&self.hosts).await?;
-        }
         Ok(())
     }
 
@@ -333,8 +248,6 @@ pub(super) async fn prove(
     let turn = survey.await_turn(&open).await;
     survey.read_beside_witnesses(&mut open).await?;
     drop(turn);
-    survey
-        .await_old_crcs(&open, if is_idle { RESTORED_WITHIN } else { RESTORED_WITHIN_IF_BUSY })
-        .await?;
+    survey.await_old_crcs(&open, is_idle).await?;
     survey.inquire(&open).await
 }
