@@ -5,6 +5,7 @@ use super::Violation;
 use crate::http::Answer;
 use cfs_master::api::route::{Route, Text};
 use cfs_master::api::table::find;
+use cfs_master::master::rehearsal::Snapshot;
 use cfs_master::state::Backup;
 use http::StatusCode;
 use serde_json::Value;
@@ -27,12 +28,15 @@ const OTHER_FORM: [&str; 5] = ["/", "/metrics", "/openapi.json", "/api/cluster",
 const INTERNAL_ERROR: i64 = 1;
 const DUPLICATE_VOL: i64 = 14;
 const BACKUP: &str = "/backup";
+const SNAPSHOT: &str = "/autopilot/snapshot";
 
 /// Is the good reply of this path no envelope? Some routes answer in text too.
 pub fn has_another_form(path: &str) -> bool {
     let has_text =
         |route: &Route| route.params().any(|input| input.name == "format" && input.kind == Text);
-    path == BACKUP || OTHER_FORM.contains(&path) || find(path).is_some_and(has_text)
+    [BACKUP, SNAPSHOT].contains(&path)
+        || OTHER_FORM.contains(&path)
+        || find(path).is_some_and(has_text)
 }
 
 /// Judges an answer of the HTTP service.
@@ -55,6 +59,11 @@ pub fn check(target: &str, answer: &Answer) -> Result<(), Violation> {
     if path == BACKUP && value.is_none() {
         let read = Backup::read(&answer.body).map(|_| ());
         return read.map_err(|why| Violation::new("A2", format!("a backup cannot be read: {why}")));
+    }
+    if path == SNAPSHOT && value.is_none() {
+        let read = Snapshot::read(&answer.body).map(|_| ());
+        return read
+            .map_err(|why| Violation::new("A2", format!("a snapshot cannot be read: {why}")));
     }
     if has_another_form(path) {
         return Ok(());
