@@ -77,6 +77,7 @@ impl Run {
                 self.ids().into_iter().for_each(|id| self.write(id, Write::Overwrite));
                 let lasts = if self.stream.chance(150) { LONG_OUTAGE } else { SEC };
                 victims.iter().for_each(|it| self.rig.stop(it, Some(lost), lasts));
+                self.note_shared_losses();
             }
             Blow::Outage(_) => self.rig.stop(
                 &victims[0],

@@ -18,6 +18,9 @@ const STATUS: &str = "/scrub/status?format=json";
 pub(super) struct Told {
     /// The pages that were wrong on a replica when it was condemned for them.
     proven: BTreeSet<(PartitionId, Page)>,
+    /// The pages that all hosts have lost together. The scrub after their restart finds no difference, even if a
+    /// later copy gets the page from the raft log.
+    lost_by_all: Vec<(PartitionId, Page, Option<Cause>)>,
     /// Since when clients are sent to the wrong hosts.
     misled: BTreeMap<PartitionId, Duration>,
 }
@@ -50,6 +53,17 @@ impl Run {
         let (mut all, hosts) = (self.rig.fleet.holdings(id.0).by_node, self.hosts(id));
         all.retain(|addr, _| hosts.contains(addr));
         all
+    }
+
+    pub(super) fn note_shared_losses(&mut self) {
+        for id in self.ids() {
+            let all = self.replicas(id);
+            let shared = all
+                .values()
+                .flat_map(lacks)
+                .filter(|(page, _)| all.values().all(|it| !has(it, *page)));
+            self.told.lost_by_all.extend(shared.map(|(page, cause)| (id, page, cause)));
+        }
     }
 
     pub(super) fn has_damage(&self) -> bool {
@@ -155,7 +169,9 @@ impl Run {
                     // Nodes even that out by themselves.
                     Some(Cause::Bypassed(_)) => false,
                     _ if all.values().any(|it| has(it, page)) => {
-                        of_any_cause || matches!(cause, Some(Cause::Power(_) | Cause::Inherited))
+                        of_any_cause
+                            || (matches!(cause, Some(Cause::Power(_) | Cause::Inherited))
+                                && !self.told.lost_by_all.contains(&(id, page, cause)))
                     }
                     _ => {
                         of_any_cause

@@ -106,6 +106,10 @@ impl Scene {
             self.work().await;
             self.pause(SEC * 12).await;
         }
+        // Moves end meanwhile, and leave backups of their old replicas.
+        if self.cluster.world().stream(&["long day"]).chance(300) {
+            self.sleep(SEC * 90).await;
+        }
         (backup, late)
     }
 
