@@ -163,19 +163,18 @@ fn check_move(cluster: &Cluster<'_>, dp: &DataPartition, mv: &Move) -> Result<()
     let is_outdated = (proof.heirs.iter().any(has_restarted)
         && !mutant!("a target survives a power loss"))
         || (is_readable && proof.absent.contains(from) && !is_failing(cluster, dp, from));
+    let is_uncompared = (is_outdated || !proof.is_made) && state.verifies();
+    // The old replica may have been down during the copy. A new comparison decides, and no finding can.
+    if is_relieved(mv) && is_uncompared {
+        return Err(Refusal::Uncompared);
+    }
     if !has_heir(mv) {
         check_records(cluster, dp, from)?;
     }
     if mv.raft_force && dp.hosts.len() == 2 && has_more_than_survivor(cluster, dp, from) {
         return Err(only_version(format!("{from} may have writes that the other replica lacks")));
     }
-    let needs_comparison = match is_relieved(mv) {
-        true => is_outdated || !proof.is_made,
-        false => {
-            is_readable && (is_outdated || !proof.is_made) && !mutant!("a removal compares nothing")
-        }
-    };
-    if needs_comparison && state.verifies() {
+    if is_readable && is_uncompared && !mutant!("a removal compares nothing") {
         return Err(Refusal::Uncompared);
     }
     proof.objection.map_or(Ok(()), |why| Err(only_version(why)))

@@ -22,6 +22,7 @@ use crate::wire::request::Extent;
 use std::time::Duration;
 
 const RESTART_POLL_INTERVAL: Duration = Duration::from_secs(10);
+const LISTS_VALID_FOR: Duration = Duration::from_secs(5);
 
 pub(crate) async fn verify(target: Target<'_>) -> Result<Reached, ApiError> {
     let to = target.addr();
@@ -131,6 +132,7 @@ async fn prove(target: Target<'_>) -> Result<Result<(Evidence, Proof), String>, 
         return Ok(Ok((Evidence::AppliedIndex, Proof::default())));
     }
     let (_, applied) = replicas.applied_range(&all).await?;
+    let listed_at = target.master.env.now();
     let lists = target.lists().await?;
     let mut wanted = target.wanted_of(&lists)?;
     target.remember(|it| it.is_empty = wanted.is_empty());
@@ -183,8 +185,11 @@ async fn prove(target: Target<'_>) -> Result<Result<(Evidence, Proof), String>, 
         return Ok(Err(why));
     }
     if !is_unchanged {
-        // That took time: it must still be a member that follows, and no append may have passed it.
+        // That took time: it must still be a member that follows.
         replicas.pass_markers(&all).await?;
+    }
+    // An append, or the nodes' own repair, may have made a source longer meanwhile.
+    if !is_unchanged || target.master.env.now().since(listed_at) > LISTS_VALID_FOR {
         if let Some(why) = wrong_extents(target, &target.wanted().await?).await? {
             return Ok(Err(why));
         }
