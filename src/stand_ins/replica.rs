@@ -6,7 +6,7 @@
 
 use super::extent::{is_tiny, Crc, Extent, PAGE};
 use super::fleet::{Kind, Part, State};
-use super::harm::Harm;
+use super::harm::{Cause, Harm};
 use super::power::Undo;
 use super::truth::Page;
 use std::collections::{BTreeMap, BTreeSet};
@@ -194,7 +194,13 @@ impl Replica {
                 Entry::Overwrite { extent, .. } if self.locked.contains(extent) => {
                     return part.is_stopped = true;
                 }
-                Entry::Overwrite { .. } if self.defect == Some(Harm::LostReplay) => {}
+                Entry::Overwrite { extent, offset, .. }
+                    if self.defect == Some(Harm::LostReplay) =>
+                {
+                    if let Some(file) = self.extents.get_mut(extent) {
+                        file.harmed.insert(offset / PAGE, Cause::Inherited);
+                    }
+                }
                 Entry::Overwrite { extent, offset, data } => {
                     self.touch(*extent, true, now);
                     self.will_write(*extent, *offset, data.len(), now);

@@ -1,6 +1,6 @@
 //! What each copy of a data partition has of the acknowledged pages, for the oracle of bytes.
 
-use super::extent::{is_tiny, Extent};
+use super::extent::{is_tiny, Extent, PAGE};
 use super::fleet::{Fleet, Node};
 use super::harm::Cause;
 use super::replica::{Group, Replica, SECOND};
@@ -69,7 +69,9 @@ fn holding(node: &Node, pid: u64, group: &Group, now: i64) -> Option<Holding> {
     for (id, wanted) in &group.acknowledged {
         let file = replica.extents.get(id).unwrap_or(&absent);
         let crc = replica.crcs.get(id).copied().unwrap_or_default();
-        for page in file.wrong_pages(wanted) {
+        // An overwrite can put bytes beyond the end of an extent, where no read reaches them.
+        let beyond = wanted.pages().filter(|page| page * PAGE >= file.size);
+        for page in file.wrong_pages(wanted).chain(beyond) {
             holding.wrong.insert((*id, page), group.cause(replica, (*id, page)));
             if !is_tiny(*id) && crc.is_known(file, now) && file.summed.contains_key(&page) {
                 holding.against_crc.insert((*id, page));

@@ -209,7 +209,14 @@ impl Removal {
             let visible = |it: &&Holding| {
                 shows && was_visible(it.wrong[&page], [it, old], self.began, all.now)
             };
-            let is_known = old.unreachable_since.is_some() && has_finding(page.0);
+            // A finding in the extent is not about a fault that came after the replica was last reachable, or about its length.
+            let is_unrelated = |it: &&Holding| match it.wrong[&page] {
+                Some(Cause::Power(at) | Cause::Silent(at)) => Some(at) >= old.unreachable_since,
+                cause => matches!(cause, Some(Cause::Bypassed(_))),
+            };
+            let is_known = old.unreachable_since.is_some()
+                && has_finding(page.0)
+                && !heirs.iter().any(is_unrelated);
             let is_last = staying.iter().all(|it| !has(it, page));
             let which = if is_last { "the last" } else { "an unreplaced" };
             let causes = Vec::from_iter(heirs.iter().map(|it| it.wrong[&page]));

@@ -150,7 +150,7 @@ impl Run {
             let lost = |kind, host: &str| fleet.lost_without_fault(kind, host, id.0);
             copies::are_complete((PartitionKind::Data, id), &self.hosts(id), lost)?;
             if let Some(hosts) = self.open_files.get(&id) {
-                fleet.append_to_open_file(id.0, hosts);
+                self.has_written |= fleet.append_to_open_file(id.0, hosts);
             }
             self.clients_see_right_copies(id)?;
         }

@@ -33,7 +33,10 @@ impl Told {
                 let page = (finding.extent, finding.offset / 4_096);
                 let is_wrong =
                     finding.nodes.iter().filter_map(|it| all.get(it)).any(|it| !has(it, page));
-                self.proven.extend(is_wrong.then_some((*id, page)));
+                // If the other hosts share earlier damage of this page, the finding does not show that.
+                let hosts = state.data_partitions[id].hosts.iter();
+                let has_witness = hosts.filter_map(|it| all.get(it)).any(|it| has(it, page));
+                self.proven.extend((is_wrong && has_witness).then_some((*id, page)));
             }
         }
         // An overwrite ends it.
@@ -62,7 +65,14 @@ impl Run {
                 .values()
                 .flat_map(lacks)
                 .filter(|(page, _)| all.values().all(|it| !has(it, *page)));
-            self.told.lost_by_all.extend(shared.map(|(page, cause)| (id, page, cause)));
+            let now = self.rig.fleet.holdings(id.0).now;
+            for (page, cause) in shared {
+                self.told.lost_by_all.push((id, page, cause));
+                // Replicas that this has made equal look overwritten.
+                if cause == Some(Cause::Power(now)) {
+                    self.told.proven.remove(&(id, page));
+                }
+            }
         }
     }
 
