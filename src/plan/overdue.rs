@@ -325,6 +325,24 @@ impl Overdue {
         self.restarts(dp.partition_id).filter(|it| it.count(dp) > 1)
     }
 
+    /// The same with the hosts of later copies, which may have inherited the loss from a host that is gone.
+    pub fn shared_restarts<'a>(
+        &'a self,
+        state: &'a State,
+        dp: &'a DataPartition,
+    ) -> impl Iterator<Item = Restart> + 'a {
+        let with_copies = |restart: &Restart| {
+            let is_later =
+                |host: &&String| copied_at(state, dp.partition_id, host) > restart.at_risk_since;
+            let mut all = restart.clone();
+            all.nodes.extend(dp.hosts.iter().filter(is_later).cloned());
+            all
+        };
+        let joint =
+            self.restarts(dp.partition_id).filter(|it| it.nodes.len() > 1 && it.count(dp) > 0);
+        joint.map(with_copies).filter(|it| it.count(dp) > 1)
+    }
+
     /// Several hosts were seen to go down together.
     #[cfg(any(test, feature = "testing"))]
     pub fn may_share_loss(&self, dp: &DataPartition) -> bool {

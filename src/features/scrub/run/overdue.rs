@@ -98,7 +98,8 @@ impl Pass {
 pub(super) fn is_disputed(state: &State, overdue: &Overdue, dp: &DataPartition) -> bool {
     let mut findings = state.damage.get(&dp.partition_id).into_iter().flat_map(|it| &it.findings);
     findings.any(|it| !it.certain && it.kind == FindingKind::Differs)
-        && (overdue.has_copy(dp.partition_id) || overdue.joint_restarts(dp).next().is_some())
+        && (overdue.has_copy(dp.partition_id)
+            || overdue.shared_restarts(state, dp).next().is_some())
 }
 
 /// One turn.

@@ -91,6 +91,21 @@ impl<'a> Survey<'a> {
         Ok(Self { target, listings: target.replicas().listings(&hosts).await?, hosts, proof })
     }
 
+    /// A host that has restarted may have lost an overwrite that is newer than the listed CRCs. They would then prove it right.
+    fn check_witnesses(&self) -> Result<(), ApiError> {
+        let (witnesses, reports) =
+            (self.target.remember(|it| it.witnesses.clone()), self.target.master.reports());
+        let has_restarted = |(host, started): &&(String, i64)| {
+            reports.data_node(host).is_some_and(|it| it.start_time != *started)
+        };
+        match witnesses.iter().find(has_restarted) {
+            Some((host, _)) => {
+                Err(ApiError::internal(format!("{host} restarted during the comparison")))
+            }
+            None => Ok(()),
+        }
+    }
+
     pub fn leaving(&self) -> Option<usize> {
         self.hosts.iter().position(|it| *it == self.target.mv.from)
     }
@@ -199,6 +214,7 @@ impl<'a> Survey<'a> {
         let _turn = self.await_turn(open).await;
         let mut done = 0;
         for extents in pieces(open) {
+            self.check_witnesses()?;
             let inquiry = Inquiry {
                 hosts: &self.hosts,
                 listings: &self.listings,

@@ -9,9 +9,14 @@ use crate::master::fresh::report_now;
 use crate::model::{Finding, PartitionKind};
 use crate::mutants::mutant;
 use crate::plan::capability::REPAIRING_FLAG;
-use crate::plan::overdue::{Overdue, Restart};
+use crate::plan::overdue::{copied_at, Overdue, Restart};
+use crate::state::State;
 use crate::wire::reply::ApiError;
+use crate::wire::request::Extent;
 use std::collections::BTreeMap;
+
+/// Nodes repair an extent only a minute after its last append. Half of that allows for their clocks.
+const REPAIRED_AFTER_SECS: i64 = 30;
 
 impl Examiner<'_> {
     /// A condemned replica is hidden from clients, so every host has to refuse their appends.
@@ -59,22 +64,72 @@ impl Examiner<'_> {
         let restarts = self.joint_restarts().await?;
         let state = self.replicas.master.state();
         let has_copy = Overdue::of(&state).has_copy(self.replicas.id);
-        let earlier = state.damage.get(&self.replicas.id).map_or(&[][..], |it| &it.findings);
+        let damage = state.damage.get(&self.replicas.id);
+        let earlier = damage.iter().flat_map(|damage| {
+            damage.findings.iter().filter(|it| it.certain && self.still_holds(it, damage.since))
+        });
         let judge = |(crcs, page): (Vec<Crcs>, Difference)| {
             let Difference { extent, offset, kind, groups, .. } = page;
             let mut finding = Finding { extent, offset, kind, ..Finding::default() };
             // After a joint restart a later page of the extent may be right on the condemned host alone.
-            let same = earlier.iter().find(|it| it.certain && is_same_page(it, &finding));
+            let same = earlier.clone().find(|it| is_same_page(it, &finding));
             let same = same.filter(|_| !restarts.iter().any(Restart::suggests_power_loss));
             let known = same.map_or(&[][..], |it| &it.nodes);
-            let evidence =
-                Evidence { groups: &groups, crcs: &crcs, restarts: &restarts, has_copy, known };
+            let repaired = &self.repaired(&state, extent);
+            let evidence = Evidence {
+                groups: &groups,
+                crcs: &crcs,
+                restarts: &restarts,
+                has_copy,
+                known,
+                repaired,
+            };
             Blame { nodes: finding.nodes, certain: finding.certain } =
                 blame::of_difference(&state, &self.dp, &evidence);
             finding.certain &= self.may_condemn();
             finding
         };
         Ok(with_crcs.into_iter().map(judge).collect())
+    }
+
+    /// An overwrite may have repaired the condemned page, and another host may then have lost it with its power.
+    /// The page still differs, but the other way round. `since`: no later than the finding, unix seconds.
+    fn still_holds(&self, finding: &Finding, since: i64) -> bool {
+        let was_written = self.listings.iter().any(|it| it.modified(finding.extent) >= Some(since));
+        let mut others =
+            self.dp.hosts.iter().zip(&self.starts).filter(|it| !finding.nodes.contains(it.0));
+        !was_written
+            || others.all(|(_, started)| *started < since)
+            || mutant!("a proof survives an overwrite")
+    }
+
+    /// The hosts that lag behind an older one in an extent, or have caught up later and not by a move. An open file
+    /// bypasses a new host, which then copies that part from another replica, with any damage in it.
+    fn repaired(&self, state: &State, extent: u64) -> Vec<String> {
+        let (mut earliest, mut longest, mut repaired) = (i64::MAX, 0, Vec::new());
+        // Peers are in the order of their age.
+        for host in self.dp.peers.iter().map(|it| &it.addr) {
+            let own = self
+                .listings
+                .iter()
+                .find(|it| it.extents.get(&extent).is_some_and(|it| it.source == *host));
+            let Some((modified, bytes)) =
+                own.and_then(|it| Some((it.modified(extent)?, it.bytes(extent))))
+            else {
+                continue;
+            };
+            let has_caught_up = modified > earliest.saturating_add(REPAIRED_AFTER_SECS)
+                && Some(modified) > copied_at(state, self.replicas.id, host);
+            if (bytes < longest || has_caught_up)
+                && !Extent::SHARED.contains(&extent)
+                && !mutant!("a repaired replica is a witness")
+            {
+                repaired.push(host.clone());
+            }
+            earliest = earliest.min(modified);
+            longest = longest.max(bytes);
+        }
+        repaired
     }
 
     /// Empty if no replica has stored one.
@@ -105,7 +160,7 @@ impl Examiner<'_> {
         restarts::record(master).await?;
         // A log without entries has had no overwrite to lose.
         let has_entries = self.replicas.applied_range(hosts).await?.1 > 0;
-        let overdue = Overdue::of(&master.state());
-        Ok(overdue.joint_restarts(&self.dp).filter(|_| has_entries).cloned().collect())
+        let state = master.state();
+        Ok(Overdue::of(&state).shared_restarts(&state, &self.dp).filter(|_| has_entries).collect())
     }
 }
