@@ -225,7 +225,10 @@ fn check_records(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> Resul
 pub fn retention(state: &State, dp: &DataPartition, mv: &Move) -> Option<Retention> {
     let proof: Proof = mv.extra.part();
     let was_compared = proof.is_made && !proof.absent.contains(&mv.from);
-    let may_have_more = mv.raft_force
+    // A copy of the only other replica cannot prove that one right.
+    let others = dp.hosts.iter().filter(|it| **it != mv.from && **it != mv.to.addr).count();
+    let may_have_more = others == 1
+        || mv.raft_force
         || is_forced(mv)
         || has_own_version(state, dp, &mv.from)
         || Overdue::of(state).were_others_down(dp, &mv.from, &mv.to.addr);

@@ -45,8 +45,8 @@ pub struct Evidence<'a> {
     pub has_copy: bool,
     /// The hosts that are already known to be wrong in this page.
     pub known: &'a [String],
-    /// The hosts that may have got the page from another one, by the nodes' own repair.
-    pub repaired: &'a [String],
+    /// The hosts whose votes do not count, because they may share damage for another reason.
+    pub abstaining: &'a [String],
 }
 
 impl Evidence<'_> {
@@ -92,7 +92,7 @@ pub(crate) fn of_difference(state: &State, dp: &DataPartition, evidence: &Eviden
     let key = (PartitionKind::Data, dp.partition_id);
     let mut voters =
         if evidence.has_copy { originals(state, dp, most, &nodes) } else { most.iter().collect() };
-    voters.retain(|host| !is_condemned(state, key, host) && !evidence.repaired.contains(host));
+    voters.retain(|host| !is_condemned(state, key, host) && !evidence.abstaining.contains(host));
     let are_independent = voters.iter().any(|one| {
         voters
             .iter()

@@ -36,6 +36,9 @@ pub(crate) async fn verify(target: Target<'_>) -> Result<Reached, ApiError> {
             Ok(proven) => proven,
             Err(flaw) => return Ok(Reached::Flawed(ApiError::internal(flaw))),
         };
+        if target.started() != target_started && !mutant!("a target survives a power loss") {
+            return Err(ApiError::internal(format!("{to} restarted during the comparison")));
+        }
         let (bytes_read, is_empty) = target.remember(|it| (it.bytes_read, it.is_empty));
         proof.is_made = true;
         proof.heirs.insert(to.to_owned(), target_started);

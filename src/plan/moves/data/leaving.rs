@@ -3,7 +3,7 @@
 use super::{doubted, failed, lost, View};
 use crate::life::Life;
 use crate::model::{DataPartition, Duty, Task};
-use crate::moves::gate::{self, Basis, Permit, Refusal};
+use crate::moves::gate::{self, Basis, Permit, Proof, Refusal};
 use crate::moves::movable::is_relieved;
 use crate::moves::{allowed, source, wait, wait_to_remove, Action, Ask, PATIENCE_SECS};
 use crate::partition::{is_lost, life};
@@ -48,6 +48,12 @@ pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Action {
         false => Action::Change(failed(view, why)),
     };
     let permit = match permit(view, dp) {
+        // No wait brings back a replica that the comparison has condemned.
+        Err(refusal @ Refusal::Needed(_))
+            if !is_relieved(mv) && mv.extra.part::<Proof>().objection.is_some() =>
+        {
+            return refused(view, dp, refusal)
+        }
         Err(Refusal::Needed(why)) => return give_up(why),
         decided => decided,
     };

@@ -6,6 +6,7 @@ use crate::features::scrub::rules::lists::Listed;
 use crate::features::scrub::run::restarts;
 use crate::master::compare::{crc_of, Difference};
 use crate::master::fresh::report_now;
+use crate::master::moves::extents::Listing;
 use crate::model::{Finding, PartitionKind};
 use crate::mutants::mutant;
 use crate::plan::capability::REPAIRING_FLAG;
@@ -17,6 +18,8 @@ use std::collections::BTreeMap;
 
 /// Nodes repair an extent only a minute after its last append. Half of that allows for their clocks.
 const REPAIRED_AFTER_SECS: i64 = 30;
+/// Beyond this, a start is not taken for the end of an outage that followed the write.
+const OUTAGE_SECS_MAX: i64 = 3_600;
 
 impl Examiner<'_> {
     /// A condemned replica is hidden from clients, so every host has to refuse their appends.
@@ -75,14 +78,19 @@ impl Examiner<'_> {
             let same = earlier.clone().find(|it| is_same_page(it, &finding));
             let same = same.filter(|_| !restarts.iter().any(Restart::suggests_power_loss));
             let known = same.map_or(&[][..], |it| &it.nodes);
-            let repaired = &self.repaired(&state, extent);
+            let mut abstaining = self.repaired(&state, extent);
+            // A new copy may have replayed an overwrite that all old hosts have lost.
+            let is_copy = |host: &String| copied_at(&state, self.replicas.id, host).is_some();
+            if has_copy && groups.iter().any(|it| it.iter().all(is_copy)) {
+                abstaining.extend(self.restarted_after_write(extent));
+            }
             let evidence = Evidence {
                 groups: &groups,
                 crcs: &crcs,
                 restarts: &restarts,
                 has_copy,
                 known,
-                repaired,
+                abstaining: &abstaining,
             };
             Blame { nodes: finding.nodes, certain: finding.certain } =
                 blame::of_difference(&state, &self.dp, &evidence);
@@ -109,10 +117,7 @@ impl Examiner<'_> {
         let (mut earliest, mut longest, mut repaired) = (i64::MAX, 0, Vec::new());
         // Peers are in the order of their age.
         for host in self.dp.peers.iter().map(|it| &it.addr) {
-            let own = self
-                .listings
-                .iter()
-                .find(|it| it.extents.get(&extent).is_some_and(|it| it.source == *host));
+            let own = self.listing_of(host, extent);
             let Some((modified, bytes)) =
                 own.and_then(|it| Some((it.modified(extent)?, it.bytes(extent))))
             else {
@@ -130,6 +135,19 @@ impl Examiner<'_> {
             longest = longest.max(bytes);
         }
         repaired
+    }
+
+    /// The hosts that started soon after the extent's last write, even if a scrub has found them equal since.
+    fn restarted_after_write(&self, extent: u64) -> impl Iterator<Item = String> + '_ {
+        self.dp.hosts.iter().zip(&self.starts).filter_map(move |(host, started)| {
+            let modified = self.listing_of(host, extent)?.modified(extent)?;
+            (0..OUTAGE_SECS_MAX).contains(&started.saturating_sub(modified)).then(|| host.clone())
+        })
+    }
+
+    /// `None`: the host lacks the extent.
+    fn listing_of(&self, host: &str, extent: u64) -> Option<&Listing> {
+        self.listings.iter().find(|it| it.extents.get(&extent).is_some_and(|it| it.source == host))
     }
 
     /// Empty if no replica has stored one.
