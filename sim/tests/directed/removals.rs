@@ -3,6 +3,8 @@
 use crate::scrub::scrub;
 use crate::support::partition::{on_partition, AGED};
 use crate::support::reply;
+use cfs_master::features::recovery::run::go_on;
+use cfs_master::ids::PartitionId;
 use cfs_sim::nodes::Damage;
 use serde_json::json;
 
@@ -40,5 +42,16 @@ fn only_force_removes_the_last_right_replica_and_the_damage_stays_known() {
         assert_eq!(scrub(&it, "&deep=true").await["Findings"][0]["Extent"], 1);
         let health = it.ask("/health").await.to_string();
         assert!(health.contains("REPLICAS_DIFFER"), "{health}");
+    });
+}
+
+#[test]
+fn recover_adds_no_replica_to_a_partition_that_has_become_complete() {
+    on_partition(AGED, |it| async move {
+        let hosts = it.hosts().await;
+        let master = it.cluster.master(it.cluster.leader().unwrap()).unwrap();
+        go_on(&master, "/recover", &[], &[PartitionId(it.id)]).await;
+        it.pass(20).await;
+        assert_eq!(it.hosts().await, hosts);
     });
 }

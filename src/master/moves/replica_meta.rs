@@ -133,6 +133,12 @@ pub(crate) async fn add_one(master: &Master, actor: &str, id: PartitionId) -> Re
     let term = master.ready_term().ok_or(errors::NO_LEADER)?;
     let to = choose_target(master, id)?;
     let added = commit_request(master, actor, term, |it, txn| {
+        // A copy may have ended since the caller found the partition incomplete.
+        let dp = txn.data_partition(id).ok_or(errors::DATA_PARTITION_NOT_EXISTS)?;
+        let volume = it.cluster.state.volumes.get(&dp.vol_id).ok_or(errors::VOL_NOT_EXISTS)?;
+        if !allowed::lacks_replica(&dp, volume.dp_replica_num) {
+            return Ok(());
+        }
         it.claiming(txn, (id, Rank::of(actor, None), ""), |txn| start_adding(it, txn, id, &to))
     });
     added.await?;
