@@ -281,6 +281,7 @@ mod tests {
             began: 5,
             is_forced,
             frees_space: false,
+            left_first: false,
             was_alone: false,
         };
         removal
