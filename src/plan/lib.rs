@@ -49,6 +49,7 @@ pub mod moves;
 pub mod names;
 pub mod node_set;
 #[doc(hidden)]
+pub mod origins;
 pub mod overdue;
 pub mod partition;
 pub mod placement;

@@ -51,7 +51,7 @@ impl Restart {
         self.nodes.contains(host) && !self.unreachable.contains(host)
     }
 
-    fn count(&self, dp: &DataPartition) -> usize {
+    pub(crate) fn count(&self, dp: &DataPartition) -> usize {
         dp.hosts.iter().filter(|host| self.nodes.contains(*host)).count()
     }
 }
@@ -236,14 +236,6 @@ impl Overdue {
         self.scrubs.iter().any(|it| it.cause == Cause::Copied && it.partitions.contains(&id.0))
     }
 
-    /// All these replicas may have their bytes from one source, and have not been compared with the others.
-    pub fn may_share_source(&self, state: &State, id: PartitionId, hosts: &[String]) -> bool {
-        let copies = hosts.iter().filter(|host| copied_at(state, id, host).is_some()).count();
-        // The history may have lost the move.
-        (self.has_copy(id) && hosts.len() <= copies.max(1) + 1)
-            || self.restarts(id).any(|it| !it.is_observed)
-    }
-
     fn add(&mut self, id: PartitionId, (cause, deep): (Cause, bool), wall_secs: i64) {
         let known = self.scrubs.iter().position(|it| (it.cause, it.deep) == (cause, deep));
         let at = known.unwrap_or_else(|| {
@@ -312,7 +304,7 @@ impl Overdue {
     }
 
     /// The restarts that no scrub of the partition has followed yet.
-    fn restarts(&self, id: PartitionId) -> impl Iterator<Item = &Restart> {
+    pub(crate) fn restarts(&self, id: PartitionId) -> impl Iterator<Item = &Restart> {
         let open = self.scrubs.iter().filter(move |it| it.partitions.contains(&id.0));
         open.flat_map(|it| &it.restarts)
     }
@@ -323,24 +315,6 @@ impl Overdue {
         dp: &'a DataPartition,
     ) -> impl Iterator<Item = &'a Restart> + 'a {
         self.restarts(dp.partition_id).filter(|it| it.count(dp) > 1)
-    }
-
-    /// The same with the hosts of later copies, which may have inherited the loss from a host that is gone.
-    pub fn shared_restarts<'a>(
-        &'a self,
-        state: &'a State,
-        dp: &'a DataPartition,
-    ) -> impl Iterator<Item = Restart> + 'a {
-        let with_copies = |restart: &Restart| {
-            let is_later =
-                |host: &&String| copied_at(state, dp.partition_id, host) > restart.at_risk_since;
-            let mut all = restart.clone();
-            all.nodes.extend(dp.hosts.iter().filter(is_later).cloned());
-            all
-        };
-        let joint =
-            self.restarts(dp.partition_id).filter(|it| it.nodes.len() > 1 && it.count(dp) > 0);
-        joint.map(with_copies).filter(|it| it.count(dp) > 1)
     }
 
     /// Several hosts were seen to go down together.
@@ -421,14 +395,8 @@ fn others<'a>(
     dp.hosts.iter().filter(move |host| *host != addr && *host != new)
 }
 
-/// When a move that is still in the history made the replica on this host, unix seconds.
-pub fn copied_at(state: &State, id: PartitionId, host: &str) -> Option<i64> {
-    let mut copies = state.past_moves.values().rev().filter(|past| has_copied(past));
-    copies.find(|past| past.partition == id && past.last.to.addr == host).map(|past| past.ended)
-}
-
 /// The move has left a new data replica. One that failed after its verification has kept it.
-pub fn has_copied(past: &PastMove) -> bool {
+pub(crate) fn has_copied(past: &PastMove) -> bool {
     past.kind == PartitionKind::Data
         && !past.last.to.addr.is_empty()
         && (past.ending == Ending::Done || past.last.transfer.evidence.is_some())

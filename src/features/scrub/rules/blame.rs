@@ -1,14 +1,13 @@
 //! Which replica is wrong, and whether that is certain.
 //!
-//! A majority alone proves nothing: a damaged replica may have been the source of a move, and nodes that
-//! lose power together lose the same overwrites. Nor does a replica's mismatch with its own CRC: a node
-//! stores wrong ones for what it copies with a `dpRepairBlockSize` above 128 KiB.
+//! A majority proves nothing unless it is independent (`plan::origins`). Nor does a replica's mismatch with its
+//! own CRC: a node stores wrong ones for what it copies with a `dpRepairBlockSize` above 128 KiB.
 
-use crate::limits;
 use crate::model::{DataPartition, PartitionKind};
 use crate::mutants::mutant;
-use crate::plan::copies::{is_condemned, is_inherited};
-use crate::plan::overdue::{copied_at, Restart};
+use crate::plan::copies::is_condemned;
+use crate::plan::origins::{Files, Origins};
+use crate::plan::overdue::Restart;
 use crate::state::State;
 
 /// The hosts that deviate, and whether they are surely the damaged ones.
@@ -34,27 +33,18 @@ impl Crcs {
 }
 
 /// What is known of a page that differs.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy)]
 pub struct Evidence<'a> {
     /// The hosts by what they have.
     pub groups: &'a [Vec<String>],
     pub crcs: &'a [Crcs],
-    /// Those of several hosts since the partition's last scrub.
-    pub restarts: &'a [Restart],
-    /// A replica was copied since then.
-    pub has_copy: bool,
+    pub origins: &'a Origins,
+    pub files: &'a Files,
     /// The hosts that are already known to be wrong in this page.
     pub known: &'a [String],
-    /// The hosts whose votes do not count, because they may share damage for another reason.
-    pub abstaining: &'a [String],
 }
 
 impl Evidence<'_> {
-    fn restarts_of<'a>(&'a self, hosts: [&'a String; 2]) -> impl Iterator<Item = &'a Restart> {
-        let has_both = move |it: &&Restart| hosts.iter().all(|host| it.nodes.contains(*host));
-        self.restarts.iter().filter(has_both).filter(|_| !mutant!("nodes lose power one by one"))
-    }
-
     /// The suspect once had exactly what one of the `right` hosts has now. After a power loss of both,
     /// it may instead have kept an overwrite that its CRC and the other host have lost.
     fn has_rotted(&self, suspect: &String, right: &[String]) -> bool {
@@ -63,7 +53,10 @@ impl Evidence<'_> {
             self.crcs.iter().any(|other| {
                 right.contains(&other.host)
                     && other.computed == own.stored
-                    && !self.restarts_of([suspect, &other.host]).any(Restart::suggests_power_loss)
+                    && !self
+                        .origins
+                        .restarts_of([suspect, &other.host])
+                        .any(Restart::suggests_power_loss)
             })
         })
     }
@@ -90,37 +83,16 @@ pub(crate) fn of_difference(state: &State, dp: &DataPartition, evidence: &Eviden
     let nodes = deviating(most);
     let is_doubtful = evidence.crcs.iter().any(|it| most.contains(&it.host) && it.differ());
     let key = (PartitionKind::Data, dp.partition_id);
-    let mut voters =
-        if evidence.has_copy { originals(state, dp, most, &nodes) } else { most.iter().collect() };
-    voters.retain(|host| !is_condemned(state, key, host) && !evidence.abstaining.contains(host));
-    let are_independent = voters.iter().any(|one| {
-        voters
-            .iter()
-            .any(|other| one != other && evidence.restarts_of([one, other]).next().is_none())
-    });
+    let voters = Vec::from_iter(most.iter().filter(|host| !is_condemned(state, key, host)));
+    let are_independent = evidence.origins.has_two_votes(&voters, groups, evidence.files);
     Blame { certain: !is_doubtful && are_independent, nodes }
-}
-
-/// The replicas of the majority that cannot have got their bytes from each other.
-fn originals<'a>(
-    state: &State,
-    dp: &DataPartition,
-    most: &'a [String],
-    others: &[String],
-) -> Vec<&'a String> {
-    let is_copy = |host: &String| copied_at(state, dp.partition_id, host).is_some();
-    let knows_all_moves = state.past_moves.len() < limits::moves_remembered()
-        && !is_inherited(state, dp.partition_id);
-    // Peers are in the order of their age. Had the older ones been damaged, the youngest would be too.
-    let are_known = knows_all_moves
-        || dp.peers.iter().next_back().is_some_and(|peer| others.contains(&peer.addr));
-    most.iter().filter(|it| are_known && !is_copy(it)).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::model::{self, Ending, GroupVersion, Move, PastMove};
+    use crate::plan::overdue::Overdue;
     use crate::plan::world::{data_addr, World};
     use crate::wire::peer::Peer;
 
@@ -134,7 +106,9 @@ mod tests {
         let groups: &[_] = &groups.iter().map(|group| nodes(group)).collect::<Vec<_>>();
         let of = |&(n, stored, computed)| Crcs { host: data_addr(1, n), stored, computed };
         let crcs: &[_] = &crcs.iter().map(of).collect::<Vec<_>>();
-        let restarts = &[Restart {
+        let mut origins = Origins::of(&world.state, &Overdue::default(), dp);
+        origins.has_copy = true;
+        origins.restarts = vec![Restart {
             nodes: nodes(restarted).into_iter().collect(),
             is_observed: true,
             ..Restart::default()
@@ -142,7 +116,7 @@ mod tests {
         let Blame { nodes, certain } = of_difference(
             &world.state,
             dp,
-            &Evidence { groups, crcs, restarts, has_copy: true, ..Evidence::default() },
+            &Evidence { groups, crcs, origins: &origins, files: &Files::new(), known: &[] },
         );
         (nodes, certain)
     }
@@ -172,7 +146,13 @@ mod tests {
         assert_eq!(vote(&world, &dp, &[&[1, 2], &[3]]), (nodes(&[3]), false));
         assert_eq!(vote(&world, &dp, &[&[1], &[2, 3]]), (nodes(&[1]), false));
         // A clean scrub since the move has made it a witness of its own.
-        let compared = Evidence { groups: &[nodes(&[1, 2]), nodes(&[3])], ..Evidence::default() };
+        let compared = Evidence {
+            groups: &[nodes(&[1, 2]), nodes(&[3])],
+            crcs: &[],
+            origins: &Origins::of(&world.state, &Overdue::default(), &dp),
+            files: &Files::new(),
+            known: &[],
+        };
         assert!(of_difference(&world.state, &dp, &compared).certain);
         let mut failed =
             PastMove { ending: Ending::Failed, ..(*world.state.past_moves[&1]).clone() };

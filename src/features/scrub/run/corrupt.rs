@@ -14,7 +14,7 @@ use crate::nodes::read::Reader;
 use crate::plan::compare::PAGE;
 use crate::plan::copies::unverified;
 use crate::plan::corrupt::{Corrupt, Corruption, Sign};
-use crate::plan::overdue::{copied_at, Overdue};
+use crate::plan::overdue::Overdue;
 use crate::plan::partition::live_hosts;
 use crate::wire::reply::ApiError;
 use std::collections::BTreeMap;
@@ -35,21 +35,6 @@ fn crcs(listed: &Listed, hosts: impl Fn(&String) -> bool) -> BTreeMap<String, u3
     listed.0.iter().filter(|it| hosts(&it.source)).map(|it| (it.source.clone(), it.crc)).collect()
 }
 
-/// Leaves out copies that have computed their CRC from what an older replica gave them.
-fn original_crcs(examiner: &Examiner<'_>, listed: &Listed) -> BTreeMap<String, u32> {
-    let (state, dp) = (examiner.replicas.master.state(), &examiner.dp);
-    let modified = examiner.listings.iter().filter_map(|it| it.modified(listed.0[0].id)).max();
-    // Peers are in the order of their age.
-    let oldest =
-        dp.peers.iter().map(|it| &it.addr).find(|it| dp.has_host(it) && listed.bytes_on(it) > 0);
-    let is_derived = |host: &String| {
-        Some(host) != oldest
-            && copied_at(&state, dp.partition_id, host) > modified
-            && !mutant!("a copy's CRC clears its source")
-    };
-    crcs(listed, |host| dp.has_host(host) && !is_derived(host))
-}
-
 async fn edit(master: &Master, edit: &(dyn Fn(&mut Corrupt) + Sync)) -> Result<(), ApiError> {
     change(master, "scrub", |_, scrub| {
         scrub.extra.edit(edit);
@@ -68,16 +53,20 @@ pub(super) async fn check_crcs(
     // Nodes keep the CRC of a block that a snapshot's deletion punches, and store wrong ones for larger repair blocks.
     let block =
         state.volumes.get(&examiner.dp.vol_id).map(|it| it.effective_dp_repair_block_size());
-    if master.config.enable_snapshot
+    if examiner.equal.is_empty()
+        || master.config.enable_snapshot
         || block > Some(Volume::REPAIR_BLOCK_SIZE)
         || mutant!("equal replicas are right")
     {
         return Ok(());
     }
     let known = Corrupt::of(&state).0.remove(&id.0).unwrap_or_default();
+    let origins = examiner.origins();
     let mut found = Vec::new();
     for (listed, read) in std::mem::take(&mut examiner.equal) {
-        let (first, stored) = (&listed.0[0], original_crcs(examiner, &listed));
+        let first = &listed.0[0];
+        let files = examiner.files(first.id);
+        let stored = crcs(&listed, |it| hosts.contains(it) && !origins.has_derived_crc(it, &files));
         let contradicts = |crc: u32| stored.values().all(|it| ![0, crc].contains(it));
         let earlier =
             known.iter().find(|it| it.extent == first.id && matches!(it.sign, Sign::Crcs(_)));

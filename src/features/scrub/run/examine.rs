@@ -15,9 +15,12 @@ use crate::master::Master;
 use crate::model::{DataPartition, Finding, FindingKind};
 use crate::plan::compare::PAGE;
 use crate::plan::life::Life;
+use crate::plan::origins::{File, Files, Origins};
+use crate::plan::overdue::Overdue;
 use crate::plan::partition::lives;
 use crate::wire::reply::{errors, ApiError};
 use crate::wire::request::Extent;
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -54,7 +57,7 @@ pub(super) struct Examiner<'a> {
     starts: Vec<i64>,
     pub bytes_read: u64,
     /// What the hosts have listed last.
-    pub listings: Vec<Listing>,
+    pub listings: Cow<'a, [Listing]>,
     /// The extents whose replicas are equal, with the CRC of what was read.
     pub equal: Vec<(Listed, u32)>,
 }
@@ -114,13 +117,21 @@ impl<'a> Examiner<'a> {
 
     fn new(master: &'a Master, dp: Arc<DataPartition>, of: Use) -> Self {
         let (replicas, starts) = (Replicas { master, id: dp.partition_id }, starts(master, &dp));
-        Self { replicas, of, dp, starts, bytes_read: 0, listings: Vec::new(), equal: Vec::new() }
+        Self {
+            replicas,
+            of,
+            dp,
+            starts,
+            bytes_read: 0,
+            listings: Cow::default(),
+            equal: Vec::new(),
+        }
     }
 
     /// While the partition takes appends, the extents that only some hosts list yet are left out.
     pub async fn lists(&mut self) -> Result<BTreeMap<u64, Listed>, ApiError> {
         let hosts = &self.dp.hosts.to_vec();
-        self.listings = self.replicas.listings(hosts).await?;
+        self.listings = self.replicas.listings(hosts).await?.into();
         let lists = Vec::from_iter(
             self.listings.iter().map(|it| Vec::from_iter(it.extents.values().cloned())),
         );
@@ -136,6 +147,26 @@ impl<'a> Examiner<'a> {
             });
         }
         Ok(lists)
+    }
+
+    pub fn origins(&self) -> Origins {
+        let state = self.replicas.master.state();
+        Origins::of(&state, &Overdue::of(&state), &self.dp)
+    }
+
+    /// As the hosts have listed them last.
+    pub fn files(&self, extent: u64) -> Files {
+        let file = |listing: &Listing| {
+            let host = &listing.extents.get(&extent)?.source;
+            let file = File {
+                bytes: listing.bytes(extent),
+                modified: listing.modified(extent)?,
+                node_started: self.starts[self.dp.hosts.iter().position(|it| it == host)?],
+                is_tiny: Extent::SHARED.contains(&extent),
+            };
+            Some((host.clone(), file))
+        };
+        self.listings.iter().filter_map(file).collect()
     }
 
     pub fn has_listed_all(&self) -> bool {

@@ -21,7 +21,7 @@ pub(crate) fn inquire<'a>(
     Box::pin(async move {
         let Inquiry { hosts, listings, extents, new, .. } = inquiry;
         let mut examiner = Examiner::among(master, id, hosts, Use::Move)?;
-        examiner.listings = listings.to_vec();
+        examiner.listings = listings.into();
         let mut lists: Vec<Vec<Extent>> = listings
             .iter()
             .map(|all| extents.iter().filter_map(|it| all.extents.get(&it.id).cloned()).collect())

@@ -9,6 +9,7 @@ use crate::features::scrub::rules::window::{
 use crate::ids::PartitionId;
 use crate::master::Master;
 use crate::model::{DataPartition, FindingKind, PartitionKind, Phase};
+use crate::plan::origins::Origins;
 use crate::plan::overdue::{Due, Overdue};
 use crate::plan::reading::Reading;
 use crate::state::State;
@@ -99,7 +100,7 @@ pub(super) fn is_disputed(state: &State, overdue: &Overdue, dp: &DataPartition) 
     let mut findings = state.damage.get(&dp.partition_id).into_iter().flat_map(|it| &it.findings);
     findings.any(|it| !it.certain && it.kind == FindingKind::Differs)
         && (overdue.has_copy(dp.partition_id)
-            || overdue.shared_restarts(state, dp).next().is_some())
+            || !Origins::of(state, overdue, dp).restarts.is_empty())
 }
 
 /// One turn.

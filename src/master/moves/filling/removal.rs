@@ -12,6 +12,7 @@ use crate::plan::moves::gate::Proof;
 use crate::plan::moves::precedence::is_automatic;
 use crate::plan::moves::settling::{quickly_read_bytes, Settling};
 use crate::plan::moves::Reached;
+use crate::plan::origins::Origins;
 use crate::plan::overdue::Overdue;
 use crate::wire::reply::ApiError;
 use crate::wire::request::Extent;
@@ -37,12 +38,14 @@ pub(crate) async fn compare(target: Target<'_>) -> Result<Reached, ApiError> {
 
     let mut open = Vec::from_iter(survey.listings[leaving].extents.values().cloned());
     let state = master.state();
+    let dp = state.data_partitions.get(&mv.partition);
+    let origins = dp.map(|dp| Origins::of(&state, &Overdue::of(&state), dp));
     // Two replicas that stay can prove each other later, while the backup is kept.
     if mv.task == Task::Remove
         && !is_automatic(mv)
         && staying.len() > 1
         && bytes(&open) > quickly_read_bytes()
-        && (!Overdue::of(&state).may_share_source(&state, mv.partition, &staying)
+        && (origins.is_some_and(|it| !it.may_share_source(&staying))
             || mutant!("a copy vouches for its source"))
     {
         survey.defer(&mut open, |it| it.crc);

@@ -36,7 +36,7 @@ pub(crate) async fn verify(target: Target<'_>) -> Result<Reached, ApiError> {
             Ok(proven) => proven,
             Err(flaw) => return Ok(Reached::Flawed(ApiError::internal(flaw))),
         };
-        if target.started() != target_started && !mutant!("a target survives a power loss") {
+        if has_restarted(target_started, target.started()) {
             return Err(ApiError::internal(format!("{to} restarted during the comparison")));
         }
         let (bytes_read, is_empty) = target.remember(|it| (it.bytes_read, it.is_empty));
@@ -46,20 +46,17 @@ pub(crate) async fn verify(target: Target<'_>) -> Result<Reached, ApiError> {
         let settling = Settling { evidence: Some(evidence), bytes_read, target_started };
         return store(target, settling, proof).await;
     };
-    let has_restarted = |started: i64| {
-        started != settling.target_started && !mutant!("a target survives a power loss")
-    };
     let (env, until) = (&target.master.env, begin_flush(target));
     while env.now() < until {
         // 0: it has not reported to this leader yet.
-        if target.started() != 0 && has_restarted(target.started()) {
+        if target.started() != 0 && has_restarted(settling.target_started, target.started()) {
             return store(target, Settling::default(), Proof::default()).await;
         }
         env.clock.sleep_until(until.min(env.now() + RESTART_POLL_INTERVAL)).await;
     }
     let all: Vec<String> = target.from.iter().cloned().chain([to.to_owned()]).collect();
     target.replicas().pass_markers(&all).await?;
-    if has_restarted(started_now(target).await?) {
+    if has_restarted(settling.target_started, started_now(target).await?) {
         return store(target, Settling::default(), Proof::default()).await;
     }
     // A host that has not refused appends meanwhile would have more than the new replica.
@@ -208,10 +205,13 @@ fn is_doubted(target: Target<'_>) -> bool {
     target.mv.verifies_bytes || !target.has_all_hosts() || state.damage.contains_key(&id)
 }
 
-/// A machine that lost power may have lost copied bytes.
+/// By the start times of its process. A machine that lost power may have lost copied bytes.
+fn has_restarted(before: i64, now: i64) -> bool {
+    now != before && !mutant!("a target survives a power loss")
+}
+
 async fn may_have_restarted(target: Target<'_>, baseline: &Baseline) -> bool {
-    !started_now(target).await.is_ok_and(|started| started == baseline.target_started)
-        && !mutant!("a target survives a power loss")
+    has_restarted(baseline.target_started, started_now(target).await.unwrap_or(i64::MAX))
 }
 
 /// When its node's process started. The last report can be older than a restart.

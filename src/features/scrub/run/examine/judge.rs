@@ -6,20 +6,13 @@ use crate::features::scrub::rules::lists::Listed;
 use crate::features::scrub::run::restarts;
 use crate::master::compare::{crc_of, Difference};
 use crate::master::fresh::report_now;
-use crate::master::moves::extents::Listing;
 use crate::model::{Finding, PartitionKind};
 use crate::mutants::mutant;
 use crate::plan::capability::REPAIRING_FLAG;
-use crate::plan::overdue::{copied_at, Overdue, Restart};
-use crate::state::State;
+use crate::plan::origins::Origins;
+use crate::plan::overdue::Restart;
 use crate::wire::reply::ApiError;
-use crate::wire::request::Extent;
 use std::collections::BTreeMap;
-
-/// Nodes repair an extent only a minute after its last append. Half of that allows for their clocks.
-const REPAIRED_AFTER_SECS: i64 = 30;
-/// Beyond this, a start is not taken for the end of an outage that followed the write.
-const OUTAGE_SECS_MAX: i64 = 3_600;
 
 impl Examiner<'_> {
     /// A condemned replica is hidden from clients, so every host has to refuse their appends.
@@ -64,9 +57,8 @@ impl Examiner<'_> {
         for (listed, page) in pages {
             with_crcs.push((self.crcs(listed, page.extent).await?, page));
         }
-        let restarts = self.joint_restarts().await?;
+        let origins = self.fresh_origins().await?;
         let state = self.replicas.master.state();
-        let has_copy = Overdue::of(&state).has_copy(self.replicas.id);
         let damage = state.damage.get(&self.replicas.id);
         let earlier = damage.iter().flat_map(|damage| {
             damage.findings.iter().filter(|it| it.certain && self.still_holds(it, damage.since))
@@ -76,22 +68,11 @@ impl Examiner<'_> {
             let mut finding = Finding { extent, offset, kind, ..Finding::default() };
             // After a joint restart a later page of the extent may be right on the condemned host alone.
             let same = earlier.clone().find(|it| is_same_page(it, &finding));
-            let same = same.filter(|_| !restarts.iter().any(Restart::suggests_power_loss));
+            let same = same.filter(|_| !origins.restarts.iter().any(Restart::suggests_power_loss));
             let known = same.map_or(&[][..], |it| &it.nodes);
-            let mut abstaining = self.repaired(&state, extent);
-            // A new copy may have replayed an overwrite that all old hosts have lost.
-            let is_copy = |host: &String| copied_at(&state, self.replicas.id, host).is_some();
-            if has_copy && groups.iter().any(|it| it.iter().all(is_copy)) {
-                abstaining.extend(self.restarted_after_write(extent));
-            }
-            let evidence = Evidence {
-                groups: &groups,
-                crcs: &crcs,
-                restarts: &restarts,
-                has_copy,
-                known,
-                abstaining: &abstaining,
-            };
+            let files = &self.files(extent);
+            let evidence =
+                Evidence { groups: &groups, crcs: &crcs, origins: &origins, files, known };
             Blame { nodes: finding.nodes, certain: finding.certain } =
                 blame::of_difference(&state, &self.dp, &evidence);
             finding.certain &= self.may_condemn();
@@ -111,45 +92,6 @@ impl Examiner<'_> {
             || mutant!("a proof survives an overwrite")
     }
 
-    /// The hosts that lag behind an older one in an extent, or have caught up later and not by a move. An open file
-    /// bypasses a new host, which then copies that part from another replica, with any damage in it.
-    fn repaired(&self, state: &State, extent: u64) -> Vec<String> {
-        let (mut earliest, mut longest, mut repaired) = (i64::MAX, 0, Vec::new());
-        // Peers are in the order of their age.
-        for host in self.dp.peers.iter().map(|it| &it.addr) {
-            let own = self.listing_of(host, extent);
-            let Some((modified, bytes)) =
-                own.and_then(|it| Some((it.modified(extent)?, it.bytes(extent))))
-            else {
-                continue;
-            };
-            let has_caught_up = modified > earliest.saturating_add(REPAIRED_AFTER_SECS)
-                && Some(modified) > copied_at(state, self.replicas.id, host);
-            if (bytes < longest || has_caught_up)
-                && !Extent::SHARED.contains(&extent)
-                && !mutant!("a repaired replica is a witness")
-            {
-                repaired.push(host.clone());
-            }
-            earliest = earliest.min(modified);
-            longest = longest.max(bytes);
-        }
-        repaired
-    }
-
-    /// The hosts that started soon after the extent's last write, even if a scrub has found them equal since.
-    fn restarted_after_write(&self, extent: u64) -> impl Iterator<Item = String> + '_ {
-        self.dp.hosts.iter().zip(&self.starts).filter_map(move |(host, started)| {
-            let modified = self.listing_of(host, extent)?.modified(extent)?;
-            (0..OUTAGE_SECS_MAX).contains(&started.saturating_sub(modified)).then(|| host.clone())
-        })
-    }
-
-    /// `None`: the host lacks the extent.
-    fn listing_of(&self, host: &str, extent: u64) -> Option<&Listing> {
-        self.listings.iter().find(|it| it.extents.get(&extent).is_some_and(|it| it.source == host))
-    }
-
     /// Empty if no replica has stored one.
     async fn crcs(&mut self, listed: &Listed, extent: u64) -> Result<Vec<Crcs>, ApiError> {
         let (mut all, has_any) = (Vec::new(), listed.0.iter().any(|it| it.crc != 0));
@@ -162,11 +104,11 @@ impl Examiner<'_> {
     }
 
     /// By reports that are newer than all that was read.
-    async fn joint_restarts(&self) -> Result<Vec<Restart>, ApiError> {
+    async fn fresh_origins(&self) -> Result<Origins, ApiError> {
         let (master, hosts) = (self.replicas.master, &self.dp.hosts.to_vec());
         // A mirror sees no restarts, and repairs nothing.
         if master.mirror.get().is_some() {
-            return Ok(Vec::new());
+            return Ok(self.origins().without_restarts());
         }
         let nodes = hosts.iter().map(|host| (PartitionKind::Data, host.clone())).collect();
         if let Some(((_, host), why)) = report_now(master, nodes).await.pop_first() {
@@ -178,7 +120,6 @@ impl Examiner<'_> {
         restarts::record(master).await?;
         // A log without entries has had no overwrite to lose.
         let has_entries = self.replicas.applied_range(hosts).await?.1 > 0;
-        let state = master.state();
-        Ok(Overdue::of(&state).shared_restarts(&state, &self.dp).filter(|_| has_entries).collect())
+        Ok(if has_entries { self.origins() } else { self.origins().without_restarts() })
     }
 }

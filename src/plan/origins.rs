@@ -1,0 +1,158 @@
+//! Which replicas of a data partition are independent: their agreement shows that they are right.
+//!
+//! Two replicas may share damage if one has its bytes from the other, by a move or by the nodes' own repair, or
+//! if their nodes lost power together.
+
+use crate::copies::is_inherited;
+use crate::limits;
+use crate::model::DataPartition;
+use crate::mutants::mutant;
+use crate::overdue::{has_copied, Overdue, Restart};
+use crate::state::State;
+use std::collections::BTreeMap;
+
+/// Nodes repair an extent only a minute after its last append. Half of that allows for their clocks.
+const REPAIRED_AFTER_SECS: i64 = 30;
+/// Beyond this, a start is not taken for the end of an outage that followed the write.
+const OUTAGE_SECS_MAX: i64 = 3_600;
+
+/// One host's file of an extent. Times are unix seconds.
+#[derive(Clone, Copy)]
+pub struct File {
+    pub bytes: u64,
+    pub modified: i64,
+    pub node_started: i64,
+    /// It holds small files. No client keeps it open.
+    pub is_tiny: bool,
+}
+
+/// The files of one extent, by host.
+pub type Files = BTreeMap<String, File>;
+
+/// What the records say about where the replicas have their bytes from.
+pub struct Origins {
+    /// The oldest first.
+    hosts: Vec<String>,
+    /// When a move that is still in the history made each replica, unix seconds.
+    copies: BTreeMap<String, i64>,
+    knows_all_moves: bool,
+    /// No scrub has followed a takeover or an adoption yet.
+    has_unknown_past: bool,
+    /// A copy has not been compared with all other replicas.
+    pub has_copy: bool,
+    /// The restarts of several hosts since the last scrub. A later copy counts as one of those hosts: it may have
+    /// inherited the loss.
+    pub restarts: Vec<Restart>,
+}
+
+impl Origins {
+    pub fn of(state: &State, overdue: &Overdue, dp: &DataPartition) -> Self {
+        let id = dp.partition_id;
+        let moves = state.past_moves.values().filter(|it| it.partition == id && has_copied(it));
+        let copies = BTreeMap::from_iter(moves.map(|it| (it.last.to.addr.clone(), it.ended)));
+        let with_copies = |restart: &Restart| {
+            let is_later = |host: &&String| copies.get(*host).copied() > restart.at_risk_since;
+            let mut all = restart.clone();
+            all.nodes.extend(dp.hosts.iter().filter(is_later).cloned());
+            all
+        };
+        let joint = overdue.restarts(id).filter(|it| it.nodes.len() > 1 && it.count(dp) > 0);
+        Self {
+            hosts: dp.peers.iter().map(|it| it.addr.clone()).collect(),
+            knows_all_moves: state.past_moves.len() < limits::moves_remembered()
+                && !is_inherited(state, id),
+            has_unknown_past: overdue.restarts(id).any(|it| !it.is_observed),
+            has_copy: overdue.has_copy(id),
+            restarts: joint.map(with_copies).filter(|it| it.count(dp) > 1).collect(),
+            copies,
+        }
+    }
+
+    /// For a partition whose restarts cannot have cost a write.
+    #[must_use]
+    pub fn without_restarts(self) -> Self {
+        Self { restarts: Vec::new(), ..self }
+    }
+
+    /// Two of the `voters`, which agree on a page, are independent. `groups`: all hosts by what they have there.
+    pub fn has_two_votes(&self, voters: &[&String], groups: &[Vec<String>], files: &Files) -> bool {
+        // A new copy may have replayed an overwrite that all old hosts have lost.
+        let copies_deviate =
+            self.has_copy && groups.iter().any(|all| all.iter().all(|it| self.is_copy(it)));
+        let abstains = |host: &String| {
+            self.may_be_uncompared_copy(host, groups)
+                || self.was_repaired(host, files)
+                || (copies_deviate && files.get(host).is_some_and(File::precedes_restart))
+        };
+        let voters = Vec::from_iter(voters.iter().copied().filter(|it| !abstains(it)));
+        voters.iter().any(|one| {
+            voters
+                .iter()
+                .any(|other| one != other && self.restarts_of([one, other]).next().is_none())
+        })
+    }
+
+    /// All these replicas may have their bytes from one source, and have not been compared with the others.
+    pub fn may_share_source(&self, hosts: &[String]) -> bool {
+        let copies = hosts.iter().filter(|it| self.is_copy(it)).count();
+        // The history may have lost the move.
+        (self.has_copy && hosts.len() <= copies.max(1) + 1) || self.has_unknown_past
+    }
+
+    /// The host has computed its CRC of the extent from what an older replica gave it.
+    pub fn has_derived_crc(&self, host: &String, files: &Files) -> bool {
+        let modified = files.values().map(|it| it.modified).max();
+        self.older_files(host, files).any(|it| it.bytes > 0)
+            && self.copied_at(host) > modified
+            && !mutant!("a copy's CRC clears its source")
+    }
+
+    /// The restarts in which both hosts may have lost the same writes.
+    pub fn restarts_of<'a>(&'a self, hosts: [&'a String; 2]) -> impl Iterator<Item = &'a Restart> {
+        let has_both = move |it: &&Restart| hosts.iter().all(|host| it.nodes.contains(*host));
+        self.restarts.iter().filter(has_both).filter(|_| !mutant!("nodes lose power one by one"))
+    }
+
+    fn copied_at(&self, host: &String) -> Option<i64> {
+        self.copies.get(host).copied()
+    }
+
+    fn is_copy(&self, host: &String) -> bool {
+        self.copies.contains_key(host)
+    }
+
+    fn may_be_uncompared_copy(&self, host: &String, groups: &[Vec<String>]) -> bool {
+        // Had the older replicas been damaged, the youngest would be too.
+        let youngest_deviates = self.hosts.last().is_some_and(|youngest| {
+            groups.iter().any(|it| it.contains(youngest) && !it.contains(host))
+        });
+        self.has_copy && (self.is_copy(host) || !(self.knows_all_moves || youngest_deviates))
+    }
+
+    /// The host lags behind an older one in the extent, or has caught up later and not by a move. An open file
+    /// bypasses a new host, which then copies that part from another replica, with any damage in it.
+    fn was_repaired(&self, host: &String, files: &Files) -> bool {
+        let Some(own) = files.get(host).filter(|it| !it.is_tiny) else { return false };
+        let has_caught_up = |older: &File| {
+            own.modified > older.modified.saturating_add(REPAIRED_AFTER_SECS)
+                && Some(own.modified) > self.copied_at(host)
+        };
+        self.older_files(host, files).any(|older| own.bytes < older.bytes || has_caught_up(older))
+            && !mutant!("a repaired replica is a witness")
+    }
+
+    fn older_files<'a>(
+        &'a self,
+        host: &'a String,
+        files: &'a Files,
+    ) -> impl Iterator<Item = &'a File> {
+        self.hosts.iter().take_while(move |it| *it != host).filter_map(|it| files.get(it))
+    }
+}
+
+impl File {
+    /// Its node started soon after the last write, even if a scrub has found the replicas equal since.
+    fn precedes_restart(&self) -> bool {
+        (0..OUTAGE_SECS_MAX).contains(&self.node_started.saturating_sub(self.modified))
+    }
+}
