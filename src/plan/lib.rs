@@ -50,6 +50,7 @@ pub mod names;
 pub mod node_set;
 #[doc(hidden)]
 pub mod origins;
+#[doc(hidden)]
 pub mod overdue;
 pub mod partition;
 pub mod placement;

@@ -31,6 +31,8 @@ pub struct Extent {
     pub modified_at_start: i64,
     /// By page: the bytes that the stored CRC covers, where the file has others. A page stands for a block.
     pub summed: BTreeMap<u64, Vec<u8>>,
+    /// An overwrite has repaired such a page.
+    pub had_wrong_crc: bool,
     /// The pages that a fault has hit since they were last written.
     pub harmed: BTreeMap<u64, Cause>,
 }
@@ -60,7 +62,7 @@ impl Extent {
         self.file[start..end].copy_from_slice(data);
         for page in offset / PAGE..(end as u64).div_ceil(PAGE) {
             self.pages.insert(page);
-            self.summed.remove(&page);
+            self.had_wrong_crc |= self.summed.remove(&page).is_some();
             self.harmed.remove(&page);
         }
     }

@@ -36,6 +36,8 @@ pub enum Cause {
     Bypassed(i64),
     /// Its copy went wrong, or the source had such a fault.
     Inherited,
+    /// It is a copy, and has skipped an overwrite in the raft log.
+    LostReplay,
 }
 
 impl Fleet {

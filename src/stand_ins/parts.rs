@@ -89,7 +89,10 @@ impl State {
 
     /// `backup_on`: where a data node keeps a backup.
     pub(super) fn delete_replica(&mut self, addr: &str, pid: u64, backup_on: Option<String>) {
-        if self.node(addr).and_then(|it| it.replicas.get(&pid)).is_some_and(|it| it.has_wrong_crc())
+        if self
+            .node(addr)
+            .and_then(|it| it.replicas.get(&pid))
+            .is_some_and(|it| it.has_wrong_crc() || it.extents.values().any(|it| it.had_wrong_crc))
         {
             self.group(pid).had_wrong_crc = true;
         }

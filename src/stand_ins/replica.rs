@@ -198,7 +198,7 @@ impl Replica {
                     if self.defect == Some(Harm::LostReplay) =>
                 {
                     if let Some(file) = self.extents.get_mut(extent) {
-                        file.harmed.insert(offset / PAGE, Cause::Inherited);
+                        file.harmed.insert(offset / PAGE, Cause::LostReplay);
                     }
                 }
                 Entry::Overwrite { extent, offset, data } => {

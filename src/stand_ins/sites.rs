@@ -43,6 +43,12 @@ impl Fleet {
         }
     }
 
+    /// When the node's process last started, unix seconds.
+    #[doc(hidden)]
+    pub fn started(&self, addr: &str) -> Option<i64> {
+        self.lock().node(addr).map(|it| it.started)
+    }
+
     /// Changes when the node restarts or lies, or its space changes other than by replicas. `None` while it
     /// cannot report the truth.
     pub fn epoch(&self, addr: &str) -> Option<Epoch> {

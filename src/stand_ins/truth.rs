@@ -92,7 +92,7 @@ impl Fleet {
         Holdings { now: state.now, by_node: state.nodes.iter().filter_map(of).collect() }
     }
 
-    /// A replica of the partition contradicted its CRC when it was deleted.
+    /// A deleted replica of the partition had contradicted its CRC at some time.
     #[doc(hidden)]
     pub fn had_wrong_crc(&self, pid: u64) -> bool {
         self.lock().groups.get(&pid).is_some_and(|it| it.had_wrong_crc)

@@ -14,7 +14,7 @@ use super::Violation;
 use crate::nodes::{Cause, Fleet, Holding, Holdings, Page};
 use crate::tally;
 use cfs_master::ids::PartitionId;
-use cfs_master::model::{Duty, Move, PartitionKind, Phase, Task};
+use cfs_master::model::{Duty, Finding, FindingKind, Move, PartitionKind, Phase, Task};
 use cfs_master::state::State;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -73,12 +73,12 @@ fn was_visible(cause: Option<Cause>, [wrong, right]: [&Holding; 2], began: i64, 
         _ if wrong.unreachable_since.is_some() => false,
         (Some(Cause::Silent(at) | Cause::Bypassed(at)), _) => at < began,
         (Some(Cause::Power(at)), _) => at < began || at + REPORTED_WITHIN < now,
-        (Some(Cause::Inherited) | None, _) => true,
+        (Some(Cause::Inherited | Cause::LostReplay) | None, _) => true,
     }
 }
 
-fn has_finding(state: &State, id: PartitionId, extent: u64) -> bool {
-    state.damage.get(&id).is_some_and(|it| it.findings.iter().any(|it| it.extent == extent))
+fn findings(state: &State, id: PartitionId) -> &[Finding] {
+    state.damage.get(&id).map_or(&[], |it| &it.findings)
 }
 
 fn hosts<'a>(state: &State, id: PartitionId, all: &'a Holdings) -> Vec<&'a Holding> {
@@ -112,15 +112,19 @@ impl Bytes {
             }
         }
         for (id, old, new) in changes(&last.data_partitions, &state.data_partitions) {
-            let Some((_, new)) = old.zip(new).filter(|it| !it.1.is_discard) else { continue };
+            let Some((old, new)) = old.zip(new).filter(|it| !it.1.is_discard) else { continue };
             let key = (PartitionKind::Data, *id);
             let mv = last.moves.get(&key).map(|it| &**it);
             self.undoable.retain(|it| it.id != *id || !new.has_host(&it.from));
+            // A later replica on the heir's node is another copy.
+            for removal in self.undoable.iter_mut().filter(|it| it.id == *id) {
+                removal.heir.take_if(|it| new.has_host(it) && !old.has_host(it));
+            }
             let has_left = |it: &String| !new.has_host(it) && mv.is_none_or(|mv| mv.to.addr != *it);
             for from in counted(last, key).into_iter().filter(has_left) {
                 let removal = self.removal(last, *id, from, mv);
                 let all = fleet.holdings(id.0);
-                removal.check(&all, &hosts(state, *id, &all), |it| has_finding(last, *id, it))?;
+                removal.check(&all, &hosts(state, *id, &all), findings(last, *id))?;
                 self.undoable.push(removal);
             }
         }
@@ -163,9 +167,14 @@ impl Bytes {
         let began = self.began.get(&id).copied().unwrap_or_default();
         // A copy after which a replica leaves has to wait for its CRCs. T14 judges the others.
         let shows = !self.are_large || mv.task == Task::Relay;
-        for (page, cause) in lacks(new).filter(|(page, _)| !has_finding(state, id, page.0)) {
-            let mut right = hosts(state, id, all).into_iter().filter(|it| has(it, page));
-            let is_evident = shows
+        let has_finding = |extent| findings(state, id).iter().any(|it| it.extent == extent);
+        for (page, cause) in lacks(new).filter(|(page, _)| !has_finding(page.0)) {
+            let old = hosts(state, id, all);
+            // Whichever was the source, a comparison with it shows this.
+            let differs_from_source =
+                cause == Some(Cause::LostReplay) && old.iter().all(|it| has(it, page));
+            let mut right = old.into_iter().filter(|it| has(it, page));
+            let is_evident = (shows || differs_from_source)
                 && right.any(|it| {
                     it.unreachable_since.is_none() && was_visible(cause, [new, it], began, all.now)
                 });
@@ -190,7 +199,7 @@ impl Removal {
         &self,
         all: &Holdings,
         staying: &[&Holding],
-        has_finding: impl Fn(u64) -> bool,
+        findings: &[Finding],
     ) -> Result<(), Violation> {
         super::ran("bytes");
         let Some(old) = all.by_node.get(&self.from).filter(|_| !self.is_forced) else {
@@ -209,14 +218,16 @@ impl Removal {
             let visible = |it: &&Holding| {
                 shows && was_visible(it.wrong[&page], [it, old], self.began, all.now)
             };
-            // A finding in the extent is not about a fault that came after the replica was last reachable, or about its length.
-            let is_unrelated = |it: &&Holding| match it.wrong[&page] {
-                Some(Cause::Power(at) | Cause::Silent(at)) => Some(at) >= old.unreachable_since,
-                cause => matches!(cause, Some(Cause::Bypassed(_))),
+            let is_about = |finding: &Finding, heir: &Holding| match heir.wrong[&page] {
+                // No comparison has shown a fault that came after the replica was last reachable.
+                Some(Cause::Power(at) | Cause::Silent(at)) => Some(at) < old.unreachable_since,
+                Some(Cause::Bypassed(_)) => finding.kind == FindingKind::Missing,
+                _ => true,
             };
             let is_known = old.unreachable_since.is_some()
-                && has_finding(page.0)
-                && !heirs.iter().any(is_unrelated);
+                && findings
+                    .iter()
+                    .any(|it| it.extent == page.0 && heirs.iter().all(|heir| is_about(it, heir)));
             let is_last = staying.iter().all(|it| !has(it, page));
             let which = if is_last { "the last" } else { "an unreplaced" };
             let causes = Vec::from_iter(heirs.iter().map(|it| it.wrong[&page]));
@@ -284,10 +295,7 @@ mod tests {
             left_first: false,
             was_alone: false,
         };
-        removal
-            .check(&Holdings { now: 9, by_node }, &[&new], |_| false)
-            .err()
-            .map(|it| it.invariant)
+        removal.check(&Holdings { now: 9, by_node }, &[&new], &[]).err().map(|it| it.invariant)
     }
 
     #[test]

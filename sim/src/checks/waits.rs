@@ -344,7 +344,7 @@ fn shown(ground: &Ground<'_>, work: &Work, reason: Option<&Reason>) -> Shown {
         Some(Reason::Reserved { .. }) => ended.map(|it| it.ended).max().unwrap_or_default(),
         // A target that has restarted may have lost the copy, so its disk gets the whole time again.
         Some(Reason::Flush { to } | Reason::SlowFlush { to }) => {
-            ground.fleet.epoch(to).map_or(0, |it| it.0) + i64::from(mv.failures)
+            ground.fleet.started(to).unwrap_or_default() + i64::from(mv.failures)
         }
         _ => mv.failures.into(),
     };

@@ -180,8 +180,10 @@ impl Run {
                     Some(Cause::Bypassed(_)) => false,
                     _ if all.values().any(|it| has(it, page)) => {
                         of_any_cause
-                            || (matches!(cause, Some(Cause::Power(_) | Cause::Inherited))
-                                && !self.told.lost_by_all.contains(&(id, page, cause)))
+                            || (matches!(
+                                cause,
+                                Some(Cause::Power(_) | Cause::Inherited | Cause::LostReplay)
+                            ) && !self.told.lost_by_all.contains(&(id, page, cause)))
                     }
                     _ => {
                         of_any_cause
