@@ -5,6 +5,8 @@ use crate::support::partition::{on_partition, AGED};
 use crate::support::reply;
 use cfs_master::features::recovery::run::go_on;
 use cfs_master::ids::PartitionId;
+use cfs_master::model::Phase;
+use cfs_master::wire::opcode::Opcode;
 use cfs_sim::nodes::Damage;
 use serde_json::json;
 
@@ -53,5 +55,37 @@ fn recover_adds_no_replica_to_a_partition_that_has_become_complete() {
         go_on(&master, "/recover", &[], &[PartitionId(it.id)]).await;
         it.pass(20).await;
         assert_eq!(it.hosts().await, hosts);
+    });
+}
+
+#[test]
+fn a_replica_gets_a_backup_if_all_others_have_a_hole_in_one_of_its_pages() {
+    for with_hole in [2, 3] {
+        on_partition(AGED, move |it| async move {
+            let (fleet, hosts) = (it.cluster.fleet(), it.hosts().await);
+            assert!(fleet.delete_small_file(it.id, &hosts[..with_hole]));
+            it.pass(70).await;
+            it.ask(&format!("/dataReplica/delete?id={}&addr={}", it.id, hosts[2])).await;
+            it.pass(900).await;
+            assert_eq!(it.hosts().await, hosts[..2]);
+            assert_eq!(fleet.keeps(&hosts[2], it.id), with_hole == 2);
+        });
+    }
+}
+
+#[test]
+fn a_verification_that_reads_the_same_extents_again_and_again_times_out() {
+    on_partition(AGED, |it| async move {
+        let (fleet, hosts) = (it.cluster.fleet(), it.hosts().await);
+        // Each retry finds this difference, and then cannot read the third replica.
+        fleet.damage(&hosts[2], it.id, 1_025, Damage::Rot(1));
+        fleet.fail(&hosts[1], Opcode::EXTENT_REPAIR_READ.0, u32::MAX);
+        it.decommission("").await;
+        it.until(Phase::Verifying, false).await;
+        it.pass(330).await;
+        let failed =
+            it.find(false, |state| state.moves.values().next()?.attempts.first().cloned()).await;
+        assert!(failed.error.contains(&hosts[1]), "{failed:?}");
+        assert!(it.hosts().await.contains(&hosts[2]));
     });
 }
