@@ -153,6 +153,7 @@ const CLIENTS: &[Mutant] = &[
     Mutant { name: "a reply waits as long as the nodes take", caught_by: "A7" },
     Mutant { name: "the key of a deleted user stays", caught_by: "G6" },
     Mutant { name: "a repeated request begins anew", caught_by: "A7" },
+    Mutant { name: "a success stays true", caught_by: "A9" },
     Mutant { name: "a setting is put into an old record", caught_by: "A8" },
 ];
 
@@ -228,6 +229,7 @@ const AUTOPILOT: &[Mutant] = &[
     Mutant { name: "a removal compares nothing", caught_by: "T11" },
     Mutant { name: "a proof survives an overwrite", caught_by: "T11" },
     Mutant { name: "a copy vouches for its source", caught_by: "T11" },
+    Mutant { name: "a hole hides a difference", caught_by: "T10" },
     Mutant { name: "a copy's CRC clears its source", caught_by: "T14" },
     Mutant { name: "a restore forgets backups", caught_by: "T12" },
     Mutant { name: "the larger replica of a pair is forced out", caught_by: "T11" },

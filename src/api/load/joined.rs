@@ -5,6 +5,7 @@ use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::env::Mono;
 use crate::limits;
+use crate::model::PartitionKind;
 use crate::mutants::mutant;
 use crate::wire::reply::ApiError;
 use bytes::Bytes;
@@ -42,6 +43,35 @@ pub fn words(ctx: &Ctx) -> Option<Words> {
     })
 }
 
+/// The records no longer show the effect of this request.
+pub async fn is_undone(ctx: &Ctx) -> bool {
+    match ctx.route.path {
+        "/admin/createVol" => ctx
+            .master
+            .state()
+            .volume_by_name(ctx.params().get("name"))
+            .is_none_or(|it| it.is_deleted()),
+        "/dataReplica/add" => is_host(ctx, PartitionKind::Data).await != Some(true),
+        "/metaReplica/add" => is_host(ctx, PartitionKind::Meta).await != Some(true),
+        "/dataReplica/delete" => is_host(ctx, PartitionKind::Data).await == Some(true),
+        "/metaReplica/delete" | "/metaPartition/decommission" => {
+            is_host(ctx, PartitionKind::Meta).await == Some(true)
+        }
+        _ => false,
+    }
+}
+
+/// Whether the request's node is a host of its partition. `None`: there is no such partition.
+async fn is_host(ctx: &Ctx, kind: PartitionKind) -> Option<bool> {
+    let params = ctx.params();
+    let (id, addr) = (params.partition_id().ok()?, ctx.addr(&params).await.ok()?);
+    let state = ctx.master.state();
+    Some(match kind {
+        PartitionKind::Data => state.data_partitions.get(&id)?.has_host(&addr),
+        PartitionKind::Meta => state.meta_partitions.get(&id)?.has_host(&addr),
+    })
+}
+
 impl Joined {
     /// The receiver of the outcome; the first caller also gets the sender and runs the request.
     pub fn join(
@@ -63,7 +93,13 @@ impl Joined {
         (outcome, Some(sender))
     }
 
-    /// A client has received the outcome: the same words are a new request from now on.
+    /// The request has succeeded, and no client has received that outcome yet.
+    pub fn has_succeeded(&self, words: &Words) -> bool {
+        self.0.lock().get(words).is_some_and(|it| matches!(*it.outcome.borrow(), Some(Ok(_))))
+            && !mutant!("a success stays true")
+    }
+
+    /// A client has received the outcome, or it is outdated: the same words are a new request from now on.
     pub fn answered(&self, words: &Words) {
         let mut all = self.0.lock();
         if all.get(words).is_some_and(|request| request.outcome.borrow().is_some()) {

@@ -47,6 +47,9 @@ impl Service {
                 self.in_time(route, due, outcome, "so check the outcome before retrying").await?;
             return outcome.unwrap_or_else(|_| stops());
         };
+        if self.joined.has_succeeded(&words) && joined::is_undone(&ctx).await {
+            self.joined.answered(&words);
+        }
         let (mut outcome, begins) = self.joined.join(&words, self.master.env.now());
         if let Some(begins) = begins {
             self.begin(ctx, move |outcome| drop(begins.send_replace(Some(outcome))));

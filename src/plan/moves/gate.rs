@@ -38,8 +38,8 @@ pub struct Proof {
     pub heirs: BTreeMap<String, i64>,
     /// A slow disk may not have the new replica yet.
     pub may_be_unsynced: bool,
-    /// The leaving replica took appends, so not all of its extents could be listed; or it has a page where all
-    /// others have a hole.
+    /// The leaving replica took appends, so not all of its extents could be listed; or a hole was taken for
+    /// a deletion.
     pub may_have_more: bool,
     /// What the leaving replica has, and those that stay lack.
     pub objection: Option<String>,

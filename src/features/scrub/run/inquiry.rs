@@ -8,6 +8,7 @@ use crate::master::compare::{Difference, Use};
 use crate::master::moves::survivors::{Inquiry, Ruling};
 use crate::master::Master;
 use crate::model::{Finding, FindingKind};
+use crate::mutants::mutant;
 use crate::wire::reply::ApiError;
 use crate::wire::request::Extent;
 use futures::future::BoxFuture;
@@ -52,8 +53,11 @@ pub(crate) fn inquire<'a>(
                 None => format!("no other replica has the same {place}"),
             }
         });
-        let may_have_more = pages.iter().any(|page| is_only_on_leaving(&inquiry, page));
-        Ok(Ruling { bytes_read: examiner.bytes_read, objection, may_have_more })
+        let assumes_deletion = pages.iter().any(|page| {
+            is_only_on_leaving(&inquiry, page)
+                || (page.differs_beside_hole() && !mutant!("a hole hides a difference"))
+        });
+        Ok(Ruling { bytes_read: examiner.bytes_read, objection, assumes_deletion })
     })
 }
 

@@ -37,8 +37,9 @@ pub(crate) struct Ruling {
     pub bytes_read: u64,
     /// Why the move would make the partition worse.
     pub objection: Option<String>,
-    /// The leaving replica has bytes that the others seem to have deleted.
-    pub may_have_more: bool,
+    /// The move is harmless only if a hole is a deletion: only the leaving replica has the page, or those that
+    /// have it differ.
+    pub assumes_deletion: bool,
 }
 
 pub(super) fn bytes(extents: &[Extent]) -> u64 {
@@ -222,14 +223,15 @@ impl<'a> Survey<'a> {
                 new: Some(&mv.to.addr).filter(|it| !it.is_empty()),
                 leaving: self.leaving().map(|_| &mv.from),
             };
-            let Ruling { bytes_read, objection, may_have_more } =
+            let Ruling { bytes_read, objection, assumes_deletion } =
                 hooks::inquire(master, mv.partition, inquiry).await?;
             // The rest is read too, so that the next attempt knows every damaged source.
-            let proven = extents.iter().filter(|_| objection.is_none() && !may_have_more);
+            let proven = extents.iter().filter(|_| objection.is_none() && !assumes_deletion);
             done += bytes(extents);
             self.note_read(bytes_read, proven, Reason::Comparing { done, all: bytes(open) });
             self.proof.objection = self.proof.objection.or(objection);
-            self.proof.may_have_more |= may_have_more;
+            self.proof.may_have_more |= assumes_deletion;
+            self.proof.is_complete &= !assumes_deletion;
         }
         Ok(self.proof)
     }

@@ -26,6 +26,14 @@ pub struct Difference {
     pub holes: Vec<String>,
 }
 
+impl Difference {
+    /// Some hosts have a hole, and the others differ from each other.
+    pub(crate) fn differs_beside_hole(&self) -> bool {
+        let has_bytes = |group: &&Vec<String>| group.iter().any(|it| !self.holes.contains(it));
+        !self.holes.is_empty() && self.groups.iter().filter(has_bytes).count() > 1
+    }
+}
+
 pub(super) async fn confirm(
     replicas: Replicas<'_>,
     hosts: &[String],

@@ -118,7 +118,7 @@ impl Read {
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) enum Holes {
     Each,
-    /// One for each extent and set of hosts.
+    /// One for each extent and grouping of the hosts.
     First,
 }
 
@@ -160,7 +160,7 @@ pub(crate) async fn compare(
                 let is_last = found.kind == FindingKind::Missing || found.holes.is_empty();
                 if is_last
                     || holes == Holes::Each
-                    || with_hole.insert((found.extent, found.holes.clone()))
+                    || with_hole.insert((found.extent, found.holes.clone(), found.groups.clone()))
                 {
                     compared.differences.push(found);
                 }
