@@ -1,5 +1,6 @@
 """Compares the extent files of replicas on disk."""
 
+import contextlib
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -28,6 +29,15 @@ def extent_sizes(replica: Path) -> dict[int, int]:
         except (ValueError, FileNotFoundError):
             continue
     return sizes
+
+
+def used_bytes(replica: Path) -> int:
+    """Of its extents, without the holes of deleted files."""
+    used = 0
+    for path in replica.glob("[0-9]*"):
+        with contextlib.suppress(FileNotFoundError):
+            used += path.stat().st_blocks * 512
+    return used
 
 
 def has_holes(replica: Path) -> bool:

@@ -54,6 +54,7 @@ CASES = [
     Case("young", "move 100 MiB under overwrites, log never cut", YOUNG, moves.young),
     Case("idle", "move 1,100 MiB without writes", IDLE, moves.idle),
     Case("full", "move 100 MiB with verify=full", FULL, moves.full, False),
+    Case("kept", "a moved replica stays for 10 minutes", FULL, moves.kept, False),
     Case("meta", "move a meta replica while files are created", META, meta.decommission),
     Case("leader-kill", "kill the leading master under writes", LEADER, leader.kill),
     Case("scrub-writes", "no false alarm under writes", SCRUB, scrub.no_false_alarm, False),

@@ -5,7 +5,9 @@ import json
 import subprocess
 import time
 from collections.abc import Callable, Iterator
+from pathlib import Path
 
+from .. import disks
 from ..processes import EMPTY_DATA_NODES, Cluster
 from ..run import Run
 from ..verdict import Problems, require, say, wait_for
@@ -30,18 +32,19 @@ def heal(run: Run, volume: Volume) -> None:
             or masters.get("/metaNode/get", addr=meta)["PersistenceMetaPartitions"]
         )
 
-    def copied() -> int:
-        moves = masters.get("/moves", history=True, count=1000) or []
-        return sum(it["BytesCopied"] for it in moves)
+    def replicas() -> set[Path]:
+        nodes = masters.data_node_ids()
+        return {it for node in nodes for it in cluster.directory(node).glob("disk/datapartition_*")}
 
     with _duty(cluster, "heal"), _checked(volume, 3, may_fail=True):
         losses = "--lose", f"node={data},{meta}"
         rehearsal = json.loads(cluster.command("rehearse", *losses, "--json")[1])
-        earlier, began = copied(), time.monotonic()
+        earlier, began = replicas(), time.monotonic()
         cluster.kill(data)
         cluster.kill(meta)
         _until(volume, "both nodes to be healed", are_empty)
-        real = {"BytesMoved": copied() - earlier, "ReducedSecs": round(time.monotonic() - began)}
+        copied = sum(map(disks.used_bytes, replicas() - earlier))
+        real = {"BytesMoved": copied, "ReducedSecs": round(time.monotonic() - began)}
     for key, error_max in (("BytesMoved", 0.1), ("ReducedSecs", 0.3)):
         say(f"{key}: rehearsed {rehearsal[key]}, real {real[key]}")
         require(abs(rehearsal[key] / real[key] - 1) <= error_max, f"it was rehearsed: {rehearsal}")

@@ -10,6 +10,9 @@ from ..table import Row
 from ..verdict import Problems, require, say, wait_for
 from ..volume import MIB, Volume
 
+# Shortly before the masters release the backup of a proven copy.
+BACKUP_HELD_S = 540
+
 
 def under_overwrites(run: Run, volume: Volume) -> None:
     problems = Problems()
@@ -53,6 +56,22 @@ def full(run: Run, volume: Volume) -> None:
             f"the proof is {row.proof!r} with {row.bytes_read} bytes read",
         )
     problems.conclude()
+
+
+def kept(run: Run, volume: Volume) -> None:
+    """By itself a node deletes a backup within five minutes."""
+    move = Move(volume)
+    disk = run.cluster.directory(move.source) / "disk"
+
+    def has_backup() -> bool:
+        return any(disk.glob(f"backup_datapartition_{volume.partition}_*"))
+
+    move.start()
+    move.wait()
+    wait_for("the backup", has_backup, 30)
+    time.sleep(BACKUP_HELD_S)
+    require(has_backup(), "the node has deleted a backup that is still needed")
+    wait_for("the deletion of the backup", lambda: not has_backup(), 300, 2)
 
 
 def _measure(run: Run, volume: Volume, problems: Problems, writes: bool, **options: str) -> Row:
