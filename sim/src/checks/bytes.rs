@@ -48,6 +48,8 @@ pub struct Bytes {
     /// Those whose nodes still have the replica or its backup.
     undoable: Vec<Removal>,
     were_alone: BTreeSet<(PartitionId, String)>,
+    /// The current findings, and when each was made.
+    found: BTreeMap<PartitionId, Vec<(Finding, i64)>>,
     /// Partitions count as too large to read, so a copy shows nothing until it has CRCs.
     are_large: bool,
 }
@@ -75,6 +77,11 @@ fn was_visible(cause: Option<Cause>, [wrong, right]: [&Holding; 2], began: i64, 
         (Some(Cause::Power(at)), _) => at < began || at + REPORTED_WITHIN < now,
         (Some(Cause::Inherited | Cause::LostReplay) | None, _) => true,
     }
+}
+
+/// Its node has only just started, so it is still down for the master.
+fn is_unnoticed(it: &Holding, now: i64) -> bool {
+    it.unreachable_since.is_none() && now < it.started + NOTICED_WITHIN
 }
 
 fn findings(state: &State, id: PartitionId) -> &[Finding] {
@@ -124,9 +131,20 @@ impl Bytes {
             for from in counted(last, key).into_iter().filter(has_left) {
                 let removal = self.removal(last, *id, from, mv);
                 let all = fleet.holdings(id.0);
-                removal.check(&all, &hosts(state, *id, &all), findings(last, *id))?;
+                removal.check(
+                    &all,
+                    &hosts(state, *id, &all),
+                    self.found.get(id).map_or(&[], Vec::as_slice),
+                )?;
                 self.undoable.push(removal);
             }
+        }
+        for (id, ..) in changes(&last.damage, &state.damage) {
+            let (old, now) = (self.found.remove(id).unwrap_or_default(), fleet.holdings(id.0).now);
+            let dated = |it: &Finding| {
+                old.iter().find(|old| old.0 == *it).cloned().unwrap_or((it.clone(), now))
+            };
+            self.found.insert(*id, findings(state, *id).iter().map(dated).collect());
         }
         Ok(())
     }
@@ -176,7 +194,9 @@ impl Bytes {
             let mut right = old.into_iter().filter(|it| has(it, page));
             let is_evident = (shows || differs_from_source)
                 && right.any(|it| {
-                    it.unreachable_since.is_none() && was_visible(cause, [new, it], began, all.now)
+                    it.unreachable_since.is_none()
+                        && !is_unnoticed(it, all.now)
+                        && was_visible(cause, [new, it], began, all.now)
                 });
             let text = format!(
                 "the copy of partition {id} on {to} is verified, and lacks {page:?}: {cause:?}"
@@ -199,7 +219,7 @@ impl Removal {
         &self,
         all: &Holdings,
         staying: &[&Holding],
-        findings: &[Finding],
+        findings: &[(Finding, i64)],
     ) -> Result<(), Violation> {
         super::ran("bytes");
         let Some(old) = all.by_node.get(&self.from).filter(|_| !self.is_forced) else {
@@ -209,25 +229,24 @@ impl Removal {
         let heirs = heir.map_or(staying.to_vec(), |it| vec![it]);
         // Sizes differ for harmless reasons too. They count only where an open file can have bypassed all others.
         let shows = old.unreachable_since.is_none() || staying.len() == 1 || self.was_alone;
-        // A node that has only just started is still down for the master.
-        let shows = shows
-            && !(self.left_first
-                && old.unreachable_since.is_none()
-                && all.now < old.started + NOTICED_WITHIN);
+        let shows = shows && !(self.left_first && is_unnoticed(old, all.now));
         for page in only_on(old, &heirs) {
             let visible = |it: &&Holding| {
                 shows && was_visible(it.wrong[&page], [it, old], self.began, all.now)
             };
-            let is_about = |finding: &Finding, heir: &Holding| match heir.wrong[&page] {
-                // No comparison has shown a fault that came after the replica was last reachable.
-                Some(Cause::Power(at) | Cause::Silent(at)) => Some(at) < old.unreachable_since,
-                Some(Cause::Bypassed(_)) => finding.kind == FindingKind::Missing,
-                _ => true,
-            };
+            let is_about =
+                |(finding, made): &(Finding, i64), heir: &Holding| match heir.wrong[&page] {
+                    // A finding shows no fault that came after it, or after the replica was last reachable.
+                    Some(Cause::Power(at) | Cause::Silent(at)) => {
+                        at < *made && Some(at) < old.unreachable_since
+                    }
+                    Some(Cause::Bypassed(_)) => finding.kind == FindingKind::Missing,
+                    _ => true,
+                };
             let is_known = old.unreachable_since.is_some()
                 && findings
                     .iter()
-                    .any(|it| it.extent == page.0 && heirs.iter().all(|heir| is_about(it, heir)));
+                    .any(|it| it.0.extent == page.0 && heirs.iter().all(|heir| is_about(it, heir)));
             let is_last = staying.iter().all(|it| !has(it, page));
             let which = if is_last { "the last" } else { "an unreplaced" };
             let causes = Vec::from_iter(heirs.iter().map(|it| it.wrong[&page]));
