@@ -102,7 +102,8 @@ impl Origins {
     /// The host has computed its CRC of the extent from what an older replica gave it.
     pub fn has_derived_crc(&self, host: &String, files: &Files) -> bool {
         let modified = files.values().map(|it| it.modified).max();
-        self.older_files(host, files).any(|it| it.bytes > 0)
+        let older = self.hosts.iter().take_while(|it| *it != host);
+        older.filter_map(|it| files.get(it)).any(|it| it.bytes > 0)
             && self.copied_at(host) > modified
             && !mutant!("a copy's CRC clears its source")
     }
@@ -129,24 +130,16 @@ impl Origins {
         self.has_copy && (self.is_copy(host) || !(self.knows_all_moves || youngest_deviates))
     }
 
-    /// The host lags behind an older one in the extent, or has caught up later and not by a move. An open file
+    /// The host lags behind another one in the extent, or has caught up later and not by a move. An open file
     /// bypasses a new host, which then copies that part from another replica, with any damage in it.
     fn was_repaired(&self, host: &String, files: &Files) -> bool {
         let Some(own) = files.get(host).filter(|it| !it.is_tiny) else { return false };
-        let has_caught_up = |older: &File| {
-            own.modified > older.modified.saturating_add(REPAIRED_AFTER_SECS)
+        let has_caught_up = |other: &File| {
+            own.modified > other.modified.saturating_add(REPAIRED_AFTER_SECS)
                 && Some(own.modified) > self.copied_at(host)
         };
-        self.older_files(host, files).any(|older| own.bytes < older.bytes || has_caught_up(older))
+        files.values().any(|other| own.bytes < other.bytes || has_caught_up(other))
             && !mutant!("a repaired replica is a witness")
-    }
-
-    fn older_files<'a>(
-        &'a self,
-        host: &'a String,
-        files: &'a Files,
-    ) -> impl Iterator<Item = &'a File> {
-        self.hosts.iter().take_while(move |it| *it != host).filter_map(|it| files.get(it))
     }
 }
 

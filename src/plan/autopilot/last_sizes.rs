@@ -58,6 +58,12 @@ fn was_single(state: &State, dp: &DataPartition, addr: &str) -> bool {
         && additions().count() + 1 >= dp.hosts.len()
 }
 
+/// The third host is the target of a move, which may have only what one old replica gave it.
+fn is_pair_with_copy(state: &State, dp: &DataPartition) -> bool {
+    let mv = state.moves.get(&(PartitionKind::Data, dp.partition_id));
+    dp.hosts.len() == 3 && mv.is_some_and(|it| it.task == Task::Relay && dp.has_host(&it.to.addr))
+}
+
 impl LastSizes {
     /// Stores the sizes of nodes that have gone down, and forgets those of nodes that are back.
     pub(super) fn follow(cluster: &Cluster<'_>, record: &mut Autopilot) {
@@ -102,6 +108,7 @@ impl LastSizes {
         dp: &DataPartition,
         lost: &str,
     ) -> bool {
-        self.may_have_more(cluster, dp.partition_id, lost) && was_single(cluster.state, dp, lost)
+        self.may_have_more(cluster, dp.partition_id, lost)
+            && (is_pair_with_copy(cluster.state, dp) || was_single(cluster.state, dp, lost))
     }
 }

@@ -7,8 +7,9 @@ use crate::ids::PartitionId;
 use crate::master::compare::{Difference, Use};
 use crate::master::moves::survivors::{Inquiry, Ruling};
 use crate::master::Master;
-use crate::model::{Finding, FindingKind};
+use crate::model::{Finding, FindingKind, PartitionKind};
 use crate::mutants::mutant;
+use crate::plan::copies::is_condemned;
 use crate::wire::reply::ApiError;
 use crate::wire::request::Extent;
 use futures::future::BoxFuture;
@@ -45,7 +46,14 @@ pub(crate) fn inquire<'a>(
         let found = examiner.judge(&borrowed(&old), differences).await?.findings;
         findings::record_during_move(master, &examiner.dp, &found).await?;
         corrupt::check_crcs(&mut examiner, None).await?;
-        let worse = pages.iter().find(|page| is_worse(&inquiry, page, &found));
+        // Its repair must not wait for a deletion, which the nodes refuse until then.
+        let sound = inquiry
+            .leaving
+            .filter(|it| !is_condemned(&master.state(), (PartitionKind::Data, id), it));
+        let worse = pages.iter().find(|page| {
+            is_worse(&inquiry, page, &found)
+                || sound.is_some_and(|it| has_own_version_beside_hole(it, page))
+        });
         let objection = worse.map(|Difference { extent, offset, .. }| {
             let place = format!("extent {extent} at offset {offset}");
             match new {
@@ -69,6 +77,13 @@ fn borrowed(lists: &BTreeMap<u64, Listed>) -> BTreeMap<u64, &Listed> {
 fn is_only_on_leaving(inquiry: &Inquiry<'_>, page: &Difference) -> bool {
     let having = page.groups.iter().flatten().filter(|host| !page.holes.contains(host));
     !page.holes.is_empty() && inquiry.leaving.is_some_and(|leaving| having.eq([leaving]))
+}
+
+/// If a power loss has left the hole, this may be the only right version.
+fn has_own_version_beside_hole(host: &String, page: &Difference) -> bool {
+    page.differs_beside_hole()
+        && !page.holes.contains(host)
+        && page.groups.iter().any(|it| it.iter().eq([host]))
 }
 
 /// Whether the move adds a wrong version of the page, or loses one that may be right.
