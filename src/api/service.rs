@@ -11,7 +11,7 @@ use super::audit;
 use super::bodies::Bodies;
 use super::cache::ResponseCache;
 use super::client::Client;
-use super::decide::{decide, is_limited, Decision};
+use super::decide::{decide, is_limited, suits_outsider, Decision};
 use super::follower_views;
 use super::guard::{Guard, Principal};
 use super::joined::Joined;
@@ -197,6 +197,9 @@ impl Service {
         let view = view.filter(|_| self.allows(&pending.head, peer, Role::Reader));
         let follower_cache = self.master.config.enable_follower_cache;
         let decision = decide(route, &leadership, &own, follower_cache, view.is_some());
+        if self.master.raft().is_outside() && !suits_outsider(route, &decision) {
+            return Ok((Decision::Elsewhere("no leader".into()), None));
+        }
         if decision != Decision::Handle || view.is_some() {
             return Ok((decision, view));
         }

@@ -15,6 +15,7 @@ use crate::cluster::{Cluster, Moment};
 use crate::copies::hides_replica;
 use crate::limits::DATA_NODE_RESERVED;
 use crate::model::{DataPartition, PartitionStatus, Volume};
+use crate::writes::has_main_class;
 use std::sync::Arc;
 
 /// The status of a partition of a volume with these facts.
@@ -128,6 +129,13 @@ pub fn check<'a>(
             if seen.status == PartitionStatus::READ_WRITE {
                 let media = partition.effective_media_type(moment.rules.legacy_media_type);
                 *found.writable.entry(media).or_default() += 1;
+                if has_main_class(cluster, partition) {
+                    if found.take_writes == 0 {
+                        found.needed = partition.hosts.to_vec();
+                    }
+                    found.needed.retain(|host| partition.has_host(host));
+                    found.take_writes += 1;
+                }
             }
             found.add(moment, reports, &**partition, seen, &missing);
         }

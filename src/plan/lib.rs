@@ -73,6 +73,8 @@ pub mod waits;
 #[cfg(any(test, feature = "testing"))]
 #[doc(hidden)]
 pub mod world;
+#[doc(hidden)]
+pub mod writes;
 pub mod zone_check;
 
 // The lower layers, under the names that they have in every crate.

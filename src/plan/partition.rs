@@ -411,7 +411,7 @@ pub struct Findings {
     pub checked: usize,
     /// How many data partitions take writes, by medium.
     pub writable: BTreeMap<MediaType, usize>,
-    /// How many partitions of either kind take writes.
+    /// How many partitions of either kind take clients' writes.
     pub take_writes: usize,
     /// The nodes that all writable data partitions lie on: appends need all hosts.
     pub needed: Vec<String>,
@@ -433,11 +433,7 @@ impl Findings {
         let id = partition.id();
         let wanted = usize::from(partition.replica_num());
         self.checked += 1;
-        if seen.status == PartitionStatus::READ_WRITE {
-            if self.take_writes == 0 && P::KIND == PartitionKind::Data {
-                self.needed = partition.hosts().to_vec();
-            }
-            self.needed.retain(|host| partition.has_host(host));
+        if seen.status == PartitionStatus::READ_WRITE && P::KIND == PartitionKind::Meta {
             self.take_writes += 1;
         }
         if is_doubtful(reports, partition, &seen) {

@@ -193,11 +193,12 @@ pub enum Reason {
         disk: String,
         used: u64,
     },
-    /// `has_room`: only the partitions with free space are counted.
     VolumeLimit {
         repaired: usize,
         all: usize,
-        has_room: bool,
+    },
+    WriteBudget {
+        moving: usize,
     },
     SetLimit {
         set: NodeSetId,
@@ -237,6 +238,7 @@ impl Reason {
             | LateRemoval { .. }
             | MemberDisputed { .. }
             | ViewsLackTarget { .. }
+            | WriteBudget { moving: 0 }
             | ViewsHaveTarget { .. }
             | Flush { .. }
             | SlowFlush { .. }
@@ -278,6 +280,7 @@ impl Reason {
             | NodeLimit { .. }
             | DiskLimit { .. }
             | VolumeLimit { .. }
+            | WriteBudget { .. }
             | SetLimit { .. }
             | Displaced { .. }
             | Moves { .. }
@@ -382,10 +385,9 @@ impl fmt::Display for Reason {
             Leftover { why } => write!(f, "an earlier replica is still being deleted: {why}"),
             NodeLimit { node, used } => write!(f, "{node} is at its limit as the source of {used} concurrent copies; to raise it: cfs-master ctl node set {node} --copies N"),
             DiskLimit { node, disk, used } => write!(f, "{disk} on {node} is at its limit as the source of {used} concurrent copies; to raise it: cfs-master ctl settings set DecommissionFirstHostDiskParallelLimit N"),
-            VolumeLimit { repaired, all, has_room } => {
-                let which = if *has_room { " with free space" } else { "" };
-                write!(f, "{repaired} of the volume's {all} data partitions{which} are being repaired, which is the limit")
-            }
+            VolumeLimit { repaired, all } => write!(f, "{repaired} of the volume's {all} data partitions are being repaired, which is the limit"),
+            WriteBudget { moving: 0 } => write!(f, "clients need this partition for writes until they know the new hosts of other partitions"),
+            WriteBudget { moving } => write!(f, "clients need this partition for writes while {moving} of the volume's data partitions are being moved"),
             SetLimit { set, used } => write!(f, "node set {set} is at its limit with {used} concurrent moves; to raise it: cfs-master ctl settings set DecommissionLimit N"),
             Displaced { by, actor } => write!(f, "move {by} ({actor}) goes first; then this move is queued again"),
             Moves { count, first } => {

@@ -22,6 +22,7 @@ use crate::limits;
 use crate::log_targets::ALWAYS;
 use futures::future::join_all;
 use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
 
 /// What a master with an empty disk does.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -169,7 +170,11 @@ pub async fn wait_for_group(
         let answers = join_all(others.map(ask_one)).await;
         let causes: Vec<String> = answers.iter().filter_map(|it| it.clone().err()).collect();
         let replies = answers.into_iter().flatten().collect();
-        match decide(identity, applied, options, &replies) {
+        let decision = decide(identity, applied, options, &replies);
+        if matches!(decision, Decision::Wait(Reason::OtherDisk | Reason::Stranger)) {
+            identity.is_outside.store(true, Ordering::Relaxed);
+        }
+        match decision {
             Decision::Join => return None,
             Decision::Found(membership) => return Some(membership),
             Decision::Wait(reason) => complaints.report(env.now(), &reason, &causes),

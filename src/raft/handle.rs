@@ -281,6 +281,13 @@ impl<O: Clone + Send + Sync + 'static> Raft<O> {
             self.shared.env.until(self.shared.env.now() + limits::HANDOVER_TIMEOUT, taken).await;
     }
 
+    /// The other masters have a group, and this one has received nothing from it yet.
+    #[doc(hidden)]
+    pub fn is_outside(&self) -> bool {
+        self.shared.identity.is_outside.load(Ordering::Relaxed)
+            && self.shared.applied.load(Ordering::Relaxed) == 0
+    }
+
     /// The current role. No leader is known if raft has stood still for an election time-out.
     pub fn role(&self) -> Role {
         let role = *self.shared.role.borrow();

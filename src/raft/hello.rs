@@ -37,6 +37,8 @@ pub struct Identity {
     pub cluster: String,
     /// A master that it has asked guards its replica port.
     pub has_met_guard: AtomicBool,
+    /// It has started with an empty disk, beside a group that did not know that disk.
+    pub is_outside: AtomicBool,
     /// Raised before any message of the term is sent; 0 until the driver runs.
     pub term: AtomicU64,
     /// The group version that a new member must support; 0: any.
@@ -55,6 +57,7 @@ impl Identity {
             token: 0,
             cluster: String::new(),
             has_met_guard: AtomicBool::new(false),
+            is_outside: AtomicBool::new(false),
             term: AtomicU64::new(0),
             version_needed: AtomicU32::new(limits::GROUP_VERSION),
         }

@@ -56,6 +56,18 @@ impl State {
 }
 
 impl Fleet {
+    /// Whether a client that knows these hosts can create an extent.
+    #[doc(hidden)]
+    pub fn takes_extent(&self, pid: u64, hosts: &[String]) -> bool {
+        self.lock().takes_appends(hosts, pid, false).is_ok()
+    }
+
+    /// Whether it can append to one.
+    #[doc(hidden)]
+    pub fn takes_append(&self, pid: u64, hosts: &[String]) -> bool {
+        self.lock().takes_appends(hosts, pid, true).is_ok()
+    }
+
     /// A client that knows these hosts of a partition writes. `draw` chooses the place and the bytes.
     /// Returns whether the write was acknowledged.
     pub fn write(&self, now: i64, pid: u64, hosts: &[String], write: Write, draw: u64) -> bool {

@@ -87,6 +87,7 @@ fn truth(ground: &Ground<'_>, work: &Work, reason: &Reason) -> Truth {
         Backoff { .. } => Truth::Timer(300),
         NodeMayReturn { .. } => Truth::Timer(wait + 60),
         // A wall clock that was set back can double these.
+        WriteBudget { moving: 0 } => Truth::Timer(2 * 210),
         NextAttempt { .. } => Truth::Timer(2 * 300),
         NextSearch { .. } => unless(has_no_spare(), 2 * 300),
         LeftoverOn { .. } | LeftoverInZone | Leftover { .. } => Truth::Timer(2 * 180),
@@ -192,7 +193,7 @@ fn holds_up(ground: &Ground<'_>, mv: &Move, (work, reason): &Stated) -> bool {
             Some(Reason::DiskLimit { node, disk, .. }) => {
                 mv.repaired_from == *node && mv.repaired_from_disk == *disk
             }
-            Some(Reason::VolumeLimit { .. }) => shares_volume(),
+            Some(Reason::VolumeLimit { .. } | Reason::WriteBudget { .. }) => shares_volume(),
             Some(Reason::SetLimit { set, .. }) => {
                 ground.site(kind, &mv.to.addr).is_some_and(|it| it.set == *set)
             }

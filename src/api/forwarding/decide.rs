@@ -62,6 +62,18 @@ pub fn decide(
     }
 }
 
+/// A master that is no member yet has no settings to hand out, and no leader to wait for. After its refusal the
+/// caller asks the next master.
+pub(crate) fn suits_outsider(route: &Route, decision: &Decision) -> bool {
+    let suits = match route.path {
+        "/admin/getIp" => false,
+        // A data node that all masters refuse three times in a row sets its replicas aside.
+        "/dataNode/get" => true,
+        _ => !matches!(decision, Decision::Wait(_)),
+    };
+    suits || mutant!("an empty master holds requests")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -14,6 +14,8 @@ use crate::master::cached::ChangedViews;
 use crate::master::leadership::Leadership;
 use crate::master::Master;
 use crate::model::{PartitionKind, Volume};
+use crate::mutants::mutant;
+use crate::plan::copies::VIEWS_RENEWED_SECS;
 use crate::view::data_partition::DataPartitionsView;
 use crate::wire::gzip::Ready;
 use crate::wire::reply::{code, errors, ApiError};
@@ -30,6 +32,11 @@ use std::time::Duration;
 
 /// Timeout of fetching the leader's views.
 pub const FOLLOWER_FETCH_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// A client uses a view for a minute, and a master without a leader may hold its next request twice.
+const USED_FOR_SECS: u64 = 60 + 2 * limits::WAITING_FOR_LEADER.as_secs();
+/// An older view could still be in use when moves assume that all clients know the new hosts.
+const SERVED_FOR: Duration = Duration::from_secs(VIEWS_RENEWED_SECS.unsigned_abs() - USED_FOR_SECS);
 
 /// Where the leader gives the views that have changed.
 pub const CHANGED: &str = "/client/changedPartitions";
@@ -85,7 +92,9 @@ struct Received<T> {
 /// A follower's reply to `/client/partitions`, if it has a view of the volume.
 pub fn reply(master: &Master, volume: VolumeId, as_gzip: bool) -> Option<Reply> {
     let (ready, given) = master.followed.get((PartitionKind::Data, volume), master.env.now())?;
-    Some(with_age(master, Reply::ready(&ready, as_gzip), Some(given)))
+    let is_recent =
+        master.env.now().since(given) <= SERVED_FOR || mutant!("a follower serves old hosts");
+    is_recent.then(|| with_age(master, Reply::ready(&ready, as_gzip), Some(given)))
 }
 
 /// The reply with its age, if it is made from a view that a leader gave at this time.

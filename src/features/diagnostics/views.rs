@@ -278,7 +278,8 @@ pub struct StopView {
     pub others: Vec<String>,
     /// Volumes that would be left without a writable data partition.
     pub unwritable: Vec<String>,
-    /// Nodes that have just stopped, or have not loaded their partitions since their start.
+    /// Nodes that have just stopped, or have not loaded their partitions since their start; and volumes whose
+    /// clients have outdated views.
     pub starting: Vec<String>,
 }
 

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// A follower's view of a volume is served no longer than this after the leader gave it.
+/// A follower's view of a volume is kept no longer than this after the leader gave it.
 pub const FOLLOWER_VIEW_AGE_MAX: Duration = Duration::from_secs(300);
 
 /// The data partitions or the meta partitions of a volume.

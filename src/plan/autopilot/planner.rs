@@ -18,6 +18,7 @@ use crate::moves::attempts::Paused;
 use crate::moves::settling::has_copied;
 use crate::mutants::mutant;
 use crate::reports::sum;
+use crate::writes::Budgets;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// No repair fills a node or disk beyond this, and no other move beyond the second.
@@ -63,6 +64,7 @@ pub(super) struct Planner<'a> {
     pub volumes: BTreeMap<VolumeId, usize>,
     /// These, and those whose new hosts not all clients know yet.
     pub disturbed: BTreeMap<VolumeId, BTreeSet<PartitionId>>,
+    pub budgets: Budgets,
     /// Moves in flight before this round.
     running: BTreeMap<Duty, Running>,
     started: Vec<Proposal>,
@@ -73,6 +75,7 @@ impl<'a> Planner<'a> {
         let state = layout.cluster.state;
         let (groups, taken, following, volumes, disturbed, running, started) = Default::default();
         let mut it = Self {
+            budgets: Budgets::of(&layout.cluster),
             layout,
             record,
             history,
@@ -112,6 +115,9 @@ impl<'a> Planner<'a> {
     }
 
     fn count_move(&mut self, mv: &Move) {
+        if (mv.kind, mv.phase) == (PartitionKind::Data, Phase::Waiting) {
+            self.budgets.take(mv.volume, mv.partition);
+        }
         let cluster = self.layout.cluster;
         let [from, to] = [&mv.from, &mv.to.addr].map(|addr| self.layout.position(mv.kind, addr));
         let Some(part) = self.layout.part((mv.kind, mv.partition)) else {
@@ -285,6 +291,11 @@ impl<'a> Planner<'a> {
         if moving > 0 && (moving + 1) * 2 > state.data_partition_count_of(id) {
             return None;
         }
+        if part.key.0 == PartitionKind::Data {
+            self.budgets
+                .check(&self.layout.cluster, state.data_partitions.get(&part.key.1)?)
+                .ok()?;
+        }
         // Appends need all hosts, so beside a lost node nothing depends on which one is first. But the
         // first host wins ties, and another master may have left stale blocks in the later ones.
         let any = !is_inherited(state, part.key.1)
@@ -372,6 +383,9 @@ impl<'a> Planner<'a> {
         to.into_iter().for_each(|(node, disk)| {
             self.count_copy(part, Some(source), (node, Some(disk)), part.size)
         });
+        if part.key.0 == PartitionKind::Data {
+            self.budgets.take(part.volume.id, part.key.1);
+        }
         let leads = from.is_some_and(|it| it.leads) || part.leader().is_none();
         let new = to.map(|(node, disk)| Replica {
             node,
@@ -403,7 +417,8 @@ impl<'a> Planner<'a> {
     /// A duty that starts nothing now will not do so in a moment either.
     pub fn is_settled(&self, duty: Duty) -> bool {
         self.layout.nodes.iter().all(|it| it.is_settled || !it.is_up)
-            && (duty == Duty::Heal || self.disturbed.is_empty())
+            && (duty == Duty::Heal
+                || (self.disturbed.is_empty() && self.budgets == Budgets::default()))
             && self.record.pending.iter().all(|it| it.duty != duty)
             && (duty != Duty::Heal
                 || self.record.outages.values().all(|it| it.is_lost || it.brake.is_some()))

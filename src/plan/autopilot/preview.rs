@@ -168,6 +168,7 @@ impl Planner<'_> {
         }
         self.volumes.clear();
         self.disturbed.clear();
+        self.budgets = Default::default();
         self.find_uneven();
     }
 }

@@ -5,13 +5,14 @@
 use super::attempts::{self, Paused};
 use super::origin::Origin;
 use super::precedence::{is_automatic, is_stalled};
-use super::room::{has_free_space, may_be_reserved, size_of, Incoming};
+use super::room::{may_be_reserved, size_of, Incoming};
 use super::settling::has_copied;
 use super::{allowed, mark, MoveChange, BACK_WITHIN, LATE_MAX};
 use crate::autopilot::Cause;
 use crate::cluster::Cluster;
 use crate::ids::{NodeSetId, VolumeId};
 use crate::model::{DataPartition, DecommissionType, Move, PartitionKind, Phase, Task};
+use crate::writes::Budgets;
 
 use crate::eligibility::{Chooser, NewReplica, Site};
 use crate::overdue::Overdue;
@@ -46,8 +47,7 @@ pub struct Loads {
     pub volumes: BTreeMap<VolumeId, (usize, usize)>,
     /// Bytes on their way to each disk; counted when a move first needs it.
     incoming: Option<Incoming>,
-    /// As `volumes`, of the partitions that are not full.
-    unfilled: BTreeMap<VolumeId, (usize, usize)>,
+    budgets: Option<Budgets>,
     overdue: Option<Overdue>,
 }
 
@@ -89,44 +89,14 @@ impl Loads {
             .or_insert_with(|| (0, state.data_partitions_of_volume(volume).count()))
     }
 
-    /// At most half of a volume's partitions are repaired at a time, and half of those that are not full.
+    /// At most half of a volume's partitions are repaired at a time, within its budget.
     /// v3.5.3 has no such limit, and its clients fail to write when most are.
     fn leaves_enough(&mut self, cluster: &Cluster<'_>, dp: &DataPartition) -> Result<(), Reason> {
-        let all = (*self.of_volume(cluster.state, dp.vol_id), false);
-        let unfilled = self.unfilled(cluster, dp).map(|it| (*it, true));
-        match [all]
-            .into_iter()
-            .chain(unfilled)
-            .find(|((some, all), _)| *some > 0 && (some + 1) * 2 > *all)
-        {
-            Some(((repaired, all), has_room)) => {
-                Err(Reason::VolumeLimit { repaired, all, has_room })
-            }
-            None => Ok(()),
+        let (repaired, all) = *self.of_volume(cluster.state, dp.vol_id);
+        if repaired > 0 && (repaired + 1) * 2 > all {
+            return Err(Reason::VolumeLimit { repaired, all });
         }
-    }
-
-    /// `None` if this partition is full.
-    fn unfilled(
-        &mut self,
-        cluster: &Cluster<'_>,
-        dp: &DataPartition,
-    ) -> Option<&mut (usize, usize)> {
-        let state = cluster.state;
-        let count = || {
-            let ids = state.data_partitions_of_volume(dp.vol_id).map(|it| it.partition_id);
-            ids.filter(|id| has_free_space(cluster, *id)).fold((0, 0), |(repaired, all), id| {
-                let mv = state.moves.get(&(PartitionKind::Data, id));
-                let runs = mv.is_some_and(|mv| {
-                    mv.task.is_decommission()
-                        && mv.phase != Phase::Waiting
-                        && !is_stalled(state, mv)
-                });
-                (repaired + usize::from(runs), all + 1)
-            })
-        };
-        has_free_space(cluster, dp.partition_id)
-            .then(|| self.unfilled.entry(dp.vol_id).or_insert_with(count))
+        self.budgets.get_or_insert_with(|| Budgets::of(cluster)).check(cluster, dp)
     }
 
     /// The replica may have overwrites that all others lost with their power, and a scrub can still find
@@ -265,7 +235,7 @@ pub fn admit(
         return Err(Reason::SetLimit { set: node.node_set_id, used });
     }
     loads.add(cluster.state, dp.vol_id, &to, (&first, &disk));
-    loads.unfilled(cluster, dp).into_iter().for_each(|it| it.0 += 1);
+    loads.budgets.iter_mut().for_each(|it| it.take(dp.vol_id, id));
     loads.incoming.iter_mut().for_each(|incoming| incoming.add(&to, None, size_of(cluster, id)));
     Ok(MoveChange::Begin { to: node.peer(), repaired_from: (first, disk), old_first })
 }

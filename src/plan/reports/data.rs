@@ -1,6 +1,7 @@
 //! Takes in the heartbeat of a data node. What follows from a bad disk is done by
 //! `src/master/moves/drains/disks.rs`.
 
+use super::arrivals::CLIENTS_KNOW_AFTER;
 use super::change::{Change, Correction};
 use super::data_partition::{DataContents, DataReplica};
 use super::node::{no_longer, DataNodeReport};
@@ -9,7 +10,9 @@ use super::Reports;
 use crate::capability::REPAIRING_FLAG;
 use crate::cluster::Moment;
 use crate::go::List;
+use crate::limits::NODE_LOADS_WITHIN;
 use crate::limits::{DATA_NODE_RESERVED, NODE_TIMEOUT};
+use crate::liveness::Liveness;
 use crate::model::topology::zone_or_default;
 use crate::model::{
     DataNode, DataPartition, DecommissionStatus, InternedList, PartitionKind, PartitionStatus,
@@ -46,6 +49,8 @@ pub fn apply_data_heartbeat(
     }
     disks(state, node, &mut response, &mut changes);
     let partition_reports = std::mem::take(&mut response.partition_reports);
+    let has_returned = has_returned(moment, reports, addr, response.start_time);
+    let may_load = response.start_time.abs_diff(moment.wall_secs) < NODE_LOADS_WITHIN.as_secs();
     let report = reports.data_node_mut(addr);
     report.follow_reservations(state, addr, &response);
     report.keep_counters();
@@ -91,10 +96,26 @@ pub fn apply_data_heartbeat(
         partition.and_then(|partition| partition.replica_mut(addr));
         changes.push(Change::DataPartition(id));
     }
+    let is_loading = may_load && known.len() < state.data_partition_count_on(addr);
+    let has_loaded_more = known.len() > before.len() && reports.arrivals.is_loading(addr);
+    if has_returned || has_loaded_more || (is_loading && before.is_empty()) {
+        reports.arrivals.returned(addr, moment.now, is_loading);
+    }
     let node = reports.data_node_mut(addr);
     node.partitions = known;
     link.set(moment.now);
     changes
+}
+
+/// The node has restarted or was down. A new leader can tell only by the node's clock.
+fn has_returned(moment: &Moment, reports: &Reports, addr: &str, started: i64) -> bool {
+    match reports.data_node(addr).filter(|it| it.heard_at.is_some()) {
+        Some(last) => {
+            last.start_time != started
+                || reports.data_liveness(addr, moment.now) == Liveness::Inactive
+        }
+        None => started.abs_diff(moment.wall_secs) < CLIENTS_KNOW_AFTER.as_secs(),
+    }
 }
 
 /// The zone has the media type of the node, or none.

@@ -8,6 +8,7 @@
 //! Invariant: no clock. `now` is monotonic time since an origin of this process.
 
 mod activity;
+pub(crate) mod arrivals;
 mod change;
 mod data;
 mod data_partition;
@@ -73,6 +74,7 @@ pub struct Reports {
     /// Disk paths, each kept once.
     texts: OrdSet<Arc<str>>,
     pub newcomers: Newcomers,
+    pub(crate) arrivals: arrivals::Arrivals,
     silent: Arc<Silent>,
     slow: Arc<Marks>,
     flapping: Arc<BTreeMap<String, usize>>,
@@ -345,6 +347,7 @@ impl Reports {
             self.assume_data_replica_created(id, host, disk, now);
         }
         self.data_partition_mut(id).created_at = Some(now);
+        self.arrivals.created(id, now);
     }
 
     /// A replica was just added on `host`.

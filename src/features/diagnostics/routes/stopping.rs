@@ -74,10 +74,10 @@ async fn may_stop(ctx: &Ctx, addrs: &[String]) -> Result<StopView, ApiError> {
     let (left, voters) = voters_without(&master.members(), &gone);
     let masters_blocked = has_master && !Quorum::new(left, voters).holds();
     let (partitions, blocked) = stops::blocked_without(&cluster, &stopping, &gone);
-    let unwritable = stops::writable(&cluster, &stopping, &gone)
-        .into_iter()
-        .filter(|(_, hosts)| hosts.is_none());
-    let unwritable: Vec<String> = unwritable.map(|(volume, _)| volume.to_owned()).collect();
+    let takers = stops::takers(&cluster, &stopping, &gone);
+    let unwritable = Vec::from_iter(
+        takers.iter().filter(|it| it.partition.is_none()).map(|it| it.volume.to_owned()),
+    );
     let has_node = addrs.iter().any(|addr| is_node(&moment.state, addr));
     let unadopted = has_node && stops::is_in_doubt(&cluster, &stopping, &gone);
     let ok = blocked.is_empty()
@@ -98,6 +98,10 @@ async fn may_stop(ctx: &Ctx, addrs: &[String]) -> Result<StopView, ApiError> {
     let loading =
         loading.map(|(_, addr)| format!("{addr}: it is down, or still loading its partitions"));
     let silent = failed.iter().map(|((_, addr), why)| format!("{addr}: {}", printable(why)));
+    let refreshing = takers
+        .iter()
+        .filter(|it| it.awaits_clients)
+        .map(|it| format!("volume {}: clients have yet to refresh their partitions", it.volume));
     Ok(StopView {
         ok,
         partitions,
@@ -107,6 +111,6 @@ async fn may_stop(ctx: &Ctx, addrs: &[String]) -> Result<StopView, ApiError> {
         alone,
         others: if ok { stops::others(&cluster, &gone) } else { Vec::new() },
         unwritable,
-        starting: silent.chain(loading).collect(),
+        starting: silent.chain(loading).chain(refreshing).collect(),
     })
 }

@@ -11,7 +11,8 @@ use crate::plan::margin::quorum;
 use crate::plan::partition::{life, lives, Partition};
 use crate::plan::reports::NodeKey;
 use crate::plan::unrecorded::{unrecorded, was_restored};
-use crate::plan::volume::{is_writable_soon, Facts};
+use crate::plan::volume::Facts;
+use crate::plan::writes::{takes_new_data, Budgets};
 use cfs_master_base::quorum::Quorum;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -47,7 +48,7 @@ pub(crate) fn blocked_without(
     let mut seen = BTreeSet::new();
     let mut found = Vec::new();
     for addr in stopping {
-        for partition in cluster.state.data_partitions_on(addr) {
+        for partition in cluster.state.data_partitions_on(addr).filter(|it| !it.is_discard) {
             if seen.insert((PartitionKind::Data, partition.partition_id)) {
                 found.extend(look(cluster, &**partition, partition.vol_id, stopping, gone));
             }
@@ -125,16 +126,24 @@ pub fn writable<'a>(
 ) -> Vec<(&'a str, Option<&'a InternedList<String>>)> {
     takers(cluster, stopping, gone)
         .into_iter()
-        .map(|(name, dp)| (name, dp.map(|it| &it.hosts)))
+        .map(|it| (it.volume, it.partition.map(|it| &it.hosts)))
         .collect()
 }
 
-fn takers<'a>(
+/// Where the clients of a volume would write.
+pub(crate) struct Taker<'a> {
+    pub volume: &'a str,
+    pub partition: Option<&'a DataPartition>,
+    /// There is none, but there will be once all clients have refreshed their partitions.
+    pub awaits_clients: bool,
+}
+
+pub(crate) fn takers<'a>(
     cluster: &Cluster<'a>,
     stopping: &[&str],
     gone: &[&str],
-) -> Vec<(&'a str, Option<&'a DataPartition>)> {
-    let state = cluster.state;
+) -> Vec<Taker<'a>> {
+    let (state, budgets) = (cluster.state, Budgets::of(cluster));
     let ids: BTreeSet<VolumeId> = stopping
         .iter()
         .flat_map(|addr| state.data_partitions_on(addr))
@@ -149,11 +158,16 @@ fn takers<'a>(
             let mut apart = state
                 .data_partitions_of_volume(volume.id)
                 .rev()
-                .filter(|it| !gone.iter().any(|addr| it.has_host(addr)));
-            (
-                volume.name.as_str(),
-                apart.find(|it| is_writable_soon(cluster, it, &facts)).map(|it| &**it),
-            )
+                .filter(|it| !gone.iter().any(|addr| it.has_host(addr)))
+                .filter(|it| takes_new_data(cluster, it, &facts))
+                .peekable();
+            let has_any = apart.peek().is_some();
+            let partition = apart.find(|it| budgets.is_known(cluster, it, &facts)).map(|it| &**it);
+            Taker {
+                volume: &volume.name,
+                partition,
+                awaits_clients: has_any && partition.is_none(),
+            }
         });
     found.collect()
 }
@@ -164,7 +178,7 @@ pub(crate) fn bystanders(
     stopping: &[&str],
     gone: &[&str],
 ) -> BTreeMap<String, PartitionId> {
-    let partitions = takers(cluster, stopping, gone).into_iter().filter_map(|it| it.1);
+    let partitions = takers(cluster, stopping, gone).into_iter().filter_map(|it| it.partition);
     partitions.flat_map(|dp| dp.hosts.iter().map(|host| (host.clone(), dp.partition_id))).collect()
 }
 
@@ -236,7 +250,7 @@ fn needed_without<'a>(
     stopping: &[&str],
 ) -> Option<BTreeSet<&'a str>> {
     let mut needed = BTreeSet::new();
-    for partition in cluster.state.data_partitions_on(addr) {
+    for partition in cluster.state.data_partitions_on(addr).filter(|it| !it.is_discard) {
         needed.extend(spares_none(cluster, &**partition, stopping)?);
     }
     for partition in cluster.state.meta_partitions_on(addr) {

@@ -6,7 +6,8 @@ use crate::model::{PartitionKind, Volume, VolumeType};
 use crate::plan::cluster::Cluster;
 use crate::plan::margin::Margins;
 use crate::plan::partition::Found;
-use crate::plan::volume::{is_writable_soon, used_bytes, Facts};
+use crate::plan::volume::{used_bytes, Facts};
+use crate::plan::writes::takes_new_data;
 use crate::wire::reply::abridged;
 
 /// Volumes that one line about the margins names.
@@ -47,7 +48,7 @@ pub(super) fn problems(
             .is_some_and(|it| it.troubled.len() == it.checked);
         let lacks_data = volume.vol_type == VolumeType::HOT
             && has_none(PartitionKind::Data)
-            && (is_all_troubled || !data.any(|it| is_writable_soon(cluster, it, &facts)));
+            && (is_all_troubled || !data.any(|it| takes_new_data(cluster, it, &facts)));
         let has_trouble = found
             .get(&(PartitionKind::Meta, volume.id))
             .is_some_and(|it| !it.troubled.is_empty() || it.changed.is_empty());

@@ -1,0 +1,138 @@
+//! Where the clients of a volume can write new data, and how many of those partitions moves may disturb.
+//!
+//! A client of v3.5.3 writes only to its volume's storage class. It drops a partition in which it cannot create an
+//! extent, and learns of that one, of new ones and of new hosts at its next refresh.
+
+use crate::cluster::Cluster;
+use crate::copies::{ended_within, VIEWS_RENEWED_SECS};
+use crate::ids::{PartitionId, VolumeId};
+use crate::model::{DataPartition, Ending, Move, PartitionKind, PastMove, Phase, Task};
+use crate::moves::precedence::is_stalled;
+use crate::moves::room::has_free_space;
+use crate::mutants::mutant;
+use crate::reports::arrivals::CLIENTS_KNOW_AFTER;
+use crate::volume::{is_writable_soon, Facts};
+use crate::waits::Reason;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::OnceLock;
+
+/// What is ready so soon after a volume's creation is in every client's first view.
+const FIRST_VIEW_SECS: u64 = 3;
+/// Beside so many disturbed partitions, a client's retries still find a single good one.
+const FEW: usize = 4;
+
+/// The partition has its volume's storage class. The others take only what lifecycle rules move there.
+pub(crate) fn has_main_class(cluster: &Cluster<'_>, dp: &DataPartition) -> bool {
+    let legacy = cluster.rules.legacy_media_type;
+    let class = cluster.state.volumes.get(&dp.vol_id).map(|it| it.effective_storage_class(legacy));
+    class
+        .filter(|it| it.is_replica())
+        .is_none_or(|it| it.media_type() == dp.effective_media_type(legacy))
+        || mutant!("clients write to any storage class")
+}
+
+/// A client with a current view can write to the partition.
+pub fn takes_new_data(cluster: &Cluster<'_>, dp: &DataPartition, facts: &Facts) -> bool {
+    has_main_class(cluster, dp) && is_writable_soon(cluster, dp, facts)
+}
+
+/// It would take new data if its replicas were up and not moving.
+fn is_open(cluster: &Cluster<'_>, dp: &DataPartition) -> bool {
+    !dp.rd_only && has_free_space(cluster, dp.partition_id) && has_main_class(cluster, dp)
+}
+
+/// For how long after its end a move keeps clients from writing, seconds.
+fn aftermath_secs(past: &PastMove) -> u64 {
+    let refuses_appends = past.last.transfer.evidence.is_some()
+        && (past.last.task, past.ending) != (Task::Relay, Ending::Done);
+    CLIENTS_KNOW_AFTER.as_secs() + u64::from(refuses_appends) * VIEWS_RENEWED_SECS.unsigned_abs()
+}
+
+/// The partitions of one volume that are moving, or whose new hosts not all clients use yet.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+struct Disturbed {
+    partitions: BTreeSet<PartitionId>,
+    /// How many of them are still moving.
+    moving: usize,
+    allows_another: OnceLock<bool>,
+}
+
+/// One budget for each volume, which drains and duties share.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Budgets(BTreeMap<VolumeId, Disturbed>);
+
+impl Budgets {
+    /// Stalled moves do not count: they may stay so for any time.
+    pub fn of(cluster: &Cluster<'_>) -> Self {
+        let (state, mut all) = (cluster.state, Self::default());
+        let counts = |mv: &Move| {
+            mv.kind == PartitionKind::Data && mv.phase != Phase::Waiting && !is_stalled(state, mv)
+        };
+        for mv in state.moves.values().filter(|it| counts(it)) {
+            all.take(mv.volume, mv.partition);
+        }
+        for past in ended_within(state, 2 * VIEWS_RENEWED_SECS, cluster.wall_secs) {
+            if past.last.phase != Phase::Waiting
+                && past.ended.abs_diff(cluster.wall_secs) < aftermath_secs(past)
+                && !mutant!("clients know new hosts at once")
+            {
+                all.0.entry(past.last.volume).or_default().partitions.insert(past.partition);
+            }
+        }
+        all
+    }
+
+    /// A move of this partition begins.
+    pub(crate) fn take(&mut self, volume: VolumeId, id: PartitionId) {
+        let disturbed = self.0.entry(volume).or_default();
+        disturbed.partitions.insert(id);
+        disturbed.moving += 1;
+        disturbed.allows_another.take();
+    }
+
+    /// No client has dropped the partition or has an outdated view of it.
+    pub fn is_known(&self, cluster: &Cluster<'_>, dp: &DataPartition, facts: &Facts) -> bool {
+        let volume_age = facts.create_time.abs_diff(cluster.wall_secs);
+        let age = cluster.reports.arrivals.last(dp).map(|at| cluster.now.saturating_sub(at));
+        let is_new = age.is_some_and(|it| {
+            it < CLIENTS_KNOW_AFTER && it.as_secs() + FIRST_VIEW_SECS < volume_age
+        }) && !mutant!("clients use a restarted node at once");
+        !is_new && self.0.get(&dp.vol_id).is_none_or(|it| !it.partitions.contains(&dp.partition_id))
+    }
+
+    /// A volume's first move may always begin, and so may that of a partition that takes no new data anyway.
+    ///
+    /// # Errors
+    /// Clients would be left with too few partitions.
+    pub(crate) fn check(&self, cluster: &Cluster<'_>, dp: &DataPartition) -> Result<(), Reason> {
+        let Some((volume, disturbed)) =
+            cluster.state.volumes.get(&dp.vol_id).zip(self.0.get(&dp.vol_id))
+        else {
+            return Ok(());
+        };
+        let facts = Facts::of(cluster, volume);
+        let is_allowed = disturbed.partitions.contains(&dp.partition_id)
+            || !takes_new_data(cluster, dp, &facts)
+            || *disturbed.allows_another.get_or_init(|| self.has_spare(cluster, dp.vol_id, &facts))
+            || mutant!("moves disturb all writable partitions");
+        is_allowed.then_some(()).ok_or(Reason::WriteBudget { moving: disturbed.moving })
+    }
+
+    /// After one more move, clients can still use as many partitions as are disturbed, or one beside a few.
+    fn has_spare(&self, cluster: &Cluster<'_>, volume: VolumeId, facts: &Facts) -> bool {
+        let state = cluster.state;
+        let disturbed =
+            self.0[&volume].partitions.iter().filter_map(|id| state.data_partitions.get(id));
+        let needed = match disturbed.filter(|it| is_open(cluster, it)).count() {
+            0 => return true,
+            1..FEW => 1,
+            many => many + 1,
+        };
+        let mut usable = state.data_partitions_of_volume(volume).rev().filter(|it| {
+            is_open(cluster, it)
+                && self.is_known(cluster, it, facts)
+                && takes_new_data(cluster, it, facts)
+        });
+        usable.nth(needed).is_some()
+    }
+}
