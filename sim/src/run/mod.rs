@@ -25,8 +25,8 @@ mod setup;
 pub use clients::{caller, history, moving, routes};
 #[cfg(madsim)]
 use clients::{
-    client, hostile, intruder, modeller, operator, owner, prober, reader, tenant, transactions,
-    writer,
+    client, hostile, intruder, modeller, mount, operator, owner, prober, reader, tenant,
+    transactions, writer,
 };
 use clients::{graphql, request};
 use faults::{aims, draw, worst};

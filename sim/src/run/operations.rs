@@ -17,6 +17,7 @@ mod incidents;
 mod meta_drains;
 mod node_sets;
 mod placement;
+mod planned;
 mod precedence;
 mod quotas;
 mod races;
@@ -137,6 +138,7 @@ impl Desk {
             Chore::SlowDown => self.slow_down().await,
             Chore::TellOutage => self.tell_outage().await,
             Chore::HealPair => self.heal_pair().await,
+            Chore::Planned => self.work_as_planned().await,
         }
     }
 }

@@ -11,6 +11,8 @@ pub(super) mod hostile;
 pub(super) mod intruder;
 #[cfg(madsim)]
 pub(super) mod modeller;
+#[cfg(madsim)]
+pub(super) mod mount;
 pub mod moving;
 #[cfg(madsim)]
 pub(super) mod operator;
@@ -22,6 +24,8 @@ pub(super) mod prober;
 pub(super) mod reader;
 pub(super) mod request;
 pub mod routes;
+#[cfg(madsim)]
+mod selector;
 #[cfg(madsim)]
 pub(super) mod tenant;
 #[cfg(madsim)]

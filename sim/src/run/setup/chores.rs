@@ -53,6 +53,7 @@ pub enum Chore {
     HealPair,
     SlowDown,
     TellOutage,
+    Planned,
 }
 
 impl Chore {
@@ -132,13 +133,17 @@ impl Chore {
             Explain => "O14",
             SlowDown => "O15",
             TellOutage => "O16",
+            Planned => "O17",
         }
     }
 }
 
-/// Chores, or in a quarter of the runs a disaster.
+/// Planned work for seeds that end in 36 or 86. Otherwise chores, or in a quarter of the runs a disaster.
 pub fn draw(seed: u64) -> Options {
     use Disaster::*;
+    if seed % 50 == 36 {
+        return of_planned_work(seed);
+    }
     let (mut options, mut stream) = (of_chores(seed), Stream::new(seed, &["options", "disaster"]));
     if stream.chance(250) {
         let disaster = *stream.pick(&[Restore, Restore, Rebuild, Recover]);
@@ -152,6 +157,26 @@ pub fn draw(seed: u64) -> Options {
         options.steps.push(Step { at: options.length, client: 0, master: 0, op });
     }
     options
+}
+
+/// Small clusters are most exposed: each node has a replica of most partitions.
+fn of_planned_work(seed: u64) -> Options {
+    let mut stream = Stream::new(seed, &["options", "planned"]);
+    let hdd_nodes = *stream.pick(&[0, 0, 3]);
+    let step = |n: u64| {
+        let op = Op::Chore { chore: Chore::Planned, number: stream.below(1 << 16) };
+        Step { at: Duration::from_secs(n), client: 0, master: 0, op }
+    };
+    Options {
+        steps: (1..=2).map(step).collect(),
+        masters: *stream.pick(&[1, 1, 3]),
+        data_nodes: *stream.pick(&[4, 4, 5]) + hdd_nodes,
+        hdd_nodes,
+        meta_nodes: 4,
+        zones: 1,
+        config: Default::default(),
+        ..of_chores(seed)
+    }
 }
 
 /// Every zone has a spare node of each kind. The times of the steps only give their order.

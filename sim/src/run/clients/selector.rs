@@ -1,0 +1,82 @@
+//! How a mount of v3.5.3 chooses the data partition for a new file, with its default selector and retries.
+
+use crate::nodes::Fleet;
+use crate::world::entropy::Stream;
+use serde::Deserialize;
+use std::collections::BTreeSet;
+
+/// Tries to create an extent, and to write a packet. Neither has a pause.
+const CREATIONS_MAX: usize = 32;
+const APPENDS_MAX: usize = 128;
+const READ_WRITE: i64 = 2;
+
+#[derive(Clone, Debug, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+pub struct Partition {
+    #[serde(rename = "PartitionID")]
+    pub id: u64,
+    pub hosts: Vec<String>,
+    status: i64,
+    media_type: u64,
+}
+
+pub struct Selector {
+    /// The volume's storage class, whose number is that of its media type.
+    class: u64,
+    pub partitions: Vec<Partition>,
+    stream: Stream,
+}
+
+impl Selector {
+    pub fn new(class: u64, stream: Stream) -> Self {
+        Self { class, partitions: Vec::new(), stream }
+    }
+
+    /// A view without a writable partition is ignored. The list shrinks by at most a third.
+    pub fn refresh(&mut self, view: Vec<Partition>) {
+        let (mut writable, mut others): (Vec<_>, Vec<_>) =
+            view.into_iter().partition(|it| it.status == READ_WRITE);
+        if writable.is_empty() {
+            return;
+        }
+        others.retain(|it| self.partitions.iter().any(|old| old.id == it.id));
+        while writable.len() < self.partitions.len() * 2 / 3 && !others.is_empty() {
+            writable.push(others.swap_remove(self.stream.below(others.len() as u64) as usize));
+        }
+        self.partitions = writable;
+    }
+
+    /// False: the application gets EIO.
+    pub fn write(&mut self, fleet: &Fleet) -> bool {
+        let mut extents = (0..APPENDS_MAX).map_while(|_| self.create_extent(fleet));
+        extents.any(|it| fleet.takes_append(it.id, &it.hosts))
+    }
+
+    /// A partition that fails is dropped until the next refresh, unless it is the last one.
+    fn create_extent(&mut self, fleet: &Fleet) -> Option<Partition> {
+        let mut down = BTreeSet::new();
+        for _ in 0..CREATIONS_MAX {
+            let Some(chosen) = self.choose(&down) else {
+                down.clear();
+                continue;
+            };
+            if fleet.takes_extent(chosen.id, &chosen.hosts) {
+                return Some(chosen);
+            }
+            if self.partitions.len() > 1 {
+                self.partitions.retain(|it| it.id != chosen.id);
+            }
+            down.extend(chosen.hosts.into_iter().filter(|it| fleet.down_for(it).is_some()));
+        }
+        None
+    }
+
+    /// The first suitable one from a random position.
+    fn choose(&mut self, down: &BTreeSet<String>) -> Option<Partition> {
+        let count = self.partitions.len();
+        let start = self.stream.below(count.max(1) as u64) as usize;
+        let mut all = self.partitions.iter().cycle().skip(start).take(count);
+        all.find(|it| it.media_type == self.class && !it.hosts.iter().any(|it| down.contains(it)))
+            .cloned()
+    }
+}
