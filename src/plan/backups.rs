@@ -9,7 +9,7 @@ use crate::copies::is_complete;
 use crate::corrupt::Corrupt;
 use crate::ids::PartitionId;
 use crate::model::record::Extension;
-use crate::model::{DataPartition, Leftover, Move, PartitionKind, Phase};
+use crate::model::{DataPartition, Leftover, Move, PartitionKind, Phase, Task};
 use crate::moves::gate::Proof;
 use crate::moves::settling::ON_SLOW_DISK_AFTER;
 use crate::mutants::mutant;
@@ -123,8 +123,20 @@ impl Backup {
             || overdue.due(dp).is_some()
             || dp.hosts.iter().all(has_restarted);
         age < ON_SLOW_DISK_AFTER
-            || (is_unproven && age < state.settings.effective_dp_backup_time_out())
+            || (age < state.settings.effective_dp_backup_time_out()
+                && (is_unproven || has_lost_witness(state, id)))
     }
+}
+
+/// A replica was down during a copy, and was then replaced too. All that are left may have one source, so
+/// their agreement proves nothing.
+fn has_lost_witness(state: &State, id: PartitionId) -> bool {
+    let past =
+        state.past_moves.values().filter(|it| (it.kind, it.partition) == (PartitionKind::Data, id));
+    let moves = Vec::from_iter(past.map(|it| &it.last));
+    let was_replaced =
+        |host: &String| moves.iter().any(|it| it.task == Task::Replace && it.from == *host);
+    moves.iter().any(|it| it.extra.part::<Proof>().absent.iter().any(was_replaced))
 }
 
 impl Backups {

@@ -47,10 +47,12 @@ pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Action {
         true => wait_to_remove(&mv.from, &why),
         false => Action::Change(failed(view, why)),
     };
+    let has_findings = mv.task == Task::Remove && cluster.state.damage.contains_key(&mv.partition);
     let permit = match permit(view, dp) {
         // No wait brings back a replica that the comparison has condemned.
         Err(refusal @ Refusal::Needed(_))
-            if !is_relieved(mv) && mv.extra.part::<Proof>().objection.is_some() =>
+            if !is_relieved(mv)
+                && (has_findings || mv.extra.part::<Proof>().objection.is_some()) =>
         {
             return refused(view, dp, refusal)
         }
