@@ -9,15 +9,15 @@ use crate::nodes::{Cause, Fleet, Holding, Page};
 use cfs_master::ids::PartitionId;
 use cfs_master::state::State;
 use cfs_master::view::client;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 const STATUS: &str = "/scrub/status?format=json";
 
 #[derive(Default)]
 pub(super) struct Told {
-    /// The pages that were wrong on a replica when it was condemned for them.
-    proven: BTreeSet<(PartitionId, Page)>,
+    /// The pages that were wrong on a replica when it was condemned for them, with the hosts that were right.
+    proven: BTreeMap<(PartitionId, Page), Vec<String>>,
     /// The pages that all hosts have lost together. The scrub after their restart finds no difference, even if a
     /// later copy gets the page from the raft log.
     lost_by_all: Vec<(PartitionId, Page, Option<Cause>)>,
@@ -35,18 +35,22 @@ impl Told {
                     finding.nodes.iter().filter_map(|it| all.get(it)).any(|it| !has(it, page));
                 // If the other hosts share earlier damage of this page, the finding does not show that.
                 let hosts = state.data_partitions[id].hosts.iter();
-                let has_witness = hosts.filter_map(|it| all.get(it)).any(|it| has(it, page));
-                self.proven.extend((is_wrong && has_witness).then_some((*id, page)));
+                let witnesses = Vec::from_iter(
+                    hosts.filter(|it| all.get(*it).is_some_and(|it| has(it, page))).cloned(),
+                );
+                self.proven.extend(
+                    (is_wrong && !witnesses.is_empty()).then_some(((*id, page), witnesses)),
+                );
             }
         }
-        // An overwrite ends it.
-        self.proven.retain(|(id, page)| {
+        // An overwrite ends it. And the finding does not show that a witness has rotted in the same page since.
+        self.proven.retain(|(id, page), witnesses| {
             let all = fleet.holdings(id.0).by_node;
-            state.data_partitions[id]
-                .hosts
-                .iter()
-                .filter_map(|it| all.get(it))
-                .any(|it| !has(it, *page))
+            let has_rotted =
+                |it: &Holding| matches!(it.wrong.get(page), Some(Some(Cause::Silent(_))));
+            let mut hosts = state.data_partitions[id].hosts.iter().filter_map(|it| all.get(it));
+            hosts.any(|it| !has(it, *page))
+                && !witnesses.iter().filter_map(|it| all.get(it)).any(has_rotted)
         });
     }
 }
@@ -188,7 +192,7 @@ impl Run {
                     _ => {
                         of_any_cause
                             && (self.crcs_show(&all, page)
-                                || self.told.proven.contains(&(id, page)))
+                                || self.told.proven.contains_key(&(id, page)))
                     }
                 };
                 evident.extend(shows.then_some((id, page)));

@@ -32,8 +32,12 @@ impl Run {
             _ => self.change_replicas(job).await?,
         }
         self.moves_end().await?;
-        let failed =
-            self.state.past_moves.values().skip(moves).find(|it| it.ending == Ending::Failed);
+        let failed = self
+            .state
+            .past_moves
+            .values()
+            .skip(moves)
+            .find(|it| it.ending == Ending::Failed && it.last.duty.is_none());
         match failed
             .filter(|_| was_calm && matches!(job, Job::MoveFirst | Job::MoveLast | Job::Delete))
         {
