@@ -61,7 +61,13 @@ pub async fn ask(
             then.0 == now.0 && !then.1.contains(&id) && !now.1.contains(&id)
         })
     };
-    let data = after.data_partitions.iter().map(|(id, it)| {
+    // Its nodes drop a discarded partition.
+    let is_discarded = |id| {
+        [&before, &after]
+            .iter()
+            .any(|it| it.data_partitions.get(id).is_some_and(|dp| dp.is_discard))
+    };
+    let data = after.data_partitions.iter().filter(|it| !is_discarded(it.0)).map(|(id, it)| {
         ("data", id, it.vol_id, &it.hosts, before.data_partitions.get(id).map(|then| &then.hosts))
     });
     let meta = after.meta_partitions.iter().map(|(id, it)| {
