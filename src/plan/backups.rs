@@ -9,7 +9,7 @@ use crate::copies::is_complete;
 use crate::corrupt::Corrupt;
 use crate::ids::PartitionId;
 use crate::model::record::Extension;
-use crate::model::{DataPartition, Leftover, Move, PartitionKind, Phase, Task};
+use crate::model::{DataPartition, Leftover, Move, PartitionKind, Phase};
 use crate::moves::gate::Proof;
 use crate::moves::settling::ON_SLOW_DISK_AFTER;
 use crate::mutants::mutant;
@@ -123,25 +123,20 @@ impl Backup {
             || overdue.due(dp).is_some()
             || dp.hosts.iter().all(has_restarted);
         age < ON_SLOW_DISK_AFTER
-            || (age < state.settings.effective_dp_backup_time_out()
-                && (is_unproven || has_lost_witness(state, id)))
+            || (age < state.settings.effective_dp_backup_time_out() && is_unproven)
     }
-}
-
-/// A replica was down during a copy, and was then replaced too. All that are left may have one source, so
-/// their agreement proves nothing.
-fn has_lost_witness(state: &State, id: PartitionId) -> bool {
-    let past =
-        state.past_moves.values().filter(|it| (it.kind, it.partition) == (PartitionKind::Data, id));
-    let moves = Vec::from_iter(past.map(|it| &it.last));
-    let was_replaced =
-        |host: &String| moves.iter().any(|it| it.task == Task::Replace && it.from == *host);
-    moves.iter().any(|it| it.extra.part::<Proof>().absent.iter().any(was_replaced))
 }
 
 impl Backups {
     pub fn of(state: &State) -> Self {
         state.scrub.as_ref().map(|it| it.extra.part()).unwrap_or_default()
+    }
+
+    /// No scrub can prove the partition any more.
+    pub fn hold_until_timeout(&mut self, id: PartitionId) {
+        for backup in self.0.values_mut().flatten().filter(|it| it.partition == id) {
+            backup.retention = Retention::UntilTimeout;
+        }
     }
 
     /// Marks those that are no longer needed, and forgets the nodes that have left the cluster.

@@ -5,7 +5,7 @@
 
 use crate::copies::is_inherited;
 use crate::limits;
-use crate::model::DataPartition;
+use crate::model::{DataPartition, PartitionKind, Task};
 use crate::mutants::mutant;
 use crate::overdue::{has_copied, Overdue, Restart};
 use crate::state::State;
@@ -148,4 +148,14 @@ impl File {
     fn precedes_restart(&self) -> bool {
         (0..OUTAGE_SECS_MAX).contains(&self.node_started.saturating_sub(self.modified))
     }
+}
+
+/// The third host may have only what one old replica gave it. It is the target of a move, or is left from one that
+/// could not remove its source.
+pub(crate) fn is_pair_with_copy(state: &State, dp: &DataPartition) -> bool {
+    let mv = state.moves.get(&(PartitionKind::Data, dp.partition_id));
+    let has_target = mv.is_some_and(|it| it.task == Task::Relay && dp.has_host(&it.to.addr));
+    dp.hosts.len() == 3
+        && (has_target || dp.replica_num == 2)
+        && !mutant!("a pair and its copy are three")
 }

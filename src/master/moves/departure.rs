@@ -1,9 +1,10 @@
 //! What the records keep of a data replica that has left: its backup, and the damage that only it showed.
 
 use super::backups::edit_scrub_part;
-use crate::model::{Damage, FindingKind, Key, Leftover, Move};
+use crate::ids::PartitionId;
+use crate::model::{Damage, FindingKind, Key, Leftover, Move, PartitionKind};
 use crate::mutants::mutant;
-use crate::plan::backups::Undoable;
+use crate::plan::backups::{Backups, Retention, Undoable};
 use crate::plan::corrupt::Corrupt;
 use crate::plan::moves::gate::{self, Forced};
 use crate::plan::moves::precedence::RECOVER;
@@ -17,6 +18,9 @@ pub(super) fn record(state: &State, txn: &mut Txn, mv: &Move, left: &mut Leftove
     };
     if let Some(retention) = gate::retention(state, dp, mv) {
         Undoable::mark(left, dp, retention, mv.transfer.bytes_copied);
+    }
+    if gate::loses_last_witness(state, dp, mv) {
+        hold_backups(state, txn, id);
     }
     if Corrupt::of(state).0.contains_key(&id.0) {
         edit_scrub_part(txn, |it: &mut Corrupt| it.forget(id, &mv.from));
@@ -40,5 +44,18 @@ pub(super) fn record(state: &State, txn: &mut Txn, mv: &Move, left: &mut Leftove
     match damage.findings.is_empty() {
         true => txn.delete::<Damage>(&key),
         false => txn.put(damage),
+    }
+}
+
+/// Also those that nodes have yet to make.
+fn hold_backups(state: &State, txn: &mut Txn, id: PartitionId) {
+    edit_scrub_part(txn, |it: &mut Backups| it.hold_until_timeout(id));
+    for addr in state.leftovers_of(PartitionKind::Data, id) {
+        let key = Key::Leftover(PartitionKind::Data, id, addr.clone()).to_string();
+        let Some(mut left) = txn.read::<Leftover>(&key).as_deref().cloned() else { continue };
+        left.extra.edit(|it: &mut Undoable| {
+            it.0.iter_mut().for_each(|it| it.retention = Retention::UntilTimeout)
+        });
+        txn.put(left);
     }
 }

@@ -10,6 +10,7 @@ use crate::ids::PartitionId;
 use crate::model::record::Extension;
 use crate::model::{Autopilot, DataPartition, Ending, PartitionKind, Task};
 use crate::mutants::mutant;
+use crate::origins::is_pair_with_copy;
 use crate::state::State;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -56,12 +57,6 @@ fn was_single(state: &State, dp: &DataPartition, addr: &str) -> bool {
     };
     dp.peers.iter().next().is_some_and(|it| it.addr == addr)
         && additions().count() + 1 >= dp.hosts.len()
-}
-
-/// The third host is the target of a move, which may have only what one old replica gave it.
-fn is_pair_with_copy(state: &State, dp: &DataPartition) -> bool {
-    let mv = state.moves.get(&(PartitionKind::Data, dp.partition_id));
-    dp.hosts.len() == 3 && mv.is_some_and(|it| it.task == Task::Relay && dp.has_host(&it.to.addr))
 }
 
 impl LastSizes {

@@ -17,6 +17,7 @@ use crate::life::Life;
 use crate::model::record::Extension;
 use crate::model::{DataPartition, Duty, Leftover, Move, Task};
 use crate::mutants::mutant;
+use crate::origins::{is_pair_with_copy, Origins};
 use crate::overdue::Overdue;
 use crate::partition::{life, Partition};
 use crate::state::State;
@@ -221,18 +222,35 @@ fn check_records(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> Resul
     }
 }
 
+fn was_compared(mv: &Move) -> bool {
+    let proof: Proof = mv.extra.part();
+    proof.is_made && !proof.absent.contains(&mv.from)
+}
+
+/// The old replica leaves unread, and those that stay may be one replica and its copies. Their agreement then
+/// proves nothing, also about the replicas that those copies have replaced.
+pub fn loses_last_witness(state: &State, dp: &DataPartition, mv: &Move) -> bool {
+    let overdue = Overdue::of(state);
+    let staying = dp.hosts.iter().filter(|it| **it != mv.from && **it != mv.to.addr);
+    !was_compared(mv)
+        && overdue.has_copy(dp.partition_id)
+        && Origins::of(state, &overdue, dp).may_share_source(&Vec::from_iter(staying.cloned()))
+        && !mutant!("copies prove their source")
+}
+
 /// How long the old replica of a move stays on its node as a backup. `None`: those that stay are proven.
 pub fn retention(state: &State, dp: &DataPartition, mv: &Move) -> Option<Retention> {
     let proof: Proof = mv.extra.part();
-    let was_compared = proof.is_made && !proof.absent.contains(&mv.from);
     // A copy of the only other replica cannot prove that one right.
     let others = dp.hosts.iter().filter(|it| **it != mv.from && **it != mv.to.addr).count();
     let may_have_more = others == 1
+        || is_pair_with_copy(state, dp)
+        || loses_last_witness(state, dp, mv)
         || mv.raft_force
         || is_forced(mv)
         || has_own_version(state, dp, &mv.from)
         || Overdue::of(state).were_others_down(dp, &mv.from, &mv.to.addr);
-    if proof.may_have_more || (!was_compared && may_have_more) {
+    if proof.may_have_more || (!was_compared(mv) && may_have_more) {
         return Some(Retention::UntilTimeout);
     }
     // A backup would keep a full disk full.

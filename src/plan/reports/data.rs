@@ -10,8 +10,7 @@ use super::Reports;
 use crate::capability::REPAIRING_FLAG;
 use crate::cluster::Moment;
 use crate::go::List;
-use crate::limits::NODE_LOADS_WITHIN;
-use crate::limits::{DATA_NODE_RESERVED, NODE_TIMEOUT};
+use crate::limits::{DATA_NODE_RESERVED, NODE_LOADS_WITHIN, NODE_TIMEOUT};
 use crate::liveness::Liveness;
 use crate::model::topology::zone_or_default;
 use crate::model::{

@@ -112,3 +112,29 @@ fn is_worse(inquiry: &Inquiry<'_>, page: &Difference, found: &[Finding]) -> bool
         || leaving.is_some_and(|it| it != new)
         || (new.iter().any(is_wrong) && has_better_source)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn beside_a_hole_only_a_version_on_one_host_keeps_its_replica() {
+        let hosts = |names: &str| Vec::from_iter(names.chars().map(String::from));
+        // Hosts with equal bytes, those with a hole, and those that have to stay.
+        for (groups, holes, kept) in
+            [("a b c", "c", "ab"), ("ad b c", "c", "b"), ("ab c", "c", ""), ("a bc", "bc", "")]
+        {
+            let groups = groups.split(' ').map(hosts).collect();
+            let page = Difference {
+                extent: 1,
+                offset: 0,
+                kind: FindingKind::Differs,
+                groups,
+                holes: hosts(holes),
+            };
+            let found =
+                hosts("abcd").into_iter().filter(|it| has_own_version_beside_hole(it, &page));
+            assert_eq!(String::from_iter(found), kept);
+        }
+    }
+}

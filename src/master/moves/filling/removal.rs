@@ -39,14 +39,14 @@ pub(crate) async fn compare(target: Target<'_>) -> Result<Reached, ApiError> {
     let mut open = Vec::from_iter(survey.listings[leaving].extents.values().cloned());
     let state = master.state();
     let dp = state.data_partitions.get(&mv.partition);
-    let origins = dp.map(|dp| Origins::of(&state, &Overdue::of(&state), dp));
+    let has_two_sources =
+        |dp| !Origins::of(&state, &Overdue::of(&state), dp).may_share_source(&staying);
     // Two replicas that stay can prove each other later, while the backup is kept.
     if mv.task == Task::Remove
         && !is_automatic(mv)
         && staying.len() > 1
         && bytes(&open) > quickly_read_bytes()
-        && (origins.is_some_and(|it| !it.may_share_source(&staying))
-            || mutant!("a copy vouches for its source"))
+        && (dp.is_some_and(|it| has_two_sources(it)) || mutant!("a copy vouches for its source"))
     {
         survey.defer(&mut open, |it| it.crc);
     }

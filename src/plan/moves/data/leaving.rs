@@ -6,6 +6,7 @@ use crate::model::{DataPartition, Duty, Task};
 use crate::moves::gate::{self, Basis, Permit, Proof, Refusal};
 use crate::moves::movable::is_relieved;
 use crate::moves::{allowed, source, wait, wait_to_remove, Action, Ask, PATIENCE_SECS};
+use crate::mutants::mutant;
 use crate::partition::{is_lost, life};
 use crate::waits::Reason;
 use crate::wire::reply::{errors, ApiError};
@@ -47,7 +48,9 @@ pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Action {
         true => wait_to_remove(&mv.from, &why),
         false => Action::Change(failed(view, why)),
     };
-    let has_findings = mv.task == Task::Remove && cluster.state.damage.contains_key(&mv.partition);
+    let has_findings = mv.task == Task::Remove
+        && cluster.state.damage.contains_key(&mv.partition)
+        && !mutant!("a refused removal waits");
     let permit = match permit(view, dp) {
         // No wait brings back a replica that the comparison has condemned.
         Err(refusal @ Refusal::Needed(_))
