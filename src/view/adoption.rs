@@ -117,6 +117,13 @@ fn change(step: &Step) -> String {
             let volume = quoted(&group.vol_name);
             format!("{} of volume {volume} is new: {}", name(*of), lies(*of, group))
         }
+        Step::TakeBack { of: of @ (PartitionKind::Meta, _), node, .. } => {
+            format!(
+                "{} was being moved: its surplus replica on {} is removed",
+                name(*of),
+                printable(&node.addr)
+            )
+        }
         Step::TakeBack { of, node, .. } => {
             format!(
                 "{} was being moved to {}: the incomplete replica is removed",

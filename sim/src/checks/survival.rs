@@ -54,6 +54,16 @@ impl Estate {
         Self(all)
     }
 
+    /// The operator gives this node up. A meta partition with a surplus member then loses that one: nothing shows
+    /// which has joined last, and it must keep its live replicas.
+    pub fn give_up(&mut self, addr: &str) {
+        for ((kind, _), kept) in &mut self.0 {
+            if *kind == PartitionKind::Meta && !kept.spare.is_empty() {
+                kept.spare.push(addr.to_owned());
+            }
+        }
+    }
+
     pub fn has_volume(&self, name: &str) -> bool {
         self.0.values().any(|it| it.volume == name)
     }

@@ -42,6 +42,9 @@ impl Scene {
             held.extend(self.cluster.fleet().held_backups());
             let away = if self.stream.chance(300) { late.clone() } else { Vec::new() };
             away.iter().for_each(|node| self.cluster.kill_node(*node, Crash::Power));
+            let mut estate = self.estate();
+            away.iter().for_each(|node| estate.give_up(&self.addr(*node)));
+            self.protect(estate);
             self.fill(backup.as_ref(), &late).await;
             self.disturb(&away);
             self.inject();
