@@ -144,6 +144,13 @@ pub fn gains_replica(state: &State, id: PartitionId) -> bool {
     mv.is_some_and(|mv| mv.task.adds() && mv.phase != Phase::Waiting && !mv.restores())
 }
 
+/// The move has added a replica, and has removed none that would refuse the senders with an old view.
+pub(crate) fn pauses_appends(past: &PastMove) -> bool {
+    past.last.transfer.evidence.is_some()
+        && ((past.last.task, past.ending) != (Task::Relay, Ending::Done)
+            || past.last.extra.part::<HiddenSource>().0)
+}
+
 /// When the last move that gave the partition a replica ended, unix seconds. Moves whose old replica
 /// left last do not count: that one goes on refusing senders that do not know the new host. They count again
 /// while its node has the leftover of a later move, which would accept those senders.
@@ -161,10 +168,7 @@ pub fn gained_replica_at(state: &State, id: PartitionId) -> Option<i64> {
                 || all().any(|it| it.number > past.number))
     };
     let mut unannounced = all().filter(|past| {
-        past.last.transfer.evidence.is_some()
-            && ((past.last.task, past.ending) != (Task::Relay, Ending::Done)
-                || past.last.extra.part::<HiddenSource>().0
-                || may_be_back(past))
+        pauses_appends(past) || (past.last.transfer.evidence.is_some() && may_be_back(past))
     });
     Some(unannounced.next()?.ended)
         .filter(|_| !mutant!("appends resume before clients know the new replica"))

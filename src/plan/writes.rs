@@ -4,9 +4,9 @@
 //! extent, and learns of that one, of new ones and of new hosts at its next refresh.
 
 use crate::cluster::Cluster;
-use crate::copies::{ended_within, VIEWS_RENEWED_SECS};
+use crate::copies::{ended_within, pauses_appends, VIEWS_RENEWED_SECS};
 use crate::ids::{PartitionId, VolumeId};
-use crate::model::{DataPartition, Ending, Move, PartitionKind, PastMove, Phase, Task};
+use crate::model::{DataPartition, Duty, Move, PartitionKind, PastMove, Phase};
 use crate::moves::precedence::is_stalled;
 use crate::moves::room::has_free_space;
 use crate::mutants::mutant;
@@ -43,9 +43,13 @@ fn is_open(cluster: &Cluster<'_>, dp: &DataPartition) -> bool {
 
 /// For how long after its end a move keeps clients from writing, seconds.
 fn aftermath_secs(past: &PastMove) -> u64 {
-    let refuses_appends = past.last.transfer.evidence.is_some()
-        && (past.last.task, past.ending) != (Task::Relay, Ending::Done);
-    CLIENTS_KNOW_AFTER.as_secs() + u64::from(refuses_appends) * VIEWS_RENEWED_SECS.unsigned_abs()
+    CLIENTS_KNOW_AFTER.as_secs()
+        + u64::from(pauses_appends(past)) * VIEWS_RENEWED_SECS.unsigned_abs()
+}
+
+/// One more move leaves half of a volume's partitions alone, or is its only one.
+pub(crate) fn leaves_half(moving: usize, all: usize) -> bool {
+    moving == 0 || (moving + 1) * 2 <= all
 }
 
 /// The partitions of one volume that are moving, or whose new hosts not all clients use yet.
@@ -98,6 +102,16 @@ impl Budgets {
             it < CLIENTS_KNOW_AFTER && it.as_secs() + FIRST_VIEW_SECS < volume_age
         }) && !mutant!("clients use a restarted node at once");
         !is_new && self.0.get(&dp.vol_id).is_none_or(|it| !it.partitions.contains(&dp.partition_id))
+    }
+
+    /// Whether a duty may plan a move of the partition. Only `heal` does not wait for the ones that have just moved.
+    pub(crate) fn allows(&self, cluster: &Cluster<'_>, duty: Duty, dp: &DataPartition) -> bool {
+        let others = self.0.get(&dp.vol_id).map_or(0, |it| match duty {
+            Duty::Heal => it.moving,
+            _ => it.partitions.len() - usize::from(it.partitions.contains(&dp.partition_id)),
+        });
+        leaves_half(others, cluster.state.data_partition_count_of(dp.vol_id))
+            && self.check(cluster, dp).is_ok()
     }
 
     /// A volume's first move may always begin, and so may that of a partition that takes no new data anyway.

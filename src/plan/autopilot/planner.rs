@@ -7,9 +7,8 @@ use super::level::Group;
 use super::part::{Part, Replica};
 use super::status::{Cause, Progress, Proposal};
 use super::{DAY_SECS, HOUR_SECS, LOOKS_MAX};
-use crate::copies::{ended_within, is_inherited, VIEWS_RENEWED_SECS};
+use crate::copies::is_inherited;
 use crate::eligibility::{NewReplica, OF_REPLICAS};
-use crate::ids::{PartitionId, VolumeId};
 use crate::limits::{DATA_NODE_RESERVED, GIB};
 use crate::model::{
     Autopilot, Brake, Duty, DutyMode, Move, PartitionKey, PartitionKind, PendingMove, Phase,
@@ -60,10 +59,6 @@ pub(super) struct Planner<'a> {
     pub taken: BTreeMap<PartitionKey, Vec<Replica>>,
     /// Those with pending moves.
     pub following: BTreeSet<PartitionKey>,
-    /// Data partitions in flight, which take no appends.
-    pub volumes: BTreeMap<VolumeId, usize>,
-    /// These, and those whose new hosts not all clients know yet.
-    pub disturbed: BTreeMap<VolumeId, BTreeSet<PartitionId>>,
     pub budgets: Budgets,
     /// Moves in flight before this round.
     running: BTreeMap<Duty, Running>,
@@ -73,7 +68,7 @@ pub(super) struct Planner<'a> {
 impl<'a> Planner<'a> {
     pub fn new(layout: Layout<'a>, record: Autopilot, history: &'a History, turn: usize) -> Self {
         let state = layout.cluster.state;
-        let (groups, taken, following, volumes, disturbed, running, started) = Default::default();
+        let (groups, taken, following, running, started) = Default::default();
         let mut it = Self {
             budgets: Budgets::of(&layout.cluster),
             layout,
@@ -86,8 +81,6 @@ impl<'a> Planner<'a> {
             is_preview: false,
             taken,
             following,
-            volumes,
-            disturbed,
             running,
             started,
         };
@@ -96,9 +89,6 @@ impl<'a> Planner<'a> {
         in_flight
             .filter(|_| !mutant!("moves in flight take no budget"))
             .for_each(|mv| it.count_move(mv));
-        for past in ended_within(state, VIEWS_RENEWED_SECS, it.layout.cluster.wall_secs) {
-            it.disturbed.entry(past.last.volume).or_default().insert(past.partition);
-        }
         for (kind, _, addr) in state.leftovers.keys() {
             it.layout
                 .position(*kind, addr)
@@ -142,7 +132,6 @@ impl<'a> Planner<'a> {
         let disk = part.on(to).and_then(|it| it.disk).or(self.layout.nodes[to].disk(&mv.to_disk));
         if has_copied(mv) {
             self.take_room(&part, (to, disk), left);
-            self.disturb(&part);
         } else if self.has_quorum(&part, to) {
             self.count_copy(&part, self.sources(&part, false).next(), (to, disk), left);
         } else {
@@ -188,15 +177,6 @@ impl<'a> Planner<'a> {
         source
             .into_iter()
             .for_each(|source| nodes[source.node].change(source.disk, |it| it.reads += 1));
-        self.disturb(part);
-    }
-
-    /// The partition takes no appends.
-    fn disturb(&mut self, part: &Part<'_>) {
-        if part.key.0 == PartitionKind::Data {
-            *self.volumes.entry(part.volume.id).or_default() += 1;
-            self.disturbed.entry(part.volume.id).or_default().insert(part.key.1);
-        }
     }
 
     /// The partition, the leaving replica and the target of a pending move, unless it is outdated.
@@ -279,22 +259,11 @@ impl<'a> Planner<'a> {
 
     /// The replica to copy from; `None` if the partition has to wait for its turn.
     pub fn source(&self, duty: Duty, part: &Part<'_>) -> Option<Replica> {
-        let (id, state) = (part.volume.id, self.layout.cluster.state);
-        // Half of a volume's partitions keep taking appends.
-        let others =
-            |all: &BTreeSet<PartitionId>| all.len() - usize::from(all.contains(&part.key.1));
-        let moving = match (part.key.0, duty) {
-            (PartitionKind::Meta, _) => 0,
-            (_, Duty::Heal) => self.volumes.get(&id).copied().unwrap_or_default(),
-            _ => self.disturbed.get(&id).map_or(0, others),
-        };
-        if moving > 0 && (moving + 1) * 2 > state.data_partition_count_of(id) {
+        let (cluster, state) = (&self.layout.cluster, self.layout.cluster.state);
+        if part.key.0 == PartitionKind::Data
+            && !self.budgets.allows(cluster, duty, state.data_partitions.get(&part.key.1)?)
+        {
             return None;
-        }
-        if part.key.0 == PartitionKind::Data {
-            self.budgets
-                .check(&self.layout.cluster, state.data_partitions.get(&part.key.1)?)
-                .ok()?;
         }
         // Appends need all hosts, so beside a lost node nothing depends on which one is first. But the
         // first host wins ties, and another master may have left stale blocks in the later ones.
@@ -417,8 +386,7 @@ impl<'a> Planner<'a> {
     /// A duty that starts nothing now will not do so in a moment either.
     pub fn is_settled(&self, duty: Duty) -> bool {
         self.layout.nodes.iter().all(|it| it.is_settled || !it.is_up)
-            && (duty == Duty::Heal
-                || (self.disturbed.is_empty() && self.budgets == Budgets::default()))
+            && (duty == Duty::Heal || self.budgets == Budgets::default())
             && self.record.pending.iter().all(|it| it.duty != duty)
             && (duty != Duty::Heal
                 || self.record.outages.values().all(|it| it.is_lost || it.brake.is_some()))

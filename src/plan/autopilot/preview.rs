@@ -166,8 +166,7 @@ impl Planner<'_> {
                 *load = Load::new(load.total, load.used);
             }
         }
-        self.volumes.clear();
-        self.disturbed.clear();
+
         self.budgets = Default::default();
         self.find_uneven();
     }

@@ -12,7 +12,7 @@ use crate::autopilot::Cause;
 use crate::cluster::Cluster;
 use crate::ids::{NodeSetId, VolumeId};
 use crate::model::{DataPartition, DecommissionType, Move, PartitionKind, Phase, Task};
-use crate::writes::Budgets;
+use crate::writes::{leaves_half, Budgets};
 
 use crate::eligibility::{Chooser, NewReplica, Site};
 use crate::overdue::Overdue;
@@ -93,7 +93,7 @@ impl Loads {
     /// v3.5.3 has no such limit, and its clients fail to write when most are.
     fn leaves_enough(&mut self, cluster: &Cluster<'_>, dp: &DataPartition) -> Result<(), Reason> {
         let (repaired, all) = *self.of_volume(cluster.state, dp.vol_id);
-        if repaired > 0 && (repaired + 1) * 2 > all {
+        if !leaves_half(repaired, all) {
             return Err(Reason::VolumeLimit { repaired, all });
         }
         self.budgets.get_or_insert_with(|| Budgets::of(cluster)).check(cluster, dp)
