@@ -231,6 +231,13 @@ impl Overdue {
         }
     }
 
+    /// The record, with the moves that have ended since it was written.
+    pub fn with_last_copies(state: &State) -> Self {
+        let mut it = Self::of(state);
+        it.add_copies(state, 0);
+        it
+    }
+
     /// The partition has a copy that has not been compared with all other replicas.
     pub fn has_copy(&self, id: PartitionId) -> bool {
         self.scrubs.iter().any(|it| it.cause == Cause::Copied && it.partitions.contains(&id.0))

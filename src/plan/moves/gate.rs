@@ -230,10 +230,12 @@ fn was_compared(mv: &Move) -> bool {
 /// The old replica leaves unread, and those that stay may be one replica and its copies. Their agreement then
 /// proves nothing, also about the replicas that those copies have replaced.
 pub fn loses_last_witness(state: &State, dp: &DataPartition, mv: &Move) -> bool {
-    let overdue = Overdue::of(state);
+    if was_compared(mv) {
+        return false;
+    }
+    let overdue = Overdue::with_last_copies(state);
     let staying = dp.hosts.iter().filter(|it| **it != mv.from && **it != mv.to.addr);
-    !was_compared(mv)
-        && overdue.has_copy(dp.partition_id)
+    overdue.has_copy(dp.partition_id)
         && Origins::of(state, &overdue, dp).may_share_source(&Vec::from_iter(staying.cloned()))
         && !mutant!("copies prove their source")
 }

@@ -39,8 +39,9 @@ pub(crate) async fn compare(target: Target<'_>) -> Result<Reached, ApiError> {
     let mut open = Vec::from_iter(survey.listings[leaving].extents.values().cloned());
     let state = master.state();
     let dp = state.data_partitions.get(&mv.partition);
-    let has_two_sources =
-        |dp| !Origins::of(&state, &Overdue::of(&state), dp).may_share_source(&staying);
+    let has_two_sources = |dp| {
+        !Origins::of(&state, &Overdue::with_last_copies(&state), dp).may_share_source(&staying)
+    };
     // Two replicas that stay can prove each other later, while the backup is kept.
     if mv.task == Task::Remove
         && !is_automatic(mv)
