@@ -31,6 +31,7 @@ mod quota;
 mod released;
 mod request;
 mod restart;
+mod rolling;
 mod scrub;
 mod settings;
 mod status;
@@ -122,6 +123,9 @@ enum Command {
     /// Manage verifiers, which hash replicas on the machines of data nodes.
     #[command(subcommand, after_help = example!("verifier list"))]
     Verifier(verifier::Command),
+    /// Restart storage nodes and masters one at a time with your own command. Exits 1 at the first problem.
+    #[command(name = "restart", after_help = example!("restart --all --state restart.json -- ./restart-node {host} {role}", "restart --rack r1 --machines -- ssh {host} sudo systemctl reboot"))]
+    Rolling(rolling::Rolling),
     #[command(flatten)]
     Restart(restart::Command),
     #[command(flatten)]
@@ -156,6 +160,7 @@ pub async fn run(ctl: &Ctl) -> Outcome {
         Command::Autopilot { order } => autopilot::run(ctl, order.as_ref()).await,
         Command::Verifier(it) => it.run(ctl).await,
         Command::Scrub(it) => it.run(ctl).await,
+        Command::Rolling(it) => it.run(ctl).await,
         Command::Restart(it) => it.run(ctl).await,
         Command::Adopt(it) => it.run(ctl).await,
         Command::Access(it) => it.run(ctl).await,

@@ -30,7 +30,7 @@ mod volumes;
 pub use access::{audit, caller, rights, users};
 use group::speculative;
 pub use group::{commit, machine, masters, safeguards, version};
-pub(crate) use group::{standby, standstill};
+pub(crate) use group::{instance, standby, standstill};
 pub(crate) use nodes::probe;
 pub use nodes::{admission, fault_domains, fresh, heartbeat, register, reported, senders};
 use replicas::ongoing;
@@ -76,6 +76,7 @@ pub struct Master {
     pub clients: clients::Clients,
     pub(crate) node_releases: nodes::releases::Releases,
     pub(crate) client_releases: nodes::releases::Releases,
+    started: crate::env::Wall,
     pub moves: moves::Moves,
     pub(crate) comparisons: compare::Comparisons,
     awaited: fresh::Awaited,
@@ -104,6 +105,7 @@ impl Master {
             move || raft.role().leads() && standby.reason().is_none()
         });
         let master = Arc::new(Self {
+            started: env.wall(),
             env,
             config,
             reader: Reader::start(raft.clone()),
@@ -134,6 +136,9 @@ impl Master {
         master.raft.run_errands(Box::new(move |errand| match errand == safeguards::ERRAND {
             true => {
                 Box::pin(std::future::ready(weak.upgrade().and_then(|it| safeguards::answer(&it))))
+            }
+            false if errand == instance::ERRAND => {
+                Box::pin(std::future::ready(weak.upgrade().map(|it| instance::own(&it).into())))
             }
             false if errand.starts_with(probe::ERRAND.as_bytes()) => {
                 Box::pin(probe::answer(weak.upgrade(), errand))

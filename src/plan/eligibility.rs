@@ -196,6 +196,7 @@ pub(crate) static UNSTEADY: Rule = Rule {
     is_broken: |&Case { cluster, node, .. }| {
         cluster.reports.flapping().contains_key(node.addr)
             || cluster.reports.slow().avoids_node(node.addr)
+            || cluster.reports.withdrawals.has_node(node.addr)
     },
     force: |case| {
         if case.replica.chooser == Chooser::Duty(Duty::Balance) {
@@ -208,6 +209,9 @@ pub(crate) static UNSTEADY: Rule = Rule {
         ApiError::internal(match case.cluster.reports.flapping().get(case.node.addr) {
             Some(times) => {
                 format!("it went down {times} times within an hour, so other nodes are preferred")
+            }
+            None if case.cluster.reports.withdrawals.has_node(case.node.addr) => {
+                "it is about to restart, so other nodes are preferred".to_owned()
             }
             None => "it or one of its disks is slow, so other nodes are preferred".to_owned(),
         })

@@ -40,6 +40,8 @@ pub mod empty_partitions;
 pub mod leaders;
 pub mod life;
 pub mod liveness;
+#[doc(hidden)]
+pub mod local_clients;
 pub mod maintenance;
 pub mod margin;
 pub mod meta_contents;
@@ -62,6 +64,8 @@ pub mod rules;
 pub mod safeguards;
 pub mod slow;
 pub mod statistics;
+#[doc(hidden)]
+pub mod steering;
 pub mod storage_class;
 pub mod strays;
 pub mod unrecorded;

@@ -3,12 +3,12 @@
 use super::cluster::Cluster;
 use super::partition::{lives, Partition};
 use crate::copies::is_complete;
-use crate::data_partition::assess;
 use crate::life::Life;
-use crate::model::{InternedList, PartitionKind, PartitionStatus, Volume};
+use crate::model::{InternedList, PartitionKind, Volume};
 use crate::quorum::Quorum;
 use crate::racks::Rack;
 use crate::volume::Facts;
+use crate::writes::takes_new_data;
 use std::cmp::Reverse;
 
 /// So many may fail at the same time, whichever they are.
@@ -93,9 +93,7 @@ pub fn of_volume<'a, T: PartialEq>(
         }
         let places = places(PartitionKind::Data, &dp.hosts);
         least = least.min(of_copies(cluster, &**dp).among(places.iter()));
-        if needed.as_ref().is_none_or(|it| !it.is_empty())
-            && assess(cluster, dp, &facts).status == PartitionStatus::READ_WRITE
-        {
+        if needed.as_ref().is_none_or(|it| !it.is_empty()) && takes_new_data(cluster, dp, &facts) {
             match &mut needed {
                 Some(needed) => needed.retain(|it| places.contains(it)),
                 None => needed = Some(places),

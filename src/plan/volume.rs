@@ -230,7 +230,7 @@ pub fn wanted_data_partitions(
         false => 0,
         true if cluster.rules.auto_create && facts.is_full(media) => 0,
         true if cluster.rules.auto_create => missing_writable(cluster, volume, media)
-            .max(crate::slow::missing_partitions(cluster, volume, media)),
+            .max(crate::steering::missing_partitions(cluster, volume, media)),
         true if holds_its_capacity(cluster, volume) => 0,
         true => WRITABLE_WANTED.saturating_sub(count(media)),
     };

@@ -57,6 +57,10 @@ pub enum Reason {
         to: String,
         secs: u64,
     },
+    /// Clients on the machine of its first host may still prefer the partition.
+    LocalClients {
+        secs: u64,
+    },
     /// Clients still know an earlier replica on the target.
     ViewsHaveTarget {
         to: String,
@@ -239,6 +243,7 @@ impl Reason {
             | MemberDisputed { .. }
             | ViewsLackTarget { .. }
             | WriteBudget { moving: 0 }
+            | LocalClients { .. }
             | ViewsHaveTarget { .. }
             | Flush { .. }
             | SlowFlush { .. }
@@ -386,7 +391,8 @@ impl fmt::Display for Reason {
             NodeLimit { node, used } => write!(f, "{node} is at its limit as the source of {used} concurrent copies; to raise it: cfs-master ctl node set {node} --copies N"),
             DiskLimit { node, disk, used } => write!(f, "{disk} on {node} is at its limit as the source of {used} concurrent copies; to raise it: cfs-master ctl settings set DecommissionFirstHostDiskParallelLimit N"),
             VolumeLimit { repaired, all } => write!(f, "{repaired} of the volume's {all} data partitions are being repaired, which is the limit"),
-            WriteBudget { moving: 0 } => write!(f, "clients need this partition for writes until they know the new hosts of other partitions"),
+            LocalClients { secs } => write!(f, "it starts in {secs} s, once the clients on data nodes' machines write elsewhere"),
+            WriteBudget { moving: 0 } => write!(f, "clients need this partition for writes until they can use others again after a move or restart"),
             WriteBudget { moving } => write!(f, "clients need this partition for writes while {moving} of the volume's data partitions are being moved"),
             SetLimit { set, used } => write!(f, "node set {set} is at its limit with {used} concurrent moves; to raise it: cfs-master ctl settings set DecommissionLimit N"),
             Displaced { by, actor } => write!(f, "move {by} ({actor}) goes first; then this move is queued again"),

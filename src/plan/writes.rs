@@ -3,14 +3,16 @@
 //! A client of v3.5.3 writes only to its volume's storage class. It drops a partition in which it cannot create an
 //! extent, and learns of that one, of new ones and of new hosts at its next refresh.
 
+use crate::autopilot::Kept;
 use crate::cluster::Cluster;
 use crate::copies::{ended_within, pauses_appends, VIEWS_RENEWED_SECS};
 use crate::ids::{PartitionId, VolumeId};
-use crate::model::{DataPartition, Duty, Move, PartitionKind, PastMove, Phase};
+use crate::model::{DataPartition, Duty, Move, PartitionKind, PastMove, Phase, Volume};
 use crate::moves::precedence::is_stalled;
 use crate::moves::room::has_free_space;
 use crate::mutants::mutant;
 use crate::reports::arrivals::CLIENTS_KNOW_AFTER;
+use crate::steering::is_avoided;
 use crate::volume::{is_writable_soon, Facts};
 use crate::waits::Reason;
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,7 +39,7 @@ pub fn takes_new_data(cluster: &Cluster<'_>, dp: &DataPartition, facts: &Facts) 
 }
 
 /// It would take new data if its replicas were up and not moving.
-fn is_open(cluster: &Cluster<'_>, dp: &DataPartition) -> bool {
+pub fn is_open(cluster: &Cluster<'_>, dp: &DataPartition) -> bool {
     !dp.rd_only && has_free_space(cluster, dp.partition_id) && has_main_class(cluster, dp)
 }
 
@@ -63,50 +65,85 @@ struct Disturbed {
 
 /// One budget for each volume, which drains and duties share.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Budgets(BTreeMap<VolumeId, Disturbed>);
+pub struct Budgets {
+    volumes: BTreeMap<VolumeId, Disturbed>,
+    /// A node has lately been prepared for a restart.
+    has_restart: bool,
+}
+
+/// Whether the clients of a volume can write new data, with the views that they may hold.
+#[derive(Clone, Copy)]
+pub enum Outlook<'a> {
+    Now(&'a DataPartition),
+    /// Only once they have refreshed their partitions.
+    AfterRefresh,
+    Nowhere,
+}
 
 impl Budgets {
     /// Stalled moves do not count: they may stay so for any time.
     pub fn of(cluster: &Cluster<'_>) -> Self {
-        let (state, mut all) = (cluster.state, Self::default());
+        let state = cluster.state;
+        let has_restart = state
+            .autopilot
+            .as_ref()
+            .is_some_and(|it| Kept::of(it).is_restart_planned(cluster.wall_secs));
+        let mut all = Self { has_restart, ..Self::default() };
         let counts = |mv: &Move| {
             mv.kind == PartitionKind::Data && mv.phase != Phase::Waiting && !is_stalled(state, mv)
         };
         for mv in state.moves.values().filter(|it| counts(it)) {
             all.take(mv.volume, mv.partition);
         }
+        for dp in
+            cluster.reports.withdrawals.partitions().filter_map(|id| state.data_partitions.get(id))
+        {
+            all.volumes.entry(dp.vol_id).or_default().partitions.insert(dp.partition_id);
+        }
         for past in ended_within(state, 2 * VIEWS_RENEWED_SECS, cluster.wall_secs) {
             if past.last.phase != Phase::Waiting
                 && past.ended.abs_diff(cluster.wall_secs) < aftermath_secs(past)
                 && !mutant!("clients know new hosts at once")
             {
-                all.0.entry(past.last.volume).or_default().partitions.insert(past.partition);
+                all.volumes.entry(past.last.volume).or_default().partitions.insert(past.partition);
             }
         }
         all
     }
 
+    pub(crate) fn is_unused(&self) -> bool {
+        self.volumes.is_empty()
+    }
+
     /// A move of this partition begins.
     pub(crate) fn take(&mut self, volume: VolumeId, id: PartitionId) {
-        let disturbed = self.0.entry(volume).or_default();
+        let disturbed = self.volumes.entry(volume).or_default();
         disturbed.partitions.insert(id);
         disturbed.moving += 1;
         disturbed.allows_another.take();
     }
 
     /// No client has dropped the partition or has an outdated view of it.
-    pub fn is_known(&self, cluster: &Cluster<'_>, dp: &DataPartition, facts: &Facts) -> bool {
+    fn is_known(&self, cluster: &Cluster<'_>, dp: &DataPartition, facts: &Facts) -> bool {
         let volume_age = facts.create_time.abs_diff(cluster.wall_secs);
-        let age = cluster.reports.arrivals.last(dp).map(|at| cluster.now.saturating_sub(at));
+        // A new leader does not know what the last one has told clients for a restart.
+        let unseen = self.has_restart.then(|| cluster.reports.since());
+        let age =
+            cluster.reports.arrivals.last(dp).max(unseen).map(|at| cluster.now.saturating_sub(at));
         let is_new = age.is_some_and(|it| {
             it < CLIENTS_KNOW_AFTER && it.as_secs() + FIRST_VIEW_SECS < volume_age
         }) && !mutant!("clients use a restarted node at once");
-        !is_new && self.0.get(&dp.vol_id).is_none_or(|it| !it.partitions.contains(&dp.partition_id))
+        !is_new
+            && !is_avoided(cluster, dp)
+            && self
+                .volumes
+                .get(&dp.vol_id)
+                .is_none_or(|it| !it.partitions.contains(&dp.partition_id))
     }
 
     /// Whether a duty may plan a move of the partition. Only `heal` does not wait for the ones that have just moved.
     pub(crate) fn allows(&self, cluster: &Cluster<'_>, duty: Duty, dp: &DataPartition) -> bool {
-        let others = self.0.get(&dp.vol_id).map_or(0, |it| match duty {
+        let others = self.volumes.get(&dp.vol_id).map_or(0, |it| match duty {
             Duty::Heal => it.moving,
             _ => it.partitions.len() - usize::from(it.partitions.contains(&dp.partition_id)),
         });
@@ -114,29 +151,78 @@ impl Budgets {
             && self.check(cluster, dp).is_ok()
     }
 
-    /// A volume's first move may always begin, and so may that of a partition that takes no new data anyway.
+    /// Where all clients of the volume can write, among the partitions that `stay`.
+    pub fn outlook<'a>(
+        &self,
+        cluster: &Cluster<'a>,
+        volume: &Volume,
+        stays: impl Fn(&DataPartition) -> bool,
+    ) -> Outlook<'a> {
+        let (facts, mut best) = (Facts::of(cluster, volume), Outlook::Nowhere);
+        let all = cluster.state.data_partitions_of_volume(volume.id).rev();
+        for dp in all.filter(|it| stays(it) && takes_new_data(cluster, it, &facts)) {
+            if self.is_known(cluster, dp, &facts) {
+                return Outlook::Now(dp);
+            } else if !is_avoided(cluster, dp) {
+                best = Outlook::AfterRefresh;
+            }
+        }
+        best
+    }
+
+    /// A partition that takes no new data may always move.
     ///
     /// # Errors
     /// Clients would be left with too few partitions.
     pub(crate) fn check(&self, cluster: &Cluster<'_>, dp: &DataPartition) -> Result<(), Reason> {
-        let Some((volume, disturbed)) =
-            cluster.state.volumes.get(&dp.vol_id).zip(self.0.get(&dp.vol_id))
-        else {
+        let disturbed = self.volumes.get(&dp.vol_id);
+        let volume = cluster.state.volumes.get(&dp.vol_id);
+        let Some(volume) = volume.filter(|_| disturbed.is_some() || self.has_restart) else {
             return Ok(());
         };
         let facts = Facts::of(cluster, volume);
-        let is_allowed = disturbed.partitions.contains(&dp.partition_id)
+        let has_spare = |it: &Disturbed| {
+            *it.allows_another.get_or_init(|| self.has_spare(cluster, dp.vol_id, &facts))
+        };
+        let is_allowed = disturbed.is_some_and(|it| it.partitions.contains(&dp.partition_id))
             || !takes_new_data(cluster, dp, &facts)
-            || *disturbed.allows_another.get_or_init(|| self.has_spare(cluster, dp.vol_id, &facts))
+            || (disturbed.is_none_or(has_spare)
+                && !self.is_needed_for_restart(cluster, volume, dp))
             || mutant!("moves disturb all writable partitions");
-        is_allowed.then_some(()).ok_or(Reason::WriteBudget { moving: disturbed.moving })
+        is_allowed
+            .then_some(())
+            .ok_or(Reason::WriteBudget { moving: disturbed.map_or(0, |it| it.moving) })
+    }
+
+    /// A restart may have been approved because of this partition. Otherwise a volume's first move may always begin.
+    fn is_needed_for_restart(
+        &self,
+        cluster: &Cluster<'_>,
+        volume: &Volume,
+        dp: &DataPartition,
+    ) -> bool {
+        let is_other = |it: &DataPartition| it.partition_id != dp.partition_id;
+        let mut all = cluster.state.data_partitions_of_volume(volume.id);
+        self.has_restart
+            && match self.outlook(cluster, volume, is_other) {
+                Outlook::Now(_) => false,
+                Outlook::AfterRefresh => true,
+                Outlook::Nowhere => all.any(|it| {
+                    cluster.reports.withdrawals.has_host_of(it)
+                        || cluster
+                            .reports
+                            .arrivals
+                            .last(it)
+                            .is_some_and(|at| cluster.now < at + CLIENTS_KNOW_AFTER)
+                }),
+            }
     }
 
     /// After one more move, clients can still use as many partitions as are disturbed, or one beside a few.
     fn has_spare(&self, cluster: &Cluster<'_>, volume: VolumeId, facts: &Facts) -> bool {
         let state = cluster.state;
         let disturbed =
-            self.0[&volume].partitions.iter().filter_map(|id| state.data_partitions.get(id));
+            self.volumes[&volume].partitions.iter().filter_map(|id| state.data_partitions.get(id));
         let needed = match disturbed.filter(|it| is_open(cluster, it)).count() {
             0 => return true,
             1..FEW => 1,

@@ -288,6 +288,12 @@ impl<O: Clone + Send + Sync + 'static> Raft<O> {
             && self.shared.applied.load(Ordering::Relaxed) == 0
     }
 
+    /// The HTTP addresses of such masters that have lately asked this one.
+    #[doc(hidden)]
+    pub fn outsiders(&self) -> Vec<String> {
+        self.shared.identity.outsiders.all(self.shared.env.now())
+    }
+
     /// The current role. No leader is known if raft has stood still for an election time-out.
     pub fn role(&self) -> Role {
         let role = *self.shared.role.borrow();

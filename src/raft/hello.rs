@@ -4,6 +4,7 @@
 use super::connection::{dial, read_frame, write_frame};
 use super::frame::Frame;
 use super::message::{Claim, Hello, HelloReply, Standing};
+use super::outsiders::Outsiders;
 use super::{Membership, Options};
 use crate::env::Env;
 use crate::ids::MasterId;
@@ -39,6 +40,7 @@ pub struct Identity {
     pub has_met_guard: AtomicBool,
     /// It has started with an empty disk, beside a group that did not know that disk.
     pub is_outside: AtomicBool,
+    pub outsiders: Outsiders,
     /// Raised before any message of the term is sent; 0 until the driver runs.
     pub term: AtomicU64,
     /// The group version that a new member must support; 0: any.
@@ -58,6 +60,7 @@ impl Identity {
             cluster: String::new(),
             has_met_guard: AtomicBool::new(false),
             is_outside: AtomicBool::new(false),
+            outsiders: Outsiders::default(),
             term: AtomicU64::new(0),
             version_needed: AtomicU32::new(limits::GROUP_VERSION),
         }

@@ -35,6 +35,7 @@ mod logger;
 mod membership;
 pub mod message;
 mod outgoing;
+mod outsiders;
 mod propose;
 mod publish;
 mod reader;

@@ -7,7 +7,7 @@ use super::connection::{read_frame, write_frame};
 use super::errands::Errands;
 use super::frame::Frame;
 use super::hello::Identity;
-use super::message::{is_sound, Claim, Envelope, Hello, HelloReply};
+use super::message::{is_sound, Claim, Envelope, Hello, HelloReply, Standing};
 use super::snapshot::{self, Received};
 use super::trust::Trust;
 use crate::env::{Env, Listener, Stream};
@@ -97,9 +97,12 @@ impl Server {
                 Frame::Hello(hello) => {
                     let guards = self.trust.is_guarded();
                     let reply = HelloReply { guards, ..self.identity.answer(&hello) };
+                    let is_outside = hello.group.is_none()
+                        && matches!(reply.standing(), Standing::Stranger | Standing::OtherDisk);
                     write_frame(&self.env, &mut stream, &Frame::HelloReply(reply)).await?;
                     greeted = Claim { id: hello.from, token: hello.token };
                     if hello.about.is_none() && self.trust.admits(greeted).await {
+                        self.identity.outsiders.hear(&hello.addr, is_outside, self.env.now());
                         self.deliver(Incoming::Hello(hello)).await?;
                     }
                 }

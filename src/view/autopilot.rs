@@ -5,7 +5,8 @@ use crate::limits::NODE_TIMEOUT;
 use crate::model::{Autopilot, Brake};
 use crate::plan::autopilot::{explain, Cause, Obstacle, Status};
 use crate::plan::cluster::Cluster;
-use crate::plan::slow::{Mark, Steering, OTHERS_MIN};
+use crate::plan::slow::{Mark, Steering};
+use crate::plan::steering::OTHERS_MIN;
 use crate::plan::waits::Reason;
 
 /// What becomes of the replicas of an unreachable node.

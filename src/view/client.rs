@@ -10,7 +10,7 @@ use crate::model::pools::{self, DEFAULT_REGION, MEMORY_STORE};
 use crate::model::{DataPartition, MetaPartition, PartitionStatus, Volume, VolumeType};
 use crate::plan::cluster::Cluster;
 use crate::plan::copies::{hosts_in_view, is_withheld};
-use crate::plan::slow::Detour;
+use crate::plan::steering::Detour;
 use crate::plan::volume::{class_stats, Facts};
 use crate::plan::{data_partition, meta_partition};
 
@@ -119,7 +119,7 @@ fn data_partition_view(
     detour: &Detour<'_>,
 ) -> DataPartitionResponse {
     let mut seen = data_partition::assess(cluster, p, facts);
-    if seen.status == PartitionStatus::READ_WRITE && detour.around(p).is_some() {
+    if seen.status == PartitionStatus::READ_WRITE && detour.bypasses(p) {
         seen.status = PartitionStatus::READ_ONLY;
     }
     let media = p.effective_media_type(cluster.rules.legacy_media_type);

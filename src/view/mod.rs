@@ -26,6 +26,8 @@ pub mod op_log;
 pub mod pools;
 pub mod protection;
 pub mod replica_report;
+#[doc(hidden)]
+pub mod restart;
 pub mod settings;
 #[cfg(test)]
 mod tests;

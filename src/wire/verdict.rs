@@ -19,7 +19,9 @@ pub enum Verdict {
 impl Verdict {
     /// From the data of the route's JSON.
     pub fn of(data: &Value) -> Self {
-        let is_starting = data["Starting"].as_array().is_some_and(|all| !all.is_empty());
+        let is_starting = data.get("Stop").unwrap_or(data)["Starting"]
+            .as_array()
+            .is_some_and(|all| !all.is_empty());
         match data["Ok"] == true || data["Status"] == "ok" {
             true if is_starting => Self::Starting,
             true => Self::Yes,

@@ -440,3 +440,62 @@ fn a_rehearsal_repeats_exactly_from_its_copy_and_changes_nothing() {
         assert!(ran.0 == code && ran.1.contains(said), "{more}: {ran:?}");
     }
 }
+
+#[test]
+fn a_rolling_restart_stops_at_the_first_problem_and_resumes() {
+    let (dev, dir) = (Dev::start(118), tempfile::tempdir().unwrap());
+    let [state, log, script] = ["state", "log", "a b.sh"].map(|it| dir.path().join(it));
+    let text = format!(
+        r#"[ "$1" = "$CFS_ADDR" ] && [ "$1" != "$2" ] || exit 3
+        echo "$CFS_ROLE $CFS_HOST" >> {log:?}
+        id=${{CFS_HOST##*.}}
+        case $CFS_ROLE in
+            master) printf 'stop %s\nstart %s\n' $id $id ;;
+            *) printf 'down %s\nup %s\n' $1 $1 ;;
+        esac > /proc/{}/fd/0"#,
+        dev.process.id()
+    );
+    std::fs::write(&script, text).unwrap();
+    dev.ok("volume create pair --owner a --capacity 10 --replicas 2");
+    for (line, code, said) in [
+        ("-- /bin/true", 2, "required"),
+        ("--all -- /bin/sh -c 'ssh {host}'", 2, "an argument of its own"),
+        ("--zone none -- /bin/true", 2, "no storage node is in zone"),
+        (&format!("--all --state {script:?} -- /bin/true"), 2, "not the state file"),
+        ("--all --yes -- /bin/true", 1, "in volumes: pair. To accept that"),
+        ("--zone default --allow-stalls --dry-run -- /bin/false", 0, "pair. Accepted"),
+        ("@201 -- /bin/false", 2, "rerun with --yes"),
+        ("@201 --yes --timeout 20s -- /bin/true", 1, "it did not restart"),
+    ] {
+        let ran = dev.run(&format!("restart {line}"));
+        let text = ran.err + &ran.out;
+        assert!(ran.code == code && text.contains(said), "{line}: {} {text}", ran.code);
+    }
+
+    let line = format!("restart @1 @2 @3 @101 @201 --allow-stalls --yes --timeout 4m --state {state:?} -- /bin/sh {script:?} {{addr}}");
+    let failed = dev.run(&format!("{line} @201:17210"));
+    assert!(
+        failed.code == 1 && failed.out.contains("exit status: 3"),
+        "{}{}",
+        failed.err,
+        failed.out
+    );
+    assert!(dev.ok(&line).err.contains("4 steps, after 1 already done"));
+    let log = std::fs::read_to_string(log).unwrap();
+    let roles = Vec::from_iter(log.lines().filter_map(|it| it.split(' ').next()));
+    assert_eq!(roles, ["data", "meta", "master", "master", "master"]);
+    assert!(!state.exists());
+}
+
+#[test]
+fn health_names_a_client_whose_writes_the_nodes_refuse() {
+    let dev = Dev::start(119);
+    for (parameters, is_named) in [("&clientVer=", false), ("", true)] {
+        let mut stream = TcpStream::connect("127.0.119.1:17010").unwrap();
+        let headers = "Host: a\r\nUser-Agent: cubefs-sdk/ (commit )\r\nConnection: close";
+        write!(stream, "GET /client/volStat?name=demo{parameters} HTTP/1.1\r\n{headers}\r\n\r\n")
+            .unwrap();
+        stream.read_to_end(&mut Vec::new()).unwrap();
+        assert_eq!(dev.run("health --json").out.contains("VOLUME_OLD_CLIENT"), is_named);
+    }
+}

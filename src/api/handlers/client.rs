@@ -9,6 +9,7 @@ use crate::api::reply::{Reply, ACCEPT_ENCODING};
 use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::model::VolumeType;
+use crate::plan::local_clients::{self, LastSeen};
 use crate::view::volume::VolStatInfo;
 use crate::wire::reply::{errors, ApiError};
 
@@ -125,13 +126,7 @@ pub async fn volume_stat(ctx: Ctx) -> Result<Reply, ApiError> {
     let record = volume::named(&ctx, name)?;
     let now = ctx.master.env.wall().secs();
     ctx.master.clients.saw(client_text(&ctx, &p, name), now);
-    if p.has("clientVer") {
-        ctx.master.client_releases.hear(
-            &format!("{name} {}", ctx.asker.addr),
-            ctx.header("user-agent"),
-            now,
-        );
-    }
+    note_mount(&ctx, name, p.names("clientVer")).await;
     if record.vol_type == VolumeType::COLD && version != 1 {
         return Err(ApiError::param("ec-vol is supported by LF client only")
             .more("clients that can read from the blobstore must send version=1"));
@@ -140,6 +135,24 @@ pub async fn volume_stat(ctx: Ctx) -> Result<Reply, ApiError> {
         let record = volume::named(&ctx, name)?;
         Ok(Reply::ok(&look(&ctx, |cluster| VolStatInfo::of(cluster, &record, by_meta))))
     })
+}
+
+/// Remembers the release of a client, and whether it runs beside a data node. Those from v3.5.0 on send `clientVer`.
+async fn note_mount(ctx: &Ctx, volume: &str, is_current: bool) {
+    let (master, agent, now) =
+        (&ctx.master, ctx.header("user-agent"), ctx.master.env.wall().secs());
+    let program = format!("{volume} {}", ctx.asker.addr);
+    match is_current {
+        true => master.client_releases.hear(&program, agent, now),
+        false => master.client_releases.hear_old_client(&program, agent, now),
+    }
+    if local_clients::is_news(&master.state(), &ctx.said_addr(), now) {
+        let stored =
+            master.edit_autopilot_part("local clients", |it: &mut LastSeen| it.0 = Some(now));
+        if let Err(why) = stored.await {
+            tracing::info!(%why, "failed to record a client on a data node's machine: will retry");
+        }
+    }
 }
 
 /// The client's text in `/getAllClients`.

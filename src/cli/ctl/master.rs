@@ -1,6 +1,6 @@
 //! `cfs-master ctl master`.
 
-use super::answer::Failure;
+use super::answer::{ask, Failure};
 use super::output::{number, print, print_json, state, table, text};
 use super::progress::{follow, Poll};
 use super::quorum;
@@ -121,7 +121,7 @@ fn role(it: &MasterView) -> &'static str {
 }
 
 /// Waits until all masters, or the one with this ID, vote and have what is committed now.
-async fn await_caught_up(ctl: &Ctl, id: Option<u64>) -> Result<(), String> {
+pub(super) async fn await_caught_up(ctl: &Ctl, id: Option<u64>) -> Result<(), String> {
     let mut goal = None;
     follow(async || {
         let raft: RaftStatus = ctl.read(to("/get/raftStatus")).await?;
@@ -227,22 +227,42 @@ async fn remove(ctl: &Ctl, typed: &str, force: bool, yes: bool) -> Outcome {
         .done(format!("Removed master {id}. Stop it, and empty its directories before it rejoins."))
 }
 
-async fn transfer(ctl: &Ctl, typed: Option<&str>) -> Outcome {
+/// The master that is to lead: the named one, or the follower that is least behind.
+async fn successor(ctl: &Ctl, typed: Option<&str>) -> Result<MasterView, String> {
     let all = members(ctl).await?;
     let best = all.iter().filter(|it| role(it) == "follower").min_by_key(|it| it.behind);
-    let it @ MasterView { id, addr, .. } =
-        typed.map_or(best.ok_or("no follower is up".into()), |it| find(&all, it))?;
+    let it = typed.map_or(best.ok_or("no follower is up".into()), |it| find(&all, it))?;
     if !it.active || !it.votes {
-        return Err(format!("master {id} cannot lead: it is {}", role(it)));
+        return Err(format!("master {} cannot lead: it is {}", it.id, role(it)));
     }
+    Ok(it.clone())
+}
+
+async fn transfer(ctl: &Ctl, typed: Option<&str>) -> Outcome {
+    let it @ MasterView { id, addr, .. } = &successor(ctl, typed).await?;
     let change = ctl.preview(format!(
         "Make master {id} at {addr} the leader. Requests wait during the election."
     ));
     if change.send_to(&ctl.client.only(addr)?, to("/master/changeleader")).await?.is_none() {
         return change.previewed();
     }
+    change.ended(await_election(ctl, it).await?)
+}
+
+/// Lets any other master lead.
+pub(super) async fn step_down(ctl: &Ctl) -> Result<String, String> {
+    let it = successor(ctl, None).await?;
+    ask(&ctl.client.only(&it.addr)?, &to("/master/changeleader")).await?;
+    await_election(ctl, &it).await?
+}
+
+/// The inner error: it has not won in time.
+async fn await_election(
+    ctl: &Ctl,
+    MasterView { id, addr, .. }: &MasterView,
+) -> Result<Result<String, String>, String> {
     let began = Instant::now();
-    let result = follow(async || {
+    follow(async || {
         Ok(match members(ctl).await?.iter().any(|it| it.leads && it.id == *id) {
             true => Poll::Ended(Ok(format!("Master {id} at {addr} is the leader."))),
             false if began.elapsed() > TRANSFER_WITHIN => {
@@ -250,6 +270,6 @@ async fn transfer(ctl: &Ctl, typed: Option<&str>) -> Outcome {
             }
             false => Poll::Waiting("the election".into()),
         })
-    });
-    change.ended(result.await?)
+    })
+    .await
 }

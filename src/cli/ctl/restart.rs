@@ -1,10 +1,18 @@
 //! Planned restarts and downtime: `ok-to-stop`, `prepare-restart`, `maintenance` and `mute`.
 
 use super::answer::{ask_verdict, show_verdict, Judged};
+use super::output::note;
+use super::progress::NO_ANSWER_FOR;
 use super::request::{listed, to, Request};
 use super::waiting::Patience;
 use super::{Ctl, Outcome};
+use cfs_master::wire::reply::printable;
 use clap::{Args, Subcommand, ValueEnum};
+use std::time::Duration;
+
+/// A preparation expires, and a new leader does not know it. This is longer than `Patience` waits for a leader.
+const PREPARES_EVERY: Duration = NO_ANSWER_FOR.saturating_add(Duration::from_secs(30));
+const PAUSE: Duration = Duration::from_secs(1);
 
 #[derive(Subcommand)]
 pub enum Command {
@@ -24,19 +32,20 @@ pub enum Command {
         /// Wait until it is safe to stop them and every restarted node has loaded its partitions.
         #[arg(long)]
         wait: bool,
-        /// Also fail if a volume would be left without a writable partition.
-        #[arg(long)]
-        keep_writable: bool,
+        #[command(flatten)]
+        terms: Terms,
     },
-    /// Move raft leaders off a storage node before a restart. Exits 0 if it is safe to restart.
+    /// Move clients and raft leaders off a storage node before a restart. Exits 0 if it is safe to restart.
     #[command(after_help = example!("prepare-restart 10.0.1.1:17310"))]
     PrepareRestart {
         /// HOST:PORT of a storage node, or HOST for all storage nodes on that machine.
         #[arg(value_name = "HOST[:PORT]")]
         node: String,
-        /// Also fail if a volume would be left without a writable partition.
+        /// Wait until it is safe to restart, and clients write elsewhere.
         #[arg(long)]
-        keep_writable: bool,
+        wait: bool,
+        #[command(flatten)]
+        terms: Terms,
     },
     /// Put a node, rack or zone into maintenance. While all other nodes are up, `health` does not report
     /// it as down and its disks are not decommissioned automatically.
@@ -59,6 +68,51 @@ pub enum Command {
         #[command(flatten)]
         period: Period,
     },
+}
+
+/// What a stop may cost clients.
+#[derive(Args, Clone, Copy)]
+pub struct Terms {
+    /// Also fail if a volume would be left without a writable partition.
+    #[arg(long)]
+    pub keep_writable: bool,
+    /// Accept that overwrites in volumes with two replicas wait until the node is back.
+    #[arg(long)]
+    pub allow_stalls: bool,
+}
+
+impl Terms {
+    fn request(self, path: &str, nodes: &str) -> Request {
+        to(path)
+            .with("addr", nodes)
+            .with("keepWritable", self.keep_writable)
+            .given("allowStalls", &self.allow_stalls.then_some(true))
+    }
+
+    /// Waits until these nodes and masters may stop.
+    pub async fn await_approval(self, ctl: &Ctl, nodes: &str) -> Result<Judged, String> {
+        Patience::STOP.ask(&ctl.client, &self.request("/okToStop", nodes)).await
+    }
+
+    /// The same, and until clients and raft leaders have left the storage nodes.
+    pub async fn await_preparation(self, ctl: &Ctl, nodes: &str) -> Result<Judged, String> {
+        let request = ctl.formatted(self.request("/prepareRestart", nodes));
+        let mut is_approved = false;
+        loop {
+            match ask_verdict(&ctl.client, &request).await {
+                Ok(answer) if is_approved && answer.verdict.is_final() => return Ok(answer),
+                Ok(_) if is_approved => {
+                    note("waiting: clients or raft leaders are still being moved")
+                }
+                Err(why) if why.is_final() => return Err(why.text),
+                Err(why) => note(&printable(&format!("waiting: {}", why.text))),
+                Ok(_) => {}
+            }
+            tokio::time::sleep(PAUSE).await;
+            let approval = tokio::time::timeout(PREPARES_EVERY, self.await_approval(ctl, nodes));
+            is_approved = approval.await.ok().transpose()?.is_some();
+        }
+    }
 }
 
 #[derive(Clone, Copy, ValueEnum)]
@@ -96,12 +150,11 @@ impl Period {
 impl Command {
     pub async fn run(&self, ctl: &Ctl) -> Outcome {
         match self {
-            Self::OkToStop { nodes, rack, zone, wait, keep_writable } => {
-                let request = to("/okToStop")
-                    .with("addr", listed(nodes))
+            Self::OkToStop { nodes, rack, zone, wait, terms } => {
+                let request = terms
+                    .request("/okToStop", &listed(nodes))
                     .given("rack", rack)
-                    .given("zone", zone)
-                    .with("keepWritable", keep_writable);
+                    .given("zone", zone);
                 match wait {
                     true => show_verdict(
                         &Patience::STOP.ask(&ctl.client, &ctl.formatted(request)).await?,
@@ -109,8 +162,8 @@ impl Command {
                     false => ctl.show_verdict(request).await,
                 }
             }
-            Self::PrepareRestart { node, keep_writable } => {
-                prepare(ctl, &listed(std::slice::from_ref(node)), *keep_writable).await
+            Self::PrepareRestart { node, wait, terms } => {
+                prepare(ctl, &listed(std::slice::from_ref(node)), *terms, *wait).await
             }
             Self::Maintenance { place, name, zone, period } => {
                 let place = match place {
@@ -136,14 +189,17 @@ impl Command {
     }
 }
 
-async fn prepare(ctl: &Ctl, node: &str, keep_writable: bool) -> Outcome {
-    let request = |path| to(path).with("addr", node).with("keepWritable", keep_writable);
-    let preview = format!("Move the raft leaders off {node}, if it is safe to stop.");
+async fn prepare(ctl: &Ctl, node: &str, terms: Terms, wait: bool) -> Outcome {
+    let request = |path| terms.request(path, node);
+    let preview = format!("Move clients and raft leaders off {node}, if it is safe to stop.");
     if ctl.dry_run {
         let Judged { text, verdict } = ask_verdict(&ctl.client, &request("/okToStop")).await?;
         let change = ctl.preview(format!("{preview}\n{text}"));
         return change.ended(if verdict.is_good() { Ok(text) } else { Err(text) });
     }
     ctl.preview(preview);
-    ctl.show_verdict(request("/prepareRestart")).await
+    match wait {
+        true => show_verdict(&terms.await_preparation(ctl, node).await?),
+        false => ctl.show_verdict(request("/prepareRestart")).await,
+    }
 }

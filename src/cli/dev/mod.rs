@@ -306,7 +306,7 @@ impl Cluster {
                 self.fleet.down(addr);
                 Ok(())
             }
-            (["up", addr], _) => self.fleet.up(&self.env, addr).await.map_err(|e| e.to_string()),
+            (["up", addr], _) => self.join(addr).await,
             (["add"], _) => match self.spare.pop() {
                 Some(addr) => self.join(&addr).await.map(|()| println!("{addr} has joined")),
                 None => Err(format!("at most {SPARE_NODES} data nodes can be added")),

@@ -1,6 +1,7 @@
 //! The diagnostic routes. Each gives text, or JSON with `format=json` or a header `Accept` for
 //! JSON.
 
+mod restart_plan;
 mod stopping;
 
 pub use stopping::{ok_to_stop, prepare_restart};
@@ -59,13 +60,16 @@ pub const ROUTES: &[Route] = &[
         Leader,
         Change,
         Operator,
-        "move raft leaders off a storage node",
+        "move clients and raft leaders off a storage node",
     )
     .waits_for_nodes()
     .reads(&[must("addr", Text)])
     .reads(STOPPING)
     .own_ticket("master:preparerestart")
     .to(&prepare_restart),
+    open("/restartPlan", GET, Leader, Read, Reader, "list the steps of a rolling restart")
+        .reads(&[may("addr", Text), may("rack", Text), may("zone", Text), may("machines", Bool)])
+        .to(&restart_plan::restart_plan),
     open(
         "/maintenance",
         GET_POST,
@@ -94,7 +98,7 @@ pub const ROUTES: &[Route] = &[
 ];
 
 /// With `keepWritable` the answer is no where a volume would be left without a writable partition.
-const STOPPING: &[Input] = &[may("keepWritable", Bool), FORMAT];
+const STOPPING: &[Input] = &[may("keepWritable", Bool), may("allowStalls", Bool), FORMAT];
 
 /// How long, why, and whether it is over.
 const QUIET: &[Input] = &[may("for", Text), may("reason", Text), may("end", Bool), FORMAT];

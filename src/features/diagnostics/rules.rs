@@ -4,6 +4,7 @@ pub mod fsck;
 pub mod health;
 pub mod leaders;
 pub mod stops;
+pub(crate) mod takers;
 pub(crate) mod tolerance;
 pub mod why;
 pub mod zones;

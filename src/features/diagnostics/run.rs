@@ -1,8 +1,11 @@
 //! Watches the health of the cluster, and prepares a node for its restart.
 
+pub(super) mod steering;
+
 use super::rules::health::{self, incidents, mutes, Health, Known, Masters, Muted, Symptom};
 use super::rules::leaders::led_by;
 use super::rules::stops;
+use super::rules::takers;
 use super::rules::zones::Zones;
 use crate::features::diagnostics::rules::tolerance::{has_racks, Tolerance};
 use crate::ids::PartitionId;
@@ -91,6 +94,11 @@ fn examine<T>(
     let clocks = master.members().into_iter().filter_map(|it| Some((it.addr, it.clock_ahead?)));
     let others = Masters { silent: master.silent_masters(), clocks: clocks.collect(), old };
     let mut all = health::symptoms(&cluster, &found, &others, &known);
+    all.extend(health::not_joined(&master.raft().outsiders()));
+    all.extend(health::old_clients(
+        &cluster,
+        &master.client_releases.old_clients(cluster.wall_secs),
+    ));
     if let Some(why) = master.standby.reason().filter(|it| *it != Reason::Checking) {
         all.splice(..0, health::standby(&why.to_string()));
     }
@@ -143,7 +151,7 @@ pub(crate) async fn hear_witnesses(
             stopping.iter().copied().chain(failed.keys().map(|(_, addr)| addr.as_str())).collect();
         let mut nodes =
             if round == 0 { stops::witnesses(&cluster, stopping) } else { BTreeSet::new() };
-        let mut bystanders = stops::bystanders(&cluster, stopping, &gone);
+        let mut bystanders = takers::bystanders(&cluster, stopping, &gone);
         bystanders.retain(|addr, _| {
             !nodes.contains(&(PartitionKind::Data, addr.clone())) && pinged.insert(addr.clone())
         });

@@ -284,6 +284,10 @@ pub struct StopView {
 }
 
 impl StopView {
+    pub(super) fn keeps_quorums(&self) -> bool {
+        self.blocked.is_empty() && !self.masters_blocked && !self.unadopted
+    }
+
     pub fn text(&self) -> String {
         let mut text = if self.ok && self.partitions == 0 {
             "yes: no partition has a replica there\n".to_owned()

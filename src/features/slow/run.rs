@@ -70,6 +70,9 @@ async fn publish(master: &Master, marks: Marks) {
     {
         live.changed.note(dp.vol_id, master.env.now().0);
     }
+    for device in before.avoided().filter(|it| !marks.avoids_node(&it.node)) {
+        live.reports.offer_again(&device.node, master.env.now().0);
+    }
     live.reports.set_slow(marks);
 }
 

@@ -7,8 +7,11 @@ use crate::ids::{NodeId, PartitionId, Term};
 use crate::limits;
 use crate::marks::Branch;
 use crate::master::live::Live;
-use crate::model::{InternedList, Leftover, Move, PartitionKey, PartitionKind, PartitionStatus};
+use crate::model::{
+    DataPartition, InternedList, Leftover, Move, PartitionKey, PartitionKind, PartitionStatus,
+};
 use crate::plan::cluster::{Cluster, Moment};
+use crate::plan::local_clients;
 use crate::plan::moves::meta::{self, target};
 use crate::plan::moves::movable::{Effect, Stamp};
 use crate::plan::moves::precedence::Rank;
@@ -16,6 +19,7 @@ use crate::plan::moves::queue::{self, Loads};
 use crate::plan::moves::{allowed, leftover};
 use crate::plan::moves::{Action, AfterAnswer, Answer, Ask, MoveChange, MoveView, Next};
 use crate::plan::placement::Random;
+use crate::plan::waits::Reason;
 use crate::wire::peer::Peer;
 use crate::wire::reply::ApiError;
 use std::cmp::Reverse;
@@ -237,14 +241,15 @@ impl Decisions<'_> {
                 continue;
             }
             let Some(dp) = state.data_partitions.get(&mv.partition) else { continue };
-            match queue::admit(
+            let admitted = queue::admit(
                 &moment.view(&live.reports),
                 &mut live.selectors,
                 &mut loads,
                 dp,
                 mv,
                 random,
-            ) {
+            );
+            match admitted.and_then(|change| withdraw_first(moment, live, dp, change)) {
                 Err(reason) => live.moves.progress(mv).set_wait(Some((reason, None))),
                 Ok(change) => {
                     if let Some(to) = newcomer(&change) {
@@ -384,6 +389,22 @@ impl Decisions<'_> {
     pub fn reported(&mut self, kind: PartitionKind, id: PartitionId, addr: &str) {
         self.live.moves.reported((kind, id), addr);
     }
+}
+
+/// Takes the partition from the clients' views before it gets a new replica. The move keeps its share of the limits meanwhile.
+fn withdraw_first(
+    moment: &Moment,
+    live: &mut Live,
+    dp: &DataPartition,
+    change: MoveChange,
+) -> Result<MoveChange, Reason> {
+    if newcomer(&change).is_some() {
+        local_clients::have_left(&moment.view(&live.reports), dp).inspect_err(|_| {
+            live.reports.withdrawals.add_partition(dp.partition_id, moment.now);
+            live.changed.note(dp.vol_id, moment.now);
+        })?;
+    }
+    Ok(change)
 }
 
 /// The node that takes a replica, if there is one.

@@ -8,6 +8,8 @@ use std::collections::BTreeMap;
 const PROGRAMS_MAX: usize = 20_000;
 const VERSION_BYTES_MAX: usize = 64;
 const KEPT_SECS: i64 = 600;
+const SDK: &str = "cubefs-sdk/";
+const OLD_CLIENT: &str = "before v3.5.0";
 
 /// The version of each program, with the Unix time at which it was last heard.
 #[derive(Default)]
@@ -31,10 +33,27 @@ impl Heard {
 impl Releases {
     /// From `cubefs-sdk/VERSION (commit …)`. Other programs, and builds without a version, are ignored.
     pub fn hear(&self, program: &str, user_agent: &str, now: i64) {
-        let version = user_agent.strip_prefix("cubefs-sdk/").and_then(|it| it.split(' ').next());
+        let version = user_agent.strip_prefix(SDK).and_then(|it| it.split(' ').next());
         let Some(version) = version.filter(|it| (1..=VERSION_BYTES_MAX).contains(&it.len())) else {
             return;
         };
+        self.note(program, version, now);
+    }
+
+    /// It has a key of its own, since a newer client may run on the same machine.
+    pub fn hear_old_client(&self, program: &str, user_agent: &str, now: i64) {
+        if user_agent.starts_with(SDK) {
+            self.note(&format!("{program} ({OLD_CLIENT})"), OLD_CLIENT, now);
+        }
+    }
+
+    pub fn old_clients(&self, now: i64) -> Vec<String> {
+        let mut heard = self.0.lock();
+        let old = heard.current(now).iter().filter(|(_, (version, _))| version == OLD_CLIENT);
+        old.map(|(program, _)| program.clone()).collect()
+    }
+
+    fn note(&self, program: &str, version: &str, now: i64) {
         let mut heard = self.0.lock();
         let all = heard.current(now);
         if all.len() < PROGRAMS_MAX || all.contains_key(program) {

@@ -116,7 +116,7 @@ impl Engine {
         LED_FOR + self.now
     }
 
-    fn moment(&self) -> Moment {
+    pub(super) fn moment(&self) -> Moment {
         let wall_secs = self.began_wall_secs.saturating_add_unsigned(self.now.as_secs());
         Moment {
             state: self.state.clone(),

@@ -2,7 +2,8 @@
 
 use crate::ids::VolumeId;
 use crate::model::{PartitionKey, PartitionKind};
-use crate::state::State;
+use crate::plan::cluster::Cluster;
+use crate::plan::writes::is_open;
 use crate::view::units::count;
 use crate::wire::reply::abridged;
 use std::collections::{BTreeMap, BTreeSet};
@@ -49,7 +50,8 @@ impl Impact {
         self.counts.keys().any(|it| it.0 != Harm::Reduced)
     }
 
-    pub fn lines(&self, state: &State) -> Vec<String> {
+    pub fn lines(&self, cluster: &Cluster<'_>) -> Vec<String> {
+        let state = cluster.state;
         let names = |ids: BTreeSet<&VolumeId>| {
             abridged(
                 ids.into_iter()
@@ -58,7 +60,7 @@ impl Impact {
                 NAMED_MAX,
             )
         };
-        let (mut lines, mut closed) = (Vec::new(), BTreeMap::<VolumeId, usize>::new());
+        let (mut lines, mut closed) = (Vec::new(), BTreeSet::<&VolumeId>::new());
         for ((harm, kind), volumes) in &self.counts {
             let what = match (harm, kind) {
                 (Harm::NoReplica, _) => "NOT READABLE, no replica is up",
@@ -70,13 +72,17 @@ impl Impact {
             };
             let partitions = count(volumes.values().sum(), &format!("{} partition", kind.word()));
             lines.push(format!("{what}: {partitions} of {}", names(volumes.keys().collect())));
-            for (id, some) in volumes.iter().filter(|_| *kind == PartitionKind::Data) {
-                *closed.entry(*id).or_default() += some;
-            }
+            closed.extend(volumes.keys().filter(|_| *kind == PartitionKind::Data));
         }
-        closed.retain(|id, some| *some >= state.data_partition_count_of(*id));
+        let is_whole = |id| !self.partitions.contains_key(&(PartitionKind::Data, id));
+        closed.retain(|id| {
+            !state
+                .data_partitions_of_volume(**id)
+                .rev()
+                .any(|it| is_whole(it.partition_id) && is_open(cluster, it))
+        });
         if !closed.is_empty() {
-            let volumes = names(closed.keys().collect());
+            let volumes = names(closed);
             lines.push(format!(
                 "no appends until a data partition is rebuilt or created: {volumes}"
             ));

@@ -112,7 +112,7 @@ impl Told {
         }
         let has_stalled = short != self.short && engine.state.moves.is_empty();
         if has_events || kinds != self.kinds || short + self.quarter < self.short || has_stalled {
-            lines.extend(engine.impact.lines(&engine.state));
+            lines.extend(engine.impact.lines(&engine.moment().view(&engine.live.reports)));
             if short > self.short {
                 self.quarter = short / 4;
             }

@@ -141,6 +141,7 @@ fn keep(master: &Master, of: (PartitionKind, VolumeId), found: Findings, in_trou
 pub(crate) async fn check_data_partitions(master: &Master) {
     let mut troubles = Troubles::default();
     forget_deleted(master);
+    expire_withdrawals(master);
     for id in due(master, Check::DataPartitions) {
         let moment = master.moment();
         let Some(record) = moment.state.volumes.get(&id) else { continue };
@@ -164,6 +165,13 @@ pub(crate) async fn check_data_partitions(master: &Master) {
         master.env.give_way().await;
     }
     troubles.log("data partitions");
+}
+
+fn expire_withdrawals(master: &Master) {
+    let (state, now, mut live) = (master.state(), master.env.now().0, master.live());
+    for volume in live.reports.expire_withdrawals(&state, now) {
+        live.changed.note(volume, now);
+    }
 }
 
 /// A planted bug.

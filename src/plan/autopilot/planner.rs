@@ -386,7 +386,7 @@ impl<'a> Planner<'a> {
     /// A duty that starts nothing now will not do so in a moment either.
     pub fn is_settled(&self, duty: Duty) -> bool {
         self.layout.nodes.iter().all(|it| it.is_settled || !it.is_up)
-            && (duty == Duty::Heal || self.budgets == Budgets::default())
+            && (duty == Duty::Heal || self.budgets.is_unused())
             && self.record.pending.iter().all(|it| it.duty != duty)
             && (duty != Duty::Heal
                 || self.record.outages.values().all(|it| it.is_lost || it.brake.is_some()))

@@ -95,6 +95,9 @@ pub fn apply_data_heartbeat(
         partition.and_then(|partition| partition.replica_mut(addr));
         changes.push(Change::DataPartition(id));
     }
+    if has_returned {
+        reports.withdrawals.remove_node(addr);
+    }
     let is_loading = may_load && known.len() < state.data_partition_count_on(addr);
     let has_loaded_more = known.len() > before.len() && reports.arrivals.is_loading(addr);
     if has_returned || has_loaded_more || (is_loading && before.is_empty()) {

@@ -23,6 +23,7 @@ mod reserved;
 #[cfg(test)]
 mod tests;
 mod used;
+mod withdrawals;
 
 pub use activity::Rate;
 pub use change::{Change, Correction};
@@ -75,6 +76,8 @@ pub struct Reports {
     texts: OrdSet<Arc<str>>,
     pub newcomers: Newcomers,
     pub(crate) arrivals: arrivals::Arrivals,
+    #[doc(hidden)]
+    pub withdrawals: withdrawals::Withdrawals,
     silent: Arc<Silent>,
     slow: Arc<Marks>,
     flapping: Arc<BTreeMap<String, usize>>,

@@ -1,10 +1,12 @@
 //! `/okToStop` and `/prepareRestart`. Both judge by reports that are newer than the question.
 
+use crate::api::handlers::look;
 use crate::api::handlers::named::{self, Among};
 use crate::api::handlers::racks;
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::features::diagnostics::rules::stops;
+use crate::features::diagnostics::rules::takers::{beyond_help, takers};
 use crate::features::diagnostics::run;
 use crate::features::diagnostics::views::{voters_without, BlockedView, RestartView, StopView};
 use crate::master::masters::silent_from_now;
@@ -27,17 +29,27 @@ pub async fn ok_to_stop(ctx: Ctx) -> Result<Reply, ApiError> {
     ctx.verdict(&view, view.text())
 }
 
-/// `/prepareRestart`: if the nodes may stop, moves raft leaders off them.
+/// `/prepareRestart`: if the nodes may stop, steers clients away and moves raft leaders off them.
 pub async fn prepare_restart(ctx: Ctx) -> Result<Reply, ApiError> {
     let addrs = named::all(&ctx, ctx.form()?.required("addr")?, Among::StorageAndMasters).await?;
     let state = ctx.master.state();
-    let nodes: Vec<&String> = addrs.iter().filter(|addr| is_node(&state, addr)).collect();
+    let nodes: Vec<&str> =
+        addrs.iter().map(String::as_str).filter(|addr| is_node(&state, addr)).collect();
     if nodes.is_empty() {
         return Err(ApiError::param(format!("no storage node has the address {:?}", addrs[0])));
     }
     let mut view = RestartView { ok: false, led: 0, leads: 0, stop: may_stop(&ctx, &addrs).await? };
-    if view.stop.ok {
+    // A refusal that no preparation can lift changes nothing.
+    if view.stop.ok
+        || (view.stop.keeps_quorums() && look(&ctx, |it| beyond_help(it, &nodes).is_empty()))
+    {
         run::note_restart(&ctx.master).await?;
+        run::steering::withdraw(&ctx.master, &nodes).await;
+        if !view.stop.ok {
+            view.stop = may_stop(&ctx, &addrs).await?;
+        }
+    }
+    if view.stop.ok {
         let relieved = nodes.into_iter().map(|addr| run::relieve_of_leaders(&ctx.master, addr));
         for (led, leads) in futures::future::join_all(relieved).await {
             (view.led, view.leads) = (view.led + led, view.leads + leads);
@@ -54,6 +66,7 @@ fn is_node(state: &State, addr: &str) -> bool {
 
 async fn may_stop(ctx: &Ctx, addrs: &[String]) -> Result<StopView, ApiError> {
     let (master, keeps_writable) = (&ctx.master, ctx.form()?.bool_val_or("keepWritable", false)?);
+    let pairs_may_stall = ctx.form()?.bool_val_or("allowStalls", false)?;
     let stopping: Vec<&str> = addrs.iter().map(String::as_str).collect();
     let has_master = master.members().iter().any(|it| addrs.contains(&it.addr));
     let masters = async {
@@ -73,10 +86,11 @@ async fn may_stop(ctx: &Ctx, addrs: &[String]) -> Result<StopView, ApiError> {
     let cluster = moment.view(&reports);
     let (left, voters) = voters_without(&master.members(), &gone);
     let masters_blocked = has_master && !Quorum::new(left, voters).holds();
-    let (partitions, blocked) = stops::blocked_without(&cluster, &stopping, &gone);
-    let takers = stops::takers(&cluster, &stopping, &gone);
+    let (partitions, mut blocked) = stops::blocked_without(&cluster, &stopping, &gone);
+    blocked.retain(|it| !(pairs_may_stall && it.only_stalls(&cluster)));
+    let takers = takers(&cluster, &stopping, &gone);
     let unwritable = Vec::from_iter(
-        takers.iter().filter(|it| it.partition.is_none()).map(|it| it.volume.to_owned()),
+        takers.iter().filter(|it| it.partition().is_none()).map(|it| it.volume.name.clone()),
     );
     let has_node = addrs.iter().any(|addr| is_node(&moment.state, addr));
     let unadopted = has_node && stops::is_in_doubt(&cluster, &stopping, &gone);
@@ -98,10 +112,9 @@ async fn may_stop(ctx: &Ctx, addrs: &[String]) -> Result<StopView, ApiError> {
     let loading =
         loading.map(|(_, addr)| format!("{addr}: it is down, or still loading its partitions"));
     let silent = failed.iter().map(|((_, addr), why)| format!("{addr}: {}", printable(why)));
-    let refreshing = takers
-        .iter()
-        .filter(|it| it.awaits_clients)
-        .map(|it| format!("volume {}: clients have yet to refresh their partitions", it.volume));
+    let refreshing = takers.iter().filter(|it| it.awaits_clients(&cluster, &stopping)).map(|it| {
+        format!("volume {}: clients have yet to refresh their partitions", it.volume.name)
+    });
     Ok(StopView {
         ok,
         partitions,

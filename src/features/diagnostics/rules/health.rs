@@ -3,6 +3,7 @@
 mod advice;
 mod autopilot;
 mod cases;
+mod cold_start;
 pub(crate) mod incidents;
 mod masters;
 pub(crate) mod mutes;
@@ -14,7 +15,7 @@ mod volumes;
 pub(crate) use advice::Subject;
 use cases::{Cases, Name};
 pub use services::Outages;
-pub(crate) use {cases::Symptom, mutes::Muted};
+pub(crate) use {cases::Symptom, masters::not_joined, mutes::Muted, volumes::old_clients};
 
 use crate::ids::VolumeId;
 use crate::model::PartitionKey;
@@ -86,7 +87,7 @@ pub(crate) fn codes() -> Vec<&'static str> {
         .into_iter()
         .chain(["NODE_FROZEN", "SCRUB_OVERDUE", "EXTENTS_ABSENT", "MASTER_STANDBY"])
         .chain(["NODE_SLOW", "DISK_SLOW", "NODE_FLAPPING", "ZONE_NAMES", "META_REPLICAS_DIFFER"])
-        .chain(["DATA_CORRUPT"])
+        .chain(["DATA_CORRUPT", "CLUSTER_STARTING", "MASTER_NOT_JOINED", "VOLUME_OLD_CLIENT"])
         .chain(["NODE_VERSION"])
         .collect()
 }
@@ -199,7 +200,7 @@ pub(crate) fn symptoms(
     known: &Known,
 ) -> Vec<Symptom> {
     let (maintained, record) = (maintained(cluster), record_of(cluster.state));
-    partitions(cluster, found, &maintained)
+    let mut all = partitions(cluster, found, &maintained)
         .into_iter()
         .chain(volumes::problems(cluster, found, known))
         .chain(nodes::problems(cluster, &maintained))
@@ -219,7 +220,9 @@ pub(crate) fn symptoms(
             restored(cluster),
         ])
         .flatten()
-        .collect()
+        .collect();
+    cold_start::explain(cluster, &mut all);
+    all
 }
 
 pub(crate) fn summarize(

@@ -1,8 +1,9 @@
 //! May these nodes stop? Not if a partition would lack a majority of its replicas then. And which volumes
 //! would take no appends, which need all hosts of a partition?
 
+use super::takers::takers;
 use crate::ids::{PartitionId, VolumeId};
-use crate::model::{DataPartition, InternedList, PartitionKind, VolumeType};
+use crate::model::{InternedList, PartitionKind};
 use crate::mutants::mutant;
 use crate::plan::cluster::Cluster;
 use crate::plan::copies::is_complete;
@@ -11,8 +12,6 @@ use crate::plan::margin::quorum;
 use crate::plan::partition::{life, lives, Partition};
 use crate::plan::reports::NodeKey;
 use crate::plan::unrecorded::{unrecorded, was_restored};
-use crate::plan::volume::Facts;
-use crate::plan::writes::{takes_new_data, Budgets};
 use cfs_master_base::quorum::Quorum;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,6 +31,15 @@ pub struct Blocked {
     /// Live replicas that would be left, and how many there should be.
     pub left: usize,
     pub replicas: usize,
+}
+
+impl Blocked {
+    /// One of two data replicas stays. It serves reads, and clients retry their overwrites for ten minutes.
+    pub(crate) fn only_stalls(&self, cluster: &Cluster<'_>) -> bool {
+        (self.kind, self.replicas, self.left) == (PartitionKind::Data, 2, 1)
+            && cluster.state.data_partitions.get(&self.id).is_some_and(|it| it.hosts.len() == 2)
+            && cluster.state.volumes.get(&self.volume).is_some_and(|it| it.follower_read)
+    }
 }
 
 /// Looks at what `stopping` nodes hold. Also returns the number of these partitions.
@@ -126,60 +134,8 @@ pub fn writable<'a>(
 ) -> Vec<(&'a str, Option<&'a InternedList<String>>)> {
     takers(cluster, stopping, gone)
         .into_iter()
-        .map(|it| (it.volume, it.partition.map(|it| &it.hosts)))
+        .map(|it| (it.volume.name.as_str(), it.partition().map(|it| &it.hosts)))
         .collect()
-}
-
-/// Where the clients of a volume would write.
-pub(crate) struct Taker<'a> {
-    pub volume: &'a str,
-    pub partition: Option<&'a DataPartition>,
-    /// There is none, but there will be once all clients have refreshed their partitions.
-    pub awaits_clients: bool,
-}
-
-pub(crate) fn takers<'a>(
-    cluster: &Cluster<'a>,
-    stopping: &[&str],
-    gone: &[&str],
-) -> Vec<Taker<'a>> {
-    let (state, budgets) = (cluster.state, Budgets::of(cluster));
-    let ids: BTreeSet<VolumeId> = stopping
-        .iter()
-        .flat_map(|addr| state.data_partitions_on(addr))
-        .map(|it| it.vol_id)
-        .collect();
-    let volumes = ids.iter().filter_map(|id| state.volumes.get(id));
-    let in_use = volumes
-        .filter(|it| !it.is_deleted() && it.vol_type == VolumeType::HOT)
-        .map(|it| (it, Facts::of(cluster, it)));
-    let found =
-        in_use.filter(|(_, facts)| !facts.forbidden && !facts.full).map(|(volume, facts)| {
-            let mut apart = state
-                .data_partitions_of_volume(volume.id)
-                .rev()
-                .filter(|it| !gone.iter().any(|addr| it.has_host(addr)))
-                .filter(|it| takes_new_data(cluster, it, &facts))
-                .peekable();
-            let has_any = apart.peek().is_some();
-            let partition = apart.find(|it| budgets.is_known(cluster, it, &facts)).map(|it| &**it);
-            Taker {
-                volume: &volume.name,
-                partition,
-                awaits_clients: has_any && partition.is_none(),
-            }
-        });
-    found.collect()
-}
-
-/// The hosts of the partitions that would take the writes, each with one of these.
-pub(crate) fn bystanders(
-    cluster: &Cluster<'_>,
-    stopping: &[&str],
-    gone: &[&str],
-) -> BTreeMap<String, PartitionId> {
-    let partitions = takers(cluster, stopping, gone).into_iter().filter_map(|it| it.partition);
-    partitions.flat_map(|dp| dp.hosts.iter().map(|host| (host.clone(), dp.partition_id))).collect()
 }
 
 /// The nodes on whose word the quorums rest.
@@ -334,5 +290,12 @@ mod tests {
         let others = others(&world.view(), &[&data_addr(1, 1)]);
         let could = |node| others.contains(&data_addr(1, node));
         assert_eq!([2, 3, 4, 5, 6].map(could), [false, false, true, false, false]);
+    }
+
+    #[test]
+    fn a_discarded_partition_blocks_nothing() {
+        let (mut world, [first, _]) = world();
+        world.put(DataPartition { is_discard: true, ..first });
+        assert_eq!(look_at(&world, &[1, 2]), (0, vec![]));
     }
 }

@@ -16,7 +16,7 @@ use crate::plan::life::Life;
 use crate::plan::liveness::Liveness;
 use crate::plan::partition::{life, Assessment, Partition};
 use crate::plan::placement::{choose_for, Demand, Selectors};
-use crate::plan::slow::Detour;
+use crate::plan::steering::Detour;
 use crate::plan::volume::Facts;
 use crate::plan::waits::Reason;
 use crate::plan::{data_partition, meta_partition};
@@ -84,14 +84,18 @@ pub fn data_partition(cluster: &Cluster<'_>, dp: &DataPartition, waits: WaitsFor
     let findings =
         cluster.state.damage.get(&dp.partition_id).into_iter().flat_map(|it| &it.findings);
     because.extend(findings.take(FINDINGS_MAX).map(describe));
-    let slow = cluster
+    if cluster
         .state
         .volumes
         .get(&dp.vol_id)
-        .and_then(|it| Detour::of(cluster, it, &facts).around(dp));
-    because.extend(
-        slow.map(|it| format!("clients are told to write elsewhere, because {it} is slow")),
-    );
+        .is_some_and(|it| Detour::of(cluster, it, &facts).bypasses(dp))
+    {
+        let slow = cluster.reports.slow().under(dp).map(|it| format!("{it} is slow"));
+        because.push(format!(
+            "clients are told to write elsewhere, because {}",
+            slow.as_deref().unwrap_or("a restart or move is planned")
+        ));
+    }
     let is_full = facts.is_full(dp.effective_media_type(cluster.rules.legacy_media_type));
     let reported = cluster.reports.data_partition(dp.partition_id);
     let is_settling = (dp.is_recover || reported.is_some_and(|it| it.is_repairing()))

@@ -57,6 +57,7 @@ impl Problem {
             ("NODE", "HELD") => &["admit"],
             ("AUTOPILOT", "ADVICE") => &["autopilot", "plan"],
             ("AUTOPILOT", _) => &["autopilot"],
+            ("CLUSTER", "STARTING") => &["node", "list"],
             ("MASTER" | "BACKUP" | "CERTIFICATE" | "CLUSTER", _) => &["master", "list"],
             ("ZONE", _) => &["zone", "list"],
             ("FLASH" | "LC" | "NEW", _) => &["node", "list"],

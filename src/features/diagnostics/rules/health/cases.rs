@@ -77,7 +77,7 @@ pub(crate) struct Symptom {
     pub(super) code: &'static str,
     pub(super) severity: Severity,
     what: &'static str,
-    help: String,
+    pub(super) help: String,
     pub(super) cases: Vec<Case>,
 }
 

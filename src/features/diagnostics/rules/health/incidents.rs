@@ -8,6 +8,7 @@ mod tests;
 mod unsteady;
 
 use super::cases::{Case, Symptom};
+use super::cold_start;
 use super::Severity;
 use crate::plan::autopilot::Status;
 use crate::plan::cluster::Cluster;
@@ -42,14 +43,16 @@ struct Triage<'a> {
 /// The worst first.
 pub(crate) fn of(cx: Context<'_>, symptoms: Vec<Symptom>) -> Vec<Incident> {
     let mut it = Triage { cx, symptoms, incidents: Vec::new() };
-    if it.cases("MASTER_STANDBY").next().is_some() {
-        let is_effect = |code: &str| {
-            ["NODE_DOWN", "PARTITION_", "VOLUME_NO_WRITES", "NEW_LEADER"]
-                .iter()
-                .any(|it| code.starts_with(it))
-        };
-        it.plain("MASTER_STANDBY", |code, _| is_effect(code));
+    it.plain("MASTER_STANDBY", |code, _| cold_start::is_effect(code) || code == cold_start::CODE);
+    if it.cases(cold_start::CODE).next().is_some() {
+        it.plain(cold_start::CODE, |code, _| {
+            cold_start::is_effect(code) || code.starts_with("AUTOPILOT_")
+        });
     }
+    let outsiders = it.things("MASTER_NOT_JOINED");
+    it.plain("MASTER_NOT_JOINED", |code, case| {
+        code == "MASTER_DOWN" && outsiders.iter().any(|it| it == case.thing())
+    });
     it.nodes_down();
     it.broken_disks();
     it.lost_replicas();
@@ -187,6 +190,12 @@ fn effect_of(code: &str) -> &'static str {
         "PARTITION_SHORT" | "VOLUME_ZONES" | "ZONE_NAMES" => {
             "fewer failures are tolerated than intended"
         }
+        cold_start::CODE => {
+            "reads and writes can stall or fail in partitions that are not loaded yet"
+        }
+        "NEW_LEADER" => "unknown until the nodes have reported",
+        "MASTER_NOT_JOINED" => "they do not vote, and clients use the other masters",
+        "VOLUME_OLD_CLIENT" => "what these clients write is lost, although fsync succeeds",
         "DATA_CORRUPT" => "reads of these extents may return wrong bytes",
         "META_REPLICAS_DIFFER" => "files may vanish or change while the wrong replica leads",
         "FLASH_NODE_DOWN" | "FLASH_GROUP_DOWN" => "more reads miss the cache",

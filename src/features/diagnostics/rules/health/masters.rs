@@ -86,3 +86,12 @@ pub(super) fn safeguards(cluster: &Cluster<'_>, known: &Known) -> [Option<Sympto
         ),
     ]
 }
+
+pub(crate) fn not_joined(addrs: &[String]) -> Option<Symptom> {
+    Cases::of(addrs.iter()).problem(
+        "MASTER_NOT_JOINED",
+        Severity::Warning,
+        "masters that run with empty directories and are not members",
+        "remove them if cfs-master ctl master list has them, then add them: cfs-master ctl master add ID ADDR",
+    )
+}

@@ -14,7 +14,7 @@ use crate::wire::reply::abridged;
 const NAMED_MAX: usize = 3;
 
 /// Users expect it to take writes.
-fn is_in_use(cluster: &Cluster<'_>, volume: &Volume) -> bool {
+pub(super) fn is_in_use(cluster: &Cluster<'_>, volume: &Volume) -> bool {
     !volume.is_deleted()
         && !volume.forbidden
         && !cluster.state.volume_intents.contains_key(&volume.id)
@@ -119,4 +119,18 @@ pub(super) fn limits(cluster: &Cluster<'_>, found: &Found, data: &mut Margins) -
         ));
     }
     limits
+}
+
+/// Data nodes refuse the packets of such clients, which do not tell the application. Each name begins with its volume.
+pub(crate) fn old_clients(cluster: &Cluster<'_>, names: &[String]) -> Option<Symptom> {
+    let volume = |name: &str| cluster.state.volume_by_name(name.split(' ').next()?);
+    let refused = names.iter().filter(|it| {
+        volume(it).is_some_and(|it| it.forbid_write_op_of_proto_ver0 && !it.is_deleted())
+    });
+    Cases::of(refused).problem(
+        "VOLUME_OLD_CLIENT",
+        Severity::Error,
+        "volumes with clients whose write protocol they refuse",
+        "upgrade the clients to v3.5.0 or later, or admit them: cfs-master ctl volume set NAME --option forbidWriteOpOfProtoVersion0=false",
+    )
 }

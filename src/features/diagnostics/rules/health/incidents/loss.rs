@@ -1,9 +1,11 @@
 //! What the loss of some replicas means for clients, and how they will be rebuilt.
 
 use super::super::cases::{Case, Name};
+use super::super::volumes::is_in_use;
 use super::{agree, ctl, Context, Triage, NAMED_MAX};
 use crate::ids::{PartitionId, VolumeId};
-use crate::model::{Duty, PartitionKey, PartitionKind};
+use crate::model::{Duty, PartitionKey, PartitionKind, VolumeType};
+use crate::mutants::mutant;
 use crate::plan::autopilot::{explain, record_of, Obstacle};
 use crate::plan::capability::MOVES;
 use crate::plan::cluster::Cluster;
@@ -12,6 +14,7 @@ use crate::plan::moves::precedence::is_stalled;
 use crate::plan::moves::settling::ON_DISK_AFTER;
 use crate::plan::partition::{Partition, Trouble};
 use crate::plan::waits::Reason;
+use crate::plan::writes::{Budgets, Outlook};
 use crate::view::incident::Incident;
 use crate::view::units::{age, count, size};
 use crate::wire::reply::abridged;
@@ -255,6 +258,19 @@ impl Triage<'_> {
         }
     }
 
+    /// The volumes that have no writable partition in the view of every client.
+    fn in_doubt(&self, loss: &Loss) -> String {
+        let (cluster, budgets) = (&self.cx.cluster, Budgets::of(&self.cx.cluster));
+        let volumes = loss.volumes.iter().filter_map(|it| cluster.state.volume_by_name(it));
+        let doubted = volumes.filter(|it| {
+            it.vol_type == VolumeType::HOT
+                && is_in_use(cluster, it)
+                && !matches!(budgets.outlook(cluster, it, |_| true), Outlook::Now(_))
+                && !mutant!("health ignores the views of clients")
+        });
+        abridged(doubted.map(|it| &it.name), NAMED_MAX)
+    }
+
     fn effect(&self, loss: &Loss) -> String {
         let have =
             |number| format!("{} {}", count(number, "partition"), agree(number, "has", "have"));
@@ -276,7 +292,12 @@ impl Triage<'_> {
             "" if loss.without_quorum > 0 || loss.working.contains_key(&0) => {
                 format!("volumes: {}", abridged(&loss.volumes, NAMED_MAX))
             }
-            "" => "clients keep working".into(),
+            "" => match self.in_doubt(loss).as_str() {
+                "" => "clients keep working".into(),
+                names => format!(
+                    "writes of new data to {names} can fail until clients refresh their partitions"
+                ),
+            },
             names => format!("clients cannot write new data to {names}"),
         });
         parts.join("; ")

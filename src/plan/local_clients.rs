@@ -1,0 +1,50 @@
+//! Clients that run on the machine of a data node.
+//!
+//! Such a client of v3.5.3 writes only to partitions whose first host is on its machine, while it has one. A moving partition
+//! creates its extents but refuses its appends, so the client does not drop it, and all retries fail. The partition must
+//! therefore leave the client's view before it moves.
+
+use crate::cluster::Cluster;
+use crate::model::record::Extension;
+use crate::model::DataPartition;
+use crate::mutants::mutant;
+use crate::state::State;
+use crate::volume::Facts;
+use crate::waits::Reason;
+use crate::writes::takes_new_data;
+use serde::{Deserialize, Serialize};
+
+const STORED_EVERY_SECS: u64 = 3_600;
+const REMEMBERED_SECS: u64 = 86_400;
+
+/// Part of the autopilot's record: when such a client was last seen, unix seconds. It holds for all volumes and machines,
+/// because a scheduler can start the next one anywhere.
+#[derive(Default, PartialEq, Serialize, Deserialize)]
+pub struct LastSeen(pub Option<i64>);
+
+impl Extension for LastSeen {
+    const NAME: &'static str = "local-clients";
+}
+
+fn is_seen_within(state: &State, secs: u64, wall_secs: i64) -> bool {
+    let seen = state.autopilot.as_ref().and_then(|it| it.extra.part::<LastSeen>().0);
+    seen.is_some_and(|at| at.abs_diff(wall_secs) < secs)
+}
+
+/// A client with this IP address is to be recorded.
+pub fn is_news(state: &State, ip: &str, wall_secs: i64) -> bool {
+    !is_seen_within(state, STORED_EVERY_SECS, wall_secs)
+        && state.data_nodes.values().any(|it| crate::placement::machine(&it.addr) == ip)
+}
+
+/// # Errors
+/// The partition has to be withdrawn for longer before it moves.
+pub fn have_left(cluster: &Cluster<'_>, dp: &DataPartition) -> Result<(), Reason> {
+    let secs = cluster.reports.withdrawals.chosen_for(dp.partition_id, cluster.now).as_secs();
+    let volume = cluster.state.volumes.get(&dp.vol_id);
+    let is_chosen = secs > 0
+        && is_seen_within(cluster.state, REMEMBERED_SECS, cluster.wall_secs)
+        && volume.is_some_and(|it| takes_new_data(cluster, dp, &Facts::of(cluster, it)))
+        && !mutant!("a move surprises local clients");
+    (!is_chosen).then_some(()).ok_or(Reason::LocalClients { secs })
+}
