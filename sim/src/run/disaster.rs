@@ -58,6 +58,8 @@ pub async fn play(
         let watch = &mut *sentry.lock().expect("lock");
         watch.found = watch.found.take().or(watch.estate.may_lose(deletion).err());
     }));
+    let sentry = watch.clone();
+    super::user::start(&cluster, options, move |it| sentry.lock().expect("lock").found = Some(it));
     let stream = world.stream(&["disaster"]);
     observer.begin(&cluster);
     let observer = Mutex::new(observer);

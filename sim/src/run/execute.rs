@@ -319,6 +319,8 @@ impl Run {
         modeller::start(&self.cluster, self.observer.watch(), &self.options);
         if !Exemption::NoReader.applies(self.options.large > READ_UP_TO) {
             self.start_reader();
+            let watch = self.observer.watch().clone();
+            super::user::start(&self.cluster, &self.options, move |it| watch.judge(Err(it)));
         }
         let (injector, schedule) = (self.injector.clone(), self.options.faults.clone());
         drop(madsim::task::spawn(async move { injector.carry_out(&schedule).await }));

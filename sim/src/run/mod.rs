@@ -26,7 +26,7 @@ pub use clients::{caller, history, moving, routes};
 #[cfg(madsim)]
 use clients::{
     client, hostile, intruder, modeller, mount, operator, owner, prober, reader, tenant,
-    transactions, writer,
+    transactions, user, writer,
 };
 use clients::{graphql, request};
 use faults::{aims, draw, worst};

@@ -15,6 +15,8 @@ pub(super) mod modeller;
 pub(super) mod mount;
 pub mod moving;
 #[cfg(madsim)]
+mod open_file;
+#[cfg(madsim)]
 pub(super) mod operator;
 #[cfg(madsim)]
 pub(super) mod owner;
@@ -30,5 +32,7 @@ mod selector;
 pub(super) mod tenant;
 #[cfg(madsim)]
 pub(super) mod transactions;
+#[cfg(madsim)]
+pub(super) mod user;
 #[cfg(madsim)]
 pub(super) mod writer;

@@ -1,6 +1,8 @@
 //! A client that reads records all the time, from any master, and has each answer judged.
 
+use super::mount::REFRESHES_EVERY;
 use crate::checks::records::{Kind, Shown};
+use crate::checks::Violation;
 use crate::http::{self, query};
 use crate::run::cluster::{master_addr, Cluster};
 use crate::run::stopping;
@@ -17,6 +19,8 @@ use std::time::Duration;
 
 const ASKS_EVERY: Duration = Duration::from_millis(700);
 const ANSWER_WITHIN: Duration = Duration::from_secs(30);
+/// Moves assume that no client uses older hosts, by the manual.
+const HOSTS_AGE_MAX: Duration = Duration::from_secs(130);
 /// Leaders keep the views of clients ready, and notice changes in each round of checks, however slow
 /// storage nodes are.
 const READY_FOR: Duration = Duration::from_secs(7);
@@ -122,6 +126,12 @@ impl Look {
         let reply: Value = serde_json::from_slice(&answer.body).unwrap_or_default();
         if answer.status != StatusCode::OK || reply["code"] != 0 {
             return;
+        }
+        if self.path == "/client/partitions" && answer.view_age + REFRESHES_EVERY > HOSTS_AGE_MAX {
+            watch.judge(Err(Violation::new(
+                "O18",
+                format!("{server} serves hosts of age {:?}", answer.view_age),
+            )));
         }
         let records = match self.list.map(|at| reply["data"].pointer(at)) {
             None => vec![&reply["data"]],

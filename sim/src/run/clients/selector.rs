@@ -23,13 +23,15 @@ pub struct Partition {
 pub struct Selector {
     /// The volume's storage class, whose number is that of its media type.
     class: u64,
+    /// The IP address of its machine, with a colon.
+    machine: String,
     pub partitions: Vec<Partition>,
     stream: Stream,
 }
 
 impl Selector {
-    pub fn new(class: u64, stream: Stream) -> Self {
-        Self { class, partitions: Vec::new(), stream }
+    pub fn new(class: u64, ip: &str, stream: Stream) -> Self {
+        Self { class, machine: format!("{ip}:"), partitions: Vec::new(), stream }
     }
 
     /// A view without a writable partition is ignored. The list shrinks by at most a third.
@@ -46,10 +48,10 @@ impl Selector {
         self.partitions = writable;
     }
 
-    /// False: the application gets EIO.
-    pub fn write(&mut self, fleet: &Fleet) -> bool {
+    /// The partition that takes the bytes. `None`: the application gets EIO.
+    pub fn write(&mut self, fleet: &Fleet) -> Option<Partition> {
         let mut extents = (0..APPENDS_MAX).map_while(|_| self.create_extent(fleet));
-        extents.any(|it| fleet.takes_append(it.id, &it.hosts))
+        extents.find(|it| fleet.takes_append(it.id, &it.hosts))
     }
 
     /// A partition that fails is dropped until the next refresh, unless it is the last one.
@@ -71,12 +73,19 @@ impl Selector {
         None
     }
 
-    /// The first suitable one from a random position.
+    /// The first suitable one from a random position. Those whose first host is on its machine go first.
     fn choose(&mut self, down: &BTreeSet<String>) -> Option<Partition> {
-        let count = self.partitions.len();
-        let start = self.stream.below(count.max(1) as u64) as usize;
-        let mut all = self.partitions.iter().cycle().skip(start).take(count);
-        all.find(|it| it.media_type == self.class && !it.hosts.iter().any(|it| down.contains(it)))
+        let local = self
+            .partitions
+            .iter()
+            .filter(|it| it.hosts.first().is_some_and(|it| it.starts_with(&self.machine)));
+        [Vec::from_iter(local), Vec::from_iter(&self.partitions)].into_iter().find_map(|all| {
+            let start = self.stream.below(all.len().max(1) as u64) as usize;
+            let mut all = all.iter().copied().cycle().skip(start).take(all.len());
+            all.find(|it| {
+                it.media_type == self.class && !it.hosts.iter().any(|it| down.contains(it))
+            })
             .cloned()
+        })
     }
 }

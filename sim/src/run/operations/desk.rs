@@ -61,6 +61,8 @@ impl Desk {
         cluster.fleet().before_deletions(Box::new(move |it| watch.deletes(&guarded, it)));
         cluster.fleet().vary();
         observer.begin(&cluster);
+        let watch = observer.watch().clone();
+        crate::run::user::start(&cluster, options, move |it| watch.judge(Err(it)));
         Self {
             options: options.clone(),
             env: world.enter(world.add_host("operator", client_ip(0))).await,

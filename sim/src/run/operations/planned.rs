@@ -2,6 +2,7 @@
 
 use super::desk::{Desk, REPORTED_WITHIN};
 use super::Judged;
+use crate::checks::incidents::items;
 use crate::checks::Violation;
 use crate::nodes::Kind;
 use crate::run::cluster::master_addr;
@@ -25,8 +26,13 @@ impl Desk {
     pub(super) async fn work_as_planned(&mut self) -> Judged {
         let replicas = *self.stream.pick(&[3, 3, 2]);
         self.create_mounted(replicas).await?;
+        let are_local = self.stream.chance(400);
         let mounts = Vec::from_iter((0..MOUNTS).map(|n| {
-            let mount = self.mount();
+            let mut mount = self.mount();
+            if are_local {
+                let nodes = self.nodes(Kind::Data);
+                mount.beside = self.stream.pick(&nodes).addr.split(':').next().map(str::to_owned);
+            }
             Box::pin(async move {
                 mount.env.sleep(Duration::from_secs(n * 60 / MOUNTS)).await;
                 mount.work().await
@@ -36,6 +42,9 @@ impl Desk {
             biased;
             (Err(failed), ..) = select_all(mounts) => return Err(failed),
             done = self.any_procedure(replicas) => done?,
+        }
+        if self.stream.chance(250) {
+            self.start_cold().await?;
         }
         self.order("/cluster/freeze?enable=false").await?;
         self.delete(MOUNTED).await
@@ -47,6 +56,7 @@ impl Desk {
             cluster: self.cluster.clone(),
             env: self.env.clone(),
             volume: MOUNTED.to_owned(),
+            beside: None,
             stream,
         }
     }
@@ -73,30 +83,45 @@ impl Desk {
 
     async fn any_procedure(&mut self, replicas: usize) -> Judged {
         self.pass(60).await?;
-        match self.stream.below(if self.options.masters > 1 { 6 } else { 4 }) {
-            0 | 1 if replicas == 3 => self.restart_in_turn().await?,
-            0 | 2 => self.change_count(if replicas == 3 { 2 } else { 3 }).await?,
-            1 | 3 => self.drain_under_mounts().await?,
-            4 => self.replace_master().await?,
-            _ => self.isolate_follower().await?,
+        match self.stream.below(if self.options.masters > 1 { 6 } else { 5 }) {
+            0 | 1 => self.restart_in_turn().await?,
+            2 => self.change_count(if replicas == 3 { 2 } else { 3 }).await?,
+            3 => self.drain_under_mounts(false).await?,
+            4 => self.drain_under_mounts(true).await?,
+            _ => self.replace_master().await?,
         }
         self.pass(AFTERMATH).await
     }
 
-    /// A node that the master does not approve is left out.
     async fn restart_in_turn(&mut self) -> Judged {
+        let ssd = self.options.data_nodes - self.options.hdd_nodes;
+        let has_room = ssd > 3 && !self.state().settings.disable_auto_allocate;
         for addr in self.nodes(Kind::Data).into_iter().map(|it| it.addr) {
-            let query = format!("addr={addr}&keepWritable=true&format=json");
-            let is_ready = |it: &serde_json::Value| it["Starting"] == json!([]);
-            self.shows(&format!("/okToStop?{query}"), "that all are ready", is_ready).await?;
-            if self.order(&format!("/prepareRestart?{query}")).await?["Ok"] == true {
-                self.stop(&addr);
-                let secs = *self.stream.pick(&[5, 5, 30, 100]);
-                self.pass(secs).await?;
-                self.start(&addr);
-            }
+            let is_approved = self.restart_if_approved(&addr).await?;
+            self.expect(
+                is_approved || !has_room,
+                format!("clients are given partitions without {addr}"),
+            )?;
         }
         Ok(())
+    }
+
+    /// As `prepare-restart --wait`, except that it takes no for an answer.
+    async fn restart_if_approved(&mut self, addr: &str) -> Judged<bool> {
+        let query = format!("addr={addr}&keepWritable=true&allowStalls=true&format=json");
+        let mut is_approved = false;
+        for _ in 0..2 {
+            let is_ready = |it: &serde_json::Value| it["Starting"] == json!([]);
+            self.shows(&format!("/okToStop?{query}"), "that all are ready", is_ready).await?;
+            is_approved = self.order(&format!("/prepareRestart?{query}")).await?["Ok"] == true;
+        }
+        if is_approved {
+            self.stop(addr);
+            let secs = *self.stream.pick(&[5, 5, 30, 100]);
+            self.pass(secs).await?;
+            self.start(addr);
+        }
+        Ok(is_approved)
     }
 
     async fn change_count(&mut self, count: usize) -> Judged {
@@ -111,12 +136,19 @@ impl Desk {
         self.until("each partition has the new count", has_all).await
     }
 
-    async fn drain_under_mounts(&mut self) -> Judged {
+    async fn drain_under_mounts(&mut self, with_restart: bool) -> Judged {
         // The three HDD nodes have no spare.
         let mut nodes = self.nodes(Kind::Data);
         nodes.retain(|it| it.zone != "hdd");
         let addr = self.stream.pick(&nodes).addr.clone();
         self.order(&format!("/dataNode/decommission?addr={addr}")).await?;
+        if with_restart {
+            nodes.retain(|it| it.addr != addr);
+            let (secs, other) =
+                (*self.stream.pick(&[0, 0, 30, 120]), self.stream.pick(&nodes).addr.clone());
+            self.pass(secs).await?;
+            self.restart_if_approved(&other).await?;
+        }
         self.is_removed_once_empty(&addr).await?;
         self.rejoin(&addr).await
     }
@@ -133,6 +165,10 @@ impl Desk {
         cluster.world().disk(cluster.masters()[n]).replace(Image::default());
         cluster.start_master(n);
         self.mount_repeatedly().await?;
+        let health = self.mount().ask("/health?format=json", 0).await?;
+        let is_named = items(&health["Problems"])
+            .any(|it| it["Code"] == "MASTER_NOT_JOINED" && it["Names"] == json!([master_addr(n)]));
+        self.expect(is_named, format!("health names the empty master: {health}"))?;
         self.change_masters("add", n).await?;
         self.mount_repeatedly().await?;
         self.has_one_leader().await
@@ -157,14 +193,30 @@ impl Desk {
         Ok(())
     }
 
-    /// Mounts still reach it.
-    async fn isolate_follower(&mut self) -> Judged {
-        let cluster = self.cluster.clone();
-        let (world, alone) = (cluster.world(), cluster.masters()[self.first_follower()]);
-        let others = || cluster.masters().iter().filter(|it| **it != alone);
-        others().for_each(|other| world.cut(alone, *other));
-        self.pass(200).await?;
-        world.heal();
-        self.has_one_leader().await
+    /// Everything stops. The masters start, and then the nodes in any order.
+    async fn start_cold(&mut self) -> Judged {
+        let (mut down, masters) = (self.fleet().addrs(), 0..self.options.masters);
+        masters.clone().for_each(|n| self.cluster.kill_master(n, Crash::Process));
+        down.iter().for_each(|it| self.stop(it));
+        masters.for_each(|n| self.cluster.start_master(n));
+        self.has_one_leader().await?;
+        self.pass(30).await?;
+        let health = self.order("/health?format=json").await?;
+        self.expect(
+            health["Incidents"][0]["Code"] == "CLUSTER_STARTING",
+            format!("it is starting: {health}"),
+        )?;
+        while !down.is_empty() {
+            let (next, secs) =
+                (self.stream.below(down.len() as u64) as usize, self.stream.below(20));
+            self.start(&down.swap_remove(next));
+            self.pass(secs).await?;
+            let health = self.order("/health?format=json").await?.to_string();
+            self.expect(
+                !health.contains("ctl recover"),
+                format!("nothing is to be recovered: {health}"),
+            )?;
+        }
+        self.pass(3 * REPORTED_WITHIN).await
     }
 }

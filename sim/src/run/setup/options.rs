@@ -90,6 +90,8 @@ pub struct Options {
     /// The last so many of them have hard disks, and a zone of their own.
     pub hdd_nodes: usize,
     pub meta_nodes: usize,
+    /// A mount writes beside whole masters. Every seed has one.
+    pub mounts: bool,
     pub clients: usize,
     /// Data and meta nodes take turns over so many zones; three are fault domains.
     pub zones: usize,
@@ -151,7 +153,7 @@ const LONG_STRETCH: u32 = 8;
 impl Options {
     /// What the seed says.
     pub fn draw(seed: u64, profile: Profile) -> Self {
-        crate::run::aims::correct(Self::of_kind(seed, profile))
+        crate::run::aims::correct(Self { mounts: true, ..Self::of_kind(seed, profile) })
     }
 
     fn of_kind(seed: u64, profile: Profile) -> Self {
@@ -351,6 +353,7 @@ impl Options {
             masters: 0,
             data_nodes: 0,
             hdd_nodes: 0,
+            mounts: false,
             meta_nodes: 0,
             clients: 0,
             zones: 1,

@@ -57,7 +57,7 @@ pub fn write(options: &Options) -> String {
     out
 }
 
-fn header(options: &Options) -> [(&'static str, String); 20] {
+fn header(options: &Options) -> [(&'static str, String); 21] {
     [
         ("seed", options.seed.to_string()),
         ("profile", options.profile.word().to_owned()),
@@ -76,6 +76,7 @@ fn header(options: &Options) -> [(&'static str, String); 20] {
         ("large", options.large.to_string()),
         ("mixed", options.mixed.to_string()),
         ("files", options.files.to_string()),
+        ("mounts", options.mounts.to_string()),
         ("insist", options.insist.to_string()),
         ("work-micros", options.work.as_micros().to_string()),
         ("writes-min", options.writes_min.to_string()),
@@ -127,6 +128,7 @@ fn take(options: &mut Options, line: &str) -> Result<(), String> {
         "large" => options.large = number(rest)?,
         "mixed" => options.mixed = rest == "true",
         "files" => options.files = rest == "true",
+        "mounts" => options.mounts = rest == "true",
         "insist" => options.insist = rest == "true",
         "work-micros" => options.work = Duration::from_micros(number(rest)?),
         "writes-min" => options.writes_min = number(rest)?,
