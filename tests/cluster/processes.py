@@ -101,8 +101,10 @@ class Cluster:
             process.kill()
             process.wait()
 
-    def mount(self, volume: str) -> Path:
-        point = self.directory(volume) / "mnt"
+    def mount(self, volume: str, name: str = "") -> Path:
+        """`name` tells a second client of the volume from the first."""
+        name = name or volume
+        point = self.directory(name) / "mnt"
         point.mkdir(parents=True, exist_ok=True)
         self.mount_count += 1
         config = {
@@ -110,11 +112,11 @@ class Cluster:
             "mountPoint": str(point),
             "volName": volume,
             "owner": OWNER,
-            "logDir": str(self.directory(volume) / "log"),
+            "logDir": str(self.directory(name) / "log"),
             "logLevel": "warn",
             "profPort": str(17600 + self.mount_count),
         }
-        self._spawn(volume, self.programs.cubefs / "cfs-client", config)
+        self._spawn(name, self.programs.cubefs / "cfs-client", config)
         mounts = Path("/proc/mounts")
         wait_for(f"the mount of {volume}", lambda: f" {point} " in mounts.read_text(), 90, 0.2)
         return point
@@ -124,14 +126,14 @@ class Cluster:
         point = self.directory(volume) / "mnt"
         subprocess.run(["umount", "--lazy", point], capture_output=True, check=False)
 
-    def command(self, *arguments: str | Path) -> tuple[int, str]:
+    def command(self, *arguments: str | Path, timeout_s: float = 600) -> tuple[int, str]:
         """Runs `cfs-master`. Returns its exit code and its output."""
         assert self.programs.master is not None
         done = subprocess.run(
             [self.programs.master, *arguments],
             capture_output=True,
             text=True,
-            timeout=600,
+            timeout=timeout_s,
             check=False,
         )
         return done.returncode, done.stderr + done.stdout

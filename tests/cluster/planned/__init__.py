@@ -1,0 +1,1 @@
+"""The manual's planned procedures, beside mounts none of whose operations may fail."""

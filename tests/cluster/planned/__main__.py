@@ -1,0 +1,80 @@
+"""Does planned work in a random order. No operation may fail, and no mount may take over 5 s.
+
+With an even seed, the mounts share a machine with a data node and a master.
+"""
+
+import argparse
+import os
+import random
+import sys
+import time
+from pathlib import Path
+
+from ..processes import Programs
+from ..verdict import Failure, Problems, say
+from .procedures import PROCEDURES
+from .site import Site
+from .users import Users
+
+MOUNTS_WITHIN_S = 5
+AFTERMATH_S = 70
+
+
+def parse(words: list[str]) -> argparse.Namespace:
+    parser = argparse.ArgumentParser("ci/cluster planned", description=__doc__)
+    parser.add_argument("steps", nargs="*", metavar="STEP", help=f"any of {', '.join(PROCEDURES)}")
+    parser.add_argument("--seed", type=int, default=random.randrange(1_000_000))
+    parser.add_argument("--old", type=Path, help="a released cfs-master, which is upgraded first")
+    options = parser.parse_intermixed_args(words)
+    if unknown := set(options.steps) - set(PROCEDURES):
+        parser.error(f"no step {unknown.pop()!r}")
+    if options.old and (os.environ.get("MASTER") or not os.access(options.old, os.X_OK)):
+        parser.error("--old needs a program, and cannot be combined with MASTER")
+    return options
+
+
+def run(root: Path, options: argparse.Namespace) -> None:
+    draw, problems = random.Random(options.seed), Problems()
+    steps = list(dict.fromkeys(options.steps or PROCEDURES))
+    draw.shuffle(steps)
+    master = None if os.environ.get("MASTER") else Path(os.environ["CFS_MASTER"])
+    if options.old:
+        master = options.old.resolve()
+        steps = ["upgrade", *(it for it in steps if it != "upgrade")]
+    say(f"seed {options.seed}: {' '.join(steps)}")
+    site = Site(root, Programs(Path(os.environ["CUBEFS_BIN"]), master))
+    site.open(has_local_node=options.seed % 2 == 0)
+    users = Users(site)
+    for step in steps:
+        say(f"step {step}")
+        try:
+            PROCEDURES[step](site, draw)
+            site.require_alive()
+        except Failure as error:
+            say(f"{step}: FAILED: {error}")
+            problems.found.append(f"{step} failed")
+    time.sleep(AFTERMATH_S)
+    users.stop()
+    for tally in users.tallies:
+        print(tally)
+        problems.check(tally.count.value and not tally.failed.value, f"{tally.name} failed")
+    problems.check(users.mounts.longest_s.value <= MOUNTS_WITHIN_S, "a mount was slow")
+    problems.conclude()
+
+
+def main(words: list[str]) -> int:
+    options = parse(words[words.index("planned") + 1 :] if "planned" in words else words)
+    if words[0] == "run":
+        try:
+            run(Path(words[1]), options)
+        except Failure as error:
+            print(f"planned: FAILED: {error}")
+            return 1
+        print("planned: passed")
+    return 0
+
+
+if __name__ == "__main__":
+    status = main(sys.argv[1:])
+    sys.stdout.flush()
+    os._exit(status)  # An operation may hang. The PID namespace ends with this process.
