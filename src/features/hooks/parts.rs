@@ -13,6 +13,7 @@ use crate::plan::autopilot::{Kept, LastSizes, Lowered};
 use crate::plan::backups::{Backups, RestoredAt, Undoable};
 use crate::plan::copies::HiddenSource;
 use crate::plan::corrupt::Corrupt;
+use crate::plan::local_clients::LastSeen;
 use crate::plan::meta_scrub::MetaScrubs;
 use crate::plan::moves::attempts::Paused;
 use crate::plan::moves::gate::{Forced, Proof};
@@ -27,7 +28,8 @@ use std::sync::Arc;
 
 type Check = fn(&Extra) -> Result<(), Unreadable>;
 
-const AUTOPILOT: &[Check] = &[part::<Handover>, part::<Kept>, part::<LastSizes>, part::<Marks>];
+const AUTOPILOT: &[Check] =
+    &[part::<Handover>, part::<Kept>, part::<LastSeen>, part::<LastSizes>, part::<Marks>];
 const DAMAGE: &[Check] = &[part::<Proven>];
 const LEFTOVER: &[Check] = &[part::<Undoable>];
 const MOVE: &[Check] = &[
