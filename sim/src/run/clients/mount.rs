@@ -120,7 +120,9 @@ impl Mount {
 
     /// Asks this master, and then all in order, until one responds with status 200.
     pub async fn ask(&self, target: &str, first: usize) -> Result<Value, Violation> {
-        let headers = Vec::from_iter(self.beside.as_deref().map(|it| ("X-Forwarded-For", it)));
+        let headers = Vec::from_iter(
+            self.beside.iter().flat_map(|it| [("X-Forwarded-For", &**it), ("X-Real-Ip", it)]),
+        );
         for master in [first].into_iter().chain(0..self.cluster.masters().len()) {
             let (server, by) = (master_addr(master), self.env.now() + TIMEOUT);
             let answer = http::call_with(
