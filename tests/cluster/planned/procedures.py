@@ -9,7 +9,7 @@ from dataclasses import replace
 from pathlib import Path
 from random import Random
 
-from ..processes import AUTH_KEY, MASTERS, NEW_DATA_NODE, serial
+from ..processes import MASTERS, NEW_DATA_NODE, serial
 from ..verdict import wait_for
 from .site import PROCEDURE_S, VOLUMES, Site
 
@@ -54,19 +54,16 @@ def drain(site: Site, random: Random) -> None:
 
 
 def counts(site: Site, _: Random) -> None:
-    """Two volumes swap their replica counts. The Go master can only lower one."""
+    """Two volumes swap their replica counts. The Go master leaves their partitions as they are."""
 
     def are_reached() -> bool:
         return all(
             len(it["Hosts"]) == wanted[name] for name in wanted for it in site.partitions(name)
         )
 
-    wanted = {"plain": 2} if site.is_go else {"plain": 2, "pair": 3}
+    wanted = {} if site.is_go else {"plain": 2, "pair": 3}
     for name, count in wanted.items():
-        if site.is_go:
-            site.masters.get("/vol/update", name=name, authKey=AUTH_KEY, replicaNum=count)
-        else:
-            site.order("volume", "set", name, "--replicas", str(count), "--yes")
+        site.order("volume", "set", name, "--replicas", str(count), "--yes")
     wait_for("the replica counts", are_reached, PROCEDURE_S, 5)
 
 

@@ -44,7 +44,7 @@ def open_file(point: Path) -> Operations:
     def read(offset: int) -> None:
         require(len(os.pread(fd, PAGE, offset)) == PAGE, "a short read")
 
-    fd = os.open(point / "open", os.O_RDWR | os.O_CREAT)
+    fd = os.open(point / f"open-{time.monotonic_ns()}", os.O_RDWR | os.O_CREAT)
     yield partial(write, fd, bytes(300 * PAGE), 0)
     for pages in itertools.count(300):
         yield partial(write, fd, random.randbytes(PAGE), pages * PAGE)
@@ -91,7 +91,7 @@ class Users:
             point = site.mount(volume)
             for name, operations in (("new files", new_files), ("open file", open_file)):
                 self.tallies.append(Tally(f"{volume}: {name}"))
-                work = partial(self._work, self.tallies[-1], operations(point))
+                work = partial(self._work, self.tallies[-1], partial(operations, point))
                 self.workers.append(multiprocessing.Process(target=work, daemon=True))
         self.workers.append(threading.Thread(target=self._mount_repeatedly, daemon=True))
         for worker in self.workers:
@@ -104,9 +104,13 @@ class Users:
             worker.join(RETRIED_S)
             require(not worker.is_alive(), "an operation hangs")
 
-    def _work(self, tally: Tally, operations: Operations) -> None:
+    def _work(self, tally: Tally, start: Callable[[], Operations]) -> None:
+        operations = start()
         while not self.stopping.wait(PAUSE_S):
+            before = tally.failed.value
             tally.time(next(operations))
+            if tally.failed.value > before:  # An open file stays broken, which would count again.
+                operations = start()
 
     def _mount_repeatedly(self) -> None:
         path, volumes = self.site.directory("new") / "mnt" / "first", itertools.cycle(VOLUMES)
