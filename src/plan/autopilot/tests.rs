@@ -387,7 +387,13 @@ fn half_of_a_growing_volume_keeps_taking_appends() {
     lab.volume.dp_replica_num = 2;
     lab.place(40, &[1, 2].map(node));
     for number in 1..=20 {
-        let last = Move { task: Task::Add, volume: lab.volume.id, ..Move::default() };
+        let mut last = Move {
+            task: Task::Add,
+            phase: Phase::Verifying,
+            volume: lab.volume.id,
+            ..Move::default()
+        };
+        last.transfer.evidence = Some(crate::model::Evidence::Bytes);
         lab.world.put(PastMove {
             number,
             partition: PartitionId(number),
@@ -396,7 +402,7 @@ fn half_of_a_growing_volume_keeps_taking_appends() {
             ..Default::default()
         });
     }
-    assert_eq!(lab.run(2), []);
+    assert_eq!(lab.run(3), []);
     assert_eq!(lab.run(1)[0].cause, Cause::MoreReplicas);
 }
 
