@@ -100,6 +100,17 @@ pub fn are_all_held(state: &State, wall_secs: i64) -> bool {
 }
 
 impl Backup {
+    /// What all hosts have lost with their power leaves no difference to find.
+    fn have_all_restarted(&self, cluster: &Cluster<'_>) -> bool {
+        let has_restarted =
+            |host: &String| cluster.data_node(host).start_time > self.since - UNREPORTED_SECS;
+        cluster
+            .state
+            .data_partitions
+            .get(&self.partition)
+            .is_some_and(|it| it.hosts.iter().all(has_restarted))
+    }
+
     pub fn is_needed(&self, cluster: &Cluster<'_>, overdue: &Overdue, corrupt: &Corrupt) -> bool {
         let (state, id) = (cluster.state, self.partition);
         let Some(dp) = state.data_partitions.get(&id).filter(|_| !self.is_released) else {
@@ -109,9 +120,6 @@ impl Backup {
             Duration::from_secs(cluster.wall_secs.saturating_sub(self.since).max(0).unsigned_abs());
         let mut sound = live_hosts(cluster, &**dp);
         sound.retain(|host| is_complete(state, (PartitionKind::Data, id), host));
-        // What all hosts have lost with their power leaves no difference to find.
-        let has_restarted =
-            |host: &String| cluster.data_node(host).start_time > self.since - UNREPORTED_SECS;
         let is_unproven = self.retention == Retention::UntilTimeout
             || sound.len() < dp.hosts.len()
             || state
@@ -121,7 +129,7 @@ impl Backup {
             || state.damage.contains_key(&id)
             || corrupt.0.contains_key(&id.0)
             || overdue.due(dp).is_some()
-            || dp.hosts.iter().all(has_restarted);
+            || self.have_all_restarted(cluster);
         age < ON_SLOW_DISK_AFTER
             || (age < state.settings.effective_dp_backup_time_out() && is_unproven)
     }
@@ -145,6 +153,10 @@ impl Backups {
         self.0
             .retain(|addr, all| !all.is_empty() && cluster.state.data_node_by_addr(addr).is_some());
         for backup in self.0.values_mut().flatten() {
+            // A later copy inherits that loss, and its node shows no restart.
+            if backup.have_all_restarted(cluster) {
+                backup.retention = Retention::UntilTimeout;
+            }
             backup.is_released = !backup.is_needed(cluster, &overdue, &corrupt);
         }
     }

@@ -53,7 +53,8 @@ pub(super) async fn record(
     if known.iter().all(|it| it.is_released) {
         send_heartbeat_now(master, PartitionKind::Data, addr);
     }
-    if !known.contains(&backup) {
+    if !known.iter().any(|it| (it.partition, it.since, it.is_released) == (id, backup.since, false))
+    {
         edit(master, &|all| all.0.entry(addr.to_owned()).or_default().push(backup.clone())).await?;
     }
     Ok(Some(true))
