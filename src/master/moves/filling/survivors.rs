@@ -68,6 +68,8 @@ impl<'a> Survey<'a> {
     /// Resumes the last one, unless its hosts have changed or restarted. After an error it leaves out failing disks.
     pub async fn begin(target: Target<'a>) -> Result<Self, ApiError> {
         let Target { master, mv, from } = target;
+        // Restarts make extents doubtful, and the scrubber records them late, most of all under a new leader.
+        hooks::record_restarts(master).await?;
         let (moment, reports) = (master.moment(), master.reports());
         let (cluster, dp) =
             (moment.view(&reports), moment.state.data_partitions.get(&mv.partition));
