@@ -16,11 +16,14 @@ pub(super) fn record(state: &State, txn: &mut Txn, mv: &Move, left: &mut Leftove
     let Some(dp) = state.data_partitions.get(&id).filter(|it| it.has_host(&mv.from)) else {
         return;
     };
-    if let Some(retention) = gate::retention(state, dp, mv) {
-        Undoable::mark(left, dp, retention, mv.transfer.bytes_copied);
-    }
-    if gate::loses_last_witness(state, dp, mv) {
+    let retention = if gate::loses_last_witness(state, dp, mv) {
         hold_backups(state, txn, id);
+        Some(Retention::UntilTimeout)
+    } else {
+        gate::retention(state, dp, mv)
+    };
+    if let Some(retention) = retention {
+        Undoable::mark(left, dp, retention, mv.transfer.bytes_copied);
     }
     if Corrupt::of(state).0.contains_key(&id.0) {
         edit_scrub_part(txn, |it: &mut Corrupt| it.forget(id, &mv.from));

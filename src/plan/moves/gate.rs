@@ -241,13 +241,13 @@ pub fn loses_last_witness(state: &State, dp: &DataPartition, mv: &Move) -> bool 
 }
 
 /// How long the old replica of a move stays on its node as a backup. `None`: those that stay are proven.
+/// [`loses_last_witness`] overrides it for all backups of the partition.
 pub fn retention(state: &State, dp: &DataPartition, mv: &Move) -> Option<Retention> {
     let proof: Proof = mv.extra.part();
     // A copy of the only other replica cannot prove that one right.
     let others = dp.hosts.iter().filter(|it| **it != mv.from && **it != mv.to.addr).count();
     let may_have_more = others == 1
         || is_pair_with_copy(state, dp)
-        || loses_last_witness(state, dp, mv)
         || mv.raft_force
         || is_forced(mv)
         || has_own_version(state, dp, &mv.from)
