@@ -33,8 +33,7 @@ fn is_seen_within(state: &State, secs: u64, wall_secs: i64) -> bool {
 
 /// A client with this IP address is to be recorded.
 pub fn is_news(state: &State, ip: &str, wall_secs: i64) -> bool {
-    !is_seen_within(state, STORED_EVERY_SECS, wall_secs)
-        && state.data_nodes.values().any(|it| crate::placement::machine(&it.addr) == ip)
+    state.has_data_node_on(ip) && !is_seen_within(state, STORED_EVERY_SECS, wall_secs)
 }
 
 /// # Errors

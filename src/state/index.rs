@@ -16,6 +16,7 @@ use crate::model::{
     DataNode, DataPartition, DecommissionStatus, FlashNode, InternedList, MediaType, MetaNode,
     MetaPartition, NodeSet, PartitionKind, User, Volume,
 };
+use crate::wire::peer::machine;
 use crate::wire::peer::Peer;
 use imbl::{OrdMap, OrdSet};
 use std::sync::Arc;
@@ -36,6 +37,7 @@ pub(super) struct Indexes {
     /// Ids by text, ascending; one per text, as a rule.
     volumes_by_name: ByText<Vec<VolumeId>>,
     data_nodes_by_addr: ByText<Vec<NodeId>>,
+    data_nodes_by_machine: ByText<Vec<NodeId>>,
     meta_nodes_by_addr: ByText<Vec<NodeId>>,
     flash_nodes_by_addr: ByText<Vec<NodeId>>,
     node_sets_by_zone: ByText<Vec<NodeSetId>>,
@@ -140,6 +142,7 @@ impl Indexes {
             }
             Any::DataNode(node) => {
                 in_text(&mut self.data_nodes_by_addr, &node.addr, node.id, present);
+                in_text(&mut self.data_nodes_by_machine, machine(&node.addr), node.id, present);
                 in_set(&mut self.data_nodes_by_set, (node.node_set_id, node.id), present);
             }
             Any::MetaNode(node) => {
@@ -236,6 +239,12 @@ impl State {
     /// Of several with one address, that with the lowest id, as in v3.5.3.
     pub fn data_node_by_addr(&self, addr: &str) -> Option<&Arc<DataNode>> {
         self.data_nodes.get(self.indexes.data_nodes_by_addr.get(addr)?.first()?)
+    }
+
+    /// A data node has this IP address or host name.
+    #[doc(hidden)]
+    pub fn has_data_node_on(&self, machine: &str) -> bool {
+        self.indexes.data_nodes_by_machine.contains_key(machine)
     }
 
     /// Of several with one address, that with the lowest id.

@@ -19,3 +19,8 @@ pub struct Peer {
     #[serde(rename = "raftReplica")]
     pub raft_replica: String,
 }
+
+/// The machine of a node's address: its ip.
+pub fn machine(addr: &str) -> &str {
+    addr.split_once(':').map_or(addr, |(ip, _)| ip)
+}

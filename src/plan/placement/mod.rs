@@ -18,6 +18,7 @@ mod zones;
 #[cfg(test)]
 mod tests;
 
+pub use crate::wire::peer::machine;
 pub use census::zone_media;
 pub use migration::{data_target, meta_target, Move, NO_SPARE_NODE};
 pub(crate) use migration::{data_target_for, meta_target_for};
@@ -230,11 +231,6 @@ fn presuming_if_needed<T>(
         return Ok(chosen);
     }
     choice(all, selectors)
-}
-
-/// The machine of a node's address: its ip.
-pub fn machine(addr: &str) -> &str {
-    addr.split_once(':').map_or(addr, |(ip, _)| ip)
 }
 
 /// Refuses two hosts with one address (`allowMultipleReplicasOnSameMachine` is off).
