@@ -38,7 +38,7 @@ pub fn is_news(state: &State, ip: &str, wall_secs: i64) -> bool {
 
 /// # Errors
 /// The partition has to be withdrawn for longer before it moves.
-pub fn have_left(cluster: &Cluster<'_>, dp: &DataPartition) -> Result<(), Reason> {
+pub(crate) fn have_left(cluster: &Cluster<'_>, dp: &DataPartition) -> Result<(), Reason> {
     let secs = cluster.reports.withdrawals.chosen_for(dp.partition_id, cluster.now).as_secs();
     let volume = cluster.state.volumes.get(&dp.vol_id);
     let is_chosen = secs > 0

@@ -7,11 +7,8 @@ use crate::ids::{NodeId, PartitionId, Term};
 use crate::limits;
 use crate::marks::Branch;
 use crate::master::live::Live;
-use crate::model::{
-    DataPartition, InternedList, Leftover, Move, PartitionKey, PartitionKind, PartitionStatus,
-};
+use crate::model::{InternedList, Leftover, Move, PartitionKey, PartitionKind, PartitionStatus};
 use crate::plan::cluster::{Cluster, Moment};
-use crate::plan::local_clients;
 use crate::plan::moves::meta::{self, target};
 use crate::plan::moves::movable::{Effect, Stamp};
 use crate::plan::moves::precedence::Rank;
@@ -249,7 +246,11 @@ impl Decisions<'_> {
                 mv,
                 random,
             );
-            match admitted.and_then(|change| withdraw_first(moment, live, dp, change)) {
+            if let Err(Reason::LocalClients { .. }) = admitted {
+                live.reports.withdrawals.add_partition(dp.partition_id, moment.now);
+                live.changed.note(dp.vol_id, moment.now);
+            }
+            match admitted {
                 Err(reason) => live.moves.progress(mv).set_wait(Some((reason, None))),
                 Ok(change) => {
                     if let Some(to) = newcomer(&change) {
@@ -389,22 +390,6 @@ impl Decisions<'_> {
     pub fn reported(&mut self, kind: PartitionKind, id: PartitionId, addr: &str) {
         self.live.moves.reported((kind, id), addr);
     }
-}
-
-/// Takes the partition from the clients' views before it gets a new replica. The move keeps its share of the limits meanwhile.
-fn withdraw_first(
-    moment: &Moment,
-    live: &mut Live,
-    dp: &DataPartition,
-    change: MoveChange,
-) -> Result<MoveChange, Reason> {
-    if newcomer(&change).is_some() {
-        local_clients::have_left(&moment.view(&live.reports), dp).inspect_err(|_| {
-            live.reports.withdrawals.add_partition(dp.partition_id, moment.now);
-            live.changed.note(dp.vol_id, moment.now);
-        })?;
-    }
-    Ok(change)
 }
 
 /// The node that takes a replica, if there is one.

@@ -11,6 +11,7 @@ use super::{allowed, mark, MoveChange, BACK_WITHIN, LATE_MAX};
 use crate::autopilot::Cause;
 use crate::cluster::Cluster;
 use crate::ids::{NodeSetId, VolumeId};
+use crate::local_clients;
 use crate::model::{DataPartition, DecommissionType, Move, PartitionKind, Phase, Task};
 use crate::writes::{leaves_half, Budgets};
 
@@ -237,6 +238,8 @@ pub fn admit(
     loads.add(cluster.state, dp.vol_id, &to, (&first, &disk));
     loads.budgets.iter_mut().for_each(|it| it.take(dp.vol_id, id));
     loads.incoming.iter_mut().for_each(|incoming| incoming.add(&to, None, size_of(cluster, id)));
+    // The move keeps its share of the limits while it waits for them.
+    local_clients::have_left(cluster, dp)?;
     Ok(MoveChange::Begin { to: node.peer(), repaired_from: (first, disk), old_first })
 }
 
