@@ -8,13 +8,11 @@ use crate::plan::overdue::Overdue;
 use crate::state::State;
 use crate::wire::reply::ApiError;
 
-fn begin(master: &Master) {
-    let (moment, live) = (master.moment(), &mut *master.live());
-    live.features.scrubber.restarts.begin(&moment.view(&live.reports));
-}
-
 pub(crate) async fn round(master: &Master) {
-    begin(master);
+    {
+        let (moment, live) = (master.moment(), &mut *master.live());
+        live.features.scrubber.restarts.begin(&moment.view(&live.reports));
+    }
     if !awaits_reports(master) && master.state().verifies() {
         if let Err(why) = record(master).await {
             tracing::info!(%why, "could not record the starts of data nodes: will retry");
@@ -24,7 +22,6 @@ pub(crate) async fn round(master: &Master) {
 
 /// Commits what the last reports say.
 pub(crate) async fn record(master: &Master) -> Result<(), ApiError> {
-    begin(master);
     let follow = |state: &State, scrub: &mut Scrub| -> Watch {
         let (mut starts, mut overdue): (Starts, Overdue) = (scrub.extra.part(), scrub.extra.part());
         let (moment, reports) = (master.moment_of(state), master.reports());

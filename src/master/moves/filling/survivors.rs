@@ -12,6 +12,7 @@ use super::verify_bytes::PIECE_BYTES;
 use crate::features::hooks;
 use crate::master::compare::{compare, Holes, Span, Use};
 use crate::master::replica::on;
+use crate::mutants::mutant;
 use crate::plan::moves::gate::{is_failing, Proof};
 use crate::plan::moves::settling::is_deferred;
 use crate::plan::overdue::Overdue;
@@ -68,8 +69,6 @@ impl<'a> Survey<'a> {
     /// Resumes the last one, unless its hosts have changed or restarted. After an error it leaves out failing disks.
     pub async fn begin(target: Target<'a>) -> Result<Self, ApiError> {
         let Target { master, mv, from } = target;
-        // Restarts make extents doubtful, and the scrubber records them late, most of all under a new leader.
-        hooks::record_restarts(master).await?;
         let (moment, reports) = (master.moment(), master.reports());
         let (cluster, dp) =
             (moment.view(&reports), moment.state.data_partitions.get(&mv.partition));
@@ -138,12 +137,21 @@ impl<'a> Survey<'a> {
     /// The extents whose CRCs may be right beside wrong bytes, or the reverse.
     fn doubtful(&self) -> BTreeSet<u64> {
         let (state, id) = (self.target.master.state(), self.target.mv.partition);
-        let due = state.data_partitions.get(&id).and_then(|dp| Overdue::of(&state).due(dp));
+        let (overdue, dp) = (Overdue::of(&state), state.data_partitions.get(&id));
+        let due = dp.and_then(|dp| overdue.due(dp));
         let since =
             due.and_then(
                 |it| if it.deep && it.restart > 0 { Some(i64::MIN) } else { it.at_risk_since },
             );
         let mut all = since.map(|it| at_risk(&self.listings, it)).unwrap_or_default();
+        // After restarts of unknown date a witness may share the source's loss, and only a CRC would show it.
+        if dp.is_some_and(|dp| overdue.joint_restarts(dp).any(|it| it.at_risk_since.is_none()))
+            && !mutant!("hosts with an unknown past vouch for each other")
+        {
+            for listing in &self.listings {
+                all.extend(listing.extents.keys().filter(|id| listing.crc(**id) == 0));
+            }
+        }
         all.extend(state.damage.get(&id).iter().flat_map(|it| &it.findings).map(|it| it.extent));
         all
     }
