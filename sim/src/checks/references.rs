@@ -13,7 +13,10 @@ pub fn check(last: &State, state: &State) -> Result<(), Violation> {
             added(stringify!($table), &last.$table, &state.$table, $exists)?
         };
     }
+    // Entries that are applied together may add the record, and then delete its volume.
+    let is_batch = state.applied.0 > last.applied.0 + 1;
     let is_volume = |id: &_| state.volumes.contains_key(id);
+    let was_volume = |id: &_| is_volume(id) || (is_batch && last.volumes.contains_key(id));
     resolves!(empty_nodes, |addr, _| state.meta_node_by_addr(addr).is_some());
     resolves!(decommission_disks, |(addr, disk), _| {
         state.data_node_by_addr(addr).is_some() && !disk.is_empty()
@@ -21,7 +24,7 @@ pub fn check(last: &State, state: &State) -> Result<(), Violation> {
     resolves!(leftovers, |(.., addr), _| !addr.is_empty());
     resolves!(damage, |id, _| state.data_partitions.contains_key(id));
     resolves!(moves, |_, mv| is_volume(&mv.volume));
-    resolves!(create_intents, |_, intent| is_volume(&intent.volume));
+    resolves!(create_intents, |_, intent| was_volume(&intent.volume));
     resolves!(quotas, |(id, _), _| is_volume(id));
     resolves!(acls, |id, _| is_volume(id));
     resolves!(uid_spaces, |id, _| is_volume(id));
