@@ -104,11 +104,13 @@ impl Backup {
     fn have_all_restarted(&self, cluster: &Cluster<'_>) -> bool {
         let has_restarted =
             |host: &String| cluster.data_node(host).start_time > self.since - UNREPORTED_SECS;
-        cluster
-            .state
-            .data_partitions
-            .get(&self.partition)
-            .is_some_and(|it| it.hosts.iter().all(has_restarted))
+        let (state, id) = (cluster.state, self.partition);
+        // The target of a later move has only what they have.
+        let mv = state.moves.get(&(PartitionKind::Data, id));
+        let copy = mv.and_then(|it| it.unverified());
+        state.data_partitions.get(&id).is_some_and(|dp| {
+            dp.hosts.iter().filter(|it| Some(it.as_str()) != copy).all(has_restarted)
+        })
     }
 
     pub fn is_needed(&self, cluster: &Cluster<'_>, overdue: &Overdue, corrupt: &Corrupt) -> bool {

@@ -16,8 +16,9 @@ pub(super) fn record(state: &State, txn: &mut Txn, mv: &Move, left: &mut Leftove
     let Some(dp) = state.data_partitions.get(&id).filter(|it| it.has_host(&mv.from)) else {
         return;
     };
+    hold_pending_backups(state, txn, id);
     let retention = if gate::loses_last_witness(state, dp, mv) {
-        hold_backups(state, txn, id);
+        edit_scrub_part(txn, |it: &mut Backups| it.hold_until_timeout(id));
         Some(Retention::UntilTimeout)
     } else {
         gate::retention(state, dp, mv)
@@ -50,9 +51,8 @@ pub(super) fn record(state: &State, txn: &mut Txn, mv: &Move, left: &mut Leftove
     }
 }
 
-/// Also those that nodes have yet to make.
-fn hold_backups(state: &State, txn: &mut Txn, id: PartitionId) {
-    edit_scrub_part(txn, |it: &mut Backups| it.hold_until_timeout(id));
+/// Backups that nodes have yet to make are judged only then, when the hosts' restarts may have left with them.
+fn hold_pending_backups(state: &State, txn: &mut Txn, id: PartitionId) {
     for addr in state.leftovers_of(PartitionKind::Data, id) {
         let key = Key::Leftover(PartitionKind::Data, id, addr.clone()).to_string();
         let Some(mut left) = txn.read::<Leftover>(&key).as_deref().cloned() else { continue };
