@@ -241,6 +241,8 @@ const AUTOPILOT: &[Mutant] = &[
     Mutant { name: "a pair and its copy are three", caught_by: "T11" },
     Mutant { name: "a refused removal waits", caught_by: "L6" },
     Mutant { name: "hosts with an unknown past vouch for each other", caught_by: "T6" },
+    Mutant { name: "reservations never add up", caught_by: "O17" },
+    Mutant { name: "an idle replica is primed on a small disk", caught_by: "O17" },
     Mutant { name: "a move surprises local clients", caught_by: "O17" },
     Mutant { name: "no partition is created for a restart", caught_by: "O17" },
     Mutant { name: "a cold start is an outage", caught_by: "O17" },

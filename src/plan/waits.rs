@@ -66,6 +66,9 @@ pub enum Reason {
         to: String,
         secs: u64,
     },
+    PrimingTurn {
+        to: String,
+    },
     Flush {
         to: String,
     },
@@ -245,6 +248,7 @@ impl Reason {
             | WriteBudget { moving: 0 }
             | LocalClients { .. }
             | ViewsHaveTarget { .. }
+            | PrimingTurn { .. }
             | Flush { .. }
             | SlowFlush { .. }
             | AppendsPaused
@@ -343,6 +347,7 @@ impl fmt::Display for Reason {
             MemberDisputed { node } => write!(f, "the replicas disagree whether {node} is a raft member: waiting for their next reports"),
             ViewsLackTarget { from, to, secs } => write!(f, "{from} will be removed in {secs} s, once all clients know about {to}"),
             ViewsHaveTarget { to, secs } => write!(f, "{to} had a replica a moment ago: waiting {secs} s until no client reads from it"),
+            PrimingTurn { to } => write!(f, "the disk on {to} is short of space, so its new replicas start in turn"),
             Flush { to } => write!(f, "the copy is correct; {to} gets {} s to write it to disk", ON_DISK_AFTER.as_secs()),
             SlowFlush { to } => write!(f, "the copy is correct; {to} gets {} s to write it to disk, because the old disk has no room for a backup", ON_SLOW_DISK_AFTER.as_secs()),
             AppendsPaused => write!(f, "it takes no appends for about two minutes after a move, until all clients know its hosts"),

@@ -92,6 +92,8 @@ pub struct Replica {
     repairs_at: i64,
     /// While it is new it copies nothing, and starts raft only as the first host.
     pub is_paused: bool,
+    /// It was reopened while new, and has not asked the first host for its size since.
+    pub reserves: bool,
     /// Extents that take no write. An entry for one of them stops raft.
     pub locked: BTreeSet<u64>,
     /// Extents that no client has read since it was opened. They keep the size that they had before.
@@ -301,6 +303,7 @@ impl State {
         }
         replica.closed = replica.extents.keys().copied().collect();
         replica.starts_at = replica.is_new.then_some(now + START_CHECK_EVERY);
+        replica.reserves = replica.is_new;
         (part.is_stopped, part.is_recovering) = (replica.is_new, replica.is_new);
         self.advance(pid);
     }
@@ -393,6 +396,7 @@ impl State {
         let is_complete = wanted.is_some_and(|(bytes, extents)| {
             replica.bytes_up_to(u64::MAX) >= bytes && extents.is_subset(&listed(replica))
         });
+        replica.reserves &= first == addr || is_paused || !is_up;
         if first == addr || (is_up && is_complete && !is_paused) {
             replica.is_new &= first == addr;
             (replica.starts_at, part.is_stopped) = (None, false);

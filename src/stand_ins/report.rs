@@ -152,6 +152,19 @@ impl State {
         })
     }
 
+    /// As the node counts its free space, if it has a capacity.
+    pub(super) fn disks_after_reservations(&self, node: &Node) -> [DiskStat; 2] {
+        let mut disks = self.disks(node);
+        let replicas = node.capacity.iter().flat_map(|_| &node.replicas);
+        let reserving = replicas.filter(|(_, it)| it.is_new && it.reserves);
+        for part in reserving.filter_map(|(pid, _)| node.view.parts.get(pid)) {
+            for disk in disks.iter_mut().filter(|it| it.disk_path == part.disk) {
+                disk.available = disk.available.saturating_sub(part.total);
+            }
+        }
+        disks
+    }
+
     /// What a data replica reports: 0 recovering, 1 read-only, 2 writable.
     fn status(&self, pid: u64, part: &Part) -> u8 {
         match part.is_recovering {
@@ -168,7 +181,7 @@ fn data(state: &State, node: &Node) -> Value {
         "Total": total, "Used": used, "Available": total - used, "TotalPartitionSize": count * 120 * GIB,
         "RemainingCapacity": total - used, "CreatedPartitionCnt": count, "MaxCapacity": total, "StartTime": node.started,
         "ZoneName": node.view.zone, "Status": 1, "Result": "",
-        "AllDisks": DISKS, "DiskStats": state.disks(node), "BadDisks": node.bad_disks.iter().map(|bad| &bad["DiskPath"]).collect::<Vec<_>>(),
+        "AllDisks": DISKS, "DiskStats": state.disks_after_reservations(node), "BadDisks": node.bad_disks.iter().map(|bad| &bad["DiskPath"]).collect::<Vec<_>>(),
         "BadDiskStats": node.bad_disks, "LostDisks": null, "cpuUtil": 1.0, "ioUtil": {"/disk1": 0.0, "/disk2": 0.0},
         "BackupDataPartitions": [], "DiskOpLog": null, "DpOpLog": null, "ReceivedForbidWriteOpOfProtoVer0": false,
     })

@@ -62,6 +62,21 @@ impl Fleet {
         self.lock().takes_appends(hosts, pid, false).is_ok()
     }
 
+    /// Both that and appends need free space on the disk of each replica.
+    #[doc(hidden)]
+    pub fn has_free_space(&self, pid: u64, hosts: &[String]) -> bool {
+        let state = self.lock();
+        let mut nodes =
+            state.nodes.iter().filter(|it| it.capacity.is_some() && hosts.contains(&it.view.addr));
+        nodes.all(|node| {
+            let path = node.view.parts.get(&pid).map(|it| &it.disk);
+            state
+                .disks_after_reservations(node)
+                .iter()
+                .all(|it| it.available > 0 || Some(&it.disk_path) != path)
+        })
+    }
+
     /// Whether it can append to one.
     #[doc(hidden)]
     pub fn takes_append(&self, pid: u64, hosts: &[String]) -> bool {

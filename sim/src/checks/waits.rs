@@ -83,7 +83,7 @@ fn truth(ground: &Ground<'_>, work: &Work, reason: &Reason) -> Truth {
             Truth::Timer(130 + dated_ahead(ground, key).min(130))
         }
         LocalClients { .. } => Truth::Timer(140),
-        SlowFlush { .. } => Truth::Timer(600),
+        SlowFlush { .. } | PrimingTurn { .. } => Truth::Timer(600),
         Crcs { .. } => Truth::Timer(180),
         Backoff { .. } => Truth::Timer(300),
         NodeMayReturn { .. } => Truth::Timer(wait + 60),

@@ -57,6 +57,10 @@ pub async fn play(world: World, options: &Options) -> Ended {
     let mut stream = world.stream(&["bytes"]);
     let rig = Rig::found(world, options, &mut stream).await;
     rig.fleet.spoil_copies(options.spoils_copies() && options.seed >= single_faults());
+    if options.seed >= single_faults() && options.seed % 10 == 9 {
+        // Too small for priming, which idle partitions then skip.
+        rig.fleet.addrs().iter().for_each(|it| rig.fleet.resize(it, Some(200 << 30)));
+    }
     let are_large = options.limits.iter().any(|it| it == AWAITS_CRCS);
     let mut run = Run {
         are_large,

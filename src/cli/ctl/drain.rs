@@ -7,6 +7,7 @@ use super::change::Change;
 use super::moves;
 use super::progress::{describe, follow, Poll};
 use super::request::{to, Request};
+use super::small_disks;
 use super::{Ctl, Outcome};
 use cfs_master::features::status::views::{DiskRow, NodeDetails, Work, WorkState};
 use cfs_master::view::moves::PlannedMove;
@@ -231,6 +232,10 @@ impl Source<'_> {
         } else {
             ""
         };
+        let warning = match held == 0 || request.path().starts_with("/metaNode") {
+            true => String::new(),
+            false => small_disks::warning(ctl, None, self.node).await,
+        };
         let plan: Vec<PlannedMove> = ctl.read(request.with("plan", true)).await.map_err(|it| {
             if it.is_final() {
                 it.text
@@ -244,7 +249,7 @@ impl Source<'_> {
             None => ", then remove it from the cluster",
         };
         let mut change = ctl.preview(format!(
-            "Drain {}: move {} of {}{then}.{}",
+            "Drain {}: move {} of {}{then}.{}{warning}",
             self.name(),
             plan.len(),
             count(held, "replica"),

@@ -2,6 +2,7 @@
 //! JSON.
 
 mod restart_plan;
+mod small_disks;
 mod stopping;
 
 pub use stopping::{ok_to_stop, prepare_restart};
@@ -70,6 +71,16 @@ pub const ROUTES: &[Route] = &[
     open("/restartPlan", GET, Leader, Read, Reader, "list the steps of a rolling restart")
         .reads(&[may("addr", Text), may("rack", Text), may("zone", Text), may("machines", Bool)])
         .to(&restart_plan::restart_plan),
+    open(
+        "/smallDisks",
+        GET,
+        Leader,
+        Read,
+        Reader,
+        "list the data nodes on which a move can fill a disk",
+    )
+    .reads(&[may("volume", Text)])
+    .to(&small_disks::small_disks),
     open(
         "/maintenance",
         GET_POST,

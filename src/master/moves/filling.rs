@@ -5,6 +5,7 @@ pub mod extents;
 pub(crate) mod log_growth;
 pub(super) mod prime;
 pub(super) mod removal;
+mod reservation;
 pub(crate) mod survivors;
 pub(super) mod target;
 mod untouched;

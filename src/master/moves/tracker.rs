@@ -6,6 +6,7 @@ use crate::ids::Term;
 use crate::master::live::Live;
 use crate::model::{Move, PartitionKey, Phase};
 use crate::plan::moves::leftover::Known;
+use crate::plan::moves::reservations::Reservations;
 use crate::plan::moves::{Memory, Wait};
 use crate::plan::waits::Reason;
 use crate::state::State;
@@ -26,6 +27,7 @@ pub struct MoveTracker {
     pub(super) emptied_by_request: BTreeSet<String>,
     /// Unanswered requests to clear a repairing flag, and until when each may still be executed.
     pub(super) reopenings: Vec<(PartitionKey, Duration)>,
+    pub(super) reservations: Reservations,
 }
 
 /// A move as this leader carries it out.
@@ -37,10 +39,24 @@ pub(super) struct MoveProgress {
     phase: (Phase, u32),
     pub(super) memory: Memory,
     pub(super) attempt: Attempt,
+    pub(super) priming: Priming,
     /// The failures of the move after its last search for a target in vain.
     pub(super) lacked_target: Option<u32>,
     /// With its text, which the released [`MoveTracker::waits_for`] lends.
     wait: Option<(Reason, Wait)>,
+}
+
+/// Whether the new replica may be copied without priming.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum Priming {
+    /// Priming may have begun, also under another leader, or an attempt has failed.
+    #[default]
+    Needed,
+    Optional,
+    /// At this applied index of the sources.
+    Skipped {
+        applied: u64,
+    },
 }
 
 impl MoveProgress {

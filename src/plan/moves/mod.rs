@@ -32,6 +32,8 @@ pub mod precedence;
 pub mod queue;
 mod released;
 pub mod replica_meta;
+#[doc(hidden)]
+pub mod reservations;
 pub mod room;
 #[doc(hidden)]
 pub mod settling;

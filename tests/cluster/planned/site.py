@@ -12,9 +12,12 @@ HDD_NODES = [f"127.0.0.{i}:17310" for i in range(31, 34)]
 # Mounts connect from this address too, so they prefer the partitions of this node.
 LOCAL_NODE = f"{ip(MASTERS[0])}:17310"
 PARTITIONS = 10
+# A partition that is overwritten needs a whole partition size free on the disk that it moves to.
+# The third volume keeps the default of 120 GiB, and is only appended to.
+OVERWRITTEN = ("plain", "pair")
 VOLUMES: dict[str, Json] = {
-    "plain": {"followerRead": True},
-    "pair": {"replicaNum": 2, "followerRead": True},
+    "plain": {"followerRead": True, "dpSize": 15},
+    "pair": {"replicaNum": 2, "followerRead": True, "dpSize": 15},
     "tiered": {"allowedStorageClass": "1,2", "crossZone": True},
 }
 PROCEDURE_S = 3600

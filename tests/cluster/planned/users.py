@@ -11,7 +11,7 @@ from functools import partial
 from pathlib import Path
 
 from ..verdict import Failure, require, say
-from .site import VOLUMES, Site
+from .site import OVERWRITTEN, VOLUMES, Site
 
 PAGE = 4096
 PAUSE_S = 0.5
@@ -40,7 +40,7 @@ def new_files(point: Path) -> Operations:
         yield partial(write_file, point / str(number % 50), PAGE * (5 if number % 10 else 300))
 
 
-def open_file(point: Path) -> Operations:
+def open_file(overwrites: bool, point: Path) -> Operations:
     def read(offset: int) -> None:
         require(len(os.pread(fd, PAGE, offset)) == PAGE, "a short read")
 
@@ -48,7 +48,8 @@ def open_file(point: Path) -> Operations:
     yield partial(write, fd, bytes(300 * PAGE), 0)
     for pages in itertools.count(300):
         yield partial(write, fd, random.randbytes(PAGE), pages * PAGE)
-        yield partial(write, fd, random.randbytes(PAGE), random.randrange(pages) * PAGE)
+        if overwrites:
+            yield partial(write, fd, random.randbytes(PAGE), random.randrange(pages) * PAGE)
         yield partial(read, random.randrange(pages) * PAGE)
 
 
@@ -89,7 +90,8 @@ class Users:
         self.workers: list[multiprocessing.Process | threading.Thread] = []
         for volume in VOLUMES:
             point = site.mount(volume)
-            for name, operations in (("new files", new_files), ("open file", open_file)):
+            opened = partial(open_file, volume in OVERWRITTEN)
+            for name, operations in (("new files", new_files), ("open file", opened)):
                 self.tallies.append(Tally(f"{volume}: {name}"))
                 work = partial(self._work, self.tallies[-1], partial(operations, point))
                 self.workers.append(multiprocessing.Process(target=work, daemon=True))

@@ -62,7 +62,9 @@ impl Selector {
                 down.clear();
                 continue;
             };
-            if fleet.takes_extent(chosen.id, &chosen.hosts) {
+            if fleet.takes_extent(chosen.id, &chosen.hosts)
+                && fleet.has_free_space(chosen.id, &chosen.hosts)
+            {
                 return Some(chosen);
             }
             if self.partitions.len() > 1 {

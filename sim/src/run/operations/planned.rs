@@ -20,10 +20,12 @@ const MOUNTED: &str = "mounted";
 const MOUNTS: u64 = 3;
 /// The effects of work on clients have ended by then.
 const AFTERMATH: u64 = 70;
+const SMALL_DISK_GIB: u64 = 100;
 
 impl Desk {
     /// One procedure beside the mounts of a new volume.
     pub(super) async fn work_as_planned(&mut self) -> Judged {
+        self.size_disks();
         let replicas = *self.stream.pick(&[3, 3, 2]);
         self.create_mounted(replicas).await?;
         let are_local = self.stream.chance(400);
@@ -48,6 +50,18 @@ impl Desk {
         }
         self.order("/cluster/freeze?enable=false").await?;
         self.delete(MOUNTED).await
+    }
+
+    /// In half of the runs a disk has room to prime one replica, or none. The manual then rules out overwrites.
+    fn size_disks(&mut self) {
+        let sizes = [None, None, Some(200), Some(SMALL_DISK_GIB)];
+        let gib = *Stream::new(self.options.seed, &["disks"]).pick(&sizes);
+        for node in self.nodes(Kind::Data) {
+            self.fleet().resize(&node.addr, gib.map(|it| (2 * it) << 30));
+        }
+        if gib == Some(SMALL_DISK_GIB) {
+            self.writer = None;
+        }
     }
 
     fn mount(&mut self) -> Mount {

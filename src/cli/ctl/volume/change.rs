@@ -3,6 +3,7 @@
 use crate::cli::arguments;
 use crate::cli::ctl::progress::{follow, Poll};
 use crate::cli::ctl::request::{to, Request};
+use crate::cli::ctl::small_disks;
 use crate::cli::ctl::{Ctl, Outcome};
 use cfs_master::api::{auth_key, table};
 use cfs_master::features::status::views::{Summary, VolumeRow, Work};
@@ -136,8 +137,12 @@ impl Set {
             owner.as_ref().map(|it| format!("\n  owner: from {} to {it}", now.owner)),
             forbidden.map(|it| format!("\n  forbidden: {it}")),
         ];
+        let warning = match replicas.is_some_and(|it| it > now.replicas) {
+            true => small_disks::warning(ctl, Some(name), "").await,
+            false => String::new(),
+        };
         let change = ctl.preview(format!(
-            "Change volume {name}:{}{options}",
+            "Change volume {name}:{}{options}{warning}",
             lines.into_iter().flatten().collect::<String>()
         ));
         change.confirm(*yes || replicas.is_none_or(|it| it >= now.replicas))?;

@@ -3,6 +3,7 @@
 //! The step keeps nothing but what the replica holds, so the next leader goes on where it stopped.
 
 use super::prime::FIRST_JOINING;
+use super::reservation::missed_overwrites;
 use super::target::Target;
 use crate::model::Baseline;
 use crate::mutants::mutant;
@@ -63,6 +64,9 @@ pub(crate) async fn copy(target: Target<'_>) -> Result<Reached, ApiError> {
             reopen_tiny_extents(target, &lacking).await?;
         }
         for (batch, bytes) in batches(&lacking) {
+            if let Some(why) = missed_overwrites(target).await? {
+                return Ok(Reached::Flawed(why));
+            }
             let own = batch.iter().filter(|extent| !Extent::SHARED.contains(&extent.id));
             let order = RepairExtentsRequest {
                 extents_to_be_created: own.cloned().collect(),
@@ -83,6 +87,9 @@ pub(crate) async fn copy(target: Target<'_>) -> Result<Reached, ApiError> {
             });
         }
     };
+    if let Some(why) = missed_overwrites(target).await? {
+        return Ok(Reached::Flawed(why));
+    }
     Ok(Reached::Copied { bytes, baseline: start_raft(target).await? })
 }
 

@@ -5,6 +5,7 @@
 //! runs raft for a moment now, and replays all that follows on top of its copy.
 
 use super::extents::NORMAL;
+use super::reservation;
 use super::target::Target;
 use crate::model::Baseline;
 use crate::mutants::mutant;
@@ -46,10 +47,11 @@ pub(crate) async fn prime(target: Target<'_>) -> Result<Reached, ApiError> {
     let (_, applied) = replicas.applied_range(from).await?;
     // Beside a silent member a single replica commits nothing.
     let is_alone = from.len() == 1 && target.has_all_hosts();
-    let needs_snapshot = applied > ENTRIES_RETAINED
+    let wants_snapshot = applied > ENTRIES_RETAINED
         && !is_alone
         && !target.mv.transfer.skips_priming
         && !mutant!("a replica gets its snapshot after the copy");
+    let needs_snapshot = wants_snapshot && reservation::await_turn(target).await?;
     if needs_snapshot {
         take_snapshot(target).await?;
     }
@@ -68,6 +70,9 @@ pub(crate) async fn prime(target: Target<'_>) -> Result<Reached, ApiError> {
             "some replicas on {} are behind the raft log",
             from.join(", ")
         )));
+    }
+    if wants_snapshot && !needs_snapshot {
+        reservation::note_skipped(target, applied);
     }
     let mut is_empty = target.bytes(1, u64::MAX).await? == 0;
     if needs_snapshot && !mutant!("tiny extents are not locked") {

@@ -1,0 +1,137 @@
+//! Keeps the space that priming reserves within what a disk has free.
+//!
+//! A v3.5.3 data node reserves a whole partition size for a new replica that it reopens, until the copy has begun.
+//! While reservations exceed the free space, it refuses new data for every partition on that disk.
+
+use crate::cluster::Cluster;
+use crate::ids::PartitionId;
+use crate::limits::DATA_NODE_RESERVED;
+use crate::model::{Move, Volume};
+use crate::mutants::mutant;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// Priming takes up to 18 s. The node then ends the reservation within 10 s, and reports that.
+const HELD_FOR: Duration = Duration::from_secs(45);
+/// For what clients write meanwhile.
+const MARGIN: u64 = 1 << 30;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Room {
+    Enough,
+    /// Enough once other reservations have ended.
+    Taken,
+    /// Too little even for one.
+    Lacking,
+}
+
+fn fits(bytes: u64, free: u64) -> bool {
+    bytes.saturating_add(MARGIN) <= free
+}
+
+struct Disk {
+    /// Before the first of the reservations. Reports show them late, and never go below zero.
+    free: u64,
+    /// The size and the end of each.
+    held: BTreeMap<PartitionId, (u64, Duration)>,
+}
+
+/// What a move would reserve.
+pub struct Claim {
+    partition: PartitionId,
+    /// The node and the path.
+    disk: (String, String),
+    bytes: u64,
+    reported_free: u64,
+    /// The report may include reservations that an earlier leader has caused.
+    is_leader_new: bool,
+}
+
+impl Claim {
+    /// `None` if the node does not report the disk.
+    pub fn of(cluster: &Cluster<'_>, mv: &Move) -> Option<Self> {
+        let (state, node) = (cluster.state, &mv.to.addr);
+        let path = state.data_partitions.get(&mv.partition)?.disk_on(node)?;
+        let disk = cluster.data_node(node).disk_stats.iter().find(|it| it.disk_path == path)?;
+        Some(Self {
+            partition: mv.partition,
+            disk: (node.clone(), path.to_owned()),
+            bytes: state.volumes.get(&mv.volume)?.data_partition_size,
+            reported_free: disk.available,
+            is_leader_new: cluster.now < cluster.reports.since() + HELD_FOR,
+        })
+    }
+}
+
+/// Those that this leader has caused. Times are monotonic.
+#[derive(Default)]
+pub struct Reservations(BTreeMap<(String, String), Disk>);
+
+impl Reservations {
+    pub fn room(&mut self, claim: &Claim, now: Duration) -> Room {
+        self.0.retain(|_, disk| {
+            disk.held.retain(|_, (_, until)| now < *until);
+            !disk.held.is_empty()
+        });
+        let (free, held) = match self.0.get(&claim.disk) {
+            Some(disk) if disk.held.contains_key(&claim.partition) => return Room::Enough,
+            Some(disk) => {
+                let held = disk.held.values().map(|it| it.0).fold(0, u64::saturating_add);
+                (disk.free.min(claim.reported_free.saturating_add(held)), held)
+            }
+            None => (claim.reported_free, 0),
+        };
+        if !fits(claim.bytes, free) && !claim.is_leader_new {
+            Room::Lacking
+        } else if fits(claim.bytes, free.saturating_sub(held))
+            || mutant!("reservations never add up")
+        {
+            Room::Enough
+        } else {
+            Room::Taken
+        }
+    }
+
+    pub fn add(&mut self, claim: Claim, now: Duration) {
+        let first = Disk { free: claim.reported_free, held: BTreeMap::new() };
+        let disk = self.0.entry(claim.disk).or_insert(first);
+        disk.held.insert(claim.partition, (claim.bytes, now + HELD_FOR));
+    }
+}
+
+/// The data nodes with a disk that takes new replicas, but has no room to prime one of this volume.
+pub fn small_nodes<'a>(cluster: &Cluster<'a>, volume: &Volume) -> Vec<&'a str> {
+    let is_small = |free: u64| free > DATA_NODE_RESERVED && !fits(volume.data_partition_size, free);
+    let nodes = cluster.state.data_nodes.values().map(|it| it.addr.as_str());
+    nodes
+        .filter(|it| cluster.data_node(it).disk_stats.iter().any(|it| is_small(it.available)))
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn claim(partition: u64, reported_gib: u64) -> Claim {
+        Claim {
+            partition: PartitionId(partition),
+            disk: Default::default(),
+            bytes: 120 << 30,
+            reported_free: reported_gib << 30,
+            is_leader_new: false,
+        }
+    }
+
+    #[test]
+    fn a_reservation_counts_once_whether_or_not_it_is_reported() {
+        for (free, then) in [(250, Room::Enough), (200, Room::Taken), (100, Room::Lacking)] {
+            let mut all = Reservations::default();
+            all.add(claim(1, free), Duration::ZERO);
+            for reported in [free, free.saturating_sub(120)] {
+                assert_eq!(all.room(&claim(2, reported), Duration::ZERO), then);
+                assert_eq!(all.room(&claim(1, reported), Duration::ZERO), Room::Enough);
+            }
+            assert_eq!(all.room(&claim(2, 121), HELD_FOR), Room::Enough);
+        }
+    }
+}
