@@ -245,6 +245,7 @@ const AUTOPILOT: &[Mutant] = &[
     Mutant { name: "an idle replica is primed on a small disk", caught_by: "O17" },
     Mutant { name: "a move surprises local clients", caught_by: "O17" },
     Mutant { name: "no partition is created for a restart", caught_by: "O17" },
+    Mutant { name: "clients drop any number of partitions", caught_by: "O17" },
     Mutant { name: "a cold start is an outage", caught_by: "O17" },
     Mutant { name: "health ignores the views of clients", caught_by: "O18" },
     Mutant { name: "a restore forgets backups", caught_by: "T12" },

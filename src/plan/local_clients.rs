@@ -11,7 +11,7 @@ use crate::mutants::mutant;
 use crate::state::State;
 use crate::volume::Facts;
 use crate::waits::Reason;
-use crate::writes::takes_new_data;
+use crate::writes::{takes_new_data, Budgets};
 use serde::{Deserialize, Serialize};
 
 const STORED_EVERY_SECS: u64 = 3_600;
@@ -38,12 +38,25 @@ pub fn is_news(state: &State, ip: &str, wall_secs: i64) -> bool {
 
 /// # Errors
 /// The partition has to be withdrawn for longer before it moves.
-pub(crate) fn have_left(cluster: &Cluster<'_>, dp: &DataPartition) -> Result<(), Reason> {
-    let secs = cluster.reports.withdrawals.chosen_for(dp.partition_id, cluster.now).as_secs();
-    let volume = cluster.state.volumes.get(&dp.vol_id);
-    let is_chosen = secs > 0
-        && is_seen_within(cluster.state, REMEMBERED_SECS, cluster.wall_secs)
-        && volume.is_some_and(|it| takes_new_data(cluster, dp, &Facts::of(cluster, it)))
+pub(crate) fn have_left(
+    cluster: &Cluster<'_>,
+    budgets: &Budgets,
+    dp: &DataPartition,
+) -> Result<(), Reason> {
+    let exist = is_seen_within(cluster.state, REMEMBERED_SECS, cluster.wall_secs)
         && !mutant!("a move surprises local clients");
-    (!is_chosen).then_some(()).ok_or(Reason::LocalClients { secs })
+    let Some(volume) = cluster.state.volumes.get(&dp.vol_id).filter(|_| exist) else {
+        return Ok(());
+    };
+    let facts = Facts::of(cluster, volume);
+    if !takes_new_data(cluster, dp, &facts) {
+        return Ok(());
+    }
+    match cluster.reports.withdrawals.chosen_for(dp.partition_id, cluster.now).as_secs() {
+        0 if budgets.is_halved_by_restart(cluster, volume, &facts) => {
+            Err(Reason::LocalClientsAndRestart)
+        }
+        0 => Ok(()),
+        secs => Err(Reason::LocalClients { secs }),
+    }
 }

@@ -61,6 +61,7 @@ pub enum Reason {
     LocalClients {
         secs: u64,
     },
+    LocalClientsAndRestart,
     /// Clients still know an earlier replica on the target.
     ViewsHaveTarget {
         to: String,
@@ -247,6 +248,7 @@ impl Reason {
             | ViewsLackTarget { .. }
             | WriteBudget { moving: 0 }
             | LocalClients { .. }
+            | LocalClientsAndRestart
             | ViewsHaveTarget { .. }
             | PrimingTurn { .. }
             | Flush { .. }
@@ -396,6 +398,7 @@ impl fmt::Display for Reason {
             NodeLimit { node, used } => write!(f, "{node} is at its limit as the source of {used} concurrent copies; to raise it: cfs-master ctl node set {node} --copies N"),
             DiskLimit { node, disk, used } => write!(f, "{disk} on {node} is at its limit as the source of {used} concurrent copies; to raise it: cfs-master ctl settings set DecommissionFirstHostDiskParallelLimit N"),
             VolumeLimit { repaired, all } => write!(f, "{repaired} of the volume's {all} data partitions are being repaired, which is the limit"),
+            LocalClientsAndRestart => write!(f, "it starts after the restart of a data node, once the clients on data nodes' machines write elsewhere"),
             LocalClients { secs } => write!(f, "it starts in {secs} s, once the clients on data nodes' machines write elsewhere"),
             WriteBudget { moving: 0 } => write!(f, "clients need this partition for writes until they can use others again after a move or restart"),
             WriteBudget { moving } => write!(f, "clients need this partition for writes while {moving} of the volume's data partitions are being moved"),

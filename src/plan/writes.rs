@@ -22,6 +22,8 @@ use std::sync::OnceLock;
 const FIRST_VIEW_SECS: u64 = 3;
 /// Beside so many disturbed partitions, a client's retries still find a single good one.
 const FEW: usize = 4;
+/// So many of a volume's newest partitions stand for all.
+const SAMPLE: usize = 256;
 
 /// The partition has its volume's storage class. The others take only what lifecycle rules move there.
 pub(crate) fn has_main_class(cluster: &Cluster<'_>, dp: &DataPartition) -> bool {
@@ -41,6 +43,12 @@ pub fn takes_new_data(cluster: &Cluster<'_>, dp: &DataPartition, facts: &Facts) 
 /// It would take new data if its replicas were up and not moving.
 pub fn is_open(cluster: &Cluster<'_>, dp: &DataPartition) -> bool {
     !dp.rd_only && has_free_space(cluster, dp.partition_id) && has_main_class(cluster, dp)
+}
+
+/// A host is about to restart, or not all clients know that it is back.
+fn is_in_restart(cluster: &Cluster<'_>, dp: &DataPartition) -> bool {
+    cluster.reports.withdrawals.has_host_of(dp)
+        || cluster.reports.arrivals.last(dp).is_some_and(|at| cluster.now < at + CLIENTS_KNOW_AFTER)
 }
 
 /// For how long after its end a move keeps clients from writing, seconds.
@@ -207,15 +215,26 @@ impl Budgets {
             && match self.outlook(cluster, volume, is_other) {
                 Outlook::Now(_) => false,
                 Outlook::AfterRefresh => true,
-                Outlook::Nowhere => all.any(|it| {
-                    cluster.reports.withdrawals.has_host_of(it)
-                        || cluster
-                            .reports
-                            .arrivals
-                            .last(it)
-                            .is_some_and(|at| cluster.now < at + CLIENTS_KNOW_AFTER)
-                }),
+                Outlook::Nowhere => all.any(|it| is_in_restart(cluster, it)),
             }
+    }
+
+    /// With a restart, over half of the volume's partitions have left the view. Clients then keep some of those.
+    pub(crate) fn is_halved_by_restart(
+        &self,
+        cluster: &Cluster<'_>,
+        volume: &Volume,
+        facts: &Facts,
+    ) -> bool {
+        if !self.has_restart || mutant!("clients drop any number of partitions") {
+            return false;
+        }
+        let newest = cluster.state.data_partitions_of_volume(volume.id).rev().take(SAMPLE);
+        let open = Vec::from_iter(newest.filter(|it| is_open(cluster, it)));
+        let usable = open
+            .iter()
+            .filter(|it| self.is_known(cluster, it, facts) && takes_new_data(cluster, it, facts));
+        usable.count() * 2 < open.len() && open.iter().any(|it| is_in_restart(cluster, it))
     }
 
     /// After one more move, clients can still use as many partitions as are disturbed, or one beside a few.

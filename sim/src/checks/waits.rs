@@ -83,6 +83,7 @@ fn truth(ground: &Ground<'_>, work: &Work, reason: &Reason) -> Truth {
             Truth::Timer(130 + dated_ahead(ground, key).min(130))
         }
         LocalClients { .. } => Truth::Timer(140),
+        LocalClientsAndRestart => Truth::Timer(300 + 80),
         SlowFlush { .. } | PrimingTurn { .. } => Truth::Timer(600),
         Crcs { .. } => Truth::Timer(180),
         Backoff { .. } => Truth::Timer(300),

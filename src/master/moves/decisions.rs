@@ -249,7 +249,7 @@ impl Decisions<'_> {
                 mv,
                 random,
             );
-            if let Err(Reason::LocalClients { .. }) = admitted {
+            if let Err(Reason::LocalClients { .. } | Reason::LocalClientsAndRestart) = admitted {
                 live.reports.withdrawals.add_partition(dp.partition_id, moment.now);
                 live.changed.note(dp.vol_id, moment.now);
             }

@@ -239,7 +239,11 @@ pub fn admit(
     loads.budgets.iter_mut().for_each(|it| it.take(dp.vol_id, id));
     loads.incoming.iter_mut().for_each(|incoming| incoming.add(&to, None, size_of(cluster, id)));
     // The move keeps its share of the limits while it waits for them.
-    local_clients::have_left(cluster, dp)?;
+    local_clients::have_left(
+        cluster,
+        loads.budgets.get_or_insert_with(|| Budgets::of(cluster)),
+        dp,
+    )?;
     Ok(MoveChange::Begin { to: node.peer(), repaired_from: (first, disk), old_first })
 }
 
