@@ -196,8 +196,7 @@ impl Decisions<'_> {
             live.reports.data_partition_mut(mv.partition).remove_replica(&left.addr);
         }
         if let MoveChange::Created { disk, .. } = change {
-            live.moves.progress(mv).priming =
-                if mv.failures == 0 { Priming::Optional } else { Priming::Needed };
+            live.moves.progress(mv).priming = Priming::Optional;
             live.reports.assume_data_replica_created(mv.partition, &mv.to.addr, disk, now);
             if let Some(replica) =
                 live.reports.data_partition_mut(mv.partition).replica_mut(&mv.to.addr)

@@ -2,7 +2,7 @@
 
 use super::LeftoverKey;
 use crate::env::Mono;
-use crate::ids::Term;
+use crate::ids::{PartitionId, Term};
 use crate::master::live::Live;
 use crate::model::{Move, PartitionKey, Phase};
 use crate::plan::moves::leftover::Known;
@@ -28,6 +28,8 @@ pub struct MoveTracker {
     /// Unanswered requests to clear a repairing flag, and until when each may still be executed.
     pub(super) reopenings: Vec<(PartitionKey, Duration)>,
     pub(super) reservations: Reservations,
+    /// Data partitions that were overwritten during a copy without priming.
+    pub(super) overwritten: BTreeSet<PartitionId>,
 }
 
 /// A move as this leader carries it out.
@@ -49,7 +51,7 @@ pub(super) struct MoveProgress {
 /// Whether the new replica may be copied without priming.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum Priming {
-    /// Priming may have begun, also under another leader, or an attempt has failed.
+    /// Priming may have begun, also under another leader.
     #[default]
     Needed,
     Optional,

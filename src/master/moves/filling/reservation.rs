@@ -1,11 +1,12 @@
 //! Keeps priming from filling the target's disk: replicas take turns, or are copied without it.
 //!
-//! Without priming a replica misses the overwrites of its copying time. So that is tried only once, for an idle
+//! Without priming a replica misses the overwrites of its copying time. So that is tried only for an idle
 //! partition, and given up before raft starts if there was one. The verification finds any that come later.
 
 use super::target::Target;
 use crate::master::moves::tracker::Priming;
 use crate::mutants::mutant;
+use crate::plan::moves::attempts::is_last;
 use crate::plan::moves::reservations::{Claim, Room};
 use crate::plan::waits::Reason;
 use crate::wire::reply::ApiError;
@@ -50,7 +51,12 @@ fn reserve_if(target: Target<'_>, expected: Room) -> Room {
 }
 
 async fn may_skip(target: Target<'_>) -> Result<bool, ApiError> {
-    if priming(target) == Priming::Needed || mutant!("an idle replica is primed on a small disk") {
+    let has_failed = target.master.live().moves.overwritten.contains(&target.mv.partition);
+    if has_failed
+        || is_last(target.mv)
+        || priming(target) == Priming::Needed
+        || mutant!("an idle replica is primed on a small disk")
+    {
         return Ok(false);
     }
     let before = last_applied(target).await?;
@@ -66,11 +72,15 @@ pub(super) fn note_skipped(target: Target<'_>, applied: u64) {
 /// Why the copy is in vain: the replica was not primed, and the partition has not stayed idle.
 pub(super) async fn missed_overwrites(target: Target<'_>) -> Result<Option<ApiError>, ApiError> {
     let Priming::Skipped { applied } = priming(target) else { return Ok(None) };
+    if last_applied(target).await? <= applied {
+        return Ok(None);
+    }
+    target.master.live().moves.overwritten.insert(target.mv.partition);
     let why = format!(
         "the partition was overwritten during a copy without priming, for which {} lacks the space",
         target.addr()
     );
-    Ok((last_applied(target).await? > applied).then(|| ApiError::internal(why)))
+    Ok(Some(ApiError::internal(why)))
 }
 
 fn priming(target: Target<'_>) -> Priming {
