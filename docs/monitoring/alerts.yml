@@ -47,6 +47,13 @@ groups:
         annotations:
           summary: "The masters have no leader: cluster changes fail"
           description: "Start the masters that are down. The logs of the running masters list them."
+      - alert: CubeFSLeaderOverloaded
+        expr: cfs_master_problems{code="LEADER_OVERLOADED"} > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Master {{ $labels.instance }} is behind with the reports of nodes"
+          description: "Give it more CPU, or check the network from the nodes to it."
       - alert: CubeFSVolumeFull
         expr: max by (volName) (cfs_master_vol_usage_ratio) > 0.9
         for: 10m

@@ -163,24 +163,30 @@ pub struct Round {
     run: RoundFn,
     /// It changes what nodes hold. It rests while the records are those of a backup, and in standby.
     changes_nodes: bool,
+    has_own_thread: bool,
 }
 
 type RoundFn = for<'a> fn(&'a Arc<Master>, Term) -> BoxFuture<'a, ()>;
 
 impl Round {
     pub const fn new(name: &'static str, every: Duration, run: RoundFn) -> Self {
-        Self { name, every, run, changes_nodes: false }
+        Self { name, every, run, changes_nodes: false, has_own_thread: false }
     }
 
     /// Work that changes what nodes hold.
     pub const fn changing(name: &'static str, every: Duration, run: RoundFn) -> Self {
-        Self { name, every, run, changes_nodes: true }
+        Self { changes_nodes: true, ..Self::new(name, every, run) }
+    }
+
+    /// Work that no other round may delay.
+    const fn urgent(name: &'static str, every: Duration, run: RoundFn) -> Self {
+        Self { has_own_thread: true, ..Self::new(name, every, run) }
     }
 }
 
 const ROUNDS: &[Round] = &[
-    Round::new("heartbeats", limits::HEARTBEAT_INTERVAL, |m, _| Box::pin(heartbeat_round(m))),
-    Round::new("silent nodes", CONTACTS_INTERVAL, |m, _| Box::pin(note_contacts(m))),
+    Round::urgent("heartbeats", limits::HEARTBEAT_INTERVAL, |m, _| Box::pin(heartbeat_round(m))),
+    Round::urgent("silent nodes", CONTACTS_INTERVAL, |m, _| Box::pin(note_contacts(m))),
     Round::new("version", VERSION_CHECK_INTERVAL, |m, _| Box::pin(raise_version(m))),
     Round::changing("moved partitions", MOVED_CHECK_INTERVAL, |m, term| {
         Box::pin(settle_moved_partitions(m, term))
@@ -271,6 +277,7 @@ impl LeaderTasks {
         // No request waits until millions of old reports are freed.
         master.env.tasks.spawn_apart("old reports", Box::pin(async move { drop(before) }));
         master.cached.clear();
+        *master.pacer.lock() = Default::default();
         if let Err(why) = master.found_cluster().await {
             tracing::warn!(term = role.term.0, %why, "leader failed to initialize the cluster metadata: will retry");
             return None;
@@ -298,7 +305,7 @@ impl LeaderTasks {
         let runs = |it: &&Round| master.only_rounds.get().is_none_or(|all| all.contains(&it.name));
         for round in ROUNDS.iter().chain(hooks::ROUNDS).filter(runs) {
             let (m, lasting) = (master.clone(), Lasting(round.name, ends.clone()));
-            tasks.push(master.env.spawn(round.name, async move {
+            let repeat = Box::pin(async move {
                 let _lasting = lasting;
                 loop {
                     let began = m.env.now();
@@ -316,7 +323,11 @@ impl LeaderTasks {
                         m.env.sleep(round.every).await;
                     }
                 }
-            }));
+            });
+            tasks.push(match round.has_own_thread {
+                true => master.env.tasks.spawn_apart(round.name, repeat),
+                false => master.env.tasks.spawn(round.name, repeat),
+            });
         }
         Some(Self { term, tasks, ended })
     }

@@ -80,6 +80,8 @@ pub struct Master {
     pub moves: moves::Moves,
     pub(crate) comparisons: compare::Comparisons,
     awaited: fresh::Awaited,
+    /// It has a lock of its own, which is taken last.
+    pacer: parking_lot::Mutex<nodes::pacing::Pacer>,
     own: safeguards::Own,
     pub(crate) recorded: Recorded,
     pub(crate) standby: Arc<standby::Standby>,
@@ -126,6 +128,7 @@ impl Master {
             moves: moves::Moves::default(),
             comparisons: compare::Comparisons::default(),
             awaited: fresh::Awaited::default(),
+            pacer: Default::default(),
             own: safeguards::Own::default(),
             recorded: Recorded::default(),
             standby,

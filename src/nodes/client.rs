@@ -367,6 +367,12 @@ impl NodeClient {
                     "failed to deliver an admin task to the node: {why}"
                 );
             }
+            // The node posts a whole report for each sending, so only the next round may ask again.
+            if sent.is_ok()
+                && matches!(task.opcode, Opcode::DATA_NODE_HEARTBEAT | Opcode::META_NODE_HEARTBEAT)
+            {
+                self.answered(&id);
+            }
             let reached = !matches!(sent, Err(Failure::Connect(_)));
             self.queue.lock().tried(&id, times, self.env.now().0, self.env.wall().secs());
             if !reached {

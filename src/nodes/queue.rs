@@ -2,7 +2,7 @@
 //!
 //! A task leaves the queue when its answer arrives by HTTP, when it was sent
 //! [`limits::TASK_SENDS_MAX`] times, or when [`TASK_EXPIRES_AFTER_SECS`] passed since it
-//! was last sent. The acknowledgement on the connection does not end it.
+//! was last sent. The acknowledgement on the connection ends only a storage node's heartbeat.
 
 use crate::limits;
 use crate::mutants::mutant;

@@ -199,7 +199,7 @@ pub fn split_due(cluster: &Cluster<'_>, volume: &Volume) -> Option<Split> {
         assess(cluster, p, volume.forbidden, is_last).status == PartitionStatus::READ_WRITE
     };
     let writable = cluster.state.meta_partitions_of_volume(volume.id).filter(is_writable).count();
-    if writable < WRITABLE_MIN {
+    if writable < WRITABLE_MIN && !cluster.reports.lag.is_behind() {
         return Some(split(step, false));
     }
     let on_full_node = |replica: &ReplicaState| {

@@ -192,14 +192,16 @@ pub(super) fn life_of<P: Partition>(
         heard > Some(replica.heard_at() + grace)
             && !mutant!("a replica that its node reports no more counts as live")
     };
-    let report = replica.map(|r| {
-        let is_available = r.status != PartitionStatus::UNAVAILABLE && !is_gone(r);
-        (now.saturating_sub(r.heard_at()), is_available)
-    });
     let timeout = match P::KIND {
         PartitionKind::Data => rules.data_replica_timeout,
         PartitionKind::Meta => rules.meta_replica_timeout,
     };
+    let report = replica.map(|r| {
+        let is_available = r.status != PartitionStatus::UNAVAILABLE && !is_gone(r);
+        let silence = reports.lag.clock(now).saturating_sub(r.heard_at());
+        let is_excused = silence > timeout && reports.lag.excuses(addr, now);
+        (if is_excused { timeout } else { silence }, is_available)
+    });
     Life::of(report, liveness, timeout)
 }
 

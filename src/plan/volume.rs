@@ -256,6 +256,10 @@ fn missing_writable(cluster: &Cluster<'_>, volume: &Volume, media: MediaType) ->
         p.effective_media_type(legacy) == media && is_writable_soon(cluster, p, &facts)
     });
     let writable = writable.take(enough).count();
+    // Outdated reports justify no reserve of partitions.
+    if writable > 0 && cluster.reports.lag.is_behind() {
+        return 0;
+    }
     if large && writable < LARGE_WRITABLE_WANTED {
         // A tenth of the capacity in partitions of the default size.
         let tenth = volume.capacity / 10 / (crate::limits::DATA_PARTITION_SIZE_DEFAULT / GIB);

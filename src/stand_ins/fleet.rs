@@ -202,6 +202,7 @@ pub(super) struct Node {
     pub occupied: [u64; 2],
     /// The free space that it measured last may lack this many bytes, until this time.
     pub reserved: (u64, i64),
+    pub posts: super::posts::Posts,
     pub meta_replica_bytes: u64,
     /// What it said.
     pub orders: Arc<Value>,
@@ -758,6 +759,7 @@ impl Node {
             capacity: None,
             occupied: [0; 2],
             reserved: (0, 0),
+            posts: Default::default(),
             meta_replica_bytes: 0,
             orders: Arc::default(),
             down_since: 0,

@@ -24,6 +24,7 @@ mod masters;
 mod old;
 pub mod packets;
 mod parts;
+mod posts;
 mod power;
 mod replica;
 mod report;

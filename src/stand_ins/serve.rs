@@ -146,6 +146,12 @@ impl Fleet {
             return take(body);
         }
         let body = self.as_posted_by(addr, body);
+        let Some((delay, _in_flight)) = self.lock().node(addr).map(|it| it.posts.begin()) else {
+            return;
+        };
+        if !delay.is_zero() {
+            env.sleep(delay).await;
+        }
         // A node of v3.5.3 does not send a lost report again.
         let _ = self.ask::<IgnoredAny>(env, addr, Method::POST, response_path(kind), body).await;
     }

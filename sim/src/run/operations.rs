@@ -16,6 +16,7 @@ mod growth;
 mod incidents;
 mod meta_drains;
 mod node_sets;
+mod overload;
 mod placement;
 mod planned;
 mod precedence;
@@ -138,6 +139,7 @@ impl Desk {
             Chore::SlowDown => self.slow_down().await,
             Chore::TellOutage => self.tell_outage().await,
             Chore::HealPair => self.heal_pair().await,
+            Chore::Overload => self.overload().await,
             Chore::Planned => self.work_as_planned().await,
         }
     }

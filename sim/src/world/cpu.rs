@@ -26,6 +26,8 @@ pub struct Cpu {
     timers: Arc<Timers>,
     /// Nanoseconds for each record that a task goes through; 0: work takes no time.
     price: AtomicU64,
+    /// Nanoseconds for each step of a request on a worker thread, such as a large report.
+    report_price: AtomicU64,
     threads: AtomicU64,
     busy: Mutex<BTreeMap<(HostId, Thread), Duration>>,
     /// Until when the lock of each host is held.
@@ -35,12 +37,23 @@ pub struct Cpu {
 impl Cpu {
     pub fn new(timers: Arc<Timers>) -> Self {
         let (price, threads) = (AtomicU64::new(0), AtomicU64::new(0));
-        Self { timers, price, threads, busy: Mutex::default(), locked: Mutex::default() }
+        Self {
+            timers,
+            price,
+            report_price: AtomicU64::new(0),
+            threads,
+            busy: Mutex::default(),
+            locked: Mutex::default(),
+        }
     }
 
     /// Sets the time that a task takes for each record that it goes through.
     pub fn set_price(&self, price: Duration) {
         self.price.store(price.as_nanos() as u64, Ordering::Relaxed);
+    }
+
+    pub fn set_report_price(&self, price: Duration) {
+        self.report_price.store(price.as_nanos() as u64, Ordering::Relaxed);
     }
 
     pub fn new_thread(&self) -> Thread {
@@ -55,7 +68,8 @@ impl Cpu {
         task: impl FnOnce(&mut Context<'_>) -> Poll<()>,
     ) -> Poll<()> {
         let price = self.price.load(Ordering::Relaxed);
-        if price == 0 {
+        let report_price = self.report_price.load(Ordering::Relaxed);
+        if price + report_price == 0 {
             return task(context);
         }
         let (place, now) = ((host, thread), self.timers.now());
@@ -71,6 +85,9 @@ impl Cpu {
         RUNS.set(before);
         let (records, under_the_lock) = work::take();
         let mut lasts = Duration::from_nanos(price * records);
+        if thread != 0 && super::tasks::running_task() == "handler" {
+            lasts += Duration::from_nanos(report_price);
+        }
         if let Some(records) = under_the_lock {
             let mut locked = self.locked.lock().expect("lock");
             let free_at = locked.entry(host).or_default();

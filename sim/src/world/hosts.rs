@@ -130,6 +130,11 @@ impl World {
         self.inner.cpu.set_price(price);
     }
 
+    /// Each large report keeps its thread busy for this time.
+    pub fn set_price_of_reports(&self, price: Duration) {
+        self.inner.cpu.set_report_price(price);
+    }
+
     /// Writes an event into the trace.
     pub fn note(&self, host: Option<HostId>, what: What) {
         self.inner.shared.event(host, what);

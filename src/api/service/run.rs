@@ -11,6 +11,7 @@ use crate::ids::Term;
 use crate::limits;
 use crate::master::caller::work_for;
 use crate::master::cleanup::still_leads;
+use crate::master::heartbeat::waiting::Waiting;
 use crate::master::{self, Master};
 use crate::mutants::mutant;
 use crate::wire::reply::{errors, ApiError};
@@ -86,7 +87,12 @@ impl Service {
     fn begin(&self, ctx: Ctx, done: impl FnOnce(Outcome) + Send + 'static) {
         let (effect, service) = (ctx.route.effect, ctx.service.clone());
         let is_long = effect == Effect::Report && ctx.body.len() > limits::http_body_bytes_free();
+        let Ok(place) = is_long.then(|| Waiting::of(&self.master, &ctx.body)).transpose() else {
+            // After an error the node would post it again.
+            return done(Ok(Reply::text("200")));
+        };
         let work = Box::pin(async move {
+            drop(place);
             let outcome = outcome(ctx).await;
             if effect == Effect::Change {
                 service.cache.outdate();

@@ -20,6 +20,10 @@ const PING_TIMEOUT: Duration = Duration::from_secs(1);
 pub async fn detect(master: &Master) {
     let pause = master.env.entropy.next_u64(Purpose::Request) % PAUSE_MILLIS_MAX;
     master.env.sleep(Duration::from_millis(pause)).await;
+    // It would measure its own delays.
+    if master.live().reports.lag.is_behind() {
+        return;
+    }
     let memory = master.live().features.slow.clone();
     let groups = match slow::mode(&record_of(&master.state())) {
         DutyMode::Off => Vec::new(),

@@ -61,8 +61,11 @@ pub(super) async fn record(
 }
 
 pub(crate) async fn round(master: &Master, term: Term) {
-    if !Backups::of(&master.state()).0.is_empty() && !master.reports().presumes(master.env.now().0)
-    {
+    let may_miss_restarts = {
+        let reports = &master.live().reports;
+        reports.presumes(master.env.now().0) || reports.lag.is_behind()
+    };
+    if !Backups::of(&master.state()).0.is_empty() && !may_miss_restarts {
         if let Err(why) = delete_released(master, term).await {
             tracing::info!(%why, "could not release backups of replicas: will retry");
         }

@@ -1,5 +1,6 @@
 //! What the connections to silent nodes say: whether a report may still come, and whether a node is frozen.
 
+use super::lag::{self, LATE_AFTER};
 use crate::master::Master;
 use crate::mutants::mutant;
 use crate::nodes::Contact;
@@ -9,8 +10,6 @@ use std::time::Duration;
 /// A node posts its report to the master that it last knew, and then to each in turn. A silent master
 /// costs it 30 s each time, and it may try the same one twice.
 const REPORT_HANGS_MAX: Duration = Duration::from_secs(100);
-/// A report is late after this time, well before its node would count as down.
-const LATE_AFTER: Duration = Duration::from_secs(10);
 
 pub(crate) async fn note_contacts(master: &Master) {
     let (moment, reports) = (master.moment(), master.reports());
@@ -18,6 +17,7 @@ pub(crate) async fn note_contacts(master: &Master) {
     let master_until = silent_until(reports.silent().master_until, has_silent_master, now);
     let mut silent = Silent { master_until, ..Silent::default() };
     let view = moment.view(&reports);
+    let is_strained = lag::note_strain(master, &view);
     let storage =
         view.nodes().map(|(kind, addr, _)| (Some(kind), addr, reports.heard(kind, addr, now).0));
     let services = master.live().features.last_heard(&moment.state);
@@ -35,7 +35,7 @@ pub(crate) async fn note_contacts(master: &Master) {
             && (is_unheard || (heard.is_some() && heard < master_until))
             && !mutant!("a late report means a dead node");
         match master.senders.known(addr).map(|it| it.contact()) {
-            Some(Contact::Responds) if may_hang => {
+            Some(Contact::Responds) if may_hang || (is_strained && kind.is_none()) => {
                 silent.is_first_report_due |= is_unheard && kind.is_some();
                 silent.awaited.insert(addr.to_owned());
             }
@@ -43,9 +43,10 @@ pub(crate) async fn note_contacts(master: &Master) {
             _ => {}
         }
     }
-    if silent != *reports.silent() {
-        master.live().reports.set_silent(silent);
-    }
+    let lag::Verdict { excused, is_behind } = lag::judge(master, &view, &mut silent);
+    let (behind, reports) = (is_behind.then(|| master.own_addr()), &mut master.live().reports);
+    reports.set_silent(silent);
+    reports.lag.look(excused, behind.as_deref(), now);
 }
 
 /// A report that hangs on a master does not arrive at the moment at which that master is back.

@@ -25,7 +25,7 @@ pub(crate) const STARTING: &str = "it is still starting";
 
 /// Heartbeats whose reports are waited for, by request id.
 #[derive(Default)]
-pub(crate) struct Awaited(Mutex<BTreeMap<String, oneshot::Sender<()>>>);
+pub(crate) struct Awaited(Mutex<BTreeMap<String, (Duration, oneshot::Sender<()>)>>);
 
 /// Ends a wait when it is dropped.
 struct Waiting<'a>(&'a Awaited, String);
@@ -37,8 +37,12 @@ impl Drop for Waiting<'_> {
 }
 
 impl Awaited {
-    /// Whom to tell when the report to this request has been taken in.
-    pub(crate) fn take(&self, request_id: &str) -> Option<oneshot::Sender<()>> {
+    pub(crate) fn has_any(&self) -> bool {
+        !self.0.lock().is_empty()
+    }
+
+    /// When this request was sent, and whom to tell when its report has been taken in.
+    pub(crate) fn take(&self, request_id: &str) -> Option<(Duration, oneshot::Sender<()>)> {
         self.0.lock().remove(request_id)
     }
 }
@@ -67,12 +71,13 @@ async fn ask(
 ) -> Result<(), String> {
     let request = heartbeats.lock().get(*kind, addr);
     let mut task = new_task(&master.env, addr, heartbeat_opcode(*kind), Subject::Node, request);
+    task.send_time = master.env.wall().secs();
     if REQUEST_ID.is_missing(&master.live().reports, addr) {
         // Every release repeats this one.
         task.id.clone_from(&task.request_id);
     }
     let (tell, told) = oneshot::channel();
-    master.awaited.0.lock().insert(task.request_id.clone(), tell);
+    master.awaited.0.lock().insert(task.request_id.clone(), (master.env.now().0, tell));
     let _waiting = Waiting(&master.awaited, task.request_id.clone());
     master.senders.get(&master.env, addr).call(&task).await.map_err(|why| match why {
         CallError::Refused { .. } => STARTING.to_owned(),

@@ -12,6 +12,7 @@ pub(crate) mod arrivals;
 mod change;
 mod data;
 mod data_partition;
+mod lag;
 mod meta;
 mod meta_partition;
 mod newcomers;
@@ -78,6 +79,8 @@ pub struct Reports {
     pub(crate) arrivals: arrivals::Arrivals,
     #[doc(hidden)]
     pub withdrawals: withdrawals::Withdrawals,
+    #[doc(hidden)]
+    pub lag: lag::Lag,
     silent: Arc<Silent>,
     slow: Arc<Marks>,
     flapping: Arc<BTreeMap<String, usize>>,
@@ -116,7 +119,8 @@ impl Reports {
 
     /// This leader is new, and trusts the records about nodes that have not reported yet.
     pub fn presumes(&self, now: Duration) -> bool {
-        self.age(now) < self.last_asked + NODE_TIMEOUT || self.silent.is_first_report_due
+        self.age(self.lag.clock(now)) < self.last_asked + NODE_TIMEOUT
+            || self.silent.is_first_report_due
     }
 
     /// If this is false, no node's liveness is [`Liveness::Unknown`].
@@ -282,8 +286,12 @@ impl Reports {
             }
         };
         let (heard, lived, fresh) = node.unwrap_or_default();
+        let now = self.lag.clock(now);
         match Liveness::of(heard.max(lived), fresh, self.since + self.last_asked, now) {
             Liveness::Inactive if self.silent.awaited.contains(addr) => (heard, Liveness::Unknown),
+            Liveness::Inactive if heard.is_some() && self.lag.excuses(addr, now) => {
+                (heard, Liveness::Active)
+            }
             liveness => (heard, liveness),
         }
     }

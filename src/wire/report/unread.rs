@@ -3,10 +3,13 @@
 //! the same is known before, so such a report is not even searched for its end.
 
 use crate::ids::PartitionId;
+use crate::opcode::Opcode;
 use memchr::memmem::find;
 use std::ops::Range;
 use xxhash_rust::xxh3::xxh3_64;
 
+/// A task names its node within so many bytes.
+const HEAD_BYTES: usize = 1 << 10;
 const NODE: &[u8] = br#","OperatorAddr":""#;
 const LIST: &[u8] = br#","PartitionReports":["#;
 const VOLUME: &[u8] = br#"{"VolName":""#;
@@ -56,6 +59,17 @@ impl Fingerprint {
         let end = at + self.bytes as usize;
         (Self::of(body.get(at..end)?) == self).then_some(end)
     }
+}
+
+/// The storage node whose heartbeat response this is, by the first bytes of the task as Go writes it.
+#[doc(hidden)]
+pub fn heartbeat_sender(body: &[u8]) -> Option<&str> {
+    let head = &body[..body.len().min(HEAD_BYTES)];
+    let at = find(head, NODE)?;
+    let has_opcode = |it: &Opcode| head[..at].ends_with(format!(r#""OpCode":{}"#, it.0).as_bytes());
+    [Opcode::DATA_NODE_HEARTBEAT, Opcode::META_NODE_HEARTBEAT].into_iter().find(has_opcode)?;
+    let node = at + NODE.len();
+    std::str::from_utf8(&head[node..text_end(head, node)?]).ok()
 }
 
 impl<'a> PostedHeartbeat<'a> {

@@ -70,7 +70,7 @@ impl Desk {
     }
 }
 
-fn writable(reply: &Value) -> usize {
+pub(super) fn writable(reply: &Value) -> usize {
     let all = reply["data"]["DataPartitions"].as_array().into_iter().flatten();
     all.filter(|it| it["Status"] == 2).count()
 }

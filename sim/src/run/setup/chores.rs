@@ -54,6 +54,7 @@ pub enum Chore {
     SlowDown,
     TellOutage,
     Planned,
+    Overload,
 }
 
 impl Chore {
@@ -134,15 +135,19 @@ impl Chore {
             SlowDown => "O15",
             TellOutage => "O16",
             Planned => "O17",
+            Overload => "O19",
         }
     }
 }
 
-/// Planned work for seeds that end in 36 or 86. Otherwise chores, or in a quarter of the runs a disaster.
+/// Planned work for seeds that end in 36 or 86, and overload for 56. Otherwise chores, or in a quarter of the runs a disaster.
 pub fn draw(seed: u64) -> Options {
     use Disaster::*;
     if seed % 50 == 36 {
         return of_planned_work(seed);
+    }
+    if seed % 100 == 56 {
+        return of_overload(seed);
     }
     let (mut options, mut stream) = (of_chores(seed), Stream::new(seed, &["options", "disaster"]));
     if stream.chance(250) {
@@ -176,6 +181,26 @@ fn of_planned_work(seed: u64) -> Options {
         zones: 1,
         config: Default::default(),
         ..of_chores(seed)
+    }
+}
+
+/// All reports count as large. Some clusters have more nodes than the leader asks at a time.
+fn of_overload(seed: u64) -> Options {
+    let mut stream = Stream::new(seed, &["options", "overload"]);
+    let step = |n: u64| {
+        let op = Op::Chore { chore: Chore::Overload, number: stream.below(1 << 16) };
+        Step { at: Duration::from_secs(n), client: 0, master: 0, op }
+    };
+    Options {
+        steps: (1..=2).map(step).collect(),
+        masters: 1,
+        data_nodes: *stream.pick(&[5, 12, 36]),
+        hdd_nodes: 0,
+        limits: vec!["http_body_bytes_free".to_owned()],
+        config: [("dataNodeReportInterval".to_owned(), json!(stream.pick(&[6, 6, 6, 12])))]
+            .into_iter()
+            .collect(),
+        ..of_planned_work(seed)
     }
 }
 

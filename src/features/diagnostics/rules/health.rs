@@ -88,7 +88,7 @@ pub(crate) fn codes() -> Vec<&'static str> {
         .chain(["NODE_FROZEN", "SCRUB_OVERDUE", "EXTENTS_ABSENT", "MASTER_STANDBY"])
         .chain(["NODE_SLOW", "DISK_SLOW", "NODE_FLAPPING", "ZONE_NAMES", "META_REPLICAS_DIFFER"])
         .chain(["DATA_CORRUPT", "CLUSTER_STARTING", "MASTER_NOT_JOINED", "VOLUME_OLD_CLIENT"])
-        .chain(["NODE_VERSION"])
+        .chain(["NODE_VERSION", "LEADER_OVERLOADED"])
         .collect()
 }
 
@@ -217,6 +217,7 @@ pub(crate) fn symptoms(
             nodes::twin_zones(cluster),
             moves(cluster),
             new_leader(cluster),
+            overloaded_leader(cluster),
             restored(cluster),
         ])
         .flatten()
@@ -380,6 +381,15 @@ fn new_leader(cluster: &Cluster<'_>) -> Option<Symptom> {
         Severity::Warning,
         "new leader still waiting for node heartbeats",
         "check again in 20 s; after a silent leader, reports can take 100 s",
+    )
+}
+
+fn overloaded_leader(cluster: &Cluster<'_>) -> Option<Symptom> {
+    Cases::of(cluster.reports.lag.overloaded_leader().into_iter()).problem(
+        "LEADER_OVERLOADED",
+        Severity::Warning,
+        "leader that is behind with the reports of nodes",
+        "give it more CPU, or check the network from the nodes to it",
     )
 }
 

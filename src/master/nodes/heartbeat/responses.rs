@@ -23,7 +23,7 @@ use crate::observe::ALWAYS;
 use crate::plan::cluster::Moment;
 use crate::plan::data_partition;
 use crate::plan::meta_partition::Split;
-use crate::plan::reports::{self, Change, Repeats};
+use crate::plan::reports::{self, Change, Repeats, Reports};
 use crate::wire::opcode::Opcode;
 use crate::wire::reply::ApiError;
 use crate::wire::report::{Incoming, PostedHeartbeat, Response};
@@ -56,10 +56,10 @@ fn without_repeats(master: &Master, body: &[u8]) -> Option<(Incoming, Repeats)> 
 /// Takes in the response to an asynchronous task.
 pub async fn task_answered(master: &Master, mut task: Incoming, repeats: Repeats) {
     let request = if task.request_id.is_empty() { &task.id } else { &task.request_id };
-    let Some(awaited) = master.awaited.take(request) else {
+    let Some((asked, awaited)) = master.awaited.take(request) else {
         return take_answer(master, task, repeats).await;
     };
-    let (addr, asked) = (task.operator_addr.clone(), master.env.now().0);
+    let addr = task.operator_addr.clone();
     let kind = if task.opcode == Opcode::DATA_NODE_HEARTBEAT {
         PartitionKind::Data
     } else {
@@ -88,10 +88,13 @@ async fn take_answer(master: &Master, task: Incoming, repeats: Repeats) {
             return tracing::warn!(node = addr, task = task.id, %why, "ignoring a malformed response to an admin task")
         }
     };
-    let moment = master.moment();
+    let mut moment = master.moment();
     let changes = match response {
         Response::DataNodeHeartbeat(heartbeat) => {
             let (kind, mut live) = (PartitionKind::Data, master.live());
+            if !date(master, &mut live.reports, &mut moment, (addr, task.send_time)) {
+                return;
+            }
             for report in heartbeat.partition_reports.iter() {
                 reported(&mut live, &moment.state, kind, report.partition_id, addr);
             }
@@ -108,6 +111,9 @@ async fn take_answer(master: &Master, task: Incoming, repeats: Repeats) {
         }
         Response::MetaNodeHeartbeat(heartbeat) => {
             let (kind, mut live) = (PartitionKind::Meta, master.live());
+            if !date(master, &mut live.reports, &mut moment, (addr, task.send_time)) {
+                return;
+            }
             for report in heartbeat.meta_partition_reports.iter() {
                 reported(&mut live, &moment.state, kind, report.partition_id, addr);
             }
@@ -146,6 +152,23 @@ async fn take_answer(master: &Master, task: Incoming, repeats: Repeats) {
             tracing::warn!(node = addr, ?change, %why, "failed to record a change that a node reported; will retry");
         }
     }
+}
+
+/// Sets the moment back to when a late report was requested. False: a newer one has been applied.
+fn date(
+    master: &Master,
+    reports: &mut Reports,
+    moment: &mut Moment,
+    (addr, sent): (&str, i64),
+) -> bool {
+    let Some(at) = master.pacer.lock().date(addr, sent, (moment.now, moment.wall_secs)) else {
+        return false;
+    };
+    if at < moment.now {
+        reports.lag.arrived_late(addr, moment.now);
+        moment.now = at;
+    }
+    true
 }
 
 /// Notes the volumes of which the next checks will find something else.

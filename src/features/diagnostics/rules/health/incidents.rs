@@ -194,6 +194,7 @@ fn effect_of(code: &str) -> &'static str {
             "reads and writes can stall or fail in partitions that are not loaded yet"
         }
         "NEW_LEADER" => "unknown until the nodes have reported",
+        "LEADER_OVERLOADED" => "clients keep their partitions, and learn of changes late",
         "MASTER_NOT_JOINED" => "they do not vote, and clients use the other masters",
         "VOLUME_OLD_CLIENT" => "what these clients write is lost, although fsync succeeds",
         "DATA_CORRUPT" => "reads of these extents may return wrong bytes",
