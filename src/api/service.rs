@@ -158,7 +158,7 @@ impl Service {
                             Duration::ZERO,
                             true,
                         );
-                        Ok(view.into_response(None))
+                        Ok(view.respond_to(&pending.head.headers))
                     }
                     None => Ok(self
                         .handle(route, peer, pending.head.clone(), pending.held(), since)
@@ -276,7 +276,6 @@ impl Service {
         body: Bytes,
         since: Mono,
     ) -> Response {
-        let accept_encoding = head.headers.get(ACCEPT_ENCODING).cloned();
         let (state, now) = (self.master.state(), self.master.env.wall().secs());
         let asker = Arc::new(Principal::of(&state, now, &head, peer));
         let is_known = asker.is_vouched || !proxy::was_passed_on(&head.headers);
@@ -291,7 +290,7 @@ impl Service {
             asker,
             caller: Arc::default(),
             form: form::read(Source::of(&head, &body)),
-            head,
+            head: head.clone(),
             body,
         };
         let Ok(_place) = self.place(&ctx).await else {
@@ -318,7 +317,7 @@ impl Service {
         self.timings.count(route.path, &subject, &self.master.state(), took, answer.is_ok());
         self.master.recorded.requests.count(ended.since(since));
         match answer {
-            Ok(reply) => reply.with_warning(warning).into_response(accept_encoding.as_ref()),
+            Ok(reply) => reply.with_warning(warning).respond_to(&head.headers),
             Err(fault) => refused(route, &fault),
         }
     }

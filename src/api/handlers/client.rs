@@ -114,7 +114,7 @@ pub async fn changed_partitions(ctx: Ctx) -> Result<Reply, ApiError> {
 pub async fn meta_partitions(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let (_, view) = ctx.master.volume_replies(p.name()?)?;
-    Ok(with_age(&ctx.master, Reply::cached(view.reply.plain), view.inherited))
+    Ok(with_age(&ctx.master, Reply::ready(&view.reply, false), view.inherited))
 }
 
 /// `/client/volStat`: capacity and use. Remembers the client for `/getAllClients`.

@@ -112,8 +112,10 @@ pub fn view(ctx: &Ctx, classes: bool) -> ClusterView {
     let about =
         About { leader_addr, masters: masters.into_iter().collect(), statistics: &statistics };
     let moment = ctx.master.moment();
-    let live = ctx.master.live();
-    ClusterView::of(&moment.view(&live.reports), &live.features, &about, classes)
+    let reports = ctx.master.reports();
+    let cluster = moment.view(&reports);
+    let flash_nodes = ctx.master.live().features.flash_nodes(&cluster);
+    ClusterView::with(&cluster, flash_nodes, &about, classes)
 }
 
 /// `/cluster/stat`.

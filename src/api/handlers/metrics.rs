@@ -1,6 +1,6 @@
 //! `/metrics`. The numbers are computed for each request.
 
-use crate::api::reply::Reply;
+use crate::api::reply::{accepts_gzip, Reply};
 use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::features::hooks;
@@ -70,9 +70,7 @@ pub async fn page(ctx: Ctx) -> Result<Reply, ApiError> {
         }
     }
     let text = page.text() + &process(&ctx);
-    let accepts_gzip =
-        ctx.header("accept-encoding").split(',').any(|one| one.trim().starts_with("gzip"));
-    if accepts_gzip {
+    if accepts_gzip(&ctx.head.headers) {
         let packed = Reply::raw(CONTENT_TYPE, gzip(text.as_bytes()));
         return Ok(packed.with_header(CONTENT_ENCODING, HeaderValue::from_static("gzip")));
     }

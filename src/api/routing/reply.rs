@@ -8,14 +8,17 @@ use crate::wire::verdict::{self, Verdict};
 use axum::body::Body;
 use axum::response::Response;
 use bytes::Bytes;
-use http::header::{CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS};
-use http::{HeaderName, HeaderValue, StatusCode};
+use http::header::{self, CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS};
+use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 use serde::Serialize;
 
 /// Asks for a compressed reply.
 pub const ACCEPT_ENCODING: HeaderName = HeaderName::from_static("x-cfs-accept-encoding");
 /// Says how the reply is compressed.
 pub const CONTENT_ENCODING: HeaderName = HeaderName::from_static("x-cfs-content-encoding");
+
+/// For a smaller reply, compressing costs more than it saves.
+const COMPRESSED_BYTES_MIN: usize = 16 << 10;
 
 const JSON: HeaderValue = HeaderValue::from_static("application/json");
 const PLAIN: HeaderValue = HeaderValue::from_static("text/plain; charset=utf-8");
@@ -33,6 +36,8 @@ pub struct Reply {
 enum Kind {
     /// A success envelope: compressed when the request asks for it.
     Envelope(Ready),
+    /// A view for many clients: compressed only for the standard header.
+    View(Ready),
     /// Ready bytes, sent as they are.
     Ready {
         body: Bytes,
@@ -109,7 +114,7 @@ impl Reply {
         if as_gzip {
             Kind::Ready { body: ready.gzip(), content_type: JSON, encoding: Some("gzip") }.into()
         } else {
-            Self::cached(ready.plain.clone())
+            Kind::View(ready.clone()).into()
         }
     }
 
@@ -136,7 +141,7 @@ impl Reply {
     /// Bytes of the body, before it is compressed.
     pub fn size(&self) -> usize {
         match &self.kind {
-            Kind::Envelope(ready) => ready.plain.len(),
+            Kind::Envelope(ready) | Kind::View(ready) => ready.plain.len(),
             Kind::Ready { body, .. } => body.len(),
             Kind::Plain { text, .. } => text.len(),
             Kind::Empty => 0,
@@ -155,7 +160,7 @@ impl Reply {
             )
         };
         match &mut self.kind {
-            Kind::Envelope(ready) => *ready = Ready::new(within(&ready.plain)),
+            Kind::Envelope(ready) | Kind::View(ready) => *ready = Ready::new(within(&ready.plain)),
             Kind::Ready { body, content_type, encoding: None } if *content_type == PLAIN => {
                 *body = [body, format!("warning: {warning}\n").as_bytes()].concat().into();
             }
@@ -178,10 +183,24 @@ impl Reply {
         self
     }
 
+    /// The response to a request with these headers. CubeFS's own header comes before `Accept-Encoding`.
+    pub(crate) fn respond_to(mut self, request: &HeaderMap) -> Response {
+        let own = request.get(ACCEPT_ENCODING);
+        if let Kind::Envelope(ready) | Kind::View(ready) = &self.kind {
+            if own.is_none() && ready.plain.len() >= COMPRESSED_BYTES_MIN && accepts_gzip(request) {
+                self.kind = Kind::Ready { body: ready.gzip(), content_type: JSON, encoding: None };
+                self.headers.push((header::CONTENT_ENCODING, HeaderValue::from_static("gzip")));
+                self.headers.push((header::VARY, header::ACCEPT_ENCODING.into()));
+            }
+        }
+        self.into_response(own)
+    }
+
     /// The response to a request with this value of [`ACCEPT_ENCODING`].
     pub fn into_response(self, accept_encoding: Option<&HeaderValue>) -> Response {
         let mut response = match self.kind {
             Kind::Envelope(body) => enveloped(body, accept_encoding),
+            Kind::View(body) => with_type(JSON, body.plain),
             Kind::Ready { body, content_type, encoding } => {
                 let mut response = with_type(content_type, body);
                 if let Some(encoding) = encoding {
@@ -204,6 +223,16 @@ impl Reply {
         response.headers_mut().extend(self.headers);
         response
     }
+}
+
+/// `Accept-Encoding` names gzip, with a weight above 0.
+pub(crate) fn accepts_gzip(request: &HeaderMap) -> bool {
+    let lists = request.get_all(header::ACCEPT_ENCODING).iter().filter_map(|it| it.to_str().ok());
+    lists.flat_map(|it| it.split(',')).any(|coding| {
+        let (name, weight) = coding.split_once(';').unwrap_or((coding, ""));
+        let weight = weight.split_once('=').and_then(|(_, it)| it.trim().parse::<f32>().ok());
+        name.trim().eq_ignore_ascii_case("gzip") && weight.is_none_or(|it| it > 0.0)
+    })
 }
 
 /// The reply to a refusal: never compressed.
@@ -304,5 +333,29 @@ mod tests {
         let response = Reply::ok(&f64::NAN).into_response(None);
         assert_eq!(response.status(), 400);
         assert_eq!(bytes(response).await, b"fail to marshal http reply\n");
+    }
+
+    #[tokio::test]
+    async fn a_large_reply_is_compressed_once_for_a_caller_that_accepts_gzip() {
+        let cases = [
+            ("gzip", COMPRESSED_BYTES_MIN, true),
+            ("br, GZip; q=0.5", COMPRESSED_BYTES_MIN, true),
+            ("gzip;q=0", COMPRESSED_BYTES_MIN, false),
+            ("identity", COMPRESSED_BYTES_MIN, false),
+            ("gzip", COMPRESSED_BYTES_MIN - 1, false),
+        ];
+        for (accepted, bytes, is_compressed) in cases {
+            let ready = Ready::new(vec![b' '; bytes].into());
+            let request = HeaderMap::from_iter([(
+                header::ACCEPT_ENCODING,
+                HeaderValue::from_static(accepted),
+            )]);
+            let response = Reply::ready(&ready, false).respond_to(&request);
+            assert_eq!(response.headers().contains_key(header::CONTENT_ENCODING), is_compressed);
+            let body = axum::body::to_bytes(response.into_body(), usize::MAX).await.unwrap();
+            assert_eq!(body, if is_compressed { ready.gzip() } else { ready.plain.clone() });
+            let own = Reply::ready(&ready, true).respond_to(&request);
+            assert!(!own.headers().contains_key(header::CONTENT_ENCODING));
+        }
     }
 }
