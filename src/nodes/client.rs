@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use serde::Serialize;
 use serde_json::value::RawValue;
 use std::io;
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Notify, Semaphore};
@@ -147,6 +147,7 @@ pub struct NodeClient {
     fresh: Notify,
     worker: Mutex<Option<TaskHandle>>,
     contact: Mutex<Contact>,
+    takes_heartbeats: AtomicBool,
 }
 
 impl NodeClient {
@@ -161,6 +162,7 @@ impl NodeClient {
             fresh: Notify::new(),
             worker: Mutex::default(),
             contact: Mutex::default(),
+            takes_heartbeats: AtomicBool::new(true),
         });
         let worker = client.env.spawn("task queue", work(client.clone()));
         *client.worker.lock() = Some(worker);
@@ -278,6 +280,11 @@ impl NodeClient {
         (2, second.map_err(|why| if first.is_unsent() { why } else { Failure::Exchange(first) }))
     }
 
+    /// False if the node was unreachable or still loading at the last one.
+    pub(crate) fn takes_heartbeats(&self) -> bool {
+        self.takes_heartbeats.load(Ordering::Relaxed)
+    }
+
     pub(crate) fn contact(&self) -> Contact {
         *self.contact.lock()
     }
@@ -367,11 +374,14 @@ impl NodeClient {
                     "failed to deliver an admin task to the node: {why}"
                 );
             }
-            // The node posts a whole report for each sending, so only the next round may ask again.
-            if sent.is_ok()
-                && matches!(task.opcode, Opcode::DATA_NODE_HEARTBEAT | Opcode::META_NODE_HEARTBEAT)
-            {
-                self.answered(&id);
+            if matches!(task.opcode, Opcode::DATA_NODE_HEARTBEAT | Opcode::META_NODE_HEARTBEAT) {
+                let is_taken =
+                    sent.as_ref().is_ok_and(|it| it.header.result_code == ResultCode::OK);
+                self.takes_heartbeats.store(is_taken, Ordering::Relaxed);
+                // The node posts a whole report for each one, so only the next round may ask again.
+                if is_taken {
+                    self.answered(&id);
+                }
             }
             let reached = !matches!(sent, Err(Failure::Connect(_)));
             self.queue.lock().tried(&id, times, self.env.now().0, self.env.wall().secs());

@@ -193,7 +193,8 @@ pub fn is_writable_soon(cluster: &Cluster<'_>, partition: &DataPartition, facts:
             && seen.live == usize::from(partition.replica_num)
             && seen.replicas.iter().all(|it| it.status == PartitionStatus::READ_WRITE)
             && !partition.is_recover
-            && !data_partition::lost_its_leader(cluster, partition)
+            && (cluster.reports.lag.is_behind()
+                || !data_partition::lost_its_leader(cluster, partition))
     };
     !partition.is_discard && (seen.status == PartitionStatus::READ_WRITE || is_between_leaders())
 }

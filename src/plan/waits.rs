@@ -67,6 +67,9 @@ pub enum Reason {
         to: String,
         secs: u64,
     },
+    OutdatedReport {
+        node: String,
+    },
     PrimingTurn {
         to: String,
     },
@@ -251,6 +254,7 @@ impl Reason {
             | LocalClientsAndRestart
             | ViewsHaveTarget { .. }
             | PrimingTurn { .. }
+            | OutdatedReport { .. }
             | Flush { .. }
             | SlowFlush { .. }
             | AppendsPaused
@@ -349,6 +353,7 @@ impl fmt::Display for Reason {
             MemberDisputed { node } => write!(f, "the replicas disagree whether {node} is a raft member: waiting for their next reports"),
             ViewsLackTarget { from, to, secs } => write!(f, "{from} will be removed in {secs} s, once all clients know about {to}"),
             ViewsHaveTarget { to, secs } => write!(f, "{to} had a replica a moment ago: waiting {secs} s until no client reads from it"),
+            OutdatedReport { node } => write!(f, "the leader is behind: waiting for a current report of {node}"),
             PrimingTurn { to } => write!(f, "the disk on {to} is short of space, so its new replicas start in turn"),
             Flush { to } => write!(f, "the copy is correct; {to} gets {} s to write it to disk", ON_DISK_AFTER.as_secs()),
             SlowFlush { to } => write!(f, "the copy is correct; {to} gets {} s to write it to disk, because the old disk has no room for a backup", ON_SLOW_DISK_AFTER.as_secs()),

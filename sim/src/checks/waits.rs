@@ -86,7 +86,7 @@ fn truth(ground: &Ground<'_>, work: &Work, reason: &Reason) -> Truth {
         LocalClientsAndRestart => Truth::Timer(300 + 80),
         SlowFlush { .. } | PrimingTurn { .. } => Truth::Timer(600),
         Crcs { .. } => Truth::Timer(180),
-        Backoff { .. } => Truth::Timer(300),
+        Backoff { .. } | OutdatedReport { .. } => Truth::Timer(300),
         NodeMayReturn { .. } => Truth::Timer(wait + 60),
         // A wall clock that was set back can double these.
         WriteBudget { moving: 0 } => Truth::Timer(2 * 210),

@@ -123,6 +123,7 @@ pub(crate) async fn watch_others(master: Arc<Master>) {
             // As for a new leader, nodes are unknown until they have had time to report.
             let reports = Live::new(&master.state(), env.now()).reports;
             master.live().reports = reports;
+            *master.pacer.lock() = Default::default();
         }
         if master.standby.reason.send_replace(reason.clone()) != reason {
             match &reason {

@@ -8,7 +8,9 @@ use crate::ids::{NodeId, PartitionId, Term};
 use crate::limits;
 use crate::marks::Branch;
 use crate::master::live::Live;
-use crate::model::{InternedList, Leftover, Move, PartitionKey, PartitionKind, PartitionStatus};
+use crate::model::{
+    InternedList, Leftover, Move, PartitionKey, PartitionKind, PartitionStatus, Phase,
+};
 use crate::plan::cluster::{Cluster, Moment};
 use crate::plan::moves::meta::{self, target};
 use crate::plan::moves::movable::{Effect, Stamp};
@@ -61,6 +63,10 @@ impl Decisions<'_> {
         let lacks_target = self.live.moves.progress(mv).lacked_target == Some(mv.failures);
         match self.view(mv, |view| view.action()) {
             Action::Wait(reason, until) if lacks_target => Action::Wait(reason.for_room(), until),
+            removal @ Action::Ask(Ask::RemoveMember { .. } | Ask::Forget { .. }) => {
+                outdated_survivor(&self.cluster(), mv)
+                    .map_or(removal, |node| Action::Wait(Reason::OutdatedReport { node }, None))
+            }
             action => action,
         }
     }
@@ -392,6 +398,19 @@ impl Decisions<'_> {
     pub fn reported(&mut self, kind: PartitionKind, id: PartitionId, addr: &str) {
         self.live.moves.reported((kind, id), addr);
     }
+}
+
+/// A host whose replica may have failed since its last report, which an overloaded leader still goes by.
+fn outdated_survivor(cluster: &Cluster<'_>, mv: &Move) -> Option<String> {
+    let hosts = match mv.kind {
+        _ if mv.phase == Phase::Retracting => return None,
+        PartitionKind::Data => &cluster.state.data_partitions.get(&mv.partition)?.hosts,
+        PartitionKind::Meta => &cluster.state.meta_partitions.get(&mv.partition)?.hosts,
+    };
+    hosts
+        .iter()
+        .find(|it| **it != mv.from && cluster.reports.is_outdated(mv.kind, it, cluster.now))
+        .cloned()
 }
 
 /// The node that takes a replica, if there is one.

@@ -16,7 +16,6 @@ use crate::ids::{NodeId, PartitionId};
 use crate::limits;
 use crate::master::Master;
 use crate::model::{DataNode, PartitionKind};
-use crate::nodes::Contact;
 use crate::plan::liveness::Liveness;
 use crate::wire::opcode::Opcode;
 use crate::wire::task::Subject;
@@ -83,8 +82,8 @@ pub(crate) async fn heartbeat_round(master: &Arc<Master>) {
 fn take_turn(master: &Arc<Master>, all: &mut Heartbeats<'_>, kind: PartitionKind, addr: &str) {
     let now = master.env.now().0;
     let (heard, liveness) = master.live().reports.heard(kind, addr, now);
-    // A dead node would hold a place in vain.
-    if master.senders.known(addr).is_some_and(|it| it.contact() != Contact::Responds)
+    // A dead or loading node would hold a place in vain.
+    if master.senders.known(addr).is_some_and(|it| !it.takes_heartbeats())
         && liveness == Liveness::Inactive
     {
         return send_heartbeat(master, all, kind, addr);

@@ -3,6 +3,7 @@
 use super::heartbeat::report_interval;
 use crate::limits::{HEARTBEAT_INTERVAL, NODE_TIMEOUT};
 use crate::master::Master;
+use crate::model::PartitionKind;
 use crate::nodes::Contact;
 use crate::plan::cluster::Cluster;
 use crate::plan::liveness::Liveness;
@@ -21,12 +22,20 @@ pub(super) struct Verdict {
     pub is_behind: bool,
 }
 
+/// It is neither down, nor has it restarted since its last report. A node that is loading refuses heartbeats.
+fn is_presumed_up(cluster: &Cluster<'_>, kind: PartitionKind, addr: &str) -> bool {
+    let (heard, liveness) = cluster.reports.heard(kind, addr, cluster.now);
+    let start = cluster.reports.newcomers.starts.get(&(kind, addr.to_owned()));
+    liveness != Liveness::Inactive && start.is_none_or(|it| Some(it.at) <= heard)
+}
+
 /// The leader has stood still, has no room for all reports, or gets none from most nodes that respond.
 pub(super) fn note_strain(master: &Master, cluster: &Cluster<'_>) -> bool {
     let responds = |addr: &&str| {
         master.senders.known(addr).is_some_and(|it| it.contact() == Contact::Responds)
     };
-    let responding = Vec::from_iter(cluster.nodes().map(|it| it.1).filter(responds));
+    let up = cluster.nodes().filter(|(kind, addr, _)| is_presumed_up(cluster, *kind, addr));
+    let responding = Vec::from_iter(up.map(|it| it.1).filter(responds));
     let (mut pacer, now) = (master.pacer.lock(), cluster.now);
     let awaited = &cluster.reports.silent().awaited;
     let overdue =
@@ -42,24 +51,20 @@ pub(super) fn note_strain(master: &Master, cluster: &Cluster<'_>) -> bool {
 
 /// A node that has never reported to this leader has no state to keep, so it is added to `silent`.
 pub(super) fn judge(master: &Master, cluster: &Cluster<'_>, silent: &mut Silent) -> Verdict {
+    // In standby no node is asked or pinged.
+    if master.standby.reason().is_some() {
+        return Verdict::default();
+    }
     let (pacer, reports, now) = (master.pacer.lock(), cluster.reports, cluster.now);
     let mut verdict =
         Verdict { is_behind: pacer.backlog(now) > Some(NODE_TIMEOUT), ..Verdict::default() };
     for (kind, addr, _) in cluster.nodes() {
-        let (heard, liveness) = reports.heard(kind, addr, now);
+        let (heard, _) = reports.heard(kind, addr, now);
         let silence = now.saturating_sub(heard.unwrap_or(reports.since() + reports.last_asked()));
-        let has_restarted = || {
-            reports
-                .newcomers
-                .starts
-                .get(&(kind, addr.to_owned()))
-                .is_some_and(|it| Some(it.at) > heard)
-        };
         if silence < LATE_AFTER
-            || liveness == Liveness::Inactive
+            || !is_presumed_up(cluster, kind, addr)
             || silent.awaited.contains(addr)
             || !pacer.excuses(addr, now)
-            || has_restarted()
         {
             continue;
         }

@@ -3,6 +3,7 @@
 //! A node posts one report for each heartbeat. So the leader limits its load by asking less, and refuses nothing:
 //! after an error a v3.5.3 node posts the whole report again.
 
+use crate::limits::HEARTBEAT_INTERVAL;
 use crate::mutants::mutant;
 use crate::plan::reports::NodeKey;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -165,7 +166,10 @@ impl Pacer {
 
     /// The node responds to pings, and it is not its fault that the leader has no recent report.
     pub fn excuses(&self, addr: &str, now: Duration) -> bool {
-        let is_delayed = self.is_strained(now) || self.waiting.contains(addr);
+        // After the strain, the node is asked again in the next round.
+        let was_strained =
+            self.is_strained(now.saturating_sub(HEARTBEAT_INTERVAL + ANSWERED_WITHIN));
+        let is_delayed = was_strained || self.waiting.contains(addr);
         let patience = if is_delayed { AWAITED_MAX } else { ANSWERED_WITHIN };
         let responds = self.nodes.get(addr).is_none_or(|it| it.missed_pings <= MISSED_PINGS_MAX);
         (responds || mutant!("an overloaded leader finds no dead node"))

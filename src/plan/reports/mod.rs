@@ -296,6 +296,14 @@ impl Reports {
         }
     }
 
+    /// The node counts as up only because this leader is late.
+    #[doc(hidden)]
+    pub fn is_outdated(&self, kind: PartitionKind, addr: &str, now: Duration) -> bool {
+        let (heard, liveness) = self.heard(kind, addr, now);
+        let lived = self.data_node(addr).and_then(|it| it.lived_at);
+        liveness.is_active() && heard.max(lived).is_some_and(|at| now > at + NODE_TIMEOUT)
+    }
+
     /// Reserves `bytes` on a data node. Its heartbeats replace the value after 18 s.
     pub fn reserve(&mut self, addr: &str, bytes: u64, now: Duration) {
         let node = self.data_node_mut(addr);

@@ -11,6 +11,7 @@ use crate::limits;
 use crate::master::checks::split;
 use crate::master::cleanup::reported;
 use crate::master::fresh::of_visitor;
+use crate::master::live::Live;
 use crate::master::loading::data_partition_loaded;
 use crate::master::register::{move_data_node, move_meta_node};
 use crate::master::reported::record_reported;
@@ -23,7 +24,7 @@ use crate::observe::ALWAYS;
 use crate::plan::cluster::Moment;
 use crate::plan::data_partition;
 use crate::plan::meta_partition::Split;
-use crate::plan::reports::{self, Change, Repeats, Reports};
+use crate::plan::reports::{self, Change, Repeats};
 use crate::wire::opcode::Opcode;
 use crate::wire::reply::ApiError;
 use crate::wire::report::{Incoming, PostedHeartbeat, Response};
@@ -88,37 +89,35 @@ async fn take_answer(master: &Master, task: Incoming, repeats: Repeats) {
             return tracing::warn!(node = addr, task = task.id, %why, "ignoring a malformed response to an admin task")
         }
     };
-    let mut moment = master.moment();
+    let moment = master.moment();
     let changes = match response {
         Response::DataNodeHeartbeat(heartbeat) => {
-            let (kind, mut live) = (PartitionKind::Data, master.live());
-            if !date(master, &mut live.reports, &mut moment, (addr, task.send_time)) {
-                return;
-            }
-            for report in heartbeat.partition_reports.iter() {
-                reported(&mut live, &moment.state, kind, report.partition_id, addr);
-            }
-            // The start time is the only reading of a node's own clock.
-            let ahead = heartbeat.start_time.saturating_sub(master.env.wall().secs());
-            let told = live
-                .reports
-                .data_node(addr)
-                .is_some_and(|node| node.start_time == heartbeat.start_time);
-            if ahead > limits::CLOCK_JUMP_MIN.as_secs() as i64 && !told {
-                tracing::warn!(target: ALWAYS, "the wall clock of data node {addr} is {ahead} s or more ahead of this master's: synchronize the clocks");
-            }
-            reports::apply_data_heartbeat(&moment, &mut live.reports, addr, *heartbeat, repeats)
+            let kind = PartitionKind::Data;
+            apply_dated(master, &moment, (kind, addr, task.send_time), |moment, live| {
+                for report in heartbeat.partition_reports.iter() {
+                    reported(live, &moment.state, kind, report.partition_id, addr);
+                }
+                // The start time is the only reading of a node's own clock.
+                let ahead = heartbeat.start_time.saturating_sub(master.env.wall().secs());
+                let told = live
+                    .reports
+                    .data_node(addr)
+                    .is_some_and(|node| node.start_time == heartbeat.start_time);
+                if ahead > limits::CLOCK_JUMP_MIN.as_secs() as i64 && !told {
+                    tracing::warn!(target: ALWAYS, "the wall clock of data node {addr} is {ahead} s or more ahead of this master's: synchronize the clocks");
+                }
+                reports::apply_data_heartbeat(moment, &mut live.reports, addr, *heartbeat, repeats)
+            })
         }
         Response::MetaNodeHeartbeat(heartbeat) => {
-            let (kind, mut live) = (PartitionKind::Meta, master.live());
-            if !date(master, &mut live.reports, &mut moment, (addr, task.send_time)) {
-                return;
-            }
-            for report in heartbeat.meta_partition_reports.iter() {
-                reported(&mut live, &moment.state, kind, report.partition_id, addr);
-            }
-            let sent = (addr, task.send_time);
-            reports::apply_meta_heartbeat_sent_at(&moment, &mut live.reports, sent, *heartbeat)
+            let kind = PartitionKind::Meta;
+            apply_dated(master, &moment, (kind, addr, task.send_time), |moment, live| {
+                for report in heartbeat.meta_partition_reports.iter() {
+                    reported(live, &moment.state, kind, report.partition_id, addr);
+                }
+                let sent = (addr, task.send_time);
+                reports::apply_meta_heartbeat_sent_at(moment, &mut live.reports, sent, *heartbeat)
+            })
         }
         Response::UpdateMetaPartition(answer) if answer.status == status::FAILED => {
             return tracing::warn!(
@@ -154,21 +153,25 @@ async fn take_answer(master: &Master, task: Incoming, repeats: Repeats) {
     }
 }
 
-/// Sets the moment back to when a late report was requested. False: a newer one has been applied.
-fn date(
+/// Applies a report as of the time of its request, unless a newer one has been applied.
+fn apply_dated(
     master: &Master,
-    reports: &mut Reports,
-    moment: &mut Moment,
-    (addr, sent): (&str, i64),
-) -> bool {
+    moment: &Moment,
+    (kind, addr, sent): (PartitionKind, &str, i64),
+    apply: impl FnOnce(&Moment, &mut Live) -> Vec<Change>,
+) -> Vec<Change> {
+    let mut live = master.live();
     let Some(at) = master.pacer.lock().date(addr, sent, (moment.now, moment.wall_secs)) else {
-        return false;
+        return Vec::new();
     };
-    if at < moment.now {
-        reports.lag.arrived_late(addr, moment.now);
-        moment.now = at;
+    let then =
+        Moment { state: moment.state.clone(), rules: moment.rules.clone(), now: at, ..*moment };
+    let changes = apply(&then, &mut live);
+    let is_accepted = live.reports.heard(kind, addr, at).0 >= Some(at);
+    if at < moment.now && is_accepted {
+        live.reports.lag.arrived_late(addr, moment.now);
     }
-    true
+    changes
 }
 
 /// Notes the volumes of which the next checks will find something else.
