@@ -187,6 +187,7 @@ fn of_planned_work(seed: u64) -> Options {
 /// All reports count as large. Some clusters have more nodes than the leader asks at a time.
 fn of_overload(seed: u64) -> Options {
     let mut stream = Stream::new(seed, &["options", "overload"]);
+    let config = json!({"nodeSetCap": 50, "dataNodeReportInterval": stream.pick(&[6, 6, 6, 12])});
     let step = |n: u64| {
         let op = Op::Chore { chore: Chore::Overload, number: stream.below(1 << 16) };
         Step { at: Duration::from_secs(n), client: 0, master: 0, op }
@@ -197,9 +198,7 @@ fn of_overload(seed: u64) -> Options {
         data_nodes: *stream.pick(&[5, 12, 36]),
         hdd_nodes: 0,
         limits: vec!["http_body_bytes_free".to_owned()],
-        config: [("dataNodeReportInterval".to_owned(), json!(stream.pick(&[6, 6, 6, 12])))]
-            .into_iter()
-            .collect(),
+        config: config.as_object().cloned().unwrap_or_default(),
         ..of_planned_work(seed)
     }
 }
