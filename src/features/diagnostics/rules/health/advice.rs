@@ -58,7 +58,7 @@ impl Problem {
             ("AUTOPILOT", "ADVICE") => &["autopilot", "plan"],
             ("AUTOPILOT", _) => &["autopilot"],
             ("CLUSTER", "STARTING") => &["node", "list"],
-            ("MASTER" | "BACKUP" | "CERTIFICATE" | "CLUSTER", _) => &["master", "list"],
+            ("MASTER" | "LEADER" | "BACKUP" | "CERTIFICATE" | "CLUSTER", _) => &["master", "list"],
             ("ZONE", _) => &["zone", "list"],
             ("FLASH" | "LC" | "NEW", _) => &["node", "list"],
             _ => &["why", kind, &name],
