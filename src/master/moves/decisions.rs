@@ -63,9 +63,10 @@ impl Decisions<'_> {
         let lacks_target = self.live.moves.progress(mv).lacked_target == Some(mv.failures);
         match self.view(mv, |view| view.action()) {
             Action::Wait(reason, until) if lacks_target => Action::Wait(reason.for_room(), until),
-            removal @ Action::Ask(Ask::RemoveMember { .. } | Ask::Forget { .. }) => {
-                outdated_survivor(&self.cluster(), mv)
-                    .map_or(removal, |node| Action::Wait(Reason::OutdatedReport { node }, None))
+            Action::Ask(removal @ (Ask::RemoveMember { .. } | Ask::Forget { .. })) => {
+                outdated_survivor(&self.cluster(), mv).map_or(Action::Ask(removal), |node| {
+                    Action::Wait(Reason::OutdatedReport { node }, None)
+                })
             }
             action => action,
         }
