@@ -171,9 +171,11 @@ impl Pacer {
             self.is_strained(now.saturating_sub(HEARTBEAT_INTERVAL + ANSWERED_WITHIN));
         let is_delayed = was_strained || self.waiting.contains(addr);
         let patience = if is_delayed { AWAITED_MAX } else { ANSWERED_WITHIN };
+        let is_wanted = self.nodes.get(addr).is_some_and(|it| it.is_queued || it.asked.is_some());
         let responds = self.nodes.get(addr).is_none_or(|it| it.missed_pings <= MISSED_PINGS_MAX);
         (responds || mutant!("an overloaded leader finds no dead node"))
             && self.awaited_for(addr, now) < patience
+            && (is_wanted || is_delayed)
             && !mutant!("a slow leader blames its nodes")
     }
 }
