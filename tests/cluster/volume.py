@@ -54,8 +54,7 @@ class Volume:
         shape = {"capacity": 100, "dpCount": 3, "mpCount": 1}
         if layout.replicas < 3:
             shape |= {"replicaNum": layout.replicas, "followerRead": True}
-        # On a disk without room for a whole partition, idle replicas would skip priming.
-        self.masters.get("/admin/createVol", 60, name=self.name, owner=OWNER, dpSize=15, **shape)
+        self.masters.get("/admin/createVol", 60, name=self.name, owner=OWNER, **shape)
         self.created = time.monotonic()
         wait_for("three writable partitions", lambda: len(self._writable(MASTERS[0])) >= 3, 180)
         self.partition, *self.others = self._writable(MASTERS[0])
