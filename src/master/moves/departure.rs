@@ -16,7 +16,9 @@ pub(super) fn record(state: &State, txn: &mut Txn, mv: &Move, left: &mut Leftove
     let Some(dp) = state.data_partitions.get(&id).filter(|it| it.has_host(&mv.from)) else {
         return;
     };
-    hold_pending_backups(state, txn, id);
+    if !mutant!("copies prove their source") {
+        hold_pending_backups(state, txn, id);
+    }
     let retention = if gate::loses_last_witness(state, dp, mv) {
         edit_scrub_part(txn, |it: &mut Backups| it.hold_until_timeout(id));
         Some(Retention::UntilTimeout)
