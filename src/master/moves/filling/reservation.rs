@@ -51,7 +51,8 @@ fn reserve_if(target: Target<'_>, expected: Room) -> Room {
 }
 
 async fn may_skip(target: Target<'_>) -> Result<bool, ApiError> {
-    let has_failed = target.master.live().moves.overwritten.contains(&target.mv.partition);
+    let has_failed =
+        target.master.live().moves.was_overwritten(target.mv.partition, target.master.env.now().0);
     if has_failed
         || is_last(target.mv)
         || priming(target) == Priming::Needed
@@ -75,7 +76,7 @@ pub(super) async fn missed_overwrites(target: Target<'_>) -> Result<Option<ApiEr
     if last_applied(target).await? <= applied {
         return Ok(None);
     }
-    target.master.live().moves.overwritten.insert(target.mv.partition);
+    target.master.live().moves.note_overwrite(target.mv.partition, target.master.env.now().0);
     let why = format!(
         "the partition was overwritten during a copy without priming, for which {} lacks the space",
         target.addr()
