@@ -374,7 +374,7 @@ impl NodeClient {
                     "failed to deliver an admin task to the node: {why}"
                 );
             }
-            if matches!(task.opcode, Opcode::DATA_NODE_HEARTBEAT | Opcode::META_NODE_HEARTBEAT) {
+            if task.opcode.is_storage_heartbeat() {
                 let is_taken =
                     sent.as_ref().is_ok_and(|it| it.header.result_code == ResultCode::OK);
                 self.takes_heartbeats.store(is_taken, Ordering::Relaxed);

@@ -229,15 +229,16 @@ impl Opcode {
         }
     }
 
+    /// A heartbeat to a data node or a meta node.
+    #[doc(hidden)]
+    pub const fn is_storage_heartbeat(self) -> bool {
+        matches!(self, Opcode::DATA_NODE_HEARTBEAT | Opcode::META_NODE_HEARTBEAT)
+    }
+
     /// A heartbeat to any kind of node: first in a round of tasks.
     pub const fn is_heartbeat(self) -> bool {
-        matches!(
-            self,
-            Opcode::DATA_NODE_HEARTBEAT
-                | Opcode::META_NODE_HEARTBEAT
-                | Opcode::LC_NODE_HEARTBEAT
-                | Opcode::FLASH_NODE_HEARTBEAT
-        )
+        self.is_storage_heartbeat()
+            || matches!(self, Opcode::LC_NODE_HEARTBEAT | Opcode::FLASH_NODE_HEARTBEAT)
     }
 
     /// Sent before the others in a round of tasks.

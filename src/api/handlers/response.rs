@@ -6,7 +6,6 @@ use crate::api::route::*;
 use crate::go;
 use crate::go::json::{parse_start, Object};
 use crate::master::heartbeat;
-use crate::wire::opcode::Opcode;
 use crate::wire::release::Release;
 use crate::wire::reply::ApiError;
 
@@ -79,8 +78,7 @@ pub async fn take(ctx: Ctx) -> Result<Reply, ApiError> {
     if is_registered {
         ctx.master.node_releases.hear(addr, ctx.header("user-agent"), ctx.master.env.wall().secs());
     }
-    let is_heartbeat =
-        matches!(task.opcode, Opcode::DATA_NODE_HEARTBEAT | Opcode::META_NODE_HEARTBEAT);
+    let is_heartbeat = task.opcode.is_storage_heartbeat();
     if let Some(release) =
         (is_registered && is_heartbeat).then(|| Release::of_heartbeat(body)).flatten()
     {

@@ -1,12 +1,15 @@
 //! What the connections to silent nodes say: whether a report may still come, and whether a node is frozen.
 
-use super::lag::{self, LATE_AFTER};
+use super::lag;
 use crate::master::Master;
 use crate::mutants::mutant;
 use crate::nodes::Contact;
 use crate::plan::reports::Silent;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
+/// A report is late after this time, well before its node would count as down.
+const LATE_AFTER: Duration = Duration::from_secs(10);
 /// A node posts its report to the master that it last knew, and then to each in turn. A silent master
 /// costs it 30 s each time, and it may try the same one twice.
 const REPORT_HANGS_MAX: Duration = Duration::from_secs(100);
@@ -18,6 +21,7 @@ pub(crate) async fn note_contacts(master: &Master) {
     let mut silent = Silent { master_until, ..Silent::default() };
     let view = moment.view(&reports);
     let is_strained = lag::note_strain(master, &view);
+    let (mut excused, mut is_behind) = (BTreeSet::new(), lag::has_long_backlog(master, now));
     let storage =
         view.nodes().map(|(kind, addr, _)| (Some(kind), addr, reports.heard(kind, addr, now).0));
     let services = master.live().features.last_heard(&moment.state);
@@ -38,12 +42,22 @@ pub(crate) async fn note_contacts(master: &Master) {
             Some(Contact::Responds) if may_hang || (is_strained && kind.is_none()) => {
                 silent.is_first_report_due |= is_unheard && kind.is_some();
                 silent.awaited.insert(addr.to_owned());
+                continue;
             }
             Some(Contact::Frozen) if kind.is_some() => drop(silent.frozen.insert(addr.to_owned())),
             _ => {}
         }
+        if let Some(kind) = kind.filter(|it| lag::excuses(master, &view, *it, addr)) {
+            is_behind |= silence > lag::behind_after(master, kind);
+            if heard.is_some() {
+                excused.insert(addr.to_owned());
+            } else {
+                // It has no state to keep.
+                silent.awaited.insert(addr.to_owned());
+                silent.is_first_report_due = true;
+            }
+        }
     }
-    let lag::Verdict { excused, is_behind } = lag::judge(master, &view, &mut silent);
     let (behind, reports) = (is_behind.then(|| master.own_addr()), &mut master.live().reports);
     reports.set_silent(silent);
     reports.lag.look(excused, behind.as_deref(), now);

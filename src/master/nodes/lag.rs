@@ -7,20 +7,10 @@ use crate::model::PartitionKind;
 use crate::nodes::Contact;
 use crate::plan::cluster::Cluster;
 use crate::plan::liveness::Liveness;
-use crate::plan::reports::Silent;
-use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// A report is late after this time, well before its node would count as down.
-pub(super) const LATE_AFTER: Duration = Duration::from_secs(10);
 /// So many nodes hardly fail to report at once by their own fault.
 const OVERDUE_MIN: usize = 3;
-
-#[derive(Default)]
-pub(super) struct Verdict {
-    pub excused: BTreeSet<String>,
-    pub is_behind: bool,
-}
 
 /// It is neither down, nor has it restarted since its last report. A node that is loading refuses heartbeats.
 fn is_presumed_up(cluster: &Cluster<'_>, kind: PartitionKind, addr: &str) -> bool {
@@ -49,32 +39,29 @@ pub(super) fn note_strain(master: &Master, cluster: &Cluster<'_>) -> bool {
     pacer.is_strained(now)
 }
 
-/// A node that has never reported to this leader has no state to keep, so it is added to `silent`.
-pub(super) fn judge(master: &Master, cluster: &Cluster<'_>, silent: &mut Silent) -> Verdict {
-    // In standby no node is asked or pinged.
-    if master.standby.reason().is_some() {
-        return Verdict::default();
-    }
-    let (pacer, reports, now) = (master.pacer.lock(), cluster.reports, cluster.now);
-    let mut verdict =
-        Verdict { is_behind: pacer.backlog(now) > Some(NODE_TIMEOUT), ..Verdict::default() };
-    for (kind, addr, _) in cluster.nodes() {
-        let (heard, _) = reports.heard(kind, addr, now);
-        let silence = now.saturating_sub(heard.unwrap_or(reports.since() + reports.last_asked()));
-        if silence < LATE_AFTER
-            || !is_presumed_up(cluster, kind, addr)
-            || silent.awaited.contains(addr)
-            || !pacer.excuses(addr, now)
-        {
-            continue;
-        }
-        verdict.is_behind |= silence > report_interval(master, kind) + 2 * HEARTBEAT_INTERVAL;
-        if heard.is_some() {
-            verdict.excused.insert(addr.to_owned());
-        } else {
-            silent.awaited.insert(addr.to_owned());
-            silent.is_first_report_due = true;
-        }
-    }
-    verdict
+/// Nodes have been waiting for their turn for as long as makes a node down.
+pub(super) fn has_long_backlog(master: &Master, now: Duration) -> bool {
+    asks_nodes(master) && master.pacer.lock().backlog(now) > Some(NODE_TIMEOUT)
+}
+
+/// It is the leader's fault that the node's report is late.
+pub(super) fn excuses(
+    master: &Master,
+    cluster: &Cluster<'_>,
+    kind: PartitionKind,
+    addr: &str,
+) -> bool {
+    asks_nodes(master)
+        && is_presumed_up(cluster, kind, addr)
+        && master.pacer.lock().excuses(addr, cluster.now)
+}
+
+/// The leader is behind if an excused node has not reported for so long.
+pub(super) fn behind_after(master: &Master, kind: PartitionKind) -> Duration {
+    report_interval(master, kind) + 2 * HEARTBEAT_INTERVAL
+}
+
+/// In standby no node is asked or pinged.
+fn asks_nodes(master: &Master) -> bool {
+    master.standby.reason().is_none()
 }

@@ -66,8 +66,8 @@ impl Fingerprint {
 pub fn heartbeat_sender(body: &[u8]) -> Option<&str> {
     let head = &body[..body.len().min(HEAD_BYTES)];
     let at = find(head, NODE)?;
-    let has_opcode = |it: &Opcode| head[..at].ends_with(format!(r#""OpCode":{}"#, it.0).as_bytes());
-    [Opcode::DATA_NODE_HEARTBEAT, Opcode::META_NODE_HEARTBEAT].into_iter().find(has_opcode)?;
+    let (_, opcode) = std::str::from_utf8(&head[..at]).ok()?.rsplit_once(r#""OpCode":"#)?;
+    Opcode(opcode.parse().ok()?).is_storage_heartbeat().then_some(())?;
     let node = at + NODE.len();
     std::str::from_utf8(&head[node..text_end(head, node)?]).ok()
 }

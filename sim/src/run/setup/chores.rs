@@ -168,12 +168,8 @@ pub fn draw(seed: u64) -> Options {
 fn of_planned_work(seed: u64) -> Options {
     let mut stream = Stream::new(seed, &["options", "planned"]);
     let hdd_nodes = *stream.pick(&[0, 0, 3]);
-    let step = |n: u64| {
-        let op = Op::Chore { chore: Chore::Planned, number: stream.below(1 << 16) };
-        Step { at: Duration::from_secs(n), client: 0, master: 0, op }
-    };
     Options {
-        steps: (1..=2).map(step).collect(),
+        steps: twice(Chore::Planned, &mut stream),
         masters: *stream.pick(&[1, 1, 3]),
         data_nodes: *stream.pick(&[4, 4, 5]) + hdd_nodes,
         hdd_nodes,
@@ -188,12 +184,8 @@ fn of_planned_work(seed: u64) -> Options {
 fn of_overload(seed: u64) -> Options {
     let mut stream = Stream::new(seed, &["options", "overload"]);
     let config = json!({"nodeSetCap": 50, "dataNodeReportInterval": stream.pick(&[6, 6, 6, 12])});
-    let step = |n: u64| {
-        let op = Op::Chore { chore: Chore::Overload, number: stream.below(1 << 16) };
-        Step { at: Duration::from_secs(n), client: 0, master: 0, op }
-    };
     Options {
-        steps: (1..=2).map(step).collect(),
+        steps: twice(Chore::Overload, &mut stream),
         masters: 1,
         data_nodes: *stream.pick(&[5, 12, 36]),
         hdd_nodes: 0,
@@ -201,6 +193,15 @@ fn of_overload(seed: u64) -> Options {
         config: config.as_object().cloned().unwrap_or_default(),
         ..of_planned_work(seed)
     }
+}
+
+fn twice(chore: Chore, stream: &mut Stream) -> Vec<Step> {
+    (1..=2).map(|n| step_of(n, chore, stream)).collect()
+}
+
+fn step_of(n: u32, chore: Chore, stream: &mut Stream) -> Step {
+    let op = Op::Chore { chore, number: stream.below(1 << 16) };
+    Step { at: Duration::from_secs(n.into()), client: 0, master: 0, op }
 }
 
 /// Every zone has a spare node of each kind. The times of the steps only give their order.
@@ -220,8 +221,7 @@ fn of_chores(seed: u64) -> Options {
     let drawn: &[Chore] = if has_sets { &Chore::WITH_SETS } else { &Chore::DRAWN };
     let step = |n: u32| {
         let chore = if n == 1 && hdd_nodes > 0 { Chore::Tier } else { *stream.pick(drawn) };
-        let op = Op::Chore { chore, number: stream.below(1 << 16) };
-        Step { at: Duration::from_secs(n.into()), client: 0, master: 0, op }
+        step_of(n, chore, &mut stream)
     };
     Options {
         seed,
