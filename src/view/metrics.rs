@@ -338,7 +338,7 @@ fn volume_meta(page: &mut Page, cluster: &Cluster<'_>, record: &Volume) {
         ("inode", sum(MetaPartitionReports::inode_count)),
         ("dentry", sum(MetaPartitionReports::dentry_count)),
         ("mp", cluster.state.meta_partitions_of_volume(record.id).count() as f64),
-        ("dp", cluster.state.data_partitions_of_volume(record.id).count() as f64),
+        ("dp", cluster.state.data_partition_count_of(record.id) as f64),
         ("freeList", sum(MetaPartitionReports::free_list_len)),
         ("tx", sum(MetaPartitionReports::tx_count)),
     ] {

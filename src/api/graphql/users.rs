@@ -58,7 +58,7 @@ fn statistics(cluster: &Cluster<'_>, user: &User) -> Value {
     json!({
         "data": size(cluster, user),
         "volumeCount": own_volumes(cluster, user).count(),
-        "dataPartitionCount": count(&|volume| cluster.state.data_partitions_of_volume(volume.id).count()),
+        "dataPartitionCount": count(&|volume| cluster.state.data_partition_count_of(volume.id)),
         "metaPartitionCount": count(&|volume| cluster.state.meta_partitions_of_volume(volume.id).count()),
     })
 }

@@ -50,7 +50,7 @@ fn of_volume(ctx: &Ctx, name: &str) -> Result<DeletionView, ApiError> {
     let (used, inodes) =
         look(ctx, |cluster| (used_bytes(cluster, &record), inode_count(cluster, &record)));
     let clients = ctx.master.clients.seen(&format!("_{name}_"), ctx.master.env.wall().secs()).len();
-    let partitions = state.data_partitions_of_volume(record.id).count();
+    let partitions = state.data_partition_count_of(record.id);
     let target =
         format!("/vol/delete?name={}&authKey={}", encoded(name), volume::auth_key(&record.owner));
     let is_direct = ctx.master.deletes_at_once();

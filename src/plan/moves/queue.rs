@@ -85,9 +85,7 @@ impl Loads {
     }
 
     fn of_volume(&mut self, state: &State, volume: VolumeId) -> &mut (usize, usize) {
-        self.volumes
-            .entry(volume)
-            .or_insert_with(|| (0, state.data_partitions_of_volume(volume).count()))
+        self.volumes.entry(volume).or_insert_with(|| (0, state.data_partition_count_of(volume)))
     }
 
     /// At most half of a volume's partitions are repaired at a time, within its budget.
