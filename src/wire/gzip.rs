@@ -6,6 +6,9 @@ use flate2::Compression;
 use std::io::Write;
 use std::sync::{Arc, OnceLock};
 
+/// That of the Go master. A reply is compressed once, and sent many times.
+pub(crate) const LEVEL: Compression = Compression::new(6);
+
 /// A whole reply for many clients. It is compressed on first use; clones share the result.
 #[derive(Clone, Debug)]
 pub struct Ready {
@@ -25,9 +28,9 @@ impl Ready {
     }
 }
 
-/// The bytes as gzip, made for speed.
+/// The bytes as gzip.
 pub fn gzip(plain: &[u8]) -> Bytes {
-    let mut encoder = GzEncoder::new(Vec::with_capacity(plain.len() / 4 + 64), Compression::fast());
+    let mut encoder = GzEncoder::new(Vec::new(), LEVEL);
     encoder.write_all(plain).expect("a Vec takes every byte");
     Bytes::from(encoder.finish().expect("a Vec takes every byte"))
 }

@@ -15,6 +15,7 @@ pub mod reply;
 pub mod report;
 pub mod request;
 pub mod result_code;
+pub mod spliced;
 pub mod task;
 #[doc(hidden)]
 pub mod verdict;

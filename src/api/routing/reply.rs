@@ -4,6 +4,7 @@ use crate::go;
 use crate::mutants::mutant;
 use crate::wire::gzip::Ready;
 use crate::wire::reply::{code, ApiError};
+use crate::wire::spliced::Prepared;
 use crate::wire::verdict::{self, Verdict};
 use axum::body::Body;
 use axum::response::Response;
@@ -35,9 +36,9 @@ pub struct Reply {
 #[derive(Clone, Debug)]
 enum Kind {
     /// A success envelope: compressed when the request asks for it.
-    Envelope(Ready),
+    Envelope(Prepared),
     /// A view for many clients: compressed only for the standard header.
-    View(Ready),
+    View(Prepared),
     /// Ready bytes, sent as they are.
     Ready {
         body: Bytes,
@@ -78,9 +79,14 @@ impl Reply {
     /// Success with data. NaN and infinity, which JSON lacks, give a plain reply with status 400.
     pub fn ok<T: Serialize + ?Sized>(data: &T) -> Self {
         match success(data) {
-            Some(bytes) => Kind::Envelope(Ready::new(bytes)).into(),
+            Some(bytes) => Self::prepared(bytes.into()),
             None => Self::plain(StatusCode::BAD_REQUEST, "fail to marshal http reply"),
         }
+    }
+
+    /// A whole success reply.
+    pub(crate) fn prepared(reply: Prepared) -> Self {
+        Kind::Envelope(reply).into()
     }
 
     /// Success with a text as data.
@@ -91,7 +97,7 @@ impl Reply {
     /// Code 0 with a message other than `success`, data null.
     pub fn said(msg: &str) -> Self {
         match envelope(code::SUCCESS, msg, &()) {
-            Some(bytes) => Kind::Envelope(Ready::new(bytes)).into(),
+            Some(bytes) => Self::prepared(bytes.into()),
             None => Self::empty(),
         }
     }
@@ -111,10 +117,14 @@ impl Reply {
 
     /// A cached reply, plain or as gzip.
     pub fn ready(ready: &Ready, as_gzip: bool) -> Self {
+        Self::view(Prepared::Whole(ready.clone()), as_gzip)
+    }
+
+    pub(crate) fn view(ready: Prepared, as_gzip: bool) -> Self {
         if as_gzip {
             Kind::Ready { body: ready.gzip(), content_type: JSON, encoding: Some("gzip") }.into()
         } else {
-            Kind::View(ready.clone()).into()
+            Kind::View(ready).into()
         }
     }
 
@@ -141,7 +151,7 @@ impl Reply {
     /// Bytes of the body, before it is compressed.
     pub fn size(&self) -> usize {
         match &self.kind {
-            Kind::Envelope(ready) | Kind::View(ready) => ready.plain.len(),
+            Kind::Envelope(ready) | Kind::View(ready) => ready.size(),
             Kind::Ready { body, .. } => body.len(),
             Kind::Plain { text, .. } => text.len(),
             Kind::Empty => 0,
@@ -160,7 +170,9 @@ impl Reply {
             )
         };
         match &mut self.kind {
-            Kind::Envelope(ready) | Kind::View(ready) => *ready = Ready::new(within(&ready.plain)),
+            Kind::Envelope(ready) | Kind::View(ready) => {
+                *ready = within(&ready.whole().plain).into()
+            }
             Kind::Ready { body, content_type, encoding: None } if *content_type == PLAIN => {
                 *body = [body, format!("warning: {warning}\n").as_bytes()].concat().into();
             }
@@ -187,7 +199,7 @@ impl Reply {
     pub(crate) fn respond_to(mut self, request: &HeaderMap) -> Response {
         let own = request.get(ACCEPT_ENCODING);
         if let Kind::Envelope(ready) | Kind::View(ready) = &self.kind {
-            if own.is_none() && ready.plain.len() >= COMPRESSED_BYTES_MIN && accepts_gzip(request) {
+            if own.is_none() && ready.size() >= COMPRESSED_BYTES_MIN && accepts_gzip(request) {
                 self.kind = Kind::Ready { body: ready.gzip(), content_type: JSON, encoding: None };
                 self.headers.push((header::CONTENT_ENCODING, HeaderValue::from_static("gzip")));
                 self.headers.push((header::VARY, header::ACCEPT_ENCODING.into()));
@@ -200,7 +212,7 @@ impl Reply {
     pub fn into_response(self, accept_encoding: Option<&HeaderValue>) -> Response {
         let mut response = match self.kind {
             Kind::Envelope(body) => enveloped(body, accept_encoding),
-            Kind::View(body) => with_type(JSON, body.plain),
+            Kind::View(body) => with_type(JSON, body.whole().plain),
             Kind::Ready { body, content_type, encoding } => {
                 let mut response = with_type(content_type, body);
                 if let Some(encoding) = encoding {
@@ -246,11 +258,11 @@ pub fn refusal(fault: &ApiError) -> Response {
 }
 
 /// The header is echoed whatever it says, but only `gzip` changes the body.
-fn enveloped(reply: Ready, accept_encoding: Option<&HeaderValue>) -> Response {
+fn enveloped(reply: Prepared, accept_encoding: Option<&HeaderValue>) -> Response {
     let Some(encoding) = accept_encoding.filter(|value| !value.is_empty()) else {
-        return with_type(JSON, reply.plain);
+        return with_type(JSON, reply.whole().plain);
     };
-    let body = if encoding == "gzip" { reply.gzip() } else { reply.plain };
+    let body = if encoding == "gzip" { reply.gzip() } else { reply.whole().plain };
     let mut response = with_type(JSON, body);
     response.headers_mut().insert(CONTENT_ENCODING, encoding.clone());
     response
