@@ -266,6 +266,16 @@ impl ClusterView {
         about: &About<'_>,
         classes: bool,
     ) -> Self {
+        let rest = Self::without_volumes(cluster, flash_nodes, about, classes);
+        Self { vol_stat_info: volume_stats(cluster.state, about.statistics), ..rest }
+    }
+
+    pub(crate) fn without_volumes(
+        cluster: &Cluster<'_>,
+        flash_nodes: Vec<NodeView>,
+        about: &About<'_>,
+        classes: bool,
+    ) -> Self {
         let (state, s) = (cluster.state, &cluster.state.settings);
         let (stat_of_storage_class, stat_migrate_storage_class) =
             if classes { class_sums(cluster) } else { Default::default() };
@@ -310,7 +320,7 @@ impl ClusterView {
             ),
             data_node_stat_info: (&about.statistics.data).into(),
             meta_node_stat_info: (&about.statistics.meta).into(),
-            vol_stat_info: volume_stats(cluster, about.statistics),
+            vol_stat_info: Vec::new(),
             bad_partition_ids: BadPartitionView::recovering_data_partitions(cluster),
             bad_meta_partition_ids: BadPartitionView::recovering_meta_partitions(cluster),
             master_nodes: masters.collect(),
@@ -346,8 +356,8 @@ fn duration_text(time: std::time::Duration) -> String {
 
 /// Every volume with the numbers of the last statistics round; those of a younger volume are not
 /// computed yet.
-fn volume_stats(cluster: &Cluster<'_>, statistics: &Statistics) -> Vec<VolStatInfo> {
-    let stats = cluster.state.volumes.values().map(|volume| {
+pub(crate) fn volume_stats(state: &State, statistics: &Statistics) -> Vec<VolStatInfo> {
+    let stats = state.volumes.values().map(|volume| {
         let name = volume.name.clone();
         match statistics.volumes.get(&name) {
             None => VolStatInfo { name, used_ratio: "NaN".to_owned(), ..Default::default() },

@@ -2,18 +2,20 @@
 
 use super::look;
 use crate::api::cache::cached;
-use crate::api::reply::Reply;
+use crate::api::reply::{success, Reply};
 use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::master;
 use crate::master::adoption::has_called;
 use crate::master::leadership::Leadership;
+use crate::plan::cluster::Cluster;
 use crate::view::cluster::{
     About, ClusterInfo, ClusterStatInfo, ClusterView, UpgradeCompatibleSettings,
 };
 use crate::view::node::{InvalidNodeView, NodeView};
 use crate::view::op_log::{self, Question};
 use crate::wire::reply::{errors, ApiError};
+use crate::wire::spliced::Prepared;
 
 pub const ROUTES: &[Route] = &[
     open(
@@ -93,7 +95,11 @@ pub async fn get_cluster(ctx: Ctx) -> Result<Reply, ApiError> {
             .form()
             .and_then(|p| p.value_or("volStorageClass", false))
             .map_err(ApiError::into_internal)?;
-        Ok(Reply::ok(&view(&ctx, classes)))
+        let view = view_by(&ctx, classes, ClusterView::without_volumes);
+        let Some(frame) = success(&view) else { return Ok(Reply::ok(&view)) };
+        let statistics = ctx.master.live().checks.statistics().clone();
+        let volumes = ctx.service.volume_list.items(&ctx.master.state(), &statistics);
+        Ok(Reply::prepared(Prepared::filled(&frame, "VolStatInfo", [volumes])))
     })
 }
 
@@ -106,6 +112,14 @@ pub(crate) fn leader_addr(ctx: &Ctx) -> Option<String> {
 
 /// The cluster as it is now. `classes` adds the use by storage class.
 pub fn view(ctx: &Ctx, classes: bool) -> ClusterView {
+    view_by(ctx, classes, ClusterView::with)
+}
+
+fn view_by(
+    ctx: &Ctx,
+    classes: bool,
+    make: fn(&Cluster<'_>, Vec<NodeView>, &About<'_>, bool) -> ClusterView,
+) -> ClusterView {
     let leader_addr = leader_addr(ctx).unwrap_or_default();
     let masters = master::masters::masters(&ctx.master);
     let statistics = ctx.master.live().checks.statistics().clone();
@@ -115,7 +129,7 @@ pub fn view(ctx: &Ctx, classes: bool) -> ClusterView {
     let reports = ctx.master.reports();
     let cluster = moment.view(&reports);
     let flash_nodes = ctx.master.live().features.flash_nodes(&cluster);
-    ClusterView::with(&cluster, flash_nodes, &about, classes)
+    make(&cluster, flash_nodes, &about, classes)
 }
 
 /// `/cluster/stat`.

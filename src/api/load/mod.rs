@@ -6,4 +6,5 @@ pub mod limiter;
 pub(super) mod long_reads;
 pub(crate) mod share;
 pub(super) mod timings;
+pub(super) mod volume_list;
 pub(super) mod workers;
