@@ -1,13 +1,13 @@
 //! Reads that grow with the cluster, such as that of a node with thousands of replicas. A route's reads
-//! go to threads of their own while they take long.
+//! go to threads of their own while they take long. Those of nodes and clients never wait behind diagnostics.
 
-use crate::api::table::routes;
+use crate::api::table::{find, routes};
 use crate::api::workers::Workers;
 use crate::env::Env;
 use crate::state::ByText;
 use std::future::Future;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::oneshot;
 
@@ -16,9 +16,20 @@ const LONG: Duration = Duration::from_millis(1);
 /// The mean follows about so many of the last reads.
 const READS_COUNTED: u64 = 16;
 
+/// What nodes and clients poll, besides their views.
+const POLLED: [&str; 4] =
+    ["/admin/getVol", "/admin/getCluster", "/admin/cluster/getAllDataNodes", "/dataPartition/get"];
+
+fn serves_data_path(path: &str) -> bool {
+    path.starts_with("/client/")
+        || POLLED.contains(&path)
+        || find(path).is_some_and(|it| it.asked_at_start)
+}
+
 pub struct LongReads {
     env: Env,
     workers: Workers,
+    diagnostics: OnceLock<Workers>,
     by_path: ByText<Arc<Mean>>,
 }
 
@@ -43,7 +54,7 @@ impl LongReads {
     pub fn start(env: &Env) -> Self {
         let by_path = routes().map(|route| (Arc::from(route.path), Arc::<Mean>::default()));
         let workers = Workers::start(env, "long reads");
-        Self { env: env.clone(), workers, by_path: by_path.collect() }
+        Self { env: env.clone(), workers, diagnostics: OnceLock::new(), by_path: by_path.collect() }
     }
 
     /// Runs a read of the route with this path. It ends with its caller. `None`: the master stops.
@@ -61,7 +72,11 @@ impl LongReads {
         }
         let (env, mean, read) = (self.env.clone(), mean.clone(), Box::pin(read()));
         let (mut done, output) = oneshot::channel();
-        self.workers.run(Box::pin(async move {
+        let workers = match serves_data_path(path) {
+            true => &self.workers,
+            false => self.diagnostics.get_or_init(|| Workers::start(&self.env, "diagnostics")),
+        };
+        workers.run(Box::pin(async move {
             let began = env.now();
             let output = tokio::select! {
                 biased;
@@ -89,6 +104,20 @@ mod tests {
         assert!(mean.is_long());
         (0..READS_COUNTED).for_each(|_| mean.add(Duration::ZERO));
         assert!(!mean.is_long());
+    }
+
+    #[tokio::test]
+    async fn diagnostics_share_no_thread_with_nodes_and_clients() {
+        let reads = LongReads::start(&production());
+        let threads = async |path: &str| {
+            (0..READS_COUNTED).for_each(|_| reads.by_path[path].add(LONG * 4));
+            let thread = || async { std::thread::current().id() };
+            [reads.run(path, thread).await.unwrap(), reads.run(path, thread).await.unwrap()]
+        };
+        let of_diagnostics = threads("/health").await;
+        for path in POLLED.into_iter().chain(["/client/partitions", "/dataNode/get"]) {
+            assert!(threads(path).await.iter().all(|it| !of_diagnostics.contains(it)), "{path}");
+        }
     }
 
     #[tokio::test]
