@@ -147,6 +147,7 @@ const NODES: &[Mutant] = &[
 ];
 
 const CLIENTS: &[Mutant] = &[
+    Mutant { name: "a changed partition of a large volume is missed", caught_by: "A1 or A11" },
     Mutant { name: "ready views are built once", caught_by: "A1 or A11" },
     Mutant { name: "taking a deletion back deletes", caught_by: "A1 or A12" },
     Mutant { name: "a script gets the SDK's code for a name that is taken", caught_by: "A2" },

@@ -5,10 +5,11 @@ use super::cluster::Moment;
 use super::liveness::Liveness;
 use super::reports::Reports;
 use super::rules::Rules;
-use crate::ids::{NodeId, VolumeId};
+use crate::ids::{NodeId, PartitionId, VolumeId};
 use crate::limits::CHECK_INTERVAL;
-use crate::model::{PartitionKind, Volume};
+use crate::model::{DataPartition, PartitionKind, Volume};
 use crate::mutants::mutant;
+use crate::pieces::{is_large, Scope};
 use crate::state::State;
 use imbl::ordmap::DiffItem;
 use std::collections::BTreeMap;
@@ -28,7 +29,16 @@ pub struct Changed {
     volumes: BTreeMap<VolumeId, Duration>,
     /// The same for what concerns all volumes.
     all: Duration,
+    /// Unlike `volumes`, these expire only when a check has seen them.
+    details: BTreeMap<VolumeId, Details>,
     seen: Option<Seen>,
+}
+
+/// When all data partitions of a volume last changed, and when single ones of a large volume did.
+#[derive(Default)]
+struct Details {
+    all: Option<Duration>,
+    partitions: BTreeMap<PartitionId, Duration>,
 }
 
 /// What was there at the last look.
@@ -40,9 +50,56 @@ struct Seen {
 }
 
 impl Changed {
-    /// A node reported something else about a partition of this volume.
+    /// Any partition of this volume may have changed.
     pub fn note(&mut self, volume: VolumeId, now: Duration) {
         self.volumes.insert(volume, now);
+        self.details.entry(volume).or_default().all = Some(now);
+    }
+
+    #[doc(hidden)]
+    pub fn note_meta_partition(&mut self, volume: VolumeId, now: Duration) {
+        self.volumes.insert(volume, now);
+    }
+
+    #[doc(hidden)]
+    pub fn note_data_partition(&mut self, state: &State, dp: &DataPartition, now: Duration) {
+        self.volumes.insert(dp.vol_id, now);
+        let details = self.details.entry(dp.vol_id).or_default();
+        match is_large(state, dp.vol_id) {
+            true if mutant!("a changed partition of a large volume is missed") => {}
+            true => drop(details.partitions.insert(dp.partition_id, now)),
+            false => details.all = Some(now),
+        }
+    }
+
+    /// The volumes with a [`Self::scope`], however late their check comes.
+    #[doc(hidden)]
+    pub fn pending(&self) -> impl Iterator<Item = VolumeId> + '_ {
+        self.details.keys().copied().filter(|_| !mutant!("what has changed is checked late"))
+    }
+
+    /// The data partitions of the volume that have changed lately, or since its last check.
+    #[doc(hidden)]
+    pub fn scope(&self, volume: VolumeId) -> Scope {
+        let details = self.details.get(&volume);
+        Scope {
+            partitions: details.iter().flat_map(|it| it.partitions.keys()).copied().collect(),
+            is_all: details.is_some_and(|it| it.all.is_some()),
+        }
+    }
+
+    /// The same for a check, after which old changes are forgotten.
+    #[doc(hidden)]
+    pub fn take_scope(&mut self, volume: VolumeId, now: Duration) -> Scope {
+        let scope = self.scope(volume);
+        if let Some(mut details) = self.details.remove(&volume) {
+            details.all.take_if(|at| !is_recent(*at, now));
+            details.partitions.retain(|_, at| is_recent(*at, now));
+            if details.all.is_some() || !details.partitions.is_empty() {
+                self.details.insert(volume, details);
+            }
+        }
+        scope
     }
 
     /// Notes which records have changed since the last look, and which nodes came or went.
@@ -57,17 +114,20 @@ impl Changed {
         };
         if before.rules != moment.rules {
             self.all = now;
+            state
+                .volumes
+                .keys()
+                .for_each(|id| self.details.entry(*id).or_default().all = Some(now));
         }
-        let mut volumes = Vec::new();
         let old = &before.state;
-        volumes.extend(changes(old.volumes.diff(&state.volumes)).map(|volume| volume.id));
-        volumes.extend(changes(old.data_partitions.diff(&state.data_partitions)).map(|p| p.vol_id));
-        volumes.extend(changes(old.meta_partitions.diff(&state.meta_partitions)).map(|p| p.vol_id));
-        // Clients are not told of condemned replicas.
-        let damaged = changes(old.damage.diff(&state.damage));
-        volumes.extend(
-            damaged.filter_map(|it| Some(state.data_partitions.get(&it.partition)?.vol_id)),
-        );
+        let mut dps = Vec::from_iter(changes(old.data_partitions.diff(&state.data_partitions)));
+        let mut mps = Vec::from_iter(changes(old.meta_partitions.diff(&state.meta_partitions)));
+        // Clients are not told of condemned replicas, and an unfinished copy does not count.
+        let damaged = changes(old.damage.diff(&state.damage)).map(|it| it.partition);
+        let moved =
+            changes(old.moves.diff(&state.moves)).filter(|it| it.kind == PartitionKind::Data);
+        let others = damaged.chain(moved.map(|it| it.partition));
+        dps.extend(others.filter_map(|id| state.data_partitions.get(&id)).map(Arc::as_ref));
         let data = changes(old.data_nodes.diff(&state.data_nodes)).map(|node| &node.addr);
         let meta = changes(old.meta_nodes.diff(&state.meta_nodes)).map(|node| &node.addr);
         let records = data
@@ -84,16 +144,15 @@ impl Changed {
         });
         for (kind, addr) in records.chain(came_or_went) {
             match kind {
-                PartitionKind::Data => {
-                    volumes.extend(state.data_partitions_on(addr).map(|p| p.vol_id))
-                }
-                PartitionKind::Meta => {
-                    volumes.extend(state.meta_partitions_on(addr).map(|p| p.vol_id))
-                }
+                PartitionKind::Data => dps.extend(state.data_partitions_on(addr).map(Arc::as_ref)),
+                PartitionKind::Meta => mps.extend(state.meta_partitions_on(addr).map(Arc::as_ref)),
             }
         }
-        self.volumes.extend(volumes.into_iter().map(|volume| (volume, now)));
-        self.volumes.retain(|_, at| now.saturating_sub(*at) < CHECKED_AFTER_CHANGE);
+        changes(old.volumes.diff(&state.volumes)).for_each(|it| self.note(it.id, now));
+        dps.into_iter().for_each(|it| self.note_data_partition(state, it, now));
+        mps.into_iter().for_each(|it| self.note_meta_partition(it.vol_id, now));
+        self.volumes.retain(|_, at| is_recent(*at, now));
+        self.details.retain(|id, _| state.volumes.contains_key(id));
     }
 
     /// When a volume was last seen to change.
@@ -102,9 +161,17 @@ impl Changed {
     }
 
     fn lately(&self, volume: VolumeId, now: Duration) -> bool {
-        now.saturating_sub(self.last(volume)) < CHECKED_AFTER_CHANGE
-            && !mutant!("what has changed is checked late")
+        is_recent(self.last(volume), now) && !mutant!("what has changed is checked late")
     }
+}
+
+fn is_recent(change: Duration, now: Duration) -> bool {
+    now.saturating_sub(change) < CHECKED_AFTER_CHANGE
+}
+
+/// How often partitions at rest are checked.
+pub(crate) fn full_check_interval(state: &State) -> Duration {
+    CHECKED_EVERY.max(Duration::from_secs((state.data_partitions.len() / CHECKED_A_SECOND) as u64))
 }
 
 fn liveness(moment: &Moment, reports: &Reports) -> Vec<((PartitionKind, NodeId), Liveness)> {
@@ -136,8 +203,7 @@ impl Checked {
         if self.0.len() > volumes.len() {
             self.0.retain(|id, _| volumes.contains_key(id));
         }
-        let secs = moment.state.data_partitions.len() / CHECKED_A_SECOND;
-        let every = CHECKED_EVERY.max(Duration::from_secs(secs as u64));
+        let every = full_check_interval(&moment.state);
         let rounds = every.as_secs() / CHECK_INTERVAL.as_secs();
         let is_due = |volume: &&Arc<Volume>| {
             let last = self.0.get(&volume.id).copied();

@@ -106,6 +106,14 @@ pub fn missing_hosts<'a>(cluster: &Cluster<'_>, partition: &'a DataPartition) ->
     partition.hosts.iter().map(String::as_str).filter(silent).collect()
 }
 
+/// A timeout may change what its last check has found, without any report or commit.
+pub fn awaits_timeout(reports: &Reports, partition: &DataPartition) -> bool {
+    let reported = reports.data_partition(partition.partition_id).filter(|_| !partition.is_discard);
+    reported.is_some_and(|it| {
+        matches!(it.checked, Some((_, None))) || it.replicas.iter().any(|it| it.assumed)
+    })
+}
+
 /// Checks a volume's data partitions, and drops reports of replicas on nodes that are not hosts.
 pub fn check_volume(moment: &Moment, reports: &mut Reports, volume: &Volume) -> Findings {
     let (mut found, facts) = (Findings::default(), Facts::of(&moment.view(reports), volume));
@@ -130,11 +138,7 @@ pub fn check<'a>(
                 let media = partition.effective_media_type(moment.rules.legacy_media_type);
                 *found.writable.entry(media).or_default() += 1;
                 if has_main_class(cluster, partition) {
-                    if found.take_writes == 0 {
-                        found.needed = partition.hosts.to_vec();
-                    }
-                    found.needed.retain(|host| partition.has_host(host));
-                    found.take_writes += 1;
+                    found.add_writable(1, partition.hosts.iter());
                 }
             }
             found.add(moment, reports, &**partition, seen, &missing);

@@ -3,7 +3,7 @@
 //! * `reports`: what nodes reported. `liveness`, `life`: whether a node, or a replica, is alive.
 //! * `cluster`, `rules`: the state, the time and the settings that a decision is based on.
 //! * `capability`: which behaviour of nodes needs which release.
-//! * `changed`: which volumes a round of checks looks at.
+//! * `changed`: which volumes a round of checks looks at. `pieces`, `kept_findings`: which parts of a large one.
 //! * `eligibility`, `usable`: which nodes may take a replica. `placement`: which do. `node_set`: which set takes a node.
 //! * `data_partition`, `meta_partition`, `volume`: their status, creation, splits and deletion.
 //! * `partition`: what data partitions and meta partitions have in common.
@@ -37,6 +37,7 @@ pub mod corrupt;
 pub mod data_partition;
 pub mod eligibility;
 pub mod empty_partitions;
+pub mod kept_findings;
 pub mod leaders;
 pub mod life;
 pub mod liveness;
@@ -55,6 +56,7 @@ pub mod origins;
 #[doc(hidden)]
 pub mod overdue;
 pub mod partition;
+pub mod pieces;
 pub mod placement;
 pub mod racks;
 pub mod read_only;

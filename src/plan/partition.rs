@@ -422,6 +422,20 @@ pub struct Findings {
 }
 
 impl Findings {
+    /// Counts data partitions that take clients' writes, and that all lie on these nodes.
+    pub(crate) fn add_writable<'a>(
+        &mut self,
+        count: usize,
+        hosts: impl Iterator<Item = &'a String> + Clone,
+    ) {
+        if self.take_writes == 0 {
+            self.needed = hosts.cloned().collect();
+        } else if count > 0 {
+            self.needed.retain(|it| hosts.clone().any(|host| host == it));
+        }
+        self.take_writes += count;
+    }
+
     /// Adds what is wrong with a partition, and drops reports of replicas on nodes that are not
     /// hosts. `missing`: hosts whose replica is.
     pub(super) fn add<P: Partition>(

@@ -64,6 +64,11 @@ impl<'a> Detour<'a> {
         Self { cluster: *cluster, media }
     }
 
+    /// Whether the volume has room for a detour, by medium.
+    pub fn media(&self) -> &[MediaType] {
+        &self.media
+    }
+
     /// Clients are told to write elsewhere.
     pub fn bypasses(&self, dp: &DataPartition) -> bool {
         let media = dp.effective_media_type(self.cluster.rules.legacy_media_type);

@@ -281,13 +281,18 @@ impl State {
     /// The first of them whose ID is not below `from`.
     #[doc(hidden)]
     pub fn data_partition_from(&self, volume: VolumeId, from: PartitionId) -> Option<PartitionId> {
-        self.indexes
-            .data_partitions_by_volume
-            .get(&volume)?
-            .map()
-            .range(from..)
-            .next()
-            .map(|it| *it.0)
+        self.data_partitions_from(volume, from).next().map(|it| it.partition_id)
+    }
+
+    /// All of them whose ID is not below `from`.
+    #[doc(hidden)]
+    pub fn data_partitions_from(
+        &self,
+        volume: VolumeId,
+        from: PartitionId,
+    ) -> impl Iterator<Item = &Arc<DataPartition>> {
+        let of_volume = self.indexes.data_partitions_by_volume.get(&volume);
+        of_volume.into_iter().flat_map(move |it| it.map().range(from..)).map(|(_, it)| it)
     }
 
     /// How many data partitions a volume has, by the medium in their records.

@@ -91,39 +91,53 @@ fn meta_partition_view(
 /// with an error.
 pub fn data_partitions(cluster: &Cluster<'_>, volume: &Volume) -> Option<DataPartitionsView> {
     let facts = Facts::of(cluster, volume);
-    let of_volume =
-        cluster.state.data_partitions_of_volume(volume.id).filter(|p| !p.hosts.is_empty());
+    let of_volume = cluster.state.data_partitions_of_volume(volume.id);
     let detour = Detour::of(cluster, volume, &facts);
     let views: Vec<_> =
-        of_volume.map(|p| data_partition_view(cluster, p, &facts, &detour)).collect();
+        of_volume.filter_map(|p| data_partition_view(cluster, p, &facts, &detour)).collect();
     if views.is_empty() && volume.vol_type == VolumeType::HOT {
         return None;
     }
+    Some(DataPartitionsView {
+        data_partitions: views,
+        ..without_partitions(cluster, volume, &facts)
+    })
+}
+
+pub(super) fn without_partitions(
+    cluster: &Cluster<'_>,
+    volume: &Volume,
+    facts: &Facts,
+) -> DataPartitionsView {
     let stat_by_class: List<_> = if volume.dp_read_only_when_vol_full {
         class_stats(cluster, volume).into()
     } else {
         List::default()
     };
-    Some(DataPartitionsView {
-        data_partitions: views,
+    DataPartitionsView {
+        data_partitions: Vec::new(),
         vol_read_only: facts.full || volume.forbidden,
         stat_by_pool: super::pools::stats(&stat_by_class),
         stat_by_class,
-    })
+    }
 }
 
-fn data_partition_view(
+/// A partition without hosts is not shown.
+pub(super) fn data_partition_view(
     cluster: &Cluster<'_>,
     p: &DataPartition,
     facts: &Facts,
     detour: &Detour<'_>,
-) -> DataPartitionResponse {
+) -> Option<DataPartitionResponse> {
+    if p.hosts.is_empty() {
+        return None;
+    }
     let mut seen = data_partition::assess(cluster, p, facts);
     if seen.status == PartitionStatus::READ_WRITE && detour.bypasses(p) {
         seen.status = PartitionStatus::READ_ONLY;
     }
     let media = p.effective_media_type(cluster.rules.legacy_media_type);
-    DataPartitionResponse {
+    Some(DataPartitionResponse {
         partition_type: p.partition_type,
         partition_id: p.partition_id.0,
         status: seen.status.0,
@@ -139,5 +153,5 @@ fn data_partition_view(
         is_discard: p.is_discard,
         media_type: media.0,
         pool_id: pools::of_media(media),
-    }
+    })
 }

@@ -17,6 +17,7 @@ pub mod held;
 #[doc(hidden)]
 pub mod incident;
 pub mod inherited;
+pub(crate) mod large_volume;
 pub mod masters;
 pub mod meta_partition;
 pub mod metrics;

@@ -12,6 +12,7 @@ use crate::model::VolumeType;
 use crate::plan::local_clients::{self, LastSeen};
 use crate::view::volume::VolStatInfo;
 use crate::wire::reply::{errors, ApiError};
+use bytes::Bytes;
 
 pub const ROUTES: &[Route] = &[
     open("/client/vol", GET_POST, Leader, Read, Reader, "client view of a volume")
@@ -81,24 +82,27 @@ pub async fn vol(ctx: Ctx) -> Result<Reply, ApiError> {
     if !skip && !volume::is_auth_key(auth_key, &record.owner) {
         return Err(volume::wrong_key(name, auth_key));
     }
-    let (mut reply, partitions) = ctx.master.volume_replies(name)?;
+    let (mut reply, partitions) = ctx.master.volume_views(name)?;
     // With this key object nodes let anybody write to the volume.
     if !ctx.gets(Owner, name) {
-        reply = String::from_utf8_lossy(&reply).replace(&record.oss_secret_key, "").into();
+        let text =
+            String::from_utf8_lossy(&reply.whole().plain).replace(&record.oss_secret_key, "");
+        reply = Bytes::from(text).into();
     }
     if record.authenticate && !skip {
         let key = ctx.master.config.service_key.bytes();
-        return auth::volume_reply(&ctx.master.env, key, ctx.form(), name, &reply).map(Reply::text);
+        return auth::volume_reply(&ctx.master.env, key, ctx.form(), name, &reply.whole().plain)
+            .map(Reply::text);
     }
-    Ok(with_age(&ctx.master, Reply::cached(reply), partitions.inherited))
+    Ok(with_age(&ctx.master, Reply::view(reply, false), partitions.inherited))
 }
 
 /// `/client/partitions`: the ready view of the data partitions, compressed for exactly `gzip`.
 pub async fn partitions(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
-    let view = ctx.master.data_partitions_reply(p.name()?)?;
+    let view = ctx.master.data_listing(p.name()?)?;
     let gzip = ctx.header(ACCEPT_ENCODING.as_str()) == "gzip";
-    Ok(with_age(&ctx.master, Reply::ready(&view.reply, gzip), view.inherited))
+    Ok(with_age(&ctx.master, Reply::view(view.reply, gzip), view.inherited))
 }
 
 /// `/client/changedPartitions`.
@@ -113,8 +117,8 @@ pub async fn changed_partitions(ctx: Ctx) -> Result<Reply, ApiError> {
 /// `/client/metaPartitions`.
 pub async fn meta_partitions(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
-    let (_, view) = ctx.master.volume_replies(p.name()?)?;
-    Ok(with_age(&ctx.master, Reply::ready(&view.reply, false), view.inherited))
+    let (_, view) = ctx.master.volume_views(p.name()?)?;
+    Ok(with_age(&ctx.master, Reply::view(view.reply, false), view.inherited))
 }
 
 /// `/client/volStat`: capacity and use. Remembers the client for `/getAllClients`.

@@ -103,6 +103,8 @@ limits! {
     ids_since_backup_max: u64 = 100_000, small: 200;
     /// Up to this size the replicas of a partition are read at once. A larger copy waits for its CRCs.
     read_at_once_bytes: u64 = 2 << 30, small: 1;
+    /// Data partitions of a volume that are checked, rendered and compressed together.
+    partitions_per_piece: usize = 256, small: 2;
 }
 
 /// Those that are small in this thread.

@@ -257,7 +257,7 @@ impl Decisions<'_> {
             );
             if let Err(Reason::LocalClients { .. } | Reason::LocalClientsAndRestart) = admitted {
                 live.reports.withdrawals.add_partition(dp.partition_id, moment.now);
-                live.changed.note(dp.vol_id, moment.now);
+                live.changed.note_data_partition(state, dp, moment.now);
             }
             match admitted {
                 Err(reason) => live.moves.progress(mv).set_wait(Some((reason, None))),

@@ -13,19 +13,22 @@ use crate::master::partitions::{
 };
 use crate::master::volume::volume_name;
 use crate::master::Master;
-use crate::model::{MediaType, MetaPartition, PartitionKind};
+use crate::model::{DataPartition, MediaType, MetaPartition, PartitionKind, Volume};
 use crate::mutants::mutant;
 use crate::plan::changed::Checked;
+use crate::plan::cluster::Moment;
+use crate::plan::kept_findings::KeptFindings;
 use crate::plan::meta_partition::{self, Split};
 use crate::plan::partition::Findings;
 use crate::plan::partition::Found;
+use crate::plan::pieces::{is_large, Scope};
 use crate::plan::statistics::Statistics;
 use crate::plan::unrecorded::was_restored;
 use crate::plan::volume::{self, Facts};
 use crate::plan::{data_partition, statistics};
 use crate::wire::reply::{errors, ApiError};
 use futures::stream::{self, StreamExt};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -38,6 +41,7 @@ pub(crate) struct Checks {
     /// When each volume last had each [`Check`].
     checked: [Checked; 4],
     found: Found,
+    of_large_volumes: BTreeMap<VolumeId, KeptFindings>,
     /// When data partitions were last created automatically for a volume.
     auto_created: BTreeMap<VolumeId, Duration>,
     /// Volumes whose last meta partition is to be split, or whose last inode range is to be opened.
@@ -108,9 +112,6 @@ pub(crate) enum Check {
     Loading,
 }
 
-/// Data partitions that are checked before a heartbeat may come in between.
-const CHECKED_AT_A_TIME: usize = 100;
-
 /// The volumes to check in this round.
 pub(crate) fn due(master: &Master, check: Check) -> Vec<VolumeId> {
     let moment = master.moment();
@@ -120,21 +121,49 @@ pub(crate) fn due(master: &Master, check: Check) -> Vec<VolumeId> {
     live.checks.checked[check as usize].due(&moment, &live.changed)
 }
 
+fn due_for_data_check(master: &Master) -> BTreeSet<VolumeId> {
+    let regular = due(master, Check::DataPartitions);
+    let (moment, live) = (master.moment(), master.live());
+    let large = live.checks.of_large_volumes.iter().filter(|(_, it)| it.is_due(&moment));
+    large.map(|(id, _)| *id).chain(live.changed.pending()).chain(regular).collect()
+}
+
 /// Forgets what was found in volumes that are gone.
 fn forget_deleted(master: &Master) {
-    let (state, found) = (master.state(), &mut master.live().checks.found);
+    let (state, Checks { found, of_large_volumes, .. }) =
+        (master.state(), &mut master.live().checks);
+    of_large_volumes.retain(|id, _| is_large(&state, *id));
     let is_gone = |(_, volume): &&(_, VolumeId)| !state.volumes.contains_key(volume);
     let gone: Vec<_> = found.keys().filter(is_gone).copied().collect();
     gone.iter().for_each(|of| drop(found.remove(of)));
 }
 
-/// Keeps what a check found. A volume `in_trouble` is checked again in the next round.
-fn keep(master: &Master, of: (PartitionKind, VolumeId), found: Findings, in_trouble: bool) {
-    let mut live = master.live();
-    if in_trouble {
-        live.changed.note(of.1, master.env.now().0);
+/// Checks the data partitions in the scope. Those in trouble are checked again in the next round.
+fn check_scope(master: &Master, moment: &Moment, volume: &Volume, scope: &mut Scope) -> Findings {
+    let (state, id) = (&moment.state, volume.id);
+    let facts = Facts::of(&moment.view(&master.reports()), volume);
+    // Reports may come in between two pieces.
+    let check = |piece: &[&Arc<DataPartition>]| {
+        let (mut found, mut live) = (Findings::default(), master.live());
+        data_partition::check(moment, &mut live.reports, &facts, piece.iter().copied(), &mut found);
+        for dp in piece {
+            if found.doubtful.contains(&dp.partition_id)
+                || data_partition::awaits_timeout(&live.reports, dp)
+            {
+                live.changed.note_data_partition(state, dp, moment.now);
+            }
+        }
+        found
+    };
+    if !is_large(state, id) {
+        return check(&Vec::from_iter(state.data_partitions_of_volume(id)));
     }
-    live.checks.found.insert(of, found.into());
+    scope.is_all |=
+        master.live().reports.presumes(moment.now.saturating_sub(2 * limits::CHECK_INTERVAL));
+    let mut kept = master.live().checks.of_large_volumes.remove(&id).unwrap_or_default();
+    let found = kept.refresh((moment, id, &facts), scope, check);
+    master.live().checks.of_large_volumes.insert(id, kept);
+    found
 }
 
 /// Checks the data partitions of volumes and rebuilds their views. Waits for no node.
@@ -142,23 +171,14 @@ pub(crate) async fn check_data_partitions(master: &Master) {
     let mut troubles = Troubles::default();
     forget_deleted(master);
     expire_withdrawals(master);
-    for id in due(master, Check::DataPartitions) {
+    for id in due_for_data_check(master) {
         let moment = master.moment();
         let Some(record) = moment.state.volumes.get(&id) else { continue };
-        let known = master.reports();
-        let facts = Facts::of(&moment.view(&known), record);
-        drop(known);
-        let (mut found, mut rest) =
-            (Findings::default(), moment.state.data_partitions_of_volume(id).peekable());
-        while rest.peek().is_some() {
-            let piece = rest.by_ref().take(CHECKED_AT_A_TIME);
-            let reports = &mut master.live().reports;
-            data_partition::check(&moment, reports, &facts, piece, &mut found);
-        }
-        let (leaderless, wrong) = (found.without_leader.len(), found.wrong_live_number.len());
-        troubles.count(&record.name, leaderless, wrong);
-        keep(master, (PartitionKind::Data, id), found, leaderless + wrong > 0);
-        master.cached.refresh_data_partitions(master, id);
+        let mut scope = master.live().changed.take_scope(id, moment.now);
+        let found = check_scope(master, &moment, record, &mut scope);
+        troubles.count(&record.name, found.without_leader.len(), found.wrong_live_number.len());
+        master.live().checks.found.insert((PartitionKind::Data, id), found.into());
+        master.cached.refresh_scope(master, id, scope);
         if let Some(term) = waits_for_nodes(master) {
             create_missing_data_partitions(master, term).await;
         }
@@ -234,8 +254,10 @@ pub(crate) async fn check_meta_partitions(master: &Master) {
             (split, open, meta_partition::check_volume(&moment, reports, record))
         };
         troubles.count(&record.name, found.without_leader.len(), 0);
-        let is_leaderless = !found.without_leader.is_empty();
-        keep(master, (PartitionKind::Meta, id), found, is_leaderless);
+        if !found.without_leader.is_empty() {
+            master.live().changed.note_meta_partition(id, moment.now);
+        }
+        master.live().checks.found.insert((PartitionKind::Meta, id), found.into());
         master.cached.refresh_volume(master, id);
         let is_due = split.is_some() || open.is_some();
         if is_due && !moment.state.volume_intents.contains_key(&id) {

@@ -9,6 +9,7 @@ use crate::model::PartitionKind;
 use crate::plan::data_partition;
 use crate::plan::meta_contents::compare;
 use crate::plan::meta_contents::Differences;
+use crate::plan::moves::room::has_free_space;
 use crate::plan::reports::{sum, MetaPartitionReports};
 use crate::wire::opcode::Opcode;
 use crate::wire::reply::ApiError;
@@ -86,12 +87,17 @@ pub(crate) fn data_partition_loaded(
         );
         return;
     }
-    let state = master.state();
-    let Some(record) = state.data_partitions.get(&answer.partition_id) else { return };
+    let moment = master.moment();
+    let Some(record) = moment.state.data_partitions.get(&answer.partition_id) else { return };
     let files = u32::try_from(answer.partition_snapshot.len()).unwrap_or(u32::MAX);
-    let reports = &mut master.live().reports;
-    reports.data_partition_mut(answer.partition_id).loaded(addr, answer.used, files);
-    reports.count_use(record);
+    let (id, mut live) = (answer.partition_id, master.live());
+    let had_space = has_free_space(&moment.view(&live.reports), id);
+    live.reports.data_partition_mut(id).loaded(addr, answer.used, files);
+    live.reports.count_use(record);
+    // The next report will show no change.
+    if had_space != has_free_space(&moment.view(&live.reports), id) {
+        live.changed.note_data_partition(&moment.state, record, moment.now);
+    }
 }
 
 /// Asks all replicas of a meta partition at the same time and keeps what they answer.

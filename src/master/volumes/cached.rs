@@ -1,6 +1,5 @@
-//! Client views kept as ready replies on the leader: clients read them often, and building one
-//! walks all partitions of the volume. Rebuilt by the rounds of checks, and for a client that asks
-//! after the volume has changed.
+//! Client views kept as ready replies on the leader: clients read them often.
+//! Rebuilt by the rounds of checks, and for a client that asks after the volume has changed.
 
 use crate::env::Mono;
 use crate::go;
@@ -11,16 +10,20 @@ use crate::master::Master;
 use crate::model::PartitionKind;
 use crate::mutants::mutant;
 use crate::plan::cluster::{Cluster, Moment};
+use crate::plan::pieces::{is_large, Scope};
 use crate::view::data_partition::DataPartitionsView;
 use crate::view::{client, inherited};
+use crate::views::large_volume::LargeView;
 use crate::wire::gzip::Ready;
 use crate::wire::reply::{errors, ApiError};
+use crate::wire::spliced::Prepared;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// A ready view of a volume that has changed is shown for so long; afterwards clients that ask get a
@@ -33,15 +36,31 @@ pub const CHANGED_VIEWS_BYTES_MAX: usize = 4 << 20;
 #[derive(Default)]
 struct Views {
     /// The volume's own view, and that of its meta partitions.
-    volume: Option<View<(Bytes, Partitions)>>,
-    data_partitions: Option<View<Partitions>>,
+    volume: Option<View<(Prepared, Listing)>>,
+    data_partitions: Option<View<Listing>>,
+    /// Locked during a build, so that no older view replaces a newer one.
+    large: Arc<Mutex<LargeView>>,
 }
 
 /// The ready reply about the partitions of one kind.
 #[derive(Clone)]
+#[non_exhaustive]
 pub struct Partitions {
     pub reply: Ready,
     /// It has something from the view that the last leader gave at this time.
+    pub inherited: Option<Mono>,
+}
+
+impl Partitions {
+    fn of(listing: &Listing) -> Self {
+        Self { reply: listing.reply.whole(), inherited: listing.inherited }
+    }
+}
+
+/// [`Partitions`] as it is kept.
+#[derive(Clone)]
+pub(crate) struct Listing {
+    pub reply: Prepared,
     pub inherited: Option<Mono>,
     /// Counts the changes of all volumes' views: this one was last.
     change: u64,
@@ -101,7 +120,7 @@ impl Cached {
     }
 
     fn changed(&self, since: u64) -> ChangedViews {
-        let mut changed: Vec<(Of, Partitions)> = Vec::new();
+        let mut changed: Vec<(Of, Listing)> = Vec::new();
         for (id, views) in self.lock().iter() {
             let data = views.data_partitions.iter().map(|it| (PartitionKind::Data, &it.reply));
             let meta = views.volume.iter().map(|it| (PartitionKind::Meta, &it.reply.1));
@@ -110,16 +129,16 @@ impl Cached {
         }
         changed.sort_unstable_by_key(|(_, view)| view.change);
         let mut bytes = 0;
-        let has_room = |(_, view): &&(Of, Partitions)| {
+        let has_room = |(_, view): &&(Of, Listing)| {
             let is_first = bytes == 0;
-            bytes += view.reply.plain.len();
+            bytes += view.reply.size();
             is_first || bytes <= CHANGED_VIEWS_BYTES_MAX
         };
         let count = changed.iter().take_while(has_room).count();
         let is_all = count == changed.len();
         changed.truncate(count);
         let until = changed.last().map_or(since, |(_, view)| view.change);
-        let replies = changed.into_iter().map(|(id, view)| (id, view.reply)).collect();
+        let replies = changed.into_iter().map(|(id, view)| (id, view.reply.whole())).collect();
         ChangedViews { replies, until, is_all }
     }
 
@@ -141,22 +160,40 @@ impl Cached {
         let (built_at, took) = (moment.now, since(master, &moment));
         let mut views = self.lock();
         let there = &mut views.entry(id).or_default().volume;
-        let partitions = self.after(there.take().map(|view| view.reply.1), plain, inherited);
-        *there = Some(View { reply: (whole, partitions), built_at, took });
+        let partitions = self.after(there.take().map(|view| view.reply.1), plain.into(), inherited);
+        *there = Some(View { reply: (whole.into(), partitions), built_at, took });
     }
 
     /// Rebuilds the view of the data partitions. A hot volume without any keeps its last view.
     pub fn refresh_data_partitions(&self, master: &Master, id: VolumeId) {
+        self.refresh_scope(master, id, Scope { is_all: true, ..Scope::default() });
+    }
+
+    pub(crate) fn refresh_scope(&self, master: &Master, id: VolumeId, scope: Scope) {
+        let large = self.lock().entry(id).or_default().large.clone();
+        let mut large = large.lock();
         let moment = master.moment();
         let Some(volume) = moment.state.volumes.get(&id) else { return self.forget_volume(id) };
         let reports = master.reports();
         let cluster = moment.view(&reports);
-        let Some(mut view) = client::data_partitions(&cluster, volume) else { return };
-        let inherited =
-            inherit(master, &cluster, (PartitionKind::Data, id), |old: DataPartitionsView| {
-                inherited::data_partitions(&cluster, &mut view.data_partitions, old.data_partitions)
-            });
-        let plain = envelope(&view);
+        // A panic must not leave half an update behind.
+        let mut kept = std::mem::take(&mut *large);
+        let (plain, inherited) = if is_large(&moment.state, id) && !reports.presumes(moment.now) {
+            let frame = envelope(&kept.refresh(&cluster, volume, scope));
+            *large = kept;
+            (Prepared::filled(&frame, "DataPartitions", large.items()), None)
+        } else {
+            let Some(mut view) = client::data_partitions(&cluster, volume) else { return };
+            let inherited =
+                inherit(master, &cluster, (PartitionKind::Data, id), |old: DataPartitionsView| {
+                    inherited::data_partitions(
+                        &cluster,
+                        &mut view.data_partitions,
+                        old.data_partitions,
+                    )
+                });
+            (envelope(&view).into(), inherited)
+        };
         let (built_at, took) = (moment.now, since(master, &moment));
         let mut views = self.lock();
         let there = &mut views.entry(id).or_default().data_partitions;
@@ -168,12 +205,12 @@ impl Cached {
     }
 
     /// The reply that follows another. An unchanged one keeps its gzip and its number.
-    fn after(&self, last: Option<Partitions>, plain: Bytes, inherited: Option<Mono>) -> Partitions {
+    fn after(&self, last: Option<Listing>, reply: Prepared, inherited: Option<Mono>) -> Listing {
         match last {
-            Some(last) if last.reply.plain == plain => Partitions { inherited, ..last },
+            Some(last) if last.reply.is_same(&reply) => Listing { inherited, ..last },
             _ => {
                 let change = self.changes.fetch_add(1, Ordering::Relaxed) + 1;
-                Partitions { reply: Ready::new(plain), inherited, change }
+                Listing { reply, inherited, change }
             }
         }
     }
@@ -209,6 +246,11 @@ impl Master {
     /// # Errors
     /// [`errors::VOL_NOT_EXISTS`].
     pub fn volume_replies(&self, name: &str) -> Result<(Bytes, Partitions), ApiError> {
+        let (volume, partitions) = self.volume_views(name)?;
+        Ok((volume.whole().plain, Partitions::of(&partitions)))
+    }
+
+    pub(crate) fn volume_views(&self, name: &str) -> Result<(Prepared, Listing), ApiError> {
         let id = self.volume_id(name)?;
         self.ready(id, |views| views.volume.as_mut(), |cached| cached.refresh_volume(self, id))
             .ok_or(errors::VOL_NOT_EXISTS)
@@ -220,14 +262,21 @@ impl Master {
     /// [`errors::VOL_NOT_EXISTS`]; [`errors::NO_AVAIL_DATA_PARTITION`] for a hot volume without data
     /// partitions.
     pub fn data_partitions_reply(&self, name: &str) -> Result<Partitions, ApiError> {
+        Ok(Partitions::of(&self.data_listing(name)?))
+    }
+
+    pub(crate) fn data_listing(&self, name: &str) -> Result<Listing, ApiError> {
         self.data_partitions_view(self.volume_id(name)?).ok_or(errors::NO_AVAIL_DATA_PARTITION)
     }
 
-    fn data_partitions_view(&self, id: VolumeId) -> Option<Partitions> {
+    fn data_partitions_view(&self, id: VolumeId) -> Option<Listing> {
         self.ready(
             id,
             |views| views.data_partitions.as_mut(),
-            |cached| cached.refresh_data_partitions(self, id),
+            |cached| {
+                let scope = self.live().changed.scope(id);
+                cached.refresh_scope(self, id, scope);
+            },
         )
     }
 
@@ -291,7 +340,7 @@ mod tests {
         let cached = Cached::default();
         let put = |id: u64, change: u64, bytes: usize| {
             let reply =
-                Partitions { reply: Ready::new(vec![0; bytes].into()), inherited: None, change };
+                Listing { reply: Bytes::from(vec![0; bytes]).into(), inherited: None, change };
             let view = View { reply, built_at: Duration::ZERO, took: Duration::ZERO };
             cached.lock().entry(VolumeId(id)).or_default().data_partitions = Some(view);
         };

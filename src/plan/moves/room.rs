@@ -53,7 +53,7 @@ pub fn may_be_reserved(cluster: &Cluster<'_>, dp: &DataPartition, node: Option<&
 }
 
 /// The partition is not full.
-pub(crate) fn has_free_space(cluster: &Cluster<'_>, id: PartitionId) -> bool {
+pub fn has_free_space(cluster: &Cluster<'_>, id: PartitionId) -> bool {
     let total = cluster.reports.data_partition(id).and_then(|it| it.total());
     total.is_none_or(|total| total.saturating_sub(size_of(cluster, id)) > DATA_NODE_RESERVED)
 }

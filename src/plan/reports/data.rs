@@ -97,6 +97,7 @@ pub fn apply_data_heartbeat(
     }
     if has_returned {
         reports.withdrawals.remove_node(addr);
+        changes.extend(known.iter().copied().map(Change::DataPartition));
     }
     let is_loading = may_load && known.len() < state.data_partition_count_on(addr);
     let has_loaded_more = known.len() > before.len() && reports.arrivals.is_loading(addr);
@@ -244,10 +245,10 @@ fn update(
     now: Duration,
 ) -> bool {
     let shown = |replica: &DataReplica| {
-        let DataContents { total, used, .. } = replica.contents;
+        let DataContents { total, used, is_repairing, .. } = replica.contents;
         let has_room = total.saturating_sub(used) > DATA_NODE_RESERVED;
         let has_others = replica.local_peers.are_others();
-        (replica.status, replica.is_leader, replica.assumed, has_room, has_others)
+        (replica.status, replica.is_leader, replica.assumed, has_room, has_others, is_repairing)
     };
     let before = shown(replica);
     replica.hear(report.partition_status, &report.local_peers, recorded, now);

@@ -30,7 +30,6 @@ use crate::wire::reply::ApiError;
 use crate::wire::report::{Incoming, PostedHeartbeat, Response};
 use crate::wire::request::UpdateMetaPartitionRequest;
 use crate::wire::task::{status, Subject};
-use std::collections::BTreeSet;
 
 /// Reads what a node posts, but for reports of replicas that say the same as before.
 ///
@@ -174,20 +173,27 @@ fn apply_dated(
     changes
 }
 
-/// Notes the volumes of which the next checks will find something else.
+/// Notes the partitions of which the next checks will find something else.
 fn note_changed(master: &Master, moment: &Moment, changes: &[Change]) {
-    let volumes: BTreeSet<VolumeId> = changes
-        .iter()
-        .filter_map(|change| match change {
-            Change::DataPartition(id) => moment.state.data_partitions.get(id).map(|p| p.vol_id),
-            Change::MetaPartition(id) => moment.state.meta_partitions.get(id).map(|p| p.vol_id),
-            _ => None,
-        })
-        .collect();
-    if !volumes.is_empty() {
-        // Not as of the moment: a view may have been built since, without these reports.
-        let (now, mut live) = (master.env.now().0, master.live());
-        volumes.into_iter().for_each(|volume| live.changed.note(volume, now));
+    if changes.is_empty() {
+        return;
+    }
+    // Not as of the moment: a view may have been built since, without these reports.
+    let (state, now, changed) = (&moment.state, master.env.now().0, &mut master.live().changed);
+    for change in changes {
+        match change {
+            Change::DataPartition(id) => {
+                if let Some(dp) = state.data_partitions.get(id) {
+                    changed.note_data_partition(state, dp, now);
+                }
+            }
+            Change::MetaPartition(id) => {
+                if let Some(mp) = state.meta_partitions.get(id) {
+                    changed.note_meta_partition(mp.vol_id, now);
+                }
+            }
+            _ => {}
+        }
     }
 }
 
