@@ -68,11 +68,14 @@ use crate::limits;
 use crate::marks::Branch;
 use crate::model::{Move, PartitionKey, PartitionKind};
 use crate::plan::moves::{leftover, Action, AfterAnswer, Ask};
+use crate::state::State;
 use decisions::{Decisions, Job};
 use futures::stream::{FuturesUnordered, StreamExt};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tokio::sync::{watch, Notify};
+
+const SCANNED_PER_REPORT_MAX: usize = 32;
 
 /// A partition, and the node that may still hold a replica of it.
 pub type LeftoverKey = (PartitionKind, PartitionId, String);
@@ -96,6 +99,13 @@ impl Moves {
     /// Wakes the executor after an event that a move may wait for.
     pub fn wake(&self) {
         self.wake.notify_one();
+    }
+
+    /// Each wake scans all jobs. With many, that is left to the executor's timer.
+    pub(crate) fn wake_for_report(&self, state: &State) {
+        if state.moves.len() + state.leftovers.len() <= SCANNED_PER_REPORT_MAX {
+            self.wake();
+        }
     }
 
     fn tell(&self) {

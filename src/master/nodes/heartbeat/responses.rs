@@ -143,7 +143,7 @@ async fn take_answer(master: &Master, task: Incoming, repeats: Repeats) {
         }
     }
     note_changed(master, &moment, &changes);
-    master.moves.wake();
+    master.moves.wake_for_report(&moment.state);
     record_reported(master, addr, &changes).await;
     for change in changes {
         if let Err(why) = carry_out(master, change.clone()).await {
