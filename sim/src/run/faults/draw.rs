@@ -352,6 +352,16 @@ pub fn of_nodes(stream: &mut Stream) -> (Fault, Duration) {
     }
 }
 
+/// A fault that makes the leader fall behind, and how long it lasts.
+pub(crate) fn of_reports(stream: &mut Stream) -> (Fault, Duration) {
+    let node = stream.chance(333).then(|| stream.below(1_000));
+    let fault = match stream.chance(600) {
+        true => Fault::DelayReports { node, millis: stream.range(1_000, 30_000) },
+        false => Fault::Starve { millis: stream.range(300, 4_000) },
+    };
+    (fault, secs(stream, 5, 45))
+}
+
 pub fn wrong_report(stream: &mut Stream) -> WrongReport {
     let odd = WrongReport::Odd((stream.next_u64() & stream.next_u64()) as u32);
     *stream.pick(&[

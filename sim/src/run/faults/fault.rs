@@ -6,13 +6,13 @@
 //! | class | faults |
 //! |---|---|
 //! | FN1 partitions | isolate, cut from masters, cut from others, one way, bridge, asleep and cut, handover |
-//! | FN2 clogging, flapping, delays | clog, flap, slow, slow pair, two modes |
+//! | FN2 clogging, flapping, delays | clog, flap, slow, slow pair, two modes, delay reports |
 //! | FN3 silent death, stalls | silent death, stall |
 //! | FN4 bytes in pieces, resets at a byte | chop, reset, reset at a byte |
 //! | FN5 flipped, duplicated and replayed bytes | flip, replay between masters, replay reports |
 //! | FP1 crashes | kill, crash at a step, crash in a move, panic |
 //! | FP2 whole cluster, crash loop, disks | kill all, crash loop, lost disk |
-//! | FP3 pauses | pause, pause node |
+//! | FP3 pauses | pause, pause node, starve |
 //! | FP4 rolling restart | rolling restart, in some runs into another version |
 //! | FC1 clocks | drift, jump |
 //! | FD1 disks that fail | failing sync, full disk, hanging disk, slow disk; a crash loses what is not synced |
@@ -306,6 +306,15 @@ pub enum Fault {
         node: u64,
         master: usize,
     },
+    /// What one storage node posts, or all, arrives this much later, and so after newer reports.
+    DelayReports {
+        node: Option<u64>,
+        millis: u64,
+    },
+    /// Each report costs the leader so much CPU time.
+    Starve {
+        millis: u64,
+    },
     /// A master's program is paused.
     Pause {
         who: Target,
@@ -465,6 +474,8 @@ impl Fault {
             Fault::Flip { .. } => ("FN5", "flip"),
             Fault::ReplayRaft { .. } => ("FN5", "replay between masters"),
             Fault::ReplayReports { .. } => ("FN5", "replay reports"),
+            Fault::DelayReports { .. } => ("FN2", "delay reports"),
+            Fault::Starve { .. } => ("FP3", "starve"),
             Fault::Pause { .. } => ("FP3", "pause"),
             Fault::Drift { .. } => ("FC1", "drift"),
             Fault::Jump { .. } => ("FC1", "jump"),
@@ -576,6 +587,8 @@ impl Fault {
                 | Fault::Hostile { .. }
                 | Fault::Rot { .. }
                 | Fault::ReplayReports { .. }
+                | Fault::DelayReports { .. }
+                | Fault::Starve { .. }
         )
     }
 }

@@ -458,6 +458,8 @@ impl Injector {
                     HTTP_PORT,
                 );
             }
+            Fault::DelayReports { node, millis } => self.delay_reports(node, millis),
+            Fault::Starve { millis } => world.set_price_of_reports(Duration::from_millis(millis)),
             Fault::Pause { .. } => world.pause(host),
             Fault::AsleepAndCut { .. } => {
                 world.pause(host);
@@ -578,6 +580,8 @@ impl Injector {
             Fault::ReplayReports { master, .. } => {
                 self.villain.replay(master, HTTP_PORT, world.captured())
             }
+            Fault::DelayReports { node, .. } => self.delay_reports(node, 0),
+            Fault::Starve { .. } => world.set_price_of_reports(Duration::ZERO),
             Fault::Pause { .. } | Fault::AsleepAndCut { .. } => world.resume(host),
             Fault::Drift { .. } => world.clock(host).set_drift(0),
             Fault::Jump { seconds, .. } => world.clock(host).jump(-seconds * 1_000_000_000),
@@ -605,6 +609,14 @@ impl Injector {
             | Fault::OneWay { .. }
             | Fault::CutPair { .. }
             | Fault::IsolateNode { .. } => {}
+        }
+    }
+
+    fn delay_reports(&self, node: Option<u64>, millis: u64) {
+        for (n, (_, addr)) in self.cluster.nodes().iter().enumerate() {
+            if node.is_none_or(|it| self.node(it) == n) {
+                self.cluster.fleet().delay_posts(addr, Duration::from_millis(millis));
+            }
         }
     }
 

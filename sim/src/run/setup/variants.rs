@@ -39,6 +39,7 @@ pub fn add(options: &mut Options) {
         40..=46 => strike(options, Disaster::Restore, &mut stream),
         47..=48 => strike(options, Disaster::Rebuild, &mut stream),
         49..=51 => strike(options, Disaster::Recover, &mut stream),
+        52..=66 => overload(options, &mut stream),
         _ => {}
     }
 }
@@ -150,6 +151,23 @@ fn slow_down(options: &mut Options, stream: &mut Stream) {
     }
     options.steps.sort_by_key(|step| (step.at, step.client));
     options.clients += CLIENTS_WHEN_SLOW;
+    options.writes_min = WRITES_AT_WORST;
+}
+
+/// Reports are delayed or expensive again and again, beside the other faults. All of them count as large.
+fn overload(options: &mut Options, stream: &mut Stream) {
+    let mut at = QUIET_START;
+    loop {
+        let (fault, lasts) = draw::of_reports(stream);
+        at += stream.millis(Duration::from_secs(1), Duration::from_secs(20));
+        if at + lasts >= options.length {
+            break;
+        }
+        options.faults.push(Planned { at, lasts, fault, aim: None });
+        at += lasts;
+    }
+    options.faults.sort_by_key(|planned| planned.at);
+    options.limits.push("http_body_bytes_free".into());
     options.writes_min = WRITES_AT_WORST;
 }
 
