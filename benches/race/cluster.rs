@@ -15,6 +15,7 @@ use cfs_sim::http;
 use cfs_sim::nodes::Kind;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use serde_json::{json, Map, Value};
+use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
@@ -91,6 +92,20 @@ impl Cluster {
         Ok(Server { addr, processes, net: self.net, token: self.token.clone() })
     }
 
+    /// Those of all masters, the leader's first.
+    pub fn addrs(&self) -> [SocketAddr; MASTERS] {
+        std::array::from_fn(|n| {
+            self.masters.addr((self.leader - 1 + n) % MASTERS + 1).parse().expect("an address")
+        })
+    }
+
+    /// By the events of cfs-master.
+    pub async fn nodes_marked_down(&self) -> Result<usize, String> {
+        let events = get(&self.env, &self.leader()?.0, "/status/events").await?;
+        let events = events.as_array().ok_or("the events are no list")?;
+        Ok(events.iter().filter(|it| it["Kind"] == "node-down").count())
+    }
+
     /// A number of the leader's `/get/raftStatus`.
     async fn status(&self, pointer: &str) -> Option<u64> {
         let status = get(&self.env, &self.masters.addr(self.leader), "/get/raftStatus").await;
@@ -162,9 +177,9 @@ impl Cluster {
         call(env, leader, Method::POST, "/user/create", owner).await?;
         self.env.sleep(NODES_REPORT_WITHIN).await;
         let (begun, busy) = (Instant::now(), CpuMeter::start(pid));
-        let each = size.created() / size.volumes;
         let filled = &AtomicUsize::new(0);
         let fill = |volume: usize| async move {
+            let each = size.created_in(volume);
             let first = each.min(CREATED_AT_A_TIME);
             let create = format!(
                 "/admin/createVol?name=vol{volume}&owner=cfs&capacity=1000&dpCount={first}"

@@ -42,6 +42,9 @@ impl Figure {
 
     fn times(&self, other: &Self, unit: &str) -> Option<f64> {
         let (ours, theirs) = (self.of(unit)?.0, other.of(unit)?.0);
+        if ours == theirs {
+            return Some(1.0);
+        }
         Some(if unit.ends_with("/s") || unit == SHARE { ours / theirs } else { theirs / ours })
     }
 

@@ -15,9 +15,12 @@ mod load;
 #[path = "../../tests/support/masters.rs"]
 mod masters;
 mod nodes;
+mod polls;
 mod run;
+mod sdk;
 mod stores;
 mod takeover;
+mod traffic;
 
 use cfs_master::env::tokio::production;
 use clap::Parser;
@@ -55,6 +58,12 @@ pub struct Size {
     /// Percentage of data partitions that receive writes, and so change between reports
     #[arg(long, default_value_t = 0, value_name = "PERCENT")]
     written: usize,
+    /// Percentage of the data partitions that the first volume has on top of its equal share
+    #[arg(long, default_value_t = 0, value_name = "PERCENT", value_parser = clap::value_parser!(u8).range(..100))]
+    large: u8,
+    /// Only measure the polls of the nodes and of this many mounts
+    #[arg(long, requires = "runs", conflicts_with_all = ["console", "takeover"])]
+    mounts: Option<usize>,
     /// Measure only the metrics whose name contains this text; repeatable (creation and failover always run)
     #[arg(long)]
     only: Vec<String>,
@@ -93,6 +102,11 @@ impl Size {
         self.partitions / self.multiply.map_or(1, NonZeroUsize::get)
     }
 
+    fn created_in(&self, volume: usize) -> usize {
+        let extra = self.created() * usize::from(self.large) / 100;
+        (self.created() - extra) / self.volumes + if volume == 0 { extra } else { 0 }
+    }
+
     /// With so many partitions, a leader's periodic checks show in the cost of a request.
     fn is_large(&self) -> bool {
         self.partitions > 10_000
@@ -109,7 +123,7 @@ async fn main() -> Result<(), String> {
     if let Some(addr) = size.floor {
         return floor::serve(addr).await.map_err(|e| e.to_string());
     }
-    if size.volumes < 2 || size.nodes < 9 || size.created() < 10 * size.volumes {
+    if size.volumes < 2 || size.nodes < 9 || size.created_in(1) < 10 {
         return Err(
             "at least 9 nodes, 2 volumes and 10 created partitions per volume are required".into(),
         );
@@ -149,7 +163,8 @@ async fn main() -> Result<(), String> {
 /// Our cluster and the stores that each run starts from. Only a whole, new fill gives a figure.
 async fn prepared(ours: &Path, size: &Size) -> Result<(Cluster, Stores, Option<Figure>), String> {
     let Size { nodes, volumes, partitions, .. } = size;
-    let name = format!("{nodes}-{volumes}-{partitions}-{}", size.created());
+    let large = if size.large > 0 { format!("-{}", size.large) } else { String::new() };
+    let name = format!("{nodes}-{volumes}-{partitions}-{}{large}", size.created());
     let kept = size.fills.as_ref().map(|dir| dir.join(name));
     if let Some(dir) = kept.as_ref().filter(|dir| dir.exists()) {
         let stores = Stores::kept(dir, ours)

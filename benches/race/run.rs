@@ -5,8 +5,9 @@ use crate::figure::{Figure, Number};
 use crate::load::{
     self, Row, Server, AWAY, BACK, FLOOR, FULL, OURS, READS, TOGETHER, UNKNOWN, WRITES,
 };
+use crate::polls::Callers;
 use crate::stores::Stores;
-use crate::{floor, Size};
+use crate::{floor, traffic, Size};
 use cfs_master::env::{tokio::production, Purpose};
 use cfs_master::limits::{FIRST_REPORTS_A_ROUND, HEARTBEAT_INTERVAL};
 use std::time::Duration;
@@ -47,6 +48,9 @@ impl Run<'_> {
         let lists_every =
             if self.is_ours { 1 } else { size.reports / HEARTBEAT_INTERVAL.as_secs() };
         self.cluster.nodes.list_every(lists_every);
+        let callers =
+            size.mounts.map(|_| stores.state().map(|it| Callers::of(&it, size, self.cluster.net)));
+        let callers = callers.transpose().map_err(|e| format!("reading the stores: {e}"))?;
         let started = self.cluster.restart(stores).await?;
         self.note([started]);
         let rounds = (size.partitions / FIRST_REPORTS_A_ROUND) as u32;
@@ -60,6 +64,12 @@ impl Run<'_> {
         let term = self.cluster.term().await?;
         if self.is_ours {
             self.cluster.enable_autopilot().await?;
+        }
+        if let Some(callers) = callers {
+            sleep_until(asked + Duration::from_secs(size.warm_up)).await;
+            return self.under_traffic(&callers).await;
+        }
+        if self.is_ours {
             self.baselines().await?;
         }
         if size.is_large() {
@@ -107,6 +117,16 @@ impl Run<'_> {
         // Real nodes would tell a new Go leader sooner.
         let failed_over = self.cluster.fail_over(lists_every <= 1).await?;
         self.note(failed_over);
+        Ok(())
+    }
+
+    async fn under_traffic(&mut self, callers: &Callers) -> Result<(), String> {
+        self.cluster.find_leader().await?;
+        self.note(traffic::calm(self.cluster, callers).await?);
+        if self.is_ours && self.size.selects("new leader") {
+            let figures = traffic::after_failover(self.cluster, callers).await?;
+            self.note(figures);
+        }
         Ok(())
     }
 
