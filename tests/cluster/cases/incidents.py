@@ -91,14 +91,14 @@ def slow_node(run: Run, _: Volume) -> None:
     ctl(cluster, "autopilot", "set", "slow", "on")
     mount = cluster.mount("busy")
     hosts = cluster.masters.get("/client/partitions", name="busy")["DataPartitions"][0]["Hosts"]
-    usual = [_files_written(mount) for _ in range(4)][-1]
+    usual = [files_written(mount) for _ in range(4)][-1]
     top = json.loads(ctl(cluster, "top", "--json"))["Volumes"][0]
     require(top["Name"] == "busy" and top["Writes"] > 0, f"the busiest volume is {top}")
     say(ctl(cluster, "top", "--count", "3"))
     with _stuttering(cluster.running[hosts[0]]):
         began, rates = time.monotonic(), {}
         while (at := round(time.monotonic() - began)) <= RECOVERS_WITHIN_S:
-            rates[at] = _files_written(mount)
+            rates[at] = files_written(mount)
         say(f"slow: {usual} files in {SAMPLE_S} s; from these seconds on: {rates}")
         told(cluster, "NODE_SLOW", hosts[0])
     require(min(rates.values()) < usual / 2, "the client did not notice the slow node")
@@ -110,7 +110,7 @@ def slow_node(run: Run, _: Volume) -> None:
     ctl(cluster, "settings", "set", "DisableAutoAllocate", "true")
 
 
-def _files_written(mount: Path) -> int:
+def files_written(mount: Path) -> int:
     deadline, count = time.monotonic() + SAMPLE_S, 0
     while time.monotonic() < deadline:
         with (mount / f"{deadline}-{count}").open("wb") as file:
