@@ -81,9 +81,14 @@ def _find_and_repair(
 
     old_hosts, earlier = volume.hosts(), len(history(volume))
     run.cluster.ctl(*scrub, "--repair")
-    wait_for("the move that repairs", lambda: len(history(volume)) > earlier, MOVE_S_MAX)
+    # The nodes' periodic repair can copy a missing extent first. The bytes are checked either way.
+    is_restored = kind == "missing" and not _findings(volume)
+    if is_restored:
+        say(f"the nodes have restored extent {extent} on {victim}")
+    else:
+        wait_for("the move that repairs", lambda: len(history(volume)) > earlier, MOVE_S_MAX)
     hosts = volume.hosts()
-    problems.check(victim not in hosts and len(hosts) == 3, f"the hosts are {hosts}")
+    problems.check((victim in hosts) == is_restored and len(hosts) == 3, f"the hosts are {hosts}")
     difference = volume.difference(hosts)
     problems.check(not difference, f"after the repair, {difference}")
     misread = volume.misread_blocks(hosts, set(hosts) - set(old_hosts))
