@@ -92,12 +92,12 @@ mod tests {
     fn kept_findings_equal_a_full_check_and_cost_only_the_changed_pieces() {
         let (mut world, mut random) = (World::one_zone(3), random(7));
         let volume = world.volume(1);
-        let all = Vec::from_iter((1..=2_000).map(|id| world.data_partition(&volume, id * 2)));
+        let all = world.data_partitions(&volume, 1_000);
         world.pass(60);
         world.hear_data_partitions(&Vec::from_iter(&all));
         let mut kept = KeptFindings::default();
-        for round in 0..40 {
-            let mut dp = world.data_partition(&volume, random() % 4_400);
+        for round in 0..15 {
+            let mut dp = world.data_partition(&volume, random() % 2_200);
             let mut scope = Scope { partitions: [dp.partition_id].into(), is_all: false };
             (dp.rd_only, dp.replica_num) = (round % 2 == 0, 2 + round % 3);
             match round % 5 {

@@ -241,6 +241,16 @@ impl World {
         partition
     }
 
+    /// Many of them, with the even IDs from 2 on.
+    pub fn data_partitions(&mut self, volume: &Volume, count: u64) -> Vec<DataPartition> {
+        let first = self.data_partition(volume, 2);
+        let copy = |n| DataPartition { partition_id: PartitionId(2 * n), ..first.clone() };
+        let all = Vec::from_iter((1..=count).map(copy));
+        self.pairs.extend(all.iter().map(|it| (it.key().into_bytes(), it.encode())));
+        self.put(first);
+        all
+    }
+
     /// A meta partition on the first nodes of node set 1.
     pub fn meta_partition(
         &mut self,

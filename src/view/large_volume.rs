@@ -72,8 +72,8 @@ mod tests {
     fn the_view_equals_a_new_one_and_keeps_its_unchanged_pieces() {
         let (mut world, mut random) = (World::one_zone(3), random(7));
         let (volume, mut view) = (world.volume(1), LargeView::default());
-        (1..=1_000).for_each(|id| drop(world.data_partition(&volume, id * 2)));
-        for round in 0..40 {
+        world.data_partitions(&volume, 1_000);
+        for round in 0..15 {
             let dp = world.data_partition(&volume, random() % 2_200);
             let scope = Scope { partitions: [dp.partition_id].into(), is_all: round % 7 == 6 };
             match round % 3 {

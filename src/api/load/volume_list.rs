@@ -40,14 +40,19 @@ impl VolumeList {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::ids::Index;
     use crate::plan::world::World;
+    use crate::state::{Outcome, Txn};
 
     #[test]
     fn the_list_outlasts_only_unrelated_changes() {
-        let (mut world, volume, _) = World::with_data_partition(3);
+        let (mut world, _, dp) = World::with_data_partition(3);
         let (list, statistics) = (VolumeList::default(), Arc::default());
         let first = list.items(&world.state, &statistics);
-        world.data_partition(&volume, 9);
+        let mut txn = Txn::new(&world.state);
+        txn.remove(&dp);
+        let command = txn.finish("", 0);
+        assert_eq!(world.state.apply(Index(1), &command).0, Outcome::Done);
         assert!(Arc::ptr_eq(&first, &list.items(&world.state, &statistics)));
         world.volume(77);
         let second = list.items(&world.state, &statistics);
