@@ -82,7 +82,7 @@ def _find_and_repair(
     old_hosts, earlier = volume.hosts(), len(history(volume))
     run.cluster.ctl(*scrub, "--repair")
     # The nodes' periodic repair can copy a missing extent first. The bytes are checked either way.
-    is_restored = kind == "missing" and not _findings(volume)
+    is_restored = kind == "missing" and not _findings(volume) and victim in volume.hosts()
     if is_restored:
         say(f"the nodes have restored extent {extent} on {victim}")
     else:
