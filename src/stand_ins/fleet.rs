@@ -682,6 +682,18 @@ impl Fleet {
 
     /// Stops the node's process: its connections end and its port is closed.
     pub fn down(&self, addr: &str) {
+        self.stop_server(addr);
+    }
+
+    /// Like [`Self::down`], but returns only when the node can start again.
+    #[doc(hidden)]
+    pub async fn shut_down(&self, addr: &str) {
+        if let Some(server) = self.stop_server(addr) {
+            server.join().await;
+        }
+    }
+
+    fn stop_server(&self, addr: &str) -> Option<Server> {
         let server = {
             let mut state = self.lock();
             let now = state.now;
@@ -690,9 +702,7 @@ impl Fleet {
                 node.server.take()
             })
         };
-        if let Some(server) = server {
-            server.stop();
-        }
+        server.inspect(Server::stop)
     }
 
     /// One control line, as the chapters have them: `{"op":"dump"}` and so on. Answers

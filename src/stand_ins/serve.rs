@@ -48,10 +48,18 @@ pub(super) struct Server {
 type Connections = Arc<Mutex<BTreeMap<u64, TaskHandle>>>;
 
 impl Server {
-    pub fn stop(self) {
+    pub fn stop(&self) {
         self.acceptor.abort();
-        self.keeper.into_iter().for_each(|keeper| keeper.abort());
+        self.keeper.iter().for_each(TaskHandle::abort);
         self.connections.lock().expect("lock").values().for_each(TaskHandle::abort);
+    }
+
+    /// Returns when a stopped server has released its port and its store.
+    pub async fn join(self) {
+        self.acceptor.join().await;
+        if let Some(keeper) = self.keeper {
+            keeper.join().await;
+        }
     }
 }
 

@@ -488,6 +488,16 @@ fn a_rolling_restart_stops_at_the_first_problem_and_resumes() {
 }
 
 #[test]
+fn a_fake_node_can_start_right_after_it_has_stopped() {
+    let mut dev = Dev::start(109);
+    let node = "127.0.109.201:17210";
+    let lines = format!("down {node}\nup {node}\n").repeat(20) + "quit\n";
+    dev.process.stdin.as_mut().unwrap().write_all(lines.as_bytes()).unwrap();
+    let printed = std::io::read_to_string(dev.process.stdout.as_mut().unwrap()).unwrap();
+    assert!(printed.contains("stopping") && !printed.contains("storage nodes:"), "{printed}");
+}
+
+#[test]
 fn health_names_a_client_whose_writes_the_nodes_refuse() {
     let dev = Dev::start(119);
     for (parameters, is_named) in [("&clientVer=", false), ("", true)] {

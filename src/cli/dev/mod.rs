@@ -303,7 +303,7 @@ impl Cluster {
             words.get(1).and_then(|id| id.parse().ok()).filter(|id| Masters::ids().contains(id));
         let outcome = match (words.as_slice(), id) {
             (["down", addr], _) => {
-                self.fleet.down(addr);
+                self.fleet.shut_down(addr).await;
                 Ok(())
             }
             (["up", addr], _) => self.join(addr).await,
