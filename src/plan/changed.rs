@@ -27,8 +27,8 @@ const CHECKED_A_SECOND: usize = 1_000;
 #[derive(Default)]
 pub struct Changed {
     volumes: BTreeMap<VolumeId, Duration>,
-    /// The same for what concerns all volumes.
-    all: Duration,
+    /// Anything may have changed before it.
+    first_look: Duration,
     /// Unlike `volumes`, these expire only when a check has seen them.
     details: BTreeMap<VolumeId, Details>,
     seen: Option<Seen>,
@@ -109,16 +109,9 @@ impl Changed {
         let before =
             self.seen.replace(Seen { state: state.clone(), rules: moment.rules.clone(), nodes });
         let (Some(before), Some(seen)) = (before, &self.seen) else {
-            self.all = now;
+            self.first_look = now;
             return;
         };
-        if before.rules != moment.rules {
-            self.all = now;
-            state
-                .volumes
-                .keys()
-                .for_each(|id| self.details.entry(*id).or_default().all = Some(now));
-        }
         let old = &before.state;
         let mut dps = Vec::from_iter(changes(old.data_partitions.diff(&state.data_partitions)));
         let mut mps = Vec::from_iter(changes(old.meta_partitions.diff(&state.meta_partitions)));
@@ -148,6 +141,9 @@ impl Changed {
                 PartitionKind::Meta => mps.extend(state.meta_partitions_on(addr).map(Arc::as_ref)),
             }
         }
+        if before.rules != moment.rules {
+            state.volumes.keys().for_each(|id| self.note(*id, now));
+        }
         changes(old.volumes.diff(&state.volumes)).for_each(|it| self.note(it.id, now));
         dps.into_iter().for_each(|it| self.note_data_partition(state, it, now));
         mps.into_iter().for_each(|it| self.note_meta_partition(it.vol_id, now));
@@ -157,7 +153,7 @@ impl Changed {
 
     /// When a volume was last seen to change.
     pub fn last(&self, volume: VolumeId) -> Duration {
-        self.volumes.get(&volume).copied().unwrap_or_default().max(self.all)
+        self.volumes.get(&volume).copied().unwrap_or_default().max(self.first_look)
     }
 
     fn lately(&self, volume: VolumeId, now: Duration) -> bool {
