@@ -220,21 +220,27 @@ impl Overdue {
         let all = state.past_moves.keys().map(|number| *number..number + 1).collect();
         let known = std::mem::replace(&mut self.moves, all);
         for past in state.past_moves.values().filter(|it| !known.contains(&it.number)) {
-            let proof: Proof = past.last.extra.part();
-            if has_copied(past)
-                && (!proof.is_complete || state.damage.contains_key(&past.partition))
-            {
-                self.add(past.partition, (Cause::Copied, false), wall_secs);
-            } else if proof.is_made && !proof.is_complete && past.ending == Ending::Done {
-                self.add(past.partition, (Cause::Copied, true), wall_secs);
-            }
+            self.add_copy(state, past, wall_secs);
         }
     }
 
-    /// The record, with the moves that have ended since it was written.
-    pub fn with_last_copies(state: &State) -> Self {
+    fn add_copy(&mut self, state: &State, past: &PastMove, wall_secs: i64) {
+        let proof: Proof = past.last.extra.part();
+        if has_copied(past) && (!proof.is_complete || state.damage.contains_key(&past.partition)) {
+            self.add(past.partition, (Cause::Copied, false), wall_secs);
+        } else if proof.is_made && !proof.is_complete && past.ending == Ending::Done {
+            self.add(past.partition, (Cause::Copied, true), wall_secs);
+        }
+    }
+
+    /// The record, with the moves of this partition that have ended since it was written.
+    pub fn with_last_copies(state: &State, id: PartitionId) -> Self {
         let mut it = Self::of(state);
-        it.add_copies(state, 0);
+        for past in state.past_moves.values().filter(|past| past.partition == id) {
+            if !it.moves.contains(&past.number) {
+                it.add_copy(state, past, 0);
+            }
+        }
         it
     }
 

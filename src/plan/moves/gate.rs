@@ -233,7 +233,7 @@ pub fn loses_last_witness(state: &State, dp: &DataPartition, mv: &Move) -> bool 
     if was_compared(mv) {
         return false;
     }
-    let overdue = Overdue::with_last_copies(state);
+    let overdue = Overdue::with_last_copies(state, dp.partition_id);
     let staying = dp.hosts.iter().filter(|it| **it != mv.from && **it != mv.to.addr);
     overdue.has_copy(dp.partition_id)
         && Origins::of(state, &overdue, dp).may_share_source(&Vec::from_iter(staying.cloned()))

@@ -40,7 +40,8 @@ pub(crate) async fn compare(target: Target<'_>) -> Result<Reached, ApiError> {
     let state = master.state();
     let dp = state.data_partitions.get(&mv.partition);
     let has_two_sources = |dp| {
-        !Origins::of(&state, &Overdue::with_last_copies(&state), dp).may_share_source(&staying)
+        let overdue = Overdue::with_last_copies(&state, mv.partition);
+        !Origins::of(&state, &overdue, dp).may_share_source(&staying)
     };
     // Two replicas that stay can prove each other later, while the backup is kept.
     if mv.task == Task::Remove
