@@ -6,15 +6,16 @@ use super::arguments;
 use super::client::ClientOptions;
 use super::stores::{read_state, write_whole};
 use cfs_master::limits::SNAPSHOT_BYTES_MAX;
-use cfs_master::master::rehearsal::{rehearse, Engine, Snapshot, Speeds, Timeline};
-use cfs_master::view::units::size;
+use cfs_master::master::rehearsal::{rehearse_with_progress, Engine, Snapshot, Speeds, Timeline};
+use cfs_master::view::units::{count, size};
 use cfs_master::wire::reply::printable;
 use clap::Args;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 const DOWNLOAD_WITHIN: Duration = Duration::from_secs(300);
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
 #[derive(Args)]
 #[command(
@@ -67,7 +68,7 @@ impl Rehearse {
         if let Some((path, file)) = saved {
             write_whole(path, &file).map_err(|why| format!("{}: {why}", path.display()))?;
         }
-        let timeline = rehearse(&mut engine, &events);
+        let timeline = rehearse_with_progress(&mut engine, &events, &mut progress());
         match self.json {
             true => println!("{}", serde_json::to_string(&timeline).expect("numbers and texts")),
             false => print(&timeline, &engine.speeds),
@@ -112,6 +113,17 @@ impl Rehearse {
             disk.saturating_mul(1 << 30),
             partition.saturating_mul(1 << 30),
         ))
+    }
+}
+
+fn progress() -> impl FnMut(&Engine) {
+    let mut printed_at = Instant::now();
+    move |engine| {
+        if printed_at.elapsed() >= PROGRESS_INTERVAL {
+            printed_at = Instant::now();
+            let copies = count(engine.copies.len(), "replica");
+            eprintln!("rehearsing: at {}, {copies} copied", time(engine.now.as_secs()));
+        }
     }
 }
 

@@ -23,6 +23,6 @@ pub use engine::Engine;
 pub use events::Event;
 pub use plan::plan;
 pub use snapshot::Snapshot;
-pub use timeline::{rehearse, Scheduled, Timeline};
+pub use timeline::{rehearse, rehearse_with_progress, Scheduled, Timeline};
 pub use traffic::Speeds;
 pub use world::{Disk, Link, Node, Partition, World};

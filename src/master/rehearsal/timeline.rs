@@ -56,6 +56,16 @@ struct Told {
 
 /// The events are in the order of their times.
 pub fn rehearse(engine: &mut Engine, events: &[Scheduled]) -> Timeline {
+    rehearse_with_progress(engine, events, &mut |_| {})
+}
+
+/// Calls `progress` after each step.
+#[doc(hidden)]
+pub fn rehearse_with_progress(
+    engine: &mut Engine,
+    events: &[Scheduled],
+    progress: &mut dyn FnMut(&Engine),
+) -> Timeline {
     let (mut it, mut told) = (Timeline::default(), Told::default());
     let (mut unavailable, mut reduced) = (0, 0);
     let horizon = events.last().map_or(Duration::ZERO, |it| it.at) + HORIZON;
@@ -78,6 +88,7 @@ pub fn rehearse(engine: &mut Engine, events: &[Scheduled]) -> Timeline {
         let (is_unavailable, is_reduced) =
             (engine.impact.is_unavailable(), engine.impact.short() > 0);
         engine.step(events.peek().map_or(Duration::MAX, |it| it.at - engine.now));
+        progress(engine);
         unavailable += u64::from(is_unavailable) * (engine.now.as_secs() - secs);
         reduced += u64::from(is_reduced) * (engine.now.as_secs() - secs);
     }
