@@ -6,6 +6,7 @@ pub mod client;
 pub(super) mod idle;
 pub(super) mod io;
 pub mod posts;
+pub(super) mod presence;
 pub(super) mod request_line;
 pub mod server;
 pub(super) mod side_ports;

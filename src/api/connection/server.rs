@@ -3,6 +3,7 @@
 //! The router is axum's, built from the route table. As in v3.5.3, a path must equal that of a
 //! route after percent-decoding; nothing is cleaned or redirected.
 
+use super::presence::Presence;
 use crate::api::idle::{Connection, IdleConnections};
 use crate::api::io::{Expected, HyperIo};
 use crate::api::reply::Reply;
@@ -211,13 +212,20 @@ impl Acceptor {
             let expected = Expected::default();
             expected.set(Some(env.now() + limits::HTTP_TIMEOUT));
             let certified = stream.certified();
-            let io = HyperIo::server(stream, env.clone(), expected.clone(), limits::HTTP_TIMEOUT);
+            let presence = Presence::of(stream);
+            let io = HyperIo::server(
+                Box::new(presence.clone()),
+                env.clone(),
+                expected.clone(),
+                limits::HTTP_TIMEOUT,
+            );
             let service = service_fn(|request: Request<Incoming>| {
                 expected.set(None);
                 place.works();
                 let (env, router, expected, place) =
                     (env.clone(), router.clone(), expected.clone(), place.clone());
                 let mut request = request.map(Body::new);
+                request.extensions_mut().insert(presence.watch());
                 if let Some(names) = &certified {
                     request.extensions_mut().insert(names.clone());
                 }

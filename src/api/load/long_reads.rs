@@ -1,6 +1,7 @@
 //! Reads that grow with the cluster, such as that of a node with thousands of replicas. A route's reads
 //! go to threads of their own while they take long. Those of nodes and clients never wait behind diagnostics.
 
+use crate::api::connection::presence::Watch;
 use crate::api::table::{find, routes};
 use crate::api::workers::Workers;
 use crate::env::Env;
@@ -57,8 +58,13 @@ impl LongReads {
         Self { env: env.clone(), workers, diagnostics: OnceLock::new(), by_path: by_path.collect() }
     }
 
-    /// Runs a read of the route with this path. It ends with its caller. `None`: the master stops.
-    pub async fn run<T, F>(&self, path: &str, read: impl FnOnce() -> F) -> Option<T>
+    /// Runs a read of the route with this path. It ends with its caller. `None`: that has left, or the master stops.
+    pub async fn run<T, F>(
+        &self,
+        path: &str,
+        caller: Option<Watch>,
+        read: impl FnOnce() -> F,
+    ) -> Option<T>
     where
         T: Send + 'static,
         F: Future<Output = T> + Send + 'static,
@@ -77,6 +83,11 @@ impl LongReads {
             false => self.diagnostics.get_or_init(|| Workers::start(&self.env, "diagnostics")),
         };
         workers.run(Box::pin(async move {
+            if let Some(caller) = caller {
+                if caller.has_left(&env).await {
+                    return;
+                }
+            }
             let began = env.now();
             let output = tokio::select! {
                 biased;
@@ -112,7 +123,10 @@ mod tests {
         let threads = async |path: &str| {
             (0..READS_COUNTED).for_each(|_| reads.by_path[path].add(LONG * 4));
             let thread = || async { std::thread::current().id() };
-            [reads.run(path, thread).await.unwrap(), reads.run(path, thread).await.unwrap()]
+            [
+                reads.run(path, None, thread).await.unwrap(),
+                reads.run(path, None, thread).await.unwrap(),
+            ]
         };
         let of_diagnostics = threads("/health").await;
         for path in POLLED.into_iter().chain(["/client/partitions", "/dataNode/get"]) {
@@ -125,7 +139,7 @@ mod tests {
         let reads = LongReads::start(&production());
         (0..READS_COUNTED).for_each(|_| reads.by_path["/dataNode/get"].add(LONG * 2));
         let thread = || async { std::thread::current().id() };
-        assert_ne!(reads.run("/dataNode/get", thread).await.unwrap(), thread().await);
-        assert_eq!(reads.run("/admin/getVol", thread).await.unwrap(), thread().await);
+        assert_ne!(reads.run("/dataNode/get", None, thread).await.unwrap(), thread().await);
+        assert_eq!(reads.run("/admin/getVol", None, thread).await.unwrap(), thread().await);
     }
 }

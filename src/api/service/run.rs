@@ -37,7 +37,7 @@ impl Service {
             if route.effect == Effect::Read {
                 return self
                     .long_reads
-                    .run(route.path, || outcome(ctx))
+                    .run(route.path, ctx.head.extensions.get().cloned(), || outcome(ctx))
                     .await
                     .unwrap_or_else(stops);
             }
