@@ -16,7 +16,7 @@ use super::follower_views;
 use super::guard::{Guard, Principal};
 use super::joined::Joined;
 use super::limiter::{Limiter, Verdict};
-use super::load::volume_list::VolumeList;
+use super::load::lists::Lists;
 use super::long_reads::LongReads;
 use super::params::Params;
 use super::proxy;
@@ -58,7 +58,7 @@ pub struct Service {
     pub guard: Guard,
     shares: Shares,
     pub(super) cache: ResponseCache,
-    pub(super) volume_list: VolumeList,
+    pub(super) lists: Lists,
     joined: Joined,
     bodies: Bodies,
     long_reports: Workers,
@@ -87,7 +87,7 @@ impl Service {
             guard: Guard::default(),
             shares: Shares::default(),
             cache: ResponseCache::default(),
-            volume_list: VolumeList::default(),
+            lists: Lists::default(),
             joined: Joined::default(),
             bodies: Bodies::default(),
             started,

@@ -56,8 +56,8 @@ impl LargeView {
         without_partitions(cluster, volume, &facts)
     }
 
-    pub fn items(&self) -> impl Iterator<Item = Arc<Piece>> + '_ {
-        self.pieces.iter().map(|it| it.text.clone())
+    pub fn items(&self) -> Vec<Arc<Piece>> {
+        self.pieces.iter().map(|it| it.text.clone()).collect()
     }
 }
 
@@ -83,7 +83,7 @@ mod tests {
             }
             let before = Vec::from_iter(view.items());
             let frame = go::json::to_vec(&view.refresh(&world.view(), &volume, scope)).unwrap();
-            let text = Prepared::filled(&frame, "DataPartitions", view.items()).whole().plain;
+            let text = Prepared::filled(&frame, &[("DataPartitions", &view.items())]).whole().plain;
             assert!(text == go::json::to_vec(&data_partitions(&world.view(), &volume)).unwrap());
             let replaced =
                 before.iter().filter(|old| !view.items().any(|it| Arc::ptr_eq(old, &it)));

@@ -1,38 +1,35 @@
 //! Large replies that share pieces with their earlier versions. Each piece is compressed once.
 
-use crate::gzip::{Ready, LEVEL};
+use crate::gzip::{member, Deflated, Level, Ready};
 use bytes::Bytes;
-use flate2::write::DeflateEncoder;
-use flate2::Crc;
-use std::io::Write;
 use std::sync::{Arc, OnceLock};
+use xxhash_rust::xxh3::xxh3_64;
 
 /// A smaller reply is compressed as a whole.
-const SPLICED_BYTES_MIN: usize = 64 << 10;
-/// Deflate, with no name and no time (RFC 1952).
-const GZIP_HEADER: [u8; 10] = [0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff];
-/// An empty final block (RFC 1951).
-const LAST_BLOCK: [u8; 2] = [3, 0];
+pub const SPLICED_BYTES_MIN: usize = 64 << 10;
 
 #[derive(Debug)]
 pub struct Piece {
     text: Box<[u8]>,
-    deflated: OnceLock<(Box<[u8]>, Crc)>,
+    hash: OnceLock<u64>,
+    deflated: OnceLock<Deflated>,
 }
 
 impl Piece {
     pub fn new(text: impl Into<Box<[u8]>>) -> Arc<Self> {
-        Arc::new(Self { text: text.into(), deflated: OnceLock::new() })
+        Arc::new(Self { text: text.into(), hash: OnceLock::new(), deflated: OnceLock::new() })
     }
 
-    /// A flush ends the blocks at a byte boundary without ending the stream, so others can follow.
-    fn deflated(&self) -> &(Box<[u8]>, Crc) {
-        self.deflated.get_or_init(|| {
-            let (mut encoder, mut crc) = (DeflateEncoder::new(Vec::new(), LEVEL), Crc::new());
-            crc.update(&self.text);
-            let blocks = encoder.write_all(&self.text).and_then(|()| encoder.flush_finish());
-            (blocks.expect("a Vec takes every byte").into(), crc)
-        })
+    pub fn text(&self) -> &[u8] {
+        &self.text
+    }
+
+    pub fn hash(&self) -> u64 {
+        *self.hash.get_or_init(|| xxh3_64(&self.text))
+    }
+
+    fn deflated(&self) -> &Deflated {
+        self.deflated.get_or_init(|| Deflated::of(&self.text, Level::Thorough))
     }
 }
 
@@ -59,16 +56,8 @@ impl Spliced {
         Ready::new(Vec::from_iter(self.pieces.iter().map(|it| &*it.text)).concat().into())
     }
 
-    /// One gzip member: not every reader takes several.
     fn compress(&self) -> Bytes {
-        let (mut parts, mut crc) = (vec![&GZIP_HEADER[..]], Crc::new());
-        for (blocks, of_piece) in self.pieces.iter().map(|it| it.deflated()) {
-            parts.push(blocks);
-            crc.combine(of_piece);
-        }
-        let (sum, size) = (crc.sum().to_le_bytes(), crc.amount().to_le_bytes());
-        parts.extend([&LAST_BLOCK[..], &sum, &size]);
-        parts.concat().into()
+        member(self.pieces.iter().map(|it| it.deflated()))
     }
 }
 
@@ -79,26 +68,38 @@ impl From<Bytes> for Prepared {
 }
 
 impl Prepared {
-    /// The JSON text `frame`, with `items` in its empty list named `key`.
+    /// The JSON text `frame`, with items in the empty lists that have these keys.
     ///
     /// # Panics
-    /// It has no such list.
-    pub fn filled(frame: &[u8], key: &str, items: impl IntoIterator<Item = Arc<Piece>>) -> Self {
-        let list = format!(r#""{key}":[]"#);
-        let at = memchr::memmem::find(frame, list.as_bytes()).expect("the frame has the list");
-        let (head, tail) = frame.split_at(at + list.len() - 1);
-        let (mut pieces, comma) = (vec![Piece::new(head)], Piece::new(*b","));
-        for item in items.into_iter().filter(|it| !it.text.is_empty()) {
-            if pieces.len() > 1 {
-                pieces.push(comma.clone());
-            }
-            pieces.push(item);
+    /// It has no such lists in this order.
+    pub fn filled(mut frame: &[u8], lists: &[(&str, &[Arc<Piece>])]) -> Self {
+        let (mut pieces, comma) = (Vec::new(), Piece::new(*b","));
+        for (key, items) in lists {
+            let list = format!(r#""{key}":[]"#);
+            let at = memchr::memmem::find(frame, list.as_bytes()).expect("the frame has the list");
+            let (head, tail) = frame.split_at(at + list.len() - 1);
+            pieces.push(Piece::new(head));
+            let items = items.iter().filter(|it| !it.text.is_empty());
+            pieces.extend(items.flat_map(|it| [&comma, it]).skip(1).cloned());
+            frame = tail;
         }
-        pieces.push(Piece::new(tail));
+        pieces.push(Piece::new(frame));
+        Self::of_pieces(pieces)
+    }
+
+    pub fn of_pieces(pieces: Vec<Arc<Piece>>) -> Self {
         let spliced = Spliced { pieces, ..Spliced::default() };
         match spliced.size() < SPLICED_BYTES_MIN {
             true => Self::Whole(spliced.concatenate()),
             false => Self::Spliced(spliced.into()),
+        }
+    }
+
+    /// A whole reply has none.
+    pub fn pieces(&self) -> &[Arc<Piece>] {
+        match self {
+            Self::Whole(_) => &[],
+            Self::Spliced(it) => &it.pieces,
         }
     }
 
@@ -124,6 +125,14 @@ impl Prepared {
         }
     }
 
+    /// For a reply that is not kept for long. Its pieces are, if it has any.
+    pub fn fast_gzip(&self) -> Bytes {
+        match self {
+            Self::Whole(it) => it.gzip_at(Level::Fast),
+            Self::Spliced(_) => self.gzip(),
+        }
+    }
+
     /// Both have the same text in the same pieces.
     pub fn is_same(&self, other: &Self) -> bool {
         match (self, other) {
@@ -144,8 +153,11 @@ mod tests {
     use std::io::Read;
 
     fn list(items: &[&str]) -> Prepared {
-        let items = items.iter().map(|it| Piece::new(it.as_bytes()));
-        Prepared::filled(br#"{"A":"\"B\":[]","B":[],"C":[]}"#, "B", items)
+        let items = Vec::from_iter(items.iter().map(|it| Piece::new(it.as_bytes())));
+        Prepared::filled(
+            br#"{"A":"\"B\":[]","B":[],"C":[]}"#,
+            &[("B", &items), ("C", &[Piece::new(*b"7")])],
+        )
     }
 
     #[test]
@@ -153,7 +165,7 @@ mod tests {
         for count in [1, 100_000_u64] {
             let long = String::from_iter((0..count).map(|it| (it * it).to_string()));
             let reply = list(&["", "1", &long, "", "2", ""]);
-            let expected = format!(r#"{{"A":"\"B\":[]","B":[1,{long},2],"C":[]}}"#);
+            let expected = format!(r#"{{"A":"\"B\":[]","B":[1,{long},2],"C":[7]}}"#);
             let mut read = String::new();
             flate2::read::GzDecoder::new(&*reply.gzip()).read_to_string(&mut read).unwrap();
             assert!(read == expected && reply.whole().plain == expected);

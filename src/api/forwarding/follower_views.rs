@@ -3,6 +3,7 @@
 //!
 //! Invariant: an answer from such a view says how old it is.
 
+use super::deltas::{Deltas, Known};
 use crate::api::client::Client;
 use crate::api::guard;
 use crate::api::reply::{success, Reply};
@@ -56,10 +57,15 @@ struct Changed {
     views: BTreeMap<VolumeId, Box<RawValue>>,
     /// The same of `/client/metaPartitions`.
     meta_views: BTreeMap<VolumeId, Box<RawValue>>,
+    deltas: Deltas,
 }
 
 /// The leader's answer, which copies the views that are ready.
 pub fn encode(term: u64, changed: &ChangedViews) -> Bytes {
+    encode_with(term, changed, &Deltas::default())
+}
+
+pub(in crate::api) fn encode_with(term: u64, changed: &ChangedViews, deltas: &Deltas) -> Bytes {
     const BEFORE: &[u8] = br#"{"code":0,"msg":"success","data":"#;
     let ChangedViews { replies, until, is_all } = changed;
     let mut body = BEFORE.to_vec();
@@ -76,6 +82,10 @@ pub fn encode(term: u64, changed: &ChangedViews) -> Bytes {
         }
         body.push(b'}');
     }
+    if !deltas.is_empty() {
+        body.extend(br#","Deltas":"#);
+        body.extend(go::json::to_vec(deltas).expect("it has no floats"));
+    }
     body.extend(b"}}");
     body.into()
 }
@@ -91,10 +101,11 @@ struct Received<T> {
 
 /// A follower's reply to `/client/partitions`, if it has a view of the volume.
 pub fn reply(master: &Master, volume: VolumeId, as_gzip: bool) -> Option<Reply> {
-    let (ready, given) = master.followed.get((PartitionKind::Data, volume), master.env.now())?;
+    let (ready, given) =
+        master.followed.prepared((PartitionKind::Data, volume), master.env.now())?;
     let is_recent =
         master.env.now().since(given) <= SERVED_FOR || mutant!("a follower serves old hosts");
-    is_recent.then(|| with_age(master, Reply::ready(&ready, as_gzip), Some(given)))
+    is_recent.then(|| with_age(master, Reply::view(ready, as_gzip), Some(given)))
 }
 
 /// The reply with its age, if it is made from a view that a leader gave at this time.
@@ -105,8 +116,11 @@ pub fn with_age(master: &Master, reply: Reply, given: Option<Mono>) -> Reply {
 }
 
 /// Takes in what the leader was asked for at this time.
-fn take(master: &Master, changed: Changed, asked: Mono) -> Result<(), ApiError> {
-    let Changed { term, is_all, views, meta_views, .. } = changed;
+fn take(master: &Master, changed: Changed, known: Known, asked: Mono) -> Result<(), ApiError> {
+    let Changed { term, is_all, views, meta_views, deltas, .. } = changed;
+    for (volume, view) in deltas.views(known).ok_or(errors::MARSHAL_DATA)? {
+        master.followed.put_prepared((PartitionKind::Data, volume), view, term, asked);
+    }
     for (kind, views) in [(PartitionKind::Data, views), (PartitionKind::Meta, meta_views)] {
         for (volume, view) in views {
             // It is kept: without the room that it grew into.
@@ -186,7 +200,15 @@ async fn fetch(
         if let Some(vouched) = guard::vouch_for_this_master(&master.state(), &target) {
             request = request.header(guard::VOUCHED, vouched);
         }
-        let request = request.body(Body::empty()).map_err(|e| e.to_string())?;
+        let large = master.followed.large();
+        let known = Known::from_iter(
+            large.iter().flat_map(|it| it.pieces()).map(|it| (it.hash(), it.clone())),
+        );
+        let hashes = match large.is_empty() {
+            true => Body::empty(),
+            false => serde_json::Value::from_iter(known.keys().copied()).to_string().into(),
+        };
+        let request = request.body(hashes).map_err(|e| e.to_string())?;
         let deadline = asked + FOLLOWER_FETCH_TIMEOUT;
         let (status, body) = client
             .ask(leader, request, limits::HTTP_REPORT_BYTES_MAX, deadline)
@@ -196,9 +218,9 @@ async fn fetch(
             return Err(format!("status {status}"));
         }
         let changed: Changed = data_of(&body).map_err(|fault| fault.to_string())?;
-        let is_all = changed.is_all;
-        *last = (changed.term, changed.until);
-        take(master, changed, asked).map_err(|fault| fault.to_string())?;
+        let Changed { term, until, is_all, .. } = changed;
+        take(master, changed, known, asked).map_err(|fault| fault.to_string())?;
+        *last = (term, until);
         if is_all {
             return Ok(());
         }

@@ -4,6 +4,7 @@ use super::{look, volume};
 use crate::api::auth;
 use crate::api::cache::cached;
 use crate::api::follower_views::{self, with_age, CHANGED};
+use crate::api::forwarding::deltas::Deltas;
 use crate::api::params::{parse, Params};
 use crate::api::reply::{Reply, ACCEPT_ENCODING};
 use crate::api::request::Ctx;
@@ -12,7 +13,6 @@ use crate::model::VolumeType;
 use crate::plan::local_clients::{self, LastSeen};
 use crate::view::volume::VolStatInfo;
 use crate::wire::reply::{errors, ApiError};
-use bytes::Bytes;
 
 pub const ROUTES: &[Route] = &[
     open("/client/vol", GET_POST, Leader, Read, Reader, "client view of a volume")
@@ -82,19 +82,14 @@ pub async fn vol(ctx: Ctx) -> Result<Reply, ApiError> {
     if !skip && !volume::is_auth_key(auth_key, &record.owner) {
         return Err(volume::wrong_key(name, auth_key));
     }
-    let (mut reply, partitions) = ctx.master.volume_views(name)?;
-    // With this key object nodes let anybody write to the volume.
-    if !ctx.gets(Owner, name) {
-        let text =
-            String::from_utf8_lossy(&reply.whole().plain).replace(&record.oss_secret_key, "");
-        reply = Bytes::from(text).into();
-    }
+    let (reply, partitions) = ctx.master.volume_views(name)?;
+    let reply = if ctx.gets(Owner, name) { &reply.whole } else { reply.redacted() };
     if record.authenticate && !skip {
         let key = ctx.master.config.service_key.bytes();
-        return auth::volume_reply(&ctx.master.env, key, ctx.form(), name, &reply.whole().plain)
+        return auth::volume_reply(&ctx.master.env, key, ctx.form(), name, &reply.plain)
             .map(Reply::text);
     }
-    Ok(with_age(&ctx.master, Reply::view(reply, false), partitions.inherited))
+    Ok(with_age(&ctx.master, Reply::ready(reply, false), partitions.inherited))
 }
 
 /// `/client/partitions`: the ready view of the data partitions, compressed for exactly `gzip`.
@@ -111,7 +106,11 @@ pub async fn changed_partitions(ctx: Ctx) -> Result<Reply, ApiError> {
     let term = ctx.master.ready_term().ok_or(errors::NO_LEADER)?.0;
     let (its_term, since) = (p.valid_or("term", 0)?, p.valid_or("since", 0)?);
     let since = if its_term == term { since } else { 0 };
-    Ok(Reply::cached(follower_views::encode(term, &ctx.master.changed_views(since).await)))
+    let (known, mut deltas) = (serde_json::from_slice(&ctx.body).ok(), Deltas::default());
+    let whole = ctx.master.changed_views_unless(since, |of, view| {
+        known.as_ref().is_some_and(|known| deltas.add(of, view, known))
+    });
+    Ok(Reply::cached(follower_views::encode_with(term, &whole.await, &deltas)))
 }
 
 /// `/client/metaPartitions`.

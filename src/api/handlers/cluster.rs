@@ -2,20 +2,21 @@
 
 use super::look;
 use crate::api::cache::cached;
-use crate::api::reply::{success, Reply};
+use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::master;
 use crate::master::adoption::has_called;
 use crate::master::leadership::Leadership;
 use crate::plan::cluster::Cluster;
+use crate::plan::statistics::Statistics;
 use crate::view::cluster::{
     About, ClusterInfo, ClusterStatInfo, ClusterView, UpgradeCompatibleSettings,
 };
 use crate::view::node::{InvalidNodeView, NodeView};
 use crate::view::op_log::{self, Question};
 use crate::wire::reply::{errors, ApiError};
-use crate::wire::spliced::Prepared;
+use std::sync::Arc;
 
 pub const ROUTES: &[Route] = &[
     open(
@@ -95,11 +96,17 @@ pub async fn get_cluster(ctx: Ctx) -> Result<Reply, ApiError> {
             .form()
             .and_then(|p| p.value_or("volStorageClass", false))
             .map_err(ApiError::into_internal)?;
-        let view = view_by(&ctx, classes, ClusterView::without_volumes);
-        let Some(frame) = success(&view) else { return Ok(Reply::ok(&view)) };
-        let statistics = ctx.master.live().checks.statistics().clone();
-        let volumes = ctx.service.volume_list.items(&ctx.master.state(), &statistics);
-        Ok(Reply::prepared(Prepared::filled(&frame, "VolStatInfo", [volumes])))
+        let lists = &ctx.service.lists;
+        Ok(view_by(&ctx, |cluster, flash_nodes, about, statistics| {
+            let mut view = ClusterView::without_volumes(cluster, flash_nodes, about, classes);
+            let meta = lists.meta_nodes.items(&std::mem::take(&mut view.meta_nodes));
+            let data = lists.data_nodes.items(&std::mem::take(&mut view.data_nodes));
+            let volumes = lists.volumes.items(cluster.state, statistics);
+            Reply::filled(
+                &view,
+                &[("VolStatInfo", &[volumes]), ("MetaNodes", &[meta]), ("DataNodes", &[data])],
+            )
+        }))
     })
 }
 
@@ -112,14 +119,15 @@ pub(crate) fn leader_addr(ctx: &Ctx) -> Option<String> {
 
 /// The cluster as it is now. `classes` adds the use by storage class.
 pub fn view(ctx: &Ctx, classes: bool) -> ClusterView {
-    view_by(ctx, classes, ClusterView::with)
+    view_by(ctx, |cluster, flash_nodes, about, _| {
+        ClusterView::with(cluster, flash_nodes, about, classes)
+    })
 }
 
-fn view_by(
+fn view_by<T>(
     ctx: &Ctx,
-    classes: bool,
-    make: fn(&Cluster<'_>, Vec<NodeView>, &About<'_>, bool) -> ClusterView,
-) -> ClusterView {
+    make: impl FnOnce(&Cluster<'_>, Vec<NodeView>, &About<'_>, &Arc<Statistics>) -> T,
+) -> T {
     let leader_addr = leader_addr(ctx).unwrap_or_default();
     let masters = master::masters::masters(&ctx.master);
     let statistics = ctx.master.live().checks.statistics().clone();
@@ -129,7 +137,7 @@ fn view_by(
     let reports = ctx.master.reports();
     let cluster = moment.view(&reports);
     let flash_nodes = ctx.master.live().features.flash_nodes(&cluster);
-    make(&cluster, flash_nodes, &about, classes)
+    make(&cluster, flash_nodes, &about, &statistics)
 }
 
 /// `/cluster/stat`.
@@ -151,7 +159,11 @@ pub async fn upgrade_compatible_settings(ctx: Ctx) -> Result<Reply, ApiError> {
 /// `/admin/cluster/getAllDataNodes`: every data node asks it every 10 s.
 pub async fn all_data_nodes(ctx: Ctx) -> Result<Reply, ApiError> {
     has_called(&ctx.master, &ctx.asker.addr);
-    cached(&ctx, || Ok(Reply::ok(&look(&ctx, NodeView::data_nodes_with_certain_ids))))
+    cached(&ctx, || {
+        let nodes = look(&ctx, NodeView::data_nodes_with_certain_ids);
+        let items = ctx.service.lists.data_nodes.items(&nodes);
+        Ok(Reply::filled(&Vec::<NodeView>::new(), &[("data", &[items])]))
+    })
 }
 
 /// `/admin/cluster/getAllMetaNodes`.

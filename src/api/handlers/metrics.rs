@@ -62,7 +62,7 @@ pub async fn page(ctx: Ctx) -> Result<Reply, ApiError> {
             let (state, now) = (master.state(), master.env.now());
             let without_view = |volume: &&Arc<Volume>| {
                 master.config.enable_follower_cache
-                    && master.followed.get((PartitionKind::Data, volume.id), now).is_none()
+                    && master.followed.prepared((PartitionKind::Data, volume.id), now).is_none()
             };
             let volumes =
                 state.volumes.values().filter(without_view).map(|volume| volume.name.as_str());

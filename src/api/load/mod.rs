@@ -3,8 +3,8 @@
 pub(crate) mod cache;
 pub(super) mod joined;
 pub mod limiter;
+pub(super) mod lists;
 pub(super) mod long_reads;
 pub(crate) mod share;
 pub(super) mod timings;
-pub(super) mod volume_list;
 pub(super) mod workers;

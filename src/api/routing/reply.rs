@@ -4,7 +4,7 @@ use crate::go;
 use crate::mutants::mutant;
 use crate::wire::gzip::Ready;
 use crate::wire::reply::{code, ApiError};
-use crate::wire::spliced::Prepared;
+use crate::wire::spliced::{Piece, Prepared};
 use crate::wire::verdict::{self, Verdict};
 use axum::body::Body;
 use axum::response::Response;
@@ -12,14 +12,15 @@ use bytes::Bytes;
 use http::header::{self, CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS};
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 use serde::Serialize;
+use std::sync::Arc;
 
 /// Asks for a compressed reply.
 pub const ACCEPT_ENCODING: HeaderName = HeaderName::from_static("x-cfs-accept-encoding");
 /// Says how the reply is compressed.
 pub const CONTENT_ENCODING: HeaderName = HeaderName::from_static("x-cfs-content-encoding");
 
-/// For a smaller reply, compressing costs more than it saves.
-const COMPRESSED_BYTES_MIN: usize = 16 << 10;
+/// A smaller reply grows by its compression and the headers for it.
+const COMPRESSED_BYTES_MIN: usize = 320;
 
 const JSON: HeaderValue = HeaderValue::from_static("application/json");
 const PLAIN: HeaderValue = HeaderValue::from_static("text/plain; charset=utf-8");
@@ -84,8 +85,16 @@ impl Reply {
         }
     }
 
+    /// Success with data whose empty lists get these items.
+    pub(crate) fn filled(data: &impl Serialize, lists: &[(&str, &[Arc<Piece>])]) -> Self {
+        match success(data) {
+            Some(frame) => Self::prepared(Prepared::filled(&frame, lists)),
+            None => Self::ok(data),
+        }
+    }
+
     /// A whole success reply.
-    pub(crate) fn prepared(reply: Prepared) -> Self {
+    fn prepared(reply: Prepared) -> Self {
         Kind::Envelope(reply).into()
     }
 
@@ -200,7 +209,11 @@ impl Reply {
         let own = request.get(ACCEPT_ENCODING);
         if let Kind::Envelope(ready) | Kind::View(ready) = &self.kind {
             if own.is_none() && ready.size() >= COMPRESSED_BYTES_MIN && accepts_gzip(request) {
-                self.kind = Kind::Ready { body: ready.gzip(), content_type: JSON, encoding: None };
+                let body = match self.kind {
+                    Kind::View(_) => ready.gzip(),
+                    _ => ready.fast_gzip(),
+                };
+                self.kind = Kind::Ready { body, content_type: JSON, encoding: None };
                 self.headers.push((header::CONTENT_ENCODING, HeaderValue::from_static("gzip")));
                 self.headers.push((header::VARY, header::ACCEPT_ENCODING.into()));
             }

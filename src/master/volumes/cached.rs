@@ -23,7 +23,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 /// A ready view of a volume that has changed is shown for so long; afterwards clients that ask get a
@@ -36,10 +36,27 @@ pub const CHANGED_VIEWS_BYTES_MAX: usize = 4 << 20;
 #[derive(Default)]
 struct Views {
     /// The volume's own view, and that of its meta partitions.
-    volume: Option<View<(Prepared, Listing)>>,
+    volume: Option<View<(Arc<VolumeReply>, Listing)>>,
     data_partitions: Option<View<Listing>>,
     /// Locked during a build, so that no older view replaces a newer one.
-    large: Arc<Mutex<LargeView>>,
+    large: Arc<Mutex<Option<Box<LargeView>>>>,
+}
+
+/// The reply of `/client/vol`.
+pub(crate) struct VolumeReply {
+    pub whole: Ready,
+    secret_key: String,
+    redacted: OnceLock<Ready>,
+}
+
+impl VolumeReply {
+    /// Without the key with which object nodes let anybody write to the volume.
+    pub fn redacted(&self) -> &Ready {
+        self.redacted.get_or_init(|| {
+            let text = String::from_utf8_lossy(&self.whole.plain).replace(&self.secret_key, "");
+            Ready::new(text.into())
+        })
+    }
 }
 
 /// The ready reply about the partitions of one kind.
@@ -119,7 +136,7 @@ impl Cached {
         self.lock().remove(&id);
     }
 
-    fn changed(&self, since: u64) -> ChangedViews {
+    fn changed(&self, since: u64, mut takes: impl FnMut(Of, &Prepared) -> bool) -> ChangedViews {
         let mut changed: Vec<(Of, Listing)> = Vec::new();
         for (id, views) in self.lock().iter() {
             let data = views.data_partitions.iter().map(|it| (PartitionKind::Data, &it.reply));
@@ -138,6 +155,7 @@ impl Cached {
         let is_all = count == changed.len();
         changed.truncate(count);
         let until = changed.last().map_or(since, |(_, view)| view.change);
+        changed.retain(|(of, view)| !takes(*of, &view.reply));
         let replies = changed.into_iter().map(|(id, view)| (id, view.reply.whole())).collect();
         ChangedViews { replies, until, is_all }
     }
@@ -160,8 +178,17 @@ impl Cached {
         let (built_at, took) = (moment.now, since(master, &moment));
         let mut views = self.lock();
         let there = &mut views.entry(id).or_default().volume;
-        let partitions = self.after(there.take().map(|view| view.reply.1), plain.into(), inherited);
-        *there = Some(View { reply: (whole.into(), partitions), built_at, took });
+        let (last, listing) = there.take().map(|view| view.reply).unzip();
+        let reply = last.filter(|it| it.whole.plain == whole).unwrap_or_else(|| {
+            let secret_key = volume.oss_secret_key.clone();
+            Arc::new(VolumeReply {
+                whole: Ready::new(whole),
+                secret_key,
+                redacted: OnceLock::new(),
+            })
+        });
+        let listing = self.after(listing, plain.into(), inherited);
+        *there = Some(View { reply: (reply, listing), built_at, took });
     }
 
     /// Rebuilds the view of the data partitions. A hot volume without any keeps its last view.
@@ -177,11 +204,12 @@ impl Cached {
         let reports = master.reports();
         let cluster = moment.view(&reports);
         // A panic must not leave half an update behind.
-        let mut kept = std::mem::take(&mut *large);
+        let kept = large.take();
         let (plain, inherited) = if is_large(&moment.state, id) && !reports.presumes(moment.now) {
+            let mut kept = kept.unwrap_or_default();
             let frame = envelope(&kept.refresh(&cluster, volume, scope));
-            *large = kept;
-            (Prepared::filled(&frame, "DataPartitions", large.items()), None)
+            let items = large.insert(kept).items();
+            (Prepared::filled(&frame, &[("DataPartitions", &items)]), None)
         } else {
             let Some(mut view) = client::data_partitions(&cluster, volume) else { return };
             let inherited =
@@ -247,10 +275,10 @@ impl Master {
     /// [`errors::VOL_NOT_EXISTS`].
     pub fn volume_replies(&self, name: &str) -> Result<(Bytes, Partitions), ApiError> {
         let (volume, partitions) = self.volume_views(name)?;
-        Ok((volume.whole().plain, Partitions::of(&partitions)))
+        Ok((volume.whole.plain.clone(), Partitions::of(&partitions)))
     }
 
-    pub(crate) fn volume_views(&self, name: &str) -> Result<(Prepared, Listing), ApiError> {
+    pub(crate) fn volume_views(&self, name: &str) -> Result<(Arc<VolumeReply>, Listing), ApiError> {
         let id = self.volume_id(name)?;
         self.ready(id, |views| views.volume.as_mut(), |cached| cached.refresh_volume(self, id))
             .ok_or(errors::VOL_NOT_EXISTS)
@@ -283,13 +311,22 @@ impl Master {
     /// The ready replies about partitions that have changed after `since`: all, or the first
     /// [`CHANGED_VIEWS_BYTES_MAX`] of them.
     pub async fn changed_views(&self, since: u64) -> ChangedViews {
+        self.changed_views_unless(since, |_, _| false).await
+    }
+
+    /// The same without those that the caller `takes` in another form.
+    pub(crate) async fn changed_views_unless(
+        &self,
+        since: u64,
+        takes: impl FnMut(Of, &Prepared) -> bool,
+    ) -> ChangedViews {
         for (n, id) in self.state().volumes.keys().enumerate() {
             if n % VIEWS_AT_A_TIME == VIEWS_AT_A_TIME - 1 {
                 self.env.give_way().await;
             }
             self.data_partitions_view(*id);
         }
-        self.cached.changed(since)
+        self.cached.changed(since, takes)
     }
 
     fn volume_id(&self, name: &str) -> Result<VolumeId, ApiError> {
@@ -345,7 +382,7 @@ mod tests {
             cached.lock().entry(VolumeId(id)).or_default().data_partitions = Some(view);
         };
         let ask = |since: u64| {
-            let ChangedViews { replies, until, is_all } = cached.changed(since);
+            let ChangedViews { replies, until, is_all } = cached.changed(since, |_, _| false);
             (replies.into_iter().map(|((_, id), _)| id.0).collect::<Vec<_>>(), until, is_all)
         };
         assert_eq!(ask(0), (vec![], 0, true));

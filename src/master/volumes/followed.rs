@@ -7,6 +7,7 @@ use crate::env::Mono;
 use crate::ids::VolumeId;
 use crate::model::PartitionKind;
 use crate::wire::gzip::Ready;
+use crate::wire::spliced::{Prepared, SPLICED_BYTES_MIN};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -21,7 +22,7 @@ pub type Of = (PartitionKind, VolumeId);
 pub struct Followed(Mutex<BTreeMap<Of, View>>);
 
 struct View {
-    reply: Ready,
+    reply: Prepared,
     refreshed: Mono,
     /// That of the leader that gave it.
     term: u64,
@@ -36,13 +37,32 @@ impl View {
 impl Followed {
     /// A whole reply, and when the leader gave it.
     pub fn get(&self, of: Of, now: Mono) -> Option<(Ready, Mono)> {
+        self.prepared(of, now).map(|(reply, given)| (reply.whole(), given))
+    }
+
+    pub(crate) fn prepared(&self, of: Of, now: Mono) -> Option<(Prepared, Mono)> {
         let views = self.0.lock();
         let view = views.get(&of).filter(|view| view.is_usable(now))?;
         Some((view.reply.clone(), view.refreshed))
     }
 
+    /// Those that the leader may keep in pieces.
+    pub(crate) fn large(&self) -> Vec<Prepared> {
+        let views = self.0.lock();
+        views
+            .values()
+            .map(|it| &it.reply)
+            .filter(|it| it.size() >= SPLICED_BYTES_MIN)
+            .cloned()
+            .collect()
+    }
+
     /// Takes in a reply that the leader of this term was asked for at this time.
     pub fn put(&self, of: Of, reply: Ready, term: u64, asked: Mono) {
+        self.put_prepared(of, Prepared::Whole(reply), term, asked);
+    }
+
+    pub(crate) fn put_prepared(&self, of: Of, reply: Prepared, term: u64, asked: Mono) {
         self.0.lock().insert(of, View { reply, refreshed: asked, term });
     }
 
