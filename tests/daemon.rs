@@ -37,6 +37,8 @@ mod tls;
 mod trials;
 #[path = "daemon/v3_6.rs"]
 mod v3_6;
+#[path = "daemon/views.rs"]
+mod views;
 
 use ask::{done, get, leader, started, terminate, until, CALL_WITHIN, PAUSE, READY_WITHIN};
 use cfs_master::env::tokio::production;

@@ -22,6 +22,10 @@ const CHECKED_AFTER_CHANGE: Duration = Duration::from_secs(30);
 const CHECKED_EVERY: Duration = Duration::from_secs(60);
 /// Data partitions at rest that are checked in a second.
 const CHECKED_A_SECOND: usize = 1_000;
+/// A new leader's first reports change every volume all the time. It checks so many data partitions a second for them.
+const FIRST_CHECKED_A_SECOND: usize = 10_000;
+/// It postpones a check for so long at most.
+const POSTPONED_MAX: Duration = Duration::from_secs(30);
 
 /// When something last changed that checks look at, by volume.
 #[derive(Default)]
@@ -29,6 +33,8 @@ pub struct Changed {
     volumes: BTreeMap<VolumeId, Duration>,
     /// Anything may have changed before it.
     first_look: Duration,
+    /// When first reports were last awaited.
+    presumed_at: Option<Duration>,
     /// Unlike `volumes`, these expire only when a check has seen them.
     details: BTreeMap<VolumeId, Details>,
     seen: Option<Seen>,
@@ -39,6 +45,9 @@ pub struct Changed {
 struct Details {
     all: Option<Duration>,
     partitions: BTreeMap<PartitionId, Duration>,
+    /// The last change that was more than an observation.
+    urgent: Option<Duration>,
+    checked: Option<Duration>,
 }
 
 /// What was there at the last look.
@@ -53,7 +62,8 @@ impl Changed {
     /// Any partition of this volume may have changed.
     pub fn note(&mut self, volume: VolumeId, now: Duration) {
         self.volumes.insert(volume, now);
-        self.details.entry(volume).or_default().all = Some(now);
+        let details = self.details.entry(volume).or_default();
+        (details.all, details.urgent) = (Some(now), Some(now));
     }
 
     #[doc(hidden)]
@@ -63,6 +73,13 @@ impl Changed {
 
     #[doc(hidden)]
     pub fn note_data_partition(&mut self, state: &State, dp: &DataPartition, now: Duration) {
+        self.observe(state, dp, now);
+        self.details.entry(dp.vol_id).or_default().urgent = Some(now);
+    }
+
+    /// A report or a check has news of the partition. Its hosts are the same.
+    #[doc(hidden)]
+    pub fn observe(&mut self, state: &State, dp: &DataPartition, now: Duration) {
         self.volumes.insert(dp.vol_id, now);
         let details = self.details.entry(dp.vol_id).or_default();
         match is_large(state, dp.vol_id) {
@@ -70,6 +87,21 @@ impl Changed {
             true => drop(details.partitions.insert(dp.partition_id, now)),
             false => details.all = Some(now),
         }
+    }
+
+    /// Until when a new leader of a large cluster leaves the volume's data partitions as it last checked them.
+    #[doc(hidden)]
+    pub fn postponed_until(
+        &self,
+        state: &State,
+        volume: VolumeId,
+        now: Duration,
+    ) -> Option<Duration> {
+        let pause = postponement(state);
+        let lately = |at: Option<Duration>| at.is_some_and(|at| is_recent(at, now));
+        let details = self.details.get(&volume)?;
+        let may_wait = !pause.is_zero() && lately(self.presumed_at) && !lately(details.urgent);
+        details.checked.filter(|_| may_wait).map(|at| at + pause)
     }
 
     /// The volumes with a [`Self::scope`], however late their check comes.
@@ -93,6 +125,7 @@ impl Changed {
     pub fn take_scope(&mut self, volume: VolumeId, now: Duration) -> Scope {
         let scope = self.scope(volume);
         if let Some(mut details) = self.details.remove(&volume) {
+            details.checked = Some(now);
             details.all.take_if(|at| !is_recent(*at, now));
             details.partitions.retain(|_, at| is_recent(*at, now));
             if details.all.is_some() || !details.partitions.is_empty() {
@@ -105,6 +138,9 @@ impl Changed {
     /// Notes which records have changed since the last look, and which nodes came or went.
     pub fn look(&mut self, moment: &Moment, reports: &Reports) {
         let (state, now) = (&moment.state, moment.now);
+        if reports.presumes(now) {
+            self.presumed_at = Some(now);
+        }
         let nodes = liveness(moment, reports);
         let before =
             self.seen.replace(Seen { state: state.clone(), rules: moment.rules.clone(), nodes });
@@ -124,19 +160,26 @@ impl Changed {
         let data = changes(old.data_nodes.diff(&state.data_nodes)).map(|node| &node.addr);
         let meta = changes(old.meta_nodes.diff(&state.meta_nodes)).map(|node| &node.addr);
         let records = data
-            .map(|addr| (PartitionKind::Data, addr))
-            .chain(meta.map(|addr| (PartitionKind::Meta, addr)));
+            .map(|addr| (PartitionKind::Data, addr, false))
+            .chain(meta.map(|addr| (PartitionKind::Meta, addr, false)));
         let was = |node| {
             let at = before.nodes.binary_search_by_key(&node, |(node, _)| *node).ok()?;
             Some(before.nodes[at].1)
         };
         let came_or_went = seen.nodes.iter().filter(|(node, is)| was(*node) != Some(*is));
-        let came_or_went = came_or_went.map(|((kind, id), _)| match kind {
-            PartitionKind::Data => (*kind, &state.data_nodes[id].addr),
-            PartitionKind::Meta => (*kind, &state.meta_nodes[id].addr),
+        let came_or_went = came_or_went.map(|(node @ (kind, id), is)| {
+            let addr = match kind {
+                PartitionKind::Data => &state.data_nodes[id].addr,
+                PartitionKind::Meta => &state.meta_nodes[id].addr,
+            };
+            (*kind, addr, was(*node) == Some(Liveness::Unknown) && is.is_active())
         });
-        for (kind, addr) in records.chain(came_or_went) {
+        let mut observed = Vec::new();
+        for (kind, addr, is_first_report) in records.chain(came_or_went) {
             match kind {
+                PartitionKind::Data if is_first_report => {
+                    observed.extend(state.data_partitions_on(addr))
+                }
                 PartitionKind::Data => dps.extend(state.data_partitions_on(addr).map(Arc::as_ref)),
                 PartitionKind::Meta => mps.extend(state.meta_partitions_on(addr).map(Arc::as_ref)),
             }
@@ -145,6 +188,7 @@ impl Changed {
             state.volumes.keys().for_each(|id| self.note(*id, now));
         }
         changes(old.volumes.diff(&state.volumes)).for_each(|it| self.note(it.id, now));
+        observed.into_iter().for_each(|it| self.observe(state, it, now));
         dps.into_iter().for_each(|it| self.note_data_partition(state, it, now));
         mps.into_iter().for_each(|it| self.note_meta_partition(it.vol_id, now));
         self.volumes.retain(|_, at| is_recent(*at, now));
@@ -163,6 +207,13 @@ impl Changed {
 
 fn is_recent(change: Duration, now: Duration) -> bool {
     now.saturating_sub(change) < CHECKED_AFTER_CHANGE
+}
+
+/// The longest time from a check to [`Changed::postponed_until`].
+#[doc(hidden)]
+pub fn postponement(state: &State) -> Duration {
+    POSTPONED_MAX
+        .min(Duration::from_secs((state.data_partitions.len() / FIRST_CHECKED_A_SECOND) as u64))
 }
 
 /// How often partitions at rest are checked.
@@ -257,6 +308,26 @@ mod tests {
         assert!(round(&world, &mut changed, &mut checked).is_empty());
         world.rules.frozen = true;
         assert_eq!(round(&world, &mut changed, &mut checked), [1, 2]);
+    }
+
+    #[test]
+    fn a_new_leader_of_a_large_cluster_postpones_only_what_it_observes() {
+        let mut world = World::one_zone(6);
+        let volume = world.volume(1);
+        let dp = world.data_partitions(&volume, FIRST_CHECKED_A_SECOND as u64).remove(0);
+        let (now, mut moment) = (Duration::from_secs(1), world.moment());
+        let (mut changed, reports) = (Changed::default(), Reports::default());
+        moment.now = now;
+        changed.look(&moment, &reports);
+        changed.observe(&moment.state, &dp, now);
+        let until = |it: &Changed, now| it.postponed_until(&moment.state, volume.id, now);
+        assert_eq!(until(&changed, now), None, "the first check");
+        changed.take_scope(volume.id, now);
+        assert_eq!(until(&changed, now), Some(now + Duration::from_secs(1)));
+        assert_eq!(until(&changed, now + CHECKED_AFTER_CHANGE), None, "no longer new");
+        world.put(DataPartition { rd_only: true, ..dp });
+        changed.look(&Moment { now, ..world.moment() }, &reports);
+        assert_eq!(until(&changed, now), None, "a changed record");
     }
 
     #[test]

@@ -17,7 +17,7 @@ use serde::{Serialize, Serializer};
 use std::collections::BTreeMap;
 
 /// Of a volume with more data partitions, `/admin/getVol` shows how many took writes at the last check.
-pub const PARTITIONS_COUNTED_MAX: usize = 1_000;
+pub const PARTITIONS_COUNTED_MAX: usize = 100;
 
 /// Reply of `/admin/getVol`: the record, and what is counted.
 pub struct SimpleVolView {

@@ -2,6 +2,8 @@
 //! go to threads of their own while they take long. Those of nodes and clients never wait behind diagnostics.
 
 use crate::api::connection::presence::Watch;
+use crate::api::follower_views::CHANGED;
+use crate::api::request::Ctx;
 use crate::api::table::{find, routes};
 use crate::api::workers::Workers;
 use crate::env::Env;
@@ -16,6 +18,8 @@ use tokio::sync::oneshot;
 const LONG: Duration = Duration::from_millis(1);
 /// The mean follows about so many of the last reads.
 const READS_COUNTED: u64 = 16;
+/// Rendering or compressing more data partitions takes long.
+const PARTITIONS_SHORT_MAX: usize = 2_000;
 
 /// What nodes and clients poll, besides their views.
 const POLLED: [&str; 4] =
@@ -25,6 +29,30 @@ fn serves_data_path(path: &str) -> bool {
     path.starts_with("/client/")
         || POLLED.contains(&path)
         || find(path).is_some_and(|it| it.asked_at_start)
+}
+
+#[derive(Default)]
+pub struct Read {
+    path: &'static str,
+    caller: Option<Watch>,
+    /// It may take long even if most reads of its route do not.
+    is_large: bool,
+}
+
+impl Read {
+    pub fn of(ctx: &Ctx) -> Self {
+        let partitions = match ctx.route.path {
+            CHANGED => ctx.master.state().data_partitions.len(),
+            "/client/partitions" => {
+                let state = ctx.master.state();
+                let volume = state.volume_by_name(&ctx.glimpse("name"));
+                volume.map_or(0, |it| state.data_partition_count_of(it.id))
+            }
+            _ => 0,
+        };
+        let caller = ctx.head.extensions.get().cloned();
+        Self { path: ctx.route.path, caller, is_large: partitions > PARTITIONS_SHORT_MAX }
+    }
 }
 
 pub struct LongReads {
@@ -58,11 +86,10 @@ impl LongReads {
         Self { env: env.clone(), workers, diagnostics: OnceLock::new(), by_path: by_path.collect() }
     }
 
-    /// Runs a read of the route with this path. It ends with its caller. `None`: that has left, or the master stops.
+    /// Runs a read. It ends with its caller. `None`: that has left, or the master stops.
     pub async fn run<T, F>(
         &self,
-        path: &str,
-        caller: Option<Watch>,
+        Read { path, caller, is_large }: Read,
         read: impl FnOnce() -> F,
     ) -> Option<T>
     where
@@ -70,7 +97,7 @@ impl LongReads {
         F: Future<Output = T> + Send + 'static,
     {
         let mean = &self.by_path[path];
-        if !mean.is_long() {
+        if !mean.is_long() && !is_large {
             let began = self.env.now();
             let output = read().await;
             mean.add(self.env.now().since(began));
@@ -94,7 +121,9 @@ impl LongReads {
                 () = done.closed() => return,
                 output = read => output,
             };
-            mean.add(env.now().since(began));
+            if !is_large {
+                mean.add(env.now().since(began));
+            }
             drop(done.send(output));
         }));
         output.await.ok()
@@ -105,6 +134,10 @@ impl LongReads {
 mod tests {
     use super::*;
     use crate::env::tokio::production;
+
+    fn read(path: &'static str) -> Read {
+        Read { path, ..Read::default() }
+    }
 
     #[test]
     fn the_mean_follows_many_reads_and_not_one() {
@@ -120,12 +153,12 @@ mod tests {
     #[tokio::test]
     async fn diagnostics_share_no_thread_with_nodes_and_clients() {
         let reads = LongReads::start(&production());
-        let threads = async |path: &str| {
+        let threads = async |path: &'static str| {
             (0..READS_COUNTED).for_each(|_| reads.by_path[path].add(LONG * 4));
             let thread = || async { std::thread::current().id() };
             [
-                reads.run(path, None, thread).await.unwrap(),
-                reads.run(path, None, thread).await.unwrap(),
+                reads.run(read(path), thread).await.unwrap(),
+                reads.run(read(path), thread).await.unwrap(),
             ]
         };
         let of_diagnostics = threads("/health").await;
@@ -139,7 +172,7 @@ mod tests {
         let reads = LongReads::start(&production());
         (0..READS_COUNTED).for_each(|_| reads.by_path["/dataNode/get"].add(LONG * 2));
         let thread = || async { std::thread::current().id() };
-        assert_ne!(reads.run("/dataNode/get", None, thread).await.unwrap(), thread().await);
-        assert_eq!(reads.run("/admin/getVol", None, thread).await.unwrap(), thread().await);
+        assert_ne!(reads.run(read("/dataNode/get"), thread).await.unwrap(), thread().await);
+        assert_eq!(reads.run(read("/admin/getVol"), thread).await.unwrap(), thread().await);
     }
 }

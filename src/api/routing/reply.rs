@@ -204,21 +204,25 @@ impl Reply {
         self
     }
 
-    /// The response to a request with these headers. CubeFS's own header comes before `Accept-Encoding`.
-    pub(crate) fn respond_to(mut self, request: &HeaderMap) -> Response {
-        let own = request.get(ACCEPT_ENCODING);
-        if let Kind::Envelope(ready) | Kind::View(ready) = &self.kind {
-            if own.is_none() && ready.size() >= COMPRESSED_BYTES_MIN && accepts_gzip(request) {
-                let body = match self.kind {
-                    Kind::View(_) => ready.gzip(),
-                    _ => ready.fast_gzip(),
-                };
-                self.kind = Kind::Ready { body, content_type: JSON, encoding: None };
-                self.headers.push((header::CONTENT_ENCODING, HeaderValue::from_static("gzip")));
-                self.headers.push((header::VARY, header::ACCEPT_ENCODING.into()));
-            }
+    /// The body for a request with `Accept-Encoding`, which is kept. CubeFS's own header comes first.
+    pub(crate) fn gzip_for(&self, request: &HeaderMap) -> Option<Bytes> {
+        let is_wanted = !request.contains_key(ACCEPT_ENCODING) && accepts_gzip(request);
+        match &self.kind {
+            _ if !is_wanted || self.size() < COMPRESSED_BYTES_MIN => None,
+            Kind::Envelope(ready) => Some(ready.fast_gzip()),
+            Kind::View(ready) => Some(ready.gzip()),
+            _ => None,
         }
-        self.into_response(own)
+    }
+
+    /// The response to a request with these headers.
+    pub(crate) fn respond_to(mut self, request: &HeaderMap) -> Response {
+        if let Some(body) = self.gzip_for(request) {
+            self.kind = Kind::Ready { body, content_type: JSON, encoding: None };
+            self.headers.push((header::CONTENT_ENCODING, HeaderValue::from_static("gzip")));
+            self.headers.push((header::VARY, header::ACCEPT_ENCODING.into()));
+        }
+        self.into_response(request.get(ACCEPT_ENCODING))
     }
 
     /// The response to a request with this value of [`ACCEPT_ENCODING`].

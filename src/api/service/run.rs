@@ -2,6 +2,7 @@
 
 use super::Service;
 use crate::api::joined::{self, Outcome};
+use crate::api::long_reads::Read;
 use crate::api::proxy;
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
@@ -35,11 +36,8 @@ impl Service {
         let Some(words) = joined::words(&ctx) else {
             // A read may end with its client.
             if route.effect == Effect::Read {
-                return self
-                    .long_reads
-                    .run(route.path, ctx.head.extensions.get().cloned(), || outcome(ctx))
-                    .await
-                    .unwrap_or_else(stops);
+                let outcome = self.long_reads.run(Read::of(&ctx), || compressed_outcome(ctx));
+                return outcome.await.unwrap_or_else(stops);
             }
             let (done, outcome) = oneshot::channel();
             // The client may have gone away.
@@ -104,6 +102,12 @@ impl Service {
             false => drop(self.master.env.tasks.spawn("handler", work)),
         }
     }
+}
+
+/// Compression is part of a read, and belongs on its thread.
+async fn compressed_outcome(ctx: Ctx) -> Outcome {
+    let head = ctx.head.clone();
+    outcome(ctx).await.inspect(|reply| drop(reply.gzip_for(&head.headers)))
 }
 
 /// Runs the handler. A panic ends only its request.

@@ -173,7 +173,8 @@ impl Pacer {
         let patience = if is_delayed { AWAITED_MAX } else { ANSWERED_WITHIN };
         let is_wanted = self.nodes.get(addr).is_some_and(|it| it.is_queued || it.asked.is_some());
         let responds = self.nodes.get(addr).is_none_or(|it| it.missed_pings <= MISSED_PINGS_MAX);
-        (responds || mutant!("an overloaded leader finds no dead node"))
+        let is_alive = responds || mutant!("an overloaded leader finds no dead node");
+        is_alive
             && self.awaited_for(addr, now) < patience
             && (is_wanted || is_delayed)
             && !mutant!("a slow leader blames its nodes")

@@ -15,7 +15,7 @@ use crate::master::volume::volume_name;
 use crate::master::Master;
 use crate::model::{DataPartition, MediaType, MetaPartition, PartitionKind, Volume};
 use crate::mutants::mutant;
-use crate::plan::changed::Checked;
+use crate::plan::changed::{postponement, Checked};
 use crate::plan::cluster::Moment;
 use crate::plan::kept_findings::KeptFindings;
 use crate::plan::meta_partition::{self, Split};
@@ -125,7 +125,11 @@ fn due_for_data_check(master: &Master) -> BTreeSet<VolumeId> {
     let regular = due(master, Check::DataPartitions);
     let (moment, live) = (master.moment(), master.live());
     let large = live.checks.of_large_volumes.iter().filter(|(_, it)| it.is_due(&moment));
-    large.map(|(id, _)| *id).chain(live.changed.pending()).chain(regular).collect()
+    let all = large.map(|(id, _)| *id).chain(live.changed.pending()).chain(regular);
+    all.filter(|id| {
+        live.changed.postponed_until(&moment.state, *id, moment.now) <= Some(moment.now)
+    })
+    .collect()
 }
 
 /// Forgets what was found in volumes that are gone.
@@ -150,7 +154,7 @@ fn check_scope(master: &Master, moment: &Moment, volume: &Volume, scope: &mut Sc
             if found.doubtful.contains(&dp.partition_id)
                 || data_partition::awaits_timeout(&live.reports, dp)
             {
-                live.changed.note_data_partition(state, dp, moment.now);
+                live.changed.observe(state, dp, moment.now);
             }
         }
         found
@@ -158,8 +162,8 @@ fn check_scope(master: &Master, moment: &Moment, volume: &Volume, scope: &mut Sc
     if !is_large(state, id) {
         return check(&Vec::from_iter(state.data_partitions_of_volume(id)));
     }
-    scope.is_all |=
-        master.live().reports.presumes(moment.now.saturating_sub(2 * limits::CHECK_INTERVAL));
+    let interval = 2 * limits::CHECK_INTERVAL + postponement(state);
+    scope.is_all |= master.live().reports.presumes(moment.now.saturating_sub(interval));
     let mut kept = master.live().checks.of_large_volumes.remove(&id).unwrap_or_default();
     let found = kept.refresh((moment, id, &facts), scope, check);
     master.live().checks.of_large_volumes.insert(id, kept);

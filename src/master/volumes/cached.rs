@@ -298,6 +298,16 @@ impl Master {
     }
 
     fn data_partitions_view(&self, id: VolumeId) -> Option<Listing> {
+        let (state, now) = (self.state(), self.env.now().0);
+        let until = self.live().changed.postponed_until(&state, id, now);
+        // The round of checks rebuilds it, unless that is late.
+        if until.is_some_and(|it| now < it + 2 * limits::CHECK_INTERVAL) {
+            if let Some(view) =
+                self.cached.lock().get(&id).and_then(|it| it.data_partitions.as_ref())
+            {
+                return Some(view.reply.clone());
+            }
+        }
         self.ready(
             id,
             |views| views.data_partitions.as_mut(),

@@ -184,7 +184,7 @@ fn note_changed(master: &Master, moment: &Moment, changes: &[Change]) {
         match change {
             Change::DataPartition(id) => {
                 if let Some(dp) = state.data_partitions.get(id) {
-                    changed.note_data_partition(state, dp, now);
+                    changed.observe(state, dp, now);
                 }
             }
             Change::MetaPartition(id) => {
