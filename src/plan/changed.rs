@@ -77,7 +77,23 @@ impl Changed {
         self.details.entry(dp.vol_id).or_default().urgent = Some(now);
     }
 
-    /// A report or a check has news of the partition. Its hosts are the same.
+    /// A host has reported the partition in its first report to this leader.
+    #[doc(hidden)]
+    pub fn note_first_report(
+        &mut self,
+        state: &State,
+        reports: &Reports,
+        dp: &DataPartition,
+        now: Duration,
+    ) {
+        // Restarts and moves count on clients to learn of an arrival in time.
+        match reports.arrivals.last(dp).is_some() || state.damage.contains_key(&dp.partition_id) {
+            true => self.note_data_partition(state, dp, now),
+            false => self.observe(state, dp, now),
+        }
+    }
+
+    /// The partition needs another check, but probably is as clients know it.
     #[doc(hidden)]
     pub fn observe(&mut self, state: &State, dp: &DataPartition, now: Duration) {
         self.volumes.insert(dp.vol_id, now);
@@ -101,7 +117,7 @@ impl Changed {
         let lately = |at: Option<Duration>| at.is_some_and(|at| is_recent(at, now));
         let details = self.details.get(&volume)?;
         let may_wait = !pause.is_zero() && lately(self.presumed_at) && !lately(details.urgent);
-        details.checked.filter(|_| may_wait).map(|at| at + pause)
+        details.checked.filter(|at| may_wait && details.urgent < Some(*at)).map(|at| at + pause)
     }
 
     /// The volumes with a [`Self::scope`], however late their check comes.
@@ -319,7 +335,7 @@ mod tests {
         let (mut changed, reports) = (Changed::default(), Reports::default());
         moment.now = now;
         changed.look(&moment, &reports);
-        changed.observe(&moment.state, &dp, now);
+        changed.note_first_report(&moment.state, &reports, &dp, now);
         let until = |it: &Changed, now| it.postponed_until(&moment.state, volume.id, now);
         assert_eq!(until(&changed, now), None, "the first check");
         changed.take_scope(volume.id, now);

@@ -85,8 +85,9 @@ mod tests {
             let frame = go::json::to_vec(&view.refresh(&world.view(), &volume, scope)).unwrap();
             let text = Prepared::filled(&frame, &[("DataPartitions", &view.items())]).whole().plain;
             assert!(text == go::json::to_vec(&data_partitions(&world.view(), &volume)).unwrap());
-            let replaced =
-                before.iter().filter(|old| !view.items().any(|it| Arc::ptr_eq(old, &it)));
+            let replaced = before
+                .iter()
+                .filter(|old| !view.items().into_iter().any(|it| Arc::ptr_eq(old, &it)));
             assert!(replaced.count() <= 1);
         }
     }

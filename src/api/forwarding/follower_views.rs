@@ -161,6 +161,8 @@ pub async fn keep_fresh(master: Arc<Master>, client: Arc<Client>) {
     master.env.sleep(FIRST_ROUND_AFTER).await;
     // Term and number of the last change.
     let mut last = (0, 0);
+    // The request for deltas has a body, for which an overloaded leader may have no room.
+    let mut wants_deltas = true;
     loop {
         let began = master.env.now();
         match master.leadership() {
@@ -171,7 +173,9 @@ pub async fn keep_fresh(master: Arc<Master>, client: Arc<Client>) {
                 last = (0, 0);
             }
             Leadership::Follower { leader: Some(leader) } => {
-                if let Err(why) = fetch(&master, &client, &leader, &mut last).await {
+                let fetched = fetch(&master, &client, &leader, &mut last, wants_deltas).await;
+                wants_deltas = fetched.is_ok();
+                if let Err(why) = fetched {
                     tracing::debug!(leader, why, "failed to fetch partition views from the leader");
                 }
             }
@@ -191,6 +195,7 @@ async fn fetch(
     client: &Client,
     leader: &str,
     last: &mut (u64, u64),
+    wants_deltas: bool,
 ) -> Result<(), String> {
     loop {
         let (term, since) = *last;
@@ -200,7 +205,7 @@ async fn fetch(
         if let Some(vouched) = guard::vouch_for_this_master(&master.state(), &target) {
             request = request.header(guard::VOUCHED, vouched);
         }
-        let large = master.followed.large();
+        let large = if wants_deltas { master.followed.large() } else { Vec::new() };
         let known = Known::from_iter(
             large.iter().flat_map(|it| it.pieces()).map(|it| (it.hash(), it.clone())),
         );

@@ -89,6 +89,7 @@ async fn take_answer(master: &Master, task: Incoming, repeats: Repeats) {
         }
     };
     let moment = master.moment();
+    let is_first = master.live().reports.data_node(addr).is_none_or(|it| it.heard_at.is_none());
     let changes = match response {
         Response::DataNodeHeartbeat(heartbeat) => {
             let kind = PartitionKind::Data;
@@ -142,7 +143,7 @@ async fn take_answer(master: &Master, task: Incoming, repeats: Repeats) {
             );
         }
     }
-    note_changed(master, &moment, &changes);
+    note_changed(master, &moment, &changes, is_first);
     master.moves.wake_for_report(&moment.state);
     record_reported(master, addr, &changes).await;
     for change in changes {
@@ -174,19 +175,20 @@ fn apply_dated(
 }
 
 /// Notes the partitions of which the next checks will find something else.
-fn note_changed(master: &Master, moment: &Moment, changes: &[Change]) {
+fn note_changed(master: &Master, moment: &Moment, changes: &[Change], is_first_report: bool) {
     if changes.is_empty() {
         return;
     }
     // Not as of the moment: a view may have been built since, without these reports.
-    let (state, now, changed) = (&moment.state, master.env.now().0, &mut master.live().changed);
+    let (state, now) = (&moment.state, master.env.now().0);
+    let Live { changed, reports, .. } = &mut *master.live();
     for change in changes {
         match change {
-            Change::DataPartition(id) => {
-                if let Some(dp) = state.data_partitions.get(id) {
-                    changed.observe(state, dp, now);
-                }
-            }
+            Change::DataPartition(id) => match state.data_partitions.get(id) {
+                Some(dp) if is_first_report => changed.note_first_report(state, reports, dp, now),
+                Some(dp) => changed.note_data_partition(state, dp, now),
+                None => {}
+            },
             Change::MetaPartition(id) => {
                 if let Some(mp) = state.meta_partitions.get(id) {
                     changed.note_meta_partition(mp.vol_id, now);
