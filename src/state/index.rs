@@ -53,6 +53,8 @@ pub(super) struct Indexes {
     meta_partitions_by_host: ByText<ById<MetaPartition>>,
     /// With a decommission in the record, by source node; "" where a replica is being added.
     data_partitions_by_source: OrdSet<(Arc<str>, PartitionId)>,
+    recovering_meta_partitions: OrdSet<PartitionId>,
+    leftovers_by_node: OrdMap<(PartitionKind, String), usize>,
 }
 
 /// The source node of a decommission, if the record holds one.
@@ -176,6 +178,9 @@ impl Indexes {
                 }
             }
             Any::MetaPartition(partition) => {
+                if partition.is_recover {
+                    in_set(&mut self.recovering_meta_partitions, partition.partition_id, present);
+                }
                 in_set(
                     &mut self.meta_partitions_by_volume,
                     (partition.vol_id, partition.start, partition.partition_id),
@@ -187,6 +192,12 @@ impl Indexes {
                     partition.partition_id,
                     present.then_some(partition),
                 );
+            }
+            Any::Leftover(left) => {
+                let node = (left.kind, left.addr.clone());
+                let before = self.leftovers_by_node.remove(&node).unwrap_or(0);
+                let count = if present { before + 1 } else { before - 1 };
+                self.leftovers_by_node.extend((count > 0).then_some((node, count)));
             }
             _ => {}
         }
@@ -220,6 +231,16 @@ const LAST: u64 = u64::MAX;
 
 /// Look-ups by index. Records come in the order of their ids where nothing else is said.
 impl State {
+    #[doc(hidden)]
+    pub fn recovering_meta_partitions(&self) -> impl Iterator<Item = &Arc<MetaPartition>> {
+        self.indexes.recovering_meta_partitions.iter().filter_map(|id| self.meta_partitions.get(id))
+    }
+
+    #[doc(hidden)]
+    pub fn nodes_with_leftovers(&self) -> impl Iterator<Item = &(PartitionKind, String)> {
+        self.indexes.leftovers_by_node.keys()
+    }
+
     /// Of several with one name, that with the highest id, as in v3.5.3.
     pub fn volume_by_name(&self, name: &str) -> Option<&Arc<Volume>> {
         self.volumes.get(self.indexes.volumes_by_name.get(name)?.last()?)

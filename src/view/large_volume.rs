@@ -81,7 +81,7 @@ mod tests {
                 1 => world.put(DataPartition { is_recover: true, ..dp }),
                 _ => {}
             }
-            let before = Vec::from_iter(view.items());
+            let before = view.items();
             let frame = go::json::to_vec(&view.refresh(&world.view(), &volume, scope)).unwrap();
             let text = Prepared::filled(&frame, &[("DataPartitions", &view.items())]).whole().plain;
             assert!(text == go::json::to_vec(&data_partitions(&world.view(), &volume)).unwrap());

@@ -347,7 +347,7 @@ impl MetaPartitionDiagnosisV1 {
 impl BadPartitionView {
     /// Recovering meta partitions by the node that loses its replica, else by the one that gets it.
     pub fn recovering_meta_partitions(cluster: &Cluster<'_>) -> Vec<Self> {
-        let recovering = cluster.state.meta_partitions.values().filter(|mp| mp.is_recover);
+        let recovering = cluster.state.recovering_meta_partitions();
         let path = |mp: &MetaPartition| match cluster
             .state
             .moves

@@ -20,7 +20,7 @@ async fn changed(addr: &str, known: Option<&Value>) -> Value {
 async fn followers_keep_a_large_view_current_by_its_pieces() {
     let lab = started(Masters::new(NET, 3, Map::new()).unwrap()).await;
     let _fleet = nodes(&lab, NET, 3).await;
-    done(&lab, "/admin/createVol?name=vol&owner=ann&capacity=1000&dpSize=11").await;
+    done(&lab, "/admin/createVol?name=vol&owner=ann&capacity=1000&dpSize=20").await;
     for _ in 0..15 {
         done(&lab, "/dataPartition/create?name=vol&count=20").await;
     }

@@ -226,6 +226,9 @@ impl Engine {
                 }
             }
         }
+        if !self.state.nodes_with_leftovers().any(|(_, addr)| self.world.is_up(addr)) {
+            return;
+        }
         for left in self.state.leftovers.clone().values() {
             if self.world.is_up(&left.addr) {
                 self.delete((left.kind, left.partition), &left.addr);

@@ -89,7 +89,7 @@ impl<'a> Planner<'a> {
         in_flight
             .filter(|_| !mutant!("moves in flight take no budget"))
             .for_each(|mv| it.count_move(mv));
-        for (kind, _, addr) in state.leftovers.keys() {
+        for (kind, addr) in state.nodes_with_leftovers() {
             it.layout
                 .position(*kind, addr)
                 .into_iter()
