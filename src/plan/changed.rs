@@ -47,7 +47,6 @@ struct Details {
     partitions: BTreeMap<PartitionId, Duration>,
     /// The last change that was more than an observation.
     urgent: Option<Duration>,
-    checked: Option<Duration>,
 }
 
 /// What was there at the last look.
@@ -105,19 +104,20 @@ impl Changed {
         }
     }
 
-    /// Until when a new leader of a large cluster leaves the volume's data partitions as it last checked them.
+    /// Until when a new leader of a large cluster may leave the volume's data partitions as it saw them at `seen`.
     #[doc(hidden)]
     pub fn postponed_until(
         &self,
         state: &State,
         volume: VolumeId,
+        seen: Duration,
         now: Duration,
     ) -> Option<Duration> {
         let pause = postponement(state);
-        let lately = |at: Option<Duration>| at.is_some_and(|at| is_recent(at, now));
-        let details = self.details.get(&volume)?;
-        let may_wait = !pause.is_zero() && lately(self.presumed_at) && !lately(details.urgent);
-        details.checked.filter(|at| may_wait && details.urgent < Some(*at)).map(|at| at + pause)
+        let urgent = self.details.get(&volume).and_then(|it| it.urgent);
+        let is_urgent = urgent.is_some_and(|at| is_recent(at, now) || at >= seen);
+        let is_new = self.presumed_at.is_some_and(|at| is_recent(at, now));
+        (is_new && !is_urgent && !pause.is_zero()).then_some(seen + pause)
     }
 
     /// The volumes with a [`Self::scope`], however late their check comes.
@@ -141,7 +141,6 @@ impl Changed {
     pub fn take_scope(&mut self, volume: VolumeId, now: Duration) -> Scope {
         let scope = self.scope(volume);
         if let Some(mut details) = self.details.remove(&volume) {
-            details.checked = Some(now);
             details.all.take_if(|at| !is_recent(*at, now));
             details.partitions.retain(|_, at| is_recent(*at, now));
             if details.all.is_some() || !details.partitions.is_empty() {
@@ -336,9 +335,7 @@ mod tests {
         moment.now = now;
         changed.look(&moment, &reports);
         changed.note_first_report(&moment.state, &reports, &dp, now);
-        let until = |it: &Changed, now| it.postponed_until(&moment.state, volume.id, now);
-        assert_eq!(until(&changed, now), None, "the first check");
-        changed.take_scope(volume.id, now);
+        let until = |it: &Changed, at| it.postponed_until(&moment.state, volume.id, now, at);
         assert_eq!(until(&changed, now), Some(now + Duration::from_secs(1)));
         assert_eq!(until(&changed, now + CHECKED_AFTER_CHANGE), None, "no longer new");
         world.put(DataPartition { rd_only: true, ..dp });

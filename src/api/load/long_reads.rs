@@ -58,6 +58,7 @@ impl Read {
 pub struct LongReads {
     env: Env,
     workers: Workers,
+    large_views: OnceLock<Workers>,
     diagnostics: OnceLock<Workers>,
     by_path: ByText<Arc<Mean>>,
 }
@@ -83,7 +84,13 @@ impl LongReads {
     pub fn start(env: &Env) -> Self {
         let by_path = routes().map(|route| (Arc::from(route.path), Arc::<Mean>::default()));
         let workers = Workers::start(env, "long reads");
-        Self { env: env.clone(), workers, diagnostics: OnceLock::new(), by_path: by_path.collect() }
+        Self {
+            env: env.clone(),
+            workers,
+            large_views: OnceLock::new(),
+            diagnostics: OnceLock::new(),
+            by_path: by_path.collect(),
+        }
     }
 
     /// Runs a read. It ends with its caller. `None`: that has left, or the master stops.
@@ -106,6 +113,9 @@ impl LongReads {
         let (env, mean, read) = (self.env.clone(), mean.clone(), Box::pin(read()));
         let (mut done, output) = oneshot::channel();
         let workers = match serves_data_path(path) {
+            true if is_large => {
+                self.large_views.get_or_init(|| Workers::start(&self.env, "large views"))
+            }
             true => &self.workers,
             false => self.diagnostics.get_or_init(|| Workers::start(&self.env, "diagnostics")),
         };

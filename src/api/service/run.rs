@@ -17,7 +17,7 @@ use crate::master::{self, Master};
 use crate::mutants::mutant;
 use crate::wire::reply::{errors, ApiError};
 use futures::future::BoxFuture;
-use futures::FutureExt;
+use futures::{FutureExt, TryFutureExt};
 use std::any::Any;
 use std::future::Future;
 use std::panic::AssertUnwindSafe;
@@ -105,9 +105,9 @@ impl Service {
 }
 
 /// Compression is part of a read, and belongs on its thread.
-async fn compressed_outcome(ctx: Ctx) -> Outcome {
+fn compressed_outcome(ctx: Ctx) -> impl Future<Output = Outcome> {
     let head = ctx.head.clone();
-    outcome(ctx).await.inspect(|reply| drop(reply.gzip_for(&head.headers)))
+    outcome(ctx).inspect_ok(move |reply| drop(reply.gzip_for(&head.headers)))
 }
 
 /// Runs the handler. A panic ends only its request.

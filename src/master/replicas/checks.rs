@@ -40,6 +40,8 @@ const INODES_LEFT_OUT: u64 = 1 << 40;
 pub(crate) struct Checks {
     /// When each volume last had each [`Check`].
     checked: [Checked; 4],
+    /// When the last check of its data partitions began. One that is due may be postponed.
+    data_checked: BTreeMap<VolumeId, Duration>,
     found: Found,
     of_large_volumes: BTreeMap<VolumeId, KeptFindings>,
     /// When data partitions were last created automatically for a volume.
@@ -126,16 +128,22 @@ fn due_for_data_check(master: &Master) -> BTreeSet<VolumeId> {
     let (moment, live) = (master.moment(), master.live());
     let large = live.checks.of_large_volumes.iter().filter(|(_, it)| it.is_due(&moment));
     let all = large.map(|(id, _)| *id).chain(live.changed.pending()).chain(regular);
-    all.filter(|id| {
-        live.changed.postponed_until(&moment.state, *id, moment.now) <= Some(moment.now)
-    })
-    .collect()
+    let until = |id: &VolumeId| {
+        live.changed.postponed_until(
+            &moment.state,
+            *id,
+            *live.checks.data_checked.get(id)?,
+            moment.now,
+        )
+    };
+    all.filter(|id| until(id) <= Some(moment.now)).collect()
 }
 
 /// Forgets what was found in volumes that are gone.
 fn forget_deleted(master: &Master) {
-    let (state, Checks { found, of_large_volumes, .. }) =
+    let (state, Checks { found, of_large_volumes, data_checked, .. }) =
         (master.state(), &mut master.live().checks);
+    data_checked.retain(|id, _| state.volumes.contains_key(id));
     of_large_volumes.retain(|id, _| is_large(&state, *id));
     let is_gone = |(_, volume): &&(_, VolumeId)| !state.volumes.contains_key(volume);
     let gone: Vec<_> = found.keys().filter(is_gone).copied().collect();
@@ -179,6 +187,7 @@ pub(crate) async fn check_data_partitions(master: &Master) {
         let moment = master.moment();
         let Some(record) = moment.state.volumes.get(&id) else { continue };
         let mut scope = master.live().changed.take_scope(id, moment.now);
+        master.live().checks.data_checked.insert(id, moment.now);
         let found = check_scope(master, &moment, record, &mut scope);
         troubles.count(&record.name, found.without_leader.len(), found.wrong_live_number.len());
         master.live().checks.found.insert((PartitionKind::Data, id), found.into());

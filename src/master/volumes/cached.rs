@@ -297,16 +297,21 @@ impl Master {
         self.data_partitions_view(self.volume_id(name)?).ok_or(errors::NO_AVAIL_DATA_PARTITION)
     }
 
-    fn data_partitions_view(&self, id: VolumeId) -> Option<Listing> {
+    /// The view that a new leader leaves to its next check, unless that is late.
+    fn postponed_view(&self, id: VolumeId) -> Option<Listing> {
+        let (reply, built_at) = {
+            let views = self.cached.lock();
+            let view = views.get(&id)?.data_partitions.as_ref()?;
+            (view.reply.clone(), view.built_at)
+        };
         let (state, now) = (self.state(), self.env.now().0);
-        let until = self.live().changed.postponed_until(&state, id, now);
-        // The round of checks rebuilds it, unless that is late.
-        if until.is_some_and(|it| now < it + 2 * limits::CHECK_INTERVAL) {
-            if let Some(view) =
-                self.cached.lock().get(&id).and_then(|it| it.data_partitions.as_ref())
-            {
-                return Some(view.reply.clone());
-            }
+        let until = self.live().changed.postponed_until(&state, id, built_at, now)?;
+        (now < until + 2 * limits::CHECK_INTERVAL).then_some(reply)
+    }
+
+    fn data_partitions_view(&self, id: VolumeId) -> Option<Listing> {
+        if let Some(view) = self.postponed_view(id) {
+            return Some(view);
         }
         self.ready(
             id,
