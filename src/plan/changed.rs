@@ -33,8 +33,8 @@ pub struct Changed {
     volumes: BTreeMap<VolumeId, Duration>,
     /// Anything may have changed before it.
     first_look: Duration,
-    /// When first reports were last awaited.
-    presumed_at: Option<Duration>,
+    /// When [`sweeps`] last held.
+    swept_at: Option<Duration>,
     /// Unlike `volumes`, these expire only when a check has seen them.
     details: BTreeMap<VolumeId, Details>,
     seen: Option<Seen>,
@@ -76,22 +76,6 @@ impl Changed {
         self.details.entry(dp.vol_id).or_default().urgent = Some(now);
     }
 
-    /// A host has reported the partition in its first report to this leader.
-    #[doc(hidden)]
-    pub fn note_first_report(
-        &mut self,
-        state: &State,
-        reports: &Reports,
-        dp: &DataPartition,
-        now: Duration,
-    ) {
-        // Restarts and moves count on clients to learn of an arrival in time.
-        match reports.arrivals.last(dp).is_some() || state.damage.contains_key(&dp.partition_id) {
-            true => self.note_data_partition(state, dp, now),
-            false => self.observe(state, dp, now),
-        }
-    }
-
     /// The partition needs another check, but probably is as clients know it.
     #[doc(hidden)]
     pub fn observe(&mut self, state: &State, dp: &DataPartition, now: Duration) {
@@ -113,11 +97,10 @@ impl Changed {
         seen: Duration,
         now: Duration,
     ) -> Option<Duration> {
-        let pause = postponement(state);
         let urgent = self.details.get(&volume).and_then(|it| it.urgent);
         let is_urgent = urgent.is_some_and(|at| is_recent(at, now) || at >= seen);
-        let is_new = self.presumed_at.is_some_and(|at| is_recent(at, now));
-        (is_new && !is_urgent && !pause.is_zero()).then_some(seen + pause)
+        let is_new = self.swept_at.is_some_and(|at| is_recent(at, now));
+        (is_new && !is_urgent).then(|| seen + postponement(state))
     }
 
     /// The volumes with a [`Self::scope`], however late their check comes.
@@ -153,8 +136,13 @@ impl Changed {
     /// Notes which records have changed since the last look, and which nodes came or went.
     pub fn look(&mut self, moment: &Moment, reports: &Reports) {
         let (state, now) = (&moment.state, moment.now);
-        if reports.presumes(now) {
-            self.presumed_at = Some(now);
+        let sweeps = sweeps(moment, reports);
+        if sweeps {
+            self.swept_at = Some(now);
+            state
+                .volumes
+                .keys()
+                .for_each(|id| self.details.entry(*id).or_default().all = Some(now));
         }
         let nodes = liveness(moment, reports);
         let before =
@@ -189,12 +177,9 @@ impl Changed {
             };
             (*kind, addr, was(*node) == Some(Liveness::Unknown) && is.is_active())
         });
-        let mut observed = Vec::new();
         for (kind, addr, is_first_report) in records.chain(came_or_went) {
             match kind {
-                PartitionKind::Data if is_first_report => {
-                    observed.extend(state.data_partitions_on(addr))
-                }
+                PartitionKind::Data if is_first_report && sweeps => {}
                 PartitionKind::Data => dps.extend(state.data_partitions_on(addr).map(Arc::as_ref)),
                 PartitionKind::Meta => mps.extend(state.meta_partitions_on(addr).map(Arc::as_ref)),
             }
@@ -203,7 +188,6 @@ impl Changed {
             state.volumes.keys().for_each(|id| self.note(*id, now));
         }
         changes(old.volumes.diff(&state.volumes)).for_each(|it| self.note(it.id, now));
-        observed.into_iter().for_each(|it| self.observe(state, it, now));
         dps.into_iter().for_each(|it| self.note_data_partition(state, it, now));
         mps.into_iter().for_each(|it| self.note_meta_partition(it.vol_id, now));
         self.volumes.retain(|_, at| is_recent(*at, now));
@@ -225,10 +209,27 @@ fn is_recent(change: Duration, now: Duration) -> bool {
 }
 
 /// The longest time from a check to [`Changed::postponed_until`].
-#[doc(hidden)]
-pub fn postponement(state: &State) -> Duration {
+fn postponement(state: &State) -> Duration {
     POSTPONED_MAX
         .min(Duration::from_secs((state.data_partitions.len() / FIRST_CHECKED_A_SECOND) as u64))
+}
+
+/// A new leader of a large cluster takes all partitions for changed, instead of noting those of each first report.
+fn sweeps(moment: &Moment, reports: &Reports) -> bool {
+    reports.presumes(moment.now) && !postponement(&moment.state).is_zero()
+}
+
+/// Which partitions must be noted even when a node's first report has changed them.
+#[doc(hidden)]
+pub fn cannot_wait<'a>(
+    moment: &'a Moment,
+    reports: &Reports,
+) -> impl Fn(&DataPartition) -> bool + 'a {
+    let (sweeps, arrivals) = (sweeps(moment, reports), reports.arrivals.clone());
+    // Restarts and moves count on clients to learn of an arrival in time.
+    move |dp| {
+        !sweeps || arrivals.last(dp).is_some() || moment.state.damage.contains_key(&dp.partition_id)
+    }
 }
 
 /// How often partitions at rest are checked.
@@ -334,7 +335,7 @@ mod tests {
         let (mut changed, reports) = (Changed::default(), Reports::default());
         moment.now = now;
         changed.look(&moment, &reports);
-        changed.note_first_report(&moment.state, &reports, &dp, now);
+        assert!(!cannot_wait(&moment, &reports)(&dp) && changed.scope(volume.id).is_all);
         let until = |it: &Changed, at| it.postponed_until(&moment.state, volume.id, now, at);
         assert_eq!(until(&changed, now), Some(now + Duration::from_secs(1)));
         assert_eq!(until(&changed, now + CHECKED_AFTER_CHANGE), None, "no longer new");

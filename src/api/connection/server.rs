@@ -171,6 +171,9 @@ impl Acceptor {
             };
             match accepted {
                 Ok((stream, peer)) => {
+                    if free.available_permits() == 0 {
+                        self.env.sleep(FREED_WITHIN).await;
+                    }
                     let keeps = mutant!("idle connections keep their places");
                     if free.available_permits() == 0 && !keeps {
                         idle.close_one();
@@ -269,6 +272,8 @@ impl Acceptor {
 }
 
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+/// Under a flood of requests places become free by themselves. A connection that looks idle then is only not read yet.
+const FREED_WITHIN: Duration = Duration::from_millis(1);
 
 /// Decodes an encoded path of a route, then lets the router find it.
 async fn route(router: Router, peer: SocketAddr, mut request: Request<Body>) -> Response {

@@ -90,7 +90,9 @@ impl Service {
             return done(Ok(Reply::text("200")));
         };
         let work = Box::pin(async move {
-            drop(place);
+            if let Some(place) = place.flatten() {
+                place.end().await;
+            }
             let outcome = outcome(ctx).await;
             if effect == Effect::Change {
                 service.cache.outdate();

@@ -28,6 +28,9 @@ const STRAIN_LASTS: Duration = Duration::from_secs(12);
 const MISSED_PINGS_MAX: u8 = 1;
 /// A report that is older is dated by its request.
 const DATED_AFTER_SECS: i64 = 3;
+/// Reads wait while a report is applied. After a first report they get so many times as long, up to the maximum.
+const PAUSE_FACTOR: u32 = 2;
+const PAUSE_MAX: Duration = Duration::from_millis(200);
 
 #[derive(Default)]
 struct Node {
@@ -51,6 +54,7 @@ pub(crate) struct Pacer {
     /// Nodes whose report waits for a thread.
     waiting: BTreeSet<String>,
     strained_at: Option<Duration>,
+    paused_until: Duration,
 }
 
 impl Pacer {
@@ -108,6 +112,16 @@ impl Pacer {
 
     pub fn end_waiting(&mut self, addr: &str) {
         self.waiting.remove(addr);
+    }
+
+    pub fn applied_first_report(&mut self, began: Duration, now: Duration) {
+        let left = self.paused_until.saturating_sub(began);
+        self.paused_until = now + PAUSE_MAX.min(left + now.saturating_sub(began) * PAUSE_FACTOR);
+    }
+
+    /// For how long large reports keep waiting.
+    pub fn pause(&self, now: Duration) -> Duration {
+        self.paused_until.saturating_sub(now)
     }
 
     /// The time that a report describes. `None`: a newer one has been applied.
@@ -191,6 +205,16 @@ mod tests {
     use crate::model::PartitionKind;
 
     const SEC: Duration = Duration::from_secs(1);
+
+    #[test]
+    fn first_reports_leave_reads_twice_their_time_up_to_a_limit() {
+        let (mut pacer, ms) = (Pacer::default(), Duration::from_millis);
+        pacer.applied_first_report(ms(0), ms(10));
+        pacer.applied_first_report(ms(10), ms(30));
+        assert_eq!([30, 90].map(|at| pacer.pause(ms(at))), [ms(60), ms(0)]);
+        pacer.applied_first_report(ms(90), ms(9_000));
+        assert_eq!(pacer.pause(ms(9_000)), PAUSE_MAX);
+    }
 
     #[test]
     fn nodes_are_asked_in_turn_as_reports_make_room() {

@@ -15,7 +15,7 @@ use crate::master::volume::volume_name;
 use crate::master::Master;
 use crate::model::{DataPartition, MediaType, MetaPartition, PartitionKind, Volume};
 use crate::mutants::mutant;
-use crate::plan::changed::{postponement, Checked};
+use crate::plan::changed::Checked;
 use crate::plan::cluster::Moment;
 use crate::plan::kept_findings::KeptFindings;
 use crate::plan::meta_partition::{self, Split};
@@ -170,8 +170,8 @@ fn check_scope(master: &Master, moment: &Moment, volume: &Volume, scope: &mut Sc
     if !is_large(state, id) {
         return check(&Vec::from_iter(state.data_partitions_of_volume(id)));
     }
-    let interval = 2 * limits::CHECK_INTERVAL + postponement(state);
-    scope.is_all |= master.live().reports.presumes(moment.now.saturating_sub(interval));
+    scope.is_all |=
+        master.live().reports.presumes(moment.now.saturating_sub(2 * limits::CHECK_INTERVAL));
     let mut kept = master.live().checks.of_large_volumes.remove(&id).unwrap_or_default();
     let found = kept.refresh((moment, id, &facts), scope, check);
     master.live().checks.of_large_volumes.insert(id, kept);

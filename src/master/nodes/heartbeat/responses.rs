@@ -21,6 +21,7 @@ use crate::master::Master;
 use crate::model::PartitionKind;
 use crate::mutants::mutant;
 use crate::observe::ALWAYS;
+use crate::plan::changed::cannot_wait;
 use crate::plan::cluster::Moment;
 use crate::plan::data_partition;
 use crate::plan::meta_partition::Split;
@@ -166,7 +167,11 @@ fn apply_dated(
     };
     let then =
         Moment { state: moment.state.clone(), rules: moment.rules.clone(), now: at, ..*moment };
+    let (is_first, began) = (live.reports.heard(kind, addr, at).0.is_none(), master.env.now());
     let changes = apply(&then, &mut live);
+    if is_first {
+        master.pacer.lock().applied_first_report(began.0, master.env.now().0);
+    }
     let is_accepted = live.reports.heard(kind, addr, at).0 >= Some(at);
     if at < moment.now && is_accepted {
         live.reports.lag.arrived_late(addr, moment.now);
@@ -179,24 +184,22 @@ fn note_changed(master: &Master, moment: &Moment, changes: &[Change], is_first_r
     if changes.is_empty() {
         return;
     }
-    // Not as of the moment: a view may have been built since, without these reports.
-    let (state, now) = (&moment.state, master.env.now().0);
-    let Live { changed, reports, .. } = &mut *master.live();
+    let (state, mut data, mut meta) = (&moment.state, Vec::new(), Vec::new());
     for change in changes {
         match change {
-            Change::DataPartition(id) => match state.data_partitions.get(id) {
-                Some(dp) if is_first_report => changed.note_first_report(state, reports, dp, now),
-                Some(dp) => changed.note_data_partition(state, dp, now),
-                None => {}
-            },
-            Change::MetaPartition(id) => {
-                if let Some(mp) = state.meta_partitions.get(id) {
-                    changed.note_meta_partition(mp.vol_id, now);
-                }
-            }
+            Change::DataPartition(id) => data.extend(state.data_partitions.get(id)),
+            Change::MetaPartition(id) => meta.extend(state.meta_partitions.get(id)),
             _ => {}
         }
     }
+    if is_first_report {
+        let is_urgent = cannot_wait(moment, &master.live().reports);
+        data.retain(|dp| is_urgent(dp));
+    }
+    // Not as of the moment: a view may have been built since, without these reports.
+    let (now, changed) = (master.env.now().0, &mut master.live().changed);
+    data.into_iter().for_each(|dp| changed.note_data_partition(state, dp, now));
+    meta.into_iter().for_each(|mp| changed.note_meta_partition(mp.vol_id, now));
 }
 
 async fn carry_out(master: &Master, change: Change) -> Result<(), ApiError> {

@@ -23,6 +23,15 @@ impl Waiting {
         }
         (master.awaited.has_any() || is_unpaced()).then_some(None).ok_or(Surplus)
     }
+
+    /// Returns when the report may be processed.
+    pub async fn end(self) {
+        let env = &self.master.env;
+        let pause = || self.master.pacer.lock().pause(env.now().0);
+        while !pause().is_zero() {
+            env.sleep(pause()).await;
+        }
+    }
 }
 
 impl Drop for Waiting {

@@ -33,8 +33,8 @@ pub(super) fn explain(cluster: &Cluster<'_>, all: &mut Vec<Symptom>) {
         "REPLICA_LOST" => cluster.reports.age(cluster.now) < NODE_LOADS_WITHIN,
         _ => false,
     };
-    if !all.iter().any(is_unavailable)
-        || !is_starting(cluster)
+    if !is_starting(cluster)
+        || !all.iter().any(is_unavailable)
         || mutant!("a cold start is an outage")
     {
         return;
