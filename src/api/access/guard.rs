@@ -3,6 +3,7 @@
 //! A caller is identified by a token, a certificate or its address. A master that forwards a request
 //! to the leader vouches for what it has seen, with a key that only masters know.
 
+use crate::api::connection::browser::is_browser;
 use crate::api::proxy;
 use crate::api::request::Ctx;
 use crate::api::route::Route;
@@ -19,7 +20,7 @@ use crate::wire::reply::{errors, ApiError};
 use base64::engine::general_purpose::STANDARD;
 use base64::Engine;
 use hmac::{Hmac, Mac};
-use http::header::{ACCEPT_LANGUAGE, AUTHORIZATION, USER_AGENT};
+use http::header::AUTHORIZATION;
 use http::request::Parts;
 use http::{HeaderName, HeaderValue};
 use parking_lot::Mutex;
@@ -129,15 +130,6 @@ fn vouched(head: &Parts, key: Option<&str>) -> Option<Seen> {
     Some(Seen { addr: parts.next()?, certified: parts.collect(), is_vouched: true })
 }
 
-/// A script can change the `User-Agent` of some browsers, but cannot remove the other headers.
-fn is_browser(head: &Parts) -> bool {
-    head.headers.get(USER_AGENT).is_some_and(|agent| agent.as_bytes().starts_with(b"Mozilla/"))
-        || ["origin", "referer", "sec-fetch-site"]
-            .iter()
-            .any(|name| head.headers.contains_key(*name))
-        || head.headers.get(ACCEPT_LANGUAGE).is_some_and(|languages| languages != "*")
-}
-
 impl Principal {
     /// `now`: unix seconds.
     pub fn of(state: &State, now: i64, head: &Parts, peer: SocketAddr) -> Self {
@@ -159,7 +151,7 @@ impl Principal {
         let name = rights.first().map(|right| format!("{} {}", right.proof.text(), right.name));
         let Seen { addr, is_vouched, .. } = seen;
         let relay = Some(peer.ip()).filter(|peer| !is_vouched && peer.to_string() != addr);
-        let (name, is_browser) = (name.unwrap_or_default(), is_browser(head));
+        let (name, is_browser) = (name.unwrap_or_default(), is_browser(&head.headers));
         Self { addr, name, is_vouched, relay, has_void_token, is_browser, rights, at: now }
     }
 

@@ -2,6 +2,7 @@
 
 pub(crate) mod bodies;
 pub(super) mod body;
+pub(super) mod browser;
 pub mod client;
 pub(super) mod idle;
 pub(super) mod io;

@@ -1,5 +1,6 @@
 //! The answer of a handler, and the response that is made from it.
 
+use crate::api::connection::browser::is_browser;
 use crate::go;
 use crate::mutants::mutant;
 use crate::wire::gzip::Ready;
@@ -209,6 +210,8 @@ impl Reply {
         let is_wanted = !request.contains_key(ACCEPT_ENCODING) && accepts_gzip(request);
         match &self.kind {
             _ if !is_wanted || self.size() < COMPRESSED_BYTES_MIN => None,
+            // CubeFS's dashboard relays a browser's headers, and some of its versions do not decompress.
+            _ if is_browser(request) => None,
             Kind::Envelope(ready) => Some(ready.fast_gzip()),
             Kind::View(ready) => Some(ready.gzip()),
             _ => None,
