@@ -33,8 +33,8 @@ pub struct Changed {
     volumes: BTreeMap<VolumeId, Duration>,
     /// Anything may have changed before it.
     first_look: Duration,
-    /// When [`sweeps`] last held.
-    swept_at: Option<Duration>,
+    /// [`sweeps`] held at the last look.
+    is_sweeping: bool,
     /// Unlike `volumes`, these expire only when a check has seen them.
     details: BTreeMap<VolumeId, Details>,
     seen: Option<Seen>,
@@ -45,7 +45,7 @@ pub struct Changed {
 struct Details {
     all: Option<Duration>,
     partitions: BTreeMap<PartitionId, Duration>,
-    /// The last change that was more than an observation.
+    /// When it last got a reason not to wait for a sweep.
     urgent: Option<Duration>,
 }
 
@@ -72,19 +72,29 @@ impl Changed {
 
     #[doc(hidden)]
     pub fn note_data_partition(&mut self, state: &State, dp: &DataPartition, now: Duration) {
-        self.observe(state, dp, now);
-        self.details.entry(dp.vol_id).or_default().urgent = Some(now);
-    }
-
-    /// The partition needs another check, but probably is as clients know it.
-    #[doc(hidden)]
-    pub fn observe(&mut self, state: &State, dp: &DataPartition, now: Duration) {
         self.volumes.insert(dp.vol_id, now);
         let details = self.details.entry(dp.vol_id).or_default();
+        details.urgent = Some(now);
         match is_large(state, dp.vol_id) {
             true if mutant!("a changed partition of a large volume is missed") => {}
             true => drop(details.partitions.insert(dp.partition_id, now)),
             false => details.all = Some(now),
+        }
+    }
+
+    /// The partition needs another check, which a sweep gives it anyway.
+    #[doc(hidden)]
+    pub fn recheck(&mut self, state: &State, dp: &DataPartition, now: Duration) {
+        if !self.is_sweeping {
+            self.note_data_partition(state, dp, now);
+        }
+    }
+
+    /// Clients are shown no writable partition of the volume, so it must not wait for a sweep.
+    #[doc(hidden)]
+    pub fn note_unwritable(&mut self, volume: VolumeId, now: Duration) {
+        if self.is_sweeping {
+            self.note(volume, now);
         }
     }
 
@@ -99,8 +109,7 @@ impl Changed {
     ) -> Option<Duration> {
         let urgent = self.details.get(&volume).and_then(|it| it.urgent);
         let is_urgent = urgent.is_some_and(|at| is_recent(at, now) || at >= seen);
-        let is_new = self.swept_at.is_some_and(|at| is_recent(at, now));
-        (is_new && !is_urgent).then(|| seen + postponement(state))
+        (self.is_sweeping && !is_urgent).then(|| seen + postponement(state))
     }
 
     /// The volumes with a [`Self::scope`], however late their check comes.
@@ -137,12 +146,11 @@ impl Changed {
     pub fn look(&mut self, moment: &Moment, reports: &Reports) {
         let (state, now) = (&moment.state, moment.now);
         let sweeps = sweeps(moment, reports);
-        if sweeps {
-            self.swept_at = Some(now);
-            state
-                .volumes
-                .keys()
-                .for_each(|id| self.details.entry(*id).or_default().all = Some(now));
+        // The last sweep follows the last first report.
+        let sweeps = std::mem::replace(&mut self.is_sweeping, sweeps) || sweeps;
+        for id in state.volumes.keys().take_while(|_| sweeps) {
+            // Not a recent change: one check is enough.
+            self.details.entry(*id).or_default().all.get_or_insert_default();
         }
         let nodes = liveness(moment, reports);
         let before =
@@ -209,7 +217,7 @@ fn is_recent(change: Duration, now: Duration) -> bool {
 }
 
 /// The longest time from a check to [`Changed::postponed_until`].
-fn postponement(state: &State) -> Duration {
+pub(crate) fn postponement(state: &State) -> Duration {
     POSTPONED_MAX
         .min(Duration::from_secs((state.data_partitions.len() / FIRST_CHECKED_A_SECOND) as u64))
 }
@@ -327,7 +335,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_leader_of_a_large_cluster_postpones_only_what_it_observes() {
+    fn a_new_leader_of_a_large_cluster_postpones_only_first_reports() {
         let mut world = World::one_zone(6);
         let volume = world.volume(1);
         let dp = world.data_partitions(&volume, FIRST_CHECKED_A_SECOND as u64).remove(0);
@@ -338,10 +346,21 @@ mod tests {
         assert!(!cannot_wait(&moment, &reports)(&dp) && changed.scope(volume.id).is_all);
         let until = |it: &Changed, at| it.postponed_until(&moment.state, volume.id, now, at);
         assert_eq!(until(&changed, now), Some(now + Duration::from_secs(1)));
-        assert_eq!(until(&changed, now + CHECKED_AFTER_CHANGE), None, "no longer new");
         world.put(DataPartition { rd_only: true, ..dp });
         changed.look(&Moment { now, ..world.moment() }, &reports);
         assert_eq!(until(&changed, now), None, "a changed record");
+
+        let mut changed = Changed::default();
+        changed.look(&moment, &reports);
+        let later = 2 * CHECKED_AFTER_CHANGE;
+        changed.take_scope(volume.id, later);
+        changed.look(&Moment { now: later, ..world.moment() }, &reports);
+        assert!(!changed.is_sweeping && changed.scope(volume.id).is_all, "no longer new");
+
+        let mut changed = Changed::default();
+        changed.look(&moment, &reports);
+        changed.note_unwritable(volume.id, now);
+        assert_eq!(until(&changed, now), None, "nothing is writable");
     }
 
     #[test]

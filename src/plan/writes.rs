@@ -4,6 +4,7 @@
 //! extent, and learns of that one, of new ones and of new hosts at its next refresh.
 
 use crate::autopilot::Kept;
+use crate::changed::postponement;
 use crate::cluster::Cluster;
 use crate::copies::{ended_within, pauses_appends, VIEWS_RENEWED_SECS};
 use crate::ids::{PartitionId, VolumeId};
@@ -135,7 +136,9 @@ impl Budgets {
     fn is_known(&self, cluster: &Cluster<'_>, dp: &DataPartition, facts: &Facts) -> bool {
         let volume_age = facts.create_time.abs_diff(cluster.wall_secs);
         // A new leader does not know what the last one has told clients for a restart.
-        let unseen = self.has_restart.then(|| cluster.reports.since());
+        let unseen = self.has_restart.then(|| {
+            cluster.reports.since() + cluster.reports.last_asked() + postponement(cluster.state)
+        });
         let age =
             cluster.reports.arrivals.last(dp).max(unseen).map(|at| cluster.now.saturating_sub(at));
         let is_new = age.is_some_and(|it| {

@@ -162,7 +162,7 @@ fn check_scope(master: &Master, moment: &Moment, volume: &Volume, scope: &mut Sc
             if found.doubtful.contains(&dp.partition_id)
                 || data_partition::awaits_timeout(&live.reports, dp)
             {
-                live.changed.observe(state, dp, moment.now);
+                live.changed.recheck(state, dp, moment.now);
             }
         }
         found

@@ -7,7 +7,7 @@ use crate::ids::VolumeId;
 use crate::limits;
 use crate::master::followed::Of;
 use crate::master::Master;
-use crate::model::PartitionKind;
+use crate::model::{PartitionKind, PartitionStatus};
 use crate::mutants::mutant;
 use crate::plan::cluster::{Cluster, Moment};
 use crate::plan::pieces::{is_large, Scope};
@@ -220,6 +220,11 @@ impl Cached {
                         old.data_partitions,
                     )
                 });
+            if reports.presumes(moment.now)
+                && view.data_partitions.iter().all(|it| it.status != PartitionStatus::READ_WRITE.0)
+            {
+                master.live().changed.note_unwritable(id, moment.now);
+            }
             (envelope(&view).into(), inherited)
         };
         let (built_at, took) = (moment.now, since(master, &moment));
@@ -297,7 +302,7 @@ impl Master {
         self.data_partitions_view(self.volume_id(name)?).ok_or(errors::NO_AVAIL_DATA_PARTITION)
     }
 
-    /// The view that a new leader leaves to its next check, unless that is late.
+    /// The view that a new leader leaves to its next check.
     fn postponed_view(&self, id: VolumeId) -> Option<Listing> {
         let (reply, built_at) = {
             let views = self.cached.lock();
@@ -305,8 +310,7 @@ impl Master {
             (view.reply.clone(), view.built_at)
         };
         let (state, now) = (self.state(), self.env.now().0);
-        let until = self.live().changed.postponed_until(&state, id, built_at, now)?;
-        (now < until + 2 * limits::CHECK_INTERVAL).then_some(reply)
+        self.live().changed.postponed_until(&state, id, built_at, now).map(|_| reply)
     }
 
     fn data_partitions_view(&self, id: VolumeId) -> Option<Listing> {
