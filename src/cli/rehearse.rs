@@ -10,6 +10,7 @@ use cfs_master::master::rehearsal::{rehearse_with_progress, Engine, Snapshot, Sp
 use cfs_master::view::units::{count, size};
 use cfs_master::wire::reply::printable;
 use clap::Args;
+use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
@@ -116,10 +117,11 @@ impl Rehearse {
     }
 }
 
+/// Only on a terminal: captured output must repeat exactly.
 fn progress() -> impl FnMut(&Engine) {
-    let mut printed_at = Instant::now();
+    let (is_shown, mut printed_at) = (std::io::stderr().is_terminal(), Instant::now());
     move |engine| {
-        if printed_at.elapsed() >= PROGRESS_INTERVAL {
+        if is_shown && printed_at.elapsed() >= PROGRESS_INTERVAL {
             printed_at = Instant::now();
             let copies = count(engine.copies.len(), "replica");
             eprintln!("rehearsing: at {}, {copies} copied", time(engine.now.as_secs()));
