@@ -90,8 +90,7 @@ async fn take_answer(master: &Master, task: Incoming, repeats: Repeats) {
         }
     };
     let moment = master.moment();
-    let is_first = master.live().reports.data_node(addr).is_none_or(|it| it.heard_at.is_none());
-    let changes = match response {
+    let Applied { changes, is_first } = match response {
         Response::DataNodeHeartbeat(heartbeat) => {
             let kind = PartitionKind::Data;
             apply_dated(master, &moment, (kind, addr, task.send_time), |moment, live| {
@@ -154,16 +153,23 @@ async fn take_answer(master: &Master, task: Incoming, repeats: Repeats) {
     }
 }
 
+#[derive(Default)]
+struct Applied {
+    changes: Vec<Change>,
+    /// The node had not reported to this leader before.
+    is_first: bool,
+}
+
 /// Applies a report as of the time of its request, unless a newer one has been applied.
 fn apply_dated(
     master: &Master,
     moment: &Moment,
     (kind, addr, sent): (PartitionKind, &str, i64),
     apply: impl FnOnce(&Moment, &mut Live) -> Vec<Change>,
-) -> Vec<Change> {
+) -> Applied {
     let mut live = master.live();
     let Some(at) = master.pacer.lock().date(addr, sent, (moment.now, moment.wall_secs)) else {
-        return Vec::new();
+        return Applied::default();
     };
     let then =
         Moment { state: moment.state.clone(), rules: moment.rules.clone(), now: at, ..*moment };
@@ -176,7 +182,7 @@ fn apply_dated(
     if at < moment.now && is_accepted {
         live.reports.lag.arrived_late(addr, moment.now);
     }
-    changes
+    Applied { changes, is_first }
 }
 
 /// Notes the partitions of which the next checks will find something else.
