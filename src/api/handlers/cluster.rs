@@ -161,7 +161,7 @@ pub async fn all_data_nodes(ctx: Ctx) -> Result<Reply, ApiError> {
     has_called(&ctx.master, &ctx.asker.addr);
     cached(&ctx, || {
         let nodes = look(&ctx, NodeView::data_nodes_with_certain_ids);
-        let items = ctx.service.lists.data_nodes.items(&nodes);
+        let items = ctx.service.lists.peers.items(&nodes);
         Ok(Reply::filled(&Vec::<NodeView>::new(), &[("data", &[items])]))
     })
 }

@@ -17,6 +17,8 @@ use std::sync::Arc;
 pub(crate) struct Lists {
     pub volumes: VolumeList,
     pub data_nodes: NodeList,
+    /// After a restore, data nodes are not told of all their peers.
+    pub peers: NodeList,
     pub meta_nodes: NodeList,
 }
 
