@@ -9,18 +9,20 @@ use std::sync::{Arc, OnceLock};
 const HEADER: [u8; 10] = [0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff];
 /// An empty final block (RFC 1951).
 const LAST_BLOCK: [u8; 2] = [3, 0];
+/// How far back compressed text may refer (RFC 1951).
+pub(crate) const WINDOW_BYTES: usize = 32 << 10;
 
 thread_local! {
     // A new compressor costs more than a small reply.
     static FAST: RefCell<Compress> = Compress::new(Compression::fast(), false).into();
-    static THOROUGH: RefCell<Compress> = Compress::new(Compression::default(), false).into();
+    static THOROUGH: RefCell<Compress> = Compress::new(Compression::new(8), false).into();
 }
 
 #[derive(Clone, Copy)]
 pub(crate) enum Level {
     /// For a reply that few callers get.
     Fast,
-    /// That of the Go master.
+    /// For one that many get.
     Thorough,
 }
 
@@ -33,6 +35,11 @@ pub(crate) struct Deflated {
 
 impl Deflated {
     pub fn of(text: &[u8], level: Level) -> Self {
+        Self::after(&[], text, level)
+    }
+
+    /// The result is valid only right after the text `before`.
+    pub fn after(before: &[u8], text: &[u8], level: Level) -> Self {
         let compressor = match level {
             Level::Fast => &FAST,
             Level::Thorough => &THOROUGH,
@@ -41,10 +48,14 @@ impl Deflated {
         crc.update(text);
         compressor.with_borrow_mut(|it| {
             it.reset();
+            if !before.is_empty() {
+                it.set_dictionary(before).expect("it was reset");
+            }
+            let start = it.total_in();
             // The flush is complete when it leaves room.
             while blocks.len() == blocks.capacity() {
                 blocks.reserve(text.len() / 8 + 1_024);
-                let rest = &text[it.total_in() as usize..];
+                let rest = &text[(it.total_in() - start) as usize..];
                 it.compress_vec(rest, &mut blocks, FlushCompress::Sync).expect("it was reset");
             }
         });
