@@ -233,7 +233,6 @@ impl Listener for TokioListener {
     fn accept(&mut self) -> BoxFuture<'_, io::Result<(Stream, SocketAddr)>> {
         Box::pin(async move {
             let (stream, peer) = self.listener.accept().await?;
-            stream.set_nodelay(true)?;
             Ok((Box::new(TokioIo { stream: Some(stream) }) as Stream, canonical(peer)))
         })
     }
