@@ -82,6 +82,7 @@ const CORE: &[Mutant] = &[
         caught_by: "T4 or O10",
     },
     Mutant { name: "what has changed is checked late", caught_by: "A1 or A11" },
+    Mutant { name: "a new leader postpones every change", caught_by: "A1" },
     Mutant { name: "rights are not asked for", caught_by: "A5" },
     Mutant { name: "the leader takes a follower for the caller", caught_by: "A5" },
 ];

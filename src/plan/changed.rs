@@ -6,7 +6,7 @@ use super::liveness::Liveness;
 use super::reports::Reports;
 use super::rules::Rules;
 use crate::ids::{NodeId, PartitionId, VolumeId};
-use crate::limits::CHECK_INTERVAL;
+use crate::limits::{first_checked_a_second, CHECK_INTERVAL};
 use crate::model::{DataPartition, PartitionKind, Volume};
 use crate::mutants::mutant;
 use crate::pieces::{is_large, Scope};
@@ -22,9 +22,7 @@ const CHECKED_AFTER_CHANGE: Duration = Duration::from_secs(30);
 const CHECKED_EVERY: Duration = Duration::from_secs(60);
 /// Data partitions at rest that are checked in a second.
 const CHECKED_A_SECOND: usize = 1_000;
-/// A new leader's first reports change every volume all the time. It checks so many data partitions a second for them.
-const FIRST_CHECKED_A_SECOND: usize = 10_000;
-/// It postpones a check for so long at most.
+/// A new leader postpones a check for so long at most.
 const POSTPONED_MAX: Duration = Duration::from_secs(30);
 
 /// When something last changed that checks look at, by volume.
@@ -107,9 +105,22 @@ impl Changed {
         seen: Duration,
         now: Duration,
     ) -> Option<Duration> {
+        self.last_urgent(volume, now).filter(|at| *at < seen).map(|_| seen + postponement(state))
+    }
+
+    /// While the volume waits for a sweep: its last change that could not wait.
+    fn last_urgent(&self, volume: VolumeId, now: Duration) -> Option<Duration> {
         let urgent = self.details.get(&volume).and_then(|it| it.urgent);
-        let is_urgent = urgent.is_some_and(|at| is_recent(at, now) || at >= seen);
-        (self.is_sweeping && !is_urgent).then(|| seen + postponement(state))
+        let urgent = urgent.filter(|_| !mutant!("a new leader postpones every change"));
+        let waits = self.is_sweeping && !urgent.is_some_and(|at| is_recent(at, now));
+        waits.then(|| urgent.unwrap_or_default())
+    }
+
+    /// The last change that a client's view must show. A sweep shows the others.
+    #[doc(hidden)]
+    pub fn last_for_view(&self, kind: PartitionKind, volume: VolumeId, now: Duration) -> Duration {
+        let urgent = self.last_urgent(volume, now).filter(|_| kind == PartitionKind::Data);
+        urgent.unwrap_or_else(|| self.last(volume))
     }
 
     /// The volumes with a [`Self::scope`], however late their check comes.
@@ -219,7 +230,7 @@ fn is_recent(change: Duration, now: Duration) -> bool {
 /// The longest time from a check to [`Changed::postponed_until`].
 pub(crate) fn postponement(state: &State) -> Duration {
     POSTPONED_MAX
-        .min(Duration::from_secs((state.data_partitions.len() / FIRST_CHECKED_A_SECOND) as u64))
+        .min(Duration::from_secs((state.data_partitions.len() / first_checked_a_second()) as u64))
 }
 
 /// A new leader of a large cluster takes all partitions for changed, instead of noting those of each first report.
@@ -338,7 +349,7 @@ mod tests {
     fn a_new_leader_of_a_large_cluster_postpones_only_first_reports() {
         let mut world = World::one_zone(6);
         let volume = world.volume(1);
-        let dp = world.data_partitions(&volume, FIRST_CHECKED_A_SECOND as u64).remove(0);
+        let dp = world.data_partitions(&volume, first_checked_a_second() as u64).remove(0);
         let (now, mut moment) = (Duration::from_secs(1), world.moment());
         let (mut changed, reports) = (Changed::default(), Reports::default());
         moment.now = now;

@@ -105,6 +105,8 @@ limits! {
     read_at_once_bytes: u64 = 2 << 30, small: 1;
     /// Data partitions of a volume that are checked, rendered and compressed together.
     partitions_per_piece: usize = 256, small: 2;
+    /// A new leader's first reports change every volume all the time. It checks so many data partitions a second for them.
+    first_checked_a_second: usize = 10_000, small: 1;
 }
 
 /// Those that are small in this thread.

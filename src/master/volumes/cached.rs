@@ -285,8 +285,12 @@ impl Master {
 
     pub(crate) fn volume_views(&self, name: &str) -> Result<(Arc<VolumeReply>, Listing), ApiError> {
         let id = self.volume_id(name)?;
-        self.ready(id, |views| views.volume.as_mut(), |cached| cached.refresh_volume(self, id))
-            .ok_or(errors::VOL_NOT_EXISTS)
+        self.ready(
+            (PartitionKind::Meta, id),
+            |views| views.volume.as_mut(),
+            |cached| cached.refresh_volume(self, id),
+        )
+        .ok_or(errors::VOL_NOT_EXISTS)
     }
 
     /// The ready reply of `/client/partitions`.
@@ -302,23 +306,9 @@ impl Master {
         self.data_partitions_view(self.volume_id(name)?).ok_or(errors::NO_AVAIL_DATA_PARTITION)
     }
 
-    /// The view that a new leader leaves to its next check.
-    fn postponed_view(&self, id: VolumeId) -> Option<Listing> {
-        let (reply, built_at) = {
-            let views = self.cached.lock();
-            let view = views.get(&id)?.data_partitions.as_ref()?;
-            (view.reply.clone(), view.built_at)
-        };
-        let (state, now) = (self.state(), self.env.now().0);
-        self.live().changed.postponed_until(&state, id, built_at, now).map(|_| reply)
-    }
-
     fn data_partitions_view(&self, id: VolumeId) -> Option<Listing> {
-        if let Some(view) = self.postponed_view(id) {
-            return Some(view);
-        }
         self.ready(
-            id,
+            (PartitionKind::Data, id),
             |views| views.data_partitions.as_mut(),
             |cached| {
                 let scope = self.live().changed.scope(id);
@@ -355,11 +345,12 @@ impl Master {
     /// A ready reply, built now when there is none yet or the volume has changed.
     fn ready<T: Clone>(
         &self,
-        id: VolumeId,
+        (kind, id): Of,
         get: impl Fn(&mut Views) -> Option<&mut View<T>>,
         build: impl FnOnce(&Cached),
     ) -> Option<T> {
-        let (changed, now) = (self.live().changed.last(id), self.env.now().0);
+        let now = self.env.now().0;
+        let changed = self.live().changed.last_for_view(kind, id, now);
         let read = || Some(get(self.cached.lock().get_mut(&id)?)?.read(changed, now));
         match read() {
             Some((reply, false)) => Some(reply),
