@@ -41,6 +41,8 @@ pub enum Place<'a> {
     Store(&'a Path),
     /// The port that the connection was made to.
     Port(u16),
+    /// The same for a connection that reads the bytes of a replica.
+    Reads(u16),
 }
 
 /// The decision of a hook about a step.

@@ -58,7 +58,7 @@ impl CrashPoint {
             Place::Store(dir) if dir.as_os_str() == LOG_DIR => of_log(point),
             Place::Store(dir) if dir.as_os_str() == STATE_DIR => of_state(point),
             Place::Store(_) => None,
-            Place::Port(port) => match (port, point) {
+            Place::Port(port) | Place::Reads(port) => match (port, point) {
                 (RAFT_PORT, Point::SendBegin) => Some(BeforeRaftSend),
                 (RAFT_PORT, Point::SendEnd) => Some(AfterRaftSend),
                 (HTTP_PORT, Point::SendBegin) => Some(BeforeReply),

@@ -56,6 +56,7 @@ struct Conn {
     pipes: [Pipe; 2],
     /// Known from the first bytes on.
     is_tls: Option<bool>,
+    is_reader: Option<bool>,
 }
 
 struct Bound {
@@ -593,7 +594,10 @@ impl Net {
         let id = state.last_conn;
         let end = |host, addr| End { host, addr, state: EndState::Open, reset: false, gone: false };
         let ends = [end(from, SocketAddr::new(ip, port)), end(to_host, to)];
-        state.conns.insert(id, Box::new(Conn { ends, pipes: Default::default(), is_tls: None }));
+        state.conns.insert(
+            id,
+            Box::new(Conn { ends, pipes: Default::default(), is_tls: None, is_reader: None }),
+        );
         let queue = state.bound.get_mut(&to).ok_or_else(refused)?;
         // Streams that wait in a backlog belong to the kernel: always alive.
         queue.backlog.push_back(SimStream::new(

@@ -5,6 +5,7 @@ use super::super::probe::{Place, Point, Verdict};
 use super::super::trace::{hash_bytes, What};
 use super::{EndState, Net};
 use cfs_master::env::Io;
+use cfs_master::internal::wire::{opcode::Opcode, packet::MAGIC};
 use std::io;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -89,7 +90,7 @@ impl SimStream {
         if !self.alive() {
             return Poll::Pending;
         }
-        let (host, port) = {
+        let (host, place) = {
             let mut guard = self.net.lock();
             let state = &mut *guard;
             let Some(conn) = state.conns.get_mut(&self.id) else {
@@ -109,10 +110,15 @@ impl SimStream {
                 pipe.writer = Some(cx.waker().clone());
                 return Poll::Pending;
             }
-            (conn.ends[self.side].host, conn.ends[1].addr.port())
+            let is_read = matches!(bytes, [MAGIC, _, opcode, ..] if Opcode(*opcode).is_read());
+            let place = match *conn.is_reader.get_or_insert(is_read) {
+                true => Place::Reads(conn.ends[1].addr.port()),
+                false => Place::Port(conn.ends[1].addr.port()),
+            };
+            (conn.ends[self.side].host, place)
         };
         // The probe may kill this host: no lock is held here.
-        match self.net.shared.probe.ask(host, Point::SendBegin, Place::Port(port)) {
+        match self.net.shared.probe.ask(host, Point::SendBegin, place) {
             Verdict::Go | Verdict::Stall(_) => {}
             Verdict::Fail => {
                 let mut state = self.net.lock();
@@ -140,7 +146,7 @@ impl SimStream {
         self.net.shared.event(Some(host), What::Send { connection: self.id, bytes: n, hash });
         self.net.pump(state, self.id, self.side);
         drop(guard);
-        if self.net.shared.probe.ask(host, Point::SendEnd, Place::Port(port)) == Verdict::Crash {
+        if self.net.shared.probe.ask(host, Point::SendEnd, place) == Verdict::Crash {
             self.net.shared.crash(host);
             return Poll::Pending;
         }
