@@ -364,7 +364,16 @@ impl Making<'_> {
         if is_restored && usual > volume.dp_replica_num {
             return self.plan.steps.push(Step::Replicas { volume: id, name, count: usual });
         }
-        let (ranges, fit) = ranges::of(state, id, held, force);
+        let (ranges, mut fit) = ranges::of(state, id, held, force);
+        // The record of a moving partition is not changed, so its successor has to wait.
+        if ranges::shortened(state, &ranges)
+            .any(|it| !is_at_rest(cluster, (PartitionKind::Meta, it.partition_id)))
+        {
+            fit = Fit::Overlap;
+        }
+        if fit != Fit::Overlap {
+            self.plan.steps.extend(ranges::of_abandoned(state, held, &ranges));
+        }
         // Those that were being moved when their record was dropped are adopted once they rest.
         let waits =
             |of: &PartitionKey| !is_at_rest(cluster, *of) && record_of(state, *of, "").is_none();
