@@ -4,7 +4,7 @@ use super::cluster::Cluster;
 use super::partition::{lives, Partition};
 use crate::copies::is_complete;
 use crate::life::Life;
-use crate::model::{InternedList, PartitionKind, Volume};
+use crate::model::{PartitionKind, Volume};
 use crate::quorum::Quorum;
 use crate::racks::Rack;
 use crate::volume::Facts;
@@ -48,7 +48,7 @@ impl Margin {
         }
     }
 
-    /// This margin of nodes as one of racks or zones. `places` has that of each host.
+    /// This margin of nodes as one of racks or zones. `places` has that of each replica.
     fn among<T: PartialEq>(self, places: impl Iterator<Item = T>) -> Self {
         let mut counts: Vec<(T, usize)> = Vec::new();
         for place in places {
@@ -79,21 +79,19 @@ pub fn of_volume<'a, T: PartialEq>(
     is_final: impl Fn(Margin) -> bool,
 ) -> Margin {
     let (state, facts) = (cluster.state, Facts::of(cluster, volume));
-    let places = |kind, hosts: &InternedList<String>| -> Vec<T> {
-        hosts.iter().map(|it| place(Rack::of(state, kind, it))).collect()
-    };
     let (mut least, mut needed) = (Margins::default().zones, None::<Vec<T>>);
     for mp in state.meta_partitions_of_volume(volume.id) {
-        least = least
-            .min(of_copies(cluster, &**mp).among(places(PartitionKind::Meta, &mp.hosts).iter()));
+        least = least.min(of_places(cluster, &**mp, &place));
     }
     for dp in state.data_partitions_of_volume(volume.id).filter(|it| !it.is_discard) {
         if is_final(least) {
             return least;
         }
-        let places = places(PartitionKind::Data, &dp.hosts);
-        least = least.min(of_copies(cluster, &**dp).among(places.iter()));
+        least = least.min(of_places(cluster, &**dp, &place));
         if needed.as_ref().is_none_or(|it| !it.is_empty()) && takes_new_data(cluster, dp, &facts) {
+            let places = Vec::from_iter(
+                dp.hosts.iter().map(|it| place(Rack::of(state, PartitionKind::Data, it))),
+            );
             match &mut needed {
                 Some(needed) => needed.retain(|it| places.contains(it)),
                 None => needed = Some(places),
@@ -106,15 +104,23 @@ pub fn of_volume<'a, T: PartialEq>(
     }
 }
 
-fn of_copies<P: Partition>(cluster: &Cluster<'_>, partition: &P) -> Margin {
+/// A replica that is lost already costs nothing more when its place fails.
+pub(crate) fn of_places<'a, P: Partition, T: PartialEq>(
+    cluster: &Cluster<'a>,
+    partition: &P,
+    place: impl Fn(Rack<'a>) -> T,
+) -> Margin {
     let is_copy = |(host, life): &(&str, Life)| {
         *life != Life::Dead && is_complete(cluster.state, (P::KIND, partition.id()), host)
     };
-    Margin::of_nodes(partition, lives(cluster, partition).filter(is_copy).count())
+    let copies = lives(cluster, partition).filter(is_copy);
+    let places =
+        Vec::from_iter(copies.map(|(host, _)| place(Rack::of(cluster.state, P::KIND, host))));
+    Margin::of_nodes(partition, places.len()).among(places.iter())
 }
 
 impl Margins {
-    /// Those of a partition of which so many replicas live.
+    /// Those of a partition of which so many replicas live, whichever they are.
     pub fn of<P: Partition>(cluster: &Cluster<'_>, partition: &P, live: usize) -> Self {
         let nodes = Margin::of_nodes(partition, live);
         let zones = partition.hosts().iter().map(|it| Rack::of(cluster.state, P::KIND, it).zone);

@@ -4,7 +4,7 @@
 
 use super::cluster::{Cluster, Moment};
 use super::life::Life;
-use super::margin::{quorum, Margins};
+use super::margin::{of_places, quorum, Margins};
 use super::reports::{
     DataContents, DataTimes, MetaContents, MetaUsage, PartitionReports, Replica, Reports,
 };
@@ -462,7 +462,10 @@ impl Findings {
                 && partition.has_host(&it.addr)
         };
         let copies = living.saturating_sub(seen.replicas.iter().filter(is_no_copy).count());
-        let margins = Margins::of(&moment.view(reports), partition, copies);
+        let mut margins = Margins::of(&moment.view(reports), partition, copies);
+        if copies < partition.hosts().len() {
+            margins.zones = of_places(&moment.view(reports), partition, |it| it.zone);
+        }
         self.margins = self.margins.min(margins);
         let is_leaderless = lost_its_leader(&moment.view(reports), partition);
         if is_leaderless {
