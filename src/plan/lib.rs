@@ -65,6 +65,8 @@ pub mod reports;
 pub mod rules;
 pub mod safeguards;
 pub mod slow;
+#[cfg(test)]
+mod small_worlds;
 pub mod statistics;
 #[doc(hidden)]
 pub mod steering;

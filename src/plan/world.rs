@@ -1,5 +1,7 @@
 //! A small cluster for the tests of plans: records, reports and a clock that tests set.
 
+pub mod choices;
+
 use super::cluster::{Cluster, Moment};
 use super::reports::{apply_data_heartbeat, apply_meta_heartbeat, Change, Repeats, Reports};
 use super::rules::Rules;
@@ -21,6 +23,7 @@ use std::time::Duration;
 /// Wall-clock time at the start, unix seconds.
 pub const WALL: i64 = 1_800_000_000;
 
+#[derive(Clone)]
 pub struct World {
     pairs: BTreeMap<Vec<u8>, Vec<u8>>,
     pub state: State,

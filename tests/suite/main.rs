@@ -16,6 +16,7 @@ mod input;
 mod pages;
 mod raft_cluster;
 mod rights;
+mod roles;
 mod seams;
 mod wording;
 

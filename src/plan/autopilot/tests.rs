@@ -1,3 +1,5 @@
+mod small_worlds;
+
 use super::*;
 use crate::ids::{NodeId, NodeSetId, PartitionId};
 use crate::limits::GIB;
@@ -33,12 +35,16 @@ fn node(n: u64) -> String {
 impl Lab {
     /// 40 partitions on the first three nodes.
     fn new(nodes: u64, duty: Duty) -> Self {
+        Self::with(nodes, 40, duty)
+    }
+
+    fn with(nodes: u64, partitions: u64, duty: Duty) -> Self {
         let mut world = World::new();
         world.put(ClusterValue::new("test", 0));
         world.zone("default", MediaType::SSD, 1, nodes, 0);
         let (volume, (pilot, used, down, emptied, cut_off)) = (world.volume(8), Default::default());
         let mut lab = Self { world, volume, pilot, used, down, emptied, cut_off };
-        (1..=40).for_each(|id| lab.place(id, &[1, 2, 3].map(node)));
+        (1..=partitions).for_each(|id| lab.place(id, &[1, 2, 3].map(node)));
         lab.set(|it| it.settings.set_mode(&[duty], DutyMode::On));
         lab
     }

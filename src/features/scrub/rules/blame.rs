@@ -89,6 +89,9 @@ pub(crate) fn of_difference(state: &State, dp: &DataPartition, evidence: &Eviden
 }
 
 #[cfg(test)]
+mod small_worlds;
+
+#[cfg(test)]
 mod tests {
     use super::*;
     use crate::model::{self, Ending, GroupVersion, Move, PastMove};
