@@ -19,7 +19,8 @@ pub(crate) mod exchange;
 #[doc(hidden)]
 pub mod go_master;
 pub mod http;
-pub(crate) mod meta_dump;
+#[doc(hidden)]
+pub mod meta_dump;
 pub(crate) mod one_shot;
 pub(crate) mod ping;
 pub(crate) mod pool;

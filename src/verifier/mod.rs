@@ -33,7 +33,7 @@ pub(crate) const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Without spans it only checks the key and the node.
 #[derive(Clone, Default, Serialize, Deserialize)]
-pub(crate) struct Order {
+pub struct Order {
     pub node: String,
     pub disk: String,
     pub partition: PartitionId,
@@ -74,7 +74,7 @@ fn is_signed(headers: &HeaderMap, mac: Hmac<Sha256>) -> bool {
 }
 
 /// Sends an order to the verifier on its node's machine. The caller sets the deadline.
-pub(crate) async fn ask(env: &Env, port: u16, key: &str, order: &Order) -> Result<Hashes, String> {
+pub async fn ask(env: &Env, port: u16, key: &str, order: &Order) -> Result<Hashes, String> {
     let body = Bytes::from(serde_json::to_vec(order).expect("numbers and texts"));
     let request = Request::post(PATH)
         .header("Host", "verifier")
