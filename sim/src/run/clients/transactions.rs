@@ -16,7 +16,7 @@ use cfs_master::master::Master;
 use cfs_master::model::{Counter, Key, MediaType, Zone};
 use cfs_master::state::{State, Txn};
 use cfs_master::wire::reply::ApiError;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 
 const RECORDS: u64 = 6;
@@ -29,11 +29,18 @@ pub struct Clients {
     ledger: Mutex<Ledger>,
     /// When a master last confirmed a read.
     pub answered: Mutex<Duration>,
+    /// The first confirmed read that was behind a leader.
+    stale: OnceLock<Violation>,
 }
 
 impl Clients {
     pub fn new(cluster: Cluster) -> Arc<Self> {
-        Arc::new(Self { cluster, ledger: Mutex::default(), answered: Mutex::default() })
+        Arc::new(Self {
+            cluster,
+            ledger: Mutex::default(),
+            answered: Mutex::default(),
+            stale: OnceLock::new(),
+        })
     }
 
     pub fn ledger(&self) -> MutexGuard<'_, Ledger> {
@@ -62,6 +69,9 @@ impl Clients {
 
     /// C1, by the newest state.
     pub fn judge(&self, state: &State) -> Result<(), Violation> {
+        if let Some(violation) = self.stale.get() {
+            return Err(violation.clone());
+        }
         let traces = state.zones.values().filter(|it| it.name.starts_with(TRACE));
         let mut applied: Vec<_> =
             traces.map(|it| (state.revision(&key(&it.name)), writer(it))).collect();
@@ -104,7 +114,16 @@ impl Clients {
 
     async fn read(&self, master: &Master) {
         let op = self.ledger().begin();
+        let all = (0..self.cluster.masters().len()).filter_map(|n| self.cluster.master(n));
+        let newest = all.filter(|it| it.raft().role().leads()).map(|it| it.state().applied).max();
         if master.confirm_read(master.env.now() + PROPOSAL_DEADLINE).await.is_ok() {
+            // The ledger would see it only if a client had written meanwhile.
+            if let Some(newest) = newest.filter(|it| *it > master.state().applied) {
+                let text = format!(
+                    "a confirmed read misses entry {newest}, which a leader had applied before"
+                );
+                self.stale.get_or_init(|| Violation::new("C1", text));
+            }
             *self.answered.lock().expect("lock") = self.cluster.world().now();
             self.ledger().end(op, Outcome::Read(read_all(&master.state())));
         }
