@@ -138,7 +138,8 @@ pub fn of_raft(seed: u64) -> Options {
         };
         (!is_of_others).then_some((fault, lasts))
     };
-    let masters = *stream.pick(&[3, 3, 3, 5]);
+    let odd = *stream.pick(&[3, 3, 3, 5]);
+    let masters = if Stream::new(seed, &["options", "even"]).chance(150) { 4 } else { odd };
     let (mut steps, mut at) = (Vec::new(), SEC);
     while at < length {
         // Those of one moment are prepared on each other.
