@@ -341,7 +341,7 @@ impl Run {
             self.options.faults.iter().filter(|it| matches!(it.fault, Fault::ReplayReports { .. }));
         let replays = replays.map(|it| it.at..it.at + it.lasts + LOOKS_DEAD_FOR).collect();
         let (injector, is_prompt) = (self.injector.clone(), self.options.work.is_zero());
-        let is_calm_since = move |then| is_prompt && injector.is_calm_since(then);
+        let is_calm_since = move |then, elected| is_prompt && injector.is_led_since(then, elected);
         reader::start(&self.cluster, self.observer.watch(), replays, is_calm_since);
     }
 

@@ -42,27 +42,33 @@ struct Look {
 }
 
 /// Reads until the run ends. `replays`: when old reports are sent again. `is_calm_since`:
-/// nothing has held the masters up since then.
+/// nothing has held the masters up since the first time, given an election at the second.
 pub fn start(
     cluster: &Cluster,
     watch: &Watch,
     replays: Vec<Range<Duration>>,
-    is_calm_since: impl Fn(Duration) -> bool + Send + Sync + 'static,
+    is_calm_since: impl Fn(Duration, Duration) -> bool + Send + Sync + 'static,
 ) {
     let host = cluster.world().add_host("reader", IpAddr::from([10, 0, 9, 221]));
     let (watch, cluster) = (watch.clone(), cluster.clone());
     let mut stream = cluster.world().stream(&["reader"]);
     cluster.world().clone().boot(host, move |env| async move {
+        let (mut term, mut elected) = (None, Duration::ZERO);
         loop {
             env.sleep(ASKS_EVERY).await;
             if stream.chance(200) {
                 let is_replayed = replays.iter().any(|it| it.contains(&cluster.world().now()));
                 stopping::ask(&env, &mut stream, &cluster, &watch, is_replayed).await;
             }
-            let Some((_, state)) = cluster.ready_leader() else { continue };
+            let Some((leader, state)) = cluster.ready_leader() else { continue };
+            let current = cluster.master(leader).and_then(|it| it.ready_term());
+            if current != term {
+                (term, elected) = (current, cluster.world().now());
+            }
             let master = stream.below(cluster.masters().len() as u64) as usize;
             if let Some(look) = draw(&mut stream, &state) {
-                look.read(&env, master, (&cluster, &watch), &is_calm_since).await;
+                look.read(&env, master, (&cluster, &watch), &|then| is_calm_since(then, elected))
+                    .await;
             }
         }
     });

@@ -209,9 +209,13 @@ impl Injector {
         calm.judge(now, leader, answered, every)
     }
 
-    /// See [`Calm::has_lasted_since`].
     pub fn is_calm_since(&self, then: Duration) -> bool {
-        self.calm.lock().expect("lock").has_lasted_since(then)
+        self.is_led_since(then, Duration::MAX)
+    }
+
+    /// See [`Calm::has_lasted_since`].
+    pub fn is_led_since(&self, then: Duration, elected: Duration) -> bool {
+        self.calm.lock().expect("lock").has_lasted_since(then, elected)
     }
 
     /// Faults begun, by class and name.

@@ -37,9 +37,9 @@ impl Calm {
         *self = Self::default();
     }
 
-    /// The masters have had no fault since then, and had time to elect before.
-    pub fn has_lasted_since(&self, then: Duration) -> bool {
-        self.since.is_some_and(|since| since + SETTLED_AFTER <= then)
+    /// The masters have had no fault since then, and had elected before: at `elected`, or in the time allowed.
+    pub fn has_lasted_since(&self, then: Duration, elected: Duration) -> bool {
+        self.since.is_some_and(|since| elected.clamp(since, since + SETTLED_AFTER) <= then)
     }
 
     /// Judges the ready leader, which last answered at `answered` and has to do so `every` so often.
