@@ -463,7 +463,8 @@ impl Findings {
         };
         let copies = living.saturating_sub(seen.replicas.iter().filter(is_no_copy).count());
         let mut margins = Margins::of(&moment.view(reports), partition, copies);
-        if copies < partition.hosts().len() {
+        // Only then does it matter which hosts have them.
+        if (2..partition.hosts().len()).contains(&copies) {
             margins.zones = of_places(&moment.view(reports), partition, |it| it.zone);
         }
         self.margins = self.margins.min(margins);
