@@ -5,9 +5,6 @@ pub use cfs_master_raft::limits::*;
 
 use std::time::Duration;
 
-/// Whether debug assertions are checked. The simulation checks them in every profile.
-pub(crate) const ASSERTS: bool = cfg!(any(debug_assertions, feature = "simulation"));
-
 // ---- storage nodes
 
 /// Period of heartbeat tasks to every kind of node.

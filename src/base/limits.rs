@@ -7,6 +7,9 @@ pub mod work;
 pub use small::*;
 use std::time::Duration;
 
+/// Whether debug assertions are checked. The simulation checks them in every profile.
+pub const ASSERTS: bool = cfg!(any(debug_assertions, feature = "simulation"));
+
 // ---- raft
 
 /// The largest command that is proposed, bytes.

@@ -314,15 +314,25 @@ impl NodeClient {
         match &outcome {
             // After an error reply, a data node drops the next request on the same connection.
             Ok(reply) if reply.header.result_code == ResultCode::OK => {
-                self.pool.put(&self.env, stream)
+                self.reuse(stream, request, &outcome)
             }
-            _ if mutant!("answer of another request") => self.pool.put(&self.env, stream),
+            _ if mutant!("answer of another request") => self.reuse(stream, request, &outcome),
             // Closed without a reset, which a meta node logs as an error.
             Ok(_) => drop(stream),
             // A reset discards what has not arrived yet.
             Err(_) => stream.abort(),
         }
         outcome
+    }
+
+    /// The next request on a pooled connection must get its own reply.
+    fn reuse(&self, stream: Stream, request: &Packet, outcome: &Result<Packet, ExchangeError>) {
+        if limits::ASSERTS {
+            let last = outcome.as_ref().ok().map(|it| (it.header.req_id, it.header.result_code));
+            let good = Some((request.header.req_id, ResultCode::OK));
+            assert!(last == good, "a connection is pooled after the reply {last:?}");
+        }
+        self.pool.put(&self.env, stream);
     }
 
     fn packet(&self, task: &EncodedTask) -> Packet {
@@ -367,6 +377,11 @@ impl NodeClient {
             let repeatable = task.send_count + 1 < limits::TASK_SENDS_MAX;
             let (times, sent) =
                 self.exchange(&self.packet(&task), NODE_ACK_TIMEOUT, repeatable).await;
+            let sends = task.send_count + times;
+            assert!(
+                !limits::ASSERTS || sends <= limits::TASK_SENDS_MAX,
+                "{id} was sent {sends} times"
+            );
             if let Err(why) = &sent {
                 tracing::debug!(
                     node = self.addr.as_str(),

@@ -4,7 +4,7 @@ use super::applier::Reply;
 use super::course::Guess;
 use super::draft::{Draft, Proposed};
 use super::hello::{ask, Identity};
-use super::reader::Leading;
+use super::reader::{Leading, Promise};
 use super::reads::Read;
 use super::{Change, Membership, MembershipError, ProposeError, Refusal, Role, Status, Stopped};
 use crate::env::{Env, Mono};
@@ -193,9 +193,10 @@ impl<O: Clone + Send + Sync + 'static> Raft<O> {
     /// Confirms that this master still leads, and waits until everything that was committed before
     /// the call is applied here. Many callers share one round of heartbeats.
     pub async fn read_index(&self, deadline: Mono) -> Result<Index, Refusal> {
+        let promise = Promise::new(&self.shared);
         match self.read_index_alone()? {
             Some(index) => Ok(index),
-            None => self.read_by_driver(None, deadline).await,
+            None => self.read_by_driver(None, deadline).await.map(|it| promise.kept_by(it)),
         }
     }
 

@@ -40,6 +40,21 @@ pub(super) struct Leading {
     pub membership: Arc<Membership>,
 }
 
+/// A confirmed read includes every entry that was committed when it began.
+pub(super) struct Promise(Option<u64>);
+
+impl Promise {
+    pub fn new<O>(shared: &Shared<O>) -> Self {
+        let commit = || shared.leading.lock().as_ref().map(|it| it.commit);
+        Self(limits::ASSERTS.then(commit).flatten())
+    }
+
+    pub fn kept_by(self, applied: Index) -> Index {
+        assert!(self.0 <= Some(applied.0), "a read at {applied} misses entry {:?}", self.0);
+        applied
+    }
+}
+
 /// A read that waits for its commit index. Dropping it leaves the read to the driver.
 type Read = oneshot::Sender<u64>;
 
@@ -71,15 +86,16 @@ impl<O: Clone + Send + Sync + 'static> Reader<O> {
             return Ok(index);
         }
         let room = self.raft.shared.permits.reads.try_acquire().map_err(|_| Refusal::Busy)?;
+        let promise = Promise::new(&self.raft.shared);
         let (read, confirmed) = oneshot::channel();
         let commit = if self.reads.send(read) { confirmed.await.ok() } else { None };
         let applied = self.raft.shared.applied.load(Ordering::Acquire);
         if commit.is_some_and(|commit| commit <= applied) {
-            return Ok(Index(applied));
+            return Ok(promise.kept_by(Index(applied)));
         }
         drop(room);
         // Boxed: it is rare, and each request would carry its size.
-        Box::pin(self.raft.read_by_driver(commit, deadline)).await
+        Box::pin(self.raft.read_by_driver(commit, deadline)).await.map(|it| promise.kept_by(it))
     }
 }
 
@@ -190,7 +206,16 @@ impl Quorum {
         for link in &mut self.links {
             link.confirms(&shared.env, leading.term).await?;
         }
+        assert!(!limits::ASSERTS || self.is_majority(&leading), "a minority confirms a read");
         Some(leading.commit)
+    }
+
+    fn is_majority(&self, leading: &Leading) -> bool {
+        let has_confirmed = |id: &MasterId| {
+            self.links.iter().any(|it| it.id == *id && it.confirmed == (it.round, leading.term))
+        };
+        let voters = || leading.membership.voters();
+        2 * (1 + voters().filter(has_confirmed).count()) > voters().count()
     }
 }
 
@@ -200,13 +225,16 @@ struct Link {
     id: MasterId,
     incarnation: u64,
     round: u64,
+    /// The round and the term in its last response.
+    confirmed: (u64, u64),
 }
 
 impl Link {
     async fn open<O>(shared: &Shared<O>, id: MasterId, member: Member, term: u64) -> Option<Self> {
         let env = &shared.env;
         let stream = BufReader::new(dial(env, &member.addr, shared.replica_port).await.ok()?);
-        let mut link = Self { stream, id, incarnation: member.incarnation?, round: 0 };
+        let mut link =
+            Self { stream, id, incarnation: member.incarnation?, round: 0, confirmed: (0, 0) };
         link.ask(env).await?;
         env.until(env.now() + ANSWER_WITHIN, link.confirms(env, term)).await.ok()??;
         Some(link)
@@ -225,6 +253,7 @@ impl Link {
         else {
             return None;
         };
+        self.confirmed = (reply.round, reply.term);
         let is_its_answer =
             (reply.id, reply.incarnation, reply.round) == (self.id.0, self.incarnation, self.round);
         let is_in_term = reply.term == term || mutant!("a follower confirms reads of any term");
