@@ -65,7 +65,7 @@ struct LibraryPage;
 /// What the daemon, the simulation and the tests need beyond the released items. It changes without notice.
 #[doc(hidden)]
 pub mod internal {
-    pub use cfs_master_base::{marks, quorum::Quorum};
+    pub use cfs_master_base::{marks, quorum::Quorum, version};
     pub use cfs_master_env as env;
     pub use cfs_master_model as model;
     pub use cfs_master_plan as plan;

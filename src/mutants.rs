@@ -191,6 +191,7 @@ const WORK: &[Mutant] = &[
 ];
 
 const UPGRADES: &[Mutant] = &[
+    Mutant { name: "a raised version is required too late", caught_by: "R13" },
     Mutant { name: "v3.5.3's unfinished deletion is forgotten", caught_by: "T4" },
     Mutant { name: "an old replica that has left is awaited", caught_by: "T4 or T6" },
     Mutant { name: "what an older release wrote counts as damage", caught_by: "L1" },
@@ -198,6 +199,8 @@ const UPGRADES: &[Mutant] = &[
 ];
 
 const DISASTERS: &[Mutant] = &[
+    Mutant { name: "a backup lacks its last ID", caught_by: "B3" },
+    Mutant { name: "one timeout means no Go leader", caught_by: "B4" },
     Mutant { name: "a restored list has the records alone", caught_by: "B1" },
     Mutant { name: "partitions join the record of their name", caught_by: "B1 or B2" },
     Mutant { name: "a replica that was being moved counts", caught_by: "B2" },

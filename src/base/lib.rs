@@ -8,3 +8,4 @@ pub mod mutants;
 pub mod quorum;
 #[doc(hidden)]
 pub mod spans;
+pub mod version;

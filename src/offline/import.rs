@@ -13,7 +13,8 @@ use crate::env::storage::{each_piece, piece_after, Pair};
 use crate::env::{Batch, Durability, Store, StoreError, View};
 use crate::features::hooks::unreadable_parts;
 use crate::ids::Index;
-use crate::model::{key, Key};
+use crate::model::own::Handover;
+use crate::model::{key, Autopilot, Key, Record};
 use crate::state::{invariants, LoadError, State};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -197,6 +198,21 @@ pub async fn copy_with(
     done.delete(key::IMPORTING);
     target.write(done, Durability::Synced).await?;
     Ok(copied)
+}
+
+/// Adds the record that keeps the new masters from sending tasks while others may command the nodes.
+#[doc(hidden)]
+pub fn stand_by(
+    source: &dyn View,
+    go_masters: Vec<String>,
+    done: &mut Batch,
+) -> Result<(), StoreError> {
+    let stored = source.get(Key::Autopilot.to_string().as_bytes())?;
+    let mut record =
+        stored.and_then(|it| Autopilot::decode(&Key::Autopilot, &it).ok()).unwrap_or_default();
+    record.extra.set_part(&Handover { is_unconfirmed: true, go_masters });
+    done.put(record.key(), record.encode());
+    Ok(())
 }
 
 /// The number of pairs that both hold.

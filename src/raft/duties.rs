@@ -11,7 +11,6 @@ use crate::limits;
 use crate::log_targets::ALWAYS;
 use crate::mutants::mutant;
 use cfs_master_base::quorum::Quorum;
-use std::sync::atomic::Ordering;
 
 impl<O: Clone + Send + Sync + 'static> Driver<O> {
     pub(super) fn begin_to_leave(&mut self) -> Result<(), Stopped> {
@@ -172,11 +171,9 @@ impl<O: Clone + Send + Sync + 'static> Driver<O> {
                 (*id, member.addr.clone(), self.options.replica_port, self.membership.group);
             self.env.spawn("raft hello", async move {
                 if let Ok(reply) = ask(&env, &identity, &addr, port).await {
-                    let is_recent = reply.version.unwrap_or_default()
-                        >= identity.version_needed.load(Ordering::Relaxed);
                     if reply.id == id.0
                         && reply.group.is_none_or(|theirs| theirs == group)
-                        && is_recent
+                        && identity.accepts_version(&reply)
                     {
                         // Raft may have ended meanwhile.
                         let _ = events.send(Event::Met { id, incarnation: reply.incarnation });

@@ -257,7 +257,9 @@ impl<O: Clone + Send + Sync + 'static> Raft<O> {
                 Ok(reply) if reply.group.is_some_and(|theirs| theirs != group) => {
                     return Err(MembershipError::OtherGroup(id).into())
                 }
-                Ok(reply) => Some(reply.incarnation),
+                Ok(reply) => {
+                    self.shared.identity.accepts_version(&reply).then_some(reply.incarnation)
+                }
                 Err(_) => None,
             };
         Ok(Change::Add { id, addr, incarnation })

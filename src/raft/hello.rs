@@ -66,6 +66,11 @@ impl Identity {
         }
     }
 
+    /// The master that has sent this reply can read what the group stores.
+    pub(super) fn accepts_version(&self, reply: &HelloReply) -> bool {
+        reply.version.unwrap_or_default() >= self.version_needed.load(Ordering::Relaxed)
+    }
+
     /// Changes what this master tells others.
     pub fn set(&self, own: Own) {
         *self.own.lock() = own;
@@ -125,7 +130,7 @@ impl Identity {
             standing: standing as i32,
             applied,
             group,
-            version: Some(limits::GROUP_VERSION),
+            version: Some(cfs_master_base::version::supported()),
             confirms: hello.about == Some(Claim { id: self.id.0, token: self.token }),
             member_addr: member_addr.unwrap_or_default(),
             cluster: self.cluster.clone(),

@@ -27,6 +27,8 @@ const COMPARE_EVERY: Duration = Duration::from_secs(10);
 /// Path and query with which a node registers.
 pub fn registration(kind: Kind, addr: &str, zone: &str, media: &str) -> String {
     let (path, heartbeat, replica) = match kind {
+        // The second one on its machine.
+        Kind::Data if addr.ends_with(":17311") => ("/dataNode/add", "17331", "17341"),
         Kind::Data => ("/dataNode/add", "17330", "17340"),
         Kind::Meta => ("/metaNode/add", "17230", "17240"),
     };

@@ -8,6 +8,7 @@ use super::tables::Any;
 use super::State;
 use crate::limits;
 use crate::model::key;
+use crate::mutants::mutant;
 use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
 use flate2::Compression;
@@ -50,7 +51,9 @@ impl State {
         lines.record(key::APPLIED.as_bytes(), self.applied.to_string().as_bytes());
         Any::each(&self.contents, |record| {
             let (key, value) = record.pair();
-            lines.record(key.as_bytes(), &value);
+            if !(mutant!("a backup lacks its last ID") && key == "#max_dp_id") {
+                lines.record(key.as_bytes(), &value);
+            }
         });
         self.raw.iter().for_each(|(key, value)| lines.record(key, value));
         self.unreadable.iter().for_each(|(key, bad)| lines.record(key, &bad.value));

@@ -6,6 +6,7 @@ pub mod agreement;
 pub mod at_rest;
 pub mod audit;
 pub mod autopilot;
+pub mod backups;
 pub mod blame;
 pub mod bounds;
 pub mod bytes;
@@ -57,6 +58,7 @@ pub mod tasks;
 pub mod times;
 pub mod transitions;
 pub mod usage;
+pub mod versions;
 pub mod views;
 pub mod waits;
 

@@ -2,6 +2,8 @@
 //! manual. Nodes start at any time, and take their time.
 
 mod daily;
+mod go_leader;
+mod importing;
 mod recovery;
 mod restoring;
 mod rolling;
@@ -76,6 +78,7 @@ pub async fn play(
     };
     let played = match kind {
         Disaster::Recover => scene.recover().await,
+        Disaster::Import => scene.import().await,
         _ => scene.restore(kind).await,
     };
     let verdict = scene.judge().and(played).err().unwrap_or_default();
@@ -135,7 +138,7 @@ impl Scene {
     }
 
     /// Starts the run's faults.
-    fn inject(&mut self) {
+    fn inject(&mut self) -> Arc<Injector> {
         let (now, watch) = (self.now(), self.observer.lock().expect("lock").watch().clone());
         let faults: Vec<Planned> =
             self.options.faults.iter().map(|it| Planned { at: now + it.at, ..*it }).collect();
@@ -145,11 +148,13 @@ impl Scene {
         self.observer.lock().expect("lock").planning.convergence.is_busy_until(end);
         let (cluster, (operator, villain)) = (self.cluster.clone(), self.helpers.clone());
         let injector = Injector::new(cluster.clone(), operator, villain, watch, &self.options);
+        let same = injector.clone();
         drop(madsim::task::spawn(async move {
-            injector.carry_out(&faults).await;
+            same.carry_out(&faults).await;
             cluster.world().sleep_until(end).await;
             cluster.fleet().heal();
         }));
+        injector
     }
 
     /// Waits until they have ended, and until nodes have executed what was delayed.

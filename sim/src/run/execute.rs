@@ -5,8 +5,10 @@ mod healed;
 use super::about;
 use super::caller::{Caller, History, ANSWER_WITHIN};
 use super::calm::{ANSWERS_EVERY, ANSWERS_EVERY_WHEN_BUSY};
+use super::certificates::Authority;
 use super::client::Client;
 use super::cluster::{client_ip, master_addr, Cluster};
+use super::conditions::Condition;
 use super::crash_point::{CrashPoint, STATE_DIR};
 use super::fault::{Fault, Loss, Planned};
 use super::glimpse::{Glimpses, Row};
@@ -67,7 +69,12 @@ pub struct Finished {
 pub fn execute(options: &Options) -> Finished {
     let window: Arc<Mutex<Option<(World, History)>>> = Arc::default();
     let (glimpses, watch) = (Glimpses::default(), Watch::default());
-    let (inside, drawn) = (window.clone(), options.clone());
+    let (inside, mut drawn) = (window.clone(), options.clone());
+    let authority = options.has(Condition::Tls).then(Authority::default);
+    if let Some(authority) = &authority {
+        drawn.config.extend(authority.keys_of_masters(options.masters));
+        drawn.config.insert("tlsMasters".into(), "only".into());
+    }
     let observer = Observer::new(glimpses.clone(), watch.clone());
     let run = AssertUnwindSafe(move || {
         let inherited = drawn.inherits.then(|| Inherited::draw(&drawn));
@@ -315,6 +322,9 @@ impl Run {
         intruder::start(&self.cluster, self.observer.watch(), self.options.seed);
         if owner::is_there(self.options.seed) {
             owner::start(&self.cluster, self.observer.watch(), &self.options);
+        }
+        if self.options.has(Condition::Backups) {
+            super::backups::start(&self.cluster, self.observer.watch(), self.options.length);
         }
         modeller::start(&self.cluster, self.observer.watch(), &self.options);
         if !Exemption::NoReader.applies(self.options.large > READ_UP_TO) {

@@ -22,12 +22,12 @@ pub mod report;
 mod setup;
 
 // The folders group files by subject; they are not part of a module's path.
-pub use clients::{caller, history, moving, routes};
 #[cfg(madsim)]
 use clients::{
-    client, hostile, intruder, modeller, mount, operator, owner, prober, reader, tenant,
+    backups, client, hostile, intruder, modeller, mount, operator, owner, prober, reader, tenant,
     transactions, user, writer,
 };
+pub use clients::{caller, history, moving, routes};
 use clients::{graphql, request};
 use faults::{aims, draw, worst};
 #[cfg(madsim)]
@@ -39,10 +39,10 @@ use observers::{
     calm, changes, diagnosis, log_view, lone, observe, planning, stopping, variety, watch,
 };
 #[cfg(madsim)]
-pub use setup::start;
-#[cfg(madsim)]
-pub use setup::verifiers;
-pub use setup::{chores, incidents, options, scenario, seed, shrink, variants, workload};
+pub use setup::{certificates, start, verifiers};
+pub use setup::{
+    chores, conditions, incidents, options, scenario, seed, shrink, variants, workload,
+};
 #[cfg(madsim)]
 use setup::{cluster, decommissioned, inherited, released};
 use setup::{keys, parts, swarm};

@@ -7,7 +7,6 @@
 mod access;
 mod autopilot;
 mod cache;
-mod certificates;
 mod cleanup;
 mod desk;
 mod dithering;

@@ -16,7 +16,7 @@ use super::{HostId, Shared};
 use cfs_master::env::Env;
 use madsim::runtime::{Handle, NodeHandle};
 use std::future::Future;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
@@ -166,6 +166,16 @@ impl World {
 
     /// A new host with power, and no program yet.
     pub fn add_host(&self, name: &str, ip: IpAddr) -> HostId {
+        self.add(name, ip, None)
+    }
+
+    /// The same for a program with this address. It may share its machine with other hosts.
+    pub fn add_server(&self, addr: &str) -> HostId {
+        let at: SocketAddr = addr.parse().expect("an IP address and a port");
+        self.add(addr, at.ip(), Some(at.port()))
+    }
+
+    fn add(&self, name: &str, ip: IpAddr, port: Option<u16>) -> HostId {
         let mut hosts = self.hosts();
         let id = HostId(u16::try_from(hosts.len()).expect("few hosts"));
         let disk = Arc::new(Disk::new(id, self.inner.shared.clone()));
@@ -177,7 +187,7 @@ impl World {
             paused: false,
         });
         drop(hosts);
-        self.inner.net.add_host(id, ip);
+        self.inner.net.add_host(id, ip, port);
         id
     }
 

@@ -26,3 +26,8 @@ fn new_masters_without_a_backup_go_on_with_what_the_nodes_hold() {
 fn what_is_left_of_a_partition_is_replicated_again() {
     survives(Disaster::Recover);
 }
+
+#[test]
+fn new_masters_finish_what_an_imported_store_had_in_progress() {
+    survives(Disaster::Import);
+}

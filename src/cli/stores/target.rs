@@ -7,8 +7,6 @@ use cfs_master::env::tokio::production;
 use cfs_master::env::{Batch, View};
 use cfs_master::ids::Index;
 use cfs_master::import::{self, Findings};
-use cfs_master::internal::model::own::Handover;
-use cfs_master::model::{Autopilot, Key, Record};
 use clap::Args;
 use std::fs;
 use std::io::ErrorKind;
@@ -44,14 +42,8 @@ impl Target {
         if !findings.unreadable.is_empty() && !self.keep_unreadable {
             return Err("nothing imported: some records are unreadable; use --keep-unreadable to import them unchanged".into());
         }
-        let stored =
-            source.get(Key::Autopilot.to_string().as_bytes()).map_err(|why| why.to_string())?;
-        let mut record =
-            stored.and_then(|it| Autopilot::decode(&Key::Autopilot, &it).ok()).unwrap_or_default();
-        record
-            .extra
-            .set_part(&Handover { is_unconfirmed: true, go_masters: self.go_masters.clone() });
-        added.put(record.key(), record.encode());
+        import::stand_by(source, self.go_masters.clone(), &mut added)
+            .map_err(|why| why.to_string())?;
         fill(config, source, from, findings.applied, added).await
     }
 }

@@ -10,6 +10,7 @@ use crate::master::live::Live;
 use crate::master::Master;
 use crate::model::own::Handover;
 use crate::model::{Autopilot, ClusterValue, Key};
+use crate::mutants::mutant;
 use crate::nodes::exchange::exchange;
 use crate::nodes::go_master::{self, Read};
 use crate::nodes::pool::Pool;
@@ -27,6 +28,8 @@ use tokio::sync::{watch, Semaphore};
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 const CHECKED_WITHIN: Duration = Duration::from_secs(10);
 const RESPONDS_WITHIN: Duration = Duration::from_secs(1);
+/// Requests that must fail in a row before the first task is sent.
+const ATTEMPTS: usize = 3;
 /// A Go leader counts as gone after this time, which is longer than its masters need for an election.
 const GO_GONE_AFTER: Duration = Duration::from_secs(20);
 /// Data nodes that are probed at a time.
@@ -143,7 +146,7 @@ pub(crate) async fn watch_others(master: Arc<Master>) {
 async fn go_leader_at(master: &Master, addr: String, is_wary: bool) -> Option<String> {
     let (env, ours) = (&master.env, master.state().cluster.clone()?);
     let is_ours = master.members().iter().any(|it| it.addr == addr && it.active);
-    if is_ours || !go_master::responds(env, &addr, RESPONDS_WITHIN).await {
+    if is_ours || !go_master_responds(env, &addr, is_wary).await {
         return None;
     }
     let Ok(replies) = go_master::read(env, &addr, Read::Settings, 5 * RESPONDS_WITHIN).await else {
@@ -153,6 +156,17 @@ async fn go_leader_at(master: &Master, addr: String, is_wary: bool) -> Option<St
         .iter()
         .filter_map(|it| crate::go::json::from_str::<ClusterValue>(it.data.get()).ok());
     theirs.any(|it| (&it.name, it.create_time) == (&ours.name, ours.create_time)).then_some(addr)
+}
+
+/// A lost packet or a pause of this process makes one attempt time out.
+async fn go_master_responds(env: &Env, addr: &str, is_wary: bool) -> bool {
+    let retries = is_wary && !mutant!("one timeout means no Go leader");
+    for _ in 0..if retries { ATTEMPTS } else { 1 } {
+        if go_master::responds(env, addr, RESPONDS_WITHIN).await {
+            return true;
+        }
+    }
+    false
 }
 
 /// Probes the recorded data nodes in turn.

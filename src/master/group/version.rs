@@ -1,9 +1,9 @@
 //! Raises the version of the group when every master supports the next one.
 
 use crate::ids::MasterId;
-use crate::limits;
 use crate::master::Master;
 use crate::model::{Counter, GroupVersion, Key, Scrub, ScrubSettings};
+use crate::mutants::mutant;
 use crate::plan::moves::UPGRADE_FIRST;
 use crate::state::State;
 use crate::wire::reply::ApiError;
@@ -40,13 +40,14 @@ async fn supported_by(master: &Master, addr: &str) -> std::io::Result<u32> {
 pub(crate) async fn raise_version(master: &Master) {
     let needed = master.state().group_version();
     master.raft().require_version(if needed > GroupVersion::FIRST { needed } else { 0 });
-    let is_raised = needed >= limits::GROUP_VERSION;
+    let own = cfs_master_base::version::supported();
+    let is_raised = needed >= own;
     let members = || -> BTreeMap<MasterId, String> { crate::master::masters::masters(master) };
     let asked = members();
     let others = asked.iter().filter(|(id, _)| **id != master.config.id);
     let holds_back = others.map(|(_, addr)| async move {
         match supported_by(master, addr).await {
-            Ok(version) if version >= limits::GROUP_VERSION => None,
+            Ok(version) if version >= own => None,
             Ok(version) => Some(format!("{addr} supports version {version}")),
             Err(_) => (!is_raised).then(|| format!("{addr} is unreachable")),
         }
@@ -57,6 +58,10 @@ pub(crate) async fn raise_version(master: &Master) {
     }
     if is_raised || !old.is_empty() {
         return;
+    }
+    // An older master may be added before the next round.
+    if !mutant!("a raised version is required too late") {
+        master.raft().require_version(own);
     }
     let since = master.env.wall().secs();
     let raised = master.commit("raise version", |state, txn| {
@@ -76,11 +81,11 @@ pub(crate) async fn raise_version(master: &Master) {
             txn.put(Scrub { settings, ..Scrub::default() });
         }
         let before = before.map_or_else(first, |it| GroupVersion::clone(&it));
-        txn.put(GroupVersion { version: limits::GROUP_VERSION, ..before });
+        txn.put(GroupVersion { version: own, ..before });
         Ok(())
     });
     if raised.await.is_ok() {
-        tracing::info!(version = limits::GROUP_VERSION, "group version raised");
+        tracing::info!(version = own, "group version raised");
         master.moves.wake();
     }
 }

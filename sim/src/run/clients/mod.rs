@@ -1,5 +1,7 @@
 //! The clients of a run, their requests, and the history of the responses.
 
+#[cfg(madsim)]
+pub(super) mod backups;
 pub mod caller;
 #[cfg(madsim)]
 pub(super) mod client;

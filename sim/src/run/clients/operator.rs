@@ -9,7 +9,7 @@ use crate::world::{Crash, HostId};
 use ::http::Method;
 use bytes::Bytes;
 use cfs_master::env::Env;
-use cfs_master::ids::{MasterId, Term};
+use cfs_master::ids::Term;
 use cfs_master::raft::{Change, Membership};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -20,6 +20,8 @@ use std::time::Duration;
 /// Between two tries.
 const AGAIN: Duration = Duration::from_millis(500);
 const ANSWER_WITHIN: Duration = Duration::from_secs(25);
+/// Twice the interval at which a leader checks the versions.
+const OLD_FOR: Duration = Duration::from_secs(10);
 /// Limit of meta partitions on one meta node. There may be more volumes than clients keep, since a
 /// deletion that a client takes for done may have failed.
 const META_PARTITIONS_MAX: u32 = 3_000;
@@ -130,6 +132,10 @@ impl Operator {
             self.cluster.kill_master(n, Crash::Process);
             world.disk(self.cluster.masters()[n]).replace(Image::default());
             self.distrust(Distrusted { master: n, incarnation: None });
+            self.cluster.installed().is_emptied(n);
+        }
+        if self.cluster.installed().is_old(n) {
+            self.add_before_upgrade(n).await;
         }
         self.cluster.start_master(n);
         world.note(Some(self.host), What::Node(format!("adds master {}", n + 1)));
@@ -147,6 +153,17 @@ impl Operator {
         let mut state = self.state.lock().expect("lock");
         state.busy = None;
         state.repaired += 1;
+    }
+
+    /// Adds an old master while it is down, although the others may raise their version without it.
+    async fn add_before_upgrade(&self, n: usize) {
+        let world = self.cluster.world();
+        self.cluster.kill_master(n, Crash::Process);
+        world.sleep(world.stream(&["old master"]).millis(Duration::ZERO, OLD_FOR)).await;
+        self.ask_about("/raftNode/add", n).await;
+        self.cluster.start_master(n);
+        world.sleep(OLD_FOR).await;
+        self.cluster.upgrade(n);
     }
 
     /// Takes a lost master out of the group. `errs`: asks for another one first, which the masters
@@ -172,18 +189,14 @@ impl Operator {
         loop {
             self.cluster.world().sleep(AGAIN).await;
             if let Some(membership) = self.membership() {
-                return membership
-                    .members
-                    .get(&MasterId(n as u64 + 1))
-                    .map(|member| !member.learner);
+                return membership.members.get(&self.cluster.id(n)).map(|member| !member.learner);
             }
         }
     }
 
     fn knows_that_it_votes(&self, n: usize) -> bool {
         let membership = self.cluster.master(n).map(|master| master.raft().membership());
-        membership
-            .is_some_and(|membership| membership.voters().any(|id| id == MasterId(n as u64 + 1)))
+        membership.is_some_and(|membership| membership.voters().any(|id| id == self.cluster.id(n)))
     }
 
     fn membership(&self) -> Option<Arc<Membership>> {
@@ -202,7 +215,7 @@ impl Operator {
         self.ask(
             &format!(
                 "{path}?{}",
-                http::query(&[("id", &(n + 1).to_string()), ("addr", &master_addr(n))])
+                http::query(&[("id", &self.cluster.id(n).to_string()), ("addr", &master_addr(n))])
             ),
             n + 1,
         )
@@ -215,7 +228,7 @@ impl Operator {
         else {
             return;
         };
-        let id = MasterId(n as u64 + 1);
+        let id = self.cluster.id(n);
         let change = if adds {
             Change::Add { id, addr: master_addr(n), incarnation: None }
         } else {

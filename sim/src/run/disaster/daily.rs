@@ -4,6 +4,8 @@ use super::{Scene, SEC};
 use crate::checks::copies::counted;
 use crate::nodes::Write;
 use cfs_master::model::PartitionKind;
+use futures::future::select;
+use std::pin::pin;
 
 /// Few names, so that they are used again.
 pub const VOLUMES: [&str; 3] = ["vol1", "vol2", "vol3"];
@@ -34,6 +36,26 @@ impl Scene {
                 );
             }
         }
+    }
+
+    /// Works until a random commit, which is usually one of several that a request or a move needs.
+    pub(super) async fn work_until_a_commit(&mut self) {
+        let last = self.state().await.applied.0 + self.stream.range(1, 20);
+        let (cluster, until) = (self.cluster.clone(), self.now() + SEC * 20);
+        let commit = async {
+            while cluster.world().now() < until
+                && cluster.ready_leader().is_none_or(|it| it.1.applied.0 < last)
+            {
+                cluster.world().sleep(SEC / 500).await;
+            }
+        };
+        let work = async {
+            loop {
+                self.work().await;
+                self.pause(SEC * 2).await;
+            }
+        };
+        select(pin!(commit), pin!(work)).await;
     }
 
     /// One thing that operators do. It may be refused, or still be under way afterwards.

@@ -6,20 +6,19 @@ use crate::checks::survival::Estate;
 use crate::checks::Violation;
 use crate::nodes::Kind;
 use crate::run::cluster::master_addr;
-use crate::run::crash_point::STATE_DIR;
+use crate::run::conditions::Condition;
 use crate::run::options::Disaster;
 use crate::run::report::Verdict;
 use crate::world::disk::Image;
 use crate::world::Crash;
 use cfs_master::ids::NodeSetId;
+use cfs_master::limits;
 use cfs_master::model::{MediaType, PartitionKind};
 use cfs_master::rebuild::{census, records};
 use cfs_master::restore::{self, Pairs};
 use cfs_master::state::Backup;
-use cfs_master::{import, limits};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
 use std::time::Duration;
 
 /// The operator follows the advice about nodes when nothing has changed for so long.
@@ -85,7 +84,7 @@ impl Scene {
     }
 
     /// Work before and after a backup. Returns the backup, and the nodes that joined later.
-    async fn a_day(&mut self) -> (Option<Backup>, Vec<usize>) {
+    pub(super) async fn a_day(&mut self) -> (Option<Backup>, Vec<usize>) {
         let mut late = Vec::new();
         for kind in [Kind::Data, Kind::Meta] {
             let all = self.nodes(kind);
@@ -100,6 +99,9 @@ impl Scene {
         for _ in 0..self.stream.below(5) {
             self.work().await;
             self.pause(SEC * 8).await;
+        }
+        if self.options.has(Condition::BusyBackup) {
+            self.work_until_a_commit().await;
         }
         let backup = self.get("/backup").await.and_then(|file| Backup::read(&file).ok());
         self.say("backup");
@@ -161,11 +163,9 @@ impl Scene {
                 records::records(&census, &given).pairs
             }
         };
-        let target = env.storage.open(Path::new(STATE_DIR)).await.expect("a disk");
         let mut records = restore::restored(&pairs, env.wall().secs()).expect("records");
         restore::stagger_node_ids(&mut records, env.wall().secs());
-        import::copy(&records, &*target, "a backup").await.expect("an empty store");
-        drop((target, env));
+        super::importing::fill(env, &records, Vec::new()).await;
         world.kill(host, Crash::Process);
         self.observer.lock().expect("lock").begin_again(&self.cluster);
         (0..self.cluster.masters().len()).for_each(|n| self.cluster.start_master(n));
@@ -320,7 +320,7 @@ impl Scene {
     }
 
     /// B2: a new volume gets no id that a node holds.
-    async fn use_new_ids(&mut self, volume: &str) -> Result<(), Verdict> {
+    pub(super) async fn use_new_ids(&mut self, volume: &str) -> Result<(), Verdict> {
         let dump = self.cluster.fleet().dump();
         let held: BTreeSet<_> =
             dump.iter().flat_map(|node| node.parts.keys().map(|id| (node.kind, *id))).collect();

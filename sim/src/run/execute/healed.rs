@@ -11,6 +11,7 @@ use crate::nodes::{Kind, LIMITED_VOLUME};
 use crate::run::active;
 use crate::run::client::Client;
 use crate::run::cluster::master_addr;
+use crate::run::conditions::Condition;
 use crate::run::crash_point::{LOG_DIR, STATE_DIR};
 use crate::run::diagnosis;
 use crate::run::history::{Event, Op};
@@ -78,6 +79,9 @@ impl Run {
         }
 
         self.settle(async |run| run.all_are_back()).await?;
+        if self.options.conditions.iter().any(|it| matches!(it, Condition::OldVersion(_))) {
+            self.settle(async |run| run.is_upgraded()).await?;
+        }
         self.all_answer(&env).await?;
         self.settle(async |run| run.agrees()).await?;
         self.settle(async |run| diagnosis::judge(&env, &run.cluster, &run.lost_nodes()).await)
@@ -237,6 +241,13 @@ impl Run {
     fn all_are_back(&self) -> Result<(), Violation> {
         let is_back = self.operator.busy_with().is_none() && self.cluster.is_together();
         is_back.then_some(()).ok_or_else(|| Violation::late("L1", self.cluster.roles()))
+    }
+
+    fn is_upgraded(&self) -> Result<(), Violation> {
+        match self.observer.newest().group_version() {
+            cfs_master::limits::GROUP_VERSION => Ok(()),
+            old => Err(Violation::late("R13", format!("upgraded masters stay at version {old}"))),
+        }
     }
 
     /// Every master answers, whatever has failed in it.

@@ -23,7 +23,7 @@ fn can_reach(options: &Options, mark: Branch) -> bool {
         (options.profile != Profile::Moves, options.profile != Profile::Raft);
     match mark {
         AdoptionHalfway | AdoptionEnds => {
-            options.disaster.is_some_and(|it| it != Disaster::Recover)
+            matches!(options.disaster, Some(Disaster::Restore | Disaster::Rebuild))
         }
         // Other marks are rare during a recovery, and a fault that takes any mark still finds them.
         _ if options.disaster.is_some() => matches!(mark, TermBegins | ForcedRemoval),

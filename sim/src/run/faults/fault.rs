@@ -11,7 +11,7 @@
 //! | FN4 bytes in pieces, resets at a byte | chop, reset, reset at a byte |
 //! | FN5 flipped, duplicated and replayed bytes | flip, replay between masters, replay reports |
 //! | FP1 crashes | kill, crash at a step, crash in a move, panic |
-//! | FP2 whole cluster, crash loop, disks | kill all, crash loop, lost disk |
+//! | FP2 whole cluster, crash loop, disks | kill all, kill machine, crash loop, lost disk |
 //! | FP3 pauses | pause, pause node, starve |
 //! | FP4 rolling restart | rolling restart, in some runs into another version |
 //! | FC1 clocks | drift, jump |
@@ -20,7 +20,7 @@
 //! | FM1 membership | replace |
 //! | FS1 nodes do it late, twice, unheard | mishap |
 //! | FS2 wrong reports | wrong report, rot |
-//! | FS3 nodes come and go | kill node, isolate node, flap node, all nodes |
+//! | FS3 nodes come and go | kill node, isolate node, flap node, all nodes, kill helper |
 //! | FA1 hostile clients | hostile |
 //! | FR1 small limits | options of the run, not faults: see `Options::is_small` and below |
 
@@ -136,6 +136,15 @@ impl Loss {
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Fault {
+    /// A master loses power, and so do the storage nodes on its machine.
+    KillMachine {
+        who: Target,
+    },
+    /// A flash node or an lc node, by position.
+    KillHelper {
+        helper: usize,
+        power: bool,
+    },
     /// A master dies, starts again at the fault's end. `power`: it loses what it had not synced.
     Kill {
         who: Target,
@@ -437,6 +446,8 @@ impl Fault {
         match self {
             Fault::Kill { power: true, .. } => ("FN3", "silent death"),
             Fault::Kill { power: false, .. } => ("FP1", "kill"),
+            Fault::KillMachine { .. } => ("FP2", "kill machine"),
+            Fault::KillHelper { .. } => ("FS3", "kill helper"),
             Fault::KillAll { .. } => ("FP2", "kill all"),
             Fault::CrashAt { point, .. } if point.is_of_snapshot() => {
                 ("FD2", "crash at a snapshot step")
@@ -500,6 +511,7 @@ impl Fault {
     fn target_mut(&mut self) -> Option<&mut Target> {
         match self {
             Fault::Kill { who, .. }
+            | Fault::KillMachine { who }
             | Fault::CrashAt { who, .. }
             | Fault::CrashLoop { who, .. }
             | Fault::LostDisk { who, .. }
@@ -582,6 +594,7 @@ impl Fault {
                 | Fault::FlapNode { .. }
                 | Fault::PauseNode { .. }
                 | Fault::KillZone { .. }
+                | Fault::KillHelper { .. }
                 | Fault::Mishap { .. }
                 | Fault::WrongReport { .. }
                 | Fault::Hostile { .. }

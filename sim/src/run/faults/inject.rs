@@ -3,7 +3,7 @@
 use crate::checks::Violation;
 use crate::nodes::Harm;
 use crate::run::calm::Calm;
-use crate::run::cluster::Cluster;
+use crate::run::cluster::{master_ip, Cluster};
 use crate::run::crash_point::{CrashPoint, HTTP_PORT, RAFT_PORT};
 use crate::run::disks;
 use crate::run::fault::{self, Fault, Planned, Reach, Target};
@@ -382,6 +382,13 @@ impl Injector {
         self.set_cut_off(fault, true);
         match fault {
             Fault::Kill { power, .. } => cluster.kill_master(victim, crash(power)),
+            Fault::KillMachine { .. } => {
+                cluster.kill_master(victim, Crash::Power);
+                cluster
+                    .nodes_at(master_ip(victim))
+                    .for_each(|n| cluster.kill_node(n, Crash::Power));
+            }
+            Fault::KillHelper { helper, power } => cluster.kill_helper(helper, crash(power)),
             Fault::KillAll { power } => all.for_each(|m| cluster.kill_master(m, crash(power))),
             Fault::CrashAt { point, after, .. } => self.crash_at(host, victim, point, after, lasts),
             Fault::CrashInMove { task, phase, sent } => {
@@ -541,6 +548,11 @@ impl Injector {
         self.set_cut_off(fault, false);
         match fault {
             Fault::Kill { .. } | Fault::CrashLoop { .. } => cluster.start_master(victim),
+            Fault::KillMachine { .. } => {
+                cluster.start_master(victim);
+                cluster.nodes_at(master_ip(victim)).for_each(|n| cluster.start_node(n));
+            }
+            Fault::KillHelper { .. } => cluster.start_helpers(),
             Fault::KillAll { .. } | Fault::RollingRestart { .. } => {
                 all.for_each(|m| cluster.start_master(m))
             }
@@ -753,6 +765,11 @@ impl Injector {
         world.heal();
         self.hook();
         self.cluster.fleet().heal();
+        for n in 0..self.cluster.masters().len() {
+            if self.cluster.upgrade(n) {
+                self.let_lead_another();
+            }
+        }
         self.cluster.start_all();
     }
 }

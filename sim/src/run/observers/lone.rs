@@ -20,6 +20,7 @@ impl Lone {
     pub fn begin(&mut self, now: Duration, fault: Fault, victim: usize) {
         let out = match fault {
             Fault::Kill { .. }
+            | Fault::KillMachine { .. }
             | Fault::Isolate { .. }
             | Fault::CutFromMasters { .. }
             | Fault::Pause { .. }

@@ -13,7 +13,7 @@ use crate::checks::lag::Lag;
 use crate::checks::leaders::Leaders;
 use crate::checks::log::Logs;
 use crate::checks::promises::Promises;
-use crate::checks::{bounds, cluster_state, inodes, intrusion, Violation};
+use crate::checks::{bounds, cluster_state, inodes, intrusion, versions, Violation};
 use crate::run::changes::{look_at_ids, look_at_replies};
 use crate::run::cluster::Cluster;
 use crate::run::crash_point::STATE_DIR;
@@ -26,7 +26,7 @@ use crate::run::variety;
 use crate::run::watch::Watch;
 use crate::world::disk::Contents;
 use crate::world::memory::Seen;
-use cfs_master::ids::{MasterId, PartitionId};
+use cfs_master::ids::PartitionId;
 use cfs_master::limits;
 use cfs_master::master::Master;
 use cfs_master::model::key;
@@ -158,6 +158,7 @@ impl Observer {
             let Some((sample, state)) = sample else { continue };
             if sample.leads {
                 self.takeovers.leads(sample.term, &state);
+                oldest_voter(cluster, n).map_or(Ok(()), |it| versions::check(&state, it))?;
             }
             let of_this = distrusted.filter(|distrusted| sample.leads && distrusted.master == n);
             if of_this.is_some_and(|it| {
@@ -376,6 +377,14 @@ fn ready_leader(cluster: &Cluster) -> Option<(Arc<Master>, u64)> {
     Some((master, term))
 }
 
+/// The lowest version among the voters that this master knows.
+fn oldest_voter(cluster: &Cluster, n: usize) -> Option<u32> {
+    let (membership, installed) = (cluster.master(n)?.raft().membership(), cluster.installed());
+    let positions =
+        membership.voters().filter_map(|id| installed.ids.iter().position(|it| *it == id));
+    positions.map(|n| installed.versions[n]).min()
+}
+
 /// The master's store has the seal of this state. That covers the members too, unlike the digest.
 fn is_sealed(cluster: &Cluster, n: usize, state: &State) -> bool {
     let disk = cluster.world().disk(cluster.masters()[n]);
@@ -390,7 +399,7 @@ fn is_known(cluster: &Cluster, n: usize, disk: u64) -> bool {
         .filter(|other| *other != n)
         .filter_map(|other| cluster.master(other));
     let member = |membership: &Membership| {
-        membership.members.get(&MasterId(n as u64 + 1)).and_then(|member| member.incarnation)
+        membership.members.get(&cluster.id(n)).and_then(|member| member.incarnation)
     };
     let named: Vec<_> = others.map(|other| member(&other.raft().membership())).collect();
     // Its voters may have crashed since.

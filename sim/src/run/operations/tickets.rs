@@ -1,11 +1,11 @@
 //! O6 with `authenticate`: a route that declares a ticket runs only with an unexpired one that allows it.
 //! One of the two auth nodes is down.
 
-use super::certificates::Authority;
 use super::desk::{creation, Desk};
 use super::Judged;
 use crate::http::{query, HyperIo};
 use crate::nodes::Kind;
+use crate::run::certificates::Authority;
 use base64::prelude::{Engine, BASE64_STANDARD as BASE64};
 use cfs_master::api::auth::message;
 use cfs_master::api::table::routes;
@@ -32,7 +32,7 @@ const CLIENTS: [(&str, &str, i64, &[u8]); 4] = [
 impl Desk {
     pub(super) async fn authenticate(&mut self) -> Judged {
         const VOLUME: &str = "ticketed";
-        let (world, authority) = (self.cluster.world().clone(), Authority::new());
+        let (world, authority) = (self.cluster.world().clone(), Authority::default());
         let addr = SocketAddr::from(([10, 0, 6, world.names().len() as u8], 8080));
         let files =
             self.stream.chance(500).then(|| authority.issue("auth", vec![addr.ip().to_string()]));

@@ -1,11 +1,11 @@
 //! O6 with TLS: the manual's rolling restarts keep the masters together, only a certificate of the right CA and
 //! name has its role, and a port for TLS serves no plaintext.
 
-use super::certificates::Authority;
 use super::desk::Desk;
 use super::Judged;
 use crate::checks::model::Role;
 use crate::http;
+use crate::run::certificates::Authority;
 use crate::run::cluster::master_ip;
 use ::http::Method;
 use cfs_master::env::{tls, Env};
@@ -17,12 +17,12 @@ const TLS_PORT: u16 = 17443;
 
 impl Desk {
     pub(super) async fn encrypt(&mut self) -> Judged {
-        let (ours, foreign) = (Authority::new(), Authority::new());
-        let files = ours
-            .issue("master", (0..self.options.masters).map(|n| master_ip(n).to_string()).collect());
+        let (ours, foreign) = (Authority::default(), Authority::default());
+        let files = ours.keys_of_masters(self.options.masters);
         let keys = |between: &str, only: bool| {
-            json!({"tlsCert": files.certificate, "tlsKey": files.key, "tlsCa": files.ca,
-                "tlsListen": TLS_PORT, "tlsMasters": between, "tlsOnly": only})
+            let mut keys = json!({"tlsListen": TLS_PORT, "tlsMasters": between, "tlsOnly": only});
+            files.iter().for_each(|(key, path)| keys[key] = path.clone());
+            keys
         };
         for between in ["off", "on", "only"] {
             self.reconfigure(&keys(between, false)).await?;

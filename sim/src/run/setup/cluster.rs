@@ -1,5 +1,9 @@
 //! The cluster of a run: masters, storage nodes and clients, each on a host of its own.
+//! The hosts of one machine share an IP address.
 
+use super::conditions::Condition;
+use super::installed::Installed;
+use super::machines;
 use super::verifiers::{self, Mood};
 use crate::checks::Sample;
 use crate::nodes::Lost;
@@ -12,15 +16,16 @@ use crate::run::released;
 use crate::run::start;
 use crate::world::trace::What;
 use crate::world::{Crash, HostId, World};
+use cfs_master::ids::MasterId;
 use cfs_master::master::Master;
 use cfs_master::model::PartitionKind;
 use cfs_master::raft;
 use cfs_master::state::State;
 use serde_json::{json, Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 use std::path::Path;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 use tokio::sync::oneshot;
 
@@ -49,6 +54,8 @@ struct Inner {
     masters: Vec<HostId>,
     nodes: Vec<(HostId, String)>,
     clients: Vec<HostId>,
+    helpers: OnceLock<[HostId; HELPERS.len()]>,
+    installed: Arc<Mutex<Installed>>,
     fleet: Arc<Fleet>,
     running: Mutex<Vec<Option<Running>>>,
     starts: Mutex<Vec<u64>>,
@@ -122,6 +129,9 @@ impl Cluster {
             &shape,
             FleetOptions { meta_calls_back: true, dir: None, repairs: true },
         );
+        if options.has(Condition::SharedMachines) {
+            machines::share(&fleet, options);
+        }
         // A third of the runs are halfway through an upgrade to CubeFS 3.6.
         let mut upgrades = world.stream(&["upgrades"]);
         if upgrades.chance(333) {
@@ -131,14 +141,7 @@ impl Cluster {
                 .filter(|_| upgrades.chance(500))
                 .for_each(|it| fleet.upgrade(it, ""));
         }
-        let node = |addr: String| {
-            let ip = addr
-                .split(':')
-                .next()
-                .and_then(|ip| ip.parse().ok())
-                .expect("the fleet's addresses have one");
-            (world.add_host(&addr, ip), addr)
-        };
+        let node = |addr: String| (world.add_server(&addr), addr);
         let nodes = fleet.addrs().into_iter().map(node).collect();
         let client = |n: usize| world.add_host(&format!("client {n}"), client_ip(n));
         let clients = (0..options.clients).map(client).collect();
@@ -150,6 +153,8 @@ impl Cluster {
         let running = Mutex::new(vec![None; options.masters]);
         let starts = Mutex::new(vec![0; options.masters]);
         let inner = Inner {
+            helpers: OnceLock::new(),
+            installed: Installed::on(masters.clone(), options),
             verifier_mood: Mutex::default(),
             world,
             masters,
@@ -198,6 +203,32 @@ impl Cluster {
         &self.inner.clients
     }
 
+    /// The positions of the storage nodes on a machine.
+    pub fn nodes_at(&self, ip: IpAddr) -> impl Iterator<Item = usize> + '_ {
+        let prefix = format!("{ip}:");
+        (0..self.nodes().len()).filter(move |n| self.nodes()[*n].1.starts_with(&prefix))
+    }
+
+    pub(crate) fn installed(&self) -> MutexGuard<'_, Installed> {
+        self.inner.installed.lock().expect("lock")
+    }
+
+    /// The ID of the master with this position.
+    pub fn id(&self, n: usize) -> MasterId {
+        self.installed().ids[n]
+    }
+
+    /// Restarts a master with the current program. False: it has that already.
+    pub fn upgrade(&self, n: usize) -> bool {
+        let is_old = self.installed().is_old(n);
+        if is_old {
+            self.kill_master(n, Crash::Process);
+            self.installed().upgrade(n);
+            self.start_master(n);
+        }
+        is_old
+    }
+
     /// Starts every program that does not run, except those of clients.
     pub fn start_all(&self) {
         (0..self.masters().len()).for_each(|n| self.start_master(n));
@@ -205,10 +236,11 @@ impl Cluster {
     }
 
     fn config(&self, n: usize) -> String {
-        let peers: Vec<String> =
-            (0..self.masters().len()).map(|k| format!("{}:{}", k + 1, master_addr(k))).collect();
+        let peers: Vec<String> = (0..self.masters().len())
+            .map(|k| format!("{}:{}", self.id(k), master_addr(k)))
+            .collect();
         let mut config = json!({
-            "role": "master", "ip": master_ip(n), "bindIp": true, "listen": "17010", "id": (n + 1).to_string(), "peers": peers.join(","),
+            "role": "master", "ip": master_ip(n), "bindIp": true, "listen": "17010", "id": self.id(n).to_string(), "peers": peers.join(","),
             "retainLogs": self.inner.retain_logs.to_string(), "walDir": LOG_DIR, "storeDir": STATE_DIR, "clusterName": "sim",
             "metaNodeReservedMem": "67108864", "enableSnapshot": true, "faultDomain": self.inner.domains,
         });
@@ -234,6 +266,9 @@ impl Cluster {
             starts[n] += 1;
             starts[n]
         };
+        if incarnation > 1 {
+            self.installed().restarts(n);
+        }
         let (stop, stopped) = oneshot::channel();
         self.inner.stops.lock().expect("lock").insert(n, stop);
         let (cluster, config) = (self.clone(), self.config(n));
@@ -266,13 +301,22 @@ impl Cluster {
         });
     }
 
-    /// Starts lc nodes and flash nodes, which have no faults.
+    fn helpers(&self) -> &[HostId] {
+        self.inner.helpers.get_or_init(|| HELPERS.map(|(_, addr)| self.world().add_server(addr)))
+    }
+
+    /// Starts the lc nodes and flash nodes that do not run.
     pub fn start_helpers(&self) {
-        for (helper, addr) in HELPERS {
-            let at: SocketAddr = addr.parse().expect("an address");
-            let (host, fleet) = (self.world().add_host(addr, at.ip()), self.fleet().clone());
-            self.world().boot(host, move |env| fleet.help(env, helper, addr.to_owned()));
+        for (host, (helper, addr)) in self.helpers().iter().zip(HELPERS) {
+            if !self.world().is_up(*host) {
+                let fleet = self.fleet().clone();
+                self.world().boot(*host, move |env| fleet.help(env, helper, addr.to_owned()));
+            }
         }
+    }
+
+    pub fn kill_helper(&self, n: usize, crash: Crash) {
+        self.world().kill(self.helpers()[n % HELPERS.len()], crash);
     }
 
     /// Its program is stopping, or has ended and waits for its supervisor.
@@ -403,7 +447,7 @@ impl Cluster {
     }
 
     /// That of all verifiers from their next start; `None`: each draws its own.
-    pub fn verifier_mood(&self) -> std::sync::MutexGuard<'_, Option<Mood>> {
+    pub fn verifier_mood(&self) -> MutexGuard<'_, Option<Mood>> {
         self.inner.verifier_mood.lock().expect("lock")
     }
 

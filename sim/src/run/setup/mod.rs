@@ -1,14 +1,21 @@
 //! What a seed or a scenario decides, and the cluster that is built from it.
 
+#[cfg(madsim)]
+pub mod certificates;
 pub mod chores;
 #[cfg(madsim)]
 pub(super) mod cluster;
+pub mod conditions;
 #[cfg(madsim)]
 pub(super) mod decommissioned;
 pub mod incidents;
 #[cfg(madsim)]
 pub(super) mod inherited;
+#[cfg(madsim)]
+mod installed;
 pub(super) mod keys;
+#[cfg(madsim)]
+mod machines;
 pub mod options;
 pub(super) mod parts;
 #[cfg(madsim)]

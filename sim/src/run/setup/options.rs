@@ -1,6 +1,7 @@
 //! Everything that a seed decides, drawn before the first event. Each part has a stream of its own:
 //! taking one fault out of the schedule leaves cluster and workload as they were.
 
+use crate::run::conditions::{self, Condition};
 use crate::run::draw;
 use crate::run::fault::{Fault, Loss, Planned, Target};
 use crate::run::keys;
@@ -71,6 +72,8 @@ pub enum Disaster {
     Rebuild,
     /// Storage nodes or replicas are lost.
     Recover,
+    /// All masters stop at some moment, and new ones import their stores.
+    Import,
 }
 
 /// A survivable run needs this many acknowledged writes, and fewer if the leader is paused for a
@@ -123,6 +126,7 @@ pub struct Options {
     pub connections: usize,
     /// Acknowledged writes below which the run is too quiet.
     pub writes_min: usize,
+    pub conditions: Vec<Condition>,
     pub faults: Vec<Planned>,
     /// What never comes back.
     pub loss: Option<Loss>,
@@ -153,7 +157,14 @@ const LONG_STRETCH: u32 = 8;
 impl Options {
     /// What the seed says.
     pub fn draw(seed: u64, profile: Profile) -> Self {
-        crate::run::aims::correct(Self { mounts: true, ..Self::of_kind(seed, profile) })
+        crate::run::aims::correct(Self {
+            mounts: true,
+            ..conditions::add(Self::of_kind(seed, profile))
+        })
+    }
+
+    pub fn has(&self, condition: Condition) -> bool {
+        self.conditions.contains(&condition)
     }
 
     fn of_kind(seed: u64, profile: Profile) -> Self {
@@ -370,6 +381,7 @@ impl Options {
             config: Map::new(),
             limits: Vec::new(),
             connections: 0,
+            conditions: Vec::new(),
             writes_min: 0,
             faults: Vec::new(),
             loss: None,
@@ -527,6 +539,7 @@ impl fmt::Display for Options {
             self.buffer,
             self.length.as_secs_f64(),
         )?;
+        self.conditions.iter().try_for_each(|it| writeln!(f, "  {it:?}"))?;
         self.faults.iter().try_for_each(|planned| writeln!(f, "  {planned}"))
     }
 }

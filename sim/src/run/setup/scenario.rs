@@ -39,6 +39,9 @@ pub fn write(options: &Options) -> String {
     if !options.limits.is_empty() {
         let _ = writeln!(out, "limits {}", options.limits.join(" "));
     }
+    for condition in &options.conditions {
+        let _ = writeln!(out, "condition {}", json(condition));
+    }
     for Planned { at, lasts, fault, aim } in &options.faults {
         let key = aim.map_or("fault".to_owned(), |it| {
             format!("aimed {} {}", json(&it.mark), secs(it.within))
@@ -135,6 +138,7 @@ fn take(options: &mut Options, line: &str) -> Result<(), String> {
         "config" => options.config = from_json(rest)?,
         "limits" => options.limits = limits(rest)?,
         "connections" => options.connections = number(rest)?,
+        "condition" => options.conditions.push(from_json(rest)?),
         "loss" => options.loss = Some(from_json(rest)?),
         "disaster" => options.disaster = Some(from_json(rest)?),
         "fault" => {

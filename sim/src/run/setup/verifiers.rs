@@ -1,6 +1,7 @@
 //! The real verifier beside each data node, once the masters have a key. It lies, hangs and restarts at random.
 
 use super::cluster::Cluster;
+use crate::nodes::Kind;
 use cfs_master::env::Env;
 use cfs_master::internal::plan::reading::Reading;
 use cfs_master::verifier::{Hashes, Verifier, PORT_DEFAULT};
@@ -42,6 +43,13 @@ pub(super) async fn run(cluster: Cluster, env: Env, node: String) {
     let mut stream = cluster.world().stream(&["verifier", &node]);
     let addr =
         SocketAddr::new(node.parse::<SocketAddr>().expect("an IP address").ip(), PORT_DEFAULT);
+    let kinds = cluster.fleet().kinds();
+    let here = cluster.nodes_at(addr.ip()).filter(|n| kinds[*n].0 == Kind::Data);
+    let nodes = Vec::from_iter(here.map(|n| kinds[n].1.clone()));
+    // One verifier serves all data nodes of a machine.
+    if nodes[0] != node {
+        return;
+    }
     loop {
         let key =
             cluster.ready_leader().map(|it| Reading::of(&it.1).verifier_key).unwrap_or_default();
@@ -53,7 +61,7 @@ pub(super) async fn run(cluster: Cluster, env: Env, node: String) {
                 if mood == Mood::Hung {
                     return std::future::pending().await;
                 }
-                let (env, nodes) = (env.clone(), vec![node.clone()]);
+                let (env, nodes) = (env.clone(), nodes.clone());
                 Verifier { env, key, nodes, disk_mib: 150, fault: mood.fault() }
                     .serve(listener)
                     .await;

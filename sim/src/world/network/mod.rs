@@ -109,6 +109,8 @@ const CAPTURE_BYTES_MAX: usize = 64 << 10;
 
 struct HostState {
     ip: IpAddr,
+    /// Where hosts share an IP address, connections to this port reach this one.
+    port: Option<u16>,
     powered: bool,
     /// Ports that it has given out.
     ports: u64,
@@ -146,6 +148,16 @@ impl State {
         ends
     }
 
+    fn server_of(&self, addr: SocketAddr) -> Option<HostId> {
+        if let Some(bound) = self.bound.get(&addr) {
+            return Some(bound.host);
+        }
+        let owner =
+            self.hosts.iter().find(|(_, it)| (it.ip, it.port) == (addr.ip(), Some(addr.port())));
+        owner.map(|(id, _)| *id).or_else(|| self.host_of(addr.ip()))
+    }
+
+    /// The first one of its machine.
     fn host_of(&self, ip: IpAddr) -> Option<HostId> {
         self.hosts.iter().find(|(_, host)| host.ip == ip).map(|(id, _)| *id)
     }
@@ -168,6 +180,7 @@ impl State {
 
     fn free_port(&mut self, host: HostId) -> Option<u16> {
         let ip = self.hosts.get(&host)?.ip;
+        let host = self.host_of(ip)?;
         let all = u64::from(u16::MAX - EPHEMERAL_PORT_FIRST) + 1;
         for _ in 0..all {
             let given = &mut self.hosts.get_mut(&host)?.ports;
@@ -203,11 +216,11 @@ impl Net {
     }
 
     /// Connects a host to the network.
-    pub fn add_host(&self, host: HostId, ip: IpAddr) {
+    pub fn add_host(&self, host: HostId, ip: IpAddr, port: Option<u16>) {
         let mut state = self.lock();
-        assert!(state.host_of(ip).is_none(), "{ip} is taken");
+        assert!(port.is_some() || state.host_of(ip).is_none(), "{ip} is taken");
         let connections_max = usize::MAX;
-        state.hosts.insert(host, HostState { ip, powered: true, ports: 0, connections_max });
+        state.hosts.insert(host, HostState { ip, port, powered: true, ports: 0, connections_max });
     }
 
     /// A program of this host may have so many connections from now on.
@@ -554,7 +567,7 @@ impl Net {
         let timers = &self.shared.timers;
         let there = {
             let state = self.lock();
-            let host = state.host_of(to.ip())?;
+            let host = state.server_of(to)?;
             if !state.open(from, host) {
                 return None;
             }
@@ -563,7 +576,7 @@ impl Net {
         timers.sleep(there).await;
         let (answer, back) = {
             let mut state = self.lock();
-            let host = state.host_of(to.ip())?;
+            let host = state.server_of(to)?;
             if !state.open(from, host) || !state.open(host, from) {
                 return None;
             }

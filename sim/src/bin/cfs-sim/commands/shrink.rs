@@ -2,11 +2,9 @@
 //! of the schedule, then the beginning, then single faults and operations, then idle time.
 
 use super::worker::{apart, Line};
-use cfs_sim::run::fault::Planned;
 use cfs_sim::run::options::Options;
 use cfs_sim::run::scenario;
 use cfs_sim::run::shrink::minimize;
-use cfs_sim::run::workload::Step;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -93,11 +91,12 @@ pub fn run(mut options: Options) -> u8 {
     cut_what_came_later(&mut trials, &mut options, Duration::from_secs(line.secs + 1));
     cut_most(&mut trials, &mut options, without_the_end);
     cut_most(&mut trials, &mut options, without_the_beginning);
-    options.faults = of_faults(&mut trials, &options);
-    options.steps = of_steps(&mut trials, &options);
+    options.faults = fewest(&mut trials, &options, |it| &mut it.faults);
+    options.steps = fewest(&mut trials, &options, |it| &mut it.steps);
     if options.faults.len() > 1 {
-        options.faults = of_faults(&mut trials, &options);
+        options.faults = fewest(&mut trials, &options, |it| &mut it.faults);
     }
+    options.conditions = fewest(&mut trials, &options, |it| &mut it.conditions);
     shorten(&mut trials, &mut options);
     let path = dir.join(format!("{seed}-{}.txt", profile.word()));
     std::fs::write(&path, scenario::write(&options)).expect("target/shrunk can be written");
@@ -160,18 +159,19 @@ fn without_the_beginning(options: &Options, share: f64) -> Options {
     shorter
 }
 
-fn of_faults(trials: &mut Trials, options: &Options) -> Vec<Planned> {
-    minimize(options.faults.clone(), |candidates| {
-        let with = |faults: &Vec<Planned>| Options { faults: faults.clone(), ..options.clone() };
-        trials.first(&candidates.iter().map(with).collect::<Vec<_>>())
-    })
-}
-
-fn of_steps(trials: &mut Trials, options: &Options) -> Vec<Step> {
-    minimize(options.steps.clone(), |candidates| {
-        let with = |steps: &Vec<Step>| Options { steps: steps.clone(), ..options.clone() };
-        trials.first(&candidates.iter().map(with).collect::<Vec<_>>())
-    })
+/// The part of a list of the options that the failure needs.
+fn fewest<T: Clone>(
+    trials: &mut Trials,
+    options: &Options,
+    list: fn(&mut Options) -> &mut Vec<T>,
+) -> Vec<T> {
+    let with = |items: &Vec<T>| {
+        let mut options = options.clone();
+        list(&mut options).clone_from(items);
+        options
+    };
+    let all = list(&mut options.clone()).clone();
+    minimize(all, |candidates| trials.first(&Vec::from_iter(candidates.iter().map(with))))
 }
 
 /// Moves healing right behind the last fault or operation.

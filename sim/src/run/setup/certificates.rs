@@ -2,10 +2,12 @@
 //!
 //! Keys are random. With Ed25519 and a fixed serial number, all lengths are the same in every run.
 
+use super::cluster::master_ip;
 use cfs_master::env::tls::Files;
 use rcgen::{
     BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair, PKCS_ED25519,
 };
+use serde_json::{json, Map, Value};
 use std::path::PathBuf;
 use tempfile::TempDir;
 
@@ -21,8 +23,8 @@ fn request(name: &str, hosts: Vec<String>) -> (CertificateParams, KeyPair) {
     (params, KeyPair::generate_for(&PKCS_ED25519).expect("a key"))
 }
 
-impl Authority {
-    pub fn new() -> Self {
+impl Default for Authority {
+    fn default() -> Self {
         let (mut params, key) = request("ca", Vec::new());
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         // A name that collides is drawn again, which would use the run's randomness.
@@ -32,6 +34,15 @@ impl Authority {
         let it = Self { dir, issuer: CertifiedIssuer::self_signed(params, key).expect("a CA") };
         it.write("ca", &it.issuer.pem());
         it
+    }
+}
+
+impl Authority {
+    /// The configuration keys of one certificate for so many masters.
+    pub fn keys_of_masters(&self, count: usize) -> Map<String, Value> {
+        let files = self.issue("master", (0..count).map(|n| master_ip(n).to_string()).collect());
+        let paths = [("tlsCert", files.certificate), ("tlsKey", files.key), ("tlsCa", self.ca())];
+        paths.into_iter().map(|(key, path)| (key.to_owned(), json!(path))).collect()
     }
 
     pub fn ca(&self) -> PathBuf {

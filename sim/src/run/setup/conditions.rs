@@ -1,0 +1,104 @@
+//! Conditions of real clusters that some runs have, whatever their faults and operations.
+
+use super::options::{Disaster, Options, Profile, QUIET_START, WRITES_AT_WORST};
+use crate::run::fault::{Fault, Planned};
+use crate::world::entropy::Stream;
+use cfs_master::limits::GROUP_VERSION;
+use cfs_master::model::GroupVersion;
+use serde::{Deserialize, Serialize};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Condition {
+    /// A machine runs a master, a meta node and one or two data nodes.
+    SharedMachines,
+    /// The masters begin at this group version. A restart may upgrade one, and healing upgrades all.
+    OldVersion(u32),
+    /// An emptied master is added with a new ID.
+    NewIds,
+    /// The masters use TLS among themselves.
+    Tls,
+    /// A client downloads backups all the time.
+    Backups,
+    /// The backup of a disaster is taken in the middle of a request.
+    BusyBackup,
+    /// A Go master still leads the cluster for a while after an import.
+    GoLeader,
+}
+
+/// Draws them.
+pub(super) fn add(mut options: Options) -> Options {
+    let stream = &mut Stream::new(options.seed, &["options", "conditions"]);
+    match (options.profile, options.disaster) {
+        (_, Some(_)) => of_disaster(&mut options, stream),
+        (Profile::Raft, _) => of_group(&mut options, stream),
+        (Profile::Survivable | Profile::Storm | Profile::Swarm, _) => {
+            of_cluster(&mut options, stream);
+            of_group(&mut options, stream);
+        }
+        (Profile::Moves | Profile::Operations | Profile::Bytes, _) => {}
+    }
+    options
+}
+
+fn of_disaster(options: &mut Options, stream: &mut Stream) {
+    if stream.chance(200) {
+        options.disaster = Some(Disaster::Import);
+        options.config.remove("nodeSetCap");
+        options.conditions.extend(stream.chance(600).then_some(Condition::GoLeader));
+    } else if options.disaster == Some(Disaster::Restore) && stream.chance(400) {
+        options.conditions.push(Condition::BusyBackup);
+    }
+    if stream.chance(200) {
+        share_machines(options);
+    }
+}
+
+fn of_group(options: &mut Options, stream: &mut Stream) {
+    if options.masters == 1 {
+        return;
+    }
+    options.conditions.extend(stream.chance(400).then_some(Condition::NewIds));
+    // The last release has no TLS.
+    if stream.chance(80) && !options.mixed {
+        options.conditions.push(Condition::Tls);
+        // Keys are random, so the effect of a flipped bit would not follow from the seed.
+        options.faults.retain(|it| !matches!(it.fault, Fault::Flip { .. }));
+    }
+}
+
+fn of_cluster(options: &mut Options, stream: &mut Stream) {
+    // A small node set might not have three machines.
+    if stream.chance(250) && !options.config.contains_key("nodeSetCap") {
+        share_machines(options);
+        for planned in &mut options.faults {
+            if let Fault::Kill { who, power: true } = planned.fault {
+                planned.fault = Fault::KillMachine { who };
+            }
+        }
+    }
+    if stream.chance(150) && options.masters == 3 && options.profile != Profile::Survivable {
+        options.masters = 4;
+    }
+    // An unreachable member would hold the version back forever.
+    if stream.chance(250) && options.masters > 1 && options.loss.is_none_or(|it| it.is_of_nodes()) {
+        let older = Vec::from_iter(GroupVersion::FIRST..GROUP_VERSION);
+        options.conditions.push(Condition::OldVersion(*stream.pick(&older)));
+        options.writes_min = WRITES_AT_WORST;
+    }
+    options
+        .conditions
+        .extend((stream.chance(250) && options.large == 0).then_some(Condition::Backups));
+    for helper in 0..*stream.pick(&[0, 0, 0, 3]) {
+        let at = stream.millis(QUIET_START, options.length / 2);
+        let lasts = stream.millis(options.length / 100, options.length / 3);
+        let fault = Fault::KillHelper { helper, power: stream.chance(500) };
+        options.faults.push(Planned { at, lasts, fault, aim: None });
+    }
+    options.faults.sort_by_key(|it| it.at);
+}
+
+fn share_machines(options: &mut Options) {
+    options.conditions.push(Condition::SharedMachines);
+    options.config.insert("raftPartitionCanUseDifferentPort".into(), true.into());
+}
