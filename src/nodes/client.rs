@@ -373,15 +373,12 @@ impl NodeClient {
             let next =
                 self.queue.lock().begin_sending(&id, self.env.now().0, self.env.wall().secs());
             let Some(task) = next else { continue };
+            let may_send = task.send_count < limits::TASK_SENDS_MAX;
+            assert!(!limits::ASSERTS || may_send, "{id} is sent too often");
             // The queue repeats its tasks anyway. Two sendings must stay within the limit.
             let repeatable = task.send_count + 1 < limits::TASK_SENDS_MAX;
             let (times, sent) =
                 self.exchange(&self.packet(&task), NODE_ACK_TIMEOUT, repeatable).await;
-            let sends = task.send_count + times;
-            assert!(
-                !limits::ASSERTS || sends <= limits::TASK_SENDS_MAX,
-                "{id} was sent {sends} times"
-            );
             if let Err(why) = &sent {
                 tracing::debug!(
                     node = self.addr.as_str(),
