@@ -122,10 +122,11 @@ impl Reader {
             let hole = number(1).filter(|_| reply.arg[0] == HOLE);
             let len = hole.unwrap_or(reply.data.len() as u64);
             let belongs = (header.req_id, header.extent_offset) == (self.requests, at as i64);
-            if !belongs
-                || len == 0
-                || (hole.is_none() && header.crc != crc32fast::hash(&reply.data))
-            {
+            let is_intact = match hole {
+                Some(_) => reply.data.is_empty(),
+                None => header.crc == crc32fast::hash(&reply.data),
+            };
+            if !belongs || len == 0 || !is_intact {
                 return Err(format!("the reply for offset {at} of extent {extent} is damaged"));
             }
             // The node says how much its file has of the range.
