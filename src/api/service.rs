@@ -231,11 +231,8 @@ impl Service {
         let acts = route.asked_at_start
             || route.effect == Effect::Change
             || route.path.starts_with("/client/");
-        // The check itself waits for a report.
-        if acts {
-            self.master.standby.checked(&self.master.env).await;
-        }
-        self.master.standby.rival().filter(|_| acts || route.effect == Effect::Report)
+        let rival = self.master.standby.rival(&self.master.env, acts).await;
+        rival.filter(|_| acts || route.effect == Effect::Report)
     }
 
     /// The volume that is asked for, and a follower's ready view of it.

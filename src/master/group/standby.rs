@@ -68,9 +68,15 @@ impl Standby {
         self.reason.borrow().clone()
     }
 
-    /// Why a caller must turn to another master: these records may be outdated.
-    pub fn rival(&self) -> Option<String> {
-        self.reason().filter(|it| matches!(it, Reason::GoLeader(_))).map(|it| it.to_string())
+    /// Why a caller must turn to another master: these records may be outdated. A request that `acts` on them
+    /// needs the first check of the term. That check itself waits for a report.
+    pub async fn rival(&self, env: &Env, acts: bool) -> Option<String> {
+        if acts {
+            self.checked(env).await;
+        }
+        let refuses =
+            |it: &Reason| matches!(it, Reason::GoLeader(_)) || (acts && *it == Reason::Checking);
+        self.reason().filter(refuses).map(|it| it.to_string())
     }
 
     /// Waits for the first check of the term.
