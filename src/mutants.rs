@@ -271,6 +271,7 @@ const AUTOPILOT: &[Mutant] = &[
     Mutant { name: "a queued move holds up healing", caught_by: "L5 or O10" },
     Mutant { name: "a copy is on disk at once", caught_by: "T12" },
     Mutant { name: "a replica returns to its node at once", caught_by: "O11" },
+    Mutant { name: "a replica on a failed disk is reloaded", caught_by: "T3" },
     Mutant { name: "a slow copy is ordered again", caught_by: "O11" },
     Mutant { name: "a move waits longer than it says", caught_by: "L5" },
     Mutant { name: "a late report means a dead node", caught_by: "O3" },

@@ -138,6 +138,9 @@ fn piece(packet: &Packet, offset: u64, data: &[u8]) -> Packet {
 fn read(state: &mut State, addr: &str, packet: &Packet, _: &Value) -> Replies {
     let (header, now) = (&packet.header, state.now);
     let (replica, part) = state.replica(addr, header.partition_id.0).ok_or(NO_PARTITION)?;
+    if replica.fails_since.is_some() {
+        return Err((ResultCode::INTRA_GROUP_NET_ERR, "read: input/output error"));
+    }
     if replica.vanished.remove(&header.extent_id) {
         replica.extents.remove(&header.extent_id);
         return Err((NO_EXTENT.0, "restore from file: extent does not exist"));

@@ -261,7 +261,7 @@ pub(super) struct State {
     pub set_aside: BTreeSet<(String, u64)>,
     /// Partitions of which a member was told to delete its replica: they are being deleted.
     pub dissolved: BTreeSet<(Kind, u64)>,
-    /// When a delayed request last changed the members of a data partition.
+    /// When a delayed request last changed the members of a data partition, or a replica vanished.
     pub changed_late: BTreeMap<u64, i64>,
     /// The first host of each data partition in the masters' records, where it is known.
     pub first_hosts: BTreeMap<u64, String>,
@@ -549,7 +549,9 @@ impl Fleet {
 
     /// A replica vanishes from a running node.
     pub fn lose_replica(&self, addr: &str, pid: u64) {
-        if let Some(node) = self.lock().node(addr) {
+        let state = &mut *self.lock();
+        state.changed_late.insert(pid, state.now);
+        if let Some(node) = state.node(addr) {
             node.view.parts.remove(&pid);
             node.replicas.remove(&pid);
         }
@@ -638,6 +640,14 @@ impl Fleet {
         if let Some(node) = self.lock().node(addr) {
             node.mishaps.0.insert(opcode, vec![(Mishap::Refuse, times)]);
         }
+    }
+
+    /// The file system under a data replica shuts down. The node reports nothing by itself.
+    #[doc(hidden)]
+    pub fn fail_io(&self, addr: &str, pid: u64) {
+        let mut state = self.lock();
+        let now = state.now;
+        state.replica(addr, pid).into_iter().for_each(|(it, _)| it.fails_since = Some(now));
     }
 
     /// The node reports a broken disk, with all its partitions on it.

@@ -142,7 +142,7 @@ impl State {
         if self.is_late && kind == Kind::Data {
             self.changed_late.insert(pid, self.now);
         }
-        // No master can know yet of a member that a delayed request has added.
+        // No master can know yet of a member that a delayed request has added, or that has vanished.
         let is_unknown = self.is_late
             || (kind == Kind::Data
                 && self.changed_late.get(&pid).is_some_and(|at| self.now < at + NOTICED_AFTER));

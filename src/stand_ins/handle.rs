@@ -1,6 +1,6 @@
 //! What an admin operation does to a node's partitions, by opcode.
 
-use super::fleet::{Kind, Part, State};
+use super::fleet::{Breach, Kind, Part, State};
 use super::replica::{Entry, RECONNECTS_AFTER, SECOND};
 use crate::wire::opcode::Opcode;
 use crate::wire::peer::Peer;
@@ -221,6 +221,12 @@ pub(super) fn handle(
             ok("")
         }
         Opcode::RECOVER_DATA_REPLICA_META => {
+            // No master can avoid a disk that fails while the request is on its way.
+            let failed = state.replica(addr, pid).and_then(|(it, _)| it.fails_since);
+            if failed.is_some_and(|at| state.now > at + SECOND / 10) {
+                let what = format!("panics in the reload of partition {pid} on a failed disk");
+                state.breaches.push(Breach { node: addr.to_owned(), what });
+            }
             // Members change for the whole group at once, so the log has nothing to add to a list
             // that came late.
             let told = peers(&request["Peers"]);

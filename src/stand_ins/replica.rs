@@ -78,6 +78,8 @@ pub struct Group {
 
 #[derive(Default)]
 pub struct Replica {
+    /// Every access ends in an I/O error.
+    pub fails_since: Option<i64>,
     pub extents: Extents,
     /// Index of the last entry that it has passed, and of the last one that counts as applied.
     passed: u64,

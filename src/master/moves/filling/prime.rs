@@ -34,8 +34,6 @@ const RAFT_STARTS_AFTER: Duration = Duration::from_secs(5);
 /// the verification compares more.
 const SNAPSHOT_WITHIN: Duration = Duration::from_millis(2_500);
 const LOOK_AGAIN: Duration = Duration::from_millis(250);
-/// No tiny extent reaches this offset.
-const BEYOND_ANY_END: i64 = 1 << 42;
 /// The lock that refuses writes.
 const LOCKED_FOR_DELETION: u8 = 2;
 
@@ -157,6 +155,5 @@ async fn append_empty_entry(target: Target<'_>) {
 /// A replica that has applied a change of members no longer counts as under repair, and runs raft
 /// whatever it is told. Only one under repair has an answer of its own for a read beyond the end.
 async fn is_ordinary(target: Target<'_>) -> bool {
-    let read = target.peek(*Extent::SHARED.start(), BEYOND_ANY_END).await;
-    matches!(read, Err(CallError::Refused { message, .. }) if message.ends_with("EOF"))
+    target.read_error().await.is_some_and(|it| it.ends_with("EOF"))
 }

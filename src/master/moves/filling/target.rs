@@ -8,6 +8,7 @@ use crate::master::moves::tracker::Attempt;
 use crate::master::replica::{on, Replicas};
 use crate::master::Master;
 use crate::model::Move;
+use crate::mutants::mutant;
 use crate::nodes::CallError;
 use crate::plan::compare::wanted;
 use crate::plan::copies::is_condemned;
@@ -22,6 +23,9 @@ use crate::wire::task::Subject;
 use bytes::Bytes;
 use futures::future::try_join_all;
 use serde::Serialize;
+
+/// No tiny extent reaches this offset.
+const BEYOND_ANY_END: i64 = 1 << 42;
 
 #[derive(Clone, Copy)]
 pub(crate) struct Target<'a> {
@@ -114,6 +118,12 @@ impl<'a> Target<'a> {
     /// An ordinary one starts raft at once.
     pub async fn reload(&self, first: bool) -> Result<(), ApiError> {
         Branch::ReplicaReloads.reach();
+        // A node panics if a reload meets an I/O error, and its next report would come too late.
+        let has_failed =
+            self.read_error().await.is_some_and(|it| it.contains("input/output error"));
+        if has_failed && !mutant!("a replica on a failed disk is reloaded") {
+            return Err(ApiError::internal(format!("the disk on {} has I/O errors", self.addr())));
+        }
         let state = self.master.state();
         let dp = state
             .data_partitions
@@ -124,6 +134,14 @@ impl<'a> Target<'a> {
         let (partition_id, peers) = (dp.partition_id, dp.peers.to_vec().into());
         let request = RecoverDataReplicaMetaRequest { partition_id, peers, hosts: hosts.into() };
         self.call(Opcode::RECOVER_DATA_REPLICA_META, request).await
+    }
+
+    /// How the node refuses a read beyond the end of a file.
+    pub async fn read_error(&self) -> Option<String> {
+        match self.peek(*Extent::SHARED.start(), BEYOND_ANY_END).await {
+            Err(CallError::Refused { message, .. }) => Some(message),
+            _ => None,
+        }
     }
 
     /// Reads one byte of a tiny extent as a client does: this refuses a read beyond the end of the file.
