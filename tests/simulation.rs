@@ -124,6 +124,7 @@ scenarios! {
     scenario_0029_a_moving_partition_joins_a_dropped_record,
     scenario_0030_an_outage_is_told,
     scenario_0031_two_nodes_are_slow_together,
+    scenario_0032_a_leader_pauses_beside_a_go_leader,
 }
 
 /// Too slow without optimisation; `cargo sim --profile sim` runs all scenarios.

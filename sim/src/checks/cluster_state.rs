@@ -32,10 +32,11 @@ pub struct TakenOff {
 
 impl TakenOff {
     /// A client may have a replica removed. The move of a dead one takes it off first, and ends without
-    /// a new one if the partition is discarded meanwhile.
+    /// a new one if the partition is discarded meanwhile, or the operator aborts the move by force.
     fn follow(&mut self, state: &State) {
         let takes_off = |past: &PastMove| {
             past.last.task == Task::Remove
+                || (past.last.task == Task::Replace && past.last.error.starts_with("aborted by"))
                 || (past.last.phase, past.ending) == (Phase::Waiting, Ending::Done)
         };
         for past in state.past_moves.values().filter(|past| takes_off(past)) {

@@ -17,7 +17,7 @@ mod faults;
 mod moves;
 mod observers;
 #[cfg(madsim)]
-mod operations;
+pub mod operations;
 pub mod report;
 mod setup;
 
@@ -41,7 +41,7 @@ use observers::{
 #[cfg(madsim)]
 pub use setup::{certificates, start, verifiers};
 pub use setup::{
-    chores, conditions, incidents, options, scenario, seed, shrink, variants, workload,
+    chores, churn, conditions, incidents, options, scenario, seed, shrink, variants, workload,
 };
 #[cfg(madsim)]
 use setup::{cluster, decommissioned, inherited, released};

@@ -2,34 +2,28 @@
 //! about, so each request has one right outcome. It is judged by what the nodes hold.
 //!
 //! * `desk.rs`: requests, waiting and verdicts. `truth.rs`: what the nodes hold, and what follows from it.
+//! * `churn.rs`: random requests and faults for one partition.
 //! * The other files have the chores.
 
 mod access;
 mod autopilot;
-mod cache;
+mod churn;
 mod cleanup;
-mod desk;
+pub mod desk;
 mod dithering;
 mod drains;
 mod growth;
 mod incidents;
 mod meta_drains;
-mod node_sets;
 mod overload;
 mod placement;
 mod planned;
-mod precedence;
 mod quotas;
-mod races;
 mod racks;
-mod reasons;
-mod repairs;
 mod restarts;
 mod scrubs;
 mod silence;
 mod slowness;
-mod stored;
-mod tickets;
 mod tls;
 mod truth;
 mod unverified;
@@ -47,13 +41,15 @@ use crate::world::entropy::Stream;
 use crate::world::World;
 use desk::Desk;
 
-/// The volume that every run has.
-const VOLUME: &str = "main";
+pub use super::request::AUTH_KEY;
 
-type Judged<T = ()> = Result<T, Violation>;
+/// The volume that every run has.
+pub const VOLUME: &str = "main";
+
+pub type Judged<T = ()> = Result<T, Violation>;
 
 /// Plays a run to its verdict.
-pub async fn play(world: World, options: &Options, observer: Observer) -> Ended {
+pub(super) async fn play(world: World, options: &Options, observer: Observer) -> Ended {
     let mut desk = Desk::open(world, options, observer).await;
     let verdict = desk.work().await.map_or_else(Verdict::from, |()| Verdict::Passed);
     desk.say(verdict.to_string());
@@ -66,19 +62,37 @@ pub async fn play(world: World, options: &Options, observer: Observer) -> Ended 
 }
 
 impl Desk {
+    /// A healthy cluster with one volume, for a directed test.
+    pub async fn founded(world: World, options: &Options) -> Judged<Self> {
+        let observer = Observer::new(Default::default(), Default::default());
+        let mut desk = Self::open(world, options, observer).await;
+        desk.found().await?;
+        Ok(desk)
+    }
+
     async fn work(&mut self) -> Judged {
         self.found().await?;
         for step in self.options.steps.clone() {
-            let Op::Chore { chore, number } = step.op else { continue };
-            self.say(format!("chore: {chore:?}"));
-            tally::count(format!("chore/{chore:?}"));
-            (self.stream, self.invariant) = (Stream::new(number, &["chore"]), chore.invariant());
-            self.perform(chore).await?;
-            (self.fails_over, self.invariant) = (false, "O8");
-            self.is_healthy_again().await?;
-            self.events_are_true().await?;
+            match step.op {
+                Op::Chore { chore, number } => {
+                    self.say(format!("chore: {chore:?}"));
+                    tally::count(format!("chore/{chore:?}"));
+                    self.stream = Stream::new(number, &["chore"]);
+                    self.invariant = chore.invariant();
+                    self.perform(chore).await?;
+                }
+                Op::Churn(churn) => churn::play(self, &churn).await?,
+                _ => continue,
+            }
+            self.ends_well().await?;
         }
         Ok(())
+    }
+
+    pub async fn ends_well(&mut self) -> Judged {
+        (self.fails_over, self.invariant) = (false, "O8");
+        self.is_healthy_again().await?;
+        self.events_are_true().await
     }
 
     async fn found(&mut self) -> Judged {
@@ -105,39 +119,20 @@ impl Desk {
             Chore::DrainDisk => self.drain_disk().await,
             Chore::BreakDisk => self.break_disk().await,
             Chore::DrainMetaNode => self.drain_meta_node().await,
-            Chore::Balance => self.balance().await,
             Chore::Scrub => self.scrub().await,
-            Chore::RepairReplicas => self.repair_replicas().await,
             Chore::Restart => self.restart().await,
             Chore::Place => self.place().await,
-            Chore::Race => self.race().await,
-            Chore::PlaceUnheard => self.place_unheard().await,
-            Chore::Tier => self.tier().await,
             Chore::Fill => self.fill().await,
-            Chore::Split => self.split().await,
             Chore::Protect => self.protect().await,
             Chore::Encrypt => self.encrypt().await,
-            Chore::Authenticate => self.authenticate().await,
-            Chore::PlaceByKeys => self.place_by_keys().await,
             Chore::HealNode => self.heal_node().await,
-            Chore::HealReplica => self.heal_replica().await,
-            Chore::Reshape => self.reshape().await,
             Chore::EvenOut => self.even_out().await,
             Chore::UseRacks => self.use_racks().await,
-            Chore::SelectSets => self.select_sets().await,
-            Chore::WatchMove => self.watch_a_move().await,
             Chore::SetQuotas => self.set_quotas().await,
             Chore::CleanUp => self.clean_up().await,
-            Chore::Explain => self.explain().await,
-            Chore::Cache => self.cache().await,
-            Chore::StoreMeta => self.store_meta().await,
-            Chore::DrainBesideDead => self.drain_beside_dead().await,
             Chore::SilenceLeader => self.silence_leader().await,
-            Chore::ReturnReplica => self.return_replica().await,
-            Chore::CopySlowly => self.copy_slowly().await,
             Chore::SlowDown => self.slow_down().await,
             Chore::TellOutage => self.tell_outage().await,
-            Chore::HealPair => self.heal_pair().await,
             Chore::Overload => self.overload().await,
             Chore::Planned => self.work_as_planned().await,
         }

@@ -15,6 +15,7 @@ mod nodes;
 mod old_nodes;
 mod pairs;
 mod planted;
+mod procedures;
 mod removals;
 mod reports;
 mod restores;

@@ -2,6 +2,7 @@
 
 use crate::nodes::Kind;
 use crate::run::chores::Chore;
+use crate::run::churn::Churn;
 use crate::run::incidents::{Incident, Job};
 use crate::run::routes::Request;
 use serde::{Deserialize, Serialize};
@@ -98,6 +99,7 @@ pub enum Op {
         job: Job,
         incidents: Vec<Incident>,
     },
+    Churn(Churn),
     /// A procedure of the manual; the number chooses its nodes and its variant.
     Chore {
         chore: Chore,

@@ -79,6 +79,7 @@ pub fn target(op: &Op, zones: usize) -> String {
         | Op::Alter { .. }
         | Op::ReadRecords
         | Op::Chore { .. }
+        | Op::Churn(_)
         | Op::Job { .. } => {
             unreachable!("an operation of another kind of run")
         }

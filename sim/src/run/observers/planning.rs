@@ -174,7 +174,11 @@ impl Planning {
         let convergence = &mut self.convergence;
         for (key, old, new) in changes(&last.moves, &state.moves) {
             tally::count(tally::MOVE_STEPS);
-            if old.map(|it| it.number) != new.map(|it| it.number) {
+            // An old replica that returns is compared too, which can take less time than a look.
+            let is_doubted = old.zip(new).is_some_and(|(old, new)| {
+                (old.phase, new.phase) == (Phase::Leaving, Phase::Verifying)
+            });
+            if is_doubted || old.map(|it| it.number) != new.map(|it| it.number) {
                 self.waits.interrupt(*key);
             }
             let copies = |it: Option<&Arc<Move>>| it.is_some_and(|it| it.phase == Phase::Repairing);

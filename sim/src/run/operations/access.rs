@@ -39,7 +39,7 @@ impl Desk {
         self.shows_now("/protection?format=json", &cure, |it| it.to_string().contains(&cure))
             .await?;
         self.change("/protection/set?mode=enforce").await?;
-        for _ in 0..super::races::ROUNDS {
+        for _ in 0..super::desk::RACES {
             let ranges = ["10.0.9.0/24", "10.0.9.0/25"];
             for range in ranges {
                 self.change(&format!("/right/grant?address={range}&role=admin")).await?;

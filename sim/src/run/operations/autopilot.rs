@@ -2,12 +2,11 @@
 
 use super::desk::{Desk, CHECKED_WITHIN};
 use super::{Judged, VOLUME};
-use crate::nodes::{Damage, Kind, Mishap};
-use crate::run::request::AUTH_KEY;
+use crate::nodes::{Kind, Mishap};
 use cfs_master::limits::GIB;
 use cfs_master::model::{Counter, Duty, PartitionKind};
 use cfs_master::wire::opcode::Opcode;
-use serde_json::{json, Value};
+use serde_json::Value;
 use std::collections::BTreeSet;
 
 pub const STATUS: &str = "/autopilot?format=json";
@@ -15,14 +14,13 @@ pub const STATUS: &str = "/autopilot?format=json";
 const WATCHED_FOR: u64 = 130;
 /// Older advice has been replaced by then.
 const ADVISED_WITHIN: u64 = 50;
-const OWN: &str = "piloted";
 
 pub fn of_duty(status: &Value, duty: Duty) -> &Value {
     &status["Duties"][duty as usize]
 }
 
 impl Desk {
-    pub(super) async fn pilot(&mut self, order: &str) -> Judged {
+    pub async fn pilot(&mut self, order: &str) -> Judged {
         self.order(&format!("/autopilot/{order}&format=json")).await.map(drop)
     }
 
@@ -33,7 +31,7 @@ impl Desk {
     }
 
     /// Waits for the duty's advice, and lets it work until `is_done`.
-    pub(super) async fn let_work(&mut self, duty: Duty, is_done: impl Fn(&Self) -> bool) -> Judged {
+    pub async fn let_work(&mut self, duty: Duty, is_done: impl Fn(&Self) -> bool) -> Judged {
         let copies = *self.stream.pick(&[1, 2, 4]);
         self.pilot(&format!("set?nodeCopies={copies}")).await?;
         let (name, first) = (duty.text(), self.state().counter(Counter::Move) + 1);
@@ -130,86 +128,6 @@ impl Desk {
         self.fleet().heal();
         self.start(&addr);
         Ok(())
-    }
-
-    /// A running node loses a replica, or has it on a broken disk, or damages it.
-    pub(super) async fn heal_replica(&mut self) -> Judged {
-        self.pilot("set?wait=1m").await?;
-        let node = self.any_host(Kind::Data);
-        let (addr, Some((&id, part))) =
-            (&node.addr, node.parts.iter().find(|it| it.1.peers.len() > 2))
-        else {
-            return Ok(());
-        };
-        let (mut doomed, writer) = (BTreeSet::from([id]), self.writer.take());
-        let was_moved = self.state().past_moves.values().any(|it| it.partition.0 == id);
-        match self.stream.below(3) {
-            0 => self.fleet().lose_replica(addr, id),
-            1 => {
-                doomed = self.held(addr, Some(&part.disk));
-                self.reports(addr, &json!({"LostDisks": [part.disk]}));
-            }
-            // The scrubber does not trust a majority that includes a copy, so nothing would be healed.
-            _ if was_moved => self.fleet().lose_replica(addr, id),
-            _ => {
-                self.fleet().damage(addr, id, 1_025, Damage::Rot(0));
-                self.order(&format!("/scrub/start?id={id}&deep=true&format=json")).await?;
-            }
-        }
-        self.let_work(Duty::Heal, |it| {
-            it.state().data_partitions_on(addr).all(|it| !doomed.contains(&it.partition_id.0))
-        })
-        .await?;
-        self.writer = writer;
-        self.is_complete(VOLUME)
-    }
-
-    pub(super) fn is_complete(&self, volume: &str) -> Judged {
-        let holders = self.holders(Kind::Data, volume);
-        let mut all = self
-            .state()
-            .data_partitions
-            .values()
-            .filter(|it| holders.contains_key(&it.partition_id.0));
-        let lost = all.find_map(|it| {
-            it.hosts
-                .iter()
-                .find_map(|host| self.fleet().lost_write(Kind::Data, host, it.partition_id.0))
-        });
-        self.expect(lost.is_none(), format!("every replica is complete: {lost:?}"))
-    }
-
-    /// A volume is moved to another zone, or gains and loses replicas.
-    pub(super) async fn reshape(&mut self) -> Judged {
-        self.pilot("set?wait=1m").await?;
-        let update = format!("/vol/update?name={OWN}&authKey={AUTH_KEY}");
-        if self.options.zones == 1 {
-            self.create(OWN, &format!("dpCount=3&replicaNum=1&{}", self.zones(false))).await?;
-            self.is_refused(&format!("{update}&replicaNum=3")).await?;
-            self.fails_over = self.stream.chance(300);
-            for count in [2, 3, 2, 1] {
-                self.order(&format!("{update}&replicaNum={count}")).await?;
-                let has_all = |it: &Self| {
-                    it.holders(Kind::Data, OWN).values().all(|it| it.len() == count)
-                        && it.state().moves.is_empty()
-                };
-                self.until("each partition has the new count", has_all).await?;
-            }
-        } else if self.is_set("faultDomain") {
-            return Ok(());
-        } else {
-            self.create(OWN, "dpCount=3&zoneName=z1").await?;
-            self.order(&format!("{update}&zoneName=z2")).await?;
-            self.let_work(Duty::Placement, |it| {
-                let mut hosts = [Kind::Data, Kind::Meta]
-                    .into_iter()
-                    .flat_map(|kind| it.holders(kind, OWN).into_values().flatten());
-                hosts.all(|host| it.fleet().zone_of(&host) == "z2")
-            })
-            .await?;
-        }
-        self.is_complete(OWN)?;
-        self.delete(OWN).await
     }
 
     /// The nodes become so small that their fill matters. Or one of them leads all that it can.

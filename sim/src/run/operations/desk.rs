@@ -22,6 +22,7 @@ use crate::world::{Crash, World};
 use ::http::Method;
 use cfs_master::env::Env;
 use cfs_master::state::State;
+use futures::future::join_all;
 use serde_json::Value;
 use std::fmt::Display;
 use std::time::Duration;
@@ -35,6 +36,8 @@ const FAILOVERS_MAX: u32 = 4;
 pub const REPORTED_WITHIN: u64 = 10;
 /// A volume at rest is checked once a minute.
 pub const CHECKED_WITHIN: u64 = 90;
+/// Each race is run so many times: the requests need not overlap.
+pub const RACES: u64 = 4;
 
 pub struct Desk {
     pub options: Options,
@@ -47,15 +50,17 @@ pub struct Desk {
     pub fails_over: bool,
     pub failovers: u32,
     /// `None` while a replica is damaged on purpose.
-    pub writer: Option<Writer>,
+    pub(super) writer: Option<Writer>,
     /// What has really happened to the nodes.
     pub past: Past,
+    /// A running node may have lost a replica, which then need not stay until it is replaced.
+    pub(super) has_lost_replicas: bool,
     ambush: Ambush,
     observer: Observer,
 }
 
 impl Desk {
-    pub async fn open(world: World, options: &Options, observer: Observer) -> Self {
+    pub(super) async fn open(world: World, options: &Options, observer: Observer) -> Self {
         let cluster = Cluster::new(world.clone(), options);
         let (watch, guarded) = (observer.watch().clone(), cluster.clone());
         cluster.fleet().before_deletions(Box::new(move |it| watch.deletes(&guarded, it)));
@@ -72,6 +77,7 @@ impl Desk {
             failovers: 0,
             writer: Some(Writer::new(options.seed)),
             past: Past::default(),
+            has_lost_replicas: false,
             ambush: Ambush::new(&cluster),
             cluster,
             observer,
@@ -146,7 +152,12 @@ impl Desk {
             let all_run = cluster.nodes().iter().all(|(host, _)| cluster.world().is_up(*host));
             if let Some(writer) = &mut self.writer {
                 let now = (cluster.world().now(), self.env.wall().0);
-                writer.write(cluster.fleet(), self.observer.newest(), now, all_run)?;
+                writer.write(
+                    cluster.fleet(),
+                    self.observer.newest(),
+                    now,
+                    all_run && !self.has_lost_replicas,
+                )?;
             }
         }
         Ok(())
@@ -333,6 +344,18 @@ impl Desk {
             let fields = fields.as_object().cloned().unwrap_or_default();
             self.fleet().report(&node.addr, Default::default(), fields, id);
         }
+    }
+
+    /// Sends requests with their bodies at once.
+    pub async fn one_wins(&mut self, requests: [(String, String); 2]) -> Judged {
+        let masters = [(); 2].map(|()| self.any_master());
+        let sent = requests.iter().zip(masters);
+        let replies = join_all(sent.map(|((target, body), master)| {
+            self.send_to(master, &self.env, &[], target, body.clone())
+        }))
+        .await;
+        let won = replies.iter().filter(|it| it["code"] == 0).count();
+        self.expect(won == 1, format!("one of {requests:?} succeeds: {replies:?}"))
     }
 }
 

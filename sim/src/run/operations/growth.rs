@@ -1,5 +1,5 @@
-//! O5: a volume gets data partitions when too few are writable, and a meta partition when its last one fills
-//! up; neither while the cluster is frozen. A full volume is read-only until it is expanded.
+//! O5: a volume gets data partitions when too few are writable, unless the cluster is frozen.
+//! A full volume is read-only until it is expanded.
 
 use super::desk::{Desk, CAPACITY, CHECKED_WITHIN};
 use super::Judged;
@@ -62,38 +62,6 @@ impl Desk {
         })
         .await?;
         self.has_writable(WRITABLE).await?;
-        self.delete(GROWING).await
-    }
-
-    /// The last meta partition is split above three quarters of a step of inodes.
-    pub(super) async fn split(&mut self) -> Judged {
-        self.create(GROWING, &format!("dpCount=3&{}", self.zones(false))).await?;
-        let ranges = |it: &Self| {
-            let parts = it.nodes(Kind::Meta).into_iter().flat_map(|node| node.parts);
-            let own = parts.filter(|(_, part)| part.vol == GROWING);
-            Vec::from_iter(std::collections::BTreeSet::from_iter(
-                own.map(|(id, it)| (id, it.start, it.end)),
-            ))
-        };
-        let before = ranges(self);
-        self.expect(before.len() == 3, format!("a new volume has three inode ranges: {before:?}"))?;
-        let (step, (last, start, _)) = (before[0].2, before[2]);
-        let limit = start + step / 4 * 3;
-        let is_frozen = self.stream.chance(300);
-        self.order(&format!("/cluster/freeze?enable={is_frozen}")).await?;
-        self.replicas_report(
-            Kind::Meta,
-            last,
-            &json!({"MaxInodeID": limit + u64::from(is_frozen)}),
-        );
-        self.pass(CHECKED_WITHIN).await?;
-        self.expect(ranges(self) == before, "nothing is split yet")?;
-        self.order("/cluster/freeze?enable=false").await?;
-        self.replicas_report(Kind::Meta, last, &json!({"MaxInodeID": limit + 1}));
-        let end = limit + 1 + step / 4;
-        let is_split =
-            |it: &Self| matches!(ranges(it)[2..], [old, new] if (old.2, new.1) == (end, end + 1));
-        self.until("the nodes get the new ranges", is_split).await?;
         self.delete(GROWING).await
     }
 }

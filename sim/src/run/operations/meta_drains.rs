@@ -1,10 +1,9 @@
-//! O1 for meta nodes: a drain empties and removes its node, and a balance plan relieves an overloaded one.
+//! O1 for meta nodes: a drain empties and removes its node.
 
 use super::desk::{Desk, REPORTED_WITHIN};
 use super::Judged;
 use crate::nodes::Kind;
-use cfs_master::limits::GIB;
-use serde_json::{json, Value};
+use serde_json::Value;
 
 /// A meta partition loses at most one replica in this time.
 const BETWEEN_REMOVALS: i64 = 300;
@@ -62,28 +61,7 @@ impl Desk {
         self.delete(OWN).await
     }
 
-    pub(super) async fn balance(&mut self) -> Judged {
-        self.any_may_move().await?;
-        self.is_refused("/metaNode/createBalanceTask").await?;
-        let addr = self.any_host(Kind::Meta).addr;
-        let before = self.held(&addr, None);
-        // A small node, so that any other one has room for its replicas.
-        self.reports(&addr, &json!({"Total": 5 * GIB, "Used": 4 * GIB}));
-        self.health_has("NODE_FULL", 1).await?;
-        self.order("/metaNode/createBalanceTask").await?;
-        self.order("/metaNode/runBalanceTask").await?;
-        if self.stream.chance(300) {
-            self.order("/metaNode/stopBalanceTask").await?;
-            self.pass(1).await?;
-            self.moves_end().await?;
-            return self.order("/metaNode/deleteBalanceTask").await.map(drop);
-        }
-        self.plan_ends().await?;
-        self.moves_end().await?;
-        self.expect(!before.is_subset(&self.held(&addr, None)), format!("{addr} is relieved"))
-    }
-
-    async fn plan_ends(&mut self) -> Judged {
+    pub async fn plan_ends(&mut self) -> Judged {
         let is_done = |plan: &Value| plan["status"] == "done";
         self.shows("/metaNode/getBalanceTask", "a finished plan", is_done).await?;
         self.order("/metaNode/deleteBalanceTask").await.map(drop)

@@ -1,13 +1,11 @@
 //! O4: a volume is created exactly if enough nodes can take it. Its replicas lie only on those, in the zones
-//! and on the media that it asks for, and as the node selector says.
+//! that it asks for, and as the node selector says.
 
-use super::desk::{creation, read_only, Desk, CHECKED_WITHIN, REPORTED_WITHIN};
+use super::desk::{creation, read_only, Desk, REPORTED_WITHIN};
 use super::Judged;
-use crate::nodes::{Kind, Mishap, NodeView};
-use crate::run::request::AUTH_KEY;
+use crate::nodes::{Kind, NodeView};
 use cfs_master::limits::GIB;
-use cfs_master::wire::opcode::Opcode;
-use serde_json::json;
+use serde_json::{json, Value};
 use std::collections::BTreeSet;
 
 const PLACED: &str = crate::nodes::EMPTY_VOLUME;
@@ -72,60 +70,7 @@ impl Desk {
         self.select("CarryWeight", "RoundRobin").await
     }
 
-    /// A new leader that no node has reported to goes by the records, and creates nothing by itself.
-    pub(super) async fn place_unheard(&mut self) -> Judged {
-        let barred = [Kind::Meta, Kind::Data].map(|kind| (kind, self.nodes(kind).remove(0).addr));
-        for (kind, addr) in &barred {
-            self.order(&(read_only(*kind, addr) + "true")).await?;
-        }
-        for opcode in [Opcode::DATA_NODE_HEARTBEAT, Opcode::META_NODE_HEARTBEAT] {
-            self.fleet().mishap(None, opcode.0, Mishap::LoseReport, u32::MAX);
-        }
-        self.fail_over();
-        self.pass(REPORTED_WITHIN / 2).await?;
-        self.create(PLACED, &format!("dpCount=6&{}", self.zones(false))).await?;
-        self.fleet().heal();
-        for (kind, addr) in &barred {
-            let mut hosts = self.holders(*kind, PLACED).into_values().flatten();
-            self.expect(hosts.all(|it| it != *addr), format!("{addr} gets no replica"))?;
-            self.order(&(read_only(*kind, addr) + "false")).await?;
-        }
-        self.pass(CHECKED_WITHIN).await?;
-        self.expect(self.holders(Kind::Data, PLACED).len() == 6, "a new leader adds no partition")?;
-        self.delete(PLACED).await
-    }
-
-    /// With `singleNodeMode`, meta partitions have one replica. A volume in the blob store has no data partitions,
-    /// and its clients are told where that is.
-    pub(super) async fn place_by_keys(&mut self) -> Judged {
-        const STORE: &str = "10.0.5.1:8500";
-        let is_single = self.stream.chance(500) && !self.is_set("faultDomain");
-        let prefix = *self.stream.pick(&["bStore", "ebs"]);
-        let keys = json!({"singleNodeMode": is_single, format!("{prefix}Addr"): STORE, format!("{prefix}ServicePath"): "access"});
-        self.reconfigure(&keys).await?;
-        self.shows_now("/admin/getIp", STORE, |it| {
-            it["EbsAddr"] == STORE && it["ServicePath"] == "access"
-        })
-        .await?;
-        self.create(PLACED, &format!("volStorageClass=3&deleteLockTime=2&{}", self.zones(false)))
-            .await?;
-        self.shows_now(&format!("/admin/getVol?name={PLACED}"), "the lock", |it| {
-            it["DeleteLockTime"] == 2
-        })
-        .await?;
-        self.mounts(PLACED).await?;
-        let counts = [Kind::Meta, Kind::Data]
-            .map(|kind| self.holders(kind, PLACED).values().map(Vec::len).max());
-        let wanted = [Some(if is_single { 1 } else { 3 }), None];
-        self.expect(
-            counts == wanted,
-            format!("meta and data replicas are {wanted:?}, not {counts:?}"),
-        )?;
-        self.delete(PLACED).await?;
-        self.reconfigure(&json!({})).await
-    }
-
-    pub(super) async fn select(&mut self, nodes: &str, sets: &str) -> Judged {
+    pub async fn select(&mut self, nodes: &str, sets: &str) -> Judged {
         let of = |kind| format!("{kind}NodeSelector={nodes}&{kind}NodesetSelector={sets}");
         self.order(&format!("/admin/setNodeInfo?{}&{}", of("data"), of("meta"))).await.map(drop)
     }
@@ -197,27 +142,13 @@ impl Desk {
         self.delete(VOLUME).await
     }
 
-    /// A volume gets partitions on hard disks once it may use them, and no partition mixes media.
-    pub(super) async fn tier(&mut self) -> Judged {
-        const VOLUME: &str = "tiered";
-        let on_hdd = |it: &Self| -> BTreeSet<usize> {
-            let count = |hosts: Vec<String>| {
-                hosts.iter().filter(|host| it.fleet().zone_of(host) == "hdd").count()
-            };
-            it.holders(Kind::Data, VOLUME).into_values().map(count).collect()
+    /// A node accepts new partitions exactly if it is not barred, and otherwise says why.
+    async fn says_whether_it_accepts(&mut self, addr: &str, accepts: bool) -> Judged {
+        let is_true = |it: &Value| {
+            (it["State"] == "accepts new partitions") == accepts
+                && (it["Because"] == json!([])) == accepts
         };
-        self.create(VOLUME, "dpCount=3&crossZone=true&volStorageClass=1").await?;
-        self.expect(on_hdd(self) == [0].into(), "an SSD volume uses no hard disk")?;
-        let of_owner = format!("name={VOLUME}&authKey={AUTH_KEY}");
-        self.order(&format!(
-            "/vol/addAllowedStorageClass?{of_owner}&allowedStorageClass=2&force=true"
-        ))
-        .await?;
-        self.until("both media have whole partitions", |it| on_hdd(it) == [0, 3].into()).await?;
-        self.mounts(VOLUME).await?;
-        let rule = json!({"ID": "cold", "Status": "Enabled", "Transition": [{"Days": 30, "StorageClass": "HDD"}]});
-        self.post("/s3/setLifecycle", json!({"VolName": VOLUME, "Rules": [rule]})).await?;
-        self.health_has("LC_NODE_DOWN", 1).await?;
-        self.delete(VOLUME).await
+        let what = format!("accepts: {accepts}");
+        self.shows_now(&format!("/why?node={addr}&format=json"), what, is_true).await
     }
 }

@@ -18,25 +18,25 @@ pub fn problems(health: &Value) -> BTreeMap<&str, u64> {
 }
 
 impl Desk {
-    pub(super) fn nodes(&self, kind: Kind) -> Vec<NodeView> {
+    pub fn nodes(&self, kind: Kind) -> Vec<NodeView> {
         self.fleet().dump().into_iter().filter(|it| it.kind == kind).collect()
     }
 
     /// Any node that holds replicas.
-    pub(super) fn any_host(&mut self, kind: Kind) -> NodeView {
+    pub fn any_host(&mut self, kind: Kind) -> NodeView {
         let hosts: Vec<_> =
             self.nodes(kind).into_iter().filter(|it| !it.parts.is_empty()).collect();
         self.stream.pick(&hosts).clone()
     }
 
     /// The partitions on a node, or on one of its disks.
-    pub(super) fn held(&self, addr: &str, disk: Option<&str>) -> BTreeSet<u64> {
+    pub fn held(&self, addr: &str, disk: Option<&str>) -> BTreeSet<u64> {
         let parts = self.fleet().held(addr).into_iter();
         parts.filter(|(_, on)| disk.is_none_or(|disk| on == disk)).map(|(id, _)| id).collect()
     }
 
     /// The nodes that hold each partition of a volume.
-    pub(super) fn holders(&self, kind: Kind, volume: &str) -> BTreeMap<u64, Vec<String>> {
+    pub fn holders(&self, kind: Kind, volume: &str) -> BTreeMap<u64, Vec<String>> {
         let mut all: BTreeMap<u64, Vec<String>> = BTreeMap::new();
         for node in self.nodes(kind) {
             for (id, _) in node.parts.iter().filter(|(_, part)| part.vol == volume) {
@@ -47,12 +47,12 @@ impl Desk {
     }
 
     /// `/health` has this problem so many times; 0: not at all.
-    pub(super) async fn health_has(&mut self, code: &str, count: usize) -> Judged {
+    pub async fn health_has(&mut self, code: &str, count: usize) -> Judged {
         let has = |health: &Value| problems(health).get(code).copied().unwrap_or(0) == count as u64;
         self.shows(HEALTH, format!("{count} of {code}"), has).await
     }
 
-    pub(super) async fn mounts(&mut self, volume: &str) -> Judged {
+    pub async fn mounts(&mut self, volume: &str) -> Judged {
         let mounted = self.fleet().mount_with_3_6(&self.env, volume).await;
         self.expect(
             mounted.is_ok(),
@@ -60,7 +60,7 @@ impl Desk {
         )
     }
 
-    pub(super) async fn moves_end(&mut self) -> Judged {
+    pub async fn moves_end(&mut self) -> Judged {
         let have_ended = |it: &Self| it.state().moves.is_empty() && it.state().leftovers.is_empty();
         self.until("all moves end", have_ended).await
     }
@@ -133,5 +133,20 @@ impl Desk {
             self.shows(HEALTH, "all replicas in their zones", is_back).await?;
         }
         self.moves_end().await
+    }
+
+    pub fn is_complete(&self, volume: &str) -> Judged {
+        let holders = self.holders(Kind::Data, volume);
+        let mut all = self
+            .state()
+            .data_partitions
+            .values()
+            .filter(|it| holders.contains_key(&it.partition_id.0));
+        let lost = all.find_map(|it| {
+            it.hosts
+                .iter()
+                .find_map(|host| self.fleet().lost_write(Kind::Data, host, it.partition_id.0))
+        });
+        self.expect(lost.is_none(), format!("every replica is complete: {lost:?}"))
     }
 }

@@ -1,5 +1,6 @@
 //! The options of runs in which an operator follows the manual on an otherwise healthy cluster.
 
+use super::churn::Churn;
 use super::options::{Disaster, Options, Profile};
 use super::variants;
 use crate::run::history::Op;
@@ -9,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::time::Duration;
 
-/// Chores in one run.
+/// Chores and churns in one run.
 const CHORES: u32 = 5;
 
 /// A procedure of the manual. Each leaves the cluster healthy, so they run in any order.
@@ -20,37 +21,18 @@ pub enum Chore {
     DrainDisk,
     BreakDisk,
     DrainMetaNode,
-    Balance,
     Scrub,
-    RepairReplicas,
     Restart,
     Place,
     Fill,
-    Split,
     Protect,
-    Cache,
-    Tier,
-    Race,
-    PlaceUnheard,
-    PlaceByKeys,
     Encrypt,
-    Authenticate,
     HealNode,
-    HealReplica,
-    Reshape,
     EvenOut,
     UseRacks,
-    SelectSets,
-    WatchMove,
     SetQuotas,
     CleanUp,
-    Explain,
-    StoreMeta,
-    DrainBesideDead,
     SilenceLeader,
-    ReturnReplica,
-    CopySlowly,
-    HealPair,
     SlowDown,
     TellOutage,
     Planned,
@@ -59,79 +41,49 @@ pub enum Chore {
 
 impl Chore {
     /// Those that any cluster can have. One with many variants is listed several times.
-    const DRAWN: [Self; 44] = {
+    const DRAWN: [Self; 24] = {
         use Chore::*;
         [
             DrainNode,
             DrainNode,
+            DrainNode,
+            DrainDisk,
             DrainDisk,
             BreakDisk,
             DrainMetaNode,
-            Balance,
             Scrub,
-            RepairReplicas,
+            Scrub,
             Restart,
             Restart,
             Place,
             Place,
             Fill,
-            Split,
             Protect,
-            Cache,
-            Race,
-            PlaceUnheard,
-            DrainNode,
-            PlaceByKeys,
             Encrypt,
-            Authenticate,
             HealNode,
             HealNode,
-            HealReplica,
-            Reshape,
             EvenOut,
             UseRacks,
             UseRacks,
-            Scrub,
-            WatchMove,
-            WatchMove,
             SetQuotas,
             CleanUp,
-            Explain,
-            DrainDisk,
-            RepairReplicas,
-            HealReplica,
-            StoreMeta,
-            DrainBesideDead,
             SilenceLeader,
-            ReturnReplica,
-            CopySlowly,
-            HealPair,
         ]
-    };
-
-    /// Those of a zone with two node sets.
-    const WITH_SETS: [Self; 5] = {
-        use Chore::*;
-        [SelectSets, SelectSets, SelectSets, WatchMove, SetQuotas]
     };
 
     /// The invariant that judges its outcome.
     pub fn invariant(self) -> &'static str {
         use Chore::*;
         match self {
-            DrainNode | DrainDisk | BreakDisk | DrainMetaNode | Balance => "O1",
-            Scrub | RepairReplicas => "O2",
+            DrainNode | DrainDisk | BreakDisk | DrainMetaNode => "O1",
+            Scrub => "O2",
             Restart | SilenceLeader => "O3",
-            Place | PlaceUnheard | PlaceByKeys | Tier | UseRacks | SelectSets => "O4",
-            Fill | Split => "O5",
-            Protect | Encrypt | Authenticate => "O6",
-            Cache => "O7",
-            Race => "O9",
-            HealNode | HealReplica | Reshape | EvenOut | DrainBesideDead | HealPair => "O10",
-            WatchMove | StoreMeta | ReturnReplica | CopySlowly => "O11",
+            Place | UseRacks => "O4",
+            Fill => "O5",
+            Protect | Encrypt => "O6",
+            HealNode | EvenOut => "O10",
             SetQuotas => "O12",
             CleanUp => "O13",
-            Explain => "O14",
             SlowDown => "O15",
             TellOutage => "O16",
             Planned => "O17",
@@ -205,7 +157,7 @@ fn step_of(n: u32, chore: Chore, stream: &mut Stream) -> Step {
 }
 
 /// Every zone has a spare node of each kind. The times of the steps only give their order.
-fn of_chores(seed: u64) -> Options {
+pub fn of_chores(seed: u64) -> Options {
     let mut stream = Stream::new(seed, &["options", "operations"]);
     let zones = *stream.pick(&[1, 1, 1, 2, 3]);
     let has_domains = zones == 3 && stream.chance(600);
@@ -218,10 +170,14 @@ fn of_chores(seed: u64) -> Options {
         "holdUnknownNodes": stream.chance(300),
         "nodeSetCap": if has_sets { 4 } else { 18 },
     });
-    let drawn: &[Chore] = if has_sets { &Chore::WITH_SETS } else { &Chore::DRAWN };
     let step = |n: u32| {
-        let chore = if n == 1 && hdd_nodes > 0 { Chore::Tier } else { *stream.pick(drawn) };
-        step_of(n, chore, &mut stream)
+        let step = step_of(n, *stream.pick(&Chore::DRAWN), &mut stream);
+        let mut own = Stream::new(seed, &["options", "churn", &n.to_string()]);
+        // Chores expect one node set in a zone.
+        match has_sets || own.chance(350) {
+            true => Step { op: Op::Churn(Churn::draw(&mut own)), ..step },
+            false => step,
+        }
     };
     Options {
         seed,

@@ -3,6 +3,7 @@
 #[cfg(madsim)]
 pub mod certificates;
 pub mod chores;
+pub mod churn;
 #[cfg(madsim)]
 pub(super) mod cluster;
 pub mod conditions;

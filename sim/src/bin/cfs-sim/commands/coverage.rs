@@ -50,6 +50,7 @@ pub fn print(lines: &[Line]) {
     print_pairs(lines);
     print_counts("moves that a new leader found under way", "takeover/", &sums);
     print_counts("chores", "chore/", &sums);
+    print_counts("acts of churns", "churn/", &sums);
     print_counts("times each check ran", "ran/", &sums);
     print_routes(&sums);
     print_exemptions(lines, &sums);

@@ -1,17 +1,17 @@
-//! O6 with `authenticate`: a route that declares a ticket runs only with an unexpired one that allows it.
+//! With `authenticate`: a route that declares a ticket runs only with an unexpired one that allows it.
 //! One of the two auth nodes is down.
 
-use super::desk::{creation, Desk};
-use super::Judged;
-use crate::http::{query, HyperIo};
-use crate::nodes::Kind;
-use crate::run::certificates::Authority;
 use base64::prelude::{Engine, BASE64_STANDARD as BASE64};
 use cfs_master::api::auth::message;
 use cfs_master::api::table::routes;
 use cfs_master::env::tls::{self, Accepts, Files, Places};
 use cfs_master::env::Env;
 use cfs_master::wire::reply::code::INVALID_CLIENT_ID_KEY;
+use cfs_sim::http::{query, HyperIo};
+use cfs_sim::nodes::Kind;
+use cfs_sim::run::certificates::Authority;
+use cfs_sim::run::operations::desk::{creation, Desk};
+use cfs_sim::run::operations::Judged;
 use http_body_util::BodyExt;
 use hyper::{body::Incoming, server::conn::http1, service::service_fn, Request, Response};
 use serde_json::{json, Value};
@@ -29,45 +29,41 @@ const CLIENTS: [(&str, &str, i64, &[u8]); 4] = [
     ("creator", CREATES, 60, SERVICE_KEY),
 ];
 
-impl Desk {
-    pub(super) async fn authenticate(&mut self) -> Judged {
-        const VOLUME: &str = "ticketed";
-        let (world, authority) = (self.cluster.world().clone(), Authority::default());
-        let addr = SocketAddr::from(([10, 0, 6, world.names().len() as u8], 8080));
-        let files =
-            self.stream.chance(500).then(|| authority.issue("auth", vec![addr.ip().to_string()]));
-        let keys = json!({"authenticate": true, "masterServiceKey": BASE64.encode(SERVICE_KEY),
+pub async fn authenticate(desk: &mut Desk) -> Judged {
+    const VOLUME: &str = "ticketed";
+    let (world, authority) = (desk.cluster.world().clone(), Authority::default());
+    let addr = SocketAddr::from(([10, 0, 6, world.names().len() as u8], 8080));
+    let files =
+        desk.stream.chance(500).then(|| authority.issue("auth", vec![addr.ip().to_string()]));
+    let keys = json!({"authenticate": true, "masterServiceKey": BASE64.encode(SERVICE_KEY),
             "authNodeHost": format!("{}:1,{addr}", addr.ip()), "authNodeEnableHTTPS": files.is_some(),
             "authNodeCertFile": authority.ca()});
-        let host = world.add_host("auth node", addr.ip());
-        world.boot(host, move |env| serve(env, addr, files));
-        self.reconfigure(&keys).await?;
-        for route in routes().filter(|it| it.ticket.is_some()) {
-            // A route that takes only POST answers a GET with no envelope.
-            let mut reply = self.ask(route.path).await;
-            if reply.is_null() {
-                reply = self.send(&self.env.clone(), &[], route.path, "{}".into()).await;
-            }
-            self.expect(
-                reply["code"] == INVALID_CLIENT_ID_KEY,
-                format!("{} needs a ticket: {reply}", route.path),
-            )?;
+    let host = world.add_host("auth node", addr.ip());
+    world.boot(host, move |env| serve(env, addr, files));
+    desk.reconfigure(&keys).await?;
+    for route in routes().filter(|it| it.ticket.is_some()) {
+        // A route that takes only POST answers a GET with no envelope.
+        let mut reply = desk.ask(route.path).await;
+        if reply.is_null() {
+            reply = desk.send(&desk.env.clone(), &[], route.path, "{}".into()).await;
         }
-        let impostors = [("unknown", CLIENT_KEY), ("creator", OTHER_KEY)];
-        for (client, key) in impostors.into_iter().chain(CLIENTS.map(|it| (it.0, CLIENT_KEY))) {
-            let id =
-                BASE64.encode(json!({"id": client, "auth_key": BASE64.encode(key)}).to_string());
-            let params =
-                format!("dpCount=3&{}&{}", self.zones(false), query(&[("clientIDKey", &id)]));
-            let reply = self.ask(&creation(VOLUME, &params)).await;
-            let may = (client, key) == ("creator", CLIENT_KEY);
-            let has = !self.holders(Kind::Data, VOLUME).is_empty();
-            self.expect(has == may, format!("{client} creates a volume: {may}; {reply}"))?;
-        }
-        self.reconfigure(&json!({})).await?;
-        world.kill(host, crate::world::Crash::Process);
-        self.delete(VOLUME).await
+        desk.expect(
+            reply["code"] == INVALID_CLIENT_ID_KEY,
+            format!("{} needs a ticket: {reply}", route.path),
+        )?;
     }
+    let impostors = [("unknown", CLIENT_KEY), ("creator", OTHER_KEY)];
+    for (client, key) in impostors.into_iter().chain(CLIENTS.map(|it| (it.0, CLIENT_KEY))) {
+        let id = BASE64.encode(json!({"id": client, "auth_key": BASE64.encode(key)}).to_string());
+        let params = format!("dpCount=3&{}&{}", desk.zones(false), query(&[("clientIDKey", &id)]));
+        let reply = desk.ask(&creation(VOLUME, &params)).await;
+        let may = (client, key) == ("creator", CLIENT_KEY);
+        let has = !desk.holders(Kind::Data, VOLUME).is_empty();
+        desk.expect(has == may, format!("{client} creates a volume: {may}; {reply}"))?;
+    }
+    desk.reconfigure(&json!({})).await?;
+    world.kill(host, cfs_sim::world::Crash::Process);
+    desk.delete(VOLUME).await
 }
 
 /// An auth node, with HTTPS if it has `files`.
