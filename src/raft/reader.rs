@@ -297,7 +297,8 @@ mod tests {
         let mut listener = env.network.listen("127.0.0.1:0".parse().unwrap()).await.unwrap();
         let near = env.network.connect(listener.local_addr(), env.now() + tick).await.unwrap();
         let mut far = listener.accept().await.unwrap().0;
-        let mut link = Link { stream: BufReader::new(near), id, incarnation: 7, round: 3 };
+        let mut link =
+            Link { stream: BufReader::new(near), id, incarnation: 7, round: 3, confirmed: (0, 0) };
         link.ask(&env).await.unwrap();
         let Ok(Frame::Hello(hello)) = read_frame(&env, &mut far, env.now() + tick).await else {
             panic!("no question")

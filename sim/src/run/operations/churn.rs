@@ -11,7 +11,7 @@ use crate::nodes::{Kind, Write};
 use crate::run::churn::{Act, Churn};
 use cfs_master::ids::PartitionId;
 use cfs_master::model::{
-    DataPartition, DecommissionStatus, Move, PartitionKey, PartitionKind, Phase,
+    DataPartition, DecommissionStatus, Ending, Move, PartitionKey, PartitionKind, Phase,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -135,6 +135,7 @@ impl Run<'_> {
         self.desk.order("/admin/setNodeInfo?autoDpMetaRepair=false").await?;
         self.desk.is_complete(VOLUME)?;
         self.desk.is_complete(super::VOLUME)?;
+        self.no_move_has_failed()?;
         self.is_copied_once()
     }
 
@@ -170,11 +171,13 @@ impl Run<'_> {
     fn is_healed(&self) -> bool {
         self.losses().all(|(dp, addr)| {
             let key = (PartitionKind::Data, dp.partition_id);
-            let stands = [Work::Repair(key, addr.clone()), Work::Move(key)];
+            let repair = Work::Repair(key, addr.clone());
+            let is_behind = self.desk.stands(&Work::Move(key)) && !self.desk.is_open(&repair);
+            let stands = is_behind || self.desk.stands(&repair);
             // Only the death of its node allows the autopilot to force a replica out of a pair.
             let needs_force = copies::counted(self.desk.state(), key).len() < 3;
             (needs_force && self.desk.fleet().down_for(addr).is_none())
-                || stands.iter().any(|it| self.desk.stands(it)) && !self.is_plain_pair(dp, addr)
+                || (stands && !self.is_plain_pair(dp, addr))
         })
     }
 
@@ -210,6 +213,16 @@ impl Run<'_> {
                 nodes.iter().filter_map(|it| it.parts.get(id)).filter(|it| !it.is_recovering);
             self.desk.expect(stored.count() >= 3, format!("meta partition {id} is on three disks"))
         })
+    }
+
+    /// A move outlasts the other faults, and resumes after healing.
+    fn no_move_has_failed(&self) -> Judged {
+        use Act::*;
+        let may_fail = self.churn.has_any(&[Add, Delete, Lower, IoErrors, LostReplica, LostDisk]);
+        let mut past = self.desk.state().past_moves.values().filter(|it| it.last.duty.is_none());
+        let failed =
+            past.find(|it| (it.kind, it.partition) == self.key() && it.ending == Ending::Failed);
+        self.desk.expect(may_fail || failed.is_none(), format!("no move fails: {failed:?}"))
     }
 
     /// Only a write or an interruption is a reason to copy a page again.

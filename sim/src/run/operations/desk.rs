@@ -129,6 +129,11 @@ impl Desk {
         self.observer.planning.waits.standing.contains(work)
     }
 
+    /// The work has no such reason to wait.
+    pub(super) fn is_open(&self, work: &Work) -> bool {
+        self.observer.planning.waits.open.iter().any(|it| it.0 == *work)
+    }
+
     /// T4.
     pub fn agrees(&self) -> Judged {
         Agreement::of(self.state(), self.fleet(), &[], &self.observer.planning.waits).verdict()
