@@ -89,6 +89,13 @@ fn of_cluster(options: &mut Options, stream: &mut Stream) {
     options
         .conditions
         .extend((stream.chance(250) && options.large == 0).then_some(Condition::Backups));
+    // A swarm keeps to its few kinds of faults.
+    if options.profile != Profile::Swarm {
+        kill_helpers(options, stream);
+    }
+}
+
+fn kill_helpers(options: &mut Options, stream: &mut Stream) {
     for helper in 0..*stream.pick(&[0, 0, 0, 3]) {
         let at = stream.millis(QUIET_START, options.length / 2);
         let lasts = stream.millis(options.length / 100, options.length / 3);
