@@ -7,6 +7,7 @@ mod owed_scrubs;
 mod placement;
 mod precedence;
 mod tolerance;
+mod write_budget;
 
 use crate::ids::PartitionId;
 use crate::model::{ClusterValue, DataPartition, MediaType, PartitionKind, Volume};

@@ -12,12 +12,14 @@ use crate::model::{DataPartition, Duty, Move, PartitionKind, PastMove, Phase, Vo
 use crate::moves::precedence::is_stalled;
 use crate::moves::room::has_free_space;
 use crate::mutants::mutant;
+use crate::partition::has_unheard_hosts;
 use crate::reports::arrivals::CLIENTS_KNOW_AFTER;
 use crate::steering::is_avoided;
 use crate::volume::{is_writable_soon, Facts};
 use crate::waits::Reason;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
+use std::time::Duration;
 
 /// What is ready so soon after a volume's creation is in every client's first view.
 const FIRST_VIEW_SECS: u64 = 3;
@@ -50,6 +52,18 @@ pub fn is_open(cluster: &Cluster<'_>, dp: &DataPartition) -> bool {
 fn is_in_restart(cluster: &Cluster<'_>, dp: &DataPartition) -> bool {
     cluster.reports.withdrawals.has_host_of(dp)
         || cluster.reports.arrivals.last(dp).is_some_and(|at| cluster.now < at + CLIENTS_KNOW_AFTER)
+}
+
+/// By then this leader's views show all that its first reports have changed.
+fn first_views_at(cluster: &Cluster<'_>) -> Duration {
+    cluster.reports.since() + cluster.reports.last_asked() + postponement(cluster.state)
+}
+
+/// Some clients of the volume may not know yet what happened at this time.
+fn is_news(cluster: &Cluster<'_>, facts: &Facts, at: Duration) -> bool {
+    let age = cluster.now.saturating_sub(at);
+    let volume_age_secs = facts.create_time.abs_diff(cluster.wall_secs);
+    age < CLIENTS_KNOW_AFTER && age.as_secs() + FIRST_VIEW_SECS < volume_age_secs
 }
 
 /// For how long after its end a move keeps clients from writing, seconds.
@@ -134,16 +148,11 @@ impl Budgets {
 
     /// No client has dropped the partition or has an outdated view of it.
     fn is_known(&self, cluster: &Cluster<'_>, dp: &DataPartition, facts: &Facts) -> bool {
-        let volume_age = facts.create_time.abs_diff(cluster.wall_secs);
         // A new leader does not know what the last one has told clients for a restart.
-        let unseen = self.has_restart.then(|| {
-            cluster.reports.since() + cluster.reports.last_asked() + postponement(cluster.state)
-        });
-        let age =
-            cluster.reports.arrivals.last(dp).max(unseen).map(|at| cluster.now.saturating_sub(at));
-        let is_new = age.is_some_and(|it| {
-            it < CLIENTS_KNOW_AFTER && it.as_secs() + FIRST_VIEW_SECS < volume_age
-        }) && !mutant!("clients use a restarted node at once");
+        let unseen = self.has_restart.then(|| first_views_at(cluster));
+        let arrival = cluster.reports.arrivals.last(dp).max(unseen);
+        let is_new = arrival.is_some_and(|at| is_news(cluster, facts, at))
+            && !mutant!("clients use a restarted node at once");
         !is_new
             && !is_avoided(cluster, dp)
             && self
@@ -250,8 +259,13 @@ impl Budgets {
             1..FEW => 1,
             many => many + 1,
         };
+        // A new leader cannot tell which partitions are too new for clients, or full before their hosts report.
+        if is_news(cluster, facts, first_views_at(cluster)) {
+            return false;
+        }
         let mut usable = state.data_partitions_of_volume(volume).rev().filter(|it| {
             is_open(cluster, it)
+                && !has_unheard_hosts(cluster, &***it)
                 && self.is_known(cluster, it, facts)
                 && takes_new_data(cluster, it, facts)
         });

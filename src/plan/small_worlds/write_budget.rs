@@ -1,0 +1,74 @@
+//! A drain leaves clients a partition that they know and can write to, whenever the leader changes.
+
+use super::{node, partition, racked};
+use crate::limits::DATA_PARTITION_SIZE_DEFAULT;
+use crate::model::DataPartition;
+use crate::wire::report::DataPartitionReport;
+use crate::world::choices::for_all;
+use crate::world::{data_report, World};
+use crate::writes::Budgets;
+use std::collections::BTreeSet;
+
+/// Clients refresh their partitions so often, seconds.
+const REFRESH: u64 = 60;
+/// Time between two rounds of reports, seconds.
+const ROUND: u64 = 10;
+
+/// The hosts of this partition report it.
+fn hear(world: &mut World, dp: &DataPartition, more: Option<&DataPartition>, is_full: bool) {
+    for host in dp.hosts.iter() {
+        let report = |dp: &DataPartition| DataPartitionReport {
+            used: if is_full { DATA_PARTITION_SIZE_DEFAULT } else { 0 },
+            ..data_report(dp, dp.hosts[0] == *host)
+        };
+        world.hear_replicas(host, &Vec::from_iter([dp].into_iter().chain(more).map(report)));
+    }
+}
+
+#[test]
+fn a_second_move_begins_only_beside_a_partition_that_clients_can_use() {
+    let (mut start, volume) = racked(&[0; 6], 0);
+    let [moving, next, spare] = [(1, [0, 1, 2]), (2, [0, 1, 2]), (3, [3, 4, 5])]
+        .map(|(id, nodes)| partition(&start, &volume, id, &nodes));
+    [&moving, &next, &spare].into_iter().for_each(|it| start.put(it.clone()));
+    let mut verdicts = BTreeSet::new();
+    for_all(|choose| {
+        let mut world = start.clone();
+        let (is_new, is_full) = choose.one([(false, false), (true, false), (false, true)]);
+        let rounds = choose.one(1..=12);
+        let failover = choose.one(0..=rounds);
+        // A new leader that is behind keeps waiting for the first report of a node that responds.
+        let is_spare_late = choose.flag();
+        if is_new {
+            world.reports.assume_data_partition_created(spare.partition_id, &[], world.now);
+        }
+        for round in 0..rounds {
+            world.pass(ROUND);
+            if round == failover {
+                world.new_leader();
+            }
+            hear(&mut world, &moving, Some(&next), false);
+            if is_spare_late && round >= failover {
+                world.reports.set_silent(crate::reports::Silent {
+                    awaited: (3..6).map(node).collect(),
+                    is_first_report_due: true,
+                    ..Default::default()
+                });
+            } else {
+                hear(&mut world, &spare, None, is_full);
+            }
+        }
+        let mut budgets = Budgets::of(&world.view());
+        budgets.take(volume.id, moving.partition_id);
+        let begins = budgets.check(&world.view(), &next).is_ok();
+        let case =
+            format!("new {is_new}, full {is_full}, failover in round {failover} of {rounds}");
+        let is_usable = !is_full && (!is_new || rounds * ROUND > REFRESH);
+        assert!(is_usable || !begins, "clients have no partition left: {case}");
+        let has_waited = failover == rounds || rounds - failover > 10;
+        let is_sure = !is_new && !is_full && !is_spare_late && has_waited;
+        assert!(begins || !is_sure, "the move waits needlessly: {case}");
+        verdicts.insert(begins);
+    });
+    assert_eq!(verdicts.len(), 2);
+}
