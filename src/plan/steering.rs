@@ -95,7 +95,7 @@ pub(crate) fn missing_partitions(
     media: MediaType,
 ) -> usize {
     let marks = cluster.reports.slow();
-    if marks.avoided().next().is_none() {
+    if marks.avoided().next().is_none() || cluster.reports.lag.is_behind() {
         return 0;
     }
     let facts = Facts::of(cluster, volume);

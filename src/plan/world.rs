@@ -164,6 +164,11 @@ impl World {
         self.reports = Reports::new(self.now);
     }
 
+    /// This leader cannot keep up with the reports.
+    pub fn fall_behind(&mut self) {
+        self.reports.lag.look(Default::default(), Some("leader"), self.now);
+    }
+
     /// Every node sends a good heartbeat without partitions.
     pub fn hear_all(&mut self) {
         self.hear_all_but("");

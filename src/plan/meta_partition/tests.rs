@@ -198,6 +198,9 @@ fn fewer_than_three_read_write_partitions_split_the_last_one() {
     world.rules.frozen = true;
     assert_eq!(split_due(&world.view(), &volume), None, "frozen");
     world.rules.frozen = false;
+    let mut behind = world.clone();
+    behind.fall_behind();
+    assert_eq!(split_due(&behind.view(), &volume), None, "the reports are outdated");
     volume.create_time = world.wall() - 60;
     assert_eq!(split_due(&world.view(), &volume), None, "too young");
 }

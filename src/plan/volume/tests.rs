@@ -3,6 +3,7 @@
 use super::*;
 use crate::go::Time;
 use crate::model::{DataPartition, StorageClass, VolumeStatus};
+use crate::slow::{Device, Mark, Marks, Steering};
 use crate::world::*;
 
 const SSD: MediaType = MediaType::SSD;
@@ -52,6 +53,21 @@ fn a_volume_is_kept_at_ten_read_write_partitions() {
     }
     let (world, volume, _) = with_partitions(10);
     assert_eq!(wanted(&world, &volume), []);
+}
+
+#[test]
+fn a_leader_that_is_behind_creates_only_for_a_volume_without_a_writable_partition() {
+    let (mut world, volume, _) = with_partitions(4);
+    world.set("default", SSD, 1, 4, 0);
+    world.hear_replicas(&data_addr(1, 4), &[]);
+    let device = Device { node: data_addr(1, 1), disk: String::new() };
+    let slow = Mark { device, steering: Steering::Avoided, ..Mark::default() };
+    world.reports.set_slow(Marks(vec![slow]));
+    assert_eq!(wanted(&world, &volume), [(SSD, 8)], "twice as many as are on the slow node");
+    world.fall_behind();
+    assert_eq!(wanted(&world, &volume), []);
+    world.edit_data_node(&data_addr(1, 1), |node| node.rd_only = true);
+    assert_eq!(wanted(&world, &volume), [(SSD, 10)]);
 }
 
 #[test]
