@@ -25,7 +25,13 @@ pub(crate) const STARTING: &str = "it is still starting";
 
 /// Heartbeats whose reports are waited for, by request id.
 #[derive(Default)]
-pub(crate) struct Awaited(Mutex<BTreeMap<String, (Duration, oneshot::Sender<()>)>>);
+pub(crate) struct Awaited(Mutex<BTreeMap<String, Wait>>);
+
+struct Wait {
+    addr: String,
+    sent_at: Duration,
+    tell: oneshot::Sender<()>,
+}
 
 /// Ends a wait when it is dropped.
 struct Waiting<'a>(&'a Awaited, String);
@@ -37,13 +43,13 @@ impl Drop for Waiting<'_> {
 }
 
 impl Awaited {
-    pub(crate) fn has_any(&self) -> bool {
-        !self.0.lock().is_empty()
+    pub(crate) fn has_node(&self, addr: &str) -> bool {
+        self.0.lock().values().any(|it| it.addr == addr)
     }
 
     /// When this request was sent, and whom to tell when its report has been taken in.
     pub(crate) fn take(&self, request_id: &str) -> Option<(Duration, oneshot::Sender<()>)> {
-        self.0.lock().remove(request_id)
+        self.0.lock().remove(request_id).map(|it| (it.sent_at, it.tell))
     }
 }
 
@@ -77,7 +83,8 @@ async fn ask(
         task.id.clone_from(&task.request_id);
     }
     let (tell, told) = oneshot::channel();
-    master.awaited.0.lock().insert(task.request_id.clone(), (master.env.now().0, tell));
+    let wait = Wait { addr: addr.clone(), sent_at: master.env.now().0, tell };
+    master.awaited.0.lock().insert(task.request_id.clone(), wait);
     let _waiting = Waiting(&master.awaited, task.request_id.clone());
     master.senders.get(&master.env, addr).call(&task).await.map_err(|why| match why {
         CallError::Refused { .. } => STARTING.to_owned(),

@@ -21,7 +21,7 @@ impl Waiting {
         if master.pacer.lock().begin_waiting(addr) {
             return Ok(Some(Self { master: master.clone(), addr: addr.to_owned() }));
         }
-        (master.awaited.has_any() || is_unpaced()).then_some(None).ok_or(Surplus)
+        (master.awaited.has_node(addr) || is_unpaced()).then_some(None).ok_or(Surplus)
     }
 
     /// Returns when the report may be processed.
