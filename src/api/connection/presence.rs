@@ -167,12 +167,12 @@ impl AsyncWrite for Presence {
 }
 
 #[cfg(all(test, feature = "production"))]
-mod tests {
+pub(crate) mod tests {
     use super::*;
     use crate::env::tokio::production;
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-    async fn connection(env: &Env) -> (Stream, Presence) {
+    pub async fn connection(env: &Env) -> (Stream, Presence) {
         let mut listener = env.network.listen("127.0.0.1:0".parse().unwrap()).await.unwrap();
         let deadline = env.now() + Duration::from_secs(60);
         let caller = env.network.connect(listener.local_addr(), deadline).await.unwrap();

@@ -143,7 +143,9 @@ impl LongReads {
 #[cfg(all(test, feature = "production"))]
 mod tests {
     use super::*;
+    use crate::api::connection::presence::tests::connection;
     use crate::env::tokio::production;
+    use tokio::io::AsyncReadExt;
 
     fn read(path: &'static str) -> Read {
         Read { path, ..Read::default() }
@@ -175,6 +177,17 @@ mod tests {
         for path in POLLED.into_iter().chain(["/client/partitions", "/dataNode/get"]) {
             assert!(threads(path).await.iter().all(|it| !of_diagnostics.contains(it)), "{path}");
         }
+    }
+
+    #[tokio::test]
+    async fn a_long_read_does_not_begin_after_its_caller_has_left() {
+        let env = production();
+        let (reads, (caller, mut server)) = (LongReads::start(&env), connection(&env).await);
+        let large = |caller| Read { caller: Some(caller), is_large: true, ..read("/health") };
+        assert_eq!(reads.run(large(server.watch()), || async { 1 }).await, Some(1));
+        drop(caller);
+        assert!(server.read_u8().await.is_err());
+        assert_eq!(reads.run(large(server.watch()), || async { 1 }).await, None);
     }
 
     #[tokio::test]
