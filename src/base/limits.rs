@@ -8,6 +8,7 @@ pub use small::*;
 use std::time::Duration;
 
 /// Whether debug assertions are checked. The simulation checks them in every profile.
+#[doc(hidden)]
 pub const ASSERTS: bool = cfg!(any(debug_assertions, feature = "simulation"));
 
 // ---- raft
