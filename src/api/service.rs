@@ -209,7 +209,11 @@ impl Service {
         if self.master.standby.reason().is_some() && matches!(leadership, Leadership::Leader { .. })
         {
             if let Some(why) = Box::pin(self.rival_for(route)).await {
-                return Ok((Decision::Elsewhere(why), None));
+                // It may have waited for a check that ended with this master's term.
+                return Ok(match self.master.raft().role().leads() {
+                    true => (Decision::Elsewhere(why), None),
+                    false => (Decision::Wait("no leader".into()), None),
+                });
             }
         }
         self.hold_body(route, peer, pending).await?;
@@ -354,6 +358,11 @@ impl NotServed {
     fn no_leader() -> Self {
         Self("no leader".to_owned())
     }
+}
+
+/// The response to a report that the leader has no room for. After an error the node would post it again.
+fn dropped_report() -> Reply {
+    Reply::text("200")
 }
 
 fn status_only(status: StatusCode) -> Response {

@@ -82,7 +82,12 @@ impl Bodies {
             if whole.len() > limits::http_body_bytes_free() && !mutant!("bodies take any room") {
                 let waits = env.now();
                 let grown = share.grow_to(self, whole.len());
-                env.until(waits + ROOM_TIMEOUT, grown).await.map_err(|_| Missing::NoRoom)?;
+                if env.until(waits + ROOM_TIMEOUT, grown).await.is_err() {
+                    drop((whole, share));
+                    // Closing a connection with unread bytes resets it, and the caller would see no response.
+                    let _ = env.until(due + ROOM_TIMEOUT, body::discard(body)).await;
+                    return Err(Missing::NoRoom);
+                }
                 due = due + env.now().since(waits);
             }
         }

@@ -30,6 +30,15 @@ where
     Ok(whole.freeze())
 }
 
+/// Reads the rest of a body, and keeps nothing.
+pub(crate) async fn discard<B>(mut body: B)
+where
+    B: Body<Data = Bytes> + Unpin,
+    B::Error: ToString,
+{
+    while let Ok(Some(_)) = next_piece(&mut body).await {}
+}
+
 /// The next piece of a body; `None` at its end.
 pub async fn next_piece<B>(body: &mut B) -> Result<Option<Bytes>, BodyError>
 where

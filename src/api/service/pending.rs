@@ -1,6 +1,6 @@
 //! A request and its body, kept for a retry.
 
-use super::{status_only, Service};
+use super::{dropped_report, status_only, Service};
 use crate::api::bodies::Missing;
 use crate::api::body::BodyError;
 use crate::api::route::{Effect, Route};
@@ -67,6 +67,10 @@ impl Service {
                 Missing::Bad(BodyError::TooLarge(_)) => too_large,
                 Missing::Bad(BodyError::Broken(_)) => StatusCode::BAD_REQUEST,
                 Missing::TooSlow => StatusCode::REQUEST_TIMEOUT,
+                Missing::NoRoom if route.effect == Effect::Report => {
+                    tracing::warn!("report dropped: too many request bodies are unprocessed");
+                    return dropped_report().into_response(None);
+                }
                 Missing::NoRoom => {
                     tracing::warn!("request refused: too many request bodies are unprocessed");
                     StatusCode::TOO_MANY_REQUESTS

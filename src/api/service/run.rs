@@ -1,6 +1,6 @@
 //! Runs a handler, and responds before the client times out.
 
-use super::Service;
+use super::{dropped_report, Service};
 use crate::api::joined::{self, Outcome};
 use crate::api::long_reads::Read;
 use crate::api::proxy;
@@ -86,8 +86,7 @@ impl Service {
         let (effect, service) = (ctx.route.effect, ctx.service.clone());
         let is_long = effect == Effect::Report && ctx.body.len() > limits::http_body_bytes_free();
         let Ok(place) = is_long.then(|| Waiting::of(&self.master, &ctx.body)).transpose() else {
-            // After an error the node would post it again.
-            return done(Ok(Reply::text("200")));
+            return done(Ok(dropped_report()));
         };
         let work = Box::pin(async move {
             if let Some(place) = place.flatten() {
