@@ -10,11 +10,18 @@ use crate::model::{
 };
 use crate::mutants::mutant;
 use crate::partition::life;
+use crate::reports::Reports;
 use crate::state::State;
 use serde::{Deserialize, Serialize};
+use std::time::Duration;
 
 /// Every client and meta node has fetched the hosts of a partition again by then, seconds.
 pub const VIEWS_RENEWED_SECS: i64 = 130;
+
+/// [`VIEWS_RENEWED_SECS`], and longer after an overload of the leader.
+pub fn renewal_secs(reports: &Reports, now: Duration) -> i64 {
+    reports.lag.reach_secs(VIEWS_RENEWED_SECS, now)
+}
 
 /// The host whose replica a move has not verified yet.
 pub fn unverified(state: &State, key: PartitionKey) -> Option<&str> {
@@ -175,16 +182,16 @@ pub fn gained_replica_at(state: &State, id: PartitionId) -> Option<i64> {
 }
 
 /// How much longer clients may know the move's target as the host of an earlier replica.
-pub fn known_for_secs(state: &State, mv: &Move, wall_secs: i64) -> u64 {
+pub fn known_for_secs(cluster: &Cluster<'_>, mv: &Move) -> u64 {
+    let (renewal, wall_secs) = (renewal_secs(cluster.reports, cluster.now), cluster.wall_secs);
     let was_host = |past: &&PastMove| {
         let (last, to) = (&past.last, &mv.to.addr);
         past.partition == mv.partition && last.from == *to
     };
-    let left =
-        ended_within(state, VIEWS_RENEWED_SECS, wall_secs).filter(was_host).map(|it| it.ended);
+    let left = ended_within(cluster.state, renewal, wall_secs).filter(was_host).map(|it| it.ended);
     let left = left.chain((mv.from == mv.to.addr).then_some(mv.since)).max();
     let passed = left.map_or(u64::MAX, |at| at.abs_diff(wall_secs));
-    VIEWS_RENEWED_SECS.unsigned_abs().saturating_sub(passed)
+    renewal.unsigned_abs().saturating_sub(passed)
         * u64::from(!mutant!("a replica returns to its node at once"))
 }
 

@@ -8,7 +8,7 @@ use crate::changed::postponement;
 use crate::cluster::Cluster;
 use crate::copies::{ended_within, pauses_appends, VIEWS_RENEWED_SECS};
 use crate::ids::{PartitionId, VolumeId};
-use crate::model::{DataPartition, Duty, Move, PartitionKind, PastMove, Phase, Volume};
+use crate::model::{DataPartition, Duty, Move, PartitionKind, Phase, Volume};
 use crate::moves::precedence::is_stalled;
 use crate::moves::room::has_free_space;
 use crate::mutants::mutant;
@@ -67,9 +67,9 @@ fn is_news(cluster: &Cluster<'_>, facts: &Facts, at: Duration) -> bool {
 }
 
 /// For how long after its end a move keeps clients from writing, seconds.
-fn aftermath_secs(past: &PastMove) -> u64 {
-    CLIENTS_KNOW_AFTER.as_secs()
-        + u64::from(pauses_appends(past)) * VIEWS_RENEWED_SECS.unsigned_abs()
+fn aftermath_secs(cluster: &Cluster<'_>, pauses_appends: bool) -> i64 {
+    let secs = CLIENTS_KNOW_AFTER.as_secs() as i64 + i64::from(pauses_appends) * VIEWS_RENEWED_SECS;
+    cluster.reports.lag.reach_secs(secs, cluster.now)
 }
 
 /// One more move leaves half of a volume's partitions alone, or is its only one.
@@ -123,9 +123,11 @@ impl Budgets {
         {
             all.volumes.entry(dp.vol_id).or_default().partitions.insert(dp.partition_id);
         }
-        for past in ended_within(state, 2 * VIEWS_RENEWED_SECS, cluster.wall_secs) {
+        let (short, long) = (aftermath_secs(cluster, false), aftermath_secs(cluster, true));
+        for past in ended_within(state, long, cluster.wall_secs) {
+            let aftermath = if pauses_appends(past) { long } else { short };
             if past.last.phase != Phase::Waiting
-                && past.ended.abs_diff(cluster.wall_secs) < aftermath_secs(past)
+                && past.ended.abs_diff(cluster.wall_secs) < aftermath.unsigned_abs()
                 && !mutant!("clients know new hosts at once")
             {
                 all.volumes.entry(past.last.volume).or_default().partitions.insert(past.partition);

@@ -245,6 +245,12 @@ impl<O: Clone + Send + Sync + 'static> Raft<O> {
         }
     }
 
+    /// A requested change of the members is neither committed nor refused yet.
+    #[doc(hidden)]
+    pub fn is_changing(&self) -> bool {
+        self.shared.permits.changes.available_permits() < limits::MEMBERSHIP_CHANGES_PENDING_MAX
+    }
+
     async fn with_incarnation(&self, id: MasterId, addr: String) -> Result<Change, Refusal> {
         let group = self.membership().group;
         let incarnation =

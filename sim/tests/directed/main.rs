@@ -13,6 +13,7 @@ mod masters;
 mod meta_moves;
 mod nodes;
 mod old_nodes;
+mod overload;
 mod pairs;
 mod planted;
 mod procedures;

@@ -1,13 +1,16 @@
 //! Masters that crash, stall or are cut off at an exact step.
 
-use crate::support::led;
 use crate::support::partition::{on_partition, AGED, TICK};
+use crate::support::{led, reply, visitor};
+use cfs_master::limits::GROUP_VERSION;
 use cfs_master::model::Phase;
 use cfs_master::wire::opcode::Opcode;
 use cfs_sim::nodes::Mishap;
+use cfs_sim::run::conditions::Condition;
 use cfs_sim::run::crash_point::CrashPoint;
 use cfs_sim::run::options::Options;
-use cfs_sim::run::Cluster;
+use cfs_sim::run::{master_addr, Cluster};
+use cfs_sim::world::network::link::Latency;
 use cfs_sim::world::probe::Verdict;
 use cfs_sim::world::{self, Crash};
 use std::time::Duration;
@@ -74,4 +77,37 @@ fn a_leader_that_has_just_been_cut_off_removes_no_replica() {
         it.pass(2).await;
         assert!(fleet.take_log().iter().all(|it| it.op != removal.0), "retried without a quorum");
     });
+}
+
+#[test]
+fn the_version_does_not_rise_while_an_older_master_is_being_added() {
+    let mut added = 0;
+    // The leader tries every 5 s, and one of these additions is in flight then.
+    for delay in 0..20 {
+        added += world::run(1, move |world| async move {
+            let conditions = vec![Condition::OldVersion(GROUP_VERSION - 1)];
+            let cluster = Cluster::new(world.clone(), &Options { conditions, ..Options::calm() });
+            cluster.start_all();
+            for n in 0..2 {
+                world.sleep(SEC * 10).await;
+                cluster.upgrade(n);
+            }
+            world.sleep(SEC * 10).await;
+            let upgraded = cluster.master(0).unwrap();
+            upgraded.raft().campaign();
+            world.sleep(SEC * 5 + SEC / 4 * delay).await;
+            let slow = Latency { min: SEC / 2, max: SEC / 2, ..Latency::default() };
+            world.change_link(cluster.masters()[1], cluster.masters()[0], |it| it.latency = slow);
+            let (env, id, addr) = (visitor(&world).await, cluster.id(2), master_addr(2));
+            for change in ["remove", "add"] {
+                reply(&cluster, &env, &format!("/raftNode/{change}?id={id}&addr={addr}")).await;
+            }
+            world.sleep(SEC * 20).await;
+            let votes = upgraded.raft().membership().voters().any(|it| it == id);
+            let is_raised = upgraded.state().group_version() == GROUP_VERSION;
+            assert!(!(votes && is_raised), "an older master votes after a delay of {delay}");
+            u32::from(votes)
+        });
+    }
+    assert!(added > 0);
 }

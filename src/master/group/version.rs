@@ -65,7 +65,10 @@ pub(crate) async fn raise_version(master: &Master) {
     }
     let since = master.env.wall().secs();
     let raised = master.commit("raise version", |state, txn| {
-        if members() != asked {
+        // A master that is being added has been judged by the old version.
+        let is_changing =
+            master.raft().is_changing() && !mutant!("the version rises during an addition");
+        if is_changing || members() != asked {
             return Err(ApiError::internal("the set of masters has changed"));
         }
         let last_data_partition = state.counter(Counter::DataPartition);

@@ -11,6 +11,7 @@ use crate::master::live::Live;
 use crate::model::{
     InternedList, Leftover, Move, PartitionKey, PartitionKind, PartitionStatus, Phase,
 };
+use crate::mutants::mutant;
 use crate::plan::cluster::{Cluster, Moment};
 use crate::plan::moves::meta::{self, target};
 use crate::plan::moves::movable::{Effect, Stamp};
@@ -405,6 +406,7 @@ impl Decisions<'_> {
 fn outdated_survivor(cluster: &Cluster<'_>, mv: &Move) -> Option<String> {
     let hosts = match mv.kind {
         _ if mv.phase == Phase::Retracting => return None,
+        _ if mutant!("a removal trusts outdated reports") => return None,
         PartitionKind::Data => &cluster.state.data_partitions.get(&mv.partition)?.hosts,
         PartitionKind::Meta => &cluster.state.meta_partitions.get(&mv.partition)?.hosts,
     };

@@ -8,7 +8,7 @@ use crate::master::moves::members::ask_each;
 use crate::master::moves::repairing::setting_flag;
 use crate::master::Master;
 use crate::nodes::CallError;
-use crate::plan::copies::{gained_replica_at, gains_replica, hides_replica, VIEWS_RENEWED_SECS};
+use crate::plan::copies::{gained_replica_at, gains_replica, hides_replica, renewal_secs};
 use crate::plan::moves::Answer;
 use crate::wire::opcode::Opcode;
 use crate::wire::packet::Packet;
@@ -173,8 +173,9 @@ impl Replicas<'_> {
     /// time short nor stretch it for long.
     pub(crate) fn refuse_appends(&self) -> bool {
         let (Self { master, id }, state) = (*self, self.master.state());
-        let (now, renewal) =
-            (master.env.now(), Duration::from_secs(VIEWS_RENEWED_SECS.unsigned_abs()));
+        let now = master.env.now();
+        let renewal = renewal_secs(&master.live().reports, now.0);
+        let renewal = Duration::from_secs(renewal.unsigned_abs());
         if state.data_partitions.get(&id).is_some_and(|dp| hides_replica(&state, dp)) {
             master.live().gains.hidden.insert(id, now);
         }

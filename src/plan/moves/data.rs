@@ -22,7 +22,7 @@ use super::{
 };
 use crate::autopilot::Cause;
 use crate::capability::may_copy;
-use crate::copies::{is_complete, may_hold_only_version, VIEWS_RENEWED_SECS};
+use crate::copies::{is_complete, may_hold_only_version, renewal_secs};
 use crate::life::Life;
 use crate::model::{DataPartition, Duty, Ending, Move, PartitionKind, Phase, Task};
 use crate::mutants::mutant;
@@ -341,7 +341,7 @@ fn electing(view: &View<'_>, dp: &DataPartition) -> Action {
         return lost(view);
     }
     let is_spare = Quorum::new(live.len(), all).holds();
-    let left = secs_left(mv.since, VIEWS_RENEWED_SECS, cluster.wall_secs);
+    let left = secs_left(mv.since, renewal_secs(cluster.reports, cluster.now), cluster.wall_secs);
     if all == 1 && !live.is_empty() && left > 0 {
         let (from, to) = (mv.from.clone(), mv.to.addr.clone());
         return wait(Reason::ViewsLackTarget { from, to, secs: left.unsigned_abs() });

@@ -103,13 +103,16 @@ pub(crate) async fn prime(target: Target<'_>) -> Result<Reached, ApiError> {
 /// is empty, it refuses their reads.
 async fn outwait_old_views(target: Target<'_>) -> Result<(), ApiError> {
     let (env, to) = (&target.master.env, target.addr());
-    let secs = known_for_secs(&target.master.state(), target.mv, env.wall().secs());
-    if secs > 0 && !target.wanted().await?.is_empty() {
+    let left = || known_for_secs(&target.master.moment().view(&target.master.reports()), target.mv);
+    if left() == 0 || target.wanted().await?.is_empty() {
+        return Ok(());
+    }
+    // An overload meanwhile makes the wait longer.
+    while let secs @ 1.. = left() {
         target.note_wait(Reason::ViewsHaveTarget { to: to.to_owned(), secs });
         env.sleep(Duration::from_secs(secs)).await;
-        target.pause(true).await?;
     }
-    Ok(())
+    target.pause(true).await
 }
 
 /// Overwrites that the replica applies meanwhile find no normal extent, and are skipped. Tiny extents
