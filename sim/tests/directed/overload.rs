@@ -41,9 +41,14 @@ fn appends_resume_only_when_the_leader_has_kept_up_for_two_refreshes() {
 fn no_replica_leaves_while_the_reports_of_the_others_are_outdated() {
     on_partition(AGED, |it| async move {
         it.decommission("").await;
-        let old = it.until(Phase::Verifying, false).await.from;
+        let mv = it.until(Phase::Verifying, false).await;
+        let old = mv.from;
         it.pass(10).await;
         delay_reports(&it, 200);
+        // With the reports of these two, the verification can end.
+        for addr in [&old, &mv.to.addr] {
+            it.cluster.fleet().delay_posts(addr, Duration::ZERO);
+        }
         it.pass(180).await;
         assert!(it.hosts().await.contains(&old), "the old replica has left");
         delay_reports(&it, 0);
