@@ -188,6 +188,8 @@ impl Run<'_> {
         dp.hosts.len() == 2
             && self.desk.fleet().down_for(lost).is_some()
             && !self.churn.has_any(&Act::REQUESTS)
+            // A leader stores the lost replica's size once its node is down. Without it, an operator decides.
+            && !self.churn.fails_over_after_death(DOWN_AFTER)
             && dp.hosts.iter().filter(|it| *it != lost).all(is_steady)
     }
 

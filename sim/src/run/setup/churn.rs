@@ -71,6 +71,16 @@ impl Churn {
         Self { replicas, idle, acts: (0..count).map(act).collect() }
     }
 
+    /// A failover follows a death within so many seconds.
+    pub fn fails_over_after_death(&self, within_secs: u64) -> bool {
+        let mut since_death = None;
+        self.acts.iter().any(|(act, _, secs)| {
+            let is_soon = *act == Act::Failover && since_death.is_some_and(|it| it < within_secs);
+            since_death = since_death.or((*act == Act::Death).then_some(0)).map(|it| it + secs);
+            is_soon
+        })
+    }
+
     pub fn has_any(&self, acts: &[Act]) -> bool {
         self.acts.iter().any(|it| acts.contains(&it.0))
     }
