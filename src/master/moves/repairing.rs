@@ -10,7 +10,7 @@ use crate::master::Master;
 use crate::model::{DataPartition, PartitionKind};
 use crate::mutants::mutant;
 use crate::plan::capability::{REPAIRING_FLAG, SKIPS_ENTRIES};
-use crate::plan::copies::{ended_within, hides_replica, renewal_secs};
+use crate::plan::copies::{ended_within, hides_replica, VIEWS_RENEWED_SECS};
 use crate::plan::data_partition::leader;
 use crate::plan::moves::{Answer, LATE_MAX};
 use crate::plan::reports::DataPartitionReports;
@@ -124,7 +124,7 @@ pub(crate) async fn settle_moved_partitions(master: &Master, term: Term) {
     let newest = newest.filter(|past| {
         past.kind == PartitionKind::Data && !mutant!("recent moves go by the wall clock")
     });
-    let lately = 3 * renewal_secs(&master.live().reports, master.env.now().0);
+    let lately = master.live().reports.lag.reach_secs(3 * VIEWS_RENEWED_SECS, master.env.now().0);
     let ended = ended_within(&state, lately, wall)
         .chain(newest.take(NEWEST_MOVES))
         .map(|past| past.partition);
