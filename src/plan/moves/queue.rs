@@ -187,6 +187,7 @@ pub fn admit(
         |addr: &str| cluster.state.data_node_by_addr(addr).map(|it| it.effective_zone_name());
     let is_in_zone = |addr: &str| addr != mv.from && zone(addr) == zone(&mv.from);
     let may_end = dp.has_host(&mv.from) || mv.task == Task::Add;
+    let named = mv.to_given.then_some(mv.to.addr.as_str());
     let to = match target(cluster, selectors, incoming, dp, mv, random) {
         Ok(to)
             if mv.failures < ZONE_TRIES
@@ -212,7 +213,7 @@ pub fn admit(
         {
             return Err(Reason::NoTarget { why: why.to_string() })
         }
-        Err(why) if !why.lacks(Lack::SpareNode) && may_be_reserved(cluster, dp, None) => {
+        Err(why) if !why.lacks(Lack::SpareNode) && may_be_reserved(cluster, dp, named) => {
             return Err(Reason::Reserved { why: why.to_string() })
         }
         // Nodes report to a new leader within seconds, but the next attempt is minutes away.

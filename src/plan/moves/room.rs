@@ -33,10 +33,15 @@ pub(crate) fn lacks_room(why: &ApiError) -> bool {
 /// paused, its node reserves the whole size of a partition for it. The partition's own move counts after a restart.
 pub fn may_be_reserved(cluster: &Cluster<'_>, dp: &DataPartition, node: Option<&str>) -> bool {
     let (state, wall) = (cluster.state, cluster.wall_secs);
+    let is_lately = |at: i64| at.abs_diff(wall) < RESERVED_WITHIN.as_secs();
     let is_recent = |mv: &&Move| match mv.phase {
         Phase::Waiting if !mv.transfer.skips_priming => false,
+        // An attempt that fails in the queue has reserved nothing.
+        Phase::Waiting => {
+            mv.steps.iter().rfind(|it| it.error.is_empty()).is_some_and(|it| is_lately(it.at))
+        }
         Phase::Creating | Phase::Priming => true,
-        _ => mv.since.abs_diff(wall) < RESERVED_WITHIN.as_secs(),
+        _ => is_lately(mv.since),
     };
     // An end in the future was dated by a wrong clock.
     let ended = ended_within(state, RESERVED_WITHIN.as_secs() as i64, wall)
@@ -131,10 +136,26 @@ impl Incoming {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::model::StepTaken;
     use crate::wire::report::DiskStat;
     use crate::world::{data_addr, data_heartbeat, World};
 
     const GIB: u64 = 1 << 30;
+
+    fn with_full_disk() -> (World, String) {
+        let (mut world, node) = (World::one_zone(1), data_addr(1, 1));
+        let mut heartbeat = data_heartbeat(1000, 0, &[]);
+        heartbeat.disk_stats = vec![DiskStat::default()].into();
+        world.hear_data(&node, heartbeat);
+        (world, node)
+    }
+
+    fn move_to(node: &str, phase: Phase) -> Move {
+        let mut mv =
+            Move { kind: PartitionKind::Data, partition: PartitionId(7), phase, ..Move::default() };
+        mv.to.addr = node.to_owned();
+        mv
+    }
 
     #[test]
     fn only_a_move_that_began_and_has_just_ended_may_still_reserve_space() {
@@ -145,17 +166,8 @@ mod tests {
             (Phase::Waiting, 10, false),
         ];
         for (phase, ended_before, is_reserved) in cases {
-            let (mut world, node) = (World::one_zone(1), data_addr(1, 1));
-            let mut heartbeat = data_heartbeat(1000, 0, &[]);
-            heartbeat.disk_stats = vec![DiskStat::default()].into();
-            world.hear_data(&node, heartbeat);
-            let mut last = Move {
-                kind: PartitionKind::Data,
-                partition: PartitionId(7),
-                phase,
-                ..Move::default()
-            };
-            last.to.addr = node;
+            let (mut world, node) = with_full_disk();
+            let last = move_to(&node, phase);
             let ended = world.wall() - ended_before;
             world.put(crate::model::PastMove {
                 kind: last.kind,
@@ -166,6 +178,22 @@ mod tests {
             });
             let said = may_be_reserved(&world.view(), &DataPartition::default(), None);
             assert_eq!(said, is_reserved, "{phase:?}, {ended_before} s ago");
+        }
+    }
+
+    #[test]
+    fn failed_attempts_do_not_renew_the_reservation_of_a_restarted_move() {
+        for (restarted_before, is_reserved) in [(10, true), (121, false)] {
+            let (mut world, node) = with_full_disk();
+            let since = world.wall();
+            let restart = StepTaken { at: since - restarted_before, ..StepTaken::default() };
+            let failure = StepTaken { at: since, error: "no target".into(), ..restart.clone() };
+            let mut mv =
+                Move { since, steps: vec![restart, failure], ..move_to(&node, Phase::Waiting) };
+            mv.transfer.skips_priming = true;
+            world.put(mv);
+            let said = may_be_reserved(&world.view(), &DataPartition::default(), None);
+            assert_eq!(said, is_reserved, "{restarted_before} s ago");
         }
     }
 
