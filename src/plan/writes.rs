@@ -14,6 +14,7 @@ use crate::moves::room::has_free_space;
 use crate::mutants::mutant;
 use crate::partition::has_unheard_hosts;
 use crate::reports::arrivals::CLIENTS_KNOW_AFTER;
+use crate::reports::lag::PROLONGED_MAX;
 use crate::steering::is_avoided;
 use crate::volume::{is_writable_soon, Facts};
 use crate::waits::Reason;
@@ -65,6 +66,10 @@ fn is_news(cluster: &Cluster<'_>, facts: &Facts, at: Duration) -> bool {
     let volume_age_secs = facts.create_time.abs_diff(cluster.wall_secs);
     age < CLIENTS_KNOW_AFTER && age.as_secs() + FIRST_VIEW_SECS < volume_age_secs
 }
+
+/// The upper bound of `aftermath_secs`, and of every other wait for clients after a move.
+pub const AFTERMATH_MAX_SECS: i64 =
+    VIEWS_RENEWED_SECS + (CLIENTS_KNOW_AFTER.as_secs() + PROLONGED_MAX.as_secs()) as i64;
 
 /// For how long after its end a move keeps clients from writing, seconds.
 fn aftermath_secs(cluster: &Cluster<'_>, pauses_appends: bool) -> i64 {

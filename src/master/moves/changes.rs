@@ -10,10 +10,11 @@ use crate::model::{
     PartitionKind, PastMove, Phase,
 };
 use crate::plan::cluster::Cluster;
-use crate::plan::copies::{HiddenSource, VIEWS_RENEWED_SECS};
+use crate::plan::copies::HiddenSource;
 use crate::plan::moves::movable::{apply_change, Effect, Stamp};
 use crate::plan::moves::precedence::Displaced;
 use crate::plan::moves::{MoveChange, LATE_MAX};
+use crate::plan::writes::AFTERMATH_MAX_SECS;
 use crate::state::{State, Txn};
 use crate::wire::peer::Peer;
 use crate::wire::reply::ApiError;
@@ -195,7 +196,7 @@ pub(crate) fn make(
 }
 
 /// Stores a move that has ended, and deletes the two oldest if there are too many. Those of the last
-/// minutes stay: a late request may still bring their replicas back.
+/// minutes stay: a late request may still bring their replicas back, and clients may not know their hosts yet.
 pub(super) fn remember(
     state: &State,
     txn: &mut Txn,
@@ -205,7 +206,7 @@ pub(super) fn remember(
 ) {
     last.extra.remove_part::<Displaced>();
     let over = (state.past_moves.len() + 1).saturating_sub(limits::moves_remembered());
-    let lately = wall_secs.saturating_sub(VIEWS_RENEWED_SECS.max(LATE_MAX.as_secs() as i64));
+    let lately = wall_secs.saturating_sub(AFTERMATH_MAX_SECS.max(LATE_MAX.as_secs() as i64));
     // A long move has a low number, but its partition refuses appends after it like any other.
     let all = state.past_moves.iter().take_while(|_| over > 0);
     let mut oldest: BinaryHeap<_> =
@@ -224,4 +225,35 @@ pub(super) fn remember(
         last,
         ..PastMove::default()
     });
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::Record;
+    use crate::plan::copies::renewal_secs;
+    use crate::plan::reports::Reports;
+    use std::collections::BTreeSet;
+    use std::time::Duration;
+
+    fn is_dropped_from_full_history(ended_before: i64) -> bool {
+        let pairs = (1..=limits::moves_remembered() as u64).map(|number| {
+            let past = PastMove { number, ..PastMove::default() };
+            (past.key().into_bytes(), past.encode())
+        });
+        let state = State::from_pairs(pairs).unwrap();
+        let mut txn = Txn::new(&state);
+        remember(&state, &mut txn, Move::default(), Ending::Done, ended_before);
+        txn.has_written(&Key::PastMove(1).to_string())
+    }
+
+    #[test]
+    fn a_full_history_keeps_a_move_while_overload_prolongs_its_wait() {
+        let (mut reports, now) = (Reports::default(), Duration::from_secs(800));
+        for at in [Duration::ZERO, now] {
+            reports.lag.look(BTreeSet::new(), Some("leader"), at);
+        }
+        assert!(!is_dropped_from_full_history(renewal_secs(&reports, now)));
+        assert!(is_dropped_from_full_history(3_600));
+    }
 }

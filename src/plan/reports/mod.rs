@@ -12,7 +12,7 @@ pub(crate) mod arrivals;
 mod change;
 mod data;
 mod data_partition;
-mod lag;
+pub(crate) mod lag;
 mod meta;
 mod meta_partition;
 mod newcomers;
