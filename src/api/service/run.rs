@@ -133,8 +133,11 @@ async fn outcome(ctx: Ctx) -> Outcome {
         // A deposed leader may have found the change unnecessary by outdated records.
         let is_unproven = is_change && !is_of_masters && !master::audit::has_committed();
         if is_unproven && reply.refusal.is_none() && !leads_in(&master, term).await {
-            return Err(errors::PERSISTENCE_BY_RAFT
-                .more("this master is no longer the leader: check the outcome before retrying"));
+            // The request's audit record may have been committed.
+            return Err(errors::PERSISTENCE_BY_RAFT.more(
+                "this master is no longer the leader, and the change may have been applied: \
+                 check the outcome before retrying",
+            ));
         }
         Ok(reply)
     });
