@@ -1,11 +1,17 @@
 //! Rules on every small case. Each test knows a ground truth that the rule cannot see, or tries all possibilities.
 
 mod adoption;
+mod decommissions;
 mod differences;
 mod gate;
+mod lost_pages;
+mod node_removal;
 mod owed_scrubs;
 mod placement;
 mod precedence;
+mod reservations;
+mod steering;
+mod strays;
 mod tolerance;
 mod write_budget;
 

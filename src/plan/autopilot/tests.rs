@@ -26,6 +26,8 @@ struct Lab {
     emptied: BTreeSet<String>,
     /// Nodes of `down` that their raft groups still hear.
     cut_off: BTreeSet<String>,
+    /// Raft leaders. Otherwise the first working host leads.
+    elected: BTreeMap<PartitionId, String>,
 }
 
 fn node(n: u64) -> String {
@@ -43,7 +45,8 @@ impl Lab {
         world.put(ClusterValue::new("test", 0));
         world.zone("default", MediaType::SSD, 1, nodes, 0);
         let (volume, (pilot, used, down, emptied, cut_off)) = (world.volume(8), Default::default());
-        let mut lab = Self { world, volume, pilot, used, down, emptied, cut_off };
+        let mut lab =
+            Self { world, volume, pilot, used, down, emptied, cut_off, elected: BTreeMap::new() };
         (1..=partitions).for_each(|id| lab.place(id, &[1, 2, 3].map(node)));
         lab.set(|it| it.settings.set_mode(&[duty], DutyMode::On));
         lab
@@ -82,7 +85,9 @@ impl Lab {
         let works = |host: &&String| !self.down.contains(*host) && !self.emptied.contains(*host);
         let leads = |dp: &DataPartition, addr: &String| {
             let votes = dp.hosts.iter().filter(|it| works(it) || self.cut_off.contains(*it));
-            votes.count() * 2 > dp.hosts.len() && dp.hosts.iter().find(works) == Some(addr)
+            let elected = votes.clone().find(|it| self.elected.get(&dp.partition_id) == Some(it));
+            votes.count() * 2 > dp.hosts.len()
+                && elected.or(dp.hosts.iter().find(works)) == Some(addr)
         };
         for addr in
             state.data_nodes.values().map(|it| &it.addr).filter(|it| !self.down.contains(*it))
@@ -103,66 +108,25 @@ impl Lab {
         }
     }
 
+    fn round(&mut self) -> Decision {
+        self.world.pass(30);
+        self.hear();
+        let probed =
+            self.pilot.to_probe(&self.world.view()).into_iter().map(|it| (it, false)).collect();
+        let mut decision =
+            self.pilot.round(&self.world.view(), &Senses { probed, ..Senses::default() });
+        decision.record.take().into_iter().for_each(|it| self.world.put(it));
+        decision
+    }
+
     /// The first moves within so many minutes.
     fn run(&mut self, minutes: u64) -> Vec<Proposal> {
-        for _ in 0..2 * minutes {
-            self.world.pass(30);
-            self.hear();
-            let probed =
-                self.pilot.to_probe(&self.world.view()).into_iter().map(|it| (it, false)).collect();
-            let decision =
-                self.pilot.round(&self.world.view(), &Senses { probed, ..Senses::default() });
-            decision.record.into_iter().for_each(|it| self.world.put(it));
-            if !decision.moves.is_empty() {
-                return decision.moves;
-            }
-        }
-        Vec::new()
+        (0..2 * minutes).map(|_| self.round().moves).find(|it| !it.is_empty()).unwrap_or_default()
     }
 
     fn progress(&self, duty: Duty) -> Progress {
         self.pilot.status().duties[&duty].clone()
     }
-}
-
-/// The first move of a duty, if the first of four meta nodes uses so many of its 64 GiB, and the others 8.
-fn first_meta_move(duty: Duty, gib: u64, plan: Option<&str>) -> Option<(Cause, String, String)> {
-    let (mut world, mut pilot) = (World::one_zone(4), Pilot::default());
-    world.put(ClusterValue::new("test", 0));
-    let mut record = Autopilot::clone(&record_of(&world.state));
-    record.settings.set_mode(&[duty], DutyMode::On);
-    world.put(record);
-    plan.into_iter()
-        .for_each(|it| world.put(BalancePlan { status: it.into(), ..BalancePlan::default() }));
-    let volume = world.volume(8);
-    let all: Vec<_> =
-        (1..=4).map(|id| world.meta_partition(&volume, id, id * 100, id * 100 + 99)).collect();
-    (0..20).find_map(|_| {
-        world.pass(30);
-        world.hear_all();
-        for n in 1..=4 {
-            let report =
-                |mp| MetaPartitionReport { inode_cnt: 1_000, ..meta_report(mp, n == 2, 1) };
-            let reports: Vec<_> = all.iter().filter(|_| n < 4).map(report).collect();
-            world.hear_meta(
-                &meta_addr(1, n),
-                meta_heartbeat(64, if n == 1 { gib } else { 8 }, &reports),
-            );
-        }
-        let decision = pilot.round(&world.view(), &Senses::default());
-        decision.record.into_iter().for_each(|it| world.put(it));
-        decision.moves.into_iter().next().map(|it| (it.cause, it.from, it.to))
-    })
-}
-
-#[test]
-fn memory_is_relieved_and_evened_out_unless_a_meta_plan_runs() {
-    let moves = |cause| Some((cause, meta_addr(1, 1), meta_addr(1, 4)));
-    assert_eq!(first_meta_move(Duty::Space, 50, Some("done")), moves(Cause::DiskFull));
-    assert_eq!(first_meta_move(Duty::Space, 50, Some("running")), None);
-    assert_eq!(first_meta_move(Duty::Space, 40, None), None);
-    assert_eq!(first_meta_move(Duty::Balance, 40, None), moves(Cause::UnevenNodes));
-    assert_eq!(first_meta_move(Duty::Balance, 14, None), None);
 }
 
 fn uneven() -> Lab {
@@ -316,21 +280,6 @@ fn advice_is_what_on_starts() {
     lab.set(|it| it.settings.set_mode(&[Duty::Balance], DutyMode::On));
     assert!(!advice.is_empty());
     assert_eq!(lab.run(1), advice);
-}
-
-#[test]
-fn each_brake_holds_balancing() {
-    let holds = |brake, pull: fn(&mut Lab)| {
-        let mut lab = uneven();
-        pull(&mut lab);
-        assert_eq!((lab.run(1), lab.progress(Duty::Balance).brake), (Vec::new(), Some(brake)));
-    };
-    holds(Brake::NewLeader, |lab| lab.world.reports = Reports::new(lab.world.now + ROUND_INTERVAL));
-    holds(Brake::Restore, |lab| lab.world.put(Restored::default()));
-    holds(Brake::Upgrade, |lab| lab.world.put(GroupVersion { version: 3, ..Default::default() }));
-    holds(Brake::HealFirst, |lab| lab.down.extend([node(3)]));
-    holds(Brake::CommonCause, |lab| lab.down.extend([2, 3].map(node)));
-    holds(Brake::Budget, |lab| lab.set(|it| it.spent.push((0, 1 << 40))));
 }
 
 #[test]

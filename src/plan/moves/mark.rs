@@ -312,30 +312,7 @@ pub fn mark(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::wire::report::DataPartitionReport;
-    use crate::world::{data_report, World};
-
-    #[test]
-    fn by_force_no_replica_that_works_leaves_before_one_with_a_broken_disk() {
-        let (mut world, _, dp) = World::with_data_partition(4);
-        for (i, host) in dp.hosts.iter().enumerate() {
-            let report =
-                DataPartitionReport { trigger_disk_error: i == 2, ..data_report(&dp, i == 0) };
-            world.hear_replicas(host, &[report]);
-        }
-        let leave = |host: usize| {
-            let request = DecommissionRequest {
-                from: dp.hosts[host].clone(),
-                raft_force: true,
-                kind: DecommissionType::MANUAL,
-                ..Default::default()
-            };
-            judge(&world.view(), &dp, None, &request)
-        };
-        assert!(matches!(leave(0), Verdict::Refuse(_)));
-        assert!(matches!(leave(1), Verdict::Refuse(_)));
-        assert!(matches!(leave(2), Verdict::Mark { .. }));
-    }
+    use crate::world::World;
 
     #[test]
     fn a_repeated_request_only_raises_the_weight() {

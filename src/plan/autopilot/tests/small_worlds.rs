@@ -1,5 +1,8 @@
 //! Brakes and budgets, against what has really happened to the nodes.
 
+mod leaders;
+mod levelling;
+
 use super::*;
 use crate::model::{Hold, QuietKind, Silence};
 use crate::world::choices::for_all;
@@ -145,5 +148,68 @@ fn healing_stays_within_any_budget() {
             );
             assert!(into_disk.count() <= per_disk as usize, "{per_disk}: {moves:?}");
         }
+    });
+}
+
+#[test]
+fn each_duty_shows_exactly_the_brakes_that_the_manual_gives_it() {
+    use Duty::*;
+    const DUTIES: &[Duty] = &[Heal, Replicas, Space, Placement, Balance, Leaders];
+    for_all(|choose| {
+        let (brake, held): (_, &[Duty]) = choose.one([
+            (Brake::Hold, DUTIES),
+            (Brake::NewLeader, DUTIES),
+            (Brake::Upgrade, DUTIES),
+            (Brake::Restore, DUTIES),
+            (Brake::Maintenance, &DUTIES[1..]),
+            (Brake::CommonCause, &DUTIES[1..]),
+            (Brake::HealFirst, &[Placement, Balance, Leaders]),
+            (Brake::Window, &[Balance]),
+            (Brake::Budget, &[Balance]),
+        ]);
+        let mut lab = in_need_of(Balance, 6);
+        let until = i64::MAX;
+        match brake {
+            Brake::Hold => lab.set(|it| it.hold = Some(Hold { until, reason: String::new() })),
+            Brake::NewLeader => lab.world.reports = Reports::new(lab.world.now + ROUND_INTERVAL),
+            Brake::Upgrade => lab.world.put(GroupVersion { version: 3, ..Default::default() }),
+            Brake::Restore => lab.world.put(Restored::default()),
+            Brake::Maintenance => {
+                let (kind, name) =
+                    choose.one([(QuietKind::Node, node(6)), (QuietKind::Zone, "default".into())]);
+                lab.world.put(Silence { kind, name, until, ..Silence::default() });
+            }
+            Brake::CommonCause => lab.down.extend([2, 3].map(node)),
+            Brake::HealFirst => lab.down.extend([node(3)]),
+            Brake::Window => lab.set(|it| it.settings.window = Some((0, 1))),
+            _ => lab.set(|it| it.spent.push((0, 1 << 40))),
+        }
+        assert_eq!(lab.run(1), [], "{brake:?}");
+        for duty in DUTIES {
+            assert_eq!(lab.progress(*duty).brake, held.contains(duty).then_some(brake), "{duty:?}");
+        }
+    });
+}
+
+#[test]
+fn a_node_that_only_the_masters_cannot_reach_is_not_lost_while_it_leads() {
+    let mut lab = Lab::with(4, 12, Duty::Heal);
+    lab.set(|it| it.settings.wait_secs = 30);
+    let start = lab.world.clone();
+    for_all(|choose| {
+        lab.world = start.clone();
+        lab.pilot = Pilot::default();
+        let led = choose.one([0, 1, 2, 12]);
+        lab.elected = (1..=led).map(|id| (PartitionId(id), node(3))).collect();
+        lab.down.clear();
+        lab.hear();
+        let is_running = choose.flag();
+        lab.down = [node(3)].into();
+        lab.cut_off = is_running.then(|| node(3)).into_iter().collect();
+        // To a new master leader, one group in twelve without a leader is no sign of life.
+        if led != 1 && choose.flag() {
+            lab.world.new_leader();
+        }
+        assert_eq!(lab.run(4).is_empty(), is_running && led > 0, "{led} led, running {is_running}");
     });
 }
