@@ -84,3 +84,6 @@ pub fn judge(cluster: &Cluster<'_>, samples: &Samples) -> Marks {
     }
     Marks(marks)
 }
+
+#[cfg(test)]
+mod small_worlds;

@@ -3,12 +3,13 @@
 //! A group of peers is pinged at one moment, so a stall of the master or of their common link makes none of them slow.
 
 use crate::ids::PartitionId;
-use crate::model::PartitionKind;
+use crate::model::{DutyMode, PartitionKind};
 use crate::mutants::mutant;
+use crate::plan::autopilot::record_of;
 use crate::plan::capability::META_PING;
 use crate::plan::cluster::Cluster;
 use crate::plan::eligibility::Site;
-use crate::plan::slow::Device;
+use crate::plan::slow::{self, Device};
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
@@ -100,7 +101,11 @@ impl Samples {
             let rounds = all.len().div_ceil(GROUPS_MAX).max(rounds_min);
             all.into_iter().skip(self.rounds % rounds).step_by(rounds)
         };
-        in_turn(watched, 1).chain(in_turn(quiet, QUIET_ROUNDS)).collect()
+        // Steering must not begin if other nodes are slow too. With fewer pings they would be noticed too late.
+        let may_steer_soon = slow::mode(&record_of(cluster.state)) == DutyMode::On
+            && self.series.keys().any(|device| marked.clone().all(|it| it != device));
+        let quiet_rounds = if may_steer_soon { 1 } else { QUIET_ROUNDS };
+        in_turn(watched, 1).chain(in_turn(quiet, quiet_rounds)).collect()
     }
 
     /// Takes the response times of a group, and the last reports of its disks.
