@@ -10,18 +10,21 @@ pub(super) fn first<const N: usize>(flaws: [(bool, &'static str); N]) -> Option<
     flaws.into_iter().find_map(|(is, text)| is.then_some(text))
 }
 
-/// Why a node may take no replica of this size, whoever asks.
-fn bar(ground: &Ground<'_>, site: &Site<'_>, size: u64) -> Option<&'static str> {
-    let is_full = |(_, total, used): &(String, u64, u64)| match site.kind {
-        PartitionKind::Data => used + size + RESERVE > *total,
-        PartitionKind::Meta => *used as f32 > *total as f32 * ground.rules.meta_threshold,
+/// Why a node may take no replica of this size, whoever asks. `None`: it is one of a new partition.
+fn bar(ground: &Ground<'_>, site: &Site<'_>, size: Option<u64>) -> Option<&'static str> {
+    let disks = ground.settled_disks(site);
+    let mut free = disks.iter().map(|(_, total, used)| total.saturating_sub(*used));
+    let is_full = match (site.kind, size) {
+        // As in v3.5.3, the reserve is that of the whole node, which picks any disk with free space.
+        (PartitionKind::Data, None) => free.sum::<u64>() < RESERVE,
+        (PartitionKind::Data, Some(size)) => free.all(|it| it < size + RESERVE),
+        (PartitionKind::Meta, _) => disks
+            .iter()
+            .all(|(_, total, used)| *used as f32 > *total as f32 * ground.rules.meta_threshold),
     };
     first([
         (site.is_closed, "is read-only or being drained"),
-        (
-            ground.known.contains(site.addr) && ground.settled_disks(site).iter().all(is_full),
-            "is full",
-        ),
+        (ground.known.contains(site.addr) && is_full, "is full"),
     ])
 }
 
@@ -40,7 +43,7 @@ pub fn hosts(
             || ground.rules.fault_domain
             || volume.zone_name.split(',').any(|zone| zone == it.zone)
     };
-    let flaw = hosts.iter().find_map(|it| bar(ground, it, 0)).or(first([
+    let flaw = hosts.iter().find_map(|it| bar(ground, it, None)).or(first([
         (!hosts.iter().all(is_named), "is outside the volume's zones"),
         (is_local && distinct(hosts.iter().map(|it| it.set)) > 1, "is in another node set"),
         (distinct(hosts.iter().map(|it| it.media)) > 1, "has another medium"),
@@ -140,7 +143,7 @@ fn target_flaw(ground: &Ground<'_>, mv: &Move) -> Option<&'static str> {
     // A late report can add a leftover beside a request. The move then waits in the queue.
     let leftover = state.leftovers.get(&(key.0, key.1, mv.to.addr.clone())).map(|it| it.since);
     let is_in_the_way = |since: i64| mv.phase != Phase::Waiting || since.abs_diff(mv.asked) > 1;
-    bar(ground, &to, ground.size(key)).or(first([
+    bar(ground, &to, Some(ground.size(key))).or(first([
         (all.iter().any(|it| it.addr == to.addr), "is a host"),
         (leftover.is_some_and(is_in_the_way), "has a leftover"),
         (all.iter().any(is_other), "has another medium"),
