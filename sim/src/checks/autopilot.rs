@@ -109,6 +109,8 @@ pub fn limits(ground: &Ground<'_>, mv: &Move) -> Result<(), Violation> {
     let held = state.data_partition_count_on(to.addr) + state.meta_partition_count_on(to.addr);
     let flaw = first([
         (ground.is_avoided(&to), "goes to a node in maintenance, or to a disabled zone"),
+        // The node would choose one itself, whatever the limits.
+        (mv.kind == PartitionKind::Data && mv.to_given && mv.to_disk.is_empty(), "names no disk"),
         (to.closed_disks.contains(&mv.to_disk), "goes to a drained disk"),
         (held as u64 >= to.partitions_max, "exceeds the partition limit of its target"),
         (ground.settled_disks(&to).iter().any(overfills), "exceeds the fill limit of its target"),
