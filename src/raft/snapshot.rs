@@ -124,3 +124,32 @@ pub async fn receive(
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::env::tokio::production;
+    use crate::frame::decode;
+
+    /// A receiver refuses a frame beyond its limit, so one that grows with the state fails only in a large cluster.
+    #[tokio::test]
+    async fn frames_carry_every_pair_and_do_not_grow_with_the_state() {
+        let limit = limits::snapshot_frame_bytes();
+        for bytes in [0, 1, limit / 3, limit - 1, limit] {
+            for count in 0..8 {
+                let pairs = Vec::from_iter((0..count).map(|n| (vec![n], vec![n; bytes])));
+                let mut written = Vec::new();
+                write_all(&production(), &mut written, Envelope::default(), &pairs).await.unwrap();
+                let (mut rest, mut read) = (&written[..], Vec::new());
+                while let Some((frame, taken)) = decode(rest).unwrap() {
+                    assert!(taken < 2 * limit, "{taken} bytes for {count} values of {bytes}");
+                    if let Frame::SnapshotPairs(part) = frame {
+                        read.extend(part.pairs.into_iter().map(|it| (it.key, it.value)));
+                    }
+                    rest = &rest[taken..];
+                }
+                assert!(read == pairs, "{count} values of {bytes}");
+            }
+        }
+    }
+}

@@ -1,6 +1,7 @@
 //! Every route with every role and without one, in each mode, and what is kept of the changes.
 
 use crate::bench::{Bench, Sent};
+use cfs_master::api::guard::vouch_for_this_master;
 use cfs_master::api::route::{Effect, Route};
 use cfs_master::api::table::routes;
 use cfs_master::model::{Counter, Volume};
@@ -303,4 +304,20 @@ async fn the_audit_record_has_no_reads_and_names_the_real_sender() {
     assert_eq!(all.as_array().unwrap().len(), 1, "{all}");
     assert!(all[0]["From"].as_str().unwrap().contains("127.0.0.1"), "{all}");
     bench.running.stop().await;
+}
+
+/// Otherwise anybody could sign a header that names another caller.
+#[tokio::test(flavor = "multi_thread")]
+async fn no_two_clusters_vouch_with_the_same_key_in_any_mode() {
+    let mut vouchers = [Vec::new(), Vec::new()];
+    for (host, vouchers) in (104..).zip(&mut vouchers) {
+        let bench = Bench::start(host, json!({})).await;
+        let admin = token(&bench, "admin", "").await;
+        for mode in ["off", "warn", "enforce"] {
+            data(&bench, "/protection/set", &[("mode", mode)], Some(&admin)).await;
+            vouchers.push(vouch_for_this_master(&bench.running.master.state(), "/").unwrap());
+        }
+        bench.running.stop().await;
+    }
+    assert!(vouchers[0].iter().all(|it| !vouchers[1].contains(it)), "{vouchers:?}");
 }

@@ -22,6 +22,7 @@ mod reports;
 mod restores;
 mod scrub;
 mod slow_nodes;
+mod small_worlds;
 mod support;
 mod takeovers;
 mod tombstones;

@@ -11,7 +11,7 @@ use std::time::Duration;
 const SEC: Duration = Duration::from_secs(1);
 
 /// Waits for a run and its repairs, and returns its status.
-async fn ended(it: &OnPartition, started: Value) -> Value {
+pub async fn ended(it: &OnPartition, started: Value) -> Value {
     let target = format!("/scrub/status?number={}", started["Running"][0]["Number"]);
     for _ in 0..600 {
         it.cluster.world().sleep(SEC).await;

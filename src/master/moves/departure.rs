@@ -64,3 +64,42 @@ fn hold_pending_backups(state: &State, txn: &mut Txn, id: PartitionId) {
         txn.put(left);
     }
 }
+
+#[cfg(test)]
+mod small_worlds {
+    use super::*;
+    use crate::model::{Finding, Task};
+    use crate::plan::world::{choices::for_all, World};
+
+    #[test]
+    fn a_version_that_leaves_stays_known_unless_an_operator_has_called_it_wrong() {
+        for_all(|choose| {
+            let (mut world, _, dp) = World::with_data_partition(3);
+            let (partition, odd) = (dp.partition_id, choose.one(dp.hosts.to_vec()));
+            let finding = Finding {
+                kind: FindingKind::Differs,
+                nodes: vec![odd.clone()],
+                ..Finding::default()
+            };
+            world.put(Damage { partition, findings: vec![finding], ..Damage::default() });
+            let (actor, is_forced, is_verdict) = choose.one([
+                ("autopilot: heal", false, false),
+                (RECOVER, true, false),
+                ("/dataReplica/delete", false, false),
+                ("/dataReplica/delete", true, true),
+            ]);
+            let (task, from) = (choose.one([Task::Remove, Task::Replace]), dp.hosts[0].clone());
+            let mut mv = Move { partition, task, from, actor: actor.into(), ..Move::default() };
+            mv.extra.set_part(&Forced(is_forced));
+
+            let mut txn = Txn::new(&world.state);
+            record(&world.state, &mut txn, &mv, &mut Leftover::default());
+            let still_differ = txn.read::<Damage>(&Key::Damage(partition).to_string()).is_some();
+            assert_eq!(still_differ, odd != mv.from, "{odd} differs: {mv:?}");
+            edit_scrub_part(&mut txn, |it: &mut Corrupt| {
+                let may_be_lost = odd == mv.from && !is_verdict;
+                assert_eq!(it.iter().count(), usize::from(may_be_lost), "{odd} differs: {mv:?}");
+            });
+        });
+    }
+}

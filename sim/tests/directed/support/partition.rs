@@ -31,8 +31,24 @@ pub fn on_partition<F: Future<Output = ()> + 'static>(
     id: u64,
     test: impl FnOnce(OnPartition) -> F + Send + 'static,
 ) {
+    run(Options { data_nodes: 5, meta_nodes: 3, ..Options::calm() }, id, test);
+}
+
+/// A cheaper cluster, for tests with many cases. It has a spare meta node, and no snapshots, so CRCs must match.
+pub fn on_single_master<F: Future<Output = ()> + 'static>(
+    id: u64,
+    test: impl FnOnce(OnPartition) -> F + Send + 'static,
+) {
+    let config = Map::from_iter([("enableSnapshot".to_owned(), false.into())]);
+    run(Options { masters: 1, data_nodes: 4, meta_nodes: 4, config, ..Options::calm() }, id, test);
+}
+
+fn run<F: Future<Output = ()> + 'static>(
+    options: Options,
+    id: u64,
+    test: impl FnOnce(OnPartition) -> F + Send + 'static,
+) {
     world::run(1, move |world| async move {
-        let options = Options { data_nodes: 5, meta_nodes: 3, ..Options::calm() };
         let cluster = Cluster::new(world.clone(), &options);
         cluster.start_all();
         world.sleep(SEC * 30).await;
@@ -62,6 +78,15 @@ impl OnPartition {
 
     pub async fn hosts(&self) -> Vec<String> {
         led(&self.cluster).await.1.data_partitions[&self.key().1].hosts.to_vec()
+    }
+
+    /// The nodes of this kind that really have a replica with this ID.
+    pub fn holders(&self, kind: Kind) -> Vec<String> {
+        let nodes = self.cluster.fleet().dump().into_iter();
+        nodes
+            .filter(|it| it.kind == kind && it.parts.contains_key(&self.id))
+            .map(|it| it.addr)
+            .collect()
     }
 
     /// The hosts that count as complete.
