@@ -5,6 +5,7 @@ use crate::limits::INODE_MAX;
 use crate::model::{DataPartition, MetaPartition, PastMove, Restored, Survey, VolumeUsers};
 use crate::reports::{Change, Correction, Start};
 use crate::wire::report::{DataPartitionReport, MetaPartitionReport};
+use crate::world::choices::for_all;
 use crate::world::{data_addr, data_report, meta_addr, meta_heartbeat, meta_report, World};
 
 /// A cluster with one volume that was restored. Its data partition 1 has moved from node 3 to
@@ -246,4 +247,18 @@ fn a_running_id_that_was_imported_asks_for_no_restart() {
     let mut world = World::one_zone(1);
     renumber(&mut world);
     assert_eq!(with_wrong_id(&world.view()).count(), 0);
+}
+
+/// Its node is still loading a replica that may be the only one.
+#[test]
+fn adoption_waits_for_each_partition_that_a_node_has_asked_for_and_none_reports() {
+    for_all(|choose| {
+        let (mut world, mut asked) = (world(), choose.subset([9, 10, 11].map(PartitionId)));
+        asked.iter().for_each(|id| world.reports.newcomers.has_asked_for(*id));
+        asked.retain(|id| id.0 != 9);
+        match &plan(&world.view()).open[..] {
+            [Open::Unseen(ids)] => assert_eq!(*ids, asked),
+            open => assert!(open.is_empty() && asked.is_empty(), "{open:?} for {asked:?}"),
+        }
+    });
 }

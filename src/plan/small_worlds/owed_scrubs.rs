@@ -78,3 +78,25 @@ fn a_restart_is_remembered_until_a_later_scrub_has_ended() {
         }
     });
 }
+
+/// Its age decides when operators are warned, and when a move stops waiting for it.
+#[test]
+fn a_scrub_is_owed_since_the_first_event_that_asked_for_it() {
+    let (world, volume) = racked(&[0; 3], 0);
+    let dp = partition(&world, &volume, 1, &HOSTS[0]);
+    for_all(|choose| {
+        let (mut record, mut since, mut deep) = (Overdue::default(), None, false);
+        for time in 1..=5 {
+            if let Some(is_deep) = choose.one([None, Some(false), Some(true)]) {
+                record.add_skipped(dp.partition_id, is_deep, time);
+                since.get_or_insert(time);
+                deep |= is_deep;
+            } else {
+                record.settle(&record.candidates(), &record.clone());
+                since = None;
+                deep = false;
+            }
+            assert_eq!(record.due(&dp).map(|it| (it.since, it.deep)), since.map(|it| (it, deep)));
+        }
+    });
+}

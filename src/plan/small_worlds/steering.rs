@@ -7,7 +7,8 @@ use crate::model::{DataPartition, Move, PartitionKind, PastMove};
 use crate::steering::Detour;
 use crate::volume::Facts;
 use crate::world::choices::for_all;
-use crate::world::World;
+use crate::world::{data_heartbeat, data_report, World};
+use crate::writes::{Budgets, Outlook};
 use std::time::Duration;
 
 /// Clients refresh their partitions so often, seconds.
@@ -95,5 +96,33 @@ fn a_replica_waits_only_for_a_node_that_some_view_may_still_name() {
             world.pass(wait);
         }
         assert_eq!(known_for_secs(&world.view(), &mv), 0, "{kind:?} {partition} {}", mv.from);
+    });
+}
+
+#[test]
+fn after_a_restart_clients_need_a_refresh_from_when_a_replica_is_loaded() {
+    let (mut start, volume) = racked(&[0], 0);
+    let all = [1, 2, 3].map(|id| partition(&start, &volume, id, &[0]));
+    all.iter().for_each(|it| start.put(it.clone()));
+    hear(&mut start, &all, &[0]);
+    start.pass(100);
+    for_all(|choose| {
+        let mut world = start.clone();
+        let loaded_at = choose.list(all.len(), &[0, 50, 100]);
+        for secs in (0..=200).step_by(10) {
+            let loaded = all.iter().zip(&loaded_at).filter(|(_, at)| **at <= secs);
+            let reports = Vec::from_iter(loaded.clone().map(|(dp, _)| data_report(dp, true)));
+            let mut heartbeat = data_heartbeat(1_000, 0, &reports);
+            heartbeat.start_time = start.wall();
+            world.hear_data(&node(0), heartbeat);
+            for (dp, at) in loaded {
+                let outlook =
+                    Budgets::of(&world.view()).outlook(&world.view(), &volume, |it| it == dp);
+                let is_known = matches!(outlook, Outlook::Now(_));
+                assert!(!is_known || secs > at + CLIENT_REFRESH, "{secs} s: {loaded_at:?}");
+                assert!(is_known || secs < 200, "never: {loaded_at:?}");
+            }
+            world.pass(10);
+        }
     });
 }

@@ -1,8 +1,9 @@
 //! A drain leaves clients a partition that they know and can write to, whenever the leader changes.
 
 use super::{node, partition, racked};
+use crate::autopilot::Kept;
 use crate::limits::DATA_PARTITION_SIZE_DEFAULT;
-use crate::model::DataPartition;
+use crate::model::{Autopilot, DataPartition};
 use crate::wire::report::DataPartitionReport;
 use crate::world::choices::for_all;
 use crate::world::{data_report, World};
@@ -71,4 +72,23 @@ fn a_second_move_begins_only_beside_a_partition_that_clients_can_use() {
         verdicts.insert(begins);
     });
     assert_eq!(verdicts.len(), 2);
+}
+
+#[test]
+fn a_restart_holds_up_only_the_move_of_the_last_partition_beside_it() {
+    let (mut start, volume) = racked(&[0; 3], 0);
+    let mut record = Autopilot::default();
+    let all = [0, 1].map(|at| partition(&start, &volume, at as u64 + 1, &[at]));
+    all.iter().for_each(|it| start.put(it.clone()));
+    record.extra.edit(|it: &mut Kept| it.restart_prepared = Some(start.wall()));
+    start.put(record);
+    for_all(|choose| {
+        let (mut world, restarting) = (start.clone(), choose.one(1..=2));
+        let is_other_full = restarting == 2 && choose.flag();
+        hear(&mut world, &all[0], None, false);
+        hear(&mut world, &all[1], None, is_other_full);
+        world.reports.withdrawals.add_node(&node(restarting), world.now);
+        let begins = Budgets::of(&world.view()).check(&world.view(), &all[0]).is_ok();
+        assert_eq!(begins, restarting == 2, "the other is full: {is_other_full}");
+    });
 }

@@ -213,3 +213,56 @@ fn a_node_that_only_the_masters_cannot_reach_is_not_lost_while_it_leads() {
         assert_eq!(lab.run(4).is_empty(), is_running && led > 0, "{led} led, running {is_running}");
     });
 }
+
+#[test]
+fn a_duty_uses_a_disk_exactly_if_it_is_open_and_has_room() {
+    for_all(|choose| {
+        let duty = choose.one([Duty::Heal, Duty::Space]);
+        let mut lab = in_need_of(duty, 4);
+        // The second disk is the emptier one.
+        let percent = choose.one([10, 85, 95]);
+        lab.used.insert(node(4), [5 * percent, 0]);
+        lab.world.edit_data_node(&node(4), |it| it.bad_disks.push("/disk2".into()));
+        let disks = BTreeSet::from_iter(lab.run(2).into_iter().map(|it| it.to_disk));
+        let has_room = percent < if duty == Duty::Heal { 90 } else { 80 };
+        assert!(
+            disks.iter().eq(has_room.then_some("/disk1")),
+            "{duty:?} at {percent} %: {disks:?}"
+        );
+    });
+}
+
+/// `ctl autopilot run` must not end while its duty only waits.
+#[test]
+fn a_single_run_of_a_duty_outlasts_the_waits_before_its_moves() {
+    for_all(|choose| {
+        let duty = choose.one([Duty::Heal, Duty::Space, Duty::Balance]);
+        let has_work = choose.flag();
+        let mut lab = if has_work { in_need_of(duty, 5) } else { Lab::with(5, 2, duty) };
+        lab.set(|it| {
+            it.settings.set_mode(&[duty], DutyMode::Off);
+            it.passes.insert(duty);
+        });
+        for number in 1..=choose.one([0, 3]) {
+            let last = Move { from: node(number), ..Move::default() };
+            lab.world.put(PastMove { number, ended: lab.world.wall(), last, ..Default::default() });
+        }
+        assert_eq!(!lab.run(3).is_empty(), has_work, "{duty:?}");
+        assert_eq!(record_of(&lab.world.state).passes.contains(&duty), has_work, "{duty:?}");
+    });
+}
+
+#[test]
+fn a_preview_adds_nodes_only_to_the_zone_that_was_named() {
+    let mut lab = Lab::with(3, 1, Duty::Heal);
+    lab.world.zone("other", MediaType::SSD, 2, 3, 0);
+    lab.run(1);
+    for_all(|choose| {
+        let add = choose.one([0, 2, 4]);
+        let (zone, added) =
+            choose.one([("default", [add, 0]), ("other", [0, add]), ("", [add / 2; 2])]);
+        let what_if = WhatIf { add, zone: zone.into(), ..WhatIf::default() };
+        let after = lab.pilot.snapshot().preview(&lab.world.view(), &what_if).after;
+        assert_eq!(Vec::from_iter(after.iter().map(|it| it.nodes - 3)), added, "{what_if:?}");
+    });
+}

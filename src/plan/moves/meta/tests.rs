@@ -11,6 +11,7 @@ use crate::moves::stage::{assert_step, events, flawed, no, unknown, Stage, Stage
 use crate::moves::{Ask, MoveChange, Next};
 use crate::wire::peer::Peer;
 use crate::wire::report::MetaPartitionReport;
+use crate::world::choices::for_all;
 use crate::world::{meta_addr, meta_heartbeat, meta_report, World};
 use proptest::prelude::*;
 use std::collections::BTreeSet;
@@ -436,4 +437,19 @@ fn leadership_transfers_beside_a_dead_member_back_off() {
         stage.hear_but(&nodes(&[3]));
         assert_eq!(stage.next() == Next::Ask(Ask::Lead { on: node(4) }), is_due);
     }
+}
+
+#[test]
+fn a_queued_move_waits_for_a_leftover_on_its_target_but_not_for_ever() {
+    for_all(|choose| {
+        let mut stage =
+            Stage::<MetaPartition>::new().ask_for(Task::Relay, Phase::Waiting, &node(2), &node(4));
+        let (kind, addr) = (PartitionKind::Meta, node(choose.one(4..=5)));
+        stage.world.put(Leftover { kind, partition: ID, addr: addr.clone(), ..Default::default() });
+        let secs = choose.one([0, 30, 60, 3_600]);
+        stage.next();
+        stage.hear_after(secs);
+        let waits = matches!(stage.next(), Next::Wait(why) if format!("{why:?}").contains(&addr));
+        assert_eq!(waits, addr == node(4) && secs < 3_600, "{addr} after {secs} s");
+    });
 }

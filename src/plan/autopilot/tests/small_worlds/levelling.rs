@@ -1,6 +1,7 @@
 //! `space` and `balance` on every small distribution of bytes, against the manual's thresholds.
 
 use super::*;
+use crate::model::Ending;
 
 /// The fills of the lab's disks, percent.
 struct Fills(BTreeMap<String, [f64; 2]>);
@@ -140,5 +141,27 @@ fn memory_is_levelled_exactly_while_nothing_else_controls_meta_moves() {
         let moves = gib >= starts_at_gib && plan != Some("running") && !is_forbidden;
         let expected = moves.then(|| (cause, meta_addr(1, 1), meta_addr(1, 4)));
         assert_eq!(first, expected, "{gib} GiB, plan {plan:?}, forbidden {is_forbidden}");
+    });
+}
+
+#[test]
+fn balance_rests_a_day_after_any_move_and_undoes_none_of_its_own_for_two_weeks() {
+    for_all(|choose| {
+        let mut lab = Lab::with(4, 1, Duty::Balance);
+        lab.fill(&[[300, 300]; 3]);
+        let duty = choose.one([None, Some(Duty::Heal), Some(Duty::Balance)]);
+        let ending = choose.one([Ending::Done, Ending::Failed]);
+        let hours_ago = choose.one([23, 25, 13 * 24, 15 * 24]);
+        let from_id = lab.world.state.data_node_by_addr(&node(4)).unwrap().id;
+        lab.world.put(PastMove {
+            partition: PartitionId(1),
+            ending,
+            ended: lab.world.wall() - hours_ago * 3_600,
+            last: Move { duty, from: node(4), from_id, ..Move::default() },
+            ..PastMove::default()
+        });
+        let would_undo = duty == Some(Duty::Balance) && ending == Ending::Done;
+        let rests = hours_ago < if would_undo { 14 * 24 } else { 24 };
+        assert_eq!(lab.run(1).is_empty(), rests, "{duty:?} {ending:?} {hours_ago} h ago");
     });
 }
