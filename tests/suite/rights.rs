@@ -273,7 +273,15 @@ async fn the_warn_list_names_the_cure_and_a_browser_gets_no_role_by_its_address(
     let admin = Some(admin.as_str());
     data(&bench, "/protection/set", &[("mode", "warn")], admin).await;
     let freeze = sent("/cluster/freeze", &[("enable", "true")], None);
-    assert_eq!(bench.ask(&freeze).await.json()["code"], 0);
+    for count in 1..=3 {
+        assert_eq!(bench.ask(&freeze).await.json()["code"], 0);
+        let shown = data(&bench, "/protection", &[], admin).await;
+        let counted = shown["Unentitled"].as_array().unwrap();
+        assert!(
+            counted.iter().any(|it| it["Route"] == "/cluster/freeze" && it["Count"] == count),
+            "{shown}"
+        );
+    }
     let cure = "cfs-master ctl grant --address 127.0.0.1 --role operator";
     assert_eq!(data(&bench, "/protection", &[], admin).await["Lacking"][0]["Cure"], cure);
     let said = data(&bench, "/protection/set", &[("mode", "enforce"), ("force", "1")], admin).await;

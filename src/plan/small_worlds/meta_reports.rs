@@ -21,9 +21,9 @@ fn the_last_report_of_a_dead_replica_decides_nothing() {
         let mut world = start.clone();
         let (former, is_full) = (choose.one(1..=3), choose.flag());
         for node in 1..=3 {
-            let mut report = meta_report(&mp, node == former, 1);
-            report.status -= i64::from(is_full);
-            hear(&mut world, node, &[report]);
+            let reports = [meta_report(&mp, node == former, 1)];
+            let used = if is_full { 63 } else { 1 };
+            world.hear_meta(&meta_addr(1, node), meta_heartbeat(64, used, &reports));
         }
         world.pass(3_600);
         let up = choose.subset(1..=3);

@@ -6,8 +6,9 @@ use crate::support::led;
 use crate::support::partition::{on_single_master, OnPartition};
 use cfs_master::ids::PartitionId;
 use cfs_master::internal::plan::corrupt::Corrupt;
-use cfs_master::model::FindingKind;
-use cfs_sim::nodes::Damage;
+use cfs_master::model::{Finding, FindingKind};
+use cfs_master::state::State;
+use cfs_sim::nodes::{Damage, Write};
 
 const PAGE: u64 = 4_096;
 const EXTENT: u64 = 1_025;
@@ -34,12 +35,16 @@ async fn scrub_all(it: &OnPartition) {
     assert_eq!(status["Ended"][0]["Skipped"], 0, "{status}");
 }
 
+fn findings(state: &State, id: u64) -> &[Finding] {
+    state.damage.get(&PartitionId(id)).map_or(&[], |it| &it.findings)
+}
+
 fn named(hosts: &[String], positions: &[usize]) -> Vec<String> {
     positions.iter().map(|at| hosts[*at].clone()).collect()
 }
 
 #[test]
-fn rot_in_any_block_of_any_replicas_is_found_and_no_intact_one_is_condemned() {
+fn rot_in_any_block_of_any_replicas_is_known_exactly_until_it_is_overwritten() {
     let cases = all(|choose| (choose.subset(0..3), choose.one([0, 32 * PAGE, PAGES * PAGE - 1])));
     on_single_master(1, |it| async move {
         let (fleet, partitions) = (it.cluster.fleet(), partitions(&it, cases.len()).await);
@@ -55,8 +60,7 @@ fn rot_in_any_block_of_any_replicas_is_found_and_no_intact_one_is_condemned() {
         it.pass(200).await;
         let state = led(&it.cluster).await.1;
         for ((id, hosts), (rotten, offset)) in partitions.iter().zip(&cases) {
-            let findings =
-                state.damage.get(&PartitionId(*id)).into_iter().flat_map(|it| &it.findings);
+            let findings = findings(&state, *id).iter();
             let found =
                 Vec::from_iter(findings.map(|it| (it.offset, it.nodes.clone(), it.certain)));
             let differ = (1..3).contains(&rotten.len());
@@ -64,6 +68,53 @@ fn rot_in_any_block_of_any_replicas_is_found_and_no_intact_one_is_condemned() {
             assert_eq!(found, wanted, "{rotten:?} at {offset}");
             let is_listed = Corrupt::of(&state).0.contains_key(id);
             assert_eq!(is_listed, rotten.len() == 3, "{rotten:?} at {offset}");
+            // The two pages of small files come first.
+            assert!(fleet.write(it.env.wall().0, *id, hosts, Write::Overwrite, 2 + offset / PAGE));
+        }
+        it.pass(300).await;
+        let status = it.ask("/scrub/status").await;
+        assert_eq!(status["Ok"], true, "the overwrites have repaired all: {status}");
+    });
+}
+
+#[test]
+fn the_first_difference_in_an_extent_hides_no_later_one_of_another_replica() {
+    let mut cases = all(|choose| choose.list(3, &[None, Some(0), Some(PAGE)]));
+    cases.retain(|it| it.contains(&None));
+    on_single_master(1, |it| async move {
+        let (fleet, partitions) = (it.cluster.fleet(), partitions(&it, cases.len()).await);
+        for ((id, hosts), offsets) in partitions.iter().zip(&cases) {
+            for (host, offset) in hosts.iter().zip(offsets) {
+                offset.iter().for_each(|at| fleet.damage(host, *id, EXTENT, Damage::Rot(*at)));
+            }
+        }
+        scrub_all(&it).await;
+        let state = led(&it.cluster).await.1;
+        for ((id, hosts), offsets) in partitions.iter().zip(&cases) {
+            let damage = state.damage.get(&PartitionId(*id));
+            for (host, offset) in hosts.iter().zip(offsets) {
+                let is_condemned = damage.is_some_and(|it| it.condemns(host));
+                assert_eq!(is_condemned, offset.is_some(), "{offsets:?}: {damage:?}");
+            }
+        }
+    });
+}
+
+/// Nodes list an extent only a minute after its last append.
+#[test]
+fn rot_is_found_in_whichever_new_extents_it_is() {
+    const NEW: [u64; 3] = [EXTENT + 1, EXTENT + 2, EXTENT + 3];
+    let cases = all(|choose| choose.subset(NEW));
+    on_single_master(1, |it| async move {
+        let (fleet, partitions) = (it.cluster.fleet(), partitions(&it, cases.len()).await);
+        for ((id, hosts), rotten) in partitions.iter().zip(&cases) {
+            assert!(NEW.iter().all(|_| fleet.write(it.env.wall().0, *id, hosts, Write::Append, 0)));
+            rotten.iter().for_each(|extent| fleet.damage(&hosts[1], *id, *extent, Damage::Rot(1)));
+        }
+        scrub_all(&it).await;
+        let state = led(&it.cluster).await.1;
+        for ((id, _), rotten) in partitions.iter().zip(&cases) {
+            assert_eq!(Vec::from_iter(findings(&state, *id).iter().map(|it| it.extent)), *rotten);
         }
     });
 }
@@ -82,9 +133,8 @@ fn a_short_replica_hides_no_difference_between_the_others() {
         scrub_all(&it).await;
         let state = led(&it.cluster).await.1;
         for ((id, hosts), (rotten, offset)) in partitions.iter().zip(&cases) {
-            let damage = state.damage.get(&PartitionId(*id));
-            let [found] = damage.map_or(&[][..], |it| &it.findings) else {
-                panic!("{rotten} at {offset}: {damage:?}");
+            let [found] = findings(&state, *id) else {
+                panic!("{rotten} at {offset}: {:?}", state.damage);
             };
             assert!(found.offset == *offset && found.nodes.contains(&hosts[*rotten]), "{found:?}");
             assert!(!found.certain || found.nodes.len() == 1, "{found:?}");
@@ -93,7 +143,7 @@ fn a_short_replica_hides_no_difference_between_the_others() {
 }
 
 #[test]
-fn a_hole_in_a_minority_is_a_warning_until_the_others_have_it_too() {
+fn a_hole_in_a_minority_is_a_warning_until_most_replicas_have_it() {
     let cases = all(|choose| choose.subset(0..3));
     on_single_master(1, |it| async move {
         let (fleet, partitions) = (it.cluster.fleet(), partitions(&it, cases.len()).await);
@@ -108,12 +158,13 @@ fn a_hole_in_a_minority_is_a_warning_until_the_others_have_it_too() {
         it.pass(400).await;
         let state = led(&it.cluster).await.1;
         for ((id, hosts), holed) in partitions.iter().zip(&cases) {
-            let findings =
-                state.damage.get(&PartitionId(*id)).into_iter().flat_map(|it| &it.findings);
+            let findings = findings(&state, *id).iter();
             let found = Vec::from_iter(findings.map(|it| (it.kind, it.nodes.clone(), it.certain)));
             let warning = (FindingKind::Missing, named(hosts, holed), false);
             assert_eq!(found, Vec::from_iter((holed.len() == 1).then_some(warning)), "{holed:?}");
-            assert!(fleet.delete_small_file(*id, hosts));
+            // A second replica makes it a deletion, whether or not the third follows.
+            let next = hosts.iter().rfind(|it| !named(hosts, holed).contains(it));
+            next.iter().for_each(|it| assert!(fleet.delete_small_file(*id, &[it.to_string()])));
         }
         it.pass(130).await;
         assert_eq!(it.ask("/scrub/status").await["Ok"], true);

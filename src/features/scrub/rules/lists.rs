@@ -69,11 +69,26 @@ impl Listed {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::plan::world::choices::for_all;
 
     fn listed(extents: &[(u64, u32)]) -> Listed {
         Listed(
             extents.iter().map(|&(size, crc)| Extent { size, crc, ..Extent::default() }).collect(),
         )
+    }
+
+    #[test]
+    fn a_byte_is_common_exactly_if_each_replica_has_it_also_in_a_snapshot() {
+        const END: u64 = Extent::SIZE_MAX;
+        for_all(|choose| {
+            let sizes = [(); 3].map(|()| (choose.one(0..3), choose.one([0, END + 1, END + 2])));
+            let extent = |(size, snapshot_end)| Extent { size, snapshot_end, ..Extent::default() };
+            let listed = Listed(sizes.map(extent).into());
+            for byte in (0..3).chain(END..END + 3) {
+                let is_common = listed.common().ranges().any(|it| it.contains(&byte));
+                assert_eq!(is_common, listed.having(byte) == listed, "{byte} of {sizes:?}");
+            }
+        });
     }
 
     #[test]
