@@ -1,8 +1,13 @@
-//! Requests to decommission a replica, beside another move and beside broken disks.
+//! Decommissions: requests beside other moves and broken disks, their backups, and the status of their drain.
 
 use super::{node, partition, racked};
-use crate::model::{DecommissionType, Move, Task};
+use crate::model::{
+    DecommissionDisk, DecommissionStatus, DecommissionType, Duty, Move, Phase, Task,
+};
+use crate::moves::disks::{standing, Tally};
 use crate::moves::mark::{judge, DecommissionRequest, Verdict};
+use crate::moves::movable::{apply_change, Stamp};
+use crate::moves::MoveChange;
 use crate::wire::report::DataPartitionReport;
 use crate::world::choices::for_all;
 use crate::world::{data_report, World};
@@ -77,5 +82,49 @@ fn force_takes_no_working_replica_while_a_broken_one_stays() {
                 assert_eq!(raft_force, !has_quorum, "{case}");
             }
         });
+    });
+}
+
+#[test]
+fn a_disk_drain_fails_exactly_if_a_move_has_failed_and_none_still_runs() {
+    use DecommissionStatus as Status;
+    let (start, volume) = racked(&[0], 0);
+    let drain = DecommissionDisk {
+        src_addr: node(0),
+        decommission_status: Status::RUNNING,
+        ..Default::default()
+    };
+    for_all(|choose| {
+        let (mut world, left) = (start.clone(), choose.one(0..=3));
+        let moves = choose.list(left, &[Status::RUNNING, Status::PAUSE, Status::FAIL]);
+        for (id, status) in (1..).zip(&moves) {
+            let mut dp = partition(&world, &volume, id, &[0]);
+            dp.decommission_src_addr = node(0).into();
+            dp.decommission_status = *status;
+            world.put(dp);
+        }
+        let status = standing(&Tally::of(&world.state), &drain);
+        let has_failed = moves.contains(&Status::FAIL) && !moves.contains(&Status::RUNNING);
+        assert_eq!(status == Status::FAIL, has_failed, "{moves:?}");
+        assert_eq!(status == Status::SUCCESS, moves.is_empty(), "{moves:?}");
+    });
+}
+
+#[test]
+fn a_replica_that_force_or_healing_removes_before_any_copy_becomes_a_backup() {
+    let (_, _, dp) = World::with_data_partition(4);
+    let stamp = Stamp {
+        secs: 0,
+        text: String::new(),
+        term: Default::default(),
+        in_doubt: false,
+        wanted: 3,
+    };
+    for_all(|choose| {
+        let (raft_force, duty) = (choose.flag(), choose.one([None, Some(Duty::Heal)]));
+        let (task, phase) = (choose.one([Task::Replace, Task::Remove]), Phase::Leaving);
+        let mut mv = Move { task, phase, from: node(0), raft_force, duty, ..Move::default() };
+        let effect = apply_change(&MoveChange::Left, &mut mv, Some(&mut dp.clone()), &stamp);
+        assert_eq!(effect.left.unwrap().force, raft_force || duty.is_some(), "{mv:?}");
     });
 }

@@ -266,3 +266,21 @@ fn a_preview_adds_nodes_only_to_the_zone_that_was_named() {
         assert_eq!(Vec::from_iter(after.iter().map(|it| it.nodes - 3)), added, "{what_if:?}");
     });
 }
+
+#[test]
+fn a_lower_count_removes_a_replica_only_while_all_work_and_agree() {
+    for_all(|choose| {
+        let mut lab = Lab::with(3, 1, Duty::Heal);
+        let mut volume = Volume { dp_replica_num: 2, ..lab.volume.clone() };
+        volume.extra.set_part(&Lowered(true));
+        lab.world.put(volume);
+        lab.down.extend(choose.one([None, Some(node(1)), Some(node(3))]));
+        let disputed = choose.subset([1, 3].map(node));
+        if !disputed.is_empty() {
+            let findings = vec![Finding { nodes: disputed.clone(), ..Finding::default() }];
+            lab.world.put(Damage { partition: PartitionId(1), findings, ..Damage::default() });
+        }
+        let is_safe = lab.down.is_empty() && disputed.is_empty();
+        assert_eq!(!lab.run(2).is_empty(), is_safe, "down {:?}, disputed {disputed:?}", lab.down);
+    });
+}
