@@ -42,8 +42,8 @@ pub struct Restart {
 }
 
 impl Restart {
-    /// There is a reason to suspect that blocks and their CRCs do not match.
-    pub fn suggests_power_loss(&self) -> bool {
+    /// A power loss is likely enough to justify reading every byte.
+    fn suggests_power_loss(&self) -> bool {
         self.is_observed || self.is_adoption
     }
 

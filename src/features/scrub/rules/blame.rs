@@ -7,7 +7,6 @@ use crate::model::{DataPartition, PartitionKind};
 use crate::mutants::mutant;
 use crate::plan::copies::is_condemned;
 use crate::plan::origins::{Files, Origins};
-use crate::plan::overdue::Restart;
 use crate::state::State;
 
 /// The hosts that deviate, and whether they are surely the damaged ones.
@@ -45,20 +44,24 @@ pub struct Evidence<'a> {
 }
 
 impl Evidence<'_> {
-    /// The suspect once had exactly what one of the `right` hosts has now. After a power loss of both,
-    /// it may instead have kept an overwrite that its CRC and the other host have lost.
+    /// The suspect once had exactly what one of the `right` hosts has now.
+    ///
+    /// An overwrite looks the same if a power loss has undone it on the other host, and has undone only its CRC on
+    /// the suspect. So the two must not have been down together, and an unknown past may hide that they were.
     fn has_rotted(&self, suspect: &String, right: &[String]) -> bool {
-        let own = self.crcs.iter().find(|it| it.host == *suspect && it.differ());
-        own.is_some_and(|own| {
-            self.crcs.iter().any(|other| {
-                right.contains(&other.host)
-                    && other.computed == own.stored
-                    && !self
-                        .origins
-                        .restarts_of([suspect, &other.host])
-                        .any(Restart::suggests_power_loss)
-            })
-        })
+        let Some(own) = self.crcs.iter().find(|it| it.host == *suspect && it.differ()) else {
+            return false;
+        };
+        // Two disks do not rot in the same way. A copy of rotten bytes matches its own CRC.
+        let is_shared = self.crcs.iter().any(|it| {
+            it.host != own.host && (it.stored, it.computed) == (own.stored, own.computed)
+        });
+        let is_witness = |other: &Crcs| {
+            right.contains(&other.host)
+                && other.computed == own.stored
+                && self.origins.restarts_of([suspect, &other.host]).next().is_none()
+        };
+        !is_shared && self.crcs.iter().any(is_witness)
     }
 }
 
@@ -95,7 +98,7 @@ mod small_worlds;
 mod tests {
     use super::*;
     use crate::model::{self, Ending, GroupVersion, Move, PastMove};
-    use crate::plan::overdue::Overdue;
+    use crate::plan::overdue::{Overdue, Restart};
     use crate::plan::world::{data_addr, World};
     use crate::wire::peer::Peer;
 
@@ -184,6 +187,9 @@ mod tests {
         // The second was copied in large blocks, and the first has lost an overwrite.
         assert_eq!(pair(&[], &[(1, 5, 5), (2, 9, 6)]), (nodes(&[1, 2]), false));
         assert_eq!(pair(&[1, 2], &[(1, 5, 5), (2, 5, 6)]), (nodes(&[1, 2]), false));
+        // Two have an overwrite without its CRC, after a power loss that no record shows.
+        let crcs = [(1, 5, 6), (2, 5, 5), (3, 5, 6)];
+        assert_eq!(blame_after((&world, &dp), &[], &[&[1, 3], &[2]], &crcs), (nodes(&[2]), false));
         // The third is a faithful copy of the first, which has rotted.
         let crcs = [(1, 5, 6), (2, 5, 5), (3, 6, 6)];
         assert_eq!(blame_after((&world, &dp), &[], &[&[1, 3], &[2]], &crcs), (nodes(&[2]), false));

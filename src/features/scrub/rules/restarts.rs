@@ -75,11 +75,10 @@ impl Watch {
             let nodes: BTreeSet<String> = addrs().filter(|it| holds(it)).cloned().collect();
             starts.times.extend(nodes.iter().map(|addr| (addr.clone(), 0)));
             if !nodes.is_empty() {
-                overdue.add_restart(
-                    Restart { nodes, ..Restart::default() },
-                    last,
-                    cluster.wall_secs,
-                );
+                // What has destroyed the masters' records may have hit the nodes too.
+                let is_adoption = state.survey.is_some();
+                let restart = Restart { nodes, is_adoption, ..Restart::default() };
+                overdue.add_restart(restart, last, cluster.wall_secs);
             }
         }
         starts.times.retain(|addr, _| state.data_node_by_addr(addr).is_some());
@@ -228,6 +227,16 @@ mod tests {
         stage.after(10, &[2, 1, 1]);
         stage.2 = Watch::default();
         assert!(stage.after(100, &[2, 2, 1]));
+    }
+
+    #[test]
+    fn rebuilt_records_make_every_byte_due() {
+        let mut stage = Stage::new(true);
+        assert!(!stage.4.due(&stage.1).unwrap().deep);
+        stage.0.put(crate::model::Survey::default());
+        (stage.3, stage.4) = Default::default();
+        stage.after(0, &[1, 1, 1]);
+        assert!(stage.4.due(&stage.1).unwrap().deep);
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::model::{Move, PastMove};
-use crate::plan::overdue::Overdue;
+use crate::plan::overdue::{Overdue, Restart};
 use crate::plan::world::choices::{all, Choices};
 use crate::plan::world::{data_addr, World};
 use std::collections::{BTreeMap, BTreeSet};
@@ -100,15 +100,23 @@ impl Truth {
         (world.state, dp, overdue)
     }
 
-    /// The positions of the replicas that are condemned.
-    fn condemned(&self, (state, dp, overdue): &(State, DataPartition, Overdue)) -> Vec<usize> {
-        let mut overdue = overdue.clone();
-        let restart = Restart {
+    /// The power loss as a master has seen it.
+    fn observed(&self) -> Restart {
+        Restart {
             nodes: self.restarted.iter().map(|it| data_addr(1, *it)).collect(),
             is_observed: true,
             at_risk_since: Some(BEFORE_LOSS),
             ..Restart::default()
-        };
+        }
+    }
+
+    /// The positions of the replicas that are condemned.
+    fn condemned(
+        &self,
+        (state, dp, overdue): &(State, DataPartition, Overdue),
+        restart: Restart,
+    ) -> Vec<usize> {
+        let mut overdue = overdue.clone();
         overdue.add_restart(restart, dp.partition_id, 0);
         let (mut groups, mut crcs) = (BTreeMap::<_, Vec<_>>::new(), Vec::new());
         for (host, it) in dp.hosts.iter().zip(&self.replicas) {
@@ -151,8 +159,15 @@ fn no_intact_replica_is_condemned_and_one_bad_original_of_three_is() {
         if wrong.is_empty() || wrong.len() == replicas.len() {
             continue;
         }
-        let condemned =
-            truth.condemned(records.entry(truth.hosts()).or_insert_with(|| truth.records()));
+        let records = records.entry(truth.hosts()).or_insert_with(|| truth.records());
+        // After a takeover, a rebuild or an adoption, nothing is known of the hosts' past.
+        for is_adoption in [false, true] {
+            let nodes = truth.hosts().into_iter().collect();
+            let condemned =
+                truth.condemned(records, Restart { nodes, is_adoption, ..Restart::default() });
+            assert!(condemned.iter().all(|it| wrong.contains(it)), "{condemned:?} of {truth:?}");
+        }
+        let condemned = truth.condemned(records, truth.observed());
         assert!(condemned.iter().all(|it| wrong.contains(it)), "{condemned:?} of {truth:?}");
         let originals = replicas.iter().filter(|it| it.copied == 0).count();
         if originals == 3

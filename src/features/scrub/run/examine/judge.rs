@@ -10,7 +10,6 @@ use crate::model::{Finding, PartitionKind};
 use crate::mutants::mutant;
 use crate::plan::capability::REPAIRING_FLAG;
 use crate::plan::origins::Origins;
-use crate::plan::overdue::Restart;
 use crate::wire::reply::ApiError;
 use std::collections::BTreeMap;
 
@@ -68,7 +67,7 @@ impl Examiner<'_> {
             let mut finding = Finding { extent, offset, kind, ..Finding::default() };
             // After a joint restart a later page of the extent may be right on the condemned host alone.
             let same = earlier.clone().find(|it| is_same_page(it, &finding));
-            let same = same.filter(|_| !origins.restarts.iter().any(Restart::suggests_power_loss));
+            let same = same.filter(|_| origins.restarts.is_empty());
             let known = same.map_or(&[][..], |it| &it.nodes);
             let files = &self.files(extent);
             let evidence =
