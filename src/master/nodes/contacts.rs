@@ -60,6 +60,7 @@ pub(crate) async fn note_contacts(master: &Master) {
     }
     let (behind, reports) = (is_behind.then(|| master.own_addr()), &mut master.live().reports);
     reports.set_silent(silent);
+    reports.lag.retain_late_arrivals(|addr| master.pacer.lock().responds(addr));
     reports.lag.look(excused, behind.as_deref(), now);
 }
 

@@ -38,6 +38,8 @@ struct Node {
     asked: Option<(Duration, Duration)>,
     is_queued: bool,
     missed_pings: u8,
+    /// When the first of those was sent.
+    missed_since: Duration,
     /// The `SendTime` of its last report, unix seconds.
     last_sent: i64,
 }
@@ -100,9 +102,19 @@ impl Pacer {
         self.node(addr).asked.get_or_insert((now, now)).1 = now;
     }
 
-    pub fn pinged(&mut self, addr: &str, has_responded: bool) {
-        let missed = &mut self.node(addr).missed_pings;
-        *missed = if has_responded { 0 } else { missed.saturating_add(1) };
+    /// `sent`: when the ping was sent.
+    pub fn pinged(&mut self, addr: &str, has_responded: bool, sent: Duration) {
+        let node = self.node(addr);
+        if node.missed_pings == 0 {
+            node.missed_since = sent;
+        }
+        node.missed_pings = if has_responded { 0 } else { node.missed_pings.saturating_add(1) };
+    }
+
+    /// The node has not missed its last pings.
+    pub fn responds(&self, addr: &str) -> bool {
+        self.nodes.get(addr).is_none_or(|it| it.missed_pings <= MISSED_PINGS_MAX)
+            || mutant!("an overloaded leader finds no dead node")
     }
 
     /// A report begins to wait for a thread. False: one of this node does already.
@@ -124,7 +136,7 @@ impl Pacer {
         self.paused_until.saturating_sub(now)
     }
 
-    /// The time that a report describes. `None`: a newer one has been applied.
+    /// The time that a report describes. `None`: a newer one has been applied, or the node has failed since.
     /// `sent` is its request's `SendTime`, by the clock of this or an earlier leader; 0 if unknown.
     pub fn date(
         &mut self,
@@ -134,7 +146,7 @@ impl Pacer {
     ) -> Option<Duration> {
         let node = self.node(addr);
         if mutant!("an old report replaces a newer one") || sent <= 0 {
-            self.answered(addr);
+            self.answered(addr, now);
             return Some(now);
         }
         // A time in the future is from before the clock was set back.
@@ -142,21 +154,23 @@ impl Pacer {
             return None;
         }
         node.last_sent = sent;
-        self.answered(addr);
         let age = wall_secs.saturating_sub(sent);
         // Both are whole seconds. No node retries for longer, so a greater age is a jump of the clock.
         let is_late = (DATED_AFTER_SECS..=AWAITED_MAX.as_secs() as i64).contains(&age);
-        Some(now.saturating_sub(Duration::from_secs(if is_late {
-            age.unsigned_abs() - 1
-        } else {
-            0
-        })))
+        let delay = Duration::from_secs(if is_late { age.unsigned_abs() - 1 } else { 0 });
+        let at = now.saturating_sub(delay);
+        self.answered(addr, at);
+        self.responds(addr).then_some(at)
     }
 
-    fn answered(&mut self, addr: &str) {
+    /// A report can wait for a thread after its node has died, so it makes up only for earlier pings.
+    fn answered(&mut self, addr: &str, at: Duration) {
         self.places.remove(addr);
         let node = self.node(addr);
-        (node.asked, node.missed_pings) = (None, 0);
+        node.asked = None;
+        if at >= node.missed_since {
+            node.missed_pings = 0;
+        }
     }
 
     /// There is evidence that the leader, or the way to it, delays reports.
@@ -186,9 +200,7 @@ impl Pacer {
         let is_delayed = was_strained || self.waiting.contains(addr);
         let patience = if is_delayed { AWAITED_MAX } else { ANSWERED_WITHIN };
         let is_wanted = self.nodes.get(addr).is_some_and(|it| it.is_queued || it.asked.is_some());
-        let responds = self.nodes.get(addr).is_none_or(|it| it.missed_pings <= MISSED_PINGS_MAX);
-        let is_alive = responds || mutant!("an overloaded leader finds no dead node");
-        is_alive
+        self.responds(addr)
             && self.awaited_for(addr, now) < patience
             && (is_wanted || is_delayed)
             && !mutant!("a slow leader blames its nodes")
@@ -229,6 +241,17 @@ mod tests {
         pacer.end_waiting("1");
         assert_eq!(std::iter::from_fn(|| pacer.next(10 * SEC)).count(), 7);
         assert_eq!(pacer.backlog(10 * SEC), None);
+    }
+
+    #[test]
+    fn only_a_report_from_after_the_missed_pings_shows_that_its_node_is_up() {
+        for (requested, is_up) in [(70, false), (83, true)] {
+            let mut pacer = Pacer::default();
+            pacer.pinged("a", false, 80 * SEC);
+            pacer.pinged("a", false, 86 * SEC);
+            let dated = pacer.date("a", requested, (100 * SEC, 100));
+            assert_eq!((dated.is_some(), pacer.responds("a")), (is_up, is_up));
+        }
     }
 
     #[test]

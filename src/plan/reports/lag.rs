@@ -54,6 +54,12 @@ impl Lag {
         self.late_arrivals.insert(addr.to_owned(), now);
     }
 
+    /// A late report excuses its node only while that is not known to have failed since.
+    pub fn retain_late_arrivals(&mut self, responds: impl Fn(&str) -> bool) {
+        let arrivals = std::mem::take(&mut self.late_arrivals).into_iter();
+        self.late_arrivals = arrivals.filter(|(addr, _)| responds(addr)).collect();
+    }
+
     /// The time up to which silence counts. It stands still while the leader does.
     pub fn clock(&self, now: Duration) -> Duration {
         self.looked_at.map_or(now, |at| now.min(at + LOOKS_WITHIN))

@@ -43,13 +43,11 @@ pub(super) fn while_delayed(master: &Arc<Master>, kind: PartitionKind, addr: &st
 
 /// A refusal is no success, but it shows that the node is up.
 async fn succeeds(master: &Master, addr: &str, request: Packet) -> bool {
-    let by = master.env.now() + HEARTBEAT_INTERVAL;
-    let reply = master.env.until(by, master.call_plain(addr, request)).await;
+    let sent = master.env.now();
+    let reply = master.env.until(sent + HEARTBEAT_INTERVAL, master.call_plain(addr, request)).await;
     if !matches!(reply, Ok(Err(CallError::NoTurn { .. }))) {
-        master
-            .pacer
-            .lock()
-            .pinged(addr, matches!(reply, Ok(Ok(_) | Err(CallError::Refused { .. }))));
+        let has_responded = matches!(reply, Ok(Ok(_) | Err(CallError::Refused { .. })));
+        master.pacer.lock().pinged(addr, has_responded, sent.0);
     }
     matches!(reply, Ok(Ok(_)))
 }
