@@ -100,6 +100,7 @@ const MOVES: &[Mutant] = &[
 /// Those that only a test of `sim/tests` finds, whose file `caught_by` names. Sweeps leave them out.
 pub const OF_TESTS: &[Mutant] = &[
     Mutant { name: "a guessed index is trusted", caught_by: "torn" },
+    Mutant { name: "a follower waits for a frozen leader", caught_by: "forwarding" },
     Mutant { name: "a silent member stays when a host dies", caught_by: "data_moves" },
     Mutant { name: "each extent comes from its source", caught_by: "data_moves" },
     Mutant { name: "applied indexes prove every copy", caught_by: "data_moves" },

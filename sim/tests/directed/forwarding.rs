@@ -61,3 +61,24 @@ fn a_master_without_a_leader_refuses_a_report_early() {
         assert!(it.env.now().since(sent) < SEC * 12, "the report was held");
     });
 }
+
+/// Followers fetch views every 5 s, so the leader freezes at each second of that period.
+#[test]
+fn a_follower_serves_views_while_the_old_leader_is_frozen() {
+    for offset in 0..5 {
+        on_partition(AGED, move |it| async move {
+            it.pass(offset).await;
+            let old = led(&it.cluster).await.0;
+            it.cluster.world().pause(it.cluster.masters()[old]);
+            it.pass(15).await;
+            for _ in 0..25 {
+                for master in (0..3).filter(|it| *it != old) {
+                    let target = "/client/partitions?name=vol1";
+                    let is_served = succeeds(&it, master, (Method::GET, &[]), target).await;
+                    assert!(is_served, "master {master} has no view");
+                }
+                it.pass(1).await;
+            }
+        });
+    }
+}

@@ -17,6 +17,7 @@ const CASES: &[(&str, &str, &str)] = &[
     ("nodes obey who may lead no more", "a_leader_that_has_just", "without a quorum"),
     ("the version rises during an addition", "the_version", "an older master votes"),
     ("requests go round between masters", "a_request_is", "at most once"),
+    ("a follower waits for a frozen leader", "a_follower_serves", "has no view"),
     ("no leader is said at once", "a_starting_node", "was refused"),
     ("a report waits as long as a question", "a_master_without", "was held"),
     ("doubts of the leader before are forgotten", "a_member_that_the", "is no host"),

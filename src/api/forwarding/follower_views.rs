@@ -173,7 +173,12 @@ pub async fn keep_fresh(master: Arc<Master>, client: Arc<Client>) {
                 last = (0, 0);
             }
             Leadership::Follower { leader: Some(leader) } => {
-                let fetched = fetch(&master, &client, &leader, &mut last, wants_deltas).await;
+                // A request to a frozen leader would outlast the views that this master serves.
+                let fetched = tokio::select! {
+                    biased;
+                    fetched = fetch(&master, &client, &leader, &mut last, wants_deltas) => fetched,
+                    () = is_replaced(&master, &leader) => continue,
+                };
                 wants_deltas = fetched.is_ok();
                 if let Err(why) = fetched {
                     tracing::debug!(leader, why, "failed to fetch partition views from the leader");
@@ -185,6 +190,18 @@ pub async fn keep_fresh(master: Arc<Master>, client: Arc<Client>) {
         let stays = |id| state.volumes.get(&id).is_some_and(|volume| is_shown(volume, wall));
         master.followed.retain(began, stays);
         master.env.clock.sleep_until(began + limits::CHECK_INTERVAL).await;
+    }
+}
+
+/// Returns when another master is known to lead.
+async fn is_replaced(master: &Master, old: &str) {
+    let has_successor = |it: &Leadership| match it {
+        _ if mutant!("a follower waits for a frozen leader") => false,
+        Leadership::Leader { .. } => true,
+        Leadership::Follower { leader } => leader.as_ref().is_some_and(|it| it != old),
+    };
+    if master.watch_leadership().wait_for(has_successor).await.is_err() {
+        std::future::pending().await
     }
 }
 
