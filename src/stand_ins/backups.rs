@@ -1,9 +1,12 @@
 //! What a data node keeps of a replica that it was told to delete by force.
 
-use super::fleet::Node;
+use super::fleet::{Kind, Node, Part, State};
+use super::harm::Cause;
 use super::replica::{Replica, SECOND};
 use super::Fleet;
 use crate::go::duration;
+use crate::ids::PartitionId;
+use crate::wire::report::BackupDataPartitionInfo;
 
 const EXPIRES_EVERY: i64 = 300 * SECOND;
 /// Stands for the place of a replica that a starting node has set aside. No request deletes those.
@@ -11,12 +14,23 @@ pub(super) const SET_ASIDE: &str = "expired";
 
 /// The last replica that a node has had of a partition. The oracle needs it even if it is deleted.
 pub(super) struct Former {
+    pub part: Part,
     pub replica: Replica,
     /// The disk of its backup.
     pub backup_on: Option<String>,
 }
 
 impl Node {
+    /// As its heartbeat lists them.
+    pub(super) fn backups(&self) -> Vec<BackupDataPartitionInfo> {
+        let info = |(pid, former): (&u64, &Former)| {
+            let disk = former.backup_on.clone().filter(|it| it != SET_ASIDE)?;
+            let addr = self.view.addr.clone();
+            Some(BackupDataPartitionInfo { addr, disk, partition_id: PartitionId(*pid) })
+        };
+        self.former.iter().filter_map(info).collect()
+    }
+
     pub(super) fn delete_backups(&mut self, is_on: impl Fn(&str) -> bool) {
         for former in self.former.values_mut() {
             former.backup_on.take_if(|disk| disk != SET_ASIDE && is_on(disk));
@@ -33,6 +47,47 @@ impl Node {
         if now / EXPIRES_EVERY != self.heard / EXPIRES_EVERY && self.are_backups_expired(now) {
             self.delete_backups(|_| true);
         }
+    }
+}
+
+impl State {
+    /// `OpRecoverBackupDataReplica`: the node loads the backup as it is. It gets the overwrites that are still in
+    /// the raft log, and the appends with the first host's next repair.
+    pub(super) fn restore_backup(
+        &mut self,
+        addr: &str,
+        pid: u64,
+        disk: &str,
+    ) -> Result<(), String> {
+        let node = self.node(addr).filter(|node| {
+            let backup = node.former.get(&pid).and_then(|it| it.backup_on.as_deref());
+            backup == Some(disk) && !node.view.parts.contains_key(&pid)
+        });
+        let found = node.and_then(|node| Some((node.view.id, node.former.remove(&pid)?)));
+        let Some((own_id, Former { mut part, mut replica, .. })) = found else {
+            return Err(format!("dp({pid}) root not found in dir({disk})"));
+        };
+        // The log tells it who has joined and left since.
+        let holders = self.nodes.iter().filter_map(|it| it.view.parts.get(&pid));
+        let all = Vec::from_iter(holders.flat_map(|it| it.peers.clone()));
+        part.peers = self.members(Kind::Data, pid, own_id, &all).unwrap_or(part.peers);
+        part.hosts = part.peers.iter().map(|it| it.addr.clone()).collect();
+        for (id, wanted) in &self.group(pid).acknowledged {
+            let file = replica.extents.entry(*id).or_default();
+            let missed = Vec::from_iter(file.wrong_pages(wanted));
+            for page in missed {
+                file.harmed.entry(page).or_insert(Cause::Inherited);
+                replica.was_damaged = true;
+            }
+        }
+        replica.is_restored = true;
+        if let Some(node) = self.node(addr) {
+            node.view.parts.insert(pid, part);
+            node.replicas.insert(pid, replica);
+            node.changed.notify_one();
+        }
+        self.reload(addr, pid);
+        Ok(())
     }
 }
 

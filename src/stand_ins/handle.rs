@@ -137,6 +137,9 @@ pub(super) fn handle(
             state.delete_replica(addr, pid, disk.filter(|_| request["Force"] == true));
             ok("")
         }
+        Opcode::RECOVER_BACKUP_DATA_REPLICA => {
+            answer(state.restore_backup(addr, pid, &text("Disk")))
+        }
         Opcode::DELETE_BACKUP_DIRECTORIES => {
             if let Some(node) = state.node(addr) {
                 node.delete_backups(|disk| disk == text("DiskPath"));

@@ -104,7 +104,7 @@ impl State {
             if replica.opened > 0 && replica.bytes_up_to(u64::MAX) == 0 {
                 node.reserved = (part.total, measured_at);
             }
-            node.former.insert(pid, Former { replica, backup_on });
+            node.former.insert(pid, Former { part, replica, backup_on });
         }
         node.changed.notify_one();
     }

@@ -114,6 +114,8 @@ pub struct Replica {
     pub defect: Option<Harm>,
     /// Its disk or a power loss has changed it.
     pub was_damaged: bool,
+    /// It was a backup, so it may keep extents that were deleted meanwhile.
+    pub is_restored: bool,
     /// Bytes that copies have written to it.
     pub copied: u64,
 }

@@ -183,7 +183,7 @@ fn data(state: &State, node: &Node) -> Value {
         "ZoneName": node.view.zone, "Status": 1, "Result": "",
         "AllDisks": DISKS, "DiskStats": state.disks_after_reservations(node), "BadDisks": node.bad_disks.iter().map(|bad| &bad["DiskPath"]).collect::<Vec<_>>(),
         "BadDiskStats": node.bad_disks, "LostDisks": null, "cpuUtil": 1.0, "ioUtil": {"/disk1": 0.0, "/disk2": 0.0},
-        "BackupDataPartitions": [], "DiskOpLog": null, "DpOpLog": null, "ReceivedForbidWriteOpOfProtoVer0": false,
+        "BackupDataPartitions": node.backups(), "DiskOpLog": null, "DpOpLog": null, "ReceivedForbidWriteOpOfProtoVer0": false,
     })
 }
 

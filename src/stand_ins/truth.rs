@@ -38,8 +38,12 @@ pub struct Holdings {
 
 impl Group {
     pub(super) fn cause(&self, replica: &Replica, page: Page) -> Option<Cause> {
-        let harmed = replica.extents.get(&page.0).and_then(|it| it.harmed.get(&page.1));
-        harmed.copied().or(self.bypassed.get(&page).map(|at| Cause::Bypassed(*at)))
+        let file = replica.extents.get(&page.0);
+        let harmed = file.and_then(|it| it.harmed.get(&page.1)).copied();
+        // A replayed overwrite does not bring the appends that a backup has missed.
+        let is_missed = replica.is_restored && file.is_some_and(|it| it.size <= page.1 * PAGE);
+        let bypassed = self.bypassed.get(&page).map(|at| Cause::Bypassed(*at));
+        harmed.or(bypassed).or(is_missed.then_some(Cause::Inherited))
     }
 }
 

@@ -257,6 +257,9 @@ impl Fleet {
                 None => return Some(format!("extent {id}")),
             }
         }
+        if skips_faults && replica.is_restored {
+            return None;
+        }
         let mut kept = held.iter().filter(|(id, extent)| !is_tiny(**id) && extent.size > 0);
         let is_retried = |id: u64| group.unfinished.iter().any(|(place, _)| place.0 == id);
         kept.find(|(id, _)| !acknowledged.contains_key(id) && !is_retried(**id))

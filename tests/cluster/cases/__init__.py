@@ -60,6 +60,7 @@ CASES = [
     Case("leader-kill", "kill the leading master under writes", LEADER, leader.kill),
     Case("scrub-writes", "no false alarm under writes", SCRUB, scrub.no_false_alarm, False),
     Case("scrub-flipped", "find and repair flipped bytes", SCRUB, scrub.flipped_bytes, False),
+    Case("undo", "restore a removed replica from its backup", SCRUB, scrub.restored_backup, False),
     Case("scrub-meta", "find an inode that a replica lacks", META, meta_scrub.lost_inode, False),
     Case("quota", "a quota set by ctl stops a client", LEADER, tenants.quota, False),
     Case("held-reports", "new mounts write without reports", LEADER, overload.held_reports, False),

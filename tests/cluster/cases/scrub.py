@@ -63,6 +63,28 @@ def removed_file(run: Run, volume: Volume) -> None:
     _find_and_repair(run, volume, victim, listed, "missing", ["--deep"])
 
 
+def restored_backup(run: Run, volume: Volume) -> None:
+    """The manual's way to undo a removal. The backup has missed overwrites in the meantime."""
+    masters, victim = run.cluster.masters, volume.hosts()[2]
+    masters.get("/dataReplica/delete", id=volume.partition, addr=victim, force="true")
+    with volume.workload.running():
+        time.sleep(5)
+
+    def is_restored() -> bool:
+        masters.get("/dataPartition/recoverBackupDataReplica", id=volume.partition, addr=victim)
+        return victim in volume.hosts()
+
+    wait_for("the restore", is_restored, 180, 5)
+    wait_for(f"{victim} to know its leader", lambda: volume.raft_status(victim)["Leader"], 120)
+    scrub = ["scrub", "--partition", str(volume.partition), "--wait", "--deep", "--repair"]
+    wait_for("a clean scrub", lambda: run.cluster.ctl(*scrub)[0] == 0, MOVE_S_MAX, 5)
+    hosts, problems = volume.hosts(), Problems()
+    problems.check(len(hosts) == 3, f"the hosts are {hosts}")
+    misread = volume.misread_blocks(hosts, {victim} & set(hosts))
+    problems.check(not misread, f"{misread} blocks were read wrongly")
+    problems.conclude()
+
+
 def _find_and_repair(
     run: Run, volume: Volume, victim: str, extent: int, kind: str, depth: list[str]
 ) -> None:

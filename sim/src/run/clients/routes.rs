@@ -34,7 +34,7 @@ const LEFT_OUT: [&str; 9] = [
 /// Changing routes that succeed in no run, and why.
 pub const NEVER_SUCCEED: &[(&str, &str)] = &[
     ("/disk/restoreStoppedAutoDecommissionDisk", "it always fails, as in v3.5.3"),
-    ("/dataPartition/recoverBackupDataReplica", "fake nodes keep no backups of data replicas"),
+    ("/dataPartition/recoverBackupDataReplica", "only runs of bytes restore backups"),
     ("/multiVer/del", "only a strategy creates versions, later than a run lasts"),
     ("/admin/updateNodeSetId", "only rare restores send it with two node sets in a zone"),
 ];

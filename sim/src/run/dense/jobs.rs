@@ -3,6 +3,7 @@
 use super::rig::OWNER;
 use super::{Judged, Run};
 use crate::checks::Violation;
+use crate::nodes::Write;
 use crate::run::incidents::{Incident, Job, Stage};
 use cfs_master::api::auth_key;
 use cfs_master::model::{Ending, Move, PartitionKind, Phase};
@@ -29,6 +30,7 @@ impl Run {
         match job {
             Job::Heal | Job::Approve | Job::Recover => self.lose_a_node(job).await?,
             Job::Scrub | Job::Repair => self.scrub(job == Job::Repair).await?,
+            Job::Restore => self.undo_removals().await?,
             _ => self.change_replicas(job).await?,
         }
         self.moves_end().await?;
@@ -80,6 +82,30 @@ impl Run {
             });
         }
         self.a_move_begins(if matches!(job, Job::Raise | Job::Lower) { 100 } else { 2 }).await
+    }
+
+    async fn undo_removals(&mut self) -> Judged {
+        let mut removed = Vec::new();
+        for id in self.ids() {
+            let host = self.stream.pick(&self.hosts(id).clone()).clone();
+            self.rig.order(format!("/dataReplica/delete?id={id}&addr={host}&force=true"));
+            removed.push((id, host));
+        }
+        self.a_move_begins(2).await?;
+        self.moves_end().await?;
+        for id in self.ids() {
+            for _ in 0..self.stream.below(15) {
+                let write = *self.stream.pick(&[Write::Overwrite, Write::Overwrite, Write::Append]);
+                self.write(id, write);
+            }
+        }
+        // The longer time lets the nodes truncate their raft logs.
+        let secs = *self.stream.pick(&[20, 700]);
+        self.pass(secs).await?;
+        for (id, host) in removed {
+            self.rig.order(format!("/dataPartition/recoverBackupDataReplica?id={id}&addr={host}"));
+        }
+        self.pass(10).await
     }
 
     /// Waits so many seconds at most.

@@ -28,6 +28,8 @@ pub enum Job {
     Heal,
     Approve,
     Recover,
+    /// A replica is deleted by force, misses some writes, and is restored from its node's backup.
+    Restore,
 }
 
 /// How far the move of a partition is.
@@ -70,6 +72,7 @@ pub struct Incident {
     pub blow: Blow,
 }
 
+/// [`Job::Restore`] comes only last in a run, because it damages a replica on purpose.
 const JOBS: [Job; 10] = {
     use Job::*;
     [MoveFirst, MoveLast, Raise, Lower, Delete, Scrub, Repair, Heal, Approve, Recover]
@@ -80,7 +83,7 @@ impl Job {
         use Stage::*;
         match self {
             Job::Scrub | Job::Repair => &[Before],
-            Job::Lower | Job::Delete => &[Before, Leaving, Ended],
+            Job::Lower | Job::Delete | Job::Restore => &[Before, Leaving, Ended],
             _ => &[Before, Queued, Joined, Created, Primed, Copied, Proven, Leaving, Ended],
         }
     }
@@ -102,7 +105,8 @@ fn blows(stage: Stage) -> Vec<Vec<Blow>> {
 }
 
 fn singles() -> impl Iterator<Item = Op> {
-    let steps = JOBS.into_iter().flat_map(|job| job.stages().iter().map(move |it| (job, *it)));
+    let jobs = JOBS.into_iter().chain([Job::Restore]);
+    let steps = jobs.flat_map(|job| job.stages().iter().map(move |it| (job, *it)));
     steps.flat_map(|(job, stage)| {
         blows(stage)
             .concat()
@@ -115,8 +119,8 @@ pub fn single_faults() -> u64 {
     singles().count() as u64
 }
 
-fn sample(stream: &mut Stream) -> Op {
-    let job = *stream.pick(&JOBS);
+fn sample(stream: &mut Stream, jobs: &[Job]) -> Op {
+    let job = *stream.pick(jobs);
     let count = stream.range(0, 2);
     let incident = |_| {
         let stage = if stream.chance(300) { Stage::Before } else { *stream.pick(job.stages()) };
@@ -130,7 +134,13 @@ pub fn draw(seed: u64) -> Options {
     let mut stream = Stream::new(seed, &["options", "bytes"]);
     let ops = match singles().nth(seed as usize) {
         Some(single) => vec![single],
-        None => (0..stream.range(2, 4)).map(|_| sample(&mut stream)).collect(),
+        None => {
+            let mut ops =
+                Vec::from_iter((0..stream.range(2, 4)).map(|_| sample(&mut stream, &JOBS)));
+            let last = &mut Stream::new(seed, &["options", "restore"]);
+            ops.extend(last.chance(150).then(|| sample(last, &[Job::Restore])));
+            ops
+        }
     };
     let step = |(n, op)| Step { at: Duration::from_secs(n), client: 0, master: 0, op };
     Options {
