@@ -271,6 +271,8 @@ pub(super) struct State {
     pub now: i64,
     /// The packet that is handled was sent a while ago.
     pub is_late: bool,
+    /// The addresses of the masters' HTTP services.
+    pub masters: Arc<[String]>,
     /// The master that answered each node last, by position.
     pub answered_last: BTreeMap<String, usize>,
 }
@@ -387,7 +389,6 @@ pub type BeforeDeletion = Box<dyn Fn(&Deletion<'_>) + Send + Sync>;
 
 /// All stand-in nodes of one cluster.
 pub struct Fleet {
-    pub(super) masters: Vec<String>,
     pub(super) options: FleetOptions,
     pub(super) before_deletions: OnceLock<BeforeDeletion>,
     pub(super) reports_to: OnceLock<Box<dyn Fn(Bytes) + Send + Sync>>,
@@ -415,10 +416,10 @@ impl Fleet {
         let state = State {
             nodes: data.chain(meta).collect(),
             repairs: options.repairs,
+            masters: masters.into(),
             ..State::default()
         };
         Arc::new(Self {
-            masters,
             options,
             before_deletions: OnceLock::new(),
             reports_to: OnceLock::new(),

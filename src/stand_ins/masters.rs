@@ -39,6 +39,12 @@ impl Failure {
 }
 
 impl Fleet {
+    /// Changes the masters' addresses in the configuration of all nodes.
+    #[doc(hidden)]
+    pub fn set_masters(&self, masters: Vec<String>) {
+        self.lock().masters = masters.into();
+    }
+
     /// Asks in the name of the node `who`. The first answer with status 200 that is JSON counts;
     /// after any other status the next master is asked at once.
     pub(super) async fn ask<T: DeserializeOwned>(
@@ -49,13 +55,14 @@ impl Fleet {
         target: &str,
         body: Bytes,
     ) -> Result<T, Failure> {
+        let masters = self.lock().masters.clone();
         let known = self.lock().answered_last.get(who).copied();
         let headers: &[(&str, &str)] =
             if self.is_upgraded(who) { &[super::v3_6::USER_AGENT] } else { &[] };
         let mut failure = Failure::Unreachable;
-        for n in known.into_iter().chain(0..self.masters.len()) {
+        for n in known.into_iter().chain(0..masters.len()) {
             let (connect_by, answer_by) = (env.now() + CONNECT, env.now() + CONNECT + ANSWER);
-            let (master, body) = (&self.masters[n], body.clone());
+            let (master, body) = (&masters[n], body.clone());
             let answer = http::call_with(
                 env,
                 master,

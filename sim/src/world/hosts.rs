@@ -175,6 +175,11 @@ impl World {
         self.add(addr, at.ip(), Some(at.port()))
     }
 
+    /// The host's program must not be running.
+    pub fn set_ip(&self, host: HostId, ip: IpAddr) {
+        self.inner.net.set_ip(host, ip);
+    }
+
     fn add(&self, name: &str, ip: IpAddr, port: Option<u16>) -> HostId {
         let mut hosts = self.hosts();
         let id = HostId(u16::try_from(hosts.len()).expect("few hosts"));

@@ -133,6 +133,9 @@ impl Operator {
             world.disk(self.cluster.masters()[n]).replace(Image::default());
             self.distrust(Distrusted { master: n, incarnation: None });
             self.cluster.installed().is_emptied(n);
+            if self.cluster.installed().readdresses {
+                self.cluster.readdress(n);
+            }
         }
         if self.cluster.installed().is_old(n) {
             self.add_before_upgrade(n).await;

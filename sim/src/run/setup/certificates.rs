@@ -2,7 +2,7 @@
 //!
 //! Keys are random. With Ed25519 and a fixed serial number, all lengths are the same in every run.
 
-use super::cluster::master_ip;
+use super::addresses::first_ips;
 use cfs_master::env::tls::Files;
 use rcgen::{
     BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair, PKCS_ED25519,
@@ -40,7 +40,8 @@ impl Default for Authority {
 impl Authority {
     /// The configuration keys of one certificate for so many masters.
     pub fn keys_of_masters(&self, count: usize) -> Map<String, Value> {
-        let files = self.issue("master", (0..count).map(|n| master_ip(n).to_string()).collect());
+        let hosts = (0..count).flat_map(first_ips).map(|it| it.to_string());
+        let files = self.issue("master", hosts.collect());
         let paths = [("tlsCert", files.certificate), ("tlsKey", files.key), ("tlsCa", self.ca())];
         paths.into_iter().map(|(key, path)| (key.to_owned(), json!(path))).collect()
     }

@@ -1,6 +1,7 @@
 //! The cluster of a run: masters, storage nodes and clients, each on a host of its own.
 //! The hosts of one machine share an IP address.
 
+use super::addresses;
 use super::conditions::Condition;
 use super::installed::Installed;
 use super::machines;
@@ -28,6 +29,8 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 use tokio::sync::oneshot;
+
+pub use addresses::{master_addr, master_ip};
 
 /// A master that ended by itself (its disk failed) is started again after this time, as a
 /// supervisor does.
@@ -86,18 +89,9 @@ pub struct Cluster {
     inner: Arc<Inner>,
 }
 
-pub fn master_ip(n: usize) -> IpAddr {
-    IpAddr::from([10, 0, 0, n as u8 + 1])
-}
-
 /// The address of the client with this number.
 pub fn client_ip(n: usize) -> IpAddr {
     IpAddr::from([10, 0, 9, n as u8 + 1])
-}
-
-/// The address of a master's HTTP service.
-pub fn master_addr(n: usize) -> String {
-    format!("{}:17010", master_ip(n))
 }
 
 fn letter(state: raft::State) -> char {
@@ -113,6 +107,7 @@ fn letter(state: raft::State) -> char {
 impl Cluster {
     /// All hosts, none of them running.
     pub fn new(world: World, options: &Options) -> Self {
+        addresses::reset(options.has(Condition::Ipv6));
         let masters: Vec<HostId> = (0..options.masters)
             .map(|n| world.add_host(&format!("master {}", n + 1), master_ip(n)))
             .collect();
@@ -216,6 +211,14 @@ impl Cluster {
     /// The ID of the master with this position.
     pub fn id(&self, n: usize) -> MasterId {
         self.installed().ids[n]
+    }
+
+    /// Replaces the machine of a master that is down. Clients and nodes learn its new address at once.
+    pub fn readdress(&self, n: usize) {
+        addresses::change(n);
+        self.world().set_ip(self.masters()[n], master_ip(n));
+        self.fleet().set_masters((0..self.masters().len()).map(master_addr).collect());
+        crate::tally::count("new master addresses");
     }
 
     /// Restarts a master with the current program. False: it has that already.

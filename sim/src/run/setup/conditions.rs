@@ -16,6 +16,10 @@ pub enum Condition {
     OldVersion(u32),
     /// An emptied master is added with a new ID.
     NewIds,
+    /// An emptied master is added with a new address.
+    NewAddresses,
+    /// The masters have IPv6 addresses.
+    Ipv6,
     /// The masters use TLS among themselves.
     Tls,
     /// A client downloads backups all the time.
@@ -64,6 +68,12 @@ fn of_group(options: &mut Options, stream: &mut Stream) {
         options.conditions.push(Condition::Tls);
         // Keys are random, so the effect of a flipped bit would not follow from the seed.
         options.faults.retain(|it| !matches!(it.fault, Fault::Flip { .. }));
+    }
+    // Storage nodes need IPv4, and a certificate names its addresses.
+    if !options.has(Condition::SharedMachines) {
+        options.conditions.extend(stream.chance(100).then_some(Condition::Ipv6));
+        let moves = stream.chance(400) && !options.has(Condition::Tls);
+        options.conditions.extend(moves.then_some(Condition::NewAddresses));
     }
 }
 

@@ -13,6 +13,8 @@ pub struct Installed {
     pub ids: Vec<MasterId>,
     pub versions: Vec<u32>,
     renumbers: bool,
+    /// An emptied master gets another address.
+    pub readdresses: bool,
     stream: Stream,
 }
 
@@ -27,6 +29,7 @@ impl Installed {
             ids: (1..=hosts.len() as u64).map(MasterId).collect(),
             versions: vec![old.unwrap_or(GROUP_VERSION); hosts.len()],
             renumbers: options.has(Condition::NewIds),
+            readdresses: options.has(Condition::NewAddresses),
             stream: Stream::new(options.seed, &["installed"]),
         }));
         let same = installed.clone();

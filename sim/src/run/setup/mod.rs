@@ -1,6 +1,8 @@
 //! What a seed or a scenario decides, and the cluster that is built from it.
 
 #[cfg(madsim)]
+mod addresses;
+#[cfg(madsim)]
 pub mod certificates;
 pub mod chores;
 pub mod churn;

@@ -223,6 +223,12 @@ impl Net {
         state.hosts.insert(host, HostState { ip, port, powered: true, ports: 0, connections_max });
     }
 
+    pub fn set_ip(&self, host: HostId, ip: IpAddr) {
+        let mut state = self.lock();
+        assert!(state.host_of(ip).is_none(), "{ip} is taken");
+        state.hosts.get_mut(&host).expect("a host").ip = ip;
+    }
+
     /// A program of this host may have so many connections from now on.
     pub fn set_connections_max(&self, host: HostId, most: usize) {
         self.lock().hosts.get_mut(&host).expect("a host").connections_max = most;
