@@ -13,10 +13,12 @@ mod tests;
 
 use super::UPGRADE_FIRST;
 use crate::go::List;
-use crate::model::{DataNode, DataPartition, DecommissionStatus, MediaType};
+use crate::limits;
+use crate::model::{DataNode, DataPartition, DecommissionStatus, Ending, MediaType, PartitionKind};
 use crate::state::State;
 use crate::volume::may_be_removed;
 use crate::wire::reply::{errors, no_node, ApiError};
+use std::sync::Arc;
 
 /// Why a drain cannot start or pause. Its `ApiError` has the text of v3.5.3.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -111,6 +113,32 @@ fn check_options(
 /// The partition is neither discarded nor being deleted, so a drain has to move it.
 fn is_needed(state: &State, dp: &DataPartition) -> bool {
     !dp.is_discard && state.volumes.get(&dp.vol_id).is_some_and(|it| !may_be_removed(it))
+}
+
+/// Replicas are left, and each has arrived since the drain began: no move of it has failed or was cancelled. A
+/// creation or a move can have chosen the node just before.
+fn are_late<'a>(
+    state: &State,
+    (addr, began): (&str, u64),
+    rest: impl Iterator<Item = &'a Arc<DataPartition>>,
+) -> bool {
+    let was_tried = |dp: &DataPartition| {
+        let mut past = state.past_moves.values().filter(|it| it.partition == dp.partition_id);
+        // A replica on an unknown disk is in no disk's drain.
+        dp.disk_on(addr).is_none()
+            || dp.decommission_status == DecommissionStatus::FAIL
+            || past.any(|it| {
+                it.kind == PartitionKind::Data
+                    && it.last.from == addr
+                    && it.ending != Ending::Done
+                    && generation(it.ended) >= began
+            })
+    };
+    // A full history may have lost a move that an operator has cancelled.
+    let has_gaps = state.past_moves.len() >= limits::moves_remembered()
+        && state.past_moves.values().all(|it| generation(it.ended) >= began);
+    let mut needed = rest.filter(|dp| is_needed(state, dp)).peekable();
+    !has_gaps && needed.peek().is_some() && !needed.any(|dp| was_tried(dp))
 }
 
 fn is_in_progress(status: DecommissionStatus) -> bool {

@@ -3,7 +3,7 @@
 use super::disk::DiskDecommission;
 use super::{generation, is_in_progress};
 use crate::ids::PartitionId;
-use crate::model::{DataNode, DecommissionStatus, DecommissionType};
+use crate::model::{DataNode, DecommissionDisk, DecommissionStatus, DecommissionType};
 use crate::moves::disks::on_disk;
 use crate::moves::mark::DecommissionRequest;
 use crate::state::State;
@@ -22,10 +22,20 @@ pub enum Remedy {
 }
 
 /// `None`: the disk is drained, its drain is in progress, or an operator has stopped it.
+/// An operator's drain that ended before the disk broke says nothing about this failure.
 pub fn remedy(state: &State, node: &DataNode, report: &BadDiskStat) -> Option<Remedy> {
     let (addr, disk) = (&node.addr, &report.disk_path);
     let record = state.decommission_disks.get(&(addr.clone(), disk.clone()));
-    let status = record.map(|record| record.decommission_status);
+    let has_replicas = on_disk(state, addr, disk).next().is_some();
+    let is_outdated = |it: &DecommissionDisk| {
+        let says_nothing = match it.decommission_status {
+            // A cancel enables the disk again, unless it is broken already.
+            DecommissionStatus::CANCEL => !node.decommissioned_disks.contains(disk),
+            status => status == DecommissionStatus::SUCCESS,
+        };
+        says_nothing && has_replicas && it.decommission_type != DecommissionType::AUTO
+    };
+    let status = record.filter(|it| !is_outdated(it)).map(|it| it.decommission_status);
     if node.decommission_success_disks.contains(disk) || status == Some(DecommissionStatus::SUCCESS)
     {
         return None;

@@ -1,6 +1,8 @@
 //! Draining one disk of a data node.
 
-use super::{check_options, generation, is_in_progress, is_needed, with, without, DrainError};
+use super::{
+    are_late, check_options, generation, is_in_progress, is_needed, with, without, DrainError,
+};
 use crate::ids::PartitionId;
 use crate::limits;
 use crate::model::{
@@ -59,14 +61,31 @@ pub fn next(state: &State, tally: &Tally, disk: &DecommissionDisk, wall_secs: i6
     }
 }
 
-/// The status that the record should have. A drain that was to empty the disk has failed if replicas are left:
-/// their moves were cancelled, or they arrived after it had begun.
+/// The status that the record should have.
 pub fn status(state: &State, tally: &Tally, disk: &DecommissionDisk) -> DecommissionStatus {
-    let status = standing(tally, disk);
-    let ends = status == DecommissionStatus::SUCCESS && status != disk.decommission_status;
-    match ends && has_rest(state, disk) {
-        true => DecommissionStatus::FAIL,
-        false => status,
+    match standing(tally, disk) {
+        DecommissionStatus::SUCCESS if disk.decommission_status != DecommissionStatus::SUCCESS => {
+            ending(state, disk)
+        }
+        status => status,
+    }
+}
+
+/// The status once all moves have ended. A drain that was to empty the disk is queued again for replicas that have
+/// arrived late, and has failed if others are left.
+fn ending(state: &State, disk: &DecommissionDisk) -> DecommissionStatus {
+    let (addr, began) = (&disk.src_addr, disk.decommission_term);
+    let node = state.data_node_by_addr(addr);
+    let is_disabled = node.is_some_and(|it| it.decommissioned_disks.contains(&disk.disk_path));
+    if !has_rest(state, disk) {
+        DecommissionStatus::SUCCESS
+    } else if is_disabled
+        && disk.decommission_status != DecommissionStatus::FAIL
+        && are_late(state, (addr, began), on_disk(state, addr, &disk.disk_path))
+    {
+        DecommissionStatus::MARKED
+    } else {
+        DecommissionStatus::FAIL
     }
 }
 
@@ -155,11 +174,10 @@ pub fn start(
         return;
     }
     let is_done = count == 0;
-    let status = match is_done {
-        true if has_rest(txn.base(), disk) => DecommissionStatus::FAIL,
-        true => DecommissionStatus::SUCCESS,
-        false => DecommissionStatus::RUNNING,
-    };
+    let status = if is_done { ending(txn.base(), disk) } else { DecommissionStatus::RUNNING };
+    if status == DecommissionStatus::MARKED {
+        return requeue(txn, disk);
+    }
     let was_counted = disk.decommission_dp_total >= 0;
     txn.put(DecommissionDisk {
         decommission_status: status,
@@ -183,6 +201,9 @@ pub fn set_status(
     if !is_unchanged(txn, disk) {
         return;
     }
+    if status == DecommissionStatus::MARKED {
+        return requeue(txn, disk);
+    }
     let completed = if status == DecommissionStatus::RUNNING { 0 } else { wall_secs };
     txn.put(DecommissionDisk {
         decommission_status: status,
@@ -190,6 +211,15 @@ pub fn set_status(
         ..disk.clone()
     });
     note_at_node(txn, disk, status);
+}
+
+/// The drain starts again with the replicas that are on the disk now.
+fn requeue(txn: &mut Txn, disk: &DecommissionDisk) {
+    txn.put(DecommissionDisk {
+        decommission_status: DecommissionStatus::MARKED,
+        decommission_dp_total: -1,
+        ..disk.clone()
+    });
 }
 
 /// Carries out [`Step::Forget`].

@@ -1,7 +1,7 @@
 //! Draining a data node. Each of its disks is drained, and its progress follows from theirs.
 
 use super::disk::{self, DiskDecommission};
-use super::{check_options, generation, is_in_progress, is_needed, DrainError};
+use super::{are_late, check_options, generation, is_in_progress, is_needed, DrainError};
 use crate::go::List;
 use crate::model::{DataNode, DecommissionDisk, DecommissionStatus, DecommissionType};
 use crate::moves::disks::{holds_data, is_empty, Tally};
@@ -27,6 +27,7 @@ pub struct NodeDecommission {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Step {
     Start,
+    /// With `MARKED`, the drain starts again for replicas that have arrived late.
     Finish(DecommissionStatus),
     /// The node is empty, and leaves the cluster.
     Remove,
@@ -39,13 +40,12 @@ pub fn next(state: &State, tally: &Tally, node: &DataNode, given_up: bool) -> Op
         DecommissionStatus::RUNNING => outcome(state, tally, node).map(Step::Finish),
         // A move or a creation that had chosen it before the drain has ended since.
         DecommissionStatus::SUCCESS if node.to_be_offline && holds_data(state, &node.addr) => {
-            Some(Step::Finish(DecommissionStatus::FAIL))
+            Some(Step::Finish(with_rest(state, node)))
         }
         // As in v3.5.3, a failed drain succeeds once an operator has moved the rest.
         DecommissionStatus::FAIL if node.to_be_offline && !holds_data(state, &node.addr) => {
             // An operator who has enabled a disk again wants to keep the node.
-            let is_closed =
-                node.decommission_disk_list.iter().all(|it| node.decommissioned_disks.contains(it));
+            let is_closed = are_disks_disabled(node);
             let has_succeeded = outcome(state, tally, node) == Some(DecommissionStatus::SUCCESS);
             (is_closed && has_succeeded).then_some(Step::Finish(DecommissionStatus::SUCCESS))
         }
@@ -156,6 +156,14 @@ pub fn start(txn: &mut Txn, addr: &str, wall_secs: i64) -> Vec<(String, DrainErr
 pub fn finish(txn: &mut Txn, node: &DataNode, status: DecommissionStatus, wall_secs: i64) {
     if !is_unchanged(txn, node) {
         return;
+    }
+    if status == DecommissionStatus::MARKED {
+        let decommission_disk_list = Vec::new().into();
+        return txn.put(DataNode {
+            decommission_status: status,
+            decommission_disk_list,
+            ..node.clone()
+        });
     }
     let has_data = holds_data(txn.base(), &node.addr);
     let stays = match status {
@@ -282,7 +290,7 @@ fn partitions_by_disk(state: &State, node: &DataNode) -> (BTreeMap<String, usize
 }
 
 /// How the drain has ended, once that of every disk has. A disk without a record counts as drained. A drain
-/// of all replicas that has left some has failed.
+/// of all replicas that has left some has not succeeded.
 fn outcome(state: &State, tally: &Tally, node: &DataNode) -> Option<DecommissionStatus> {
     let status = |disk: &String| {
         let record = state.decommission_disks.get(&(node.addr.clone(), disk.clone()));
@@ -294,9 +302,27 @@ fn outcome(state: &State, tally: &Tally, node: &DataNode) -> Option<Decommission
         DecommissionStatus::SUCCESS if has_rest(state, node) => {
             // The replicas of a deleted volume are not moved, but go soon.
             let stays = state.data_partitions_on(&node.addr).any(|dp| is_needed(state, dp));
-            stays.then_some(DecommissionStatus::FAIL)
+            stays.then(|| with_rest(state, node))
         }
         worst => Some(worst),
+    }
+}
+
+fn are_disks_disabled(node: &DataNode) -> bool {
+    node.decommission_disk_list.iter().all(|it| node.decommissioned_disks.contains(it))
+}
+
+/// The status of a drain whose moves have ended, and whose node still has replicas.
+fn with_rest(state: &State, node: &DataNode) -> DecommissionStatus {
+    let (addr, began) = (&node.addr, node.decommission_time);
+    // An operator who has cancelled the drain or enabled a disk wants to keep the node.
+    let is_closed = node.to_be_offline && are_disks_disabled(node);
+    match is_closed
+        && has_rest(state, node)
+        && are_late(state, (addr, began), state.data_partitions_on(addr))
+    {
+        true => DecommissionStatus::MARKED,
+        false => DecommissionStatus::FAIL,
     }
 }
 

@@ -117,6 +117,46 @@ fn a_failed_drain_succeeds_once_its_node_is_empty_unless_it_was_cancelled() {
     assert_eq!(cluster.next(), None);
 }
 
+/// All moves have ended, and three replicas are still there.
+#[test]
+fn a_drain_starts_again_exactly_for_late_replicas_on_what_is_still_disabled() {
+    use crate::model::{Ending, Move, PastMove};
+    crate::world::choices::for_all(|choose| {
+        let (mut cluster, is_of_node, is_enabled) = (Cluster::new(), choose.flag(), choose.flag());
+        let endings = [None, Some(Ending::Done), Some(Ending::Cancelled), Some(Ending::Failed)];
+        let (ending, ended) = (choose.one(endings), choose.one([WALL - 1, WALL + 1]));
+        if let Some(ending) = ending {
+            let last = Move { from: source(), ..Move::default() };
+            let partition = PartitionId(1);
+            cluster.put(PastMove {
+                number: 1,
+                partition,
+                ending,
+                ended,
+                last,
+                ..PastMove::default()
+            });
+        }
+        match is_of_node {
+            true => cluster.drain_node(NodeDecommission::default()).unwrap(),
+            false => cluster.drain_disk("/a").unwrap(),
+        }
+        if is_enabled {
+            cluster.commit(|txn| node::enable_disks(txn, &source()));
+        }
+        for record in cluster.0.decommission_disks.clone().values() {
+            cluster.commit(|txn| disk::start(txn, record, 1, &[], WALL));
+        }
+        let was_tried = ended > WALL && ending.is_some_and(|it| it != Ending::Done);
+        let status = if was_tried || is_enabled { Status::FAIL } else { Status::MARKED };
+        if !is_of_node {
+            let step = disk::next(&cluster.0, &Tally::of(&cluster.0), &cluster.disk("/a"), WALL);
+            return assert_eq!(step, Some(disk::Step::SetStatus(status)));
+        }
+        assert_eq!(cluster.next(), Some(node::Step::Finish(status)));
+    });
+}
+
 #[test]
 fn a_skipped_partition_is_awaited_also_after_a_pause() {
     let mut cluster = Cluster::new();
@@ -287,6 +327,11 @@ fn a_broken_disk_is_drained_whole_from_the_threshold_on() {
     );
     assert!(matches!(remedy_at(&mut cluster, 0.5), Some(Remedy::Disk(it)) if it.disk == "/a"));
     cluster.drain_disk("/a").unwrap();
+    cluster.stop_disk("/a", Status::CANCEL);
+    let Some(Remedy::Disk(automatic)) = remedy_at(&mut cluster, 0.5) else {
+        panic!("an earlier drain decides about the failure")
+    };
+    cluster.commit(|txn| disk::queue(txn, &automatic, WALL)).unwrap();
     cluster.stop_disk("/a", Status::CANCEL);
     assert!(remedy_at(&mut cluster, 0.5).is_none());
 }
