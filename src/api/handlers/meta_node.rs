@@ -220,6 +220,7 @@ pub async fn migrate_partition(ctx: Ctx) -> Result<Reply, ApiError> {
     if !state.meta_partitions.contains_key(&PartitionId(id)) {
         return Err(ApiError::internal(format!("Failed to get meta partition ({id})")));
     }
+    allowed(&ctx)?;
     let request = MetaMove { partition: PartitionId(id), from: source, to: target };
     if p.bool_val_or("plan", false)? {
         return Ok(Reply::ok(&master::moves::meta::preview_meta_moves(&ctx.master, &[request])));

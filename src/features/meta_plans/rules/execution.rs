@@ -3,6 +3,7 @@
 //! The plan's record says which replica is moving, and the move's own record how far it is: the
 //! next leader continues there. v3.5.3 skips partitions that were begun.
 
+use super::room::Limits;
 use super::{emptied, ends, kind, not_enough, other_destinations, replica_after, status};
 use crate::go::Time;
 use crate::ids::{PartitionId, Term};
@@ -16,6 +17,7 @@ use crate::plan::liveness::Liveness;
 use crate::plan::meta_partition::{leader, life};
 use crate::plan::moves::drain;
 use crate::plan::moves::meta::allowed;
+use crate::plan::volume::may_be_removed;
 use crate::wire::reply::{errors, ApiError};
 use std::time::Duration;
 
@@ -114,8 +116,18 @@ impl PlanView<'_> {
         let (plan, cluster) = (self.plan, self.cluster);
         let (entry, mv) = (&plan.plan[i], &plan.plan[i].moves[j]);
         let Some(mp) = cluster.state.meta_partitions.get(&entry.id) else {
-            return record(passed_by(plan, i, errors::META_PARTITION_NOT_EXISTS.to_string(), true));
+            let why = errors::META_PARTITION_NOT_EXISTS.to_string();
+            // A drain has reached its goal for this partition.
+            return record(match plan.kind == kind::OFFLINE {
+                true => arrived(plan, i, j, &why),
+                false => passed_by(plan, i, why, true),
+            });
         };
+        // The partition goes with its volume, and its node is not removed before that.
+        let is_going = cluster.state.volumes.get(&mp.vol_id).is_some_and(|it| may_be_removed(it));
+        if is_going && plan.kind == kind::OFFLINE {
+            return Step::Wait;
+        }
         let moving = cluster.state.moves.contains_key(&(PartitionKind::Meta, entry.id));
         let begun = mv.status == status::RUNNING;
         let stage = match begun {
@@ -188,7 +200,7 @@ impl PlanView<'_> {
         let replica = replica_after(cluster, mp, from, moves[..at].iter().map(ends));
         let is_eligible = |site| replica.on(cluster, &site).check().is_ok();
         let report = cluster.meta_node(to);
-        let mid = cluster.state.settings.effective_meta_node_memory_mid_per();
+        let mid = Limits::of(cluster, self.plan.kind == kind::OFFLINE).mid;
         report.ratio().max(report.system_ratio()) < mid
             && Site::of(cluster, PartitionKind::Meta, to).is_some_and(is_eligible)
     }

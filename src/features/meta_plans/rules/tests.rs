@@ -355,7 +355,9 @@ fn check(stage: &Stage, draft: &Draft, emptied: Option<&str>) {
     for (addr, bytes) in &takes {
         let after = (stage.used[*addr] * GIB + bytes) as f64 / (MEMORY * GIB) as f64;
         assert!(after < 0.75, "{addr} takes {bytes} bytes and becomes too full: {after}");
-        assert!(!loses.contains_key(addr) || stage.used[*addr] <= 20, "{addr} takes and loses");
+        // A target can lose a replica that changes its node set with the others. A drain has fuller targets.
+        let is_target = stage.used[*addr] <= if emptied.is_some() { 47 } else { 20 };
+        assert!(!loses.contains_key(addr) || is_target, "{addr} takes and loses");
     }
     if !plan.msg.is_empty() {
         return;
