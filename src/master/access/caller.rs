@@ -42,6 +42,10 @@ pub(crate) fn caller() -> Option<Arc<Caller>> {
     CALLER.with_borrow(Option::clone)
 }
 
+pub(crate) fn is_dry_run() -> bool {
+    caller().is_some_and(|it| it.dry_run.is_some())
+}
+
 /// Called just before a change is made. A dry run ends here with an error, so that its handler goes no
 /// further. If `check` passes, the reply is a success all the same.
 pub(crate) fn end_dry_run(check: impl FnOnce() -> Result<(), ApiError>) -> Result<(), ApiError> {

@@ -6,6 +6,7 @@
 use crate::ids::VolumeId;
 use crate::limits;
 use crate::master::adoption::survey::make_room;
+use crate::master::caller;
 use crate::master::ongoing::Doing;
 use crate::master::partitions::{
     build_meta_partition, commit_meta_partitions, create_data_partitions, discard_meta_partitions,
@@ -13,10 +14,14 @@ use crate::master::partitions::{
 };
 use crate::master::settings::UNFREEZE;
 use crate::master::{users, Master};
+use crate::model::MediaType;
 use crate::model::{Counter, Key, VersionList, Volume, VolumeIntent, VolumeStatus};
 use crate::mutants::mutant;
+use crate::plan::cluster::Cluster;
 use crate::plan::meta_partition::initial_ranges;
+use crate::plan::placement::{choose_for, Demand, Selectors};
 use crate::plan::zone_check;
+use crate::state::State;
 use crate::wire::reply::{code, errors, ApiError};
 
 /// Rounds in which missing data partitions of a new volume are tried.
@@ -50,6 +55,9 @@ pub async fn create_volume(master: &Master, new: NewVolume) -> Result<usize, Api
     }
     let mut record = new.record;
     record.zone_name = zone_check::zone_name(&moment.view(&master.live().reports), &record)?;
+    if caller::is_dry_run() {
+        find_hosts(&moment.view(&master.reports()), &record)?;
+    }
     let name = record.name.clone();
     let wrapped = |text: &dyn std::fmt::Display, e: &ApiError| {
         let text = format!(
@@ -89,6 +97,21 @@ pub async fn create_volume(master: &Master, new: NewVolume) -> Result<usize, Api
         give_to_owner(master, &record).await?;
     }
     Ok(master.state().data_partition_count_of(id))
+}
+
+/// A dry run ends before the first commit, so it asks the placement for the volume's first partitions here.
+fn find_hosts(cluster: &Cluster<'_>, volume: &Volume) -> Result<(), ApiError> {
+    let data = initial_media(volume, cluster.state).map(|it| Demand::data(cluster, volume, it));
+    [Demand::meta(cluster, volume)].into_iter().chain(data).try_for_each(|demand| {
+        choose_for(cluster, &mut Selectors::default(), (&demand, Some(volume)), &mut || 0).map(drop)
+    })
+}
+
+/// The media of the data partitions that a new volume gets.
+fn initial_media(volume: &Volume, state: &State) -> impl Iterator<Item = MediaType> {
+    let classes = volume.effective_allowed_storage_class(state.settings.legacy_data_media_type);
+    let has_data = volume.capacity > 0;
+    classes.into_iter().filter(move |it| has_data && it.is_replica()).map(|it| it.media_type())
 }
 
 async fn commit_volume(
@@ -173,17 +196,10 @@ async fn create_initial_data_partitions(
     volume: &Volume,
     wanted: u64,
 ) -> Result<(), ApiError> {
-    if volume.capacity == 0 {
-        return Ok(());
-    }
     let wanted = wanted
         .clamp(limits::DATA_PARTITIONS_INITIAL_MIN, limits::DATA_PARTITIONS_PER_REQUEST_MAX)
         as usize;
-    let legacy = master.state().settings.legacy_data_media_type;
-    for class in
-        volume.effective_allowed_storage_class(legacy).into_iter().filter(|c| c.is_replica())
-    {
-        let media = class.media_type();
+    for media in Vec::from_iter(initial_media(volume, &master.state())) {
         let (mut created, mut last) = (0, None);
         for _ in 0..INITIAL_ROUNDS {
             for tried in (created..wanted).step_by(CREATIONS_AT_A_TIME) {
