@@ -56,6 +56,7 @@ pub struct Rehearse {
 
 impl Rehearse {
     pub async fn run(&self) -> Result<ExitCode, String> {
+        self.save.as_deref().map_or(Ok(()), may_replace)?;
         let snapshot = match &self.from {
             Some(path) => self.open(path)?,
             None => self.download().await?,
@@ -114,6 +115,16 @@ impl Rehearse {
             disk.saturating_mul(1 << 30),
             partition.saturating_mul(1 << 30),
         ))
+    }
+}
+
+/// `--save` replaces only an earlier copy, or an empty file.
+fn may_replace(path: &Path) -> Result<(), String> {
+    match std::fs::read(path) {
+        Ok(file) if !file.is_empty() && Snapshot::read(&file).is_err() => {
+            Err(format!("{} is not a saved copy, so --save does not replace it", path.display()))
+        }
+        _ => Ok(()),
     }
 }
 

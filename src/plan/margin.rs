@@ -49,7 +49,9 @@ impl Margin {
     }
 
     /// This margin of nodes as one of racks or zones. `places` has that of each replica.
-    fn among<T: PartialEq>(self, places: impl Iterator<Item = T>) -> Self {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn among<T: PartialEq>(self, places: impl Iterator<Item = T>) -> Self {
         let mut counts: Vec<(T, usize)> = Vec::new();
         for place in places {
             match counts.iter_mut().find(|it| it.0 == place) {

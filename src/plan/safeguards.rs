@@ -25,3 +25,22 @@ pub struct Backups {
     /// Why the last attempt failed, if it did.
     pub error: String,
 }
+
+/// A disk is nearly full with less than a tenth free, or less than this if it is large.
+const DISK_FREE_MIN: u64 = 4 * crate::limits::GIB;
+
+/// The disk of a master's `walDir` or `storeDir`. Sizes are bytes.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Disk {
+    pub path: String,
+    pub free: u64,
+    pub total: u64,
+}
+
+impl Disk {
+    pub fn is_low(&self) -> bool {
+        self.free < DISK_FREE_MIN.min(self.total / 10)
+    }
+}

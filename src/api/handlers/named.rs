@@ -1,9 +1,11 @@
 //! The nodes that a parameter of our own routes names: `HOST:PORT`, or `HOST` for all on that machine. A host is an IP
 //! address or a name.
 
+use super::{look, racks};
 use crate::api::request::{Ctx, ADDRS_MAX};
 pub(crate) use crate::api::typed::Pattern;
 use crate::api::typed::{self, host_of};
+use crate::master::rehearsal::Voter;
 use crate::wire::reply::{quoted, ApiError};
 use std::collections::BTreeSet;
 
@@ -26,6 +28,52 @@ impl Pattern {
         };
         Self { resolved, ..it }
     }
+}
+
+/// The masters that vote, with their machines.
+pub(crate) async fn voters(ctx: &Ctx) -> Vec<Voter> {
+    let mut all = Vec::new();
+    for member in ctx.master.members().into_iter().filter(|it| it.votes) {
+        let machine = host_of(&ctx.resolved(&member.addr).await).to_owned();
+        all.push(Voter { addr: member.addr, machine, is_up: member.active });
+    }
+    all
+}
+
+/// What `rack` and `zone` select: all on the rack's machines, or the zone's storage nodes and the masters on
+/// their machines. Empty without these parameters.
+pub(crate) async fn in_place(ctx: &Ctx, among: Among) -> Result<Vec<String>, ApiError> {
+    let p = ctx.form()?;
+    // An empty rack, as from an unset variable, must not widen the choice to the whole zone.
+    let rack = p.names("rack").then(|| p.required("rack")).transpose()?;
+    let zone = match (rack, p.optional("zone")) {
+        (None, None) => return Ok(Vec::new()),
+        (Some(rack), zone) => return all(ctx, &racks::machines(ctx, rack, zone)?, among).await,
+        (None, Some(zone)) => zone,
+    };
+    let mut found: BTreeSet<String> = look(ctx, |cluster| {
+        cluster.nodes().filter(|it| it.2 == zone).map(|it| it.1.to_owned()).collect()
+    });
+    if found.is_empty() {
+        return Err(ApiError::param(format!("no storage node is in zone {}", quoted(zone))));
+    }
+    for member in ctx.master.members().into_iter().filter(|_| among != Among::Storage) {
+        let resolved = ctx.resolved(&member.addr).await;
+        if found.iter().any(|it| host_of(it) == host_of(&resolved)) {
+            found.insert(member.addr);
+        }
+    }
+    Ok(found.into_iter().collect())
+}
+
+/// Those and what the parameter `key` lists, sorted. It is required unless they select something.
+pub(crate) async fn selected(ctx: &Ctx, key: &str, among: Among) -> Result<Vec<String>, ApiError> {
+    let p = ctx.form()?;
+    let mut found = BTreeSet::from_iter(in_place(ctx, among).await?);
+    if p.has(key) || found.is_empty() {
+        found.extend(all(ctx, p.required(key)?, among).await?);
+    }
+    Ok(found.into_iter().collect())
 }
 
 /// All that a list names, sorted. Each item must name something.

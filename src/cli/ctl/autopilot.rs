@@ -75,8 +75,14 @@ pub enum Order {
     #[command(after_help = example!("autopilot approve 10.0.1.1:17310"))]
     Approve {
         /// Addresses of the nodes.
-        #[arg(value_name = "HOST[:PORT]", required = true)]
+        #[arg(value_name = "HOST[:PORT]", required_unless_present_any = ["rack", "zone"])]
         nodes: Vec<String>,
+        /// The unreachable nodes of this rack.
+        #[arg(long, conflicts_with = "nodes")]
+        rack: Option<String>,
+        /// The unreachable nodes of this zone. With --rack, the zone of the rack.
+        #[arg(long, conflicts_with = "nodes")]
+        zone: Option<String>,
     },
 }
 
@@ -135,10 +141,16 @@ pub async fn run(ctl: &Ctl, order: Option<&Order>) -> Outcome {
         Some(Order::Hold(period)) => {
             period.apply(ctl, "the hold of the autopilot", to("/autopilot/hold")).await
         }
-        Some(Order::Approve { nodes }) => {
-            let preview =
-                format!("Treat {} as lost, so that healing does not wait.", listed(nodes));
-            ctl.preview(preview).show(to("/autopilot/approve").with("node", listed(nodes))).await
+        Some(Order::Approve { nodes, rack, zone }) => {
+            let nodes = Some(listed(nodes)).filter(|it| !it.is_empty());
+            let what = match (rack, zone) {
+                (Some(rack), _) => format!("the unreachable nodes of rack {rack}"),
+                (_, Some(zone)) => format!("the unreachable nodes of zone {zone}"),
+                _ => nodes.clone().unwrap_or_default(),
+            };
+            let request = to("/autopilot/approve").given("node", &nodes);
+            let preview = format!("Treat {what} as lost, so that healing does not wait.");
+            ctl.preview(preview).show(request.given("rack", rack).given("zone", zone)).await
         }
     }
 }

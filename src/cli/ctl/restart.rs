@@ -21,13 +21,13 @@ pub enum Command {
     #[command(after_help = example!("ok-to-stop 10.0.1.1:17310 --wait"))]
     OkToStop {
         /// HOST:PORT of a node or master, or HOST for all of them on that machine.
-        #[arg(required_unless_present = "rack")]
+        #[arg(required_unless_present_any = ["rack", "zone"])]
         nodes: Vec<String>,
         /// All machines with a storage node in this rack.
         #[arg(long)]
         rack: Option<String>,
-        /// The zone of the rack, if several have one of that name.
-        #[arg(long, requires = "rack")]
+        /// The storage nodes of this zone, and the masters on their machines. With --rack, the zone of the rack.
+        #[arg(long)]
         zone: Option<String>,
         /// Wait until it is safe to stop them and every restarted node has loaded its partitions.
         #[arg(long)]

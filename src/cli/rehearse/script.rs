@@ -5,7 +5,9 @@ use cfs_master::api::typed;
 use cfs_master::features::autopilot::routes::{
     mode, window, ADDED_NODES, BALANCE_GIB, COPIES, WAIT_SECS,
 };
-use cfs_master::internal::plan::{autopilot::Kept, names::compare, racks::Rack};
+use cfs_master::internal::plan::{
+    autopilot::Kept, names::compare, placement::machine, racks::Rack,
+};
 use cfs_master::master::rehearsal::{Engine, Event, Link, Scheduled, Snapshot};
 use cfs_master::model::{Autopilot, Duty};
 use std::ops::RangeInclusive;
@@ -45,8 +47,10 @@ fn event(snapshot: &Snapshot, action: &str, what: &str) -> Result<Event, String>
         ("lose", "disk") => {
             let (node, path) =
                 name.split_at(name.find('/').ok_or("expected disk=HOST[:PORT]:PATH")?);
-            let has_it =
-                |addr: &String| snapshot.world.nodes[addr].disks.iter().any(|it| it.path == path);
+            let has_it = |addr: &String| {
+                let node = snapshot.world.nodes.get(addr);
+                node.is_some_and(|it| it.disks.iter().any(|it| it.path == path))
+            };
             let node =
                 nodes(snapshot, "node", node.trim_end_matches(':'))?.into_iter().find(has_it);
             Ok(Event::LoseDisk(node.ok_or("the node has no such disk")?, path.to_owned()))
@@ -72,6 +76,12 @@ fn nodes(snapshot: &Snapshot, kind: &str, name: &str) -> Result<Vec<String>, Str
         };
         found.extend(is_named.then(|| addr.clone()));
     }
+    // A rack or a zone takes the masters on its machines along.
+    let masters = snapshot.world.masters.iter().filter(|it| match kind {
+        "node" => pattern.matches(&it.addr) || it.machine == name,
+        _ => found.iter().any(|node| machine(node) == it.machine),
+    });
+    found.extend(Vec::from_iter(masters.map(|it| it.addr.clone())));
     Some(found).filter(|it| !it.is_empty()).ok_or(format!("the cluster has no {kind} {name}"))
 }
 

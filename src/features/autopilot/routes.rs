@@ -9,6 +9,7 @@ use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
 use crate::api::typed;
+use crate::master::rehearsal::with_snapshot;
 use crate::model::{Autopilot, Duty, DutyMode, Hold, Outage};
 use crate::plan::autopilot::{record_of, Kept, WhatIf};
 use crate::plan::copies::is_inherited;
@@ -101,7 +102,7 @@ pub const ROUTES: &[Route] = &[
         Operator,
         "confirm that unreachable nodes are lost, however many have failed",
     )
-    .reads(&[must("node", Text), FORMAT])
+    .reads(&[may("node", Text), may("rack", Text), may("zone", Text), FORMAT])
     .own_ticket(TICKET)
     .strict()
     .dry_runs()
@@ -158,7 +159,12 @@ async fn plan(ctx: Ctx) -> Result<Reply, ApiError> {
 }
 
 async fn snapshot(ctx: Ctx) -> Result<Reply, ApiError> {
-    Ok(Reply::raw("application/gzip", run::with_snapshot(&ctx.master, |it| it.write()).await?))
+    let voters = named::voters(&ctx).await;
+    let file = with_snapshot(&ctx.master, |mut it| {
+        it.world.masters = voters;
+        it.write()
+    });
+    Ok(Reply::raw("application/gzip", file.await?))
 }
 
 async fn set(ctx: Ctx) -> Result<Reply, ApiError> {
@@ -250,7 +256,12 @@ async fn hold(ctx: Ctx) -> Result<Reply, ApiError> {
 }
 
 async fn approve(ctx: Ctx) -> Result<Reply, ApiError> {
-    let nodes = named::all(&ctx, ctx.form()?.required("node")?, Among::Storage).await?;
+    let mut nodes = named::selected(&ctx, "node", Among::Storage).await?;
+    // A rack or zone stands for those of its nodes that have an outage.
+    let outages = record_of(&ctx.master.state()).outages.clone();
+    if !ctx.form()?.has("node") && nodes.iter().any(|it| outages.contains_key(it)) {
+        nodes.retain(|it| outages.contains_key(it));
+    }
     let record = run::change(&ctx.master, ctx.route.path, |record| {
         nodes.iter().try_for_each(|addr| {
             let unknown = || {

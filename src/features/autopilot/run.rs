@@ -4,7 +4,7 @@ use crate::ids::Term;
 use crate::master::cleanup::still_leads;
 use crate::master::leaders::ask_to_lead;
 use crate::master::moves::replicas::commit_request;
-use crate::master::rehearsal::{self, Snapshot, Speeds};
+use crate::master::rehearsal::{self, with_snapshot};
 use crate::master::{probe, Master};
 use crate::model::{Autopilot, Key};
 use crate::plan::autopilot::{record_of, Kept, Preview, Senses, WhatIf};
@@ -85,32 +85,4 @@ pub(super) async fn preview(master: &Master, what_if: WhatIf) -> Result<Preview,
         rehearsal::plan(snapshot, &what_if, || env.now() > until)
     });
     planned.await
-}
-
-/// Works on a thread of its own, one request at a time: it examines every partition.
-pub(super) async fn with_snapshot<T: Send + 'static>(
-    master: &Master,
-    work: impl FnOnce(Snapshot) -> T + Send + 'static,
-) -> Result<T, ApiError> {
-    let shared = master.live().features.autopilot.clone();
-    let turn = shared.previewing.lock_owned().await;
-    let (moment, reports) = (master.moment(), master.reports());
-    if reports.presumes(moment.now) {
-        return Err(ApiError::internal(
-            "the master leader is new, and waits for the reports of the nodes",
-        )
-        .more("retry in 20 s"));
-    }
-    let mut speeds =
-        Speeds::of(&moment.state, master.members().iter().filter(|it| it.active).count() as u64);
-    let nodes = moment.state.data_nodes.values().map(|it| &it.addr);
-    speeds.has_verifiers &=
-        master.has_verifiers(nodes.filter(|it| reports.data_liveness(it, moment.now).is_active()));
-    let planned = master.env.apart("autopilot plan", async move {
-        let _turn = turn;
-        let snapshot = Snapshot::of(&moment.view(&reports), speeds);
-        drop(reports);
-        work(snapshot)
-    });
-    Ok(planned.await)
 }

@@ -153,8 +153,16 @@ impl Engine {
         result
     }
 
+    /// The masters or some partition have no quorum.
+    pub(super) fn is_unavailable(&self) -> bool {
+        self.impact.is_unavailable() || !self.world.has_master_quorum()
+    }
+
     /// Nothing more happens without an event.
     pub(super) fn is_at_rest(&self) -> bool {
+        if !self.world.has_master_quorum() {
+            return self.now > self.active_at;
+        }
         let record = record_of(&self.state);
         let is_held = self.pilot.status().duties.iter().any(|(duty, it)| {
             record.mode(*duty) == DutyMode::On && (it.brake.is_some() || it.has_work())
@@ -170,6 +178,9 @@ impl Engine {
         let idle = if self.pilot.is_behind() { Duration::ZERO } else { self.now - self.active_at };
         let stride = (idle / STRIDE.0).min(STRIDE.1).min(self.job_ends_in).max(ROUND_INTERVAL);
         self.pass(Duration::from_secs(stride.as_secs()).min(at_most));
+        if !self.world.has_master_quorum() {
+            return Decision::default();
+        }
         let decision = self.round();
         let started = self.start(decision);
         self.advance_moves();

@@ -8,6 +8,7 @@ use crate::plan::node_set::set_with_most_room;
 use std::collections::BTreeMap;
 
 pub enum Event {
+    /// Of storage nodes and masters.
     Link(Vec<String>, Link),
     /// A node, and the path of a disk that dies.
     LoseDisk(String, String),
@@ -22,14 +23,26 @@ impl Engine {
         self.active_at = self.now;
         match event {
             Event::Link(nodes, link) => {
-                nodes.iter().for_each(|addr| self.change(addr, |it| it.link = *link))
+                nodes.iter().for_each(|addr| self.change(addr, |it| it.link = *link));
+                self.link_masters(nodes, *link != Link::Down);
             }
             Event::LoseDisk(addr, path) => self.change(addr, |node| {
                 let disks = node.disks.iter_mut().filter(|it| it.path == *path);
                 disks.for_each(|it| it.status = PartitionStatus::UNAVAILABLE);
             }),
+            // Both need a commit.
+            Event::Approve(_) | Event::Add(..) if !self.world.has_master_quorum() => {}
             Event::Approve(nodes) => nodes.iter().for_each(|addr| self.approve(addr)),
             Event::Add(count, zone) => self.add(*count, zone),
+        }
+    }
+
+    fn link_masters(&mut self, addrs: &[String], is_up: bool) {
+        let had_quorum = self.world.has_master_quorum();
+        let named = self.world.masters.iter_mut().filter(|it| addrs.contains(&it.addr));
+        named.for_each(|it| it.is_up = is_up);
+        if !had_quorum && self.world.has_master_quorum() {
+            self.fail_over();
         }
     }
 

@@ -42,6 +42,10 @@ impl Impact {
         self.partitions.len()
     }
 
+    pub fn keys(&self) -> impl Iterator<Item = PartitionKey> + '_ {
+        self.partitions.keys().copied()
+    }
+
     pub fn kinds(&self) -> Vec<(Harm, PartitionKind)> {
         self.counts.keys().copied().collect()
     }

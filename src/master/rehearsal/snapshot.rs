@@ -13,6 +13,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::io::{self, BufRead, BufReader, BufWriter, ErrorKind::UnexpectedEof, Write};
 
+const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
+const HEAD: &[u8] = br#"{"rules":"#;
+
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Snapshot {
     #[serde(skip, default = "State::new")]
@@ -73,7 +76,15 @@ impl Snapshot {
     /// # Errors
     /// It is no whole snapshot.
     pub fn read(file: &[u8]) -> io::Result<Self> {
-        let mut lines = BufReader::new(GzDecoder::new(file)).split(b'\n');
+        let mut plain: Box<dyn BufRead> = match file.starts_with(&GZIP_MAGIC) {
+            true => Box::new(BufReader::new(GzDecoder::new(file))),
+            false => Box::new(file),
+        };
+        // Another kind of file may unpack to one endless line.
+        if !plain.fill_buf()?.starts_with(HEAD) {
+            return Err(io::Error::other("not a saved copy of a cluster"));
+        }
+        let mut lines = plain.split(b'\n');
         let head = serde_json::from_slice(&lines.next().ok_or(UnexpectedEof)??)?;
         let mut loader = Loader::default();
         while let Some(key) = lines.next() {

@@ -12,6 +12,9 @@ use std::time::Duration;
 /// A rehearsal ends this long after its last event.
 const HORIZON: Duration = Duration::from_secs(90 * 86_400);
 
+const NO_MASTER_QUORUM: &str =
+    "THE MASTERS HAVE NO QUORUM: no client can mount, nothing is rebuilt, and changes are refused";
+
 pub struct Scheduled {
     /// Since the beginning.
     pub at: Duration,
@@ -23,7 +26,7 @@ pub struct Scheduled {
 #[serde(rename_all = "PascalCase")]
 pub struct Timeline {
     pub entries: Vec<Entry>,
-    /// For how long some partition had no quorum, and some lacked a replica. `None`: it does not end.
+    /// For how long the masters or some partition had no quorum, and some lacked a replica. `None`: it does not end.
     pub unavailable_secs: Option<u64>,
     pub reduced_secs: Option<u64>,
     pub replicas_copied: usize,
@@ -85,8 +88,7 @@ pub fn rehearse_with_progress(
             (it.fullest_disk, it.fullest_percent) =
                 (format!("{addr}:{}", disk.path), 100.0 * disk.fill());
         }
-        let (is_unavailable, is_reduced) =
-            (engine.impact.is_unavailable(), engine.impact.short() > 0);
+        let (is_unavailable, is_reduced) = (engine.is_unavailable(), engine.impact.short() > 0);
         engine.step(events.peek().map_or(Duration::MAX, |it| it.at - engine.now));
         progress(engine);
         unavailable += u64::from(is_unavailable) * (engine.now.as_secs() - secs);
@@ -99,7 +101,7 @@ pub fn rehearse_with_progress(
             .insert(at, Entry { secs, text: format!("the last move ends; {}", copied(engine)) });
     }
     Timeline {
-        unavailable_secs: (!engine.impact.is_unavailable()).then_some(unavailable),
+        unavailable_secs: (!engine.is_unavailable()).then_some(unavailable),
         reduced_secs: (engine.impact.short() == 0).then_some(reduced),
         replicas_copied: engine.copies.len(),
         bytes_moved: engine.copied,
@@ -147,6 +149,9 @@ impl Told {
 
 /// What keeps the autopilot from working.
 fn conditions(engine: &Engine) -> BTreeSet<String> {
+    if !engine.world.has_master_quorum() {
+        return [NO_MASTER_QUORUM.to_owned()].into();
+    }
     let (record, mut all) = (record_of(&engine.state), BTreeSet::new());
     all.extend(
         record

@@ -11,6 +11,7 @@ use crate::plan::partition::{self, leader, lives};
 use crate::plan::reports::sum;
 use crate::state::State;
 use crate::wire::release::Release;
+use cfs_master_base::quorum::Quorum;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -84,8 +85,20 @@ pub struct Partition {
     pub leader: String,
 }
 
+/// A master that votes.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Voter {
+    pub addr: String,
+    /// The IP address of its host.
+    pub machine: String,
+    pub is_up: bool,
+}
+
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub struct World {
+    /// Empty where they are unknown, as in a backup.
+    #[serde(default)]
+    pub masters: Vec<Voter>,
     pub nodes: BTreeMap<String, Node>,
     pub data: BTreeMap<PartitionId, Partition>,
     pub meta: BTreeMap<PartitionId, Partition>,
@@ -169,6 +182,11 @@ impl World {
     pub(super) fn partition(&mut self, (kind, id): PartitionKey) -> &mut Partition {
         let all = if kind == PartitionKind::Data { &mut self.data } else { &mut self.meta };
         all.entry(id).or_default()
+    }
+
+    pub(super) fn has_master_quorum(&self) -> bool {
+        let up = self.masters.iter().filter(|it| it.is_up).count();
+        self.masters.is_empty() || Quorum::new(up, self.masters.len()).holds()
     }
 
     /// The master reaches the node.

@@ -7,8 +7,9 @@ use super::level::Group;
 use super::part::{Part, Replica};
 use super::status::{Cause, Progress, Proposal};
 use super::{DAY_SECS, HOUR_SECS, LOOKS_MAX};
+use crate::cluster::Cluster;
 use crate::copies::is_inherited;
-use crate::eligibility::{NewReplica, OF_REPLICAS};
+use crate::eligibility::{Facts, NewReplica, Site, OF_REPLICAS};
 use crate::limits::{DATA_NODE_RESERVED, GIB};
 use crate::model::{
     Autopilot, Brake, Duty, DutyMode, Move, PartitionKey, PartitionKind, PendingMove, Phase,
@@ -33,6 +34,29 @@ const DAILY_BYTES_MIN: u64 = 1 << 40;
 
 /// A node, and one of its disks.
 pub(super) type Place = (usize, usize);
+
+/// The share of a node or disk that a duty may fill, and the bytes that stay free in any case.
+fn fill_limit(cluster: &Cluster<'_>, kind: PartitionKind, duty: Duty) -> (f64, u64) {
+    match kind {
+        PartitionKind::Meta => (cluster.rules.meta_threshold.into(), 0),
+        PartitionKind::Data if duty == Duty::Heal || mutant!("every duty fills like a repair") => {
+            (REPAIR_FILL_MAX, DATA_NODE_RESERVED)
+        }
+        PartitionKind::Data => (FILL_MAX, DATA_NODE_RESERVED),
+    }
+}
+
+/// The bytes that `heal` may still put on a node.
+pub(crate) fn repair_room(cluster: &Cluster<'_>, node: &Site<'_>) -> u64 {
+    let (used, total) = match node.facts {
+        Facts::Data(_, report, _) => report.net_space(),
+        Facts::Meta(_, report, _) => (report.used, report.total),
+        Facts::Imagined => (0, 0),
+    };
+    let (limit, reserve) = fill_limit(cluster, node.kind, Duty::Heal);
+    let most = ((total as f64 * limit).round() as u64).min(total.saturating_sub(reserve));
+    most.saturating_sub(used)
+}
 
 #[derive(Clone, Copy, Default)]
 struct Running {
@@ -287,15 +311,7 @@ impl<'a> Planner<'a> {
         now: bool,
     ) -> Option<Place> {
         let (node, cluster) = (&self.layout.nodes[to], &self.layout.cluster);
-        let (limit, reserve) = match part.key.0 {
-            PartitionKind::Meta => (cluster.rules.meta_threshold.into(), 0),
-            PartitionKind::Data
-                if duty == Duty::Heal || mutant!("every duty fills like a repair") =>
-            {
-                (REPAIR_FILL_MAX, DATA_NODE_RESERVED)
-            }
-            PartitionKind::Data => (FILL_MAX, DATA_NODE_RESERVED),
-        };
+        let (limit, reserve) = fill_limit(cluster, part.key.0, duty);
         let has_room = |it: &Load| {
             it.peak(part.size) <= limit && it.peak(part.size.saturating_add(reserve)) < 1.0
         };

@@ -1,7 +1,6 @@
 //! `/restartPlan`: the order of a rolling restart, what each step would cost clients, and whether its processes are back.
 
 use crate::api::handlers::named::{self, Among};
-use crate::api::handlers::racks;
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::typed::host_of;
@@ -13,7 +12,7 @@ use crate::model::PartitionKind;
 use crate::plan::cluster::Cluster;
 use crate::view::masters::MasterView;
 use crate::view::restart::{Process, Step, MASTER};
-use crate::wire::reply::{quoted, ApiError};
+use crate::wire::reply::ApiError;
 use cfs_master_base::quorum::Quorum;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,7 +25,7 @@ pub(super) async fn restart_plan(ctx: Ctx) -> Result<Reply, ApiError> {
     // Those of a restart that was interrupted end by themselves.
     reports.withdrawals = Default::default();
     let cluster = moment.view(&reports);
-    let named = selected(&ctx, &cluster).await?;
+    let named = selected(&ctx).await?;
     let is_named = |addr: &str| named.as_ref().is_none_or(|it| it.contains(addr));
     let machines = all.iter().filter(|it| is_named(&it.addr)).map(|it| it.host.clone());
     let machines = BTreeSet::from_iter(
@@ -59,35 +58,14 @@ pub(super) async fn restart_plan(ctx: Ctx) -> Result<Reply, ApiError> {
 }
 
 /// `None`: all. A rack or zone includes the masters on its machines.
-async fn selected(ctx: &Ctx, cluster: &Cluster<'_>) -> Result<Option<BTreeSet<String>>, ApiError> {
+async fn selected(ctx: &Ctx) -> Result<Option<BTreeSet<String>>, ApiError> {
     let p = ctx.form()?;
-    let list = match (p.names("addr"), p.names("rack"), p.names("zone")) {
-        (false, false, false) => return Ok(None),
-        (true, false, false) => p.required("addr")?.to_owned(),
-        (true, ..) => return Err(ApiError::param("addr cannot be combined with rack or zone")),
-        (_, true, _) => racks::machines(ctx, p.required("rack")?, p.optional("zone"))?,
-        _ => return in_zone(ctx, cluster, p.required("zone")?).await.map(Some),
-    };
-    Ok(Some(named::all(ctx, &list, Among::StorageAndMasters).await?.into_iter().collect()))
-}
-
-async fn in_zone(
-    ctx: &Ctx,
-    cluster: &Cluster<'_>,
-    zone: &str,
-) -> Result<BTreeSet<String>, ApiError> {
-    let mut all =
-        BTreeSet::from_iter(cluster.nodes().filter(|it| it.2 == zone).map(|it| it.1.to_owned()));
-    if all.is_empty() {
-        return Err(ApiError::param(format!("no storage node is in zone {}", quoted(zone))));
+    match (p.names("addr"), p.names("rack") || p.names("zone")) {
+        (false, false) => return Ok(None),
+        (true, true) => return Err(ApiError::param("addr cannot be combined with rack or zone")),
+        _ => {}
     }
-    for member in ctx.master.members() {
-        let resolved = ctx.resolved(&member.addr).await;
-        if all.iter().any(|it| host_of(it) == host_of(&resolved)) {
-            all.insert(member.addr);
-        }
-    }
-    Ok(all)
+    Ok(Some(named::selected(ctx, "addr", Among::StorageAndMasters).await?.into_iter().collect()))
 }
 
 async fn of_master(ctx: &Ctx, it: &MasterView) -> Process {

@@ -2,7 +2,6 @@
 
 use crate::api::handlers::look;
 use crate::api::handlers::named::{self, Among};
-use crate::api::handlers::racks;
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::features::diagnostics::rules::stops;
@@ -14,18 +13,10 @@ use crate::state::State;
 use crate::wire::reply::{printable, ApiError};
 use cfs_master_base::quorum::Quorum;
 
-/// `/okToStop`: of several addresses, separated by commas, and a rack, all at the same time.
+/// `/okToStop`: of several addresses, separated by commas, and a rack or zone, all at the same time.
 pub async fn ok_to_stop(ctx: Ctx) -> Result<Reply, ApiError> {
-    let p = ctx.form()?;
-    let mut asked = Vec::new();
-    if p.has("addr") || !p.has("rack") {
-        asked.push(p.required("addr")?.to_owned());
-    }
-    if let Some(rack) = p.optional("rack") {
-        asked.push(racks::machines(&ctx, rack, p.optional("zone"))?);
-    }
-    let view = may_stop(&ctx, &named::all(&ctx, &asked.join(","), Among::StorageAndMasters).await?)
-        .await?;
+    let addrs = named::selected(&ctx, "addr", Among::StorageAndMasters).await?;
+    let view = may_stop(&ctx, &addrs).await?;
     ctx.verdict(&view, view.text())
 }
 

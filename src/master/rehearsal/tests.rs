@@ -1,0 +1,104 @@
+//! A node of five is lost, with its replicas of ten partitions.
+
+use super::*;
+use crate::limits::GIB;
+use crate::model::{DataPartition, Duty, DutyMode, PartitionKey, PartitionKind, ReplicaDisk};
+use crate::plan::autopilot::Obstacle;
+use crate::plan::world::{self, data_addr};
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// Each disk has 1,000 GiB. With the keys of the lost replicas.
+fn cluster(used_gib: u64) -> (Snapshot, Vec<PartitionKey>) {
+    let mut records = world::World::one_zone(5);
+    for n in 1..=5 {
+        records.edit_data_node(&data_addr(1, n), |it| it.all_disks = vec!["/d".into()].into());
+    }
+    let volume = records.volume(1);
+    let all = records.data_partitions(&volume, 10);
+    for dp in &all {
+        let replicas = dp.hosts.iter().map(|it| ReplicaDisk::new(it, "/d")).collect();
+        records.put(DataPartition { replicas, ..dp.clone() });
+    }
+    let mut it = Snapshot::of_records(records.state, world::WALL, 1_000 * GIB, 20 * GIB);
+    let data = it.world.nodes.values_mut().filter(|it| it.kind == PartitionKind::Data);
+    data.for_each(|it| it.disks[0].used = used_gib * GIB);
+    (it, all.iter().map(|dp| (PartitionKind::Data, dp.partition_id)).collect())
+}
+
+fn rehearsed(snapshot: Snapshot, events: Vec<(u64, Event)>) -> Timeline {
+    let mut engine = Engine::new(snapshot, 0);
+    engine.edit_autopilot(|it| it.settings.set_mode(&[Duty::Heal], DutyMode::On));
+    let schedule =
+        |(secs, event)| Scheduled { at: Duration::from_secs(secs), event, text: String::new() };
+    let mut has_no_end = |it: &Engine| assert!(it.now.as_secs() < 200_000, "{:?}", it.state.moves);
+    rehearse_with_progress(
+        &mut engine,
+        &Vec::from_iter(events.into_iter().map(schedule)),
+        &mut has_no_end,
+    )
+}
+
+fn lose(addrs: &[&str]) -> Event {
+    Event::Link(addrs.iter().map(|it| (*it).to_owned()).collect(), Link::Down)
+}
+
+#[test]
+fn a_forecast_agrees_with_a_rehearsal_of_the_same_loss() {
+    for used_gib in [200, 600, 920] {
+        let ((mut snapshot, keys), lost) = (cluster(used_gib), data_addr(1, 1));
+        let events = vec![(0, lose(&[&lost])), (0, Event::Approve(vec![lost.clone()]))];
+        let timeline = rehearsed(snapshot.clone(), events);
+        snapshot.world.nodes.get_mut(&lost).unwrap().link = Link::Down;
+        let it = forecast(snapshot, vec![lost], || false);
+        match timeline.reduced_secs {
+            Some(secs) => {
+                assert!(it.takes(&keys).unwrap().abs_diff(secs) <= secs / 10, "{it:?}, {secs}");
+                assert_eq!(it.obstacles(&keys), BTreeMap::new());
+            }
+            None => assert_eq!(it.obstacles(&keys), [(Obstacle::NoTarget, 10)].into()),
+        }
+        assert_eq!(timeline.reduced_secs.is_none(), used_gib > 900);
+    }
+}
+
+#[test]
+fn a_truncated_forecast_states_no_time() {
+    let ((mut snapshot, keys), lost) = (cluster(200), data_addr(1, 1));
+    snapshot.world.nodes.get_mut(&lost).unwrap().link = Link::Down;
+    let steps = std::cell::Cell::new(0);
+    let it = forecast(snapshot, vec![lost], || steps.replace(steps.get() + 1) > 3);
+    assert_eq!(it.takes(&keys), None);
+}
+
+#[test]
+fn nothing_is_healed_while_the_masters_have_no_quorum() {
+    let ((mut snapshot, _), node) = (cluster(200), data_addr(1, 1));
+    let voter = |addr: &str| Voter { addr: addr.into(), machine: String::new(), is_up: true };
+    snapshot.world.masters = ["a", "b", "c"].map(voter).into();
+    let play = |masters: &[&str], later: Option<Event>| {
+        let first = [(0, lose(&[&node])), (0, lose(masters))];
+        let it = rehearsed(
+            snapshot.clone(),
+            first.into_iter().chain(later.map(|it| (3_600, it))).collect(),
+        );
+        (it.unavailable_secs, it.replicas_copied)
+    };
+    assert_eq!(play(&["a"], None), (Some(0), 10));
+    assert_eq!(play(&["a", "b"], Some(Event::Approve(vec![node.clone()]))), (None, 0));
+    assert_eq!(play(&["a", "b"], Some(Event::Link(vec!["b".into()], Link::Up))), (Some(3_600), 10));
+}
+
+#[test]
+fn a_saved_copy_is_read_packed_or_unpacked_and_no_other_file_is() {
+    use std::io::{Read, Write};
+    let (packed, mut plain) = (cluster(200).0.write(), Vec::new());
+    flate2::read::GzDecoder::new(&packed[..]).read_to_end(&mut plain).unwrap();
+    for file in [&packed, &plain] {
+        assert_eq!(Snapshot::read(file).unwrap().state.data_partitions.len(), 10);
+    }
+    let mut zeros = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
+    zeros.write_all(&[0; 4_096]).unwrap();
+    let refusal = Snapshot::read(&zeros.finish().unwrap()).err().unwrap();
+    assert_eq!(refusal.to_string(), "not a saved copy of a cluster");
+}

@@ -1,0 +1,34 @@
+//! What `heal` will do about the replicas that are lost now: how long it takes, and what it cannot rebuild.
+//! The rehearsal engine computes it.
+
+use crate::autopilot::Obstacle;
+use crate::model::PartitionKey;
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct Forecast {
+    /// When each partition has a move, in seconds since the forecast began. Empty if it was truncated.
+    pub moves: BTreeMap<PartitionKey, Range<u64>>,
+    /// The partitions that are not rebuilt without an operator.
+    pub stuck: BTreeMap<PartitionKey, Obstacle>,
+}
+
+impl Forecast {
+    /// Seconds from the first move of these partitions to the end of the last. `None`: unknown, or none moves.
+    pub fn takes(&self, partitions: &[PartitionKey]) -> Option<u64> {
+        let moves = partitions.iter().filter_map(|key| self.moves.get(key));
+        let end = moves.clone().map(|it| it.end).max()?;
+        Some(end - moves.map(|it| it.start).min()?)
+    }
+
+    /// How many of these partitions each obstacle holds.
+    pub fn obstacles(&self, partitions: &[PartitionKey]) -> BTreeMap<Obstacle, usize> {
+        let mut counts = BTreeMap::new();
+        for obstacle in partitions.iter().filter_map(|key| self.stuck.get(key)) {
+            *counts.entry(*obstacle).or_default() += 1;
+        }
+        counts
+    }
+}
