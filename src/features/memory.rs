@@ -63,6 +63,7 @@ pub struct Memory {
     pub misplaced: BTreeMap<VolumeId, Vec<PartitionKey>>,
     pub zones_checked: Checked,
     pub(crate) tolerance: BTreeMap<VolumeId, Tolerance>,
+    pub(crate) forecast: super::diagnostics::run::forecast::Cache,
     /// Since when each thing needs care.
     pub onsets: Onsets,
     /// Nodes from which raft leaders were moved before a restart.

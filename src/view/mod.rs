@@ -6,6 +6,8 @@
 
 pub mod adoption;
 pub mod autopilot;
+#[doc(hidden)]
+pub mod capacity;
 pub mod client;
 pub mod cluster;
 pub mod data_partition;

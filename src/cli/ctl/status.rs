@@ -67,8 +67,9 @@ async fn screen(ctl: &Ctl) -> Result<String, Failure> {
         all["Health"] = health;
         return Ok(all.to_string());
     }
-    let (health, counts, it): (Health, _, _) =
-        (parse(&health.to_string())?, counts(&it), it.summary);
+    let health: Health = parse(&health.to_string())?;
+    let counts = counts(&it).into_iter().chain(room(&it));
+    let it = it.summary;
     let head = [("cluster", text(&it.name))].into_iter().chain(health_rows(&health));
     let rows = match sections(health.incidents.iter().take(LISTED_MAX).map(incident)) {
         none if none.is_empty() => fields(head.chain(counts)),
@@ -119,6 +120,20 @@ fn health_rows(
         .take(if incidents.is_empty() { LISTED_MAX } else { 0 })
         .map(|it| ("", coloured(&it.severity, format!("{}: {}: {}", it.code, it.what, it.count))));
     [("health", coloured(status, line))].into_iter().chain(each).collect()
+}
+
+/// One line if every zone has room, and otherwise one for each that lacks some.
+fn room(outlook: &Outlook) -> Vec<(&'static str, Cell)> {
+    let short = outlook.room.iter().filter(|it| !(it.can_create && it.can_heal));
+    let mut lines = Vec::from_iter(short.map(|it| it.text.clone()));
+    if lines.len() > LISTED_MAX {
+        let more = lines.split_off(LISTED_MAX).len();
+        lines.push(format!("and {more} more (--json lists them)"));
+    } else if lines.is_empty() && !outlook.room.is_empty() {
+        lines.push("in each zone a volume fits, and the largest machine can be healed".into());
+    }
+    let labels = ["room"].into_iter().chain(std::iter::repeat(""));
+    labels.zip(lines.into_iter().map(text)).collect()
 }
 
 pub fn counts(outlook: &Outlook) -> [(&'static str, Cell); 7] {

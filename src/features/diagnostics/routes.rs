@@ -17,6 +17,7 @@ use crate::api::handlers::racks;
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
+use crate::features::diagnostics::rules::tolerance;
 use crate::ids::PartitionId;
 use crate::model::{InternedList, Move, PartitionKind, QuietKind, Silence};
 use crate::plan::autopilot::record_of;
@@ -120,10 +121,16 @@ const QUIET_SECS_MAX: i64 = 30 * 86_400;
 
 /// `/health`.
 pub async fn health(ctx: Ctx) -> Result<Reply, ApiError> {
-    let ((health, incidents), masters) = (run::incidents(&ctx.master), ctx.master.members());
+    let ((health, incidents), masters) = (run::incidents(&ctx.master).await, ctx.master.members());
     let mut view = look(&ctx, |cluster| HealthView::of(cluster, health, &masters));
     view.tell(incidents);
     view.tolerate(ctx.master.live().features.tolerance.values().copied());
+    let voters = named::voters(&ctx).await;
+    let up = Vec::from_iter(voters.iter().filter(|it| it.is_up).map(|it| it.machine.as_str()));
+    look(&ctx, |cluster| {
+        let racks = tolerance::of_masters(cluster, (&up, voters.len()), |it| it);
+        view.mind_masters(racks, tolerance::of_masters(cluster, (&up, voters.len()), |it| it.zone));
+    });
     view.node_versions = ctx.master.node_releases.counts(ctx.master.env.wall().secs());
     view.client_versions = ctx.master.client_releases.counts(ctx.master.env.wall().secs());
     ctx.verdict(&view, view.text())

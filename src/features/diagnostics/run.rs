@@ -1,5 +1,6 @@
 //! Watches the health of the cluster, and prepares a node for its restart.
 
+pub(crate) mod forecast;
 pub(super) mod steering;
 
 use super::rules::health::{self, incidents, mutes, Health, Known, Masters, Muted, Symptom};
@@ -27,6 +28,7 @@ use crate::view::incident::Incident;
 use crate::wire::reply::ApiError;
 use futures::stream::{self, StreamExt};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Problems, nodes and zones that operators need not be told of, at the same time.
@@ -46,16 +48,16 @@ pub fn health(master: &Master) -> Health {
 }
 
 /// The same, with its problems grouped by cause.
-pub(super) fn incidents(master: &Master) -> (Health, Vec<Incident>) {
-    let (pilot, masters) = (master.live().pilot(), master.members());
-    let copy_rate = pilot.lock().copy_rate();
+pub(super) async fn incidents(master: &Arc<Master>) -> (Health, Vec<Incident>) {
+    let forecast = forecast::get(master).await.unwrap_or_default();
+    let masters = master.members();
     examine(master, |cluster, found, known, all| {
         let shown = mutes::hide(cluster, all);
         let cx = incidents::Context {
             cluster: *cluster,
             found,
             autopilot: &known.autopilot,
-            copy_rate,
+            forecast: &forecast,
             masters: &masters,
         };
         (dated(master, health::summarize(cluster, found, known, &shown)), incidents::of(cx, shown))
@@ -84,7 +86,7 @@ fn examine<T>(
     let (reports, found) = (live.reports.clone(), live.checks.found().clone());
     let (cluster, old) = (moment.view(&reports), live.old_masters.reasons().to_vec());
     let known = Known {
-        safeguards: live.safeguards.by_address().clone().into_iter().chain([own]).collect(),
+        safeguards: live.safeguards.by_address().chain([own]).collect(),
         outages: live.features.outages(&cluster),
         misplaced: live.features.misplaced.clone(),
         had_unrecorded: live.survey.had_unrecorded(),
@@ -94,6 +96,7 @@ fn examine<T>(
     let clocks = master.members().into_iter().filter_map(|it| Some((it.addr, it.clock_ahead?)));
     let others = Masters { silent: master.silent_masters(), clocks: clocks.collect(), old };
     let mut all = health::symptoms(&cluster, &found, &others, &known);
+    all.extend(health::master_disks(&master.disks_of_masters()));
     all.extend(health::not_joined(&master.raft().outsiders()));
     all.extend(health::old_clients(
         &cluster,

@@ -17,6 +17,7 @@ use crate::state::State;
 use crate::view::incident::Incident;
 use crate::view::masters::MasterView;
 
+use crate::view::units::count;
 use crate::wire::reply::{abridged, printable};
 use cfs_master_base::quorum::Quorum;
 use serde::Serialize;
@@ -169,6 +170,19 @@ impl HealthView {
             self.zones.working = 0;
             self.limits
                 .push("one zone failure would leave a volume without a writable partition".into());
+        }
+    }
+
+    /// Lowers those figures to what the masters tolerate.
+    pub(crate) fn mind_masters(&mut self, racks: usize, zones: usize) {
+        for (word, figure, most) in
+            [("rack", self.racks.as_mut(), racks), ("zone", Some(&mut self.zones), zones)]
+        {
+            if let Some(figure) = figure.filter(|it| most < it.working) {
+                figure.working = most;
+                let failures = count(most + 1, &format!("{word} failure"));
+                self.limits.push(format!("{failures} can cost the masters their quorum"));
+            }
         }
     }
 

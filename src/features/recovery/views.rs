@@ -81,7 +81,7 @@ impl RecoveryView {
     pub fn text(&self) -> String {
         let mut text = match self.ok {
             true if self.lost.is_empty() && self.meta.is_empty() => "OK: no data partition is awaiting recovery from these nodes\n".to_owned(),
-            true => "OK: no data partition is awaiting recovery from these nodes, but the partitions below cannot be recovered\n".to_owned(),
+            true => "nothing to do: the partitions below cannot be recovered, and no other one is awaiting recovery from these nodes\n".to_owned(),
             false => "not done: with --yes, each partition continues on its surviving replicas. Writes that only the lost nodes had are lost\n".to_owned(),
         };
         for (title, lines) in [

@@ -1,20 +1,30 @@
-//! Each master knows how its backups and its certificate stand. The leader asks the others.
+//! Each master knows how its backups, its disks and its certificate stand. The leader asks the others.
 
 use crate::limits;
 use crate::master::Master;
-use crate::plan::safeguards::{Backups, Safeguards};
+use crate::plan::safeguards::{Backups, Disk, Safeguards};
 use bytes::Bytes;
 use futures::future::join_all;
 use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+
+/// The response to [`ERRAND`].
+#[derive(PartialEq, Serialize, Deserialize)]
+struct Report {
+    #[serde(flatten)]
+    safeguards: Safeguards,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    disk: Option<Disk>,
+}
 
 /// What the other masters last reported, by address.
 #[derive(Default)]
-pub(crate) struct Others(BTreeMap<String, Safeguards>);
+pub(crate) struct Others(BTreeMap<String, Report>);
 
 impl Others {
-    pub(crate) fn by_address(&self) -> &BTreeMap<String, Safeguards> {
-        &self.0
+    pub(crate) fn by_address(&self) -> impl Iterator<Item = (String, Safeguards)> + '_ {
+        self.0.iter().map(|(addr, it)| (addr.clone(), it.safeguards.clone()))
     }
 }
 
@@ -25,6 +35,7 @@ pub(crate) const ERRAND: &[u8] = b"safeguards";
 #[derive(Default)]
 pub(crate) struct Own {
     backups: Mutex<Option<Backups>>,
+    disk: Mutex<Option<Disk>>,
     /// When it last knew its records to be current, unix seconds; 0: not since its start.
     current_at: Mutex<i64>,
 }
@@ -45,6 +56,20 @@ impl Master {
         *self.own.backups.lock() = Some(backups);
     }
 
+    /// Notes the one of its disks that is closest to full.
+    #[doc(hidden)]
+    pub fn note_disk(&self, disk: Option<Disk>) {
+        *self.own.disk.lock() = disk;
+    }
+
+    /// Those of all masters that have told theirs, by address.
+    pub(crate) fn disks_of_masters(&self) -> BTreeMap<String, Disk> {
+        let own = self.own.disk.lock().clone().map(|it| (self.own_addr(), it));
+        let live = self.live();
+        let others = live.safeguards.0.iter();
+        others.filter_map(|(addr, it)| Some((addr.clone(), it.disk.clone()?))).chain(own).collect()
+    }
+
     /// It is a member and knows a leader, so its records are those of the cluster.
     pub fn is_current(&self) -> bool {
         self.leadership().why_not_ready().is_none()
@@ -62,7 +87,8 @@ impl Master {
 }
 
 pub(crate) fn answer(master: &Master) -> Option<Bytes> {
-    serde_json::to_vec(&master.safeguards()).ok().map(Bytes::from)
+    let report = Report { safeguards: master.safeguards(), disk: master.own.disk.lock().clone() };
+    serde_json::to_vec(&report).ok().map(Bytes::from)
 }
 
 /// Asks the other masters. One that does not answer is named as silent, and of an older release

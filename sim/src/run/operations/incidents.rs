@@ -26,6 +26,13 @@ fn numbers_before(text: &Value, word: &str) -> Vec<u64> {
         .collect()
 }
 
+/// The time that an incident says the repair takes.
+fn stated_secs(next: &Value) -> u64 {
+    let time = next.as_str().and_then(|it| it.split_once("take about ")).map_or("", |it| it.1);
+    let [secs, minutes] = ["s", "min"].map(|unit| numbers_before(&time.into(), unit));
+    secs.iter().sum::<u64>() + 60 * minutes.iter().sum::<u64>()
+}
+
 impl Desk {
     pub(super) async fn events_are_true(&mut self) -> Judged {
         let events = self.order(EVENTS).await?;
@@ -123,6 +130,13 @@ impl Desk {
                 })
             };
             self.shows_now(EVENTS, "who has begun the move", is_listed).await?;
+            let began = self.now();
+            self.until("all is rebuilt", |it| {
+                it.state().data_partition_count_on(addr) == 0 && it.state().moves.is_empty()
+            })
+            .await?;
+            let (told, took) = (stated_secs(&it["Next"]), (self.now() - began).as_secs());
+            self.expect(took <= 2 * told, format!("it takes about {told} s, not {took}: {it}"))?;
         }
         self.pilot("set?duty=heal&mode=advise").await?;
         self.until("the rebuilds end", |it| it.state().moves.is_empty()).await?;

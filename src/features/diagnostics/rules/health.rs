@@ -15,7 +15,9 @@ mod volumes;
 pub(crate) use advice::Subject;
 use cases::{Cases, Name};
 pub use services::Outages;
-pub(crate) use {cases::Symptom, masters::not_joined, mutes::Muted, volumes::old_clients};
+pub(crate) use {
+    cases::Symptom, masters::master_disks, masters::not_joined, mutes::Muted, volumes::old_clients,
+};
 
 use crate::ids::VolumeId;
 use crate::model::PartitionKey;
@@ -88,7 +90,7 @@ pub(crate) fn codes() -> Vec<&'static str> {
         .chain(["NODE_FROZEN", "SCRUB_OVERDUE", "EXTENTS_ABSENT", "MASTER_STANDBY"])
         .chain(["NODE_SLOW", "DISK_SLOW", "NODE_FLAPPING", "ZONE_NAMES", "META_REPLICAS_DIFFER"])
         .chain(["DATA_CORRUPT", "CLUSTER_STARTING", "MASTER_NOT_JOINED", "VOLUME_OLD_CLIENT"])
-        .chain(["NODE_VERSION", "LEADER_OVERLOADED"])
+        .chain(["NODE_VERSION", "LEADER_OVERLOADED", "NODE_OUT_OF_MEMORY", "MASTER_DISK_FULL"])
         .collect()
 }
 
@@ -214,6 +216,7 @@ pub(crate) fn symptoms(
         .chain([
             nodes::frozen(cluster),
             nodes::too_old(cluster),
+            nodes::beyond_memory(cluster),
             nodes::twin_zones(cluster),
             moves(cluster),
             new_leader(cluster),

@@ -82,8 +82,15 @@ function tiles({ DataNodes, MetaNodes, Masters, Volumes, Partitions }) {
     tile("Volumes", "#/volumes", Volumes, "idle", ""));
 }
 
+/** @type {(room: Object[]) => string[]} */
+function roomLines(room) {
+  const short = room.filter((it) => !(it.CanCreate && it.CanHeal)).map((it) => it.Text);
+  if (short.length || !room.length) return short;
+  return ["In each zone a volume fits, and the largest machine can be healed."];
+}
+
 /** @type {(status: Object) => Element} */
-function capacityCard({ Space, Memory, Reserved = 0, SpaceForecast, MemoryForecast }) {
+function capacityCard({ Space, Memory, Reserved = 0, SpaceForecast, MemoryForecast, Room = [] }) {
   return card("Capacity", { id: "capacity" },
     el("div.row",
       el(`div.ring.figure.${fillTone(fill(Space))}`, { share: fill(Space) }, Space.Total ? percent(fill(Space)) : "–"),
@@ -93,6 +100,7 @@ function capacityCard({ Space, Memory, Reserved = 0, SpaceForecast, MemoryForeca
       el("div.row.apart", "Meta memory", el("small", usageText(Memory))),
       bar(fill(Memory), fillTone(fill(Memory)), "meta memory")),
     MemoryForecast && el("small", MemoryForecast),
+    ...roomLines(Room).map((line) => el("small", line)),
     el("small", "Raw capacity of the nodes that are up."));
 }
 

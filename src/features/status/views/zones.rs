@@ -3,8 +3,10 @@
 use super::Summary;
 use crate::features::status::rules::growth::{usage, Growth};
 use crate::model::PartitionKind;
+use crate::plan::capacity::Verdict;
 use crate::plan::cluster::Cluster;
 use crate::plan::reports::sum;
+use crate::view::capacity::RoomView;
 use crate::view::units::age;
 use serde::{Deserialize, Serialize};
 
@@ -30,10 +32,12 @@ pub struct Pool {
 #[serde(rename_all = "PascalCase")]
 pub struct ZoneRow {
     pub name: String,
-    /// `ok` or `closed`.
+    /// The first that holds of `down`, `full`, `closed` and `ok`.
     pub state: String,
     pub space: Pool,
     pub memory: Pool,
+    #[serde(default)]
+    pub room: Vec<RoomView>,
 }
 
 impl ZoneRow {
@@ -56,14 +60,21 @@ impl ZoneRow {
                 measured_secs,
             }
         };
-        let rows = cluster.state.zone_names().map(|name| Self {
-            name: name.into(),
-            state: super::first_word(
-                [(cluster.state.zones.get(name).is_some_and(|it| it.closed), "closed")],
-                "ok",
-            ),
-            space: pool(name, PartitionKind::Data, 1.0),
-            memory: pool(name, PartitionKind::Meta, cluster.rules.meta_threshold.into()),
+        let verdicts = Verdict::all(cluster);
+        let rows = cluster.state.zone_names().map(|name| {
+            let own = verdicts.iter().filter(|it| it.zone == name);
+            let states = [
+                (own.clone().any(|it| it.up == 0), "down"),
+                (own.clone().any(Verdict::is_full), "full"),
+                (cluster.state.zones.get(name).is_some_and(|it| it.closed), "closed"),
+            ];
+            Self {
+                name: name.into(),
+                state: super::first_word(states, "ok"),
+                space: pool(name, PartitionKind::Data, 1.0),
+                memory: pool(name, PartitionKind::Meta, cluster.rules.meta_threshold.into()),
+                room: own.map(RoomView::of).collect(),
+            }
         });
         rows.collect()
     }
@@ -80,6 +91,8 @@ pub struct Outlook {
     /// Of the zone that will be full first. Empty until growth has been measured.
     pub space_forecast: String,
     pub memory_forecast: String,
+    /// Of each zone and medium.
+    pub room: Vec<RoomView>,
 }
 
 impl Outlook {
@@ -101,6 +114,7 @@ impl Outlook {
             reserved,
             space_forecast: forecast(|it| &it.space),
             memory_forecast: forecast(|it| &it.memory),
+            room: zones.iter().flat_map(|it| it.room.clone()).collect(),
         }
     }
 }

@@ -3,6 +3,7 @@
 mod loss;
 mod outages;
 mod replicas;
+mod room;
 #[cfg(test)]
 mod tests;
 mod unsteady;
@@ -12,6 +13,7 @@ use super::cold_start;
 use super::Severity;
 use crate::plan::autopilot::Status;
 use crate::plan::cluster::Cluster;
+use crate::plan::forecast::Forecast;
 use crate::plan::partition::Found;
 use crate::view::incident::Incident;
 use crate::view::masters::MasterView;
@@ -29,8 +31,8 @@ pub(crate) struct Context<'a> {
     pub cluster: Cluster<'a>,
     pub found: &'a Found,
     pub autopilot: &'a Status,
-    /// Bytes a second of one copy.
-    pub copy_rate: u64,
+    /// Empty while there is none.
+    pub forecast: &'a Forecast,
     pub masters: &'a [MasterView],
 }
 
@@ -57,6 +59,7 @@ pub(crate) fn of(cx: Context<'_>, symptoms: Vec<Symptom>) -> Vec<Incident> {
     it.broken_disks();
     it.lost_replicas();
     it.findings();
+    it.room();
     it.masters_down();
     it.slow();
     it.flapping();
@@ -186,7 +189,7 @@ fn effect_of(code: &str) -> &'static str {
     match code {
         "PARTITION_NO_MAJORITY" | "PARTITION_NO_LEADER" => "reads and writes of their files stall",
         "VOLUME_NO_WRITES" | "VOLUME_FULL" => "clients cannot write new data",
-        "NODE_FULL" | "DISK_FULL" => "partitions on a full node or disk become read-only",
+        "MASTER_DISK_FULL" => "none on clients so far. A master exits when its disk is full",
         "PARTITION_SHORT" | "VOLUME_ZONES" | "ZONE_NAMES" => {
             "fewer failures are tolerated than intended"
         }

@@ -3,6 +3,9 @@
 use super::{Cases, Known, Masters, Severity, Symptom};
 use crate::features::diagnostics::rules::age;
 use crate::plan::cluster::Cluster;
+use crate::plan::safeguards::Disk;
+use crate::view::units::size;
+use std::collections::BTreeMap;
 
 /// A certificate is named so many seconds before it expires.
 const CERTIFICATE_NOTICE_SECS: i64 = 14 * 86_400;
@@ -93,5 +96,15 @@ pub(crate) fn not_joined(addrs: &[String]) -> Option<Symptom> {
         Severity::Warning,
         "masters that run with empty directories and are not members",
         "remove them if cfs-master ctl master list has them, then add them: cfs-master ctl master add ID ADDR",
+    )
+}
+
+pub(crate) fn master_disks(disks: &BTreeMap<String, Disk>) -> Option<Symptom> {
+    let low = disks.iter().filter(|(_, it)| it.is_low());
+    Cases::of(low.map(|(addr, it)| format!("{addr} {} ({} free)", it.path, size(it.free)))).problem(
+        "MASTER_DISK_FULL",
+        Severity::Warning,
+        "masters whose disk is nearly full",
+        "free space there, but delete nothing in walDir or storeDir (docs/operating/full.md)",
     )
 }

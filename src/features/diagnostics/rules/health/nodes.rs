@@ -7,14 +7,15 @@ use crate::plan::adoption::with_wrong_id;
 use crate::plan::autopilot::record_of;
 use crate::plan::broken::faults_on;
 use crate::plan::capability::{self, MOVES};
+use crate::plan::capacity::is_full;
 use crate::plan::cluster::Cluster;
+use crate::plan::eligibility::Site;
 use crate::plan::liveness::Liveness;
 use crate::plan::moves::disks::on_disk;
 use crate::plan::names::compare;
 use crate::plan::partition::{is_lost, Found, Partition};
 use crate::plan::strays::Stray;
 use crate::plan::unrecorded::{counter_of, unrecorded};
-use crate::plan::usable::meta_node_over_threshold;
 use crate::plan::volume::may_be_removed;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -44,7 +45,7 @@ pub(super) fn problems(cluster: &Cluster<'_>, maintained: &Maintained<'_>) -> [O
             leaving += usize::from(is_leaving(node) && !is_empty);
             empty += usize::from(is_leaving(node) && is_empty);
         } else if report.heard_at.is_some() {
-            if report.is_filled() {
+            if is_full(cluster, &Site::data(cluster, node)) {
                 full.add(&node.addr, None);
             }
             let disks = report
@@ -77,7 +78,7 @@ pub(super) fn problems(cluster: &Cluster<'_>, maintained: &Maintained<'_>) -> [O
         if liveness == Liveness::Inactive {
             silent.add(&node.addr, age(report.heard_at));
             holds_any |= cluster.state.meta_partition_count_on(&node.addr) > 0;
-        } else if report.heard_at.is_some() && meta_node_over_threshold(report, cluster.rules) {
+        } else if report.heard_at.is_some() && is_full(cluster, &Site::meta(cluster, node)) {
             full.add(&node.addr, None);
         }
     }
@@ -109,7 +110,7 @@ pub(super) fn problems(cluster: &Cluster<'_>, maintained: &Maintained<'_>) -> [O
             "DISK_FULL",
             Severity::Warning,
             "disks that are full or nearly full",
-            "delete data, or move partitions away: cfs-master ctl disk drain ADDR DISK --count N",
+            "add nodes, or delete data. If other disks have room: cfs-master ctl autopilot run space",
         ),
         ahead.problem(
             "NODE_CLOCK",
@@ -142,6 +143,21 @@ pub(super) fn frozen(cluster: &Cluster<'_>) -> Option<Symptom> {
         Severity::Warning,
         "storage nodes that accept connections but do not respond",
         "kill them (kill -9) and start them again. Do not resume them: a meta node would replay old requests, which can damage files",
+    )
+}
+
+/// A meta node continues to create files beyond its `totalMem`.
+pub(super) fn beyond_memory(cluster: &Cluster<'_>) -> Option<Symptom> {
+    let over = cluster.state.meta_nodes.values().filter_map(|node| {
+        let (report, liveness) = cluster.heard_meta_node(&node.addr);
+        let is_over = liveness.is_active() && report.total > 0 && report.used > report.total;
+        is_over.then(|| format!("{} ({:.0} %)", node.addr, 100.0 * report.ratio()))
+    });
+    Cases::of(over).problem(
+        "NODE_OUT_OF_MEMORY",
+        Severity::Error,
+        "meta nodes that use more than their configured memory",
+        "stop creating files, and add meta nodes or memory (docs/operating/full.md)",
     )
 }
 

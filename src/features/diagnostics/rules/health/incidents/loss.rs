@@ -11,7 +11,6 @@ use crate::plan::capability::MOVES;
 use crate::plan::cluster::Cluster;
 use crate::plan::moves::origin::Origin;
 use crate::plan::moves::precedence::is_stalled;
-use crate::plan::moves::settling::ON_DISK_AFTER;
 use crate::plan::partition::{Partition, Trouble};
 use crate::plan::waits::Reason;
 use crate::plan::writes::{Budgets, Outlook};
@@ -32,14 +31,12 @@ pub struct Loss {
     /// Partitions with a quorum, by their healthy replicas.
     working: BTreeMap<usize, usize>,
     pub without_quorum: usize,
-    /// Working partitions of which every node that is up is a host.
-    without_target: usize,
+    /// Those of them that `recover` can continue on a surviving replica.
+    pub recoverable: usize,
     /// Working partitions that cannot be rebuilt until nodes are upgraded.
     too_old: usize,
     moving: usize,
     bytes: u64,
-    /// Data nodes that are up.
-    targets: usize,
 }
 
 impl Loss {
@@ -51,15 +48,7 @@ impl Loss {
         is_lost: IsLost<'_>,
     ) -> Self {
         let (cluster, state) = (&cx.cluster, cx.cluster.state);
-        let up = [PartitionKind::Data, PartitionKind::Meta].map(|kind| {
-            cluster
-                .nodes()
-                .filter(|it| {
-                    it.0 == kind && cluster.reports.liveness(kind, it.1, cluster.now).is_active()
-                })
-                .count()
-        });
-        let (mut loss, mut volumes) = (Self { targets: up[0], ..Self::default() }, BTreeSet::new());
+        let (mut loss, mut volumes) = (Self::default(), BTreeSet::new());
         let mut add = |key @ (kind, id): PartitionKey,
                        volume: VolumeId,
                        [hosts, wanted, lost]: [usize; 3]| {
@@ -78,13 +67,13 @@ impl Loss {
             if !Quorum::new(voting, hosts).holds()
                 || checked.is_some_and(|it| it.trouble == Trouble::NoMajority)
             {
+                loss.recoverable += usize::from(kind == PartitionKind::Data && hosts > lost);
                 return loss.without_quorum += 1;
             }
             *loss.working.entry(left).or_default() += 1;
             let is_too_old = needs_upgrade(cluster, key, |host| !are_down || !nodes.contains(host));
             loss.too_old += usize::from(is_too_old);
             loss.moving += usize::from(mv.is_some_and(|it| !is_stalled(state, it)));
-            loss.without_target += usize::from(hosts <= wanted && up[kind as usize] <= voting);
             let reported =
                 cluster.reports.data_partition(id).filter(|_| kind == PartitionKind::Data);
             loss.bytes = loss.bytes.saturating_add(reported.map_or(0, |it| it.used()));
@@ -152,15 +141,6 @@ impl Loss {
             _ => false,
         }
     }
-
-    /// The time that all copies take, at the rate of the last moves.
-    fn secs(&self, cx: &Context<'_>) -> u64 {
-        let all: usize = self.working.values().sum();
-        let sources = self.targets.min(cx.cluster.rules.node_set_capacity as usize);
-        let slots = sources * record_of(cx.cluster.state).settings.node_copies as usize;
-        let copies = all.min(slots).max(1) as u64;
-        self.bytes / copies / cx.copy_rate.max(1) + 2 * ON_DISK_AFTER.as_secs()
-    }
 }
 
 /// A host that takes part in the copy is too old, or every other node is.
@@ -211,41 +191,91 @@ impl Triage<'_> {
         let (cx, record, all) =
             (&self.cx, record_of(self.cx.cluster.state), loss.working.values().sum::<usize>());
         let heal = cx.autopilot.duties.get(&Duty::Heal);
-        let blocked = heal
-            .and_then(|it| it.blocked.iter().find(|it| it.0.needs_operator()))
-            .filter(|_| loss.without_quorum == 0);
-        let (takes, by_itself) = (age(loss.secs(cx)), (remedy.meanwhile, String::new()));
+        let takes = cx
+            .forecast
+            .takes(&loss.partitions)
+            .map(|it| format!(", and should take about {}", age(it)));
+        let (takes, by_itself) = (takes.unwrap_or_default(), (remedy.meanwhile, String::new()));
+        let blocked = self.obstacles(loss);
+        let stuck: usize = blocked.values().sum();
         let reason = remedy.waits_for.or_else(|| cx.autopilot.reason_of_duty(&record, Duty::Heal));
+        let is_held = matches!(reason, Some(Reason::NodeHeld { .. })) && stuck < all;
         let (next, mut action) = match reason {
             _ if all == 0 => (String::new(), by_itself),
             _ if loss.too_old > 0 => {
-                let text = format!("{} cannot be rebuilt, because nodes are too old", count(loss.too_old, "partition"));
-                (text, ("bring the replicas back, or upgrade the nodes that NODE_VERSION lists", String::new()))
+                let text = format!(
+                    "{} cannot be rebuilt, because nodes are too old",
+                    count(loss.too_old, "partition")
+                );
+                (
+                    text,
+                    (
+                        "bring the replicas back, or upgrade the nodes that NODE_VERSION lists",
+                        String::new(),
+                    ),
+                )
             }
             _ if loss.moving > 0 => {
-                let text = format!("rebuilding is in progress: {} with {} left, which should take about {takes}", count(all, "partition"), size(loss.bytes));
+                let text = format!(
+                    "rebuilding is in progress: {} with {} left{takes}",
+                    count(all, "partition"),
+                    size(loss.bytes)
+                );
                 (text, by_itself)
             }
-            _ if loss.without_target == all => {
-                ("nothing is rebuilt, because no other node can take the replicas".into(), ("start the nodes that are down, or add one (docs/operating/add-nodes.md)", String::new()))
+            _ if stuck >= all && !cx.forecast.stuck.is_empty() => {
+                ("nothing is rebuilt".into(), by_itself)
             }
-            Some(Reason::NodeMayReturn { secs }) => (format!("rebuilding starts in {}, and should take about {takes}", age(secs)), by_itself),
-            Some(Reason::DutyNotOn { mode, .. }) => (format!("nothing is rebuilt automatically, because the autopilot's heal mode is \"{}\"", mode.text()), remedy.by_hand),
-            Some(Reason::NodeHeld { brake, .. }) => (format!("nothing is rebuilt, because {}", explain(brake)), remedy.by_hand),
+            Some(Reason::NodeMayReturn { secs }) => {
+                (format!("rebuilding starts in {}{takes}", age(secs)), by_itself)
+            }
+            Some(Reason::DutyNotOn { mode, .. }) => (
+                format!(
+                    "nothing is rebuilt automatically, because the autopilot's heal mode is \"{}\"",
+                    mode.text()
+                ),
+                remedy.by_hand.clone(),
+            ),
+            Some(Reason::NodeHeld { brake, .. }) => {
+                (format!("nothing is rebuilt, because {}", explain(brake)), remedy.by_hand.clone())
+            }
             Some(held @ Reason::DutyHeld { .. }) => (held.to_string(), by_itself),
-            _ if blocked.is_some() => ("rebuilding waits".into(), ("", String::new())),
             _ if heal.is_some_and(|it| it.blocked.iter().any(|it| it.0 == Obstacle::MayReturn)) => {
-                (format!("rebuilding starts when the replicas have been gone for {}, and should take about {takes}", age(record.settings.wait_secs)), by_itself)
+                (
+                    format!(
+                        "rebuilding starts when the replicas have been gone for {}{takes}",
+                        age(record.settings.wait_secs)
+                    ),
+                    by_itself,
+                )
             }
-            _ => (format!("rebuilding starts shortly, and should take about {takes}"), by_itself),
+            _ => (format!("rebuilding starts shortly{takes}"), by_itself),
         };
         let mut next = Vec::from_iter(Some(next).filter(|it| !it.is_empty()));
-        next.extend(blocked.filter(|_| loss.without_target.max(loss.too_old) < all).map(
-            |(why, number)| format!("{} blocked: {}", count(*number, "partition"), why.text()),
-        ));
+        next.extend(blocked.iter().map(|(why, number)| {
+            format!("{} blocked: {}", count(*number, "partition"), why.text())
+        }));
+        if stuck > 0 && action.0 == remedy.meanwhile {
+            action.0 = match blocked.contains_key(&Obstacle::NoTarget) {
+                true => "bring the replicas back, or add nodes (docs/operating/full.md)",
+                false => "bring the replicas back, or unblock their partitions",
+            };
+        }
         if loss.without_quorum > 0 {
             next.push("Partitions without a quorum wait for their replicas".into());
-            action = ("bring the replicas back now, which loses nothing. Only if they are permanently lost, preview a recovery:", with_nodes(&["recover"], nodes));
+            action = if loss.recoverable > 0 {
+                next.extend(
+                    is_held.then(|| format!("To rebuild the others: {}", remedy.by_hand.1)),
+                );
+                ("bring the replicas back now, which loses nothing. Only if they are permanently lost, preview a recovery:", with_nodes(&["recover"], nodes))
+            } else if is_held {
+                ("bring the replicas back now: no command can recover those without a quorum. If that takes long, rebuild the others:", remedy.by_hand.1)
+            } else {
+                (
+                    "bring the replicas back now: no command can recover those without a quorum",
+                    String::new(),
+                )
+            };
         }
         let nodes = nodes.iter().map(|it| it.to_string()).collect();
         Incident {
@@ -256,6 +286,24 @@ impl Triage<'_> {
             nodes,
             ..Incident::default()
         }
+    }
+
+    /// What keeps partitions with a quorum from being rebuilt: by the forecast, or else what `heal` has found anywhere.
+    fn obstacles(&self, loss: &Loss) -> BTreeMap<Obstacle, usize> {
+        let mut all = self.cx.forecast.obstacles(&loss.partitions);
+        let has_forecast = self.cx.forecast.moves.len() + self.cx.forecast.stuck.len() > 0;
+        if !has_forecast && !loss.working.is_empty() {
+            let heal = self.cx.autopilot.duties.get(&Duty::Heal);
+            all.extend(
+                heal.iter().flat_map(|it| &it.blocked).filter(|it| it.0.needs_operator()).copied(),
+            );
+        }
+        all.retain(|why, _| match why {
+            Obstacle::NoQuorum => loss.without_quorum == 0,
+            Obstacle::Forbidden => loss.too_old == 0,
+            _ => true,
+        });
+        all
     }
 
     /// The volumes that have no writable partition in the view of every client.

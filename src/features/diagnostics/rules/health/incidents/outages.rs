@@ -55,7 +55,7 @@ impl Triage<'_> {
         let by_hand = match reason {
             Reason::NodeHeld { .. } => (
                 "check power and network, and start what is down. Only if it is permanently lost:",
-                with_nodes(&["autopilot", "approve"], nodes),
+                approval(&cx.cluster, nodes),
             ),
             _ => (
                 "start it. To have its replicas rebuilt if it stays down:",
@@ -76,13 +76,22 @@ impl Triage<'_> {
         } else if loss.partitions.is_empty() {
             (it.action, it.command) =
                 ("start it, or remove it from the cluster:".into(), ctl(["node", "drain", first]));
-        } else if loss.without_quorum > 0 {
+        } else if loss.recoverable > 0 {
             it.command = with_nodes(&["recover"], all_down);
         }
         self.add("NODE_DOWN", it, |code, case| match code {
             "NODE_FROZEN" | "NODE_FLAPPING" | "AUTOPILOT_HELD" => nodes.contains(case.thing()),
             _ => loss.explains(&cx, code, case),
         });
+    }
+}
+
+/// The command that approves these nodes: as a zone if they are all of one.
+fn approval(cluster: &Cluster<'_>, down: &BTreeSet<&str>) -> String {
+    let zone = cluster.nodes().find(|it| down.contains(it.1)).map_or("", |it| it.2);
+    match cluster.nodes().all(|it| down.contains(it.1) == (it.2 == zone)) {
+        true => ctl(["autopilot", "approve", "--zone", zone]),
+        false => with_nodes(&["autopilot", "approve"], down),
     }
 }
 

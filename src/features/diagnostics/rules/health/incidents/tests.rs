@@ -1,6 +1,7 @@
 use super::super::{mutes, symptoms, Known, Masters, Muted};
 use super::*;
 use crate::model::{Damage, DataNode, DataPartition, Finding, PartitionKind, ReplicaDisk, Silence};
+use crate::plan::autopilot::Obstacle;
 use crate::plan::data_partition::check_volume;
 use crate::plan::world::{data_addr, data_heartbeat, meta_heartbeat, World};
 
@@ -39,12 +40,16 @@ fn checked(world: &mut World) -> (Found, Vec<Symptom>) {
 }
 
 fn incidents(world: &mut World) -> Vec<Incident> {
+    incidents_with(world, &Forecast::default())
+}
+
+fn incidents_with(world: &mut World, forecast: &Forecast) -> Vec<Incident> {
     let (found, all) = checked(world);
     let cx = Context {
         cluster: world.view(),
         found: &found,
         autopilot: &Status::default(),
-        copy_rate: 1,
+        forecast,
         masters: &[],
     };
     of(cx, mutes::hide(&world.view(), all))
@@ -107,4 +112,34 @@ fn a_missing_disk_and_a_damaged_replica_are_each_one_incident() {
     let [it] = &incidents(&mut world).try_into().unwrap();
     assert_eq!(it.cause, "Disk /a b of 10.1.1.3:17310 is missing");
     assert_eq!(it.command, "cfs-master ctl disk drain 10.1.1.3:17310 '/a b' --wait");
+}
+
+#[test]
+fn full_nodes_are_one_incident_for_each_resource_with_a_remedy_that_is_possible() {
+    let (mut world, dp) = world();
+    for addr in (1..=4).map(|it| data_addr(1, it)) {
+        let report = crate::plan::world::data_report(&dp, addr == dp.hosts[0]);
+        let held = dp.hosts.contains(&addr).then_some(report);
+        world.hear_data(&addr, data_heartbeat(1000, 999, held.as_slice()));
+    }
+    world.hear_meta(&crate::plan::world::meta_addr(1, 1), meta_heartbeat(64, 70, &[]));
+    let all = incidents(&mut world);
+    let codes = Vec::from_iter(all.iter().map(|it| (&*it.code, &*it.command)));
+    assert_eq!(codes.len(), 2, "{all:?}");
+    assert!(codes.contains(&("NODE_OUT_OF_MEMORY", "")), "{all:?}");
+    let data = all.iter().find(|it| it.code == "NODE_FULL").unwrap();
+    assert!(data.cause.starts_with("4 data nodes are full"), "{data:?}");
+    assert!(data.effect.contains("no volume or partition can be created"), "{data:?}");
+    assert!(data.action.starts_with("Add 2 data nodes"), "{data:?}");
+}
+
+#[test]
+fn no_rebuild_is_promised_that_the_forecast_finds_blocked() {
+    let (mut world, dp) = world();
+    pass_without(&mut world, &dp, &[3]);
+    let mut forecast = Forecast::default();
+    forecast.stuck.insert((PartitionKind::Data, dp.partition_id), Obstacle::NoTarget);
+    let [it] = &incidents_with(&mut world, &forecast).try_into().unwrap();
+    assert!(it.next.starts_with("Nothing is rebuilt. 1 partition blocked: no eligible"), "{it:?}");
+    assert!(it.action.contains("add nodes") && it.command.is_empty(), "{it:?}");
 }
