@@ -270,6 +270,8 @@ async fn run(Ready { env, config, config_text }: Ready, offset: UtcOffset) -> Re
         tracing::error!(target: ALWAYS, "tlsCert or its CA certificate has expired: clients will reject it");
     }
     let backups = tokio::spawn(stores::back_up_regularly(running.master.clone()));
+    let events = tokio::spawn(cli::event_file::keep(running.master.clone()));
+    let disks = tokio::spawn(cli::free_space::measure_regularly(running.master.clone()));
     if let Some(consul) = consul {
         tokio::spawn(consul.renew_regularly());
     }
@@ -281,6 +283,8 @@ async fn run(Ready { env, config, config_text }: Ready, offset: UtcOffset) -> Re
     };
     tracing::info!("shutting down");
     backups.abort();
+    disks.abort();
+    events.abort();
     if tokio::time::timeout(STOPS_WITHIN, running.stop()).await.is_err() {
         // A clean shutdown would wait for the disk too. What was acknowledged is on stable storage.
         let why = failure.unwrap_or_else(|| "a disk is unresponsive".to_owned());

@@ -9,6 +9,8 @@ pub mod config_file;
 pub mod consul;
 pub mod ctl;
 pub mod dev;
+pub mod event_file;
+pub mod free_space;
 pub mod init;
 pub mod inspect;
 pub mod preflight;

@@ -186,6 +186,8 @@ fn a_dry_run_changes_nothing_and_bad_input_is_refused() {
         ("user grant root demo perm:builtin:Readonly", "known policy"),
         ("quota create demo /none --max-files 1", "no directory"),
         ("events --count 10001", "at most 10000"),
+        ("autopilot approve --rack= --zone default", "rack"),
+        ("ok-to-stop --zone nowhere", "no storage node is in zone"),
         ("files --node @9", "no node"),
         ("partition list --count 10001", "at most 10000"),
     ] {
@@ -288,6 +290,22 @@ async fn a_lone_master_says_what_a_quorum_needs() {
         let Ran { code, out, err } = ctl(line);
         assert!(code == 2 && out.contains("1 of 3 can vote, and 2 must"), "{line}: {out}{err}");
     }
+    let Ran { code, out, err } = ctl("events");
+    assert!(code == 0 && out.contains("election") && err.contains("no quorum"), "{out}{err}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn events_survive_a_stop_of_all_masters() {
+    let mut masters = started(Masters::new(197, 1, Map::new()).unwrap()).await;
+    let elections = || run(("CFS_MASTER_ADDR", "127.0.197.1"), "events --about election").out;
+    let file = masters.dir.path().join("m1/wal/events.json");
+    while !file.exists() {
+        tokio::time::sleep(std::time::Duration::from_millis(200)).await;
+    }
+    let before = elections();
+    masters.kill(1).await;
+    let _masters = started(masters).await;
+    assert!(before.contains("leads in term") && elections().starts_with(&before), "{before}");
 }
 
 #[test]
@@ -432,6 +450,8 @@ fn a_rehearsal_repeats_exactly_from_its_copy_and_changes_nothing() {
         ("--then 5m restore node=@101 --set wait=10M", 0, "reduced redundancy: for 0:05:00"),
         ("--from backup --disk-size 8TiB --partition-size 60", 0, "GiB copied"),
         ("--from backup", 2, "a backup has no sizes"),
+        ("--save backup", 2, "is not a saved copy"),
+        ("--lose node=@1,@2", 1, "THE MASTERS HAVE NO QUORUM"),
         ("--lose zone=nowhere", 2, "the cluster has no zone nowhere"),
         ("--then 1h burn node=@102", 2, "expected lose WHAT"),
         ("--set node-copies=0", 2, "expected 1 to 64"),

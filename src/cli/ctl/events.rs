@@ -1,8 +1,8 @@
 //! `cfs-master ctl events`.
 
 use super::output::{note, print, print_json};
-use super::request::to;
-use super::{watch, Ctl, Outcome};
+use super::request::{to, Request};
+use super::{quorum, watch, Ctl, Outcome};
 use cfs_master::features::status::views::Event;
 use cfs_master::go::GoTime;
 use cfs_master::wire::reply::printable;
@@ -34,18 +34,37 @@ fn line(it: &Event) -> String {
     format!("{}  {:<15} {}", GoTime::of_secs(it.at), printable(&it.kind), printable(&it.text))
 }
 
+fn lines(all: Vec<Event>) -> String {
+    all.iter().map(line).reduce(|a, b| a + "\n" + &b).unwrap_or("No events.".into())
+}
+
 impl Events {
+    fn request(&self, path: &str) -> Request {
+        let count = self.count.or(self.since.as_ref().map(|_| COUNT_MAX));
+        to(path).given("about", &self.about).given("since", &self.since).given("count", &count)
+    }
+
+    /// Lists the events of the master that knows the latest one.
+    async fn without_quorum(&self, ctl: &Ctl) -> Outcome {
+        let lists = quorum::ask_each::<Vec<Event>>(ctl, &self.request("/status/ownEvents")).await;
+        let latest = lists.into_iter().max_by_key(|all| (all.last().map(|it| it.at), all.len()));
+        let all = latest.ok_or("the masters have no quorum, and none lists its own events")?;
+        note("the masters have no quorum, so the latest events may be missing: cfs-master ctl status");
+        if ctl.json {
+            print_json(&all)
+        } else {
+            print(&lines(all))
+        }
+    }
+
     pub async fn run(&self, ctl: &Ctl) -> Outcome {
-        let all = to("/status/events").given("about", &self.about);
-        let first = all
-            .clone()
-            .given("since", &self.since)
-            .given("count", &self.count.or(self.since.as_ref().map(|_| COUNT_MAX)));
+        let (all, first) =
+            (to("/status/events").given("about", &self.about), self.request("/status/events"));
         if !self.watch {
-            let lines = |all: Vec<Event>| {
-                all.iter().map(line).reduce(|a, b| a + "\n" + &b).unwrap_or("No events.".into())
+            return match quorum::unless_lost(ctl, ctl.render(first, lines)).await {
+                Ok(outcome) => outcome,
+                Err(_) => self.without_quorum(ctl).await,
             };
-            return ctl.render(first, lines).await;
         }
         let recent = |polled: Instant| {
             all.clone()

@@ -2,13 +2,14 @@
 
 use super::answer::{ask, parse};
 use super::output::{fields, number, print, sections, state, table, text};
-use super::request::to;
+use super::request::{to, Request};
 use super::status::{counts, incident};
 use super::{Ctl, Outcome};
 use cfs_master::features::status::views::{GroupStatus, MasterRow, Outlook};
 use cfs_master::view::units::age;
 use comfy_table::Cell;
 use futures::future::join_all;
+use serde::de::DeserializeOwned;
 use serde_json::json;
 use std::future::Future;
 use std::process::ExitCode;
@@ -50,18 +51,20 @@ pub async fn or_explain(ctl: &Ctl, command: impl Future<Output = Outcome>) -> Ou
         .unwrap_or_else(|screen| print(&screen).map(|_| ExitCode::from(2)))
 }
 
+/// The responses of the masters that give one at once.
+pub async fn ask_each<T: DeserializeOwned>(ctl: &Ctl, request: &Request) -> Vec<T> {
+    let asked = ctl.client.masters().unwrap_or_default().into_iter().map(|addr| async move {
+        let answer = timeout(RESPONDS_WITHIN, ask(&ctl.client.only(&addr).ok()?, request)).await;
+        parse(&answer.ok()?.ok()?).ok()
+    });
+    join_all(asked).await.into_iter().flatten().collect()
+}
+
 /// All masters are asked, because one may be cut off from a working majority.
 async fn lost(ctl: &Ctl) -> Option<String> {
-    let asked = ctl.client.masters().ok()?.into_iter().map(|addr| async move {
-        let answer =
-            timeout(RESPONDS_WITHIN, ask(&ctl.client.only(&addr).ok()?, &to("/status/masters")))
-                .await;
-        parse::<GroupStatus>(&answer.ok()?.ok()?).ok()
-    });
-    let it = join_all(asked)
+    let it = ask_each::<GroupStatus>(ctl, &to("/status/masters"))
         .await
         .into_iter()
-        .flatten()
         .max_by_key(|it| (it.incident.is_none(), it.voting, it.last_known.is_some()))?;
     let told = it.incident.as_ref()?;
     if ctl.json {

@@ -20,6 +20,8 @@ use crate::plan::cluster::Cluster;
 use crate::plan::partition::Found;
 use crate::wire::reply::{code, quoted, ApiError};
 
+const EVENTS: &[Input] = &[may("since", Text), may("about", Text), may("count", U32)];
+
 pub const ROUTES: &[Route] = &[
     open("/", GET, Any, Read, Anyone, "the console for browsers").to(&console::page),
     read(
@@ -39,8 +41,18 @@ pub const ROUTES: &[Route] = &[
     )
     .to(&masters),
     read("/status/events", "up to 10,000 events, oldest first; requests need the operator role")
-        .reads(&[may("since", Text), may("about", Text), may("count", U32)])
+        .reads(EVENTS)
         .to(&events),
+    open(
+        "/status/ownEvents",
+        GET,
+        Any,
+        Read,
+        Reader,
+        "the events that this master knows; needs no quorum",
+    )
+    .reads(EVENTS)
+    .to(&events),
     read("/status/top", "the busiest volumes, data partitions and disks")
         .reads(&[may("count", U32)])
         .to(&top),

@@ -3,9 +3,11 @@
 use crate::model::{Brake, DutyMode};
 use crate::plan::autopilot::{explain, record_of, Status};
 use crate::plan::broken::faults_on;
+use crate::plan::capacity::Verdict;
 use crate::plan::cluster::Cluster;
 use crate::plan::liveness::Liveness;
 use crate::plan::meta_scrub::MetaScrubs;
+use crate::plan::partition::{Found, Trouble, Troubled};
 use crate::plan::slow::Steering;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,6 +28,8 @@ pub enum Condition {
     Differs,
     NodeHeld(Brake),
     DutyHeld(Brake),
+    Unavailable,
+    ZoneFull,
 }
 
 /// The subjects of each condition that holds. The words of a subject are what `--about` finds.
@@ -61,6 +65,14 @@ impl Condition {
             (Self::NodeHeld(_) | Self::DutyHeld(_), false) => {
                 ("brake-lifted", "a brake has lifted")
             }
+            (Self::Unavailable, true) => {
+                ("volume-unavailable", "volume has partitions without a quorum")
+            }
+            (Self::Unavailable, false) => {
+                ("volume-available", "volume has no partition without a quorum")
+            }
+            (Self::ZoneFull, true) => ("zone-full", "zone has no room for new partitions"),
+            (Self::ZoneFull, false) => ("zone-has-room", "zone is no longer full"),
             (Self::Lost, false) => return None,
         };
         Some((kind, text.to_owned()))
@@ -73,7 +85,7 @@ pub const DOWN: &str = "node-down";
 /// What holds now. Where a new leader cannot tell yet, what held `before` goes on.
 pub fn observe(
     cluster: &Cluster<'_>,
-    autopilot: &Status,
+    (autopilot, found): (&Status, &Found),
     silent_masters: Vec<String>,
     before: &Conditions,
 ) -> Conditions {
@@ -111,6 +123,14 @@ pub fn observe(
             .keys()
             .for_each(|disk| add(DiskFailed, &format!("{} {disk}", node.addr)));
     }
+    let has_no_quorum = |it: &Troubled| it.trouble == Trouble::NoMajority;
+    let stalled = found.iter().filter(|(_, it)| it.troubled.iter().any(has_no_quorum));
+    for volume in stalled.filter_map(|((_, id), _)| state.volumes.get(id)) {
+        add(Unavailable, &volume.name);
+    }
+    for it in Verdict::of_full(cluster) {
+        add(ZoneFull, &format!("{} {}", it.zone, it.kind.word()));
+    }
     for mark in reports.slow().current() {
         add(Slow, &mark.device);
         match mark.steering {
@@ -142,7 +162,7 @@ pub fn observe(
     record.hold.iter().for_each(|_| add(DutyHeld(Brake::Hold), &"autopilot"));
     let is_new = autopilot.duties.values().all(|it| it.brake == Some(Brake::NewLeader));
     let unknown = before.iter().filter(|(condition, _)| match condition {
-        DiskFailed | MasterDown => reports.presumes(cluster.now),
+        DiskFailed | MasterDown | Unavailable | ZoneFull => reports.presumes(cluster.now),
         DutyHeld(brake) => is_new && *brake != Brake::Hold,
         _ => false,
     });

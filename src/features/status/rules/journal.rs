@@ -1,4 +1,4 @@
-//! The events that leaders have observed. Every master keeps them in memory, outside the raft log.
+//! The events that leaders have observed. Every master keeps them outside the raft log; the daemon saves them in a file.
 //!
 //! Moves and requests are not in it: their records are replicated already.
 
@@ -40,6 +40,12 @@ pub struct Entry {
 pub struct Tail {
     entries: Vec<Entry>,
     open: Conditions,
+}
+
+impl Tail {
+    pub fn end(&self) -> Position {
+        self.entries.last().map(|it| it.position).unwrap_or_default()
+    }
 }
 
 #[derive(Default)]

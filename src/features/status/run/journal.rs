@@ -70,6 +70,26 @@ pub fn remember(master: &Master, problems: Vec<String>) {
     shared.growth.lock().sample(&cluster);
 }
 
+/// This master's events as JSON, unless they end at `saved`, which is then updated.
+pub fn export(master: &Master, saved: &mut (u64, u64)) -> Option<Vec<u8>> {
+    let journal = master.recorded.journal.events.lock();
+    let is_news = std::mem::replace(saved, journal.last()) != journal.last();
+    is_news.then(|| serde_json::to_vec(&journal.tail(Position::default())).ok())?
+}
+
+/// Adds the events of an earlier [`export`].
+///
+/// # Errors
+/// They cannot be read.
+pub fn import(master: &Master, json: &[u8]) -> serde_json::Result<()> {
+    let tail: Tail = serde_json::from_slice(json)?;
+    // A later term is of another raft log, as before a rollback and a second takeover.
+    if tail.end().0 <= master.raft().role().term.0 {
+        master.recorded.journal.events.lock().merge(tail);
+    }
+    Ok(())
+}
+
 /// The leader's round.
 pub async fn observe(master: &Master, term: Term) {
     let shared = &master.recorded.journal;
@@ -84,7 +104,10 @@ pub async fn observe(master: &Master, term: Term) {
     if flapping != *reports.flapping() {
         master.live().reports.set_flapping(flapping);
     }
-    let pilot = master.live().pilot();
+    let (pilot, found) = {
+        let live = master.live();
+        (live.pilot(), live.checks.found().clone())
+    };
     let reports = master.reports();
     let (cluster, autopilot) = (moment.view(&reports), pilot.lock().status());
     let mut journal = shared.events.lock();
@@ -95,8 +118,12 @@ pub async fn observe(master: &Master, term: Term) {
     }
     // In standby all nodes appear to be down.
     if master.standby.reason().is_none() {
-        let now =
-            conditions::observe(&cluster, &autopilot, master.silent_masters(), journal.open());
+        let now = conditions::observe(
+            &cluster,
+            (&autopilot, &found),
+            master.silent_masters(),
+            journal.open(),
+        );
         journal.follow(&cluster, term.0, now);
     }
     journal.after(before).for_each(|it| tracing::info!(kind = it.kind, "event: {}", it.text));
