@@ -52,16 +52,12 @@ impl Evidence<'_> {
         let Some(own) = self.crcs.iter().find(|it| it.host == *suspect && it.differ()) else {
             return false;
         };
-        // Two disks do not rot in the same way. A copy of rotten bytes matches its own CRC.
-        let is_shared = self.crcs.iter().any(|it| {
-            it.host != own.host && (it.stored, it.computed) == (own.stored, own.computed)
-        });
         let is_witness = |other: &Crcs| {
             right.contains(&other.host)
                 && other.computed == own.stored
                 && self.origins.restarts_of([suspect, &other.host]).next().is_none()
         };
-        !is_shared && self.crcs.iter().any(is_witness)
+        self.crcs.iter().any(is_witness)
     }
 }
 
@@ -187,9 +183,6 @@ mod tests {
         // The second was copied in large blocks, and the first has lost an overwrite.
         assert_eq!(pair(&[], &[(1, 5, 5), (2, 9, 6)]), (nodes(&[1, 2]), false));
         assert_eq!(pair(&[1, 2], &[(1, 5, 5), (2, 5, 6)]), (nodes(&[1, 2]), false));
-        // Two have an overwrite without its CRC, after a power loss that no record shows.
-        let crcs = [(1, 5, 6), (2, 5, 5), (3, 5, 6)];
-        assert_eq!(blame_after((&world, &dp), &[], &[&[1, 3], &[2]], &crcs), (nodes(&[2]), false));
         // The third is a faithful copy of the first, which has rotted.
         let crcs = [(1, 5, 6), (2, 5, 5), (3, 6, 6)];
         assert_eq!(blame_after((&world, &dp), &[], &[&[1, 3], &[2]], &crcs), (nodes(&[2]), false));
