@@ -12,6 +12,7 @@ use crate::mutants::mutant;
 use crate::nodes::CallError;
 use crate::plan::compare::wanted;
 use crate::plan::copies::is_condemned;
+use crate::plan::moves::DISK_HAS_FAILED;
 use crate::plan::overdue::Overdue;
 use crate::plan::reports::sum;
 use crate::plan::waits::Reason;
@@ -122,7 +123,8 @@ impl<'a> Target<'a> {
         let has_failed =
             self.read_error().await.is_some_and(|it| it.contains("input/output error"));
         if has_failed && !mutant!("a replica on a failed disk is reloaded") {
-            return Err(ApiError::internal(format!("the disk on {} has I/O errors", self.addr())));
+            let why = format!("the disk on {} {DISK_HAS_FAILED}", self.addr());
+            return Err(ApiError::internal(why));
         }
         let state = self.master.state();
         let dp = state

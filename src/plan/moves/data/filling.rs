@@ -11,12 +11,15 @@ use crate::life::Life;
 use crate::model::{DataPartition, Ending, PartitionKind, PartitionStatus, Phase};
 use crate::moves::attempts::Paused;
 use crate::moves::room::{lacks_room, may_be_reserved, RESERVED_WITHIN};
-use crate::moves::{allowed, finish, wait, Action, Ask, MoveChange, UPGRADE_FIRST};
+use crate::moves::{
+    allowed, finish, wait, Action, Ask, MoveChange, DISK_HAS_FAILED, UPGRADE_FIRST,
+};
 use crate::mutants::mutant;
 use crate::partition::{is_lost, life};
 use crate::quorum::Quorum;
 use crate::waits::Reason;
 use crate::wire::reply::ApiError;
+use std::time::Duration;
 
 pub(super) fn creating(view: &View<'_>, dp: &DataPartition) -> Action {
     let mv = view.mv;
@@ -109,6 +112,14 @@ pub(super) fn next(view: &View<'_>, dp: &DataPartition) -> Action {
     }
     if let Err(why) = may_copy(cluster, dp, "") {
         return view.beside_old_node(why);
+    }
+    // A node need not report its disk after one error, and no retry can succeed.
+    let is_hopeless = |why: &String| why.ends_with(DISK_HAS_FAILED);
+    if let Some(why) = view.failing_for(Duration::ZERO).map(|it| it.to_string()).filter(is_hopeless)
+    {
+        if old.holds() && !from.iter().all(is_damaged) {
+            return give_up(why);
+        }
     }
     let patience = match mv.phase {
         Phase::Repairing => cluster.state.settings.effective_dp_repair_time_out(),
