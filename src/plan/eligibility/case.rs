@@ -11,7 +11,7 @@ use crate::model::{
 };
 use crate::moves::meta::size::MetaSizes;
 use crate::moves::room::{size_of, Incoming};
-use crate::partition::{life, Partition};
+use crate::partition::{is_lost, leader, life, Partition};
 use crate::placement::ZoneMap;
 use crate::racks::{name_or_default, Rack, RackLevel};
 use crate::reports::{DataNodeReport, MetaNodeReport};
@@ -160,7 +160,13 @@ impl<'a> NewReplica<'a> {
     /// The same for a meta replica.
     pub fn meta(cluster: &Cluster<'a>, chooser: Chooser, mp: &MetaPartition, from: &str) -> Self {
         let volume = cluster.state.volumes.get(&mp.vol_id).map(|it| &**it);
-        Self { volume, ..Self::of(cluster, chooser, mp, from) }
+        let it = Self::of(cluster, chooser, mp, from);
+        // A sound meta replica reports itself as unavailable while it knows no leader.
+        let is_only_leaderless = mp.has_host(from)
+            && leader(cluster, mp).is_none()
+            && cluster.heard_meta_node(from).1.is_active()
+            && !is_lost(cluster, mp, from);
+        Self { volume, is_repair: it.is_repair && !is_only_leaderless, ..it }
     }
 
     fn of<P: Partition>(
