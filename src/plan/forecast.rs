@@ -6,6 +6,9 @@ use crate::model::PartitionKey;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+/// In a rehearsal reports arrive at once. Real moves wait for them, however small the replicas are.
+const SECS_MIN: u64 = 60;
+
 #[derive(Debug, Default)]
 #[non_exhaustive]
 pub struct Forecast {
@@ -20,7 +23,7 @@ impl Forecast {
     pub fn takes(&self, partitions: &[PartitionKey]) -> Option<u64> {
         let moves = partitions.iter().filter_map(|key| self.moves.get(key));
         let end = moves.clone().map(|it| it.end).max()?;
-        Some(end - moves.map(|it| it.start).min()?)
+        Some(SECS_MIN.max(end - moves.map(|it| it.start).min()?))
     }
 
     /// How many of these partitions each obstacle holds.
