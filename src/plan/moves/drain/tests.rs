@@ -11,6 +11,7 @@ use crate::model::{
     ClusterValue, DataNode, DataPartition, DecommissionDisk, DecommissionStatus as Status,
     IgnoredPartition, MediaType, ReplicaDisk,
 };
+use crate::model::{Ending, Move, PastMove};
 use crate::moves::disks::{leavers, Tally};
 use crate::state::{Outcome, State, Stored, Txn};
 use crate::wire::reply::ApiError;
@@ -60,6 +61,11 @@ impl Cluster {
 
     fn stop_disk(&mut self, path: &str, status: Status) {
         self.commit(|txn| disk::stop(txn, &source(), path, status, WALL));
+    }
+
+    fn end_move(&mut self, id: u64, ending: Ending, ended: i64) {
+        let (partition, last) = (PartitionId(id), Move { from: source(), ..Move::default() });
+        self.put(PastMove { number: id, partition, ending, ended, last, ..PastMove::default() });
     }
 
     fn node(&self) -> DataNode {
@@ -120,23 +126,11 @@ fn a_failed_drain_succeeds_once_its_node_is_empty_unless_it_was_cancelled() {
 /// All moves have ended, and three replicas are still there.
 #[test]
 fn a_drain_starts_again_exactly_for_late_replicas_on_what_is_still_disabled() {
-    use crate::model::{Ending, Move, PastMove};
     crate::world::choices::for_all(|choose| {
         let (mut cluster, is_of_node, is_enabled) = (Cluster::new(), choose.flag(), choose.flag());
         let endings = [None, Some(Ending::Done), Some(Ending::Cancelled), Some(Ending::Failed)];
         let (ending, ended) = (choose.one(endings), choose.one([WALL - 1, WALL + 1]));
-        if let Some(ending) = ending {
-            let last = Move { from: source(), ..Move::default() };
-            let partition = PartitionId(1);
-            cluster.put(PastMove {
-                number: 1,
-                partition,
-                ending,
-                ended,
-                last,
-                ..PastMove::default()
-            });
-        }
+        ending.into_iter().for_each(|ending| cluster.end_move(1, ending, ended));
         match is_of_node {
             true => cluster.drain_node(NodeDecommission::default()).unwrap(),
             false => cluster.drain_disk("/a").unwrap(),
@@ -236,6 +230,7 @@ fn a_node_ends_with_the_worst_outcome_of_its_disks() {
 #[test]
 fn a_drain_of_everything_that_leaves_replicas_fails() {
     let mut cluster = Cluster::new();
+    [1, 3].into_iter().for_each(|id| cluster.end_move(id, Ending::Cancelled, WALL));
     cluster.drain_disk("/a").unwrap();
     let queued = cluster.disk("/a");
     cluster.commit(|txn| disk::start(txn, &queued, 2, &[], WALL));
