@@ -61,7 +61,7 @@ impl Verdict {
         let mut by_machine: BTreeMap<&str, u64> = BTreeMap::new();
         for node in &up {
             let bytes = by_machine.entry(machine(node.addr)).or_default();
-            *bytes = bytes.saturating_add(used(node));
+            *bytes = bytes.saturating_add(node.usage().0);
         }
         let (largest, bytes) = by_machine.into_iter().max_by_key(|it| it.1).unwrap_or_default();
         let others = up.iter().filter(|it| machine(it.addr) != largest);
@@ -97,14 +97,6 @@ impl Verdict {
     /// So that [`REPLICAS`] nodes have room.
     pub fn nodes_to_add(&self) -> usize {
         REPLICAS.saturating_sub(self.up - self.full)
-    }
-}
-
-fn used(node: &Site<'_>) -> u64 {
-    match node.facts {
-        Facts::Data(_, report, _) => report.net_space().0,
-        Facts::Meta(_, report, _) => report.used,
-        Facts::Imagined => 0,
     }
 }
 

@@ -42,7 +42,7 @@ pub(crate) async fn voters(ctx: &Ctx) -> Vec<Voter> {
 
 /// What `rack` and `zone` select: all on the rack's machines, or the zone's storage nodes and the masters on
 /// their machines. Empty without these parameters.
-pub(crate) async fn in_place(ctx: &Ctx, among: Among) -> Result<Vec<String>, ApiError> {
+async fn in_place(ctx: &Ctx, among: Among) -> Result<Vec<String>, ApiError> {
     let p = ctx.form()?;
     // An empty rack, as from an unset variable, must not widen the choice to the whole zone.
     let rack = p.names("rack").then(|| p.required("rack")).transpose()?;

@@ -9,7 +9,7 @@ use super::status::{Cause, Progress, Proposal};
 use super::{DAY_SECS, HOUR_SECS, LOOKS_MAX};
 use crate::cluster::Cluster;
 use crate::copies::is_inherited;
-use crate::eligibility::{Facts, NewReplica, Site, OF_REPLICAS};
+use crate::eligibility::{NewReplica, Site, OF_REPLICAS};
 use crate::limits::{DATA_NODE_RESERVED, GIB};
 use crate::model::{
     Autopilot, Brake, Duty, DutyMode, Move, PartitionKey, PartitionKind, PendingMove, Phase,
@@ -48,11 +48,7 @@ fn fill_limit(cluster: &Cluster<'_>, kind: PartitionKind, duty: Duty) -> (f64, u
 
 /// The bytes that `heal` may still put on a node.
 pub(crate) fn repair_room(cluster: &Cluster<'_>, node: &Site<'_>) -> u64 {
-    let (used, total) = match node.facts {
-        Facts::Data(_, report, _) => report.net_space(),
-        Facts::Meta(_, report, _) => (report.used, report.total),
-        Facts::Imagined => (0, 0),
-    };
+    let (used, total) = node.usage();
     let (limit, reserve) = fill_limit(cluster, node.kind, Duty::Heal);
     let most = ((total as f64 * limit).round() as u64).min(total.saturating_sub(reserve));
     most.saturating_sub(used)

@@ -90,6 +90,15 @@ impl<'a> Site<'a> {
         }
     }
 
+    /// Used and total bytes: of a data node's disks, or of a meta node's memory.
+    pub(crate) fn usage(&self) -> (u64, u64) {
+        match self.facts {
+            Facts::Data(_, report, _) => report.net_space(),
+            Facts::Meta(_, report, _) => (report.used, report.total),
+            Facts::Imagined => (0, 0),
+        }
+    }
+
     pub fn shares_rack(&self, other: &Site<'_>) -> bool {
         self.rack.is_some() && self.rack == other.rack
     }
