@@ -108,7 +108,10 @@ fn a_node_dies(seed: u64) -> Vec<Figure> {
     let dead = addr(seed as usize % NODES);
     let [(calm, secs), (_, verifiers_secs), (shaken, shaken_secs)] =
         [(DAY, false), (DAY, true), (5 * MINUTE, false)].map(|(term, has_verifiers)| {
-            let mut model = Shape::USUAL.found(seed);
+            let mut model = Shape { is_selected: true, ..Shape::USUAL }.found(seed);
+            // Only healing is measured.
+            model
+                .edit_autopilot(|it| it.settings.modes.retain(|duty, _| duty == Duty::Heal.text()));
             model.speeds.has_verifiers = has_verifiers;
             model.pass(5 * MINUTE);
             model.link(&dead, Link::Down);

@@ -3,6 +3,7 @@
 use super::model::Model;
 use crate::world::entropy::Stream;
 use cfs_master::ids::{NodeId, NodeSetId, PartitionId, VolumeId};
+use cfs_master::internal::plan::placement::{self, Fit, NodeMemory, NodeSelector};
 use cfs_master::limits::{GIB, GROUP_VERSION};
 use cfs_master::master::rehearsal::{Disk, Engine, Link, Node, Partition, Snapshot, Speeds, World};
 use cfs_master::model::{
@@ -34,6 +35,8 @@ pub struct Shape {
     pub gib_max: u64,
     /// Partitions that lie in two zones instead of three.
     pub misplaced: u64,
+    /// The master's default selector picks the hosts, and does not know their sizes. Otherwise nodes fill evenly.
+    pub is_selected: bool,
 }
 
 pub fn addr(n: usize) -> String {
@@ -53,6 +56,7 @@ impl Shape {
         fill: 0.6,
         gib_max: 120,
         misplaced: 0,
+        is_selected: false,
     };
     pub const ZONED: Self = Self { is_zoned: true, ..Self::USUAL };
 
@@ -70,6 +74,32 @@ impl Shape {
             NodeSet::new(set, self.set_size as u64, &zone),
             DataNode::new(NodeId(1_000 + n as u64), addr(n), &zone, set, MediaType::SSD),
         )
+    }
+
+    /// The hosts that the master gives a new partition in this set, shuffled as it does.
+    fn select(
+        self,
+        nodes: &[Node],
+        set: usize,
+        memory: &mut NodeMemory,
+        stream: &mut Stream,
+    ) -> Vec<usize> {
+        let total = self.disks * DISK_BYTES;
+        let candidates = (set * self.set_size..).take(self.set_size).map(|n| placement::Node {
+            id: NodeId(n as u64),
+            addr: "",
+            total,
+            used: nodes[n].used(),
+            available: total - nodes[n].used(),
+            fit: Fit::Yes,
+            excluded: false,
+        });
+        let (candidates, mut random) = (Vec::from_iter(candidates), || stream.below(u64::MAX));
+        let chosen =
+            placement::select(NodeSelector::default(), &candidates, 3, memory, &mut random);
+        let mut hosts = Vec::from_iter(chosen.expect("nodes").into_iter().map(|it| it.0 as usize));
+        hosts.sort_by_cached_key(|_| random());
+        hosts
     }
 
     pub fn found(self, seed: u64) -> Model {
@@ -102,6 +132,7 @@ impl Shape {
         let mut nodes: Vec<Node> = records.iter().map(|_| self.node()).collect();
         let (mut partitions, mut in_sets, mut owed) =
             (BTreeMap::new(), vec![0; self.sets], vec![0; count]);
+        let mut memories = vec![NodeMemory::default(); self.sets];
         while (in_sets.iter().sum::<u64>() as f64)
             < self.fill * (count as u64 * self.disks * DISK_BYTES) as f64
         {
@@ -113,11 +144,20 @@ impl Shape {
                     .map(|n| (id.0 as usize + n) % self.sets),
                 false => [emptiest; 3],
             };
+            let mut selected = match self.is_selected {
+                true => self.select(&nodes, emptiest, &mut memories[emptiest], &mut stream),
+                false => Vec::new(),
+            };
             let hosts = sets.map(|set| {
-                let mut free: Vec<usize> = (set * self.set_size..).take(self.set_size).collect();
-                free.retain(|n| nodes[*n].replicas.last_key_value().is_none_or(|it| *it.0 != id));
-                free.sort_by_cached_key(|n| nodes[*n].used());
-                let n = *stream.pick(&free[..CHOICES]);
+                let n = selected.pop().unwrap_or_else(|| {
+                    let mut free: Vec<usize> =
+                        (set * self.set_size..).take(self.set_size).collect();
+                    free.retain(|n| {
+                        nodes[*n].replicas.last_key_value().is_none_or(|it| *it.0 != id)
+                    });
+                    free.sort_by_cached_key(|n| nodes[*n].used());
+                    *stream.pick(&free[..CHOICES])
+                });
                 let disk = (0..self.disks as usize)
                     .min_by_key(|disk| nodes[n].disks[*disk].used)
                     .expect("a disk");

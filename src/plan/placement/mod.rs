@@ -7,6 +7,7 @@
 //! the records of the others, so volumes can be created right after a change of leader.
 
 mod census;
+mod copysets;
 pub mod domain;
 mod migration;
 mod node_selector;
@@ -22,6 +23,8 @@ pub use crate::wire::peer::machine;
 pub use census::zone_media;
 pub use migration::{data_target, meta_target, Move, NO_SPARE_NODE};
 pub(crate) use migration::{data_target_for, meta_target_for};
+#[doc(hidden)]
+pub use node_selector::{select, Node, NodeMemory};
 pub use node_selector::{Fit, NodeSelector, Random};
 pub use node_set_selector::NodeSetSelector;
 pub use selectors::Selectors;

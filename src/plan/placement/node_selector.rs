@@ -4,6 +4,7 @@
 //! loop until enough nodes have it. Here the number of rounds is computed, so that the time does
 //! not depend on the sizes of nodes.
 
+use super::copysets::{self, Weight};
 use super::machine;
 use crate::ids::NodeId;
 use crate::wire::reply::ApiError;
@@ -19,7 +20,7 @@ pub(super) const CARRY_MAX: f64 = 10.0;
 /// How nodes of a set are chosen.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum NodeSelector {
-    /// Every node is chosen in proportion to its free space.
+    /// Every node is chosen in proportion to its free space, with partners that let it heal quickly.
     #[default]
     CarryWeight,
     AvailableSpaceFirst,
@@ -143,7 +144,7 @@ fn pick(
         return Vec::new();
     }
     match selector {
-        NodeSelector::CarryWeight => by_carry(all, candidates, n, &mut memory.carry),
+        NodeSelector::CarryWeight => by_carry(all, candidates, n, &mut memory.carry, random),
         NodeSelector::AvailableSpaceFirst => by_space(candidates, n),
         NodeSelector::RoundRobin => in_turn(all, candidates, n, &mut memory.index),
         NodeSelector::Straw => by_straw(candidates, n, random),
@@ -164,6 +165,7 @@ fn by_carry(
     candidates: &[Node<'_>],
     n: usize,
     carry: &mut BTreeMap<NodeId, f64>,
+    random: &mut Random<'_>,
 ) -> Vec<NodeId> {
     let largest = all.iter().map(|node| node.total).max().unwrap_or(0);
     carry.retain(|id, _| all.iter().any(|node| node.id == *id));
@@ -185,10 +187,32 @@ fn by_carry(
     let mut order: Vec<NodeId> = candidates.iter().map(|node| node.id).collect();
     order.sort_by(|a, b| carry[b].total_cmp(&carry[a]));
     order.truncate(n);
-    for id in &order {
+    let chosen = as_copyset(all, candidates, &order, carry, random).unwrap_or(order);
+    for id in &chosen {
         carry.entry(*id).and_modify(|c| *c -= 1.0);
     }
-    order
+    chosen
+}
+
+/// As many nodes as the `heaviest`, which form a copyset.
+fn as_copyset(
+    all: &[Node<'_>],
+    candidates: &[Node<'_>],
+    heaviest: &[NodeId],
+    carry: &BTreeMap<NodeId, f64>,
+    random: &mut Random<'_>,
+) -> Option<Vec<NodeId>> {
+    let mut ids = Vec::from_iter(all.iter().map(|node| node.id));
+    ids.sort();
+    let most_free = candidates.iter().map(|node| node.available).max()?;
+    let weight = |id: &NodeId| {
+        let node = candidates.iter().find(|node| node.id == *id)?;
+        Some(Weight { carry: carry[id], share: share(node.available, most_free) })
+    };
+    let weights = Vec::from_iter(ids.iter().map(weight));
+    let first = ids.binary_search(heaviest.first()?).ok()?;
+    let chosen = copysets::choose(&weights, first, heaviest.len(), random)?;
+    Some(chosen.into_iter().map(|at| ids[at]).collect())
 }
 
 /// Rounds until `n` nodes have full weight, each growing once per round. 0 if that never happens.
