@@ -2,7 +2,6 @@
 
 mod script;
 
-use super::arguments;
 use super::client::ClientOptions;
 use super::stores::{read_state, write_whole};
 use cfs_master::limits::SNAPSHOT_BYTES_MAX;
@@ -39,10 +38,10 @@ pub struct Rehearse {
     #[arg(long, value_name = "FILE", conflicts_with = "addr")]
     from: Option<PathBuf>,
     /// Size of every disk, for a backup.
-    #[arg(long, value_name = "SIZE", value_parser = arguments::gib, requires_all = ["from", "partition_size"])]
+    #[arg(long, value_name = "SIZE", value_parser = assumed_bytes, requires_all = ["from", "partition_size"])]
     disk_size: Option<u64>,
     /// Bytes in every data partition, for a backup.
-    #[arg(long, value_name = "SIZE", value_parser = arguments::gib, requires = "disk_size")]
+    #[arg(long, value_name = "SIZE", value_parser = assumed_bytes, requires = "disk_size")]
     partition_size: Option<u64>,
     /// Save the copy of the cluster, to repeat a rehearsal exactly. It holds no keys.
     #[arg(long, value_name = "FILE")]
@@ -109,13 +108,13 @@ impl Rehearse {
         let (disk, partition) = sizes.ok_or(
             "a backup has no sizes: add, for example, --disk-size 8TiB --partition-size 60GiB",
         )?;
-        Ok(Snapshot::of_records(
-            state,
-            made,
-            disk.saturating_mul(1 << 30),
-            partition.saturating_mul(1 << 30),
-        ))
+        Ok(Snapshot::of_records(state, made, disk, partition))
     }
+}
+
+/// A bare number counts GiB.
+fn assumed_bytes(text: &str) -> Result<u64, String> {
+    cfs_master::api::typed::size(text, 1 << 30).map_err(|it| format!("expected {it}"))
 }
 
 /// `--save` replaces only an earlier copy, or an empty file.

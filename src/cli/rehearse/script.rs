@@ -10,6 +10,7 @@ use cfs_master::internal::plan::{
 };
 use cfs_master::master::rehearsal::{Engine, Event, Link, Scheduled, Snapshot};
 use cfs_master::model::{Autopilot, Duty};
+use std::net::ToSocketAddrs;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
@@ -65,11 +66,15 @@ fn event(snapshot: &Snapshot, action: &str, what: &str) -> Result<Event, String>
 
 fn nodes(snapshot: &Snapshot, kind: &str, name: &str) -> Result<Vec<String>, String> {
     let (mut found, is) = (Vec::new(), |it: &str| compare(it, name).is_eq());
-    let pattern = typed::Pattern::unresolved(name);
+    let patterns = match kind {
+        "node" => patterns(snapshot, name),
+        _ => Vec::new(),
+    };
+    let matches = |addr: &str| patterns.iter().any(|it| it.matches(addr));
     for (addr, node) in &snapshot.world.nodes {
         let rack = Rack::of(&snapshot.state, node.kind, addr);
         let is_named = match kind {
-            "node" => pattern.matches(addr),
+            "node" => matches(addr),
             "zone" => is(rack.zone),
             "rack" => is(rack.name) || is(&format!("{}/{}", rack.zone, rack.name)),
             _ => return Err("expected node=, rack= or zone=".into()),
@@ -78,18 +83,38 @@ fn nodes(snapshot: &Snapshot, kind: &str, name: &str) -> Result<Vec<String>, Str
     }
     // A rack or a zone takes the masters on its machines along.
     let masters = snapshot.world.masters.iter().filter(|it| match kind {
-        "node" => pattern.matches(&it.addr) || it.machine == name,
+        "node" => matches(&it.addr) || matches(&format!("{}:0", it.machine)),
         _ => found.iter().any(|node| machine(node) == it.machine),
     });
     found.extend(Vec::from_iter(masters.map(|it| it.addr.clone())));
     Some(found).filter(|it| !it.is_empty()).ok_or(format!("the cluster has no {kind} {name}"))
 }
 
+/// `HOST[:PORT]` as it is typed, or else the addresses of that host name.
+fn patterns(snapshot: &Snapshot, name: &str) -> Vec<typed::Pattern> {
+    let (typed, world) = (typed::Pattern::unresolved(name), &snapshot.world);
+    let mut known = world.nodes.keys().chain(world.masters.iter().map(|it| &it.addr));
+    if known.any(|it| typed.matches(it)) {
+        return vec![typed];
+    }
+    let addr = typed::address(name);
+    let resolved = match addr.to_socket_addrs() {
+        Ok(all) => Vec::from_iter(all.map(|it| it.to_string())),
+        Err(_) => (addr, 0)
+            .to_socket_addrs()
+            .into_iter()
+            .flatten()
+            .map(|it| it.ip().to_string())
+            .collect(),
+    };
+    resolved.iter().map(|it| typed::Pattern::unresolved(it)).chain([typed]).collect()
+}
+
 pub fn set(engine: &mut Engine, text: &str) -> Result<(), String> {
     let ((key, value), it) = (pair(text)?, &mut engine.speeds);
     match &*key {
-        "copy-mib" => (it.copy_mib, it.is_measured) = (within(arguments::mib(value)?, MIB)?, false),
-        "link-mib" => it.link_mib = within(arguments::mib(value)?, MIB)?,
+        "copy-mib" => (it.copy_mib, it.is_measured) = (speed(value)?, false),
+        "link-mib" => it.link_mib = speed(value)?,
         "verifiers" => it.has_verifiers = arguments::switch(value)?,
         "overwritten" => it.overwritten_percent = number(value.trim_end_matches('%'), 0..=100)?,
         "compared" => it.compared_percent = number(value.trim_end_matches('%'), 0..=100)?,
@@ -118,6 +143,22 @@ fn set_autopilot(record: &mut Autopilot, key: &str, value: &str) -> Result<(), S
     Ok(())
 }
 
+/// MiB a second. Bits are decimal, as on a link's data sheet.
+fn speed(text: &str) -> Result<u64, String> {
+    let text = text.trim().trim_end_matches("/s");
+    let bits = ["bit", "bps"].iter().find_map(|unit| text.strip_suffix(unit));
+    let bits = bits.or(text.strip_suffix('b').filter(|it| it.ends_with(['K', 'M', 'G', 'T'])));
+    let mib = match bits {
+        Some(number) => {
+            let bits = parse_size::parse_size(number)
+                .map_err(|_| "expected a speed, such as 1200 or 10Gbit")?;
+            (bits / 8) >> 20
+        }
+        None => arguments::mib(text)?,
+    };
+    within(mib, MIB)
+}
+
 fn pair(text: &str) -> Result<(String, &str), String> {
     let pair = text.split_once('=').filter(|it| typed::list(it.1).next().is_some());
     pair.map(|(key, value)| (typed::keyword(key), value.trim())).ok_or("expected KEY=VALUE".into())
@@ -138,4 +179,19 @@ fn within(value: u64, range: RangeInclusive<u64>) -> Result<u64, String> {
         range.start(),
         range.end()
     ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_speed_is_read_in_the_unit_that_is_meant() {
+        assert_eq!(
+            ["10Gb", "10Gbit", "10 Gbps", "10Gb/s", "10gbit"].map(speed),
+            [const { Ok(1_192) }; 5]
+        );
+        assert_eq!(["1GB", "1GiB/s", "1024"].map(speed), [const { Ok(1_024) }; 3]);
+        assert!(["fast", "1Kb", "bit"].iter().all(|it| speed(it).is_err()));
+    }
 }
