@@ -54,7 +54,10 @@ impl Wanted {
         mut found: impl FnMut(&str, u64, Result<Effect, String>),
     ) -> Result<usize, String> {
         let (mut walk, mut searched) = (Walk::new(namespace, top, namespace.find(top).await?), 0);
+        // The directories that could no longer be looked up.
+        let mut cut_off = BTreeMap::from_iter(self.cut_off_above(namespace, top).await?);
         while let Some(Page { path, directory, entries }) = walk.next().await {
+            let above = cut_off.get(&directory).copied();
             let Ok(entries) = entries.map_err(|why| found(&path, directory, Err(why))) else {
                 continue;
             };
@@ -63,13 +66,37 @@ impl Wanted {
                 .map(|it| async move { (it, self.effect_on(namespace, directory, it).await) });
             let mut each = each.buffered(REQUESTS_IN_FLIGHT);
             while let Some((it, effect)) = each.next().await {
+                let own = self.cut_by(namespace, directory).max(above);
+                cut_off.extend(own.filter(|_| it.is_directory()).map(|effect| (it.ino, effect)));
                 effect
+                    .map(|it| it.max(above))
                     .transpose()
                     .into_iter()
                     .for_each(|effect| found(&format!("{path}{}", it.name), it.ino, effect));
             }
         }
         Ok(searched)
+    }
+
+    /// The effect on all names in this directory, if it is that they cannot be looked up.
+    fn cut_by(&self, namespace: &Namespace, directory: u64) -> Option<Effect> {
+        let effect = self.meta.get(&namespace.partition_of(directory).id);
+        effect.copied().filter(|it| *it >= Effect::Unavailable)
+    }
+
+    /// The inode of `top`, if one of the directories above it cuts it off.
+    async fn cut_off_above(
+        &self,
+        namespace: &Namespace,
+        top: &str,
+    ) -> Result<Option<(u64, Effect)>, String> {
+        let (mut path, mut worst) = (String::from("/"), None);
+        for name in top.split('/').filter(|it| !it.is_empty() && !self.meta.is_empty()) {
+            worst = worst.max(self.cut_by(namespace, namespace.find(&path).await?));
+            path += &format!("{name}/");
+        }
+        let Some(worst) = worst else { return Ok(None) };
+        Ok(Some((namespace.find(top).await?, worst)))
     }
 
     async fn effect_on(

@@ -70,6 +70,10 @@ async fn each_affected_path_is_listed_once_although_a_meta_node_is_down() {
         found(Wanted { meta: [(2, Effect::Lost)].into(), ..Wanted::default() }).await,
         [("/d/2499".into(), Effect::Lost)]
     );
+    // The last file's inode is in partition 2, and no other name.
+    let cut_off =
+        found(Wanted { meta: [(1, Effect::Unavailable)].into(), ..Wanted::default() }).await;
+    assert_eq!(cut_off.len(), 2_502);
     assert_eq!(
         found(Wanted { extents: [((9, 3), vec![24_980])].into(), ..Wanted::default() }).await,
         [("/d/2498".into(), Effect::Differs), ("/d/2499".into(), Effect::Suspect)]

@@ -23,7 +23,7 @@ impl Entry {
         self.r#type & NOT_REGULAR == 0
     }
 
-    fn is_directory(&self) -> bool {
+    pub fn is_directory(&self) -> bool {
         self.r#type & DIRECTORY != 0
     }
 }
