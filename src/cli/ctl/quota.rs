@@ -10,7 +10,7 @@ use crate::cli::arguments;
 use cfs_master::api::typed;
 use cfs_master::model::{Quota, QuotaPath};
 use cfs_master::view::units::{count, size};
-use cfs_master::wire::{opcode::Opcode, result_code::ResultCode};
+use cfs_master::wire::{opcode::Opcode, reply::printable, result_code::ResultCode};
 use clap::{Args, Subcommand};
 use serde::Deserialize;
 use serde_json::{json, Value};
@@ -134,7 +134,8 @@ impl Named {
         let it = found.ok_or_else(|| {
             format!("there is no quota {quota:?}; see cfs-master ctl quota list {volume}")
         })?;
-        let name = format!("quota {} on {} of volume {volume}", it.quota_id, paths(&it));
+        let name =
+            format!("quota {} on {} of volume {volume}", it.quota_id, printable(&paths(&it)));
         Ok((it, name))
     }
 }
@@ -164,13 +165,11 @@ impl Command {
                 if ctl.dry_run {
                     return change.previewed();
                 }
-                let tagged = tag(
-                    &Namespace::open(ctl, &quota.volume, *pace).await?,
-                    it.quota_id,
-                    &it.paths,
-                    applies,
-                )
-                .await;
+                let namespace = Namespace::open(ctl, &quota.volume, *pace).await?;
+                if applies {
+                    check_directories(&namespace, &it).await?;
+                }
+                let tagged = tag(&namespace, it.quota_id, &it.paths, applies).await;
                 match tagged {
                     Err(why) => change.ended(Err(format!("{why}. Repeat the command."))),
                     Ok(number) if applies => {
@@ -221,8 +220,11 @@ async fn create(ctl: &Ctl, volume: &str, path: &str, limits: &Limits, pace: Pace
     let is_enabled =
         ctl.read::<Value>(to("/admin/getVol").with("name", volume)).await?["EnableQuota"] == true;
     let also = if is_enabled { "" } else { ", and enable quotas on it" };
-    let mut change =
-        ctl.preview(format!("Limit {path} of volume {volume}{also}:{}", limits.text()));
+    let mut change = ctl.preview(format!(
+        "Limit {} of volume {volume}{also}:{}",
+        printable(path),
+        limits.text()
+    ));
     if !is_enabled && change.send(enable.with("enableQuota", true)).await?.is_none() {
         return change.previewed();
     }
@@ -242,6 +244,27 @@ async fn create(ctl: &Ctl, volume: &str, path: &str, limits: &Limits, pace: Pace
         )),
         Err(why) => Err(format!("Created quota {id}, but {why}. To finish: {again}")),
     })
+}
+
+/// A quota belongs to the inodes of its directories. One that was renamed keeps it, and one that was made again has none.
+async fn check_directories(namespace: &Namespace, quota: &Quota) -> Result<(), String> {
+    for QuotaPath { full_path, root_inode, .. } in quota.paths.iter() {
+        if namespace.find(full_path).await == Ok(*root_inode) {
+            continue;
+        }
+        let inode: Option<Value> = namespace
+            .call(Opcode::META_INODE_GET, *root_inode, json!({"ino": root_inode, "inner": true}))
+            .await?;
+        // A removed directory has fewer than two links until its meta node frees it.
+        if inode.is_none_or(|it| it["info"]["nlink"].as_u64() < Some(2)) {
+            let (volume, id) = (&quota.vol_name, quota.quota_id);
+            return Err(format!(
+                "the directory {} that quota {id} was created for has been removed, so the quota limits nothing: delete it with cfs-master ctl quota delete {volume} {id}, and create it again",
+                printable(full_path)
+            ));
+        }
+    }
+    Ok(())
 }
 
 /// Sets or removes the tag of all inodes in the directories. Returns their number.
