@@ -28,7 +28,6 @@ use std::time::Duration;
 #[derive(Clone, Default)]
 pub(crate) struct SharedPilot {
     pub pilot: Arc<parking_lot::Mutex<Pilot>>,
-    pub previewing: Arc<futures::lock::Mutex<()>>,
 }
 
 impl SharedPilot {

@@ -58,6 +58,8 @@ pub struct Live {
     pub(crate) old_masters: version::OldMasters,
     pub(crate) safeguards: safeguards::Others,
     pub(crate) survey: adoption::survey::Watch,
+    /// Held while a rehearsal runs on a copy of the cluster.
+    pub(super) rehearsing: Arc<futures::lock::Mutex<()>>,
     pub features: Memory,
     // Released fields that the master neither reads nor writes.
     #[deprecated = "always empty"]

@@ -5,6 +5,25 @@ use super::record::record;
 use crate::go::{List, Time};
 use crate::ids::{NodeId, NodeSetId, PartitionId};
 
+/// Status of a plan or of one of its moves, as stored.
+pub mod status {
+    pub const INIT: &str = "init";
+    pub const RUNNING: &str = "running";
+    pub const ERROR: &str = "error";
+    pub const STOP: &str = "stop";
+    pub const DONE: &str = "done";
+}
+
+/// Type of a plan, as stored.
+pub mod kind {
+    pub const MANUAL: &str = "manual";
+    pub const AUTO: &str = "auto";
+    pub const OFFLINE: &str = "offline";
+}
+
+/// How long the record of a finished plan is kept.
+pub const DONE_KEPT_SECS: i64 = 72 * 3600;
+
 record! {
     /// The moves of a whole cluster. At most one at a time.
     pub struct BalancePlan at Key::BalancePlan {
@@ -24,7 +43,26 @@ record! {
 impl BalancePlan {
     #[doc(hidden)]
     pub fn is_running(&self) -> bool {
-        self.status == "running"
+        self.status == status::RUNNING
+    }
+
+    /// The partitions whose moves are all done.
+    #[doc(hidden)]
+    pub fn count_done(&self) -> i64 {
+        let is_done = |it: &&PartitionBalance| it.moves.iter().all(|mv| mv.status == status::DONE);
+        self.plan.iter().filter(is_done).count() as i64
+    }
+
+    /// The plan, ended at this unix time.
+    #[doc(hidden)]
+    pub fn finished(&self, wall_secs: i64) -> Self {
+        let expires = wall_secs.saturating_add(DONE_KEPT_SECS);
+        Self {
+            done_count: self.count_done(),
+            status: status::DONE.into(),
+            expire: Time::from_unix_nanos(expires.saturating_mul(1_000_000_000)),
+            ..self.clone()
+        }
     }
 }
 
@@ -65,6 +103,6 @@ impl BalancePlan {
     /// The meta node that an `offline` plan drains.
     pub fn drained_node(&self) -> Option<&str> {
         let first = self.plan.first()?.over_load.first()?;
-        (self.kind == "offline").then_some(&first.source)
+        (self.kind == kind::OFFLINE).then_some(&first.source)
     }
 }

@@ -219,7 +219,7 @@ pub(crate) static UNSTEADY: Rule = Rule {
 };
 
 /// A creation skips a closed zone when it picks zones, but uses it if it is the only one, as v3.5.3 does.
-static ZONE_CLOSED: Rule = Rule {
+pub(crate) static ZONE_CLOSED: Rule = Rule {
     is_broken: |&Case { cluster, node, replica }| {
         let is_judged = match replica.chooser {
             Chooser::Duty(_) => true,

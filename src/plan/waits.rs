@@ -215,6 +215,8 @@ pub enum Reason {
         set: NodeSetId,
         used: usize,
     },
+    /// The nodes that a drain's move needs have as many copies in flight as the autopilot allows.
+    CopyLimit,
     Displaced {
         by: u64,
         actor: String,
@@ -297,6 +299,7 @@ impl Reason {
             | VolumeLimit { .. }
             | WriteBudget { .. }
             | SetLimit { .. }
+            | CopyLimit
             | Displaced { .. }
             | Moves { .. }
             | Drain { .. }
@@ -408,6 +411,7 @@ impl fmt::Display for Reason {
             WriteBudget { moving: 0 } => write!(f, "clients need this partition for writes until they can use others again after a move or restart"),
             WriteBudget { moving } => write!(f, "clients need this partition for writes while {moving} of the volume's data partitions are being moved"),
             SetLimit { set, used } => write!(f, "node set {set} is at its limit with {used} concurrent moves; to raise it: cfs-master ctl settings set DecommissionLimit N"),
+            CopyLimit => write!(f, "its source or its targets are at their limit of concurrent copies; to raise it: cfs-master ctl autopilot set --node-copies N --disk-copies N"),
             Displaced { by, actor } => write!(f, "move {by} ({actor}) goes first; then this move is queued again"),
             Moves { count, first } => {
                 let plural = if *count == 1 { "" } else { "s" };

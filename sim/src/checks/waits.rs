@@ -200,7 +200,9 @@ fn holds_up(ground: &Ground<'_>, mv: &Move, (work, reason): &Stated) -> bool {
                 ground.site(kind, &mv.to.addr).is_some_and(|it| it.set == *set)
             }
             // It waits for a slot or room on whichever node will be its target.
-            Some(Reason::Queued | Reason::Reserved { .. }) => !mv.to.addr.is_empty(),
+            Some(Reason::Queued | Reason::CopyLimit | Reason::Reserved { .. }) => {
+                !mv.to.addr.is_empty()
+            }
             _ => mv.partition == id,
         }
 }

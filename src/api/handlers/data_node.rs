@@ -371,6 +371,9 @@ pub async fn set_read_only(ctx: Ctx) -> Result<Reply, ApiError> {
             } else {
                 let node = txn.meta_node_by_addr(addr).ok_or_else(|| unknown("meta"))?;
                 txn.put(MetaNode { rd_only: on, ..(*node).clone() });
+                if !on {
+                    master::moves::meta_nodes::forget(txn, addr);
+                }
             }
             Ok(())
         })

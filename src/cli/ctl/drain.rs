@@ -10,6 +10,7 @@ use super::request::{to, Request};
 use super::small_disks;
 use super::{Ctl, Outcome};
 use cfs_master::features::status::views::{DiskRow, NodeDetails, Work, WorkState};
+use cfs_master::model::BalancePlan;
 use cfs_master::view::moves::PlannedMove;
 use cfs_master::view::units::count;
 use cfs_master::wire::reply::{code, printable};
@@ -107,13 +108,20 @@ pub async fn node(ctl: &Ctl, details: &NodeDetails, options: &Options) -> Outcom
             let request = request.with("count", number);
             return source.move_at_once(ctl, node.partitions, request, options.wait).await;
         }
-        // The plan of a drain that has failed would block the next one.
-        "meta" => details
-            .drain
-            .iter()
-            .map(|_| to("/metaNode/deleteBalanceTask"))
-            .chain([source.request("/metaNode/offline")])
-            .collect(),
+        "meta" => {
+            // An older master keeps the plan of a drain that has stopped, and refuses the next one.
+            let delete = details.drain.iter().map(|_| to("/metaNode/deleteBalanceTask"));
+            let plan = ctl.read::<BalancePlan>(to("/metaNode/getBalanceTask")).await.ok();
+            let is_taken = |it: &BalancePlan| {
+                it.status != "done"
+                    && it.status != "error"
+                    && it.drained_node() != Some(source.node)
+            };
+            let beside = plan.filter(is_taken).map(|_| true);
+            delete
+                .chain([source.request("/metaNode/offline").given("withoutPlan", &beside)])
+                .collect()
+        }
         kind => return Err(format!("{} is a {kind} node, and has no replicas", node.addr)),
     };
     source
@@ -227,22 +235,12 @@ impl Source<'_> {
         held: usize,
         request: Request,
     ) -> Result<Change<'c>, String> {
-        let hint = if request.path() == "/metaNode/offline" {
-            "; with --count N, fuller meta nodes are accepted as targets"
-        } else {
-            ""
-        };
         let warning = match held == 0 || request.path().starts_with("/metaNode") {
             true => String::new(),
             false => small_disks::warning(ctl, None, self.node).await,
         };
-        let plan: Vec<PlannedMove> = ctl.read(request.with("plan", true)).await.map_err(|it| {
-            if it.is_final() {
-                it.text
-            } else {
-                it.text + hint
-            }
-        })?;
+        let plan: Vec<PlannedMove> =
+            ctl.read(request.with("plan", true)).await.map_err(|it| it.text)?;
         let then = match self.disk {
             _ if plan.len() < held => "",
             Some(_) => ", and keep new ones away",

@@ -42,7 +42,7 @@ pub const ROUTES: &[Route] = &[
         Operator,
         "create a plan that drains a meta node",
     )
-    .reads(&[must("addr", Text), may("plan", Bool)])
+    .reads(&[must("addr", Text), may("plan", Bool), may("withoutPlan", Bool)])
     .awaited()
     .to(&offline),
 ];
@@ -96,7 +96,8 @@ pub async fn delete_balance_task(ctx: Ctx) -> Result<Reply, ApiError> {
     Ok(Reply::text("Delete balance plan task successfully."))
 }
 
-/// `/metaNode/offline`: removes an empty node at once, any other when a plan has emptied it.
+/// `/metaNode/offline`: removes an empty node at once, any other when it has been drained. `withoutPlan` leaves the
+/// one plan to another node, or to balancing.
 pub async fn offline(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let addr = p.optional("addr").ok_or_else(|| errors::PARAM_ERROR.more("addr is missing"))?;
@@ -108,11 +109,12 @@ pub async fn offline(ctx: Ctx) -> Result<Reply, ApiError> {
     if state.meta_partition_count_on(&addr) > 0 {
         crate::api::handlers::meta_replica::allowed(&ctx)?;
     }
+    let has_plan = !p.bool_val_or("withoutPlan", false)?;
     if is_plan {
-        return Ok(Reply::ok(&run::preview_drain(&ctx.master, &addr)?));
+        return Ok(Reply::ok(&run::preview_drain(&ctx.master, &addr, has_plan)?));
     }
     if state.meta_partition_count_on(&addr) > 0 {
-        return match run::empty_node(&ctx.master, ctx.route.path, &addr).await {
+        return match run::drain_node(&ctx.master, ctx.route.path, &addr, has_plan).await {
             Ok(()) => {
                 Ok(Reply::text(format!("Offline metanode {addr} at background successfully")))
             }

@@ -1,4 +1,4 @@
-//! Balance plans: which replicas leave a meta node that is too full, or one that is to be removed.
+//! Balance plans: which replicas leave a meta node that is too full. Drains are in `plan::moves::drain::meta`.
 //!
 //! A plan lists replicas and their targets. Each target is eligible (`plan::eligibility`), and none exceeds the high memory
 //! ratio. `msg` says what does not fit; if nothing fits, the plan is refused.
@@ -9,6 +9,7 @@
 //! v3.5.3 chooses the target nodes at random; here the least used ones are taken.
 
 pub mod execution;
+mod released;
 mod room;
 #[cfg(test)]
 mod tests;
@@ -26,21 +27,8 @@ use crate::wire::reply::ApiError;
 use room::{Need, Reach, Room};
 use std::cmp::Reverse;
 
-/// Status of a plan or of one of its moves, as stored.
-pub mod status {
-    pub const INIT: &str = "init";
-    pub const RUNNING: &str = "running";
-    pub const ERROR: &str = "error";
-    pub const STOP: &str = "stop";
-    pub const DONE: &str = "done";
-}
-
-/// Type of a plan, as stored.
-pub mod kind {
-    pub const MANUAL: &str = "manual";
-    pub const AUTO: &str = "auto";
-    pub const OFFLINE: &str = "offline";
-}
+pub use crate::internal::model::balance::{kind, status};
+pub use released::{emptied, empty};
 
 /// A new plan, or the part of it that was made before it was refused.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -61,7 +49,7 @@ struct Loaded<'a> {
 }
 
 /// No node has room.
-fn not_enough() -> ApiError {
+pub(super) fn not_enough() -> ApiError {
     ApiError::internal("not enough resource").more(
         "no other eligible meta node in the volumes' zones has room for the replicas to be moved",
     )
@@ -90,38 +78,7 @@ pub fn relieve(cluster: &Cluster<'_>) -> Draft {
     }
     // The fullest first; v3.5.3 takes them in random order.
     loaded.sort_by(|(a, _), (b, _)| b.total_cmp(a));
-    draw_up(Room::of(cluster, false), loaded.into_iter().map(|(_, loaded)| loaded).collect())
-}
-
-/// A plan that moves all replicas off a node.
-pub fn empty(cluster: &Cluster<'_>, addr: &str) -> Draft {
-    if let Some(why) = unheard(cluster) {
-        return refused(why);
-    }
-    let nothing = MetaNodeReport::default();
-    let Some(node) = cluster.state.meta_node_by_addr(addr) else {
-        return refused(ApiError::internal(format!("Failed to load {addr} from c.metaNodes")));
-    };
-    let report = cluster.reports.meta_node(addr).unwrap_or(&nothing);
-    let estimate = cluster.state.meta_partition_count_on(addr);
-    let mut draft =
-        draw_up(Room::of(cluster, true), vec![Loaded { estimate, ..load(cluster, node, report) }]);
-    // After an undrain, the only spare node may still hold the replica of a cancelled move.
-    let (state, kind) = (cluster.state, PartitionKind::Meta);
-    let is_busy = |id: &PartitionId| {
-        state.moves.contains_key(&(kind, *id)) || state.leftovers_of(kind, *id).next().is_some()
-    };
-    if let (Some(why), Some(id)) =
-        (&mut draft.refused, draft.plan.plan.first().map(|it| it.id).filter(is_busy))
-    {
-        *why = ApiError::internal(why.msg.clone()).more(format!("meta partition {id} has a move, or an old replica that is being deleted: retry when that has ended"));
-    }
-    draft
-}
-
-/// The node that an `offline` plan empties.
-pub fn emptied(plan: &BalancePlan) -> Option<&str> {
-    plan.plan.first()?.over_load.first().map(|replica| replica.source.as_str())
+    draw_up(Room::of(cluster), loaded.into_iter().map(|(_, loaded)| loaded).collect())
 }
 
 fn refused(why: ApiError) -> Draft {
@@ -133,7 +90,7 @@ fn blank() -> BalancePlan {
 }
 
 /// A new leader makes no plan before every node has reported how much memory it has.
-fn unheard(cluster: &Cluster<'_>) -> Option<ApiError> {
+pub(super) fn unheard(cluster: &Cluster<'_>) -> Option<ApiError> {
     let mut nodes = cluster.state.meta_nodes.values();
     let unknown = nodes.find(|node| {
         cluster.reports.meta_liveness(&node.addr, cluster.now)
@@ -244,14 +201,15 @@ fn entry(
     }
 }
 
-/// Chooses destinations. Partitions that find none are dropped from the plan. As in v3.5.3, a drain ends at the first.
+/// Chooses destinations. Partitions that find none are dropped from the plan.
 fn find_destinations(mut room: Room<'_>, mut entries: Vec<PartitionBalance>) -> Draft {
     for entry in &mut entries {
         entry.moves = destinations(&mut room, entry).map_or(List::EMPTY, List::from);
-        if entry.moves.is_empty() && room.is_drain {
-            break;
-        }
     }
+    without_unplaced(entries)
+}
+
+fn without_unplaced(mut entries: Vec<PartitionBalance>) -> Draft {
     let (wanted, found) = (entries.len(), entries.iter().filter(|it| !it.moves.is_empty()).count());
     if found == 0 && wanted > 0 {
         let msg = format!("require to migrate ({wanted}) mp, but not create plan");
@@ -285,13 +243,11 @@ fn destinations(room: &mut Room<'_>, entry: &PartitionBalance) -> Option<Vec<Rep
         };
         let [some, all] = [&entry.over_load, &entry.original]
             .map(|it| Vec::from_iter(it.iter().filter(is_beside)));
-        // Replicas change their node set together. A drain rather splits them than fails.
+        // Replicas change their node set together.
         let ways = [
             (Reach::Set, &some, true),
             (Reach::Zone, &all, true),
-            (Reach::Zone, &some, room.is_drain),
             (Reach::OtherZones, &all, !entry.cross_zone),
-            (Reach::OtherZones, &some, room.is_drain),
         ];
         let (leaving, nodes) =
             ways.into_iter().filter(|it| it.2).find_map(|(reach, leaving, _)| {
@@ -311,8 +267,7 @@ fn destinations(room: &mut Room<'_>, entry: &PartitionBalance) -> Option<Vec<Rep
 /// There is not enough.
 fn other_destinations(
     cluster: &Cluster<'_>,
-    plan: &BalancePlan,
     entry: &PartitionBalance,
 ) -> Result<Vec<ReplicaBalance>, ApiError> {
-    destinations(&mut Room::of(cluster, plan.kind == kind::OFFLINE), entry).ok_or_else(not_enough)
+    destinations(&mut Room::of(cluster), entry).ok_or_else(not_enough)
 }

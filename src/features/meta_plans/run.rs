@@ -1,16 +1,18 @@
-//! The plan that relieves full meta nodes or empties one. There is one at a time.
+//! The plan that relieves full meta nodes or drains one. There is one at a time. `master::moves` carries out a drain.
 //!
 //! The plan and its status are a record, so a new leader goes on with it.
 
 use crate::features::meta_plans::rules::execution::{self, PlanView, Step};
-use crate::features::meta_plans::rules::{empty, kind, relieve, status, Draft};
+use crate::features::meta_plans::rules::{kind, not_enough, relieve, status, unheard, Draft};
 use crate::ids::{PartitionId, Term};
 use crate::master::leaders::ask_to_lead;
 use crate::master::moves::meta::migrate_meta_replica;
 use crate::master::moves::MetaMove;
 use crate::master::Master;
-use crate::model::{BalancePlan, Key, MetaNode, PartitionKind};
-use crate::state::Txn;
+use crate::model::{BalancePlan, Key, MetaNode, PartitionBalance, PartitionKind};
+use crate::plan::cluster::Cluster;
+use crate::plan::moves::drain;
+use crate::state::{State, Txn};
 use crate::view::moves::PlannedMove;
 use crate::wire::opcode::Opcode;
 use crate::wire::reply::{errors, ApiError};
@@ -82,67 +84,94 @@ async fn store_plan(
     .await?
 }
 
-/// Sets a meta node read-only and starts a plan that empties it and then removes it.
+/// Sets a meta node read-only and stores a plan that empties it and then removes it.
 ///
 /// # Errors
-/// The node is unknown; there is a plan that is not done; no node has room. Nothing is changed
-/// then.
+/// The node is unknown; another plan has not ended; no node has room for any replica. Nothing is changed then.
 pub async fn empty_node(master: &Master, actor: &str, addr: &str) -> Result<(), Box<NoPlan>> {
+    drain_node(master, actor, addr, true).await
+}
+
+/// The same, or without a plan, which any number of nodes can do at a time.
+pub(super) async fn drain_node(
+    master: &Master,
+    actor: &str,
+    addr: &str,
+    has_plan: bool,
+) -> Result<(), Box<NoPlan>> {
+    let (term, asked) = (master.ready_term().ok_or(errors::NO_LEADER)?, master.env.wall().secs());
     master
         .commit(actor, |state, txn| {
             let node = txn.meta_node_by_addr(addr).ok_or(errors::META_NODE_NOT_EXISTS)?;
-            if let Some(plan) = stored_plan(txn).filter(|plan| plan.status != status::DONE) {
-                let why = ApiError::internal(
-                    "There is a meta partition task plan. Clear it before kick out new metanode",
-                )
-                .more(REMOVE);
-                return Ok(Err(NoPlan::because(why, BalancePlan::clone(&plan))));
+            if let Some(plan) = stored_plan(txn).filter(|plan| has_plan && !has_ended(state, plan))
+            {
+                return Ok(Err(NoPlan::because(other_plan(), BalancePlan::clone(&plan))));
             }
             let rules = master.rules_of(state);
-            let Draft { plan, refused } =
-                empty(&master.view_of(state, &rules, &master.live().reports), addr);
-            if let Some(why) = refused {
-                return Err(why);
-            }
+            let plan = drain_plan(&master.view_of(state, &rules, &master.live().reports), addr)?;
             if plan.total == 0 {
                 return Err(ApiError::internal(format!(
                     "kick out plan is empty for metanode({addr})"
                 )));
             }
-            if !node.rd_only {
+            if has_plan {
                 txn.put(MetaNode { rd_only: true, ..MetaNode::clone(&node) });
+                txn.put(plan);
+            } else {
+                txn.put(drain::meta::removal(addr, actor, asked, term));
             }
-            txn.put(BalancePlan {
-                kind: kind::OFFLINE.into(),
-                status: status::RUNNING.into(),
-                ..plan
-            });
             Ok(Ok(()))
         })
         .await?
 }
 
+fn other_plan() -> ApiError {
+    ApiError::internal("There is a meta partition task plan. Clear it before kick out new metanode")
+        .more(REMOVE)
+}
+
+/// A new drain may replace the plan: it is done, or it is that of a drain that has failed or was undone.
+fn has_ended(state: &State, plan: &BalancePlan) -> bool {
+    let is_open = |addr| drain::meta::plan_of(state, addr).is_some();
+    plan.status == status::DONE
+        || plan.drained_node().is_some_and(|addr| plan.status == status::ERROR || !is_open(addr))
+}
+
+fn drain_plan(cluster: &Cluster<'_>, addr: &str) -> Result<BalancePlan, ApiError> {
+    let (state, plan) = (cluster.state, drain::meta::plan::draft(cluster, addr));
+    if plan.total == 0 {
+        return Ok(plan);
+    }
+    // The only spare node may still hold the replica of a cancelled move, or be the target of one in flight.
+    let may_move = |it: &PartitionBalance| {
+        it.msg.is_empty()
+            || state.moves.contains_key(&(PartitionKind::Meta, it.id))
+            || state.leftovers_of(PartitionKind::Meta, it.id).next().is_some()
+    };
+    let refusal = unheard(cluster).or_else(|| (!plan.plan.iter().any(may_move)).then(not_enough));
+    refusal.map_or(Ok(plan), Err)
+}
+
 /// Where [`empty_node`] would move each replica.
-pub(crate) fn preview_drain(master: &Master, addr: &str) -> Result<Vec<PlannedMove>, ApiError> {
+pub(crate) fn preview_drain(
+    master: &Master,
+    addr: &str,
+    has_plan: bool,
+) -> Result<Vec<PlannedMove>, ApiError> {
     let (moment, reports) = (master.moment(), master.reports());
-    let Draft { plan, refused } = empty(&moment.view(&reports), addr);
-    let planned = moment.state.meta_partitions_on(addr).map(|mp| {
-        let entry = plan.plan.iter().find(|it| it.id == mp.partition_id);
-        let to = entry
-            .and_then(|it| it.moves.first())
-            .map(|it| it.destination.clone())
-            .unwrap_or_default();
-        let outcome =
-            if to.is_empty() { "no eligible meta node has enough free memory" } else { "move" };
-        PlannedMove {
-            partition_id: mp.partition_id.0,
-            from: addr.to_owned(),
-            to,
-            outcome: outcome.to_owned(),
-        }
+    let plan = drain_plan(&moment.view(&reports), addr)?;
+    let is_other =
+        |it: &BalancePlan| it.drained_node() != Some(addr) && !has_ended(&moment.state, it);
+    if has_plan && plan.total > 0 && moment.state.balance_plan.as_deref().is_some_and(is_other) {
+        return Err(other_plan());
+    }
+    let planned = plan.plan.iter().map(|it| PlannedMove {
+        partition_id: it.id.0,
+        from: addr.to_owned(),
+        to: it.moves[0].destination.clone(),
+        outcome: if it.msg.is_empty() { "move".to_owned() } else { it.msg.clone() },
     });
-    let planned: Vec<PlannedMove> = planned.collect();
-    refused.filter(|_| !planned.is_empty()).map_or(Ok(planned), Err)
+    Ok(planned.collect())
 }
 
 /// Starts or resumes the plan. A running one is left alone.
@@ -198,7 +227,9 @@ pub async fn delete_plan(master: &Master, actor: &str) -> Result<(), ApiError> {
 pub(crate) async fn carry_out(master: &Master, term: Term) {
     while master.ready_term() == Some(term) {
         let state = master.state();
-        let Some(plan) = state.balance_plan.as_ref().filter(|plan| plan.is_running()) else {
+        let balances =
+            |plan: &&Arc<BalancePlan>| plan.is_running() && plan.drained_node().is_none();
+        let Some(plan) = state.balance_plan.as_ref().filter(balances) else {
             master.live().features.balance = execution::Memory::default();
             return;
         };
@@ -215,7 +246,7 @@ pub(crate) async fn carry_out(master: &Master, term: Term) {
         };
         let went_on = match step {
             Step::Wait => false,
-            Step::Record(next) => record_plan(master, plan, *next, term).await,
+            Step::Record(next) => record_plan(master, plan, *next).await,
             Step::Lead { partition, on } => {
                 master.live().features.balance.asked_to_lead(on.clone(), master.env.now().0);
                 ask_to_lead(master, (PartitionKind::Meta, partition), &on).await;
@@ -237,15 +268,11 @@ pub(crate) async fn carry_out(master: &Master, term: Term) {
 }
 
 /// Stores `next` as the plan, unless the plan is no longer `seen`.
-async fn record_plan(master: &Master, seen: &BalancePlan, next: BalancePlan, term: Term) -> bool {
-    let asked = master.env.wall().secs();
+async fn record_plan(master: &Master, seen: &BalancePlan, next: BalancePlan) -> bool {
     let recorded = master
         .commit(ACTOR, |_, txn| {
             if stored_plan(txn).as_deref() != Some(seen) {
                 return Ok(false);
-            }
-            if let Some(leaver) = execution::leaver(&next, ACTOR, asked, term) {
-                txn.put(leaver);
             }
             txn.put(next.clone());
             Ok(true)
@@ -271,7 +298,7 @@ async fn migrate(master: &Master, plan: &BalancePlan, request: MetaMove, term: T
     }
     tracing::warn!(partition = request.partition.0, from = request.from, to = request.to, %why, "failed to move a meta replica: see /metaNode/getBalanceTask");
     match execution::could_not_begin(plan, request.partition, &request.from, &why) {
-        Some(next) => record_plan(master, plan, next, term).await,
+        Some(next) => record_plan(master, plan, next).await,
         None => false,
     }
 }

@@ -138,9 +138,14 @@ pub fn make_unless_overtaken(
     mv: &Move,
     stamp: &Stamp,
 ) -> Result<Effect, ApiError> {
-    let now = txn.read::<Move>(&crate::model::Record::key(mv)).filter(|now| **now == *mv);
-    let now = now.ok_or_else(|| ApiError::internal(OVERTAKEN))?;
-    Ok(make(state, txn, change, &now, stamp))
+    // The decision to begin may have named a disk.
+    let is_same = |now: &Arc<Move>| match change {
+        MoveChange::Begin { .. } => Move { to_disk: mv.to_disk.clone(), ..Move::clone(now) } == *mv,
+        _ => **now == *mv,
+    };
+    let now = txn.read::<Move>(&crate::model::Record::key(mv)).filter(is_same);
+    now.ok_or_else(|| ApiError::internal(OVERTAKEN))?;
+    Ok(make(state, txn, change, mv, stamp))
 }
 
 /// Changes a move within a transaction, with its partition and leftovers.

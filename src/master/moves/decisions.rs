@@ -12,6 +12,7 @@ use crate::model::{
     InternedList, Leftover, Move, PartitionKey, PartitionKind, PartitionStatus, Phase,
 };
 use crate::mutants::mutant;
+use crate::plan::autopilot::Drains;
 use crate::plan::cluster::{Cluster, Moment};
 use crate::plan::moves::meta::{self, target};
 use crate::plan::moves::movable::{Effect, Stamp};
@@ -214,7 +215,8 @@ impl Decisions<'_> {
         }
     }
 
-    /// Decides which waiting decommissions start, by rank and then by weight.
+    /// Decides which waiting decommissions start, by rank and then by weight. A move names the disk that is
+    /// planned for it.
     pub fn beginnings(&mut self, random: &mut Random<'_>) -> Vec<(Arc<Move>, MoveChange)> {
         let moment = self.moment;
         let state = &moment.state;
@@ -223,53 +225,45 @@ impl Decisions<'_> {
         let live = &mut *self.live;
         waiting.sort_by_key(|mv| (Reverse((Rank::of_move(mv), mv.weight)), mv.number));
         let mut loads = Loads::of(state);
+        // The planner reads a copy, because each decision below changes the reports.
+        let reports = live.reports.clone();
+        let mut drains = Drains::new(&moment.view(&reports));
         let mut changes = Vec::new();
         for mv in waiting {
-            if mv.kind == PartitionKind::Meta {
-                let Some(mp) = state.meta_partitions.get(&mv.partition) else { continue };
-                let given = mv.to_given.then_some(mv.to.addr.as_str());
-                let to = target::choose(
-                    &moment.view(&live.reports),
-                    &mut live.selectors,
-                    mp,
-                    (&mv.from, given),
-                    random,
-                );
-
-                let change = match to {
-                    Ok(to) => MoveChange::Begin {
-                        to,
-                        repaired_from: Default::default(),
-                        old_first: false,
-                    },
-                    Err(why) => MoveChange::Later { why },
-                };
-                changes.push((mv.clone(), change));
-                continue;
-            }
-            let Some(dp) = state.data_partitions.get(&mv.partition) else { continue };
-            let admitted = queue::admit(
-                &moment.view(&live.reports),
-                &mut live.selectors,
-                &mut loads,
-                dp,
-                mv,
-                random,
-            );
-            if let Err(Reason::LocalClients { .. } | Reason::LocalClientsAndRestart) = admitted {
-                live.reports.withdrawals.add_partition(dp.partition_id, moment.now);
-                live.changed.note_data_partition(state, dp, moment.now);
-            }
-            match admitted {
-                Err(reason) => live.moves.progress(mv).set_wait(Some((reason, None))),
-                Ok(change) => {
-                    if let Some(to) = newcomer(&change) {
-                        let used =
-                            live.reports.data_partition(mv.partition).map_or(0, |p| p.used());
-                        live.reports.reserve(&to.addr, used, moment.now);
+            let cluster = moment.view(&live.reports);
+            let key = (mv.kind, mv.partition);
+            let admitted =
+                match (state.data_partitions.get(&key.1), state.meta_partitions.get(&key.1)) {
+                    (Some(dp), _) if mv.kind == PartitionKind::Data => {
+                        let limits = (&mut loads, &mut drains);
+                        let admitted =
+                            queue::admit(&cluster, &mut live.selectors, limits, dp, mv, random);
+                        if let Err(Reason::LocalClients { .. } | Reason::LocalClientsAndRestart) =
+                            admitted
+                        {
+                            live.reports.withdrawals.add_partition(dp.partition_id, moment.now);
+                            live.changed.note_data_partition(state, dp, moment.now);
+                        }
+                        if let Some(to) = admitted.as_ref().ok().and_then(newcomer) {
+                            let used = live.reports.data_partition(key.1).map_or(0, |it| it.used());
+                            live.reports.reserve(&to.addr, used, moment.now);
+                        }
+                        admitted
                     }
-                    changes.push((mv.clone(), change));
+                    (_, Some(mp)) if mv.kind == PartitionKind::Meta => {
+                        target::admit(&cluster, &mut live.selectors, &mut drains, mp, mv, random)
+                    }
+                    _ => continue,
+                };
+            match (admitted, drains.disk(key)) {
+                (Err(reason), _) => live.moves.progress(mv).set_wait(Some((reason, None))),
+                (Ok(change @ MoveChange::Begin { .. }), Some(disk)) => {
+                    changes.push((
+                        Arc::new(Move { to_disk: disk.to_owned(), ..Move::clone(mv) }),
+                        change,
+                    ));
                 }
+                (Ok(change), _) => changes.push((mv.clone(), change)),
             }
         }
         for (mv, _) in changes.iter().filter(|it| matches!(it.1, MoveChange::Later { .. })) {

@@ -3,3 +3,4 @@
 pub mod disks;
 pub mod meta_nodes;
 pub mod nodes;
+mod requests;

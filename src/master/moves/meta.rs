@@ -167,6 +167,16 @@ pub async fn migrate_meta_replica(
     actor: &str,
     request: &MetaMove,
 ) -> Result<(), ApiError> {
+    migrate_meta_replica_to(master, actor, request, None).await
+}
+
+/// The same, if the planner has `planned` a node for the first attempt, or has found none.
+pub(super) async fn migrate_meta_replica_to(
+    master: &Master,
+    actor: &str,
+    request: &MetaMove,
+    planned: Option<Result<String, ApiError>>,
+) -> Result<(), ApiError> {
     let term = master.ready_term().ok_or(errors::NO_LEADER)?;
     let id = request.partition;
     let replaces = |mv: &Move| mv.task.is_decommission() && mv.from == request.from;
@@ -177,7 +187,15 @@ pub async fn migrate_meta_replica(
     request.check_hosts(&mp)?;
     wait_until_meta_free(master, id).await?;
     let mut random = || master.env.entropy.next_u64(Purpose::Placement);
-    let to = decide(master, term, |it| it.meta_target(request, &mut random))?;
+    let first = match planned {
+        Some(Ok(to)) => MetaMove { to, ..request.clone() },
+        Some(Err(why)) => {
+            let (moment, reports) = (master.moment(), master.reports());
+            return request.check(&moment.view(&reports), &mp).and(Err(request.wrapped(&mp, &why)));
+        }
+        None => request.clone(),
+    };
+    let to = decide(master, term, |it| it.meta_target(&first, &mut random))?;
     let number =
         commit_request(master, actor, term, |it, txn| it.migrate_meta(txn, request, &to)).await?;
     let done = wait_for_move(master, (PartitionKind::Meta, id), number, term).await;

@@ -5,12 +5,12 @@ use crate::env::Purpose;
 use crate::ids::PartitionId;
 use crate::master::Master;
 use crate::model::{DataPartition, DecommissionType, PartitionKind};
-use crate::plan::moves::allowed;
-use crate::plan::moves::disks;
+use crate::plan::autopilot::{Drains, Refusal};
 use crate::plan::moves::mark::{self, DecommissionRequest, Verdict};
 use crate::plan::moves::movable::Stamp;
 use crate::plan::moves::queue::{self, Loads};
 use crate::plan::moves::MoveChange;
+use crate::plan::moves::{allowed, disks, drain};
 use crate::view::moves::PlannedMove;
 
 /// What emptying a disk would do.
@@ -48,7 +48,7 @@ fn preview_some(
         kind: DecommissionType::MANUAL,
         ..DecommissionRequest::default()
     };
-    preview_decommission(master, &ids, &request)
+    preview(master, &ids, &request, request.to.is_empty())
 }
 
 /// What would happen to each partition now. Changes nothing, not even the selectors' memory.
@@ -57,10 +57,20 @@ pub fn preview_decommission(
     ids: &[PartitionId],
     request: &DecommissionRequest,
 ) -> Vec<PlannedMove> {
-    let moment = master.moment();
-    let live = master.live();
-    let (state, cluster) = (&moment.state, moment.view(&live.reports));
-    let mut selectors = live.selectors.clone();
+    preview(master, ids, request, false)
+}
+
+/// `is_planned`: the planner chooses the targets, and each is shown even if its move has to wait for its turn.
+fn preview(
+    master: &Master,
+    ids: &[PartitionId],
+    request: &DecommissionRequest,
+    is_planned: bool,
+) -> Vec<PlannedMove> {
+    let (moment, reports) = (master.moment(), master.reports());
+    let (state, cluster) = (&moment.state, moment.view(&reports));
+    let mut selectors = master.live().selectors.clone();
+    let mut drains = Drains::without_budgets(&cluster);
     let mut loads = Loads::of(state);
     let stamp = Stamp {
         secs: moment.wall_secs,
@@ -95,7 +105,17 @@ pub fn preview_decommission(
         }
         let mut marked = dp.clone();
         let mv = mark::mark(&cluster, &mut marked, request, &from, force, weight, &stamp);
-        match queue::admit(&cluster, &mut selectors, &mut loads, &marked, &mv, &mut random) {
+        let is_replaced = is_planned && dp.hosts.len() <= usize::from(dp.replica_num);
+        match is_replaced.then(|| drain::data_target(&cluster, &mut drains, dp, &mv)).flatten() {
+            Some(Ok(to)) => {
+                drains.take((PartitionKind::Data, dp.partition_id));
+                return planned(&from, &to, "move".into());
+            }
+            Some(Err(Refusal::NoTarget(why))) => return planned(&from, "", why.to_string()),
+            Some(Err(Refusal::Busy)) | None => {}
+        }
+        let limits = (&mut loads, &mut drains);
+        match queue::admit(&cluster, &mut selectors, limits, &marked, &mv, &mut random) {
             Err(why) => planned(&from, "", format!("waiting: {why}")),
             Ok(MoveChange::Begin { to, .. }) if to.addr.is_empty() => {
                 planned(&from, "", "remove: the partition has one replica too many".into())

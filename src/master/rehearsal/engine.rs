@@ -183,6 +183,7 @@ impl Engine {
         }
         let decision = self.round();
         let started = self.start(decision);
+        self.advance_drains();
         self.advance_moves();
         started
     }

@@ -56,7 +56,9 @@ fn has_ended(engine: &Engine) -> bool {
     let status = engine.pilot.status();
     let heal = status.duties.get(&Duty::Heal);
     let has_work = heal.is_none_or(|it| it.running + it.waiting > 0);
-    let is_done = !has_work && engine.state.moves.is_empty() && !engine.pilot.is_behind();
+    // A drain may continue for days.
+    let is_repairing = engine.state.moves.values().any(|it| it.duty == Some(Duty::Heal));
+    let is_done = !has_work && !is_repairing && !engine.pilot.is_behind();
     let wait = Duration::from_secs(record_of(&engine.state).settings.wait_secs);
     let has_stalled = engine.jobs.is_empty() && engine.now > engine.active_at + wait + PAUSE_MAX;
     has_stalled || (is_done && engine.impact.short() == 0)

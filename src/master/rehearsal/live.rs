@@ -9,8 +9,8 @@ pub(crate) async fn with_snapshot<T: Send + 'static>(
     master: &Master,
     work: impl FnOnce(Snapshot) -> T + Send + 'static,
 ) -> Result<T, ApiError> {
-    let previewing = master.live().features.autopilot.previewing.clone();
-    let turn = previewing.lock_owned().await;
+    let rehearsing = master.live().rehearsing.clone();
+    let turn = rehearsing.lock_owned().await;
     let (moment, reports) = (master.moment(), master.reports());
     if reports.presumes(moment.now) {
         return Err(ApiError::internal(

@@ -2,13 +2,13 @@
 //! It serves `autopilot plan`, `cfs-master rehearse`, the predictions of `health` and the autopilot's benchmarks.
 //!
 //! * `world.rs`: nodes as sizes and leaders. `snapshot.rs`: the copy, and its file. `live.rs` takes it.
-//! * `engine.rs`: the master's side of a step. `nodes.rs`: the nodes' side. `traffic.rs`: how long copies take.
+//! * `engine.rs`: the master's side of a step, with `drains.rs`. `nodes.rs`: the nodes' side. `traffic.rs`: how long copies take.
 //! * `events.rs`: what can be made to happen. `impact.rs`: what clients lose.
 //! * `plan.rs`, `timeline.rs`, `forecast.rs`: the results.
 //!
-//! Not modelled: client writes, new partitions, the further moves of a drain, and requests that fail although
-//! their node is up.
+//! Not modelled: client writes, new partitions, and requests that fail although their node is up.
 
+mod drains;
 mod engine;
 mod events;
 mod forecast;

@@ -69,7 +69,7 @@ impl Snapshot {
         write_all!(state.moves.values(), state.past_moves.values(), state.leftovers.values());
         write_all!(state.autopilot.iter(), state.quiets.values(), state.damage.values());
         write_all!(state.decommission_disks.values(), state.restored.iter(), state.survey.iter());
-        write_all!(state.imported.iter());
+        write_all!(state.imported.iter(), state.balance_plan.iter(), state.empty_nodes.values());
         file.into_inner().expect(IN_MEMORY).finish().expect(IN_MEMORY)
     }
 

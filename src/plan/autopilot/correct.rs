@@ -8,6 +8,7 @@ use super::planner::{Place, Planner};
 use super::status::{Cause, Obstacle};
 use crate::capability::may_copy_among;
 use crate::copies::may_hold_only_version;
+use crate::eligibility::NewReplica;
 use crate::model::{Duty, PartitionKind};
 use crate::moves::gate::is_kept;
 use crate::moves::meta::allowed::is_time;
@@ -20,11 +21,11 @@ use std::time::Duration;
 const SETS_A_LOOK: usize = 16;
 
 /// A way to correct a partition: a replica that leaves, if any, and a node set for the new one.
-struct Choice<'s> {
+pub(super) struct Choice<'s> {
     /// What is left to correct, and whether the replica changes its zone.
-    cost: (Flaws, bool),
+    pub cost: (Flaws, bool),
     from: Option<Replica>,
-    nodes: &'s [usize],
+    pub nodes: &'s [usize],
 }
 
 impl Planner<'_> {
@@ -216,24 +217,36 @@ impl Planner<'_> {
         }
     }
 
-    /// The emptiest node of the best choices that have room. `None`: all of those are busy.
     fn target(
         &self,
         duty: Duty,
         part: &Part<'_>,
         leaving: &[Option<Replica>],
     ) -> Result<Option<(Option<Replica>, Place)>, Obstacle> {
-        let fill = |node: usize| self.layout.nodes[node].load.fill();
         let choices = self.choices(duty, part, leaving);
         let replicas: Vec<_> = leaving
             .iter()
             .map(|from| (*from, self.layout.new_replica(duty, part, *from)))
             .collect();
+        let ranks = choices.chunk_by(|a, b| a.cost == b.cost).map(<[_]>::iter);
+        self.best_place(duty, part, ranks, &replicas, |at| self.layout.nodes[at].is_unsteady)
+    }
+
+    /// The emptiest node of the first rank that has room, and within a rank an avoided one last. `None`: all of
+    /// those are busy. `replicas` has the new replica for each one that may leave.
+    pub(super) fn best_place<'c>(
+        &self,
+        duty: Duty,
+        part: &Part<'_>,
+        ranks: impl Iterator<Item = impl Iterator<Item = &'c Choice<'c>> + Clone>,
+        replicas: &[(Option<Replica>, NewReplica<'_>)],
+        is_avoided: impl Fn(usize) -> bool,
+    ) -> Result<Option<(Option<Replica>, Place)>, Obstacle> {
+        let fill = |node: usize| self.layout.nodes[node].load.fill();
         let replica = |from| replicas.iter().find(|it| it.0 == from).map(|it| &it.1);
-        let ranks = choices.chunk_by(|a, b| a.cost == b.cost);
-        for (equals, is_unsteady) in ranks.flat_map(|it| [(it, false), (it, true)]) {
-            let all = equals.iter().flat_map(|it| it.nodes.iter().map(|to| (it.from, *to)));
-            let all = all.filter(|(_, to)| self.layout.nodes[*to].is_unsteady == is_unsteady);
+        for (equals, avoided) in ranks.flat_map(|it| [(it.clone(), false), (it, true)]) {
+            let all = equals.flat_map(|it| it.nodes.iter().map(|to| (it.from, *to)));
+            let all = all.filter(|(_, to)| is_avoided(*to) == avoided);
             let places = |now| {
                 all.clone().filter_map(move |(from, to)| {
                     Some((from, self.place(duty, part, (replica(from)?, to), now)?))
@@ -250,7 +263,12 @@ impl Planner<'_> {
     }
 
     /// Cheapest first.
-    fn choices(&self, duty: Duty, part: &Part<'_>, leaving: &[Option<Replica>]) -> Vec<Choice<'_>> {
+    pub(super) fn choices(
+        &self,
+        duty: Duty,
+        part: &Part<'_>,
+        leaving: &[Option<Replica>],
+    ) -> Vec<Choice<'_>> {
         let (layout, rule) = (&self.layout, self.layout.rule(part));
         let before = layout.flaws(&rule, layout.staying(part, None));
 

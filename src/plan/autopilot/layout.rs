@@ -145,12 +145,7 @@ impl<'a> Layout<'a> {
         for mut node in data.chain(state.meta_nodes.values().map(|it| meta_node(&cluster, it))) {
             let any = NewReplica { chooser: Chooser::Duty(Duty::Heal), ..NewReplica::default() };
             if any.on(&cluster, &node).passes(OF_NODES) && !history.is_barred(node.addr) {
-                let held = match node.kind {
-                    PartitionKind::Data => state.data_partition_count_on(node.addr),
-                    PartitionKind::Meta => state.meta_partition_count_on(node.addr),
-                };
-                node.vacancies =
-                    partitions_and_limit(node.facts, cluster.rules).1.saturating_sub(held as u64);
+                node.vacancies = vacancies(&cluster, &node);
             }
             node.is_unsteady = any.on(&cluster, &node).force_of(&UNSTEADY) > Force::Waived;
             node.is_lost = record.outages.get(node.addr).is_some_and(|it| it.is_lost);
@@ -165,6 +160,17 @@ impl<'a> Layout<'a> {
         layout
     }
 
+    /// A drain uses the nodes that the duties leave alone, such as those in maintenance, if no others are left.
+    pub fn admit_last_resorts(&mut self) {
+        let (cluster, any) =
+            (&self.cluster, NewReplica { chooser: Chooser::Drain, ..NewReplica::default() });
+        for node in self.nodes.iter_mut().filter(|it| it.takes_replicas(cluster)) {
+            node.vacancies = vacancies(cluster, node);
+            node.is_unsteady |=
+                OF_NODES.iter().any(|rule| any.on(cluster, node).force_of(rule) > Force::Waived);
+        }
+    }
+
     pub fn add(&mut self, node: Node<'a>) {
         self.positions.insert((node.kind, node.addr), self.nodes.len());
         self.sets.entry((node.kind, node.set)).or_default().push(self.nodes.len());
@@ -175,6 +181,14 @@ impl<'a> Layout<'a> {
     pub fn position(&self, kind: PartitionKind, addr: &str) -> Option<usize> {
         self.positions.get(&(kind, addr)).copied()
     }
+}
+
+fn vacancies(cluster: &Cluster<'_>, node: &Site<'_>) -> u64 {
+    let held = match node.kind {
+        PartitionKind::Data => cluster.state.data_partition_count_on(node.addr),
+        PartitionKind::Meta => cluster.state.meta_partition_count_on(node.addr),
+    };
+    partitions_and_limit(node.facts, cluster.rules).1.saturating_sub(held as u64)
 }
 
 fn data_node<'a>(cluster: &Cluster<'a>, record: &'a DataNode) -> Node<'a> {

@@ -7,6 +7,7 @@
 //! * `layout.rs`, `part.rs`: nodes, disks and partitions as they will be after the moves in flight.
 //! * `backlog.rs`: the partitions that need a move. `history.rs`: what recent moves rule out.
 //! * `planner.rs`: budgets. `correct.rs` works off the backlog, `level.rs` evens out bytes, `leaders.rs` leaders.
+//! * `drains.rs`: the same targets and budgets for the replicas that drains move.
 //! * `status.rs`, `reasons.rs`, `preview.rs`: what operators are shown.
 //!
 //! Invariant: no move forces a raft group unless [`Kept::heals_pairs`], and no node is removed. A round examines a bounded number of
@@ -15,6 +16,7 @@
 mod backlog;
 mod brakes;
 mod correct;
+mod drains;
 mod history;
 mod kept;
 mod last_sizes;
@@ -31,6 +33,8 @@ mod status;
 mod tests;
 
 pub use brakes::explain;
+#[doc(hidden)]
+pub use drains::{Drains, Refusal};
 #[doc(hidden)]
 pub use kept::{Kept, Lowered};
 #[doc(hidden)]

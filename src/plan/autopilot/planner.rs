@@ -21,7 +21,7 @@ use crate::reports::sum;
 use crate::writes::Budgets;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// No repair fills a node or disk beyond this, and no other move beyond the second.
+/// No repair or drain fills a node or disk beyond this, and no other move beyond the second.
 const REPAIR_FILL_MAX: f64 = 0.9;
 const FILL_MAX: f64 = 0.8;
 /// Moves that one duty starts in a round: they are one transaction.
@@ -36,7 +36,7 @@ const DAILY_BYTES_MIN: u64 = 1 << 40;
 pub(super) type Place = (usize, usize);
 
 /// The share of a node or disk that a duty may fill, and the bytes that stay free in any case.
-fn fill_limit(cluster: &Cluster<'_>, kind: PartitionKind, duty: Duty) -> (f64, u64) {
+pub(super) fn fill_limit(cluster: &Cluster<'_>, kind: PartitionKind, duty: Duty) -> (f64, u64) {
     match kind {
         PartitionKind::Meta => (cluster.rules.meta_threshold.into(), 0),
         PartitionKind::Data if duty == Duty::Heal || mutant!("every duty fills like a repair") => {
@@ -184,7 +184,7 @@ impl<'a> Planner<'a> {
         });
     }
 
-    fn count_copy(
+    pub fn count_copy(
         &mut self,
         part: &Part<'_>,
         source: Option<Replica>,
@@ -269,7 +269,7 @@ impl<'a> Planner<'a> {
 
     /// The replicas that a copy may read: a meta partition's leader, or the first healthy host. With `any` the
     /// hosts may be reordered.
-    fn sources<'p>(&self, part: &'p Part<'_>, any: bool) -> impl Iterator<Item = Replica> + 'p {
+    pub fn sources<'p>(&self, part: &'p Part<'_>, any: bool) -> impl Iterator<Item = Replica> + 'p {
         let by_leader = part.key.0 == PartitionKind::Meta && part.leader().is_some();
         let is_able = if part.healthy() > 0 { Replica::is_healthy } else { Replica::is_readable };
         let able =
@@ -298,6 +298,12 @@ impl<'a> Planner<'a> {
         })
     }
 
+    /// A node or disk stays within the duty's limit with a replica of the partition.
+    pub fn has_room(&self, duty: Duty, part: &Part<'_>, load: &Load) -> bool {
+        let (limit, reserve) = fill_limit(&self.layout.cluster, part.key.0, duty);
+        load.peak(part.size) <= limit && load.peak(part.size.saturating_add(reserve)) < 1.0
+    }
+
     /// The emptiest disk of a node that may take the replica. `now`: it must have a free slot.
     pub fn place(
         &self,
@@ -307,10 +313,7 @@ impl<'a> Planner<'a> {
         now: bool,
     ) -> Option<Place> {
         let (node, cluster) = (&self.layout.nodes[to], &self.layout.cluster);
-        let (limit, reserve) = fill_limit(cluster, part.key.0, duty);
-        let has_room = |it: &Load| {
-            it.peak(part.size) <= limit && it.peak(part.size.saturating_add(reserve)) < 1.0
-        };
+        let has_room = |it: &Load| self.has_room(duty, part, it);
         let is_free = |disk| !now || self.has_slot(duty, (to, disk), |it| it.writes);
         let is_eligible = node.vacancies > 0
             && is_free(None)

@@ -49,7 +49,6 @@ pub(super) fn retry(mv: &mut Move, keeps_target: bool) {
     mv.failures += 1;
     if !keeps_target {
         mv.to_given = false;
-        mv.to_disk.clear();
     }
     requeue(mv);
 }
@@ -59,6 +58,7 @@ pub(super) fn requeue(mv: &mut Move) {
     (mv.repaired_from, mv.repaired_from_disk) = Default::default();
     if !mv.to_given {
         mv.to = Peer::default();
+        mv.to_disk.clear();
     }
     advance(mv, Phase::Waiting);
 }

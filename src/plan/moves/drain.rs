@@ -1,7 +1,8 @@
-//! Draining disks and data nodes: the decisions, and what they change in the records.
+//! Drains. A drain is a stored goal: this node or disk should be empty. v3.5.3's records hold it, so one that
+//! another release has begun continues. The autopilot's planner ([`Drains`]) chooses each target, and when the copy starts.
 //!
-//! A node is drained disk by disk, and a disk partition by partition. Progress is counted from the
-//! partitions' records (`disks.rs`). The leader polls [`node::next`] and [`disk::next`], and commits
+//! A data node is drained disk by disk, and a disk queues a move for each partition. Progress is counted from the
+//! partitions' records (`disks.rs`). The leader polls [`node::next`], [`disk::next`] and [`meta::round`], and commits
 //! the transactions that the other functions build.
 
 pub mod broken;
@@ -11,10 +12,16 @@ pub mod node;
 #[cfg(test)]
 mod tests;
 
+use super::precedence::Rank;
 use super::UPGRADE_FIRST;
+use crate::autopilot::{Drains, Refusal};
+use crate::cluster::Cluster;
+use crate::eligibility::{Chooser, NewReplica};
 use crate::go::List;
 use crate::limits;
-use crate::model::{DataNode, DataPartition, DecommissionStatus, Ending, MediaType, PartitionKind};
+use crate::model::{
+    DataNode, DataPartition, DecommissionStatus, Ending, MediaType, Move, PartitionKind, PastMove,
+};
 use crate::state::State;
 use crate::volume::may_be_removed;
 use crate::wire::reply::{errors, no_node, ApiError};
@@ -87,6 +94,29 @@ pub fn generation(wall_secs: i64) -> u64 {
     wall_secs.max(0).unsigned_abs()
 }
 
+/// The planner chooses the target of this queued move: it serves a drain, and no request has said where it goes.
+pub fn plans(state: &State, dp: &DataPartition, mv: &Move) -> bool {
+    let mut drains = state.decommission_disks_of(&mv.from);
+    !mv.to_given
+        && mv.to_set.0 == 0
+        && drains.any(|it| {
+            dp.decommission_src_disk_path == it.disk_path
+                && dp.decommission_term == it.decommission_term
+                && Rank::of_move(mv) == Rank::Operator
+        })
+}
+
+/// [`Drains::target`] for such a move.
+pub fn data_target(
+    cluster: &Cluster<'_>,
+    drains: &mut Drains<'_>,
+    dp: &DataPartition,
+    mv: &Move,
+) -> Option<Result<String, Refusal>> {
+    let replica = NewReplica::data(cluster, Chooser::Drain, dp, &mv.from);
+    drains.target((PartitionKind::Data, dp.partition_id), replica, &mv.attempts)
+}
+
 /// Checks the options that drains of nodes and of disks share. An empty `to` means any node.
 fn check_options(
     state: &State,
@@ -123,22 +153,34 @@ fn are_late<'a>(
     rest: impl Iterator<Item = &'a Arc<DataPartition>>,
 ) -> bool {
     let was_tried = |dp: &DataPartition| {
-        let mut past = state.past_moves.values().filter(|it| it.partition == dp.partition_id);
+        let mut stopped = stopped_moves(state, (PartitionKind::Data, addr), began);
         // A replica on an unknown disk is in no disk's drain.
         dp.disk_on(addr).is_none()
             || dp.decommission_status == DecommissionStatus::FAIL
-            || past.any(|it| {
-                it.kind == PartitionKind::Data
-                    && it.last.from == addr
-                    && it.ending != Ending::Done
-                    && generation(it.ended) >= began
-            })
+            || stopped.any(|it| it.partition == dp.partition_id)
     };
-    // A full history may have lost a move that an operator has cancelled.
-    let has_gaps = state.past_moves.len() >= limits::moves_remembered()
-        && state.past_moves.values().all(|it| generation(it.ended) >= began);
     let mut needed = rest.filter(|dp| is_needed(state, dp)).peekable();
-    !has_gaps && needed.peek().is_some() && !needed.any(|dp| was_tried(dp))
+    !has_gaps(state, began) && needed.peek().is_some() && !needed.any(|dp| was_tried(dp))
+}
+
+/// The moves off a node that have failed or were cancelled since a drain began.
+fn stopped_moves<'a>(
+    state: &'a State,
+    (kind, addr): (PartitionKind, &'a str),
+    began: u64,
+) -> impl Iterator<Item = &'a Arc<PastMove>> {
+    state.past_moves.values().filter(move |it| {
+        it.kind == kind
+            && it.last.from == addr
+            && it.ending != Ending::Done
+            && generation(it.ended) >= began
+    })
+}
+
+/// A full history may have lost a move that an operator has cancelled since.
+fn has_gaps(state: &State, began: u64) -> bool {
+    state.past_moves.len() >= limits::moves_remembered()
+        && state.past_moves.values().all(|it| generation(it.ended) >= began)
 }
 
 fn is_in_progress(status: DecommissionStatus) -> bool {

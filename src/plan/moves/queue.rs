@@ -7,8 +7,8 @@ use super::origin::Origin;
 use super::precedence::{is_automatic, is_stalled};
 use super::room::{may_be_reserved, size_of, Incoming};
 use super::settling::has_copied;
-use super::{allowed, mark, MoveChange, BACK_WITHIN, LATE_MAX};
-use crate::autopilot::Cause;
+use super::{allowed, drain, mark, MoveChange, BACK_WITHIN, LATE_MAX};
+use crate::autopilot::{Cause, Drains, Refusal};
 use crate::cluster::Cluster;
 use crate::ids::{NodeSetId, VolumeId};
 use crate::local_clients;
@@ -121,14 +121,14 @@ pub fn is_paused(_: &State, mv: &Move) -> bool {
     Paused::is(mv)
 }
 
-/// The first change of a decommission that may begin. What it takes of the limits is added to `loads`.
+/// The first change of a decommission that may begin. What it takes of the limits is added to `loads` and `drains`.
 ///
 /// # Errors
 /// It stays in the queue.
 pub fn admit(
     cluster: &Cluster<'_>,
     selectors: &mut Selectors,
-    loads: &mut Loads,
+    (loads, drains): (&mut Loads, &mut Drains<'_>),
     dp: &DataPartition,
     mv: &Move,
     random: &mut Random<'_>,
@@ -188,7 +188,15 @@ pub fn admit(
     let is_in_zone = |addr: &str| addr != mv.from && zone(addr) == zone(&mv.from);
     let may_end = dp.has_host(&mv.from) || mv.task == Task::Add;
     let named = mv.to_given.then_some(mv.to.addr.as_str());
-    let to = match target(cluster, selectors, incoming, dp, mv, random) {
+    let is_planned = drain::plans(cluster.state, dp, mv);
+    let planned = is_planned.then(|| drain::data_target(cluster, drains, dp, mv)).flatten();
+    let found = match planned {
+        Some(Ok(to)) => Ok(to),
+        Some(Err(Refusal::Busy)) => return Err(Reason::CopyLimit),
+        Some(Err(Refusal::NoTarget(why))) => Err(why),
+        None => target(cluster, selectors, incoming, dp, mv, random),
+    };
+    let to = match found {
         Ok(to)
             if mv.failures < ZONE_TRIES
                 && !mv.to_given
@@ -221,6 +229,10 @@ pub fn admit(
         Err(why) if !mv.to_given && frees_a_node_soon(cluster, dp, |_| true) => {
             return Err(Reason::Leftover { why: why.to_string() })
         }
+        // A drain outlasts a lack of room. One failed attempt has told operators, and has freed its slots.
+        Err(why) if is_planned && mv.failures > 0 && why.lacks(Lack::DiskSpace) => {
+            return Err(Reason::NoTarget { why: why.to_string() })
+        }
         Err(why) if (attempts::is_last(mv) || why.lacks(Lack::SpareNode)) && may_end => {
             return fail("acquireNsDecommissionToken", why.to_string());
         }
@@ -235,6 +247,7 @@ pub fn admit(
         return Err(Reason::SetLimit { set: node.node_set_id, used });
     }
     loads.add(cluster.state, dp.vol_id, &to, (&first, &disk));
+    drains.take((PartitionKind::Data, id));
     loads.budgets.iter_mut().for_each(|it| it.take(dp.vol_id, id));
     loads.incoming.iter_mut().for_each(|incoming| incoming.add(&to, None, size_of(cluster, id)));
     // The move keeps its share of the limits while it waits for them.

@@ -2,7 +2,7 @@
 
 use super::queue::{self, Loads};
 use super::{Action, Ask, MoveChange, MoveView, BACK_WITHIN};
-use crate::autopilot::Cause;
+use crate::autopilot::{Cause, Drains};
 use crate::cluster::Cluster;
 use crate::model::{DataPartition, Move};
 use crate::placement::{Random, Selectors};
@@ -69,7 +69,7 @@ pub fn start(
     mv: &Move,
     random: &mut Random<'_>,
 ) -> Start {
-    queue::admit(cluster, selectors, loads, dp, mv, random)
+    queue::admit(cluster, selectors, (loads, &mut Drains::new(cluster)), dp, mv, random)
         .map_or_else(|reason| Start::Wait(reason.to_string()), Start::Change)
 }
 

@@ -9,7 +9,9 @@ use crate::checks::diff::{changes, new};
 use crate::checks::exemptions::Exemption;
 use crate::checks::ground::Ground;
 use crate::checks::waits::Waits;
-use crate::checks::{autopilot, causes, concurrency, placement, references, slots, Violation};
+use crate::checks::{
+    autopilot, causes, concurrency, drains, placement, references, slots, Violation,
+};
 use crate::nodes::Fleet;
 use crate::tally;
 use cfs_master::master::live::Live;
@@ -247,6 +249,7 @@ fn chosen(
         placement::target(ground, mv)?;
     } else if has_begun && is_chosen && (old.is_some() || mv.kind == PartitionKind::Meta) {
         placement::target(ground, mv)?;
+        drains::limits(ground, mv)?;
     }
     match has_begun && old.is_some() {
         true => concurrency::check(ground.state, mv, |it| slots::is_idle(ground, it)),

@@ -51,9 +51,19 @@ impl Desk {
             self.order(&set(&node.addr, true)).await?;
         }
         if self.ask(&format!("/metaNode/offline?addr={addr}")).await["code"] == 0 {
-            self.plan_ends().await?;
+            self.pass(REPORTED_WITHIN).await?;
+            let is_waiting =
+                |it: &Value| it["Drain"]["Note"].as_str().is_some_and(|it| !it.is_empty());
+            self.moves_end().await?;
+            self.shows(
+                &format!("/status/node?addr={addr}&format=json"),
+                "what the drain waits for",
+                is_waiting,
+            )
+            .await?;
+            self.order("/metaNode/stopBalanceTask").await?;
+            self.order("/metaNode/deleteBalanceTask").await?;
         }
-        self.until("the drain is abandoned", |it| it.state().empty_nodes.is_empty()).await?;
         self.expect(self.is_registered(&addr), "a node with replicas stays")?;
         for node in &near {
             self.order(&set(&node.addr, false)).await?;

@@ -32,19 +32,18 @@ pub async fn node(ctl: &Ctl, details: &NodeDetails, yes: bool) -> Outcome {
         }
         _ => {
             let plan = ctl.read::<BalancePlan>(to("/metaNode/getBalanceTask")).await.ok();
-            let Some(plan) = plan
-                .filter(|it| it.drained_node() == Some(source.node) && details.node.partitions > 0)
-            else {
-                return Err(format!(
-                    "all replicas are already leaving {name}; to keep it, cancel one of its moves"
-                ));
-            };
-            let stop = (plan.status == "running").then(|| to("/metaNode/stopBalanceTask"));
+            if details.node.partitions == 0 {
+                return Err(format!("all replicas have already left {name}"));
+            }
+            let plan = plan.filter(|it| it.drained_node() == Some(source.node));
+            let is_running = plan.as_ref().is_some_and(BalancePlan::is_running);
+            let stop = is_running.then(|| to("/metaNode/stopBalanceTask"));
+            let delete = plan.map(|_| to("/metaNode/deleteBalanceTask"));
             let enable = source
                 .request("/admin/setNodeRdOnly")
                 .with("nodeType", META_NODE)
                 .with("rdOnly", false);
-            stop.into_iter().chain([enable, to("/metaNode/deleteBalanceTask")]).collect::<Vec<_>>()
+            stop.into_iter().chain([enable]).chain(delete).collect::<Vec<_>>()
         }
     };
     let change = ctl.preview(preview);

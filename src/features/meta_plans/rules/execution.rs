@@ -3,21 +3,18 @@
 //! The plan's record says which replica is moving, and the move's own record how far it is: the
 //! next leader continues there. v3.5.3 skips partitions that were begun.
 
-use super::room::Limits;
-use super::{emptied, ends, kind, not_enough, other_destinations, replica_after, status};
-use crate::go::Time;
-use crate::ids::{PartitionId, Term};
-use crate::model::{
-    BalancePlan, EmptyNode, MetaPartition, PartitionBalance, PartitionKind, ReplicaBalance,
-};
+pub use super::released::leaver;
+pub use crate::internal::model::balance::DONE_KEPT_SECS;
+
+use super::{ends, kind, not_enough, other_destinations, replica_after, status};
+use crate::ids::PartitionId;
+use crate::model::{BalancePlan, MetaPartition, PartitionBalance, PartitionKind, ReplicaBalance};
 use crate::plan::cluster::Cluster;
 use crate::plan::eligibility::Site;
 use crate::plan::life::Life;
 use crate::plan::liveness::Liveness;
 use crate::plan::meta_partition::{leader, life};
-use crate::plan::moves::drain;
 use crate::plan::moves::meta::allowed;
-use crate::plan::volume::may_be_removed;
 use crate::wire::reply::{errors, ApiError};
 use std::time::Duration;
 
@@ -27,8 +24,6 @@ pub const READY_TIMEOUT: Duration = Duration::from_secs(300);
 const LEAD_AGAIN_AFTER: Duration = Duration::from_secs(30);
 /// A move may take this long, and so may the new replica to become healthy after it.
 const MOVED_TIMEOUT: Duration = Duration::from_secs(600);
-/// How long the record of a finished plan is kept.
-pub const DONE_KEPT_SECS: i64 = 72 * 3600;
 
 /// The position in a plan: a partition, the index of its move, and the stage of that.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -109,7 +104,7 @@ impl PlanView<'_> {
                 return self.step(i, j);
             }
         }
-        record(finished(self.plan, self.cluster.wall_secs))
+        record(self.plan.finished(self.cluster.wall_secs))
     }
 
     fn step(&mut self, i: usize, j: usize) -> Step {
@@ -117,17 +112,8 @@ impl PlanView<'_> {
         let (entry, mv) = (&plan.plan[i], &plan.plan[i].moves[j]);
         let Some(mp) = cluster.state.meta_partitions.get(&entry.id) else {
             let why = errors::META_PARTITION_NOT_EXISTS.to_string();
-            // A drain has reached its goal for this partition.
-            return record(match plan.kind == kind::OFFLINE {
-                true => arrived(plan, i, j, &why),
-                false => passed_by(plan, i, why, true),
-            });
+            return record(passed_by(plan, i, why, true));
         };
-        // The partition goes with its volume, and its node is not removed before that.
-        let is_going = cluster.state.volumes.get(&mp.vol_id).is_some_and(|it| may_be_removed(it));
-        if is_going && plan.kind == kind::OFFLINE {
-            return Step::Wait;
-        }
         let moving = cluster.state.moves.contains_key(&(PartitionKind::Meta, entry.id));
         let begun = mv.status == status::RUNNING;
         let stage = match begun {
@@ -171,7 +157,7 @@ impl PlanView<'_> {
                 return Step::Wait;
             }
             if !(0..entry.moves.len()).all(|at| self.takes_more(mp, &entry.moves, at)) {
-                return record(match other_destinations(&self.cluster, plan, entry) {
+                return record(match other_destinations(&self.cluster, entry) {
                     Ok(moves) if moves != *entry.moves => replanned(plan, i, moves),
                     Ok(_) => failed_entry(plan, i, &not_enough()),
                     Err(why) => failed_entry(plan, i, &why),
@@ -200,7 +186,7 @@ impl PlanView<'_> {
         let replica = replica_after(cluster, mp, from, moves[..at].iter().map(ends));
         let is_eligible = |site| replica.on(cluster, &site).check().is_ok();
         let report = cluster.meta_node(to);
-        let mid = Limits::of(cluster, self.plan.kind == kind::OFFLINE).mid;
+        let mid = cluster.state.settings.effective_meta_node_memory_mid_per();
         report.ratio().max(report.system_ratio()) < mid
             && Site::of(cluster, PartitionKind::Meta, to).is_some_and(is_eligible)
     }
@@ -315,13 +301,8 @@ fn with_move(
 fn arrived(plan: &BalancePlan, i: usize, j: usize, msg: &str) -> BalancePlan {
     let mut plan =
         with_move(plan, i, j, |mv| (mv.status, mv.msg) = (status::DONE.into(), msg.into()));
-    plan.done_count = count_done(&plan);
+    plan.done_count = plan.count_done();
     plan
-}
-
-fn count_done(plan: &BalancePlan) -> i64 {
-    plan.plan.iter().filter(|entry| entry.moves.iter().all(|mv| mv.status == status::DONE)).count()
-        as i64
 }
 
 fn passed_by(plan: &BalancePlan, i: usize, why: String, tell: bool) -> BalancePlan {
@@ -366,31 +347,16 @@ pub fn could_not_begin(
     Some(failed(plan, i, j, why.to_string()))
 }
 
-fn finished(plan: &BalancePlan, wall_secs: i64) -> BalancePlan {
-    let mut plan = plan.clone();
-    plan.done_count = count_done(&plan);
-    plan.status = status::DONE.into();
-    plan.expire = Time::from_unix_nanos(
-        wall_secs.saturating_add(DONE_KEPT_SECS).saturating_mul(1_000_000_000),
-    );
-    let (wanted, done) = (plan.plan.len() as i64, plan.done_count);
-    if plan.kind == kind::OFFLINE && wanted != done {
-        plan.msg = format!("plan count({wanted}) not equal to done num({done})");
-    }
-    plan
-}
-
-/// The node to delete when all moves of its `offline` plan are done.
-pub fn leaver(plan: &BalancePlan, actor: &str, asked: i64, term: Term) -> Option<EmptyNode> {
-    let all = plan.status == status::DONE
-        && plan.kind == kind::OFFLINE
-        && plan.done_count == plan.plan.len() as i64;
-    emptied(plan).filter(|_| all).map(|addr| drain::meta::removal(addr, actor, asked, term))
-}
-
-/// The plan, started or resumed. Partitions that were skipped are tried again.
+/// The plan, started or resumed. Partitions that were skipped are tried again, and a drain also retries its failed moves.
 pub fn run(plan: &BalancePlan) -> BalancePlan {
     let mut plan = BalancePlan { status: status::RUNNING.into(), ..plan.clone() };
+    if plan.kind == kind::OFFLINE {
+        let moves = plan.plan.iter_mut().flat_map(|entry| entry.moves.iter_mut());
+        moves
+            .filter(|mv| mv.status == status::ERROR)
+            .for_each(|mv| mv.status = status::INIT.into());
+        plan.msg.clear();
+    }
     for entry in
         plan.plan.iter_mut().filter(|entry| entry.moves.iter().all(|mv| mv.status == status::INIT))
     {

@@ -87,32 +87,9 @@ pub(super) enum Reach {
     OtherZones,
 }
 
-/// Shares of a target's memory: the most when a plan is made, when a move begins, and after the move.
-pub(super) struct Limits {
-    low: f64,
-    pub mid: f64,
-    high: f64,
-}
-
-impl Limits {
-    /// A drain takes the nodes that `heal` would. Balancing leaves a margin, so that replicas do not move back.
-    pub fn of(cluster: &Cluster<'_>, is_drain: bool) -> Self {
-        let (settings, of_heal) = (&cluster.state.settings, cluster.rules.meta_threshold.into());
-        match is_drain {
-            true => Self { low: of_heal, mid: of_heal, high: of_heal },
-            false => Self {
-                low: settings.meta_node_memory_low_per,
-                mid: settings.effective_meta_node_memory_mid_per(),
-                high: settings.meta_node_memory_high_per,
-            },
-        }
-    }
-}
-
 /// The nodes that use little of their memory.
 pub(super) struct Room<'a> {
     pub cluster: Cluster<'a>,
-    pub is_drain: bool,
     zones: ZoneMap<'a>,
     /// By zone and node set.
     sets: BTreeMap<(String, NodeSetId), BTreeMap<NodeId, Spare<'a>>>,
@@ -121,9 +98,12 @@ pub(super) struct Room<'a> {
 }
 
 impl<'a> Room<'a> {
-    pub(super) fn of(cluster: &Cluster<'a>, is_drain: bool) -> Self {
-        let state = cluster.state;
-        let Limits { low, mid, high } = Limits::of(cluster, is_drain);
+    pub(super) fn of(cluster: &Cluster<'a>) -> Self {
+        let (state, settings) = (cluster.state, &cluster.state.settings);
+        // The most that a target uses when a plan is made, when a move begins, and after the move.
+        let low = settings.meta_node_memory_low_per;
+        let mid = settings.effective_meta_node_memory_mid_per();
+        let high = settings.meta_node_memory_high_per;
         let mut sets: BTreeMap<_, BTreeMap<NodeId, Spare<'a>>> = BTreeMap::new();
         for node in state.meta_nodes.values() {
             let Some(report) = cluster.reports.meta_node(&node.addr) else { continue };
@@ -134,7 +114,7 @@ impl<'a> Room<'a> {
                     .insert(node.id, spare);
             }
         }
-        Self { cluster: *cluster, is_drain, zones: ZoneMap::of(cluster), sets, mid, high }
+        Self { cluster: *cluster, zones: ZoneMap::of(cluster), sets, mid, high }
     }
 
     /// A node for each replica that leaves, all of one node set.

@@ -3,6 +3,7 @@
 use super::work::{bytes_moved, copied_and_left, Work, WorkState};
 use crate::ids::PartitionId;
 use crate::model::{DataNode, DecommissionDisk, DecommissionStatus, Ending, PartitionKind};
+use crate::plan::autopilot::Drains;
 use crate::plan::cluster::Cluster;
 use crate::plan::moves::disks::{has_failed, is_stuck, leavers};
 use crate::plan::moves::drain::{meta, node::has_rest};
@@ -200,8 +201,15 @@ pub(super) fn of_meta_node(cluster: &Cluster<'_>, addr: &str) -> Option<Work> {
     let (plan, request) = (meta::plan_of(state, addr), state.empty_nodes.get(addr));
     let (mut work, left) = (drain(addr, status), state.meta_partition_count_on(addr));
     if let Some(plan) = plan.filter(|_| work.state == WorkState::Failed) {
-        let mut texts = plan.plan.iter().map(|it| &it.msg).chain([&plan.msg]);
+        let mut texts = [&plan.msg].into_iter().chain(plan.plan.iter().map(|it| &it.msg));
         work.note = texts.find(|it| !it.is_empty()).cloned().unwrap_or_default();
+    }
+    if meta::goals(state).contains(addr) {
+        let round = meta::round(cluster, &mut Drains::new(cluster), addr);
+        let mut waits = round.into_iter().filter_map(|(id, target)| Some((id, target.err()?)));
+        if let Some((id, reason)) = waits.find(|(_, reason)| *reason != Reason::CopyLimit) {
+            work.note = format!("partition {id}: {reason}");
+        }
     }
     let past = state.past_moves.values().rev();
     let moved = past.filter(|it| {

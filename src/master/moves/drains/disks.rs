@@ -2,15 +2,16 @@
 
 use super::meta_nodes::look_at_meta_nodes;
 use super::nodes::poll_nodes;
+use super::requests::Queued;
 use crate::ids::{PartitionId, Term};
 use crate::limits;
 use crate::marks::Branch;
 use crate::master::moves::decommission::{
-    cancel_moves, decommission_data_replica, mark_in, pause_move, reset_decommission,
-    resume_repair, Marked,
+    cancel_moves, decommission_data_replica, pause_move, reset_decommission, resume_repair,
 };
 use crate::master::moves::displace;
 use crate::master::moves::replicas::is_moving;
+use crate::master::moves::requests::Requests;
 use crate::master::Master;
 use crate::model::{DecommissionDisk, DecommissionStatus, IgnoredPartition, PartitionKind};
 use crate::plan::maintenance::maintained;
@@ -21,6 +22,8 @@ use crate::state::Txn;
 use crate::wire::reply::ApiError;
 
 pub use disk::DiskDecommission;
+
+const ACTOR: &str = "disk decommission";
 
 /// Queues the drain of a disk.
 ///
@@ -120,30 +123,13 @@ async fn queue_moves(
     ids: &[PartitionId],
     term: Term,
 ) -> Result<Vec<IgnoredPartition>, ApiError> {
-    let queued = master.commit("disk decommission", |state, txn| {
+    let queued = master.commit(ACTOR, |state, txn| {
         if !disk::is_unchanged(txn, disk) {
             return Err(ApiError::internal("the drain has changed in the meantime"));
         }
-        let (mut skipped, mut repairs) = (Vec::new(), Vec::new());
-        for &id in ids {
-            match mark_in(master, state, txn, id, &disk::request_for(disk, id), term) {
-                Marked::Queued(None) => {}
-                Marked::Performing { same_source: true, .. } => disk::adopt(txn, disk, id),
-                Marked::Resumed { repairs_on } => repairs.extend(repairs_on.map(|on| (id, on))),
-                Marked::Queued(Some(why)) | Marked::Performing { why, .. } => {
-                    let err_msg = why.to_string();
-                    skipped.push(IgnoredPartition {
-                        partition_id: id,
-                        err_msg,
-                        ..Default::default()
-                    });
-                }
-                Marked::Refused(why) => disk::fail_partition(txn, disk, id, &why),
-            }
-        }
-        Ok((skipped, repairs))
+        Ok(Requests::now(master, state, ACTOR, term, |it| it.drain_disk(txn, disk, ids)))
     });
-    let (skipped, repairs) = queued.await?;
+    let Queued { skipped, repairs } = queued.await?;
     for (id, on) in repairs {
         if let Err(why) = resume_repair(master, id, Some(on)).await {
             tracing::warn!(partition = id.0, %why, "data node did not resume the repair of its new replica");
@@ -164,7 +150,7 @@ async fn retry_skipped(
     if skipped.len() == before.len() {
         return Ok(());
     }
-    record(master, "disk decommission", |txn| disk::set_skipped(txn, disk, &skipped)).await
+    record(master, ACTOR, |txn| disk::set_skipped(txn, disk, &skipped)).await
 }
 
 /// Pauses the drain of a disk. Returns the partitions that could not be paused.

@@ -1,11 +1,15 @@
-//! Drains meta nodes: the executor of `plan::moves::drain::meta`. As in v3.5.3 the request waits for the moves.
+//! Drains meta nodes: the executor of `plan::moves::drain::meta`. As in v3.5.3, `/metaNode/decommission` waits for its moves.
 
 use crate::ids::Term;
 use crate::limits;
-use crate::master::moves::meta::{end_meta_recoveries, migrate_meta_replica, preview_meta_moves};
+use crate::master::moves::meta::{
+    end_meta_recoveries, migrate_meta_replica_to, preview_meta_moves,
+};
+use crate::master::moves::requests::Requests;
 use crate::master::moves::MetaMove;
 use crate::master::Master;
 use crate::model::{EmptyNode, Key, PartitionKind};
+use crate::plan::autopilot::{Drains, Refusal};
 use crate::plan::moves::drain::meta::{self as drain, Known, Step};
 use crate::plan::moves::meta::allowed::unknown;
 use crate::plan::moves::ASK_AGAIN_AFTER;
@@ -40,7 +44,23 @@ impl MetaNodeDecommission {
     }
 }
 
-/// Keeps the background task away from a node while a request empties it.
+/// The planner's node for each move that names none. All start at once.
+fn targets(master: &Master, moves: &[MetaMove]) -> Vec<Option<Result<String, ApiError>>> {
+    let (moment, reports) = (master.moment(), master.reports());
+    let cluster = moment.view(&reports);
+    let mut drains = Drains::without_budgets(&cluster);
+    let mut target = |it: &MetaMove| {
+        let mp = moment.state.meta_partitions.get(&it.partition).filter(|_| it.to.is_empty())?;
+        match drain::target(&cluster, &mut drains, mp, (&it.from, &[])) {
+            Ok(to) => Some(Ok(to)),
+            Err(Refusal::NoTarget(why)) => Some(Err(why)),
+            Err(Refusal::Busy) => None,
+        }
+    };
+    moves.iter().map(&mut target).collect()
+}
+
+/// Keeps the background task away from a node while a request moves its replicas.
 struct Working<'a> {
     master: &'a Master,
     addr: &'a str,
@@ -74,7 +94,7 @@ pub async fn migrate_meta_node(
 ) -> Result<(), ApiError> {
     let term = master.ready_term().ok_or(errors::NO_LEADER)?;
     let addr = request.addr.as_str();
-    let _working = Working::on(master, addr)?;
+    let working = Working::on(master, addr)?;
     let deadline = master.env.now() + limits::MOVE_REPLY_TIMEOUT;
     let asked = master.env.wall().secs();
     let leavers = master
@@ -87,9 +107,9 @@ pub async fn migrate_meta_node(
             Ok(leavers)
         })
         .await?;
+    let moves = leavers.moves.iter().zip(targets(master, &leavers.moves));
     let moved =
-        join_all(leavers.moves.iter().map(|request| migrate_meta_replica(master, actor, request)))
-            .await;
+        join_all(moves.map(|(it, to)| migrate_meta_replica_to(master, actor, it, to))).await;
     if let Some(why) = moved.into_iter().find_map(Result::err) {
         keep_meta_node(master, addr).await?;
         return Err(why);
@@ -97,8 +117,15 @@ pub async fn migrate_meta_node(
     if !leavers.all {
         return Ok(());
     }
+    // The background task moves a replica that has arrived since, and may remove the node.
+    drop(working);
     let mut changed = master.moves.changed.subscribe();
-    while !remove_meta_node_if_empty(master, addr).await? {
+    loop {
+        match remove_meta_node_if_empty(master, addr).await {
+            Ok(false) => {}
+            Err(why) if why.code != errors::META_NODE_NOT_EXISTS.code => return Err(why),
+            _ => return Ok(()),
+        }
         if master.ready_term() != Some(term) || master.env.now() >= deadline {
             return Err(ApiError::internal(format!(
                 "meta node {addr} will be removed once its replicas have been moved to other nodes"
@@ -109,7 +136,6 @@ pub async fn migrate_meta_node(
             .until((master.env.now() + ASK_AGAIN_AFTER).min(deadline), changed.changed())
             .await;
     }
-    Ok(())
 }
 
 /// What [`migrate_meta_node`] would do.
@@ -120,7 +146,18 @@ pub fn preview_meta_node(
     master: &Master,
     request: &MetaNodeDecommission,
 ) -> Result<Vec<PlannedMove>, ApiError> {
-    Ok(preview_meta_moves(master, &request.leavers(&master.state())?.moves))
+    let moves = request.leavers(&master.state())?.moves;
+    let preview = |(it, to): (&MetaMove, Option<Result<String, ApiError>>)| match to {
+        Some(Ok(to)) => preview_meta_moves(master, &[MetaMove { to, ..it.clone() }]),
+        Some(Err(why)) => vec![PlannedMove {
+            partition_id: it.partition.0,
+            from: it.from.clone(),
+            to: String::new(),
+            outcome: why.to_string(),
+        }],
+        None => preview_meta_moves(master, std::slice::from_ref(it)),
+    };
+    Ok(moves.iter().zip(targets(master, &moves)).flat_map(preview).collect())
 }
 
 /// Removes a meta node that holds nothing. False: it holds something, or is still needed.
@@ -162,6 +199,11 @@ async fn keep_meta_node(master: &Master, addr: &str) -> Result<(), ApiError> {
 /// One round over the meta nodes that are being emptied, and the partitions that were moved.
 pub(crate) async fn look_at_meta_nodes(master: &Master, term: Term) {
     end_meta_recoveries(master).await;
+    for addr in drain::goals(&master.state()) {
+        if let Err(why) = serve_goal(master, addr, term).await {
+            tracing::info!(addr, %why, "failed to commit the moves of a meta node's drain: will retry");
+        }
+    }
     let state = master.state();
     for addr in state.empty_nodes.keys() {
         if master.ready_term() != Some(term) {
@@ -181,6 +223,22 @@ pub(crate) async fn look_at_meta_nodes(master: &Master, term: Term) {
     }
 }
 
+async fn serve_goal(master: &Master, addr: &str, term: Term) -> Result<(), ApiError> {
+    if master.ready_term() != Some(term) || master.live().moves.emptied_by_request.contains(addr) {
+        return Ok(());
+    }
+    let serve = |state: &State, txn: &mut Txn| {
+        Requests::now(master, state, drain::ACTOR, term, |it| it.drain_meta_node(txn, addr))
+    };
+    let state = master.state();
+    // Most rounds have nothing to commit.
+    if serve(&state, &mut Txn::new(&state)) {
+        master.commit(drain::ACTOR, |state, txn| Ok(serve(state, txn))).await?;
+        master.moves.tell();
+    }
+    Ok(())
+}
+
 fn known(master: &Master, addr: &str) -> Known {
     let live = master.live();
     let here = live
@@ -194,7 +252,8 @@ fn known(master: &Master, addr: &str) -> Known {
     }
 }
 
-fn forget(txn: &mut Txn, addr: &str) {
+/// Ends the drain of `/metaNode/decommission`: no further move starts, and the node stays.
+pub(crate) fn forget(txn: &mut Txn, addr: &str) {
     let key = Key::EmptyNode(addr.to_owned()).to_string();
     if txn.read::<EmptyNode>(&key).is_some() {
         txn.delete::<EmptyNode>(&key);

@@ -1,13 +1,31 @@
 //! Draining a meta node: whether it is being drained, which replicas leave, and when it is removed.
 //!
-//! v3.5.3's routes pace the moves in two ways: `/metaNode/decommission` starts all at once, and `/metaNode/offline` one
-//! by one, as a plan. Both end with the record [`EmptyNode`], which makes every leader remove the node once it is empty.
+//! Two records hold the goal. `/metaNode/offline` stores a plan, whose entries show the progress (`plan.rs`).
+//! `/metaNode/decommission` starts its moves itself, and stores an [`EmptyNode`], as a plan does at its end. That makes
+//! every leader remove the node once it is empty.
 
+pub mod plan;
+
+use super::{generation, has_gaps, stopped_moves};
+use crate::autopilot::{Drains, Refusal};
+use crate::capability::may_copy;
+use crate::cluster::Cluster;
+use crate::eligibility::{Chooser, NewReplica};
 use crate::ids::{PartitionId, Term};
-use crate::model::{BalancePlan, EmptyNode, PartitionKind};
+use crate::meta_partition::leader;
+use crate::model::balance::status;
+use crate::model::{BalancePlan, EmptyNode, FailedAttempt, MetaPartition, PartitionKind};
+use crate::moves::meta::allowed;
+use crate::moves::UPGRADE_FIRST;
+use crate::placement::Selectors;
 use crate::state::State;
+use crate::volume::may_be_removed;
+use crate::waits::Reason;
 use crate::wire::reply::ApiError;
 use std::collections::BTreeSet;
+
+/// Of the moves that [`round`] proposes.
+pub const ACTOR: &str = "meta node drain";
 
 /// Partitions that move when the request does not say how many.
 pub const COUNT_DEFAULT: usize = 3;
@@ -34,8 +52,8 @@ pub fn status(state: &State, addr: &str) -> Option<Status> {
         return Some(if is_host { Status::Running } else { Status::Finishing });
     }
     plan_of(state, addr).map(|plan| match plan.status.as_str() {
-        "running" => Status::Running,
-        "stop" => Status::Paused,
+        status::RUNNING => Status::Running,
+        status::STOP => Status::Paused,
         _ => Status::Failed,
     })
 }
@@ -43,6 +61,84 @@ pub fn status(state: &State, addr: &str) -> Option<Status> {
 /// The node will be removed unless the drain fails, so it must get no replica.
 pub fn is_active(state: &State, addr: &str) -> bool {
     matches!(status(state, addr), Some(Status::Running | Status::Finishing))
+}
+
+/// The nodes that are to be emptied now. An [`EmptyNode`] ends with the first move that fails or is cancelled.
+pub fn goals(state: &State) -> BTreeSet<&str> {
+    let is_undisturbed = |it: &EmptyNode| {
+        let began = generation(it.asked);
+        stopped_moves(state, (PartitionKind::Meta, &it.addr), began).next().is_none()
+            && !has_gaps(state, began)
+    };
+    let requested = state.empty_nodes.values().filter(|it| is_undisturbed(it));
+    let planned = state.balance_plan.as_deref().filter(|it| it.is_running());
+    requested.map(|it| it.addr.as_str()).chain(planned.and_then(|it| it.drained_node())).collect()
+}
+
+/// For each replica that is still to leave the node, and has no move: its target, or what it waits for.
+pub fn round(
+    cluster: &Cluster<'_>,
+    drains: &mut Drains<'_>,
+    addr: &str,
+) -> Vec<(PartitionId, Result<String, Reason>)> {
+    let (state, plan) = (cluster.state, plan_of(cluster.state, addr));
+    let waiting = state.meta_partitions_on(addr).filter(|mp| {
+        !state.moves.contains_key(&(PartitionKind::Meta, mp.partition_id))
+            && !plan.is_some_and(|it| plan::has_failed(it, mp.partition_id))
+    });
+    let mut decide = |mp: &MetaPartition| {
+        may_leave(cluster, mp, addr)?;
+        target(cluster, drains, mp, (addr, &[])).map_err(|why| match why {
+            Refusal::Busy => Reason::CopyLimit,
+            Refusal::NoTarget(why) => Reason::NoTarget { why: why.to_string() },
+        })
+    };
+    waiting.map(|mp| (mp.partition_id, decide(mp))).collect()
+}
+
+fn may_leave(cluster: &Cluster<'_>, mp: &MetaPartition, addr: &str) -> Result<(), Reason> {
+    let state = cluster.state;
+    let stays = |why: &str| Reason::MayNotLeave { node: addr.to_owned(), why: why.to_owned() };
+    let is_going = state.volumes.get(&mp.vol_id).is_none_or(|it| may_be_removed(it));
+    if is_going || state.volume_intents.contains_key(&mp.vol_id) {
+        return Err(stays(&format!("volume {} is being created or deleted", mp.vol_name)));
+    }
+    if state.settings.forbid_mp_decommission {
+        return Err(stays("ForbidMpDecommission is set"));
+    }
+    if !state.verifies() {
+        return Err(stays(UPGRADE_FIRST));
+    }
+    if cluster.reports.presumes(cluster.now) || allowed::has_unheard_hosts(cluster, mp) {
+        return Err(Reason::NewMasterLeader);
+    }
+    leader(cluster, mp).ok_or(Reason::NoLeader)?;
+    allowed::may_lose(cluster, mp, addr, false)
+        .and_then(|()| may_copy(cluster, mp, addr))
+        .and_then(|()| allowed::is_time(mp, cluster.wall_secs))
+        .map_err(|why| stays(why.explanation()))
+}
+
+/// Chooses the node for the replica that leaves `from` after these failed attempts, and counts its copy.
+///
+/// # Errors
+/// None can take it now.
+pub fn target(
+    cluster: &Cluster<'_>,
+    drains: &mut Drains<'_>,
+    mp: &MetaPartition,
+    (from, failed): (&str, &[FailedAttempt]),
+) -> Result<String, Refusal> {
+    let key = (PartitionKind::Meta, mp.partition_id);
+    let planned = drains.target(key, NewReplica::meta(cluster, Chooser::Drain, mp, from), failed);
+    let to = planned.unwrap_or_else(|| {
+        let selectors = &mut Selectors::default();
+        let found =
+            crate::moves::meta::target::choose(cluster, selectors, mp, (from, None), &mut || 0);
+        found.map(|it| it.addr).map_err(Refusal::NoTarget)
+    })?;
+    drains.take(key);
+    Ok(to)
 }
 
 /// The record that hands the node to [`next`].
@@ -55,7 +151,7 @@ pub fn removal(addr: &str, actor: &str, asked: i64, term: Term) -> EmptyNode {
 pub enum Step {
     Wait,
     Remove,
-    /// Replicas stay and none is leaving, or the node is gone: delete the record.
+    /// A move has failed or was cancelled and no other is leaving, or the node is gone: delete the record.
     Abandon,
 }
 
@@ -103,9 +199,11 @@ pub fn next(state: &State, addr: &str, known: &Known) -> Step {
     let mut left = state.leftovers.values().filter(|it| is_meta(it.kind) && it.addr == addr);
     let may_hold =
         !known.is_down && left.any(|it| it.doubtful || !known.deleted.contains(&it.partition));
-    if state.meta_node_by_addr(addr).is_none() || (is_host && !is_leaving) {
+    if state.meta_node_by_addr(addr).is_none()
+        || (is_host && !is_leaving && !goals(state).contains(addr))
+    {
         Step::Abandon
-    } else if is_leaving || is_joining || may_hold {
+    } else if is_host || is_leaving || is_joining || may_hold {
         Step::Wait
     } else {
         Step::Remove

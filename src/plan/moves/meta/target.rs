@@ -2,13 +2,47 @@
 
 use super::allowed;
 use super::size::MetaSizes;
+use crate::autopilot::{Drains, Refusal};
 use crate::capability::may_copy;
 use crate::cluster::Cluster;
 use crate::eligibility::{Chooser, NewReplica, Room};
-use crate::model::{MetaPartition, PartitionKind};
+use crate::model::{MetaPartition, Move, PartitionKind};
+use crate::moves::{drain, MoveChange};
 use crate::placement::{self, meta_target_for, Random, Selectors};
+use crate::waits::Reason;
 use crate::wire::peer::Peer;
 use crate::wire::reply::ApiError;
+
+/// The first change of a queued move, which follows a failed attempt. In a drain the planner chooses its target.
+///
+/// # Errors
+/// It stays in the queue.
+#[doc(hidden)]
+pub fn admit(
+    cluster: &Cluster<'_>,
+    selectors: &mut Selectors,
+    drains: &mut Drains<'_>,
+    mp: &MetaPartition,
+    mv: &Move,
+    random: &mut Random<'_>,
+) -> Result<MoveChange, Reason> {
+    let named = match mv.to_given {
+        true => Ok(Some(mv.to.addr.clone())),
+        false if drain::meta::is_active(cluster.state, &mv.from) => {
+            drain::meta::target(cluster, drains, mp, (&mv.from, &mv.attempts)).map(Some)
+        }
+        false => Ok(None),
+    };
+    let to = match named {
+        Ok(named) => choose(cluster, selectors, mp, (&mv.from, named.as_deref()), random),
+        Err(Refusal::NoTarget(why)) => Err(why),
+        Err(Refusal::Busy) => return Err(Reason::CopyLimit),
+    };
+    Ok(match to {
+        Ok(to) => MoveChange::Begin { to, repaired_from: Default::default(), old_first: false },
+        Err(why) => MoveChange::Later { why },
+    })
+}
 
 /// Chooses the node for the replica that leaves `from`: `given`, or the best one.
 ///

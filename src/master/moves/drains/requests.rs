@@ -1,0 +1,86 @@
+//! Writes the moves of drains into a transaction, for the leader and for rehearsals. No I/O.
+
+use crate::ids::PartitionId;
+use crate::master::moves::decommission::Marked;
+use crate::master::moves::requests::Requests;
+use crate::master::moves::MetaMove;
+use crate::model::balance::status;
+use crate::model::{
+    BalancePlan, DecommissionDisk, EmptyNode, IgnoredPartition, Key, PartitionKind,
+};
+use crate::plan::autopilot::Drains;
+use crate::plan::moves::drain::{disk, meta};
+use crate::state::Txn;
+
+/// The partitions of a disk that did not simply get a move.
+#[derive(Default)]
+pub(crate) struct Queued {
+    /// Another replica of theirs moves first.
+    pub skipped: Vec<IgnoredPartition>,
+    /// Their paused moves continue, and these nodes have to resume their repairs.
+    pub repairs: Vec<(PartitionId, String)>,
+}
+
+impl Requests<'_> {
+    /// Queues the moves of these partitions off the disk.
+    pub(crate) fn drain_disk(
+        &self,
+        txn: &mut Txn,
+        disk: &DecommissionDisk,
+        ids: &[PartitionId],
+    ) -> Queued {
+        let mut queued = Queued::default();
+        for &id in ids {
+            match self.decommission(txn, id, &disk::request_for(disk, id)) {
+                Marked::Queued(None) => {}
+                Marked::Performing { same_source: true, .. } => disk::adopt(txn, disk, id),
+                Marked::Resumed { repairs_on } => {
+                    queued.repairs.extend(repairs_on.map(|on| (id, on)))
+                }
+                Marked::Queued(Some(why)) | Marked::Performing { why, .. } => {
+                    let err_msg = why.to_string();
+                    queued.skipped.push(IgnoredPartition {
+                        partition_id: id,
+                        err_msg,
+                        ..Default::default()
+                    });
+                }
+                Marked::Refused(why) => disk::fail_partition(txn, disk, id, &why),
+            }
+        }
+        queued
+    }
+
+    /// Starts the moves that the planner has for a meta node, if it is to be emptied, and updates its plan.
+    /// Returns whether it has written anything.
+    pub(crate) fn drain_meta_node(&self, txn: &mut Txn, addr: &str) -> bool {
+        let (cluster, state) = (&self.cluster, self.cluster.state);
+        // Reading the goal's records makes a change of them conflict with these moves.
+        let plan = txn.read::<BalancePlan>(&Key::BalancePlan.to_string());
+        txn.read::<EmptyNode>(&Key::EmptyNode(addr.to_owned()).to_string());
+        if !meta::goals(state).contains(addr) {
+            return false;
+        }
+        let requests = Requests { actor: meta::ACTOR, ..*self };
+        let mut started = Vec::new();
+        for (partition, target) in meta::round(cluster, &mut Drains::new(cluster), addr) {
+            let to = target.ok().and_then(|to| state.peer(PartitionKind::Meta, &to));
+            let request = MetaMove { partition, from: addr.to_owned(), to: String::new() };
+            let to = to.filter(|to| requests.migrate_meta(txn, &request, to).is_ok());
+            started.extend(to.map(|to| (partition, to.addr)));
+        }
+        let Some(plan) = plan.filter(|it| it.is_running() && it.drained_node() == Some(addr))
+        else {
+            return !started.is_empty();
+        };
+        let next = meta::plan::followed(cluster, &plan, addr, &started);
+        if next.status == status::DONE && txn.meta_node_by_addr(addr).is_some() {
+            txn.put(meta::removal(addr, meta::ACTOR, cluster.wall_secs, self.term));
+        }
+        let has_changed = next != *plan;
+        if has_changed {
+            txn.put(next);
+        }
+        has_changed || !started.is_empty()
+    }
+}
