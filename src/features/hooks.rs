@@ -67,11 +67,9 @@ pub const ROUNDS: &[Round] = &[
     }),
     Round::new("health", HEALTH_INTERVAL, |master, _| {
         Box::pin(async {
-            let problems = diagnostics::run::health(master).problems;
-            status::run::journal::remember(
-                master,
-                problems.iter().map(|it| it.headline()).collect(),
-            )
+            let (health, incidents) = diagnostics::run::health_with_causes(master);
+            let headlines = health.problems.iter().map(|it| it.headline()).collect();
+            status::run::journal::remember(master, headlines, incidents)
         })
     }),
     Round::new("events", EVENTS_INTERVAL, |master, term| {

@@ -1,10 +1,10 @@
-//! The nodes that a parameter of our own routes names: `HOST:PORT`, or `HOST` for all on that machine. A host is an IP
-//! address or a name.
+//! The nodes that a parameter of our own routes names: `HOST:PORT`, `HOST` for all on that machine, `rack=[ZONE/]NAME`
+//! or `zone=NAME`. A host is an IP address or a name.
 
 use super::{look, racks};
 use crate::api::request::{Ctx, ADDRS_MAX};
 pub(crate) use crate::api::typed::Pattern;
-use crate::api::typed::{self, host_of};
+use crate::api::typed::{self, host_of, Selector};
 use crate::master::rehearsal::Voter;
 use crate::wire::reply::{quoted, ApiError};
 use std::collections::BTreeSet;
@@ -40,17 +40,30 @@ pub(crate) async fn voters(ctx: &Ctx) -> Vec<Voter> {
     all
 }
 
-/// What `rack` and `zone` select: all on the rack's machines, or the zone's storage nodes and the masters on
-/// their machines. Empty without these parameters.
+/// What the parameters `rack` and `zone` select. Empty without them.
 async fn in_place(ctx: &Ctx, among: Among) -> Result<Vec<String>, ApiError> {
     let p = ctx.form()?;
     // An empty rack, as from an unset variable, must not widen the choice to the whole zone.
     let rack = p.names("rack").then(|| p.required("rack")).transpose()?;
-    let zone = match (rack, p.optional("zone")) {
-        (None, None) => return Ok(Vec::new()),
-        (Some(rack), zone) => return all(ctx, &racks::machines(ctx, rack, zone)?, among).await,
-        (None, Some(zone)) => zone,
-    };
+    match (rack, p.optional("zone")) {
+        (None, None) => Ok(Vec::new()),
+        (Some(rack), zone) => in_rack(ctx, rack, zone, among).await,
+        (None, Some(zone)) => in_zone(ctx, zone, among).await,
+    }
+}
+
+/// All on the rack's machines.
+async fn in_rack(
+    ctx: &Ctx,
+    rack: &str,
+    zone: Option<&str>,
+    among: Among,
+) -> Result<Vec<String>, ApiError> {
+    addressed(ctx, Vec::from_iter(typed::list(&racks::machines(ctx, rack, zone)?)), among).await
+}
+
+/// The zone's storage nodes, and the masters on their machines.
+async fn in_zone(ctx: &Ctx, zone: &str, among: Among) -> Result<Vec<String>, ApiError> {
     let mut found: BTreeSet<String> = look(ctx, |cluster| {
         cluster.nodes().filter(|it| it.2 == zone).map(|it| it.1.to_owned()).collect()
     });
@@ -83,6 +96,20 @@ pub(crate) async fn all(ctx: &Ctx, list: &str, among: Among) -> Result<Vec<Strin
         1..=ADDRS_MAX => {}
         _ => return Err(ApiError::param(format!("addr lists more than {ADDRS_MAX} addresses"))),
     }
+    let (mut found, mut addrs) = (BTreeSet::new(), Vec::new());
+    for item in Vec::from_iter(typed::list(list)) {
+        match Selector::of(item) {
+            Selector::Node(addr) => addrs.push(addr),
+            Selector::Rack { name: "", .. } => return Err(ApiError::param("rack= lacks a name")),
+            Selector::Rack { zone, name } => found.extend(in_rack(ctx, name, zone, among).await?),
+            Selector::Zone(zone) => found.extend(in_zone(ctx, zone, among).await?),
+        }
+    }
+    found.extend(addressed(ctx, addrs, among).await?);
+    Ok(found.into_iter().collect())
+}
+
+async fn addressed(ctx: &Ctx, items: Vec<&str>, among: Among) -> Result<Vec<String>, ApiError> {
     let state = ctx.master.state();
     let mut known: Vec<&String> = state.data_nodes.values().map(|it| &it.addr).collect();
     known.extend(state.meta_nodes.values().map(|it| &it.addr));
@@ -95,7 +122,7 @@ pub(crate) async fn all(ctx: &Ctx, list: &str, among: Among) -> Result<Vec<Strin
         masters.push((ctx.resolved(&it.addr).await, it.addr));
     }
     let mut found = BTreeSet::new();
-    for item in Vec::from_iter(typed::list(list)) {
+    for item in items {
         let pattern = Pattern::of(ctx, item).await;
         let masters = masters.iter().filter(|it| pattern.matches(&it.0) || pattern.matches(&it.1));
         let nodes = known.iter().copied().filter(|it| pattern.matches(it));

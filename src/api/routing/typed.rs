@@ -40,6 +40,32 @@ pub fn address(text: &str) -> &str {
     text.trim().rsplit("://").next().unwrap_or_default().trim_end_matches('/')
 }
 
+/// What an item of a list of nodes names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Selector<'a> {
+    /// `HOST`, `HOST:PORT`, or either after `node=`.
+    Node(&'a str),
+    /// `rack=NAME` or `rack=ZONE/NAME`.
+    Rack { zone: Option<&'a str>, name: &'a str },
+    /// `zone=NAME`.
+    Zone(&'a str),
+}
+
+impl<'a> Selector<'a> {
+    pub fn of(text: &'a str) -> Self {
+        let Some((key, name)) = text.split_once('=') else { return Self::Node(text) };
+        match (keyword(key).as_str(), name.trim()) {
+            ("node", addr) => Self::Node(addr),
+            ("zone", zone) => Self::Zone(zone),
+            ("rack", rack) => match rack.split_once('/') {
+                Some((zone, name)) => Self::Rack { zone: Some(zone), name },
+                None => Self::Rack { zone: None, name: rack },
+            },
+            _ => Self::Node(text),
+        }
+    }
+}
+
 /// The one node that `text` has matched.
 pub fn only_node(text: &str, mut matched: Vec<String>) -> Result<String, String> {
     match matched.len() {

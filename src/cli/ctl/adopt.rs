@@ -25,7 +25,7 @@ pub enum Command {
     /// Exits 0 once all recoverable data partitions are repaired.
     #[command(after_help = example!("recover 10.0.1.1:17310 10.0.1.2:17310"))]
     Recover {
-        /// HOST:PORT of each node that is lost or has lost replicas.
+        /// Each node that is lost or has lost replicas: HOST[:PORT], rack=[ZONE/]NAME or zone=NAME.
         #[arg(required = true)]
         lost: Vec<String>,
         /// Rebuild from the surviving replicas. Data that only the lost nodes had is

@@ -2,7 +2,7 @@
 
 use super::output::{print, print_json, text};
 use super::request::to;
-use super::{output, quorum, Ctl, Outcome};
+use super::{node, output, quorum, Ctl, Outcome};
 use clap::{Subcommand, ValueEnum};
 use comfy_table::Cell;
 use serde::{Deserialize, Serialize};
@@ -18,7 +18,7 @@ pub enum Command {
     #[command(after_help = example!("why data-partition 12"))]
     Why {
         what: What,
-        /// Partition ID, volume name, node address or move number.
+        /// Partition ID, volume name or move number. For nodes: HOST[:PORT], rack=[ZONE/]NAME or zone=NAME.
         which: String,
     },
     /// Check that master metadata, raft groups and nodes agree on every partition. Exits 1 if not.
@@ -55,6 +55,10 @@ impl Command {
     pub async fn run(&self, ctl: &Ctl) -> Outcome {
         match self {
             Self::Health => quorum::or_explain(ctl, ctl.show_verdict(to("/health"))).await,
+            Self::Why { what: What::Node, which } => {
+                let why = async |addr: &str| ctl.show(to("/why").with("node", addr)).await;
+                node::for_each(&node::selected(ctl, which).await?, why).await
+            }
             Self::Why { what, which } => ctl.show(to("/why").with(what.parameter(), which)).await,
             Self::Fsck { volume } => ctl.show_verdict(to("/fsck").given("volume", volume)).await,
         }

@@ -1,5 +1,6 @@
 //! Drains a node or a disk: preview, request, and the wait for its end.
 
+pub mod several;
 pub mod undo;
 
 use super::answer::Failure;

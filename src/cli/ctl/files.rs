@@ -30,7 +30,8 @@ pub struct Files {
     /// The ID is that of a meta partition.
     #[arg(long, conflicts_with_all = ["node", "findings"])]
     meta: bool,
-    /// The files that are degraded, unavailable or lost without these nodes. Repeat it, or use commas.
+    /// The files that are degraded, unavailable or lost without these nodes, also rack=[ZONE/]NAME or zone=NAME.
+    /// Repeat it, or use commas.
     #[arg(long, value_name = "HOST[:PORT]", group = "cause")]
     node: Vec<String>,
     /// The files with bytes that a scrub found to differ between replicas.

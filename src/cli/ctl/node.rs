@@ -7,12 +7,14 @@ use super::progress::describe;
 use super::request::{listed, to};
 use super::{disk, drain, Ctl, Outcome};
 use crate::cli::arguments;
-use cfs_master::api::typed;
+use cfs_master::api::typed::{self, Selector};
 use cfs_master::features::status::views::{NodeDetails, NodeRow};
+use cfs_master::internal::plan::{names::compare, placement::machine};
 use cfs_master::view::units::age;
 use clap::Subcommand;
 use comfy_table::Cell;
 use std::net::{IpAddr, SocketAddr};
+use std::process::ExitCode;
 
 const KINDS: [&str; 4] = ["data", "meta", "flash", "lc"];
 pub const STORAGE: &[&str] = &["data", "meta"];
@@ -32,13 +34,13 @@ pub enum Command {
     /// Show a node, its disks and its drain.
     #[command(after_help = example!("node show 10.0.1.1:17310"))]
     Show {
-        /// HOST:PORT, or HOST if it has only one node.
+        /// HOST:PORT, HOST for all storage nodes on that machine, rack=[ZONE/]NAME or zone=NAME.
         node: String,
     },
     /// Move all replicas off a node, then remove it from the cluster. Repeat it to resume, retry or wait.
     #[command(after_help = example!("node drain 10.0.1.1:17310 --wait"))]
     Drain {
-        /// HOST:PORT, or HOST if it has only one node.
+        /// HOST:PORT, HOST for all storage nodes on that machine, rack=[ZONE/]NAME or zone=NAME.
         node: String,
         #[command(flatten)]
         options: drain::Options,
@@ -46,7 +48,7 @@ pub enum Command {
     /// Cancel the drain of a node and return it to service. Replicas that have moved do not move back.
     #[command(after_help = example!("node undrain 10.0.1.1:17310"))]
     Undrain {
-        /// HOST:PORT, or HOST if it has only one node.
+        /// HOST:PORT, HOST for all storage nodes on that machine, rack=[ZONE/]NAME or zone=NAME.
         node: String,
         /// Enable its drained disks without a prompt.
         #[arg(long)]
@@ -55,7 +57,7 @@ pub enum Command {
     /// Set a storage node read-only, or limit the copies that drains read from it.
     #[command(after_help = example!("node set 10.0.1.1:17310 --read-only true"))]
     Set {
-        /// HOST:PORT, or HOST if it has only one node.
+        /// HOST:PORT, HOST for all storage nodes on that machine, rack=[ZONE/]NAME or zone=NAME.
         node: String,
         /// Its partitions take no new files, and it gets no new replicas.
         #[arg(long, value_name = "BOOL", value_parser = arguments::switch, required_unless_present = "copies")]
@@ -68,7 +70,7 @@ pub enum Command {
     #[command(after_help = example!("node set-rack r1 10.0.1.1 10.0.1.2:17310"))]
     SetRack {
         rack: String,
-        /// HOST:PORT, or HOST for all storage nodes on that machine.
+        /// HOST:PORT, HOST for all storage nodes on that machine, rack=[ZONE/]NAME or zone=NAME.
         #[arg(required = true)]
         nodes: Vec<String>,
     },
@@ -78,24 +80,20 @@ impl Command {
     pub async fn run(&self, ctl: &Ctl) -> Outcome {
         match self {
             Self::List { kind, zone } => list(ctl, kind.as_ref(), zone.as_ref()).await,
-            Self::Show { node } => show(ctl, &find(ctl, node).await?).await,
-            Self::Drain { node, options } => {
-                drain::node(ctl, &find(ctl, node).await?, options).await
+            Self::Show { node } => {
+                let show = async |addr: &str| show(ctl, &find(ctl, addr).await?).await;
+                for_each(&selected(ctl, node).await?, show).await
             }
+            Self::Drain { node, options } => match &selected(ctl, node).await?[..] {
+                [one] => drain::node(ctl, &find(ctl, one).await?, options).await,
+                several => drain::several::start(ctl, several, options).await,
+            },
             Self::Set { node, read_only, copies } => {
-                let it = find(ctl, node).await?.node;
-                let request = match read_only {
-                    Some(on) => to("/admin/setNodeRdOnly")
-                        .with("nodeType", 1 + u8::from(it.kind == "data"))
-                        .with("rdOnly", on),
-                    None => to("/admin/updateDecommissionFirstHostParallelLimit")
-                        .given("decommissionFirstHostParallelLimit", copies),
+                let addrs = match copies {
+                    Some(_) => some(ctl, node, &["data"]).await?,
+                    None => selected(ctl, node).await?,
                 };
-                let values =
-                    assignments(&[("read-only", read_only)]) + &assignments(&[("copies", copies)]);
-                let change = ctl.preview(format!("On {}, set {values}.", it.addr));
-                change.send(request.with("addr", &it.addr)).await?;
-                change.done("Changed the node.".into())
+                for_each(&addrs, async |addr: &str| set(ctl, addr, read_only, copies).await).await
             }
             Self::SetRack { rack, nodes } => {
                 let change = ctl.preview(format!("Assign {} to rack {rack}.", listed(nodes)));
@@ -104,16 +102,35 @@ impl Command {
                     .await?;
                 change.done("Assigned. For the moves that follow, see cfs-master ctl autopilot plan placement".into())
             }
-            Self::Undrain { node, yes } => {
-                drain::undo::node(ctl, &find(ctl, node).await?, *yes).await
-            }
+            Self::Undrain { node, yes } => match &selected(ctl, node).await?[..] {
+                [one] => drain::undo::node(ctl, &find(ctl, one).await?, *yes).await,
+                several => drain::several::undo(ctl, several, *yes).await,
+            },
         }
     }
 }
 
+async fn set(ctl: &Ctl, addr: &str, read_only: &Option<bool>, copies: &Option<u64>) -> Outcome {
+    let it = find(ctl, addr).await?.node;
+    let request = match read_only {
+        Some(on) => to("/admin/setNodeRdOnly")
+            .with("nodeType", 1 + u8::from(it.kind == "data"))
+            .with("rdOnly", on),
+        None => to("/admin/updateDecommissionFirstHostParallelLimit")
+            .given("decommissionFirstHostParallelLimit", copies),
+    };
+    let values = assignments(&[("read-only", read_only)]) + &assignments(&[("copies", copies)]);
+    let change = ctl.preview(format!("On {}, set {values}.", it.addr));
+    change.send(request.with("addr", &it.addr)).await?;
+    change.done("Changed the node.".into())
+}
+
 /// The nodes of these kinds that `text` names. The master resolves host names.
 async fn matching(ctl: &Ctl, text: &str, kinds: &[&str]) -> Result<Vec<String>, String> {
-    let addr = typed::address(text);
+    let addr = match Selector::of(text) {
+        Selector::Node(addr) => typed::address(addr),
+        place => return in_place(ctl, text, place, kinds).await,
+    };
     if addr.parse::<SocketAddr>().is_ok() {
         return Ok(vec![addr.to_owned()]);
     }
@@ -129,6 +146,54 @@ async fn matching(ctl: &Ctl, text: &str, kinds: &[&str]) -> Result<Vec<String>, 
         .collect())
 }
 
+async fn in_place(
+    ctl: &Ctl,
+    text: &str,
+    place: Selector<'_>,
+    kinds: &[&str],
+) -> Result<Vec<String>, String> {
+    let all: Vec<NodeRow> = ctl.read(to("/status/nodes").with("addr", text)).await?;
+    // An older master lists all nodes.
+    let is_there = |it: &NodeRow| match place {
+        Selector::Rack { zone, name } => all.iter().any(|other| {
+            machine(&other.addr) == machine(&it.addr)
+                && compare(&other.rack, name).is_eq()
+                && zone.is_none_or(|zone| zone == other.zone)
+        }),
+        Selector::Zone(zone) => it.zone == zone,
+        Selector::Node(_) => false,
+    };
+    let named = all.iter().filter(|it| kinds.contains(&&*it.kind) && is_there(it));
+    Ok(named.map(|it| it.addr.clone()).collect())
+}
+
+/// The nodes of these kinds that `text` names: at least one.
+async fn some(ctl: &Ctl, text: &str, kinds: &[&str]) -> Result<Vec<String>, String> {
+    match matching(ctl, text, kinds).await? {
+        none if none.is_empty() => typed::only_node(text, none).map(|it| vec![it]),
+        some => Ok(some),
+    }
+}
+
+/// Its storage nodes if it has several nodes.
+pub async fn selected(ctl: &Ctl, text: &str) -> Result<Vec<String>, String> {
+    match some(ctl, text, &KINDS).await? {
+        one if one.len() == 1 => Ok(one),
+        _ => some(ctl, text, STORAGE).await,
+    }
+}
+
+/// Runs a command for each node, until one fails with an error. The exit code is 1 if any of theirs is.
+pub async fn for_each(addrs: &[String], command: impl AsyncFn(&str) -> Outcome) -> Outcome {
+    let mut code = ExitCode::SUCCESS;
+    for addr in addrs {
+        if command(addr).await? != ExitCode::SUCCESS {
+            code = ExitCode::FAILURE;
+        }
+    }
+    Ok(code)
+}
+
 /// The one node of these kinds that `text` names.
 pub async fn address(ctl: &Ctl, text: &str, kinds: &[&str]) -> Result<String, String> {
     typed::only_node(text, matching(ctl, text, kinds).await?)
@@ -138,10 +203,7 @@ pub async fn address(ctl: &Ctl, text: &str, kinds: &[&str]) -> Result<String, St
 pub async fn addresses(ctl: &Ctl, lists: &[String]) -> Result<Vec<String>, String> {
     let mut all = Vec::new();
     for text in lists.iter().flat_map(|it| typed::list(it)) {
-        match matching(ctl, text, STORAGE).await? {
-            none if none.is_empty() => drop(typed::only_node(text, none)?),
-            some => all.extend(some),
-        }
+        all.extend(some(ctl, text, STORAGE).await?);
     }
     Ok(all)
 }
@@ -150,7 +212,7 @@ pub async fn find_of(ctl: &Ctl, text: &str, kinds: &[&str]) -> Result<NodeDetail
     Ok(ctl.read(to("/status/node").with("addr", address(ctl, text, kinds).await?)).await?)
 }
 
-async fn find(ctl: &Ctl, text: &str) -> Result<NodeDetails, String> {
+pub async fn find(ctl: &Ctl, text: &str) -> Result<NodeDetails, String> {
     find_of(ctl, text, &KINDS).await
 }
 

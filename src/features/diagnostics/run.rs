@@ -64,6 +64,24 @@ pub(super) async fn incidents(master: &Arc<Master>) -> (Health, Vec<Incident>) {
     })
 }
 
+/// For the events, with the incidents that are muted, and without a forecast. `None`: a new leader cannot tell yet.
+pub(crate) fn health_with_causes(master: &Master) -> (Health, Option<Vec<Incident>>) {
+    let masters = master.members();
+    examine(master, |cluster, found, known, all| {
+        let cx = incidents::Context {
+            cluster: *cluster,
+            found,
+            autopilot: &known.autopilot,
+            forecast: &Default::default(),
+            masters: &masters,
+        };
+        let can_tell = !cluster.reports.presumes(cluster.now);
+        let causes = can_tell.then(|| incidents::of(cx, all.clone()));
+        let shown = mutes::hide(cluster, all);
+        (dated(master, health::summarize(cluster, found, known, &shown)), causes)
+    })
+}
+
 /// What a mute of this code would hide.
 pub(super) fn to_mute(master: &Master, code: &str) -> Muted {
     examine(master, |_, _, _, all| Muted::of(&all, code))

@@ -8,11 +8,13 @@ use super::views::{
     Summary, Top, VolumeRow, Work, ZoneRow,
 };
 use crate::api::handlers::look;
-use crate::api::handlers::named::Pattern;
+use crate::api::handlers::named::{self, Among, Pattern};
 use crate::api::params::Params;
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
+use crate::api::typed::Selector;
+use crate::features::status::views::events::Matcher;
 use crate::ids::PartitionId;
 use crate::master::masters::silent_from_now;
 use crate::model::{PartitionKind, Volume};
@@ -21,6 +23,9 @@ use crate::plan::partition::Found;
 use crate::wire::reply::{code, quoted, ApiError};
 
 const EVENTS: &[Input] = &[may("since", Text), may("about", Text), may("count", U32)];
+
+/// Each may have to be resolved.
+const ABOUT_WORDS_MAX: usize = 4;
 
 pub const ROUTES: &[Route] = &[
     open("/", GET, Any, Read, Anyone, "the console for browsers").to(&console::page),
@@ -156,29 +161,45 @@ async fn top(ctx: Ctx) -> Result<Reply, ApiError> {
     Ok(Reply::ok(&look(&ctx, |it| Top::of(it, count))))
 }
 
+/// Accepts the word itself, and the addresses that it selects.
+async fn matcher<'a>(ctx: &Ctx, word: &'a str) -> Result<Matcher<'a>, ApiError> {
+    Ok(match Selector::of(word) {
+        Selector::Node(addr) => {
+            let pattern = Pattern::of(ctx, addr).await;
+            Box::new(move |it| it.eq_ignore_ascii_case(word) || pattern.matches(it))
+        }
+        _ => {
+            let nodes = named::all(ctx, word, Among::All).await?;
+            Box::new(move |it| nodes.binary_search_by_key(&it, String::as_str).is_ok())
+        }
+    })
+}
+
 async fn events(ctx: Ctx) -> Result<Reply, ApiError> {
     let (p, state) = (ctx.form()?, ctx.master.state());
     let since =
         p.secs("since")?.map_or(i64::MIN, |secs| ctx.master.env.wall().secs().saturating_sub(secs));
     let (about, range, has_requests) =
         (p.get("about").trim(), (since, count(&p)?), ctx.gets(Operator, ""));
-    let list = |node: Option<&Pattern>| {
-        let is_about = |word: &str| {
-            word.eq_ignore_ascii_case(about) || node.is_some_and(|it| it.matches(word))
-        };
+    let list = |terms: &[Matcher<'_>]| {
         let journal = ctx.master.recorded.journal.events.lock();
-        Event::list(
-            &state,
-            journal.after((0, 0)),
-            has_requests,
-            range,
-            (!about.is_empty()).then_some(&is_about),
-        )
+        Event::list(&state, journal.after((0, 0)), has_requests, range, terms)
     };
+    let words = Vec::from_iter(about.split_whitespace());
+    if words.len() > ABOUT_WORDS_MAX {
+        return Err(ApiError::param(format!("about has more than {ABOUT_WORDS_MAX} words")));
+    }
+    let mut found = list(&Vec::from_iter(
+        words.iter().map(|word| -> Matcher<'_> { Box::new(|it| it.eq_ignore_ascii_case(word)) }),
+    ));
     // Most words are no host names, and should not wait for a resolver.
-    let (mut found, is_ip) = (list(None), about.parse::<std::net::IpAddr>().is_ok());
+    let is_ip = about.parse::<std::net::IpAddr>().is_ok();
     if is_ip || (found.is_empty() && !about.is_empty() && state.volume_by_name(about).is_none()) {
-        found = list(Some(&Pattern::of(&ctx, about).await));
+        let mut terms = Vec::new();
+        for word in &words {
+            terms.push(matcher(&ctx, word).await?);
+        }
+        found = list(&terms);
     }
     Ok(Reply::ok(&found))
 }
@@ -190,9 +211,9 @@ async fn history(ctx: Ctx) -> Result<Reply, ApiError> {
 
 async fn nodes(ctx: Ctx) -> Result<Reply, ApiError> {
     let mut all = look(&ctx, |it| NodeRow::all(it, &flash_down(&ctx, it)));
-    if let Some(addr) = ctx.form()?.optional("addr") {
-        let pattern = Pattern::of(&ctx, addr).await;
-        all.retain(|it| pattern.matches(&it.addr));
+    if let Some(text) = ctx.form()?.optional("addr") {
+        let is_meant = matcher(&ctx, text).await?;
+        all.retain(|it| is_meant(&it.addr));
     }
     all.iter_mut().for_each(|it| it.version = ctx.master.node_releases.of(&it.addr));
     Ok(Reply::ok(&all))

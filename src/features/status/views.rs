@@ -1,7 +1,7 @@
 //! The replies under `/status`. `ctl` reads them into the same types.
 
 mod drains;
-mod events;
+pub(super) mod events;
 mod group;
 mod nodes;
 mod partitions;

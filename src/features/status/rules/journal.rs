@@ -5,6 +5,8 @@
 use super::conditions::{Condition, Conditions, DOWN};
 use crate::plan::cluster::Cluster;
 use crate::plan::maintenance::is_in_maintenance;
+use crate::view::incident::Incident;
+use crate::view::units::age;
 use crate::wire::reply::abridged;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -35,11 +37,31 @@ pub struct Entry {
     pub subjects: Vec<String>,
 }
 
+/// An incident whose start is in the journal, and whose end is not.
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+struct OpenIncident {
+    code: String,
+    nodes: Vec<String>,
+    /// Unix seconds.
+    since: i64,
+}
+
+impl OpenIncident {
+    /// Only outages are told apart, by their nodes.
+    fn is(&self, incident: &Incident) -> bool {
+        self.code == incident.code
+            && (self.code != "NODE_DOWN" || self.nodes.iter().any(|it| incident.nodes.contains(it)))
+    }
+}
+
 /// What another master lacks of a journal.
 #[derive(Default, Serialize, Deserialize)]
 pub struct Tail {
     entries: Vec<Entry>,
     open: Conditions,
+    #[serde(default)]
+    incidents: Vec<OpenIncident>,
 }
 
 impl Tail {
@@ -53,6 +75,7 @@ pub struct Journal {
     entries: BTreeMap<Position, Entry>,
     /// The conditions that have begun and not ended. With them, a new leader reports nothing twice.
     open: Conditions,
+    incidents: Vec<OpenIncident>,
     /// When this master last looked for nodes that have started.
     observed_at: Duration,
 }
@@ -72,7 +95,11 @@ impl Journal {
 
     pub fn tail(&self, after: Position) -> Tail {
         match self.last() > after {
-            true => Tail { entries: self.after(after).cloned().collect(), open: self.open.clone() },
+            true => Tail {
+                entries: self.after(after).cloned().collect(),
+                open: self.open.clone(),
+                incidents: self.incidents.clone(),
+            },
             false => Tail::default(),
         }
     }
@@ -82,6 +109,7 @@ impl Journal {
         let end = tail.entries.last()?.position;
         if end > self.last() {
             self.open = tail.open;
+            self.incidents = tail.incidents;
         }
         self.entries.extend(tail.entries.into_iter().map(|it| (it.position, it)));
         self.trim();
@@ -92,13 +120,23 @@ impl Journal {
         &mut self,
         (term, at): (u64, i64),
         (kind, what): (&str, &str),
-        mut subjects: Vec<String>,
+        subjects: Vec<String>,
     ) {
         let text = match subjects.len() {
             0 => return,
             1..=NAMED_MAX => format!("{what}: {}", subjects.join(", ")),
             all => format!("{what}: {} ({all} in all)", abridged(&subjects, NAMED_MAX)),
         };
+        self.insert((term, at), kind, text, subjects);
+    }
+
+    fn insert(
+        &mut self,
+        (term, at): (u64, i64),
+        kind: &str,
+        text: String,
+        mut subjects: Vec<String>,
+    ) {
         subjects.truncate(SUBJECTS_MAX);
         let position = (term, self.last().1 + 1);
         self.entries.insert(position, Entry { position, at, kind: kind.into(), text, subjects });
@@ -139,6 +177,36 @@ impl Journal {
             self.add((term, cluster.wall_secs), (kind, &what), subjects);
         }
         self.open = now;
+    }
+
+    /// Adds the start of each new incident, and the end of those that are gone. `when` is the term and the unix time.
+    pub fn follow_incidents(&mut self, when @ (_, at): (u64, i64), now: &[Incident]) {
+        let subjects = |code: &str, nodes: &[String]| [&[code.to_owned()], nodes].concat();
+        let (open, ended): (Vec<_>, Vec<_>) = std::mem::take(&mut self.incidents)
+            .into_iter()
+            .partition(|old| now.iter().any(|it| old.is(it)));
+        self.incidents = open;
+        for OpenIncident { code, nodes, since } in ended {
+            let of =
+                if nodes.is_empty() { String::new() } else { format!(" of {}", nodes.join(", ")) };
+            let text = format!("{code}{of} has ended after {}", age(at.abs_diff(since)));
+            self.insert(when, "incident-ended", text, subjects(&code, &nodes));
+        }
+        for it @ Incident { code, nodes, cause, .. } in now {
+            if !self.incidents.iter().any(|old| old.is(it)) {
+                self.insert(
+                    when,
+                    "incident-begun",
+                    format!("{code}: {cause}"),
+                    subjects(code, nodes),
+                );
+                self.incidents.push(OpenIncident {
+                    code: code.clone(),
+                    nodes: nodes.clone(),
+                    since: at,
+                });
+            }
+        }
     }
 
     /// The nodes that flap, with their outages. One of more than a third of all nodes is not their fault.
@@ -185,6 +253,28 @@ impl Journal {
 mod tests {
     use super::*;
     use crate::plan::world::World;
+
+    #[test]
+    fn an_incident_begins_and_ends_once_whoever_leads() {
+        let down = |nodes: &[&str]| Incident {
+            code: "NODE_DOWN".into(),
+            cause: "down".into(),
+            nodes: nodes.iter().map(|it| it.to_string()).collect(),
+            ..Incident::default()
+        };
+        let (mut journal, mut follower) = (Journal::default(), Journal::default());
+        journal.follow_incidents((1, 100), &[down(&["a:1"])]);
+        journal.follow_incidents((1, 110), &[down(&["a:1", "a:2"]), down(&["b:1"])]);
+        follower.merge(
+            serde_json::from_slice(&serde_json::to_vec(&journal.tail((0, 0))).unwrap()).unwrap(),
+        );
+        follower.follow_incidents((2, 190), &[down(&["b:1"])]);
+        let texts = Vec::from_iter(follower.after((0, 0)).map(|it| it.text.as_str()));
+        assert_eq!(
+            texts,
+            ["NODE_DOWN: down", "NODE_DOWN: down", "NODE_DOWN of a:1 has ended after 90 s"]
+        );
+    }
 
     #[test]
     fn a_thousand_failures_are_one_event_and_a_storm_pushes_out_only_its_own_kind() {

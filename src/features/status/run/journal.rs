@@ -13,6 +13,7 @@ use crate::limits::HELLO_TIMEOUT;
 use crate::master::leadership::Leadership;
 use crate::master::Master;
 use crate::mutants::mutant;
+use crate::view::incident::Incident;
 use bytes::Bytes;
 use futures::future::join_all;
 use parking_lot::Mutex;
@@ -32,6 +33,8 @@ pub(crate) struct Shared {
     pub growth: Mutex<Growth>,
     /// With the time at which it had its age.
     last_known: Mutex<Option<(Mono, LastKnown)>>,
+    /// The leader's latest incidents, until its next round of events takes them.
+    incidents: Mutex<Option<Vec<Incident>>>,
     /// The last event that this master has added.
     added: watch::Sender<Position>,
 }
@@ -58,11 +61,12 @@ pub fn last_known(master: &Master) -> Option<LastKnown> {
 }
 
 /// Keeps the leader's view of the cluster, for a time without a leader.
-pub fn remember(master: &Master, problems: Vec<String>) {
+pub fn remember(master: &Master, problems: Vec<String>, incidents: Option<Vec<Incident>>) {
     let (moment, reports, shared) = (master.moment(), master.reports(), &master.recorded.journal);
     if reports.presumes(moment.now) {
         return;
     }
+    *shared.incidents.lock() = incidents;
     let (cluster, found) = (moment.view(&reports), master.live().checks.found().clone());
     let summary = Summary::counts(&cluster, &master.config.cluster_name, master.members(), &found);
     *shared.last_known.lock() =
@@ -125,6 +129,10 @@ pub async fn observe(master: &Master, term: Term) {
             journal.open(),
         );
         journal.follow(&cluster, term.0, now);
+    }
+    // Those of an earlier term are outdated.
+    if let Some(incidents) = shared.incidents.lock().take().filter(|_| !is_first) {
+        journal.follow_incidents((term.0, cluster.wall_secs), &incidents);
     }
     journal.after(before).for_each(|it| tracing::info!(kind = it.kind, "event: {}", it.text));
     if is_first || journal.last() != before {

@@ -18,6 +18,9 @@ pub struct Event {
     pub text: String,
 }
 
+/// Accepts some words.
+pub(crate) type Matcher<'a> = Box<dyn Fn(&str) -> bool + Send + Sync + 'a>;
+
 /// An event before it is worded.
 enum Source<'a> {
     Request(&'a Audited),
@@ -27,13 +30,14 @@ enum Source<'a> {
 }
 
 impl Event {
-    /// The last `count` from the second `since` on, oldest first. `is_about` gets the kind, and each word that names something.
+    /// The last `count` from the second `since` on, oldest first. Each of the `terms` must accept its kind, or a word
+    /// that names something.
     pub(crate) fn list<'a>(
         state: &'a State,
         journal: impl Iterator<Item = &'a Entry>,
         has_requests: bool,
         (since, count): (i64, usize),
-        is_about: Option<&dyn Fn(&str) -> bool>,
+        terms: &[Matcher<'_>],
     ) -> Vec<Self> {
         let past = state.past_moves.values().flat_map(|it| {
             [(it.last.asked, Source::Began(&it.last)), (it.ended, Source::Ended(it))]
@@ -51,11 +55,10 @@ impl Event {
         all.sort_by_key(|it| it.0);
         let newest = all.iter().rev().filter_map(|(at, source)| {
             let (event, names) = source.worded(state, *at);
-            let mut words = names
-                .split([' ', '=', ','])
-                .chain([&*event.kind])
-                .chain(event.kind.split('-').next());
-            is_about.is_none_or(move |is_about| words.any(is_about)).then_some(event)
+            let kind = [&*event.kind, event.kind.split('-').next().unwrap_or_default()];
+            let is_about =
+                terms.iter().all(|term| names.split([' ', '=', ',']).chain(kind).any(term));
+            is_about.then_some(event)
         });
         let mut listed: Vec<Self> = newest.take(count).collect();
         listed.reverse();

@@ -11,6 +11,7 @@ use std::time::Duration;
 /// Names of a problem that are shown.
 const NAMED_MAX: usize = 10;
 
+#[derive(Clone)]
 pub(super) enum Name {
     /// It begins with the thing itself. Figures follow in parentheses.
     Text(String),
@@ -18,6 +19,7 @@ pub(super) enum Name {
     Partition(PartitionKey, VolumeId),
 }
 
+#[derive(Clone)]
 pub(super) struct Case {
     pub name: Name,
     pub age: Option<Duration>,
@@ -73,6 +75,7 @@ impl Cases {
     }
 }
 
+#[derive(Clone)]
 pub(crate) struct Symptom {
     pub(super) code: &'static str,
     pub(super) severity: Severity,

@@ -155,25 +155,24 @@ impl Triage<'_> {
         self.add(code, incident, explains);
     }
 
+    fn margin_of_masters(&self) -> String {
+        let voters = self.cx.masters.iter().filter(|it| it.votes);
+        let quorum = Quorum::new(voters.clone().filter(|it| it.active).count(), voters.count());
+        format!("The masters lose their quorum with {} more down", quorum.spare().unwrap_or(0) + 1)
+    }
+
     fn masters_down(&mut self) {
         let down = self.things("MASTER_DOWN");
         if down.is_empty() {
             return;
         }
-        let voters = self.cx.masters.iter().filter(|it| it.votes);
-        let spare = Quorum::new(voters.clone().filter(|it| it.active).count(), voters.count())
-            .spare()
-            .unwrap_or(0);
         let incident = Incident {
             cause: format!(
                 "{} {} cannot be reached",
                 agree(down.len(), "master", "masters"),
                 down.join(", ")
             ),
-            effect: format!(
-                "none on clients. The masters lose their quorum with {} more down",
-                spare + 1
-            ),
+            effect: format!("none on clients. {}", self.margin_of_masters()),
             next: "a master catches up when it is back. It is not replaced automatically".into(),
             action: "start it. If its store is lost, replace it (docs/operating/masters.md)".into(),
             ..Incident::default()

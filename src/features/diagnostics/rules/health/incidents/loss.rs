@@ -267,7 +267,7 @@ impl Triage<'_> {
                 next.extend(
                     is_held.then(|| format!("To rebuild the others: {}", remedy.by_hand.1)),
                 );
-                ("bring the replicas back now, which loses nothing. Only if they are permanently lost, preview a recovery:", with_nodes(&["recover"], nodes))
+                ("bring the replicas back now, which loses nothing. Only if they are permanently lost, preview a recovery:", with_nodes(&cx.cluster, &["recover"], nodes))
             } else if is_held {
                 ("bring the replicas back now: no command can recover those without a quorum. If that takes long, rebuild the others:", remedy.by_hand.1)
             } else {
@@ -352,8 +352,13 @@ impl Triage<'_> {
     }
 }
 
-/// A command for these nodes. A long list is left to the operator, since a part of it would do something else.
-pub fn with_nodes(words: &[&str], nodes: &BTreeSet<&str>) -> String {
+/// A command for these nodes: for their zone, if they are all of it. A long list is left to the operator, since a
+/// part of it would do something else.
+pub fn with_nodes(cluster: &Cluster<'_>, words: &[&str], nodes: &BTreeSet<&str>) -> String {
+    let zone = cluster.nodes().find(|it| nodes.contains(it.1)).map_or("", |it| it.2);
+    if nodes.len() > 1 && cluster.nodes().all(|it| nodes.contains(it.1) == (it.2 == zone)) {
+        return ctl(words.iter().copied().chain([&*format!("zone={zone}")]));
+    }
     match nodes.len() {
         ..=20 => ctl(words.iter().chain(nodes).copied()),
         _ => ctl(words.iter().copied()) + " ADDR ...",

@@ -1,7 +1,8 @@
-//! Nodes that are down. Those that have failed together are one incident.
+//! Nodes that are down. Those that have failed together are one incident, and so is a machine, rack or zone whose
+//! nodes are all down, with the masters on its machines.
 
 use super::loss::{with_nodes, Loss, Remedy};
-use super::{ctl, Triage, APART_MAX, NAMED_MAX};
+use super::{agree, ctl, Triage, APART_MAX, NAMED_MAX};
 use crate::model::nodes::DEFAULT_RACK;
 use crate::model::Brake;
 use crate::plan::autopilot::{meets_fuse, record_of};
@@ -12,7 +13,7 @@ use crate::plan::waits::Reason;
 use crate::view::autopilot::down_secs;
 use crate::view::units::age;
 use crate::wire::reply::abridged;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 const TOGETHER_SECS: u64 = 60;
 
@@ -23,6 +24,7 @@ impl Triage<'_> {
             .cases("NODE_DOWN")
             .map(|it| (down_secs(&cx.cluster, cx.autopilot, it.thing()), it.thing().to_owned()));
         let mut down = Vec::from_iter(down);
+        date_by_domain(&cx.cluster, &mut down);
         down.sort();
         let mut groups = Vec::from_iter(
             down.chunk_by(|a, b| b.0 <= a.0.map(|it| it + TOGETHER_SECS)).take(APART_MAX - 1),
@@ -55,7 +57,7 @@ impl Triage<'_> {
         let by_hand = match reason {
             Reason::NodeHeld { .. } => (
                 "check power and network, and start what is down. Only if it is permanently lost:",
-                approval(&cx.cluster, nodes),
+                with_nodes(&cx.cluster, &["autopilot", "approve"], nodes),
             ),
             _ => (
                 "start it. To have its replicas rebuilt if it stays down:",
@@ -77,21 +79,54 @@ impl Triage<'_> {
             (it.action, it.command) =
                 ("start it, or remove it from the cluster:".into(), ctl(["node", "drain", first]));
         } else if loss.recoverable > 0 {
-            it.command = with_nodes(&["recover"], all_down);
+            it.command = with_nodes(&cx.cluster, &["recover"], all_down);
+        }
+        let machines = BTreeSet::from_iter(nodes.iter().map(|it| machine(it)));
+        let is_there = |addr: &str| machines.contains(machine(addr));
+        let mut masters = self.things("MASTER_DOWN");
+        masters.retain(|it| is_there(it));
+        if !masters.is_empty() {
+            let noun = agree(masters.len(), "so is master", "so are masters");
+            it.cause += &format!("; {noun} {}", masters.join(", "));
+            it.effect += &format!(". {}", self.margin_of_masters());
         }
         self.add("NODE_DOWN", it, |code, case| match code {
+            "MASTER_DOWN" | "FLASH_NODE_DOWN" => is_there(case.thing()),
+            "MASTER_VERSION" => masters.iter().any(|it| it == case.word(0)),
             "NODE_FROZEN" | "NODE_FLAPPING" | "AUTOPILOT_HELD" => nodes.contains(case.thing()),
             _ => loss.explains(&cx, code, case),
         });
     }
 }
 
-/// The command that approves these nodes: as a zone if they are all of one.
-fn approval(cluster: &Cluster<'_>, down: &BTreeSet<&str>) -> String {
-    let zone = cluster.nodes().find(|it| down.contains(it.1)).map_or("", |it| it.2);
-    match cluster.nodes().all(|it| down.contains(it.1) == (it.2 == zone)) {
-        true => ctl(["autopilot", "approve", "--zone", zone]),
-        false => with_nodes(&["autopilot", "approve"], down),
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Domain<'a> {
+    Machine(&'a str),
+    Rack(Rack<'a>),
+    Zone(&'a str),
+}
+
+/// Gives the nodes of a domain that is down as a whole the time of its last one. `None` is the longest time.
+fn date_by_domain(cluster: &Cluster<'_>, down: &mut [(Option<u64>, String)]) {
+    if down.len() < 2 {
+        return;
+    }
+    let mut members: BTreeMap<Domain<'_>, Vec<&str>> = BTreeMap::new();
+    for (kind, addr, zone) in cluster.nodes() {
+        let rack = Some(Rack::of(cluster.state, kind, addr)).filter(|it| it.name != DEFAULT_RACK);
+        let domains = [Domain::Machine(machine(addr)), Domain::Zone(zone)];
+        for domain in domains.into_iter().chain(rack.map(Domain::Rack)) {
+            members.entry(domain).or_default().push(addr);
+        }
+    }
+    let at = BTreeMap::from_iter(down.iter().enumerate().map(|(at, it)| (it.1.clone(), at)));
+    for addrs in members.values() {
+        let Some(all) = addrs.iter().map(|it| at.get(*it).copied()).collect::<Option<Vec<_>>>()
+        else {
+            continue;
+        };
+        let shortest = all.iter().filter_map(|at| down[*at].0).min();
+        all.iter().for_each(|at| down[*at].0 = shortest);
     }
 }
 

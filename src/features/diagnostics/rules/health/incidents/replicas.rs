@@ -56,7 +56,7 @@ impl Triage<'_> {
             PartitionKind::Meta => is_lost(&cx.cluster, &*state.meta_partitions[&id], node),
         });
         let meanwhile = "nothing if the node has just started. Otherwise check its disks";
-        let by_hand = ("unless the node is still loading them (docs/operating/failures.md), preview their recovery:", with_nodes(&["recover"], &nodes));
+        let by_hand = ("unless the node is still loading them (docs/operating/failures.md), preview their recovery:", with_nodes(&cx.cluster, &["recover"], &nodes));
         let mut it = self.tell(&loss, &nodes, Remedy { waits_for: None, meanwhile, by_hand });
         it.cause = format!(
             "{} {} running without some replicas",
