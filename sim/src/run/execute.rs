@@ -1,5 +1,6 @@
 //! Executes one run from its start to its verdict.
 
+mod advised;
 mod healed;
 
 use super::about;

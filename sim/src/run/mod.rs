@@ -24,8 +24,8 @@ mod setup;
 // The folders group files by subject; they are not part of a module's path.
 #[cfg(madsim)]
 use clients::{
-    backups, client, hostile, intruder, modeller, mount, operator, owner, prober, reader, tenant,
-    transactions, user, writer,
+    advice, backups, client, hostile, intruder, modeller, mount, operator, owner, prober, reader,
+    tenant, transactions, user, writer,
 };
 pub use clients::{caller, history, moving, routes};
 use clients::{graphql, request};

@@ -15,6 +15,7 @@ mod drains;
 mod growth;
 mod incidents;
 mod meta_drains;
+mod mishaps;
 mod overload;
 mod placement;
 mod planned;

@@ -1,6 +1,8 @@
 //! The clients of a run, their requests, and the history of the responses.
 
 #[cfg(madsim)]
+pub(super) mod advice;
+#[cfg(madsim)]
 pub(super) mod backups;
 pub mod caller;
 #[cfg(madsim)]

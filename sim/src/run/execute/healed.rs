@@ -118,6 +118,9 @@ impl Run {
         acknowledged::check(&history, &present)?;
         reads::check(&history)?;
         self.judged = linear::check(&history)? as u64;
+        if !self.lost_nodes().is_empty() {
+            self.follow_advice(&env).await?;
+        }
         match self.cluster.fleet().breaches().first() {
             Some(breach) => Err(Verdict::from(Violation::new(
                 "T3",

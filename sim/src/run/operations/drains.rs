@@ -2,6 +2,7 @@
 
 use super::desk::{Desk, REPORTED_WITHIN};
 use super::{Judged, VOLUME};
+use crate::checks::incidents::items;
 use crate::nodes::{Kind, NodeView};
 use cfs_master::model::{Counter, DecommissionStatus, Ending, Evidence, Phase};
 use serde_json::json;
@@ -24,7 +25,8 @@ impl Desk {
         self.fails_over = self.stream.chance(300);
         let first = self.state().counter(Counter::Move) + 1;
         let has_three = node.parts.values().all(|part| part.peers.len() == 3);
-        match self.stream.below(11) {
+        match self.stream.below(13) {
+            11.. => self.drain_without_room(&drain, addr).await?,
             8.. => return self.dither(addr).await,
             0 | 1 => return self.migrate_some(&node).await,
             2 if has_three => return self.drain_dead_node(addr).await,
@@ -51,7 +53,8 @@ impl Desk {
         self.order(&format!("/dataPartition/create?name={VOLUME}&count=2&force=true")).await?;
         self.is_removed_once_empty(addr).await?;
         for (_, past) in self.state().past_moves.range(first..) {
-            let is_smooth = past.last.attempts.is_empty() || self.fails_over;
+            // An attempt without a target has waited for room.
+            let is_smooth = past.last.attempts.iter().all(|it| it.to.is_empty()) || self.fails_over;
             let is_proven = !is_full || past.last.transfer.evidence == Some(Evidence::Bytes);
             let is_right = past.ending == Ending::Done && is_smooth && is_proven;
             self.expect(is_right, format!("a move without faults ends as ordered: {past:?}"))?;
@@ -64,6 +67,22 @@ impl Desk {
         self.order(drain).await?;
         self.until("the drain begins", |it| !it.state().moves.is_empty()).await?;
         self.is_refused(drain).await
+    }
+
+    /// All other nodes are too full. The preview says so, and the drain waits until they are not.
+    async fn drain_without_room(&mut self, drain: &str, addr: &str) -> Judged {
+        let (others, held) = (self.nodes(Kind::Data), self.held(addr, None));
+        others.iter().for_each(|it| self.fill_up(&it.addr, it.addr != addr));
+        self.pass(WATCHED_FOR).await?;
+        let plan = self.order(&format!("{drain}&plan=true")).await?;
+        self.begin(drain).await?;
+        let secs = *self.stream.pick(&[WATCHED_FOR, 1_600]);
+        self.pass(secs).await?;
+        self.expect(held == self.held(addr, None), "nothing moves without room")?;
+        let has_target = items(&plan).any(|it| it["To"] != "");
+        self.expect(!has_target, format!("the preview finds no room either: {plan}"))?;
+        others.iter().for_each(|it| self.fill_up(&it.addr, false));
+        self.pass(REPORTED_WITHIN).await
     }
 
     /// A paused drain starts no move. It is resumed afterwards.
@@ -215,7 +234,7 @@ impl Desk {
         self.moves_end().await
     }
 
-    async fn recommission(&mut self, addr: &str) -> Judged {
+    pub(super) async fn recommission(&mut self, addr: &str) -> Judged {
         let node = self.state().data_node_by_addr(addr);
         for disk in node.map(|it| it.decommissioned_disks.to_vec()).unwrap_or_default() {
             self.order(&format!("/disk/recommission?addr={addr}&disk={disk}")).await?;

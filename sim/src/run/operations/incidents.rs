@@ -1,20 +1,17 @@
-//! O16: an outage is one incident whose figures come true, and its events outlast their leader.
+//! O16: an outage is one incident whose figures are true, and its events outlast their leader.
 
 use super::desk::{Desk, REPORTED_WITHIN};
 use super::truth::HEALTH;
 use super::Judged;
-use crate::checks::incidents::{is_about, items};
+use crate::checks::incidents::items;
 use crate::checks::Violation;
 use crate::nodes::Kind;
 use crate::world::Crash;
-use cfs_master::model::Counter;
 use serde_json::Value;
 
 pub const EVENTS: &str = "/status/events?count=10000";
 /// A node counts as down by then, and the checks of its volumes have run.
 const NOTICED_WITHIN: u64 = 35;
-/// The autopilot's rounds, and its probe of the node.
-const COUNTDOWN_SLACK_SECS: u64 = 15;
 
 /// The numbers that stand before this word.
 fn numbers_before(text: &Value, word: &str) -> Vec<u64> {
@@ -24,13 +21,6 @@ fn numbers_before(text: &Value, word: &str) -> Vec<u64> {
         .filter(|it| it[1].starts_with(word))
         .filter_map(|it| it[0].parse().ok())
         .collect()
-}
-
-/// The time that an incident says the repair takes.
-fn stated_secs(next: &Value) -> u64 {
-    let time = next.as_str().and_then(|it| it.split_once("take about ")).map_or("", |it| it.1);
-    let [secs, minutes] = ["s", "min"].map(|unit| numbers_before(&time.into(), unit));
-    secs.iter().sum::<u64>() + 60 * minutes.iter().sum::<u64>()
 }
 
 impl Desk {
@@ -45,6 +35,9 @@ impl Desk {
     }
 
     pub(super) async fn tell_outage(&mut self) -> Judged {
+        if self.stream.chance(700) {
+            return self.follow_advice().await;
+        }
         let kind = *self.stream.pick(&[Kind::Data, Kind::Data, Kind::Meta]);
         let addr = self.any_host(kind).addr;
         self.flap(&addr).await?;
@@ -98,14 +91,14 @@ impl Desk {
         self.delete("steady").await
     }
 
+    /// The incident of a node that has just died, and its events.
     async fn tell_death(&mut self, addr: &str) -> Judged {
         self.pass(2 * NOTICED_WITHIN).await?;
-        self.pilot("set?wait=2m&duty=heal&mode=on").await?;
-        let (held, last) =
-            (self.held(addr, None).len() as u64, self.state().counter(Counter::Move));
+        let held = self.held(addr, None).len() as u64;
+        let ended = self.count_events("incident-ended", addr).await?;
         self.stop(addr);
         self.pass(NOTICED_WITHIN).await?;
-        let (health, told_at) = (self.order(HEALTH).await?, self.now());
+        let health = self.order(HEALTH).await?;
         let all =
             Vec::from_iter(items(&health["Incidents"]).filter(|it| it["Code"] != "NODE_FLAPPING"));
         self.expect(
@@ -116,32 +109,10 @@ impl Desk {
         let is_true = numbers_before(&it["Effect"], "partition").iter().sum::<u64>() == held
             && numbers_before(&it["Cause"], "s").first().is_some_and(|secs| down.contains(secs));
         self.expect(is_true, format!("{held} partitions have lacked it for {down:?} s: {it}"))?;
-        if let Some(secs) = numbers_before(&it["Next"], "s,").first() {
-            self.until("rebuilding starts", |it| it.state().counter(Counter::Move) > last).await?;
-            let took = (self.now() - told_at).as_secs();
-            self.expect(
-                took.abs_diff(*secs) <= COUNTDOWN_SLACK_SECS,
-                format!("it starts in {secs} s, not in {took}"),
-            )?;
-            let is_listed = |all: &Value| {
-                items(all).any(|it| {
-                    is_about(it, "move-begun", addr)
-                        && is_about(it, "move-begun", "autopilot (heal)")
-                })
-            };
-            self.shows_now(EVENTS, "who has begun the move", is_listed).await?;
-            let began = self.now();
-            self.until("all is rebuilt", |it| {
-                it.state().data_partition_count_on(addr) == 0 && it.state().moves.is_empty()
-            })
-            .await?;
-            let (told, took) = (stated_secs(&it["Next"]), (self.now() - began).as_secs());
-            self.expect(took <= 2 * told, format!("it takes about {told} s, not {took}: {it}"))?;
-        }
-        self.pilot("set?duty=heal&mode=advise").await?;
-        self.until("the rebuilds end", |it| it.state().moves.is_empty()).await?;
         self.start(addr);
-        self.moves_end().await
+        self.pass(NOTICED_WITHIN).await?;
+        let now = self.count_events("incident-ended", addr).await?;
+        self.expect(now > ended, format!("the end of the incident of {addr} is an event"))
     }
 
     async fn lose_quorum(&mut self) -> Judged {

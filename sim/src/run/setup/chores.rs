@@ -112,6 +112,8 @@ pub fn draw(seed: u64) -> Options {
             number: stream.below(1 << 16),
         };
         options.steps.push(Step { at: options.length, client: 0, master: 0, op });
+    } else if stream.chance(600) {
+        options.steps.push(step_of(CHORES, Chore::TellOutage, &mut stream));
     }
     options
 }

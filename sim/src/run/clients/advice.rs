@@ -1,0 +1,199 @@
+//! O20: an operator reads `health`, and does what the incidents say.
+//!
+//! A suggested command is accepted, as its dry run has said, and is not needed again. If no command is needed, the
+//! nodes have all replicas again within twice the stated time.
+
+use crate::checks::incidents::items;
+use crate::checks::Violation;
+use crate::nodes::Fleet;
+use cfs_master::model::PartitionKind;
+use cfs_master::state::State;
+use serde_json::Value;
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+const HEALTH: &str = "/health?format=json";
+/// A command has taken effect by then, and the forecast is new.
+const TAKES_EFFECT_WITHIN: u64 = 45;
+/// The autopilot's rounds, and its probe of a node.
+const COUNTDOWN_SLACK_SECS: u64 = 15;
+/// A command can lead to the next one: enabling `heal` can show that its fuse has blown.
+const COMMANDS_MAX: usize = 6;
+
+/// The run in which the operator works.
+pub trait Site {
+    /// The leader's whole reply.
+    async fn request(&mut self, target: &str) -> Value;
+    async fn wait(&mut self, secs: u64) -> Result<(), Violation>;
+    fn truth(&self) -> (&State, &Fleet, Duration);
+}
+
+fn broken(text: String) -> Violation {
+    Violation::new("O20", text)
+}
+
+/// Returns when all is healed, or what is left needs hands: nodes to start or add, or disks to replace.
+/// `failed` has the disks whose replicas are lost although their nodes still list them.
+pub async fn follow(site: &mut impl Site, failed: &[(String, String)]) -> Result<(), Violation> {
+    let mut done = BTreeSet::new();
+    for _ in 0..=COMMANDS_MAX {
+        let health = site.request(HEALTH).await["data"].take();
+        let incidents = Vec::from_iter(items(&health["Incidents"]));
+        let mut commands = BTreeSet::new();
+        for it in &incidents {
+            commands.extend(route(it["Command"].as_str().unwrap_or_default())?);
+        }
+        let (changes, reads): (Vec<_>, Vec<_>) = commands.into_iter().partition(|it| it.1);
+        for (target, _) in reads {
+            accepts(site, &target).await?;
+        }
+        if changes.is_empty() {
+            return heals_in_time(site, &incidents, failed).await;
+        }
+        for (target, _) in changes {
+            if !done.insert(target.clone()) {
+                return Err(broken(format!(
+                    "{target} has not helped, and is suggested again: {health}"
+                )));
+            }
+            accepts(site, &target).await?;
+            crate::tally::count("advice/command");
+        }
+        site.wait(TAKES_EFFECT_WITHIN).await?;
+    }
+    Err(broken(format!("the advice does not end: {done:?}")))
+}
+
+/// The request of a command line, and whether it changes something. `None`: it only explains.
+fn route(command: &str) -> Result<Option<(String, bool)>, Violation> {
+    let words = shlex::split(command).unwrap_or_default();
+    let words = Vec::from_iter(words.iter().skip(2).map(String::as_str));
+    let change = |target: String| Ok(Some((target, true)));
+    match words[..] {
+        [] | ["events" | "top" | "files", ..] => Ok(None),
+        ["autopilot", "set", duty, mode] => {
+            change(format!("/autopilot/set?duty={duty}&mode={mode}&format=json"))
+        }
+        ["autopilot", "run", duty] => change(format!("/autopilot/run?duty={duty}&format=json")),
+        ["autopilot", "approve", ref nodes @ ..] => {
+            change(format!("/autopilot/approve?node={}&format=json", nodes.join(",")))
+        }
+        ["disk", "drain", node, disk, "--wait"] => {
+            change(format!("/disk/decommission?addr={node}&disk={disk}&diskDisable=true"))
+        }
+        ["scrub", "--repair", "--wait"] => change("/scrub/start?repair=true&format=json".into()),
+        ["scrub", "--repair", "--wait", "--partition", id] => {
+            change(format!("/scrub/start?repair=true&partition={id}&format=json"))
+        }
+        // Both are for nodes that are known to be gone, which this operator cannot tell.
+        ["recover", ref nodes @ ..] => {
+            Ok(Some((format!("/recover?addr={}&format=json", nodes.join(",")), false)))
+        }
+        ["node", "drain", _] => Ok(None),
+        _ => Err(broken(format!("the operator does not know the command {command:?}"))),
+    }
+}
+
+async fn accepts(site: &mut impl Site, target: &str) -> Result<(), Violation> {
+    let path = target.split('?').next().unwrap_or_default();
+    let has_dry_run = cfs_master::api::table::find(path).is_some_and(|it| it.has_dry_run);
+    let dry_run = has_dry_run.then(|| format!("{target}&dryRun=true"));
+    for target in dry_run.as_deref().into_iter().chain([target]) {
+        let reply = site.request(target).await;
+        if reply["code"] != 0 {
+            return Err(broken(format!("the suggested {target} is refused: {reply}")));
+        }
+    }
+    Ok(())
+}
+
+/// The time that follows these words.
+fn secs_after(text: &str, words: &str) -> Option<u64> {
+    let mut rest = text.split_once(words)?.1.split([' ', ',', '.']);
+    let number: u64 = rest.next()?.parse().ok()?;
+    match rest.next()? {
+        "s" => Some(number),
+        // It is rounded down.
+        "min" => Some(60 * number + 59),
+        _ => None,
+    }
+}
+
+/// Within how many seconds an incident promises to be healed without help.
+fn promise(incident: &Value) -> Option<u64> {
+    let next = incident["Next"].as_str()?;
+    let is_partial = ["blocked", "without a quorum"].iter().any(|it| next.contains(it));
+    let starts = secs_after(next, "starts in ").or(secs_after(next, "have been gone for "));
+    let takes = secs_after(next, "should take about ").filter(|_| !is_partial)?;
+    Some(starts.unwrap_or_default() + COUNTDOWN_SLACK_SECS + 2 * takes)
+}
+
+async fn heals_in_time(
+    site: &mut impl Site,
+    incidents: &[&Value],
+    failed: &[(String, String)],
+) -> Result<(), Violation> {
+    let of_replicas = ["NODE_DOWN", "DISK_BROKEN", "REPLICA_LOST"];
+    let losses = incidents
+        .iter()
+        .filter(|it| of_replicas.iter().any(|code| it["Code"] == *code) && it["Next"] != "");
+    let promises: Option<Vec<u64>> = losses.map(|it| promise(it)).collect();
+    let Some(promises) = promises else {
+        crate::tally::count("advice/needs hands");
+        return Ok(());
+    };
+    let (secs, began) = (promises.into_iter().max().unwrap_or_default(), site.truth().2);
+    crate::tally::count(if secs > 0 { "advice/heals by itself" } else { "advice/nothing to heal" });
+    while let Some(lacking) = lacks_replicas(site, failed) {
+        if site.truth().2 > began + Duration::from_secs(secs) {
+            let told = serde_json::to_string(incidents).unwrap_or_default();
+            return Err(broken(format!(
+                "{lacking} after {secs} s, although no command was needed: {told}"
+            )));
+        }
+        site.wait(1).await?;
+    }
+    Ok(())
+}
+
+/// A partition with fewer working replicas on the nodes than it should have.
+fn lacks_replicas(site: &impl Site, failed: &[(String, String)]) -> Option<String> {
+    let (state, fleet, _) = site.truth();
+    let data = state.data_partitions.values().filter(|it| !it.is_discard);
+    let data = data.map(|it| ((PartitionKind::Data, it.partition_id), it.vol_id, it.replica_num));
+    let meta = state
+        .meta_partitions
+        .values()
+        .map(|it| ((PartitionKind::Meta, it.partition_id), it.vol_id, it.replica_num));
+    let mut all = data
+        .chain(meta)
+        .filter(|(_, volume, _)| state.volumes.get(volume).is_some_and(|it| !it.is_deleted()));
+    all.find_map(|(key @ (kind, id), _, wanted)| {
+        let works = |host: &&String| {
+            let is_on = |disk: &String| fleet.held(host).get(&id.0) == Some(disk);
+            fleet.serves(host, id.0)
+                && !failed.iter().any(|(node, disk)| node == *host && is_on(disk))
+        };
+        let hosts = crate::checks::copies::counted(state, key);
+        let working = hosts.iter().filter(works).count();
+        (working < wanted.into()).then(|| format!("{kind:?} partition {id} has {working} replicas"))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn only_a_time_for_all_partitions_is_a_promise() {
+        let of = |next: &str| promise(&json!({"Next": next}));
+        assert_eq!(
+            of("Rebuilding starts in 20 s, and should take about 70 s"),
+            Some(20 + 15 + 140)
+        );
+        assert_eq!(of("Rebuilding is in progress: 2 partitions with 1 GiB left, and should take about 2 min"), Some(15 + 358));
+        assert_eq!(of("Rebuilding starts shortly, and should take about 70 s. 1 partition blocked: no room"), None);
+        assert!(route("cfs-master ctl invent").is_err());
+    }
+}
