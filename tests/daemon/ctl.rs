@@ -309,6 +309,38 @@ async fn events_survive_a_stop_of_all_masters() {
 }
 
 #[test]
+fn a_rack_is_named_in_the_same_way_in_every_command() {
+    let dev = Dev::start(239);
+    let [host, ..] = dev.places();
+    let meta = dev.json("partition show 1 --meta")["Replicas"][0]["Node"].take();
+    let meta = meta.as_str().unwrap();
+    dev.ok(&format!("node set-rack r1 {host} {meta}"));
+    let names_both = |Ran { out, err, .. }: Ran| {
+        [&*host, meta].iter().all(|it| out.contains(it) || err.contains(it))
+    };
+    for line in ["node show", "why node", "node drain --dry-run", "node set --read-only false"] {
+        assert!(names_both(dev.ok(&format!("{line} rack=r1"))), "{line}");
+    }
+    dev.ok("ok-to-stop rack=default/r1");
+    assert_eq!(dev.run("ok-to-stop zone=default").code, 1);
+    assert!(dev.ok("events --about 'node-started rack=r1'").out.contains(&host));
+    for line in [
+        "node drain rack=r2",
+        "node drain rack=",
+        "node drain zone=z",
+        "node drain ''",
+        "node drain rack=r1 --count 1",
+    ] {
+        assert_eq!(dev.run(line).code, 2, "{line}");
+    }
+    assert_eq!(dev.json("status")["Work"], json!([]));
+    assert!(names_both(dev.ok("node drain rack=r1")));
+    assert!(dev.ok("node undrain rack=r1").out.contains(&format!("Returned node {host}")));
+    dev.ok("node drain rack=r1 --wait");
+    assert!(!dev.ok("node list").out.contains("r1"));
+}
+
+#[test]
 fn disks_and_nodes_are_drained_and_shown() {
     let dev = Dev::start(112);
     let [host, disk, _] = dev.places();

@@ -2,6 +2,7 @@
 
 mod cache;
 mod meta;
+mod meta_drains;
 mod node_sets;
 mod placement;
 mod races;
@@ -92,4 +93,23 @@ fn a_full_meta_partition_is_split() {
 #[test]
 fn a_balance_plan_relieves_a_meta_node() {
     holds(3, plain, |desk| Box::pin(meta::balance(desk)));
+}
+
+#[test]
+fn a_meta_drain_outlasts_a_lack_of_room_and_a_deleted_volume() {
+    holds(2, plain, |desk| Box::pin(meta_drains::waits_for_room(desk)));
+}
+
+#[test]
+fn a_meta_drain_moves_late_replicas() {
+    holds(
+        2,
+        |it| plain(it) && it.zones == 1,
+        |desk| Box::pin(meta_drains::moves_what_its_plan_lacks(desk)),
+    );
+}
+
+#[test]
+fn a_meta_drain_repeats_no_cancelled_move() {
+    holds(2, |it| !plain(it), |desk| Box::pin(meta_drains::repeats_no_cancelled_move(desk)));
 }

@@ -110,18 +110,18 @@ pub async fn node(ctl: &Ctl, details: &NodeDetails, options: &Options) -> Outcom
             return source.move_at_once(ctl, node.partitions, request, options.wait).await;
         }
         "meta" => {
-            // An older master keeps the plan of a drain that has stopped, and refuses the next one.
-            let delete = details.drain.iter().map(|_| to("/metaNode/deleteBalanceTask"));
             let plan = ctl.read::<BalancePlan>(to("/metaNode/getBalanceTask")).await.ok();
-            let is_taken = |it: &BalancePlan| {
-                it.status != "done"
-                    && it.status != "error"
-                    && it.drained_node() != Some(source.node)
-            };
-            let beside = plan.filter(is_taken).map(|_| true);
-            delete
-                .chain([source.request("/metaNode/offline").given("withoutPlan", &beside)])
-                .collect()
+            let is_own = plan
+                .as_ref()
+                .filter(|it| it.status != "done")
+                .map(|it| it.drained_node() == Some(source.node));
+            let offline = source.request("/metaNode/offline");
+            match is_own {
+                // It has stopped, and an older master would refuse the next one.
+                Some(true) => vec![to("/metaNode/deleteBalanceTask"), offline],
+                Some(false) => vec![offline.with("withoutPlan", true)],
+                None => vec![offline],
+            }
         }
         kind => return Err(format!("{} is a {kind} node, and has no replicas", node.addr)),
     };

@@ -128,6 +128,8 @@ async fn set(ctl: &Ctl, addr: &str, read_only: &Option<bool>, copies: &Option<u6
 /// The nodes of these kinds that `text` names. The master resolves host names.
 async fn matching(ctl: &Ctl, text: &str, kinds: &[&str]) -> Result<Vec<String>, String> {
     let addr = match Selector::of(text) {
+        // As from an unset variable.
+        Selector::Node(addr) if typed::address(addr).is_empty() => return Ok(Vec::new()),
         Selector::Node(addr) => typed::address(addr),
         place => return in_place(ctl, text, place, kinds).await,
     };

@@ -8,7 +8,7 @@ use crate::api::params::Params;
 use crate::api::reply::Reply;
 use crate::api::request::Ctx;
 use crate::api::route::*;
-use crate::api::typed;
+use crate::api::typed::{self, Selector};
 use crate::master::rehearsal::with_snapshot;
 use crate::model::{Autopilot, Duty, DutyMode, Hold, Outage};
 use crate::plan::autopilot::{record_of, Kept, WhatIf};
@@ -257,10 +257,15 @@ async fn hold(ctx: Ctx) -> Result<Reply, ApiError> {
 
 async fn approve(ctx: Ctx) -> Result<Reply, ApiError> {
     let mut nodes = named::selected(&ctx, "node", Among::Storage).await?;
-    // A rack or zone stands for those of its nodes that have an outage.
-    let outages = record_of(&ctx.master.state()).outages.clone();
-    if !ctx.form()?.has("node") && nodes.iter().any(|it| outages.contains_key(it)) {
-        nodes.retain(|it| outages.contains_key(it));
+    // A rack or zone stands for those of its nodes that have an outage. A node without replicas never has one.
+    let (state, p) = (ctx.master.state(), ctx.form()?);
+    let outages = &record_of(&state).outages;
+    let is_place =
+        typed::list(p.get("node")).all(|it| !matches!(Selector::of(it), Selector::Node(_)));
+    let holds =
+        |it: &str| state.data_partition_count_on(it) + state.meta_partition_count_on(it) > 0;
+    if nodes.iter().any(|it| outages.contains_key(it)) {
+        nodes.retain(|it| outages.contains_key(it) || (!is_place && holds(it)));
     }
     let record = run::change(&ctx.master, ctx.route.path, |record| {
         nodes.iter().try_for_each(|addr| {

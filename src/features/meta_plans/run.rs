@@ -7,7 +7,7 @@ use crate::features::meta_plans::rules::{kind, not_enough, relieve, status, unhe
 use crate::ids::{PartitionId, Term};
 use crate::master::leaders::ask_to_lead;
 use crate::master::moves::meta::migrate_meta_replica;
-use crate::master::moves::MetaMove;
+use crate::master::moves::{meta_nodes, MetaMove};
 use crate::master::Master;
 use crate::model::{BalancePlan, Key, MetaNode, PartitionBalance, PartitionKind};
 use crate::plan::cluster::Cluster;
@@ -114,8 +114,9 @@ pub(super) async fn drain_node(
                     "kick out plan is empty for metanode({addr})"
                 )));
             }
+            txn.put(MetaNode { rd_only: true, ..MetaNode::clone(&node) });
             if has_plan {
-                txn.put(MetaNode { rd_only: true, ..MetaNode::clone(&node) });
+                meta_nodes::forget(txn, addr);
                 txn.put(plan);
             } else {
                 txn.put(drain::meta::removal(addr, actor, asked, term));

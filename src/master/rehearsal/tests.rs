@@ -4,6 +4,7 @@ use super::*;
 use crate::limits::GIB;
 use crate::model::{DataPartition, Duty, DutyMode, PartitionKey, PartitionKind, ReplicaDisk};
 use crate::plan::autopilot::Obstacle;
+use crate::plan::moves::drain::node::{self, NodeDecommission};
 use crate::plan::world::{self, data_addr};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -59,6 +60,19 @@ fn a_forecast_agrees_with_a_rehearsal_of_the_same_loss() {
             None => assert_eq!(it.obstacles(&keys), [(Obstacle::NoTarget, 10)].into()),
         }
         assert_eq!(timeline.reduced_secs.is_none(), used_gib > 900);
+    }
+}
+
+#[test]
+fn a_rehearsal_continues_a_drain_within_the_room_of_heal() {
+    for (used_gib, left) in [(200, 0), (820, 2), (920, 10)] {
+        let (mut engine, addr) = (Engine::new(cluster(used_gib).0, 0), data_addr(1, 1));
+        let request = NodeDecommission { addr: addr.clone(), ..NodeDecommission::default() };
+        engine.commit(|it, txn| node::queue(txn, &request, it.cluster.wall_secs)).unwrap();
+        while engine.now < Duration::from_secs(20_000) {
+            engine.step(Duration::MAX);
+        }
+        assert_eq!(engine.state.data_partition_count_on(&addr), left, "at {used_gib} GiB");
     }
 }
 

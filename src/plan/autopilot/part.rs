@@ -121,8 +121,11 @@ impl<'a> Layout<'a> {
                     .data_partitions
                     .get(&id)
                     .filter(|it| !it.is_discard && it.partition_type == 0)?;
+                // A failed addition leaves its flag, which as in v3.5.3 blocks only the next request.
+                let is_left_over = dp.restore_replica == RestoreReplica::FORBIDDEN
+                    && !state.moves.contains_key(&key);
                 let is_unmarked = dp.decommission_status == DecommissionStatus::INITIAL
-                    && dp.restore_replica == RestoreReplica::STOP
+                    && (dp.restore_replica == RestoreReplica::STOP || is_left_over)
                     && !dp.is_recover;
                 Part {
                     key,

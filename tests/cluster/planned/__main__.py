@@ -12,7 +12,7 @@ from pathlib import Path
 
 from ..processes import Programs
 from ..verdict import Failure, Problems, say
-from .procedures import PROCEDURES
+from .procedures import PROCEDURES, upgrade_in_drains
 from .site import Site
 from .users import Users
 
@@ -25,11 +25,16 @@ def parse(words: list[str]) -> argparse.Namespace:
     parser.add_argument("steps", nargs="*", metavar="STEP", help=f"any of {', '.join(PROCEDURES)}")
     parser.add_argument("--seed", type=int, default=random.randrange(1_000_000))
     parser.add_argument("--old", type=Path, help="a released cfs-master, which is upgraded first")
+    parser.add_argument(
+        "--in-drains", action="store_true", help="only upgrade from --old, in the middle of drains"
+    )
     options = parser.parse_intermixed_args(words)
     if unknown := set(options.steps) - set(PROCEDURES):
         parser.error(f"no step {unknown.pop()!r}")
     if options.old and (os.environ.get("MASTER") or not os.access(options.old, os.X_OK)):
         parser.error("--old needs a program, and cannot be combined with MASTER")
+    if options.in_drains and (options.steps or not options.old):
+        parser.error("--in-drains needs --old, and no steps")
     return options
 
 
@@ -41,6 +46,10 @@ def run(root: Path, options: argparse.Namespace) -> None:
     if options.old:
         master = options.old.resolve()
         steps = ["upgrade", *(it for it in steps if it != "upgrade")]
+    procedures = PROCEDURES
+    if options.in_drains:
+        steps = ["upgrade"]
+        procedures = {"upgrade": upgrade_in_drains}
     say(f"seed {options.seed}: {' '.join(steps)}")
     site = Site(root, Programs(Path(os.environ["CUBEFS_BIN"]), master))
     site.open(has_local_node=options.seed % 2 == 0)
@@ -48,7 +57,7 @@ def run(root: Path, options: argparse.Namespace) -> None:
     for step in steps:
         say(f"step {step}")
         try:
-            PROCEDURES[step](site, draw)
+            procedures[step](site, draw)
             site.require_alive()
         except Failure as error:
             say(f"{step}: FAILED: {error}")

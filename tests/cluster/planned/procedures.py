@@ -10,7 +10,7 @@ from pathlib import Path
 from random import Random
 
 from ..processes import MASTERS, NEW_DATA_NODE, serial
-from ..verdict import wait_for
+from ..verdict import require, wait_for
 from .site import PROCEDURE_S, VOLUMES, Site
 
 # The Go master has noticed by then what has stopped or started.
@@ -102,6 +102,29 @@ def upgrade(site: Site, _: Random) -> None:
             time.sleep(NOTICED_S)
         else:
             site.order("master", "list", "--wait")
+
+
+def upgrade_in_drains(site: Site, random: Random) -> None:
+    """The masters are upgraded while a meta node, a data node and a disk are being drained."""
+
+    def are_moving() -> bool:
+        return {it["Kind"] for it in site.masters.get("/moves")} == {"dp", "mp"}
+
+    meta, (data, other) = random.choice(site.meta_nodes()), random.sample(site.ssd_nodes(), 2)
+    disk = site.masters.get("/dataNode/get", addr=other)["AllDisks"][0]
+    drains = [("node", "drain", data), ("disk", "drain", other, disk), ("node", "drain", meta)]
+    for words in drains:
+        site.order(*words)
+    wait_for("moves of both kinds", are_moving, 300, 0.2)
+    upgrade(site, random)
+    is_active = {it["Node"] for it in site.masters.get("/status")["Work"]}
+    require(is_active >= {meta, data, other}, f"only {is_active} are drained after the upgrade")
+    wait_for("the drains", lambda: not site.masters.get("/status")["Work"], PROCEDURE_S, 5)
+    left = {it["Addr"] for it in site.masters.get("/status/nodes")}
+    require(not left & {meta, data}, "a drained node has stayed")
+    site.order("disk", "undrain", other, disk)
+    site.kill(meta)
+    site.kill(data)
 
 
 def maintenance(site: Site, random: Random) -> None:

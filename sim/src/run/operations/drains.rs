@@ -25,8 +25,10 @@ impl Desk {
         self.fails_over = self.stream.chance(300);
         let first = self.state().counter(Counter::Move) + 1;
         let has_three = node.parts.values().all(|part| part.peers.len() == 3);
-        match self.stream.below(13) {
-            11.. => self.drain_without_room(&drain, addr).await?,
+        let variant = self.stream.below(13);
+        let has_waited = variant >= 11;
+        match variant {
+            _ if has_waited => self.drain_without_room(&drain, addr).await?,
             8.. => return self.dither(addr).await,
             0 | 1 => return self.migrate_some(&node).await,
             2 if has_three => return self.drain_dead_node(addr).await,
@@ -53,8 +55,11 @@ impl Desk {
         self.order(&format!("/dataPartition/create?name={VOLUME}&count=2&force=true")).await?;
         self.is_removed_once_empty(addr).await?;
         for (_, past) in self.state().past_moves.range(first..) {
-            // An attempt without a target has waited for room.
-            let is_smooth = past.last.attempts.iter().all(|it| it.to.is_empty()) || self.fails_over;
+            // An attempt without a target has waited for room. An overwrite can spoil a copy that was not primed.
+            let is_unprimed = past.last.steps.iter().any(|it| it.step.contains("without priming"));
+            let is_smooth = past.last.attempts.iter().all(|it| it.to.is_empty() && has_waited)
+                || self.fails_over
+                || (is_unprimed && has_waited);
             let is_proven = !is_full || past.last.transfer.evidence == Some(Evidence::Bytes);
             let is_right = past.ending == Ending::Done && is_smooth && is_proven;
             self.expect(is_right, format!("a move without faults ends as ordered: {past:?}"))?;

@@ -18,7 +18,7 @@ impl Desk {
         };
         let (host, other) = (self.cluster.masters()[old], (old + 1) % self.options.masters);
         let (env, view) = (self.env.clone(), format!("/client/partitions?name={VOLUME}"));
-        let before = writable(&self.ask(&view).await);
+        let before = self.ask(&view).await;
         self.cluster.world().pause(host);
         self.pass(REPORTED_WITHIN).await?;
         // It may restart while reports still hang on it.
@@ -34,8 +34,11 @@ impl Desk {
             let is_true =
                 codes.all(|code| ["MASTER_DOWN", "NEW_LEADER", "NODE_FLAPPING"].contains(&code));
             self.expect(is_true, format!("only the silent master is reported: {health}"))?;
-            let now = writable(&self.send_to(other, &env, &[], &view, String::new()).await);
-            self.expect(now >= before, format!("{before} partitions stay writable, not {now}"))?;
+            let now = self.send_to(other, &env, &[], &view, String::new()).await;
+            self.expect(
+                writable(&now) >= writable(&before),
+                format!("the partitions of {before} stay writable: {now}"),
+            )?;
             self.pass(POLL_EVERY).await?;
         }
         if back_at.is_some() {

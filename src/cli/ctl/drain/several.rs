@@ -61,8 +61,13 @@ pub async fn undo(ctl: &Ctl, addrs: &[String], yes: bool) -> Outcome {
     if drained.is_empty() {
         return Err("none of these nodes is being drained".into());
     }
-    for_each(&drained, async |addr: &str| {
-        super::undo::node(ctl, &find(ctl, addr).await?, yes).await
-    })
-    .await
+    // One that has been removed meanwhile must not leave the others draining.
+    let undo = async |addr: &str| {
+        let undone = async { super::undo::node(ctl, &find(ctl, addr).await?, yes).await };
+        Ok(undone.await.unwrap_or_else(|why| {
+            note(&format!("{addr}: {why}"));
+            ExitCode::FAILURE
+        }))
+    };
+    for_each(&drained, undo).await
 }

@@ -1,6 +1,7 @@
 //! Returns a drained node or disk to service. Each takes several requests, and can be repeated if one fails.
 
 use super::{is_open, Source};
+use crate::cli::ctl::node::find;
 use crate::cli::ctl::request::to;
 use crate::cli::ctl::{Ctl, Outcome};
 use cfs_master::features::status::views::{DiskRow, NodeDetails, WorkState};
@@ -32,9 +33,6 @@ pub async fn node(ctl: &Ctl, details: &NodeDetails, yes: bool) -> Outcome {
         }
         _ => {
             let plan = ctl.read::<BalancePlan>(to("/metaNode/getBalanceTask")).await.ok();
-            if details.node.partitions == 0 {
-                return Err(format!("all replicas have already left {name}"));
-            }
             let plan = plan.filter(|it| it.drained_node() == Some(source.node));
             let is_running = plan.as_ref().is_some_and(BalancePlan::is_running);
             let stop = is_running.then(|| to("/metaNode/stopBalanceTask"));
@@ -51,6 +49,13 @@ pub async fn node(ctl: &Ctl, details: &NodeDetails, yes: bool) -> Outcome {
     change.confirm(yes || !details.disks.iter().any(|it| it.replaceable && it.drain.is_some()))?;
     for request in requests {
         change.send(request).await?;
+    }
+    // An older master cannot cancel the drain of a meta node that has no plan.
+    let is_checked = details.node.kind == "meta" && !ctl.dry_run;
+    if is_checked && find(ctl, source.node).await?.drain.is_some_and(|it| it.state.is_active()) {
+        return Err(format!(
+            "all replicas are already leaving {name}; to keep it, cancel one of its moves"
+        ));
     }
     change.done(format!("Returned {name} to service."))
 }

@@ -204,6 +204,9 @@ pub(super) fn of_meta_node(cluster: &Cluster<'_>, addr: &str) -> Option<Work> {
         let mut texts = [&plan.msg].into_iter().chain(plan.plan.iter().map(|it| &it.msg));
         work.note = texts.find(|it| !it.is_empty()).cloned().unwrap_or_default();
     }
+    if let Some(why) = request.and_then(|it| meta::failure(state, it)).filter(|_| left > 0) {
+        work.note = why;
+    }
     if meta::goals(state).contains(addr) {
         let round = meta::round(cluster, &mut Drains::new(cluster), addr);
         let mut waits = round.into_iter().filter_map(|(id, target)| Some((id, target.err()?)));

@@ -119,9 +119,17 @@ pub async fn migrate_meta_node(
     }
     // The background task moves a replica that has arrived since, and may remove the node.
     drop(working);
+    let is_cancelled = |state: &State| {
+        state.meta_node_by_addr(addr).is_some() && !state.empty_nodes.contains_key(addr)
+    };
     let mut changed = master.moves.changed.subscribe();
     loop {
-        match remove_meta_node_if_empty(master, addr).await {
+        match remove_if_empty(master, addr, true).await {
+            Ok(false) if is_cancelled(&master.state()) => {
+                return Err(ApiError::internal(format!(
+                    "the drain of meta node {addr} has been cancelled"
+                )))
+            }
             Ok(false) => {}
             Err(why) if why.code != errors::META_NODE_NOT_EXISTS.code => return Err(why),
             _ => return Ok(()),
@@ -165,11 +173,18 @@ pub fn preview_meta_node(
 /// # Errors
 /// It is unknown, or nothing could be committed.
 pub async fn remove_meta_node_if_empty(master: &Master, addr: &str) -> Result<bool, ApiError> {
+    remove_if_empty(master, addr, false).await
+}
+
+/// `is_drained`: only while its drain has not been cancelled.
+async fn remove_if_empty(master: &Master, addr: &str, is_drained: bool) -> Result<bool, ApiError> {
     let known = known(master, addr);
     let removed = master
         .commit("remove meta node", |state, txn| {
             let node = txn.meta_node_by_addr(addr).ok_or(errors::META_NODE_NOT_EXISTS)?;
-            if drain::next(state, addr, &known) != Step::Remove {
+            let is_cancelled = is_drained
+                && txn.read::<EmptyNode>(&Key::EmptyNode(addr.to_owned()).to_string()).is_none();
+            if is_cancelled || drain::next(state, addr, &known) != Step::Remove {
                 return Ok(false);
             }
             txn.remove(&*node);
@@ -214,7 +229,7 @@ pub(crate) async fn look_at_meta_nodes(master: &Master, term: Term) {
         }
         let done = match drain::next(&state, addr, &known(master, addr)) {
             Step::Wait => Ok(()),
-            Step::Remove => remove_meta_node_if_empty(master, addr).await.map(drop),
+            Step::Remove => remove_if_empty(master, addr, true).await.map(drop),
             Step::Abandon => keep_meta_node(master, addr).await,
         };
         if let Err(why) = done {
@@ -252,7 +267,7 @@ fn known(master: &Master, addr: &str) -> Known {
     }
 }
 
-/// Ends the drain of `/metaNode/decommission`: no further move starts, and the node stays.
+/// Ends a drain that has no plan, or whose plan is done: no further move starts, and the node stays.
 pub(crate) fn forget(txn: &mut Txn, addr: &str) {
     let key = Key::EmptyNode(addr.to_owned()).to_string();
     if txn.read::<EmptyNode>(&key).is_some() {

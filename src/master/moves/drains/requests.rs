@@ -66,8 +66,13 @@ impl Requests<'_> {
         for (partition, target) in meta::round(cluster, &mut Drains::new(cluster), addr) {
             let to = target.ok().and_then(|to| state.peer(PartitionKind::Meta, &to));
             let request = MetaMove { partition, from: addr.to_owned(), to: String::new() };
-            let to = to.filter(|to| requests.migrate_meta(txn, &request, to).is_ok());
-            started.extend(to.map(|to| (partition, to.addr)));
+            match to.map(|to| requests.migrate_meta(txn, &request, &to).map(|_| to.addr)) {
+                Some(Ok(to)) => started.push((partition, to)),
+                Some(Err(why)) => {
+                    tracing::info!(partition = partition.0, addr, %why, "move of a drain refused")
+                }
+                None => {}
+            }
         }
         let Some(plan) = plan.filter(|it| it.is_running() && it.drained_node() == Some(addr))
         else {

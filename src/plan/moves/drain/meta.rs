@@ -14,7 +14,7 @@ use crate::eligibility::{Chooser, NewReplica};
 use crate::ids::{PartitionId, Term};
 use crate::meta_partition::leader;
 use crate::model::balance::status;
-use crate::model::{BalancePlan, EmptyNode, FailedAttempt, MetaPartition, PartitionKind};
+use crate::model::{BalancePlan, EmptyNode, Ending, FailedAttempt, MetaPartition, PartitionKind};
 use crate::moves::meta::allowed;
 use crate::moves::UPGRADE_FIRST;
 use crate::placement::Selectors;
@@ -47,9 +47,14 @@ pub fn plan_of<'a>(state: &'a State, addr: &str) -> Option<&'a BalancePlan> {
 }
 
 pub fn status(state: &State, addr: &str) -> Option<Status> {
-    if state.empty_nodes.contains_key(addr) {
-        let is_host = state.meta_partition_count_on(addr) > 0;
-        return Some(if is_host { Status::Running } else { Status::Finishing });
+    if let Some(request) = state.empty_nodes.get(addr) {
+        let is_leaving =
+            || state.moves.values().any(|mv| mv.kind == PartitionKind::Meta && mv.from == addr);
+        return Some(match state.meta_partition_count_on(addr) {
+            0 => Status::Finishing,
+            _ if is_leaving() || failure(state, request).is_none() => Status::Running,
+            _ => Status::Failed,
+        });
     }
     plan_of(state, addr).map(|plan| match plan.status.as_str() {
         status::RUNNING => Status::Running,
@@ -63,14 +68,19 @@ pub fn is_active(state: &State, addr: &str) -> bool {
     matches!(status(state, addr), Some(Status::Running | Status::Finishing))
 }
 
-/// The nodes that are to be emptied now. An [`EmptyNode`] ends with the first move that fails or is cancelled.
+/// Why no further move starts for this record.
+pub fn failure(state: &State, request: &EmptyNode) -> Option<String> {
+    let began = generation(request.asked);
+    let mut stopped = stopped_moves(state, (PartitionKind::Meta, &request.addr), began);
+    let stopped = stopped.find(|it| it.ending != Ending::PartitionGone).map(|it| plan::failure(it));
+    let forgotten =
+        || "the history of moves no longer reaches back to its start: repeat the drain".to_owned();
+    stopped.or_else(|| has_gaps(state, began).then(forgotten))
+}
+
+/// The nodes that are to be emptied now.
 pub fn goals(state: &State) -> BTreeSet<&str> {
-    let is_undisturbed = |it: &EmptyNode| {
-        let began = generation(it.asked);
-        stopped_moves(state, (PartitionKind::Meta, &it.addr), began).next().is_none()
-            && !has_gaps(state, began)
-    };
-    let requested = state.empty_nodes.values().filter(|it| is_undisturbed(it));
+    let requested = state.empty_nodes.values().filter(|it| failure(state, it).is_none());
     let planned = state.balance_plan.as_deref().filter(|it| it.is_running());
     requested.map(|it| it.addr.as_str()).chain(planned.and_then(|it| it.drained_node())).collect()
 }
@@ -81,10 +91,11 @@ pub fn round(
     drains: &mut Drains<'_>,
     addr: &str,
 ) -> Vec<(PartitionId, Result<String, Reason>)> {
-    let (state, plan) = (cluster.state, plan_of(cluster.state, addr));
+    let state = cluster.state;
+    let plan = plan_of(state, addr).filter(|it| it.is_running());
     let waiting = state.meta_partitions_on(addr).filter(|mp| {
         !state.moves.contains_key(&(PartitionKind::Meta, mp.partition_id))
-            && !plan.is_some_and(|it| plan::has_failed(it, mp.partition_id))
+            && !plan.is_some_and(|it| plan::was_tried(it, mp.partition_id))
     });
     let mut decide = |mp: &MetaPartition| {
         may_leave(cluster, mp, addr)?;
@@ -105,6 +116,9 @@ fn may_leave(cluster: &Cluster<'_>, mp: &MetaPartition, addr: &str) -> Result<()
     }
     if state.settings.forbid_mp_decommission {
         return Err(stays("ForbidMpDecommission is set"));
+    }
+    if mp.hosts.len() > usize::from(mp.replica_num) {
+        return Err(stays("the partition has a replica too many: remove one with cfs-master ctl partition remove-replica --meta"));
     }
     if !state.verifies() {
         return Err(stays(UPGRADE_FIRST));
@@ -199,9 +213,9 @@ pub fn next(state: &State, addr: &str, known: &Known) -> Step {
     let mut left = state.leftovers.values().filter(|it| is_meta(it.kind) && it.addr == addr);
     let may_hold =
         !known.is_down && left.any(|it| it.doubtful || !known.deleted.contains(&it.partition));
-    if state.meta_node_by_addr(addr).is_none()
-        || (is_host && !is_leaving && !goals(state).contains(addr))
-    {
+    let has_failed = is_host && !is_leaving && !goals(state).contains(addr);
+    // A read-only node keeps its failed drain for operators to see, as it keeps a plan.
+    if state.meta_node_by_addr(addr).is_none_or(|node| has_failed && !node.rd_only) {
         Step::Abandon
     } else if is_host || is_leaving || is_joining || may_hold {
         Step::Wait

@@ -67,10 +67,11 @@ fn is_starting(cluster: &Cluster<'_>) -> bool {
     let not_before = (cluster.wall_secs - NODE_LOADS_WITHIN.as_secs() as i64)
         .max(last_failure.map_or(created, |at| cluster.wall_of(at)));
     let has_data = up.iter().any(|(kind, ..)| *kind == PartitionKind::Data);
-    // A new leader that has no report yet knows nothing: they may hang on its predecessor.
-    let has_evidence = !up.is_empty() || !reports.presumes(now);
-    let has_just_begun =
-        has_evidence && last_failure.is_none() && reports.age(now) < NODE_LOADS_WITHIN;
+    // Reports may hang on a new leader's predecessor, so only a node that registers with this one is evidence.
+    if reports.presumes(now) && reports.newcomers.starts.is_empty() {
+        return false;
+    }
+    let has_just_begun = last_failure.is_none() && reports.age(now) < NODE_LOADS_WITHIN;
     let mut witnesses = up.iter().filter(|(kind, ..)| !has_data || *kind == PartitionKind::Data);
     (has_data || has_just_begun)
         && witnesses.all(|(kind, addr, _)| started(cluster, *kind, addr) > not_before)

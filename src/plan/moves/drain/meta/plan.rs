@@ -8,7 +8,7 @@ use crate::cluster::Cluster;
 use crate::ids::PartitionId;
 use crate::model::balance::{kind, status};
 use crate::model::{
-    BalancePlan, Ending, MetaPartition, PartitionBalance, PartitionKind, ReplicaBalance,
+    BalancePlan, Ending, MetaPartition, PartitionBalance, PartitionKind, PastMove, ReplicaBalance,
 };
 use crate::moves::meta::size::MetaSizes;
 use crate::state::State;
@@ -76,10 +76,20 @@ fn direct(state: &State, mv: &mut ReplicaBalance, to: &str) {
     mv.dst_zone_name.clone_from(&node.zone_name);
 }
 
-/// The partition's move has failed or was cancelled. It stays until the plan is run again.
-pub(super) fn has_failed(plan: &BalancePlan, id: PartitionId) -> bool {
-    let entries = plan.plan.iter().filter(|it| it.id == id);
-    entries.flat_map(|it| it.moves.iter()).any(|it| it.status == status::ERROR)
+/// The partition's move has begun, or has failed or was cancelled. Only a new run of the plan starts another.
+pub(super) fn was_tried(plan: &BalancePlan, id: PartitionId) -> bool {
+    let mut moves = plan.plan.iter().filter(|it| it.id == id).flat_map(|it| it.moves.iter());
+    moves.any(|it| it.status == status::RUNNING || it.status == status::ERROR)
+}
+
+/// How a move has ended that was not done.
+pub(super) fn failure(past: &PastMove) -> String {
+    match past.ending {
+        Ending::Failed => {
+            format!("the move of meta partition {} failed: {}", past.partition, past.last.error)
+        }
+        _ => format!("the move of meta partition {} was cancelled", past.partition),
+    }
 }
 
 /// The running plan of `addr` as it should be now. The `started` moves, each to a node, are committed with it.
@@ -125,12 +135,7 @@ fn follow(state: &State, id: PartitionId, it: &mut ReplicaBalance, begun: Option
     let is_there = state.meta_partitions.get(&id).is_some_and(|mp| mp.has_host(&it.source));
     let stopped = || {
         let last = state.past_moves.values().rfind(|past| (past.kind, past.partition) == key)?;
-        (last.last.actor == ACTOR && last.ending != Ending::Done).then(|| match last.ending {
-            Ending::Failed => {
-                format!("the move of meta partition {id} failed: {}", last.last.error)
-            }
-            _ => format!("the move of meta partition {id} was cancelled"),
-        })
+        (last.last.actor == ACTOR && last.ending != Ending::Done).then(|| failure(last))
     };
     let (status, msg) = match (begun.or(in_flight.map(|mv| mv.to.addr.as_str())), &*it.status) {
         (Some(to), _) => {

@@ -1,9 +1,13 @@
 use super::super::{mutes, symptoms, Known, Masters, Muted};
 use super::*;
-use crate::model::{Damage, DataNode, DataPartition, Finding, PartitionKind, ReplicaDisk, Silence};
+use crate::ids::NodeId;
+use crate::model::{
+    Damage, DataNode, DataPartition, Finding, MetaNode, PartitionKind, ReplicaDisk, Silence,
+};
 use crate::plan::autopilot::Obstacle;
 use crate::plan::data_partition::check_volume;
 use crate::plan::world::{data_addr, data_heartbeat, meta_heartbeat, World};
+use std::time::Duration;
 
 /// Five nodes. The first three hold one partition.
 fn world() -> (World, DataPartition) {
@@ -71,6 +75,28 @@ fn a_dead_node_explains_its_partitions_and_a_second_one_changes_the_remedy() {
     let [new, old] = &incidents(&mut world).try_into().unwrap();
     assert!(new.cause.contains("10.1.1.2") && old.effect.contains("no quorum"), "{new:?}");
     assert_eq!(new.command, "cfs-master ctl recover 10.1.1.2:17310 10.1.1.3:17310");
+}
+
+#[test]
+fn a_machine_is_one_incident_with_its_master_however_far_apart_its_nodes_have_failed() {
+    let (mut world, dp) = world();
+    let (data, meta, master) = (data_addr(1, 3), "10.1.1.3:17210", "10.1.1.3:17010");
+    let other = MetaNode::clone(world.state.meta_nodes.values().next().unwrap());
+    world.put(MetaNode { id: NodeId(999), addr: meta.into(), ..other });
+    pass_without(&mut world, &dp, &[3]);
+    pass_without(&mut world, &dp, &[3]);
+    world.reports.meta_node_mut(meta).heard_at = Some(world.moment().now - Duration::from_secs(30));
+    let (found, _) = checked(&mut world);
+    let masters = Masters { silent: vec![master.into()], ..Masters::default() };
+    let (cluster, autopilot, forecast) = (world.view(), &Status::default(), &Forecast::default());
+    let all = symptoms(&cluster, &found, &masters, &Known::default());
+    let [it] = &of(Context { cluster, found: &found, autopilot, forecast, masters: &[] }, all)
+        .try_into()
+        .unwrap();
+    assert_eq!(
+        it.cause,
+        format!("2 nodes on machine 10.1.1.3 have been down for 30 s: {meta}, {data}; so is master {master}")
+    );
 }
 
 #[test]
