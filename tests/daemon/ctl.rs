@@ -318,7 +318,7 @@ fn a_rack_is_named_in_the_same_way_in_every_command() {
     let names_both = |Ran { out, err, .. }: Ran| {
         [&*host, meta].iter().all(|it| out.contains(it) || err.contains(it))
     };
-    for line in ["node show", "why node", "node drain --dry-run", "node set --read-only false"] {
+    for line in ["node show", "why node", "node set --read-only false"] {
         assert!(names_both(dev.ok(&format!("{line} rack=r1"))), "{line}");
     }
     dev.ok("ok-to-stop rack=default/r1");
@@ -333,11 +333,29 @@ fn a_rack_is_named_in_the_same_way_in_every_command() {
     ] {
         assert_eq!(dev.run(line).code, 2, "{line}");
     }
+    assert!(
+        dev.run("node drain rack=r1").err.contains("not enough resource"),
+        "no meta node is spare"
+    );
     assert_eq!(dev.json("status")["Work"], json!([]));
-    assert!(names_both(dev.ok("node drain rack=r1")));
-    assert!(dev.ok("node undrain rack=r1").out.contains(&format!("Returned node {host}")));
-    dev.ok("node drain rack=r1 --wait");
-    assert!(!dev.ok("node list").out.contains("r1"));
+
+    writeln!(dev.process.stdin.as_ref().unwrap(), "add").unwrap();
+    let has_joined = (0..120).any(|_| {
+        std::thread::sleep(std::time::Duration::from_secs(1));
+        dev.run("why node @105").out.contains("accepts new partitions")
+    });
+    assert!(has_joined);
+    dev.ok(&format!("node set-rack default {meta}"));
+    dev.ok(&format!(
+        "node set-rack r1 {}",
+        dev.json("partition show 1")["Replicas"][1]["Node"].as_str().unwrap()
+    ));
+    assert_eq!(dev.ok("node drain rack=r1").out.matches("Draining node").count(), 2);
+    assert_eq!(dev.ok("node undrain rack=r1").out.matches("Returned node").count(), 2);
+    assert_eq!(
+        dev.ok("node drain rack=r1 --wait").out.matches("removed from the cluster").count(),
+        2
+    );
 }
 
 #[test]

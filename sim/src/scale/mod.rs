@@ -37,7 +37,8 @@ pub const SCENARIOS: [(&str, Scenario); 9] = [
 ];
 
 /// Too long for a test. They run only by name.
-pub const LONG: [(&str, Scenario); 3] = [
+pub const LONG: [(&str, Scenario); 4] = [
+    ("zone", a_lost_zone_is_rehearsed),
     ("verifiers", verification::ten_times_the_nodes),
     ("scrub", verification::a_petabyte_is_scrubbed),
     ("restarts", verification::a_petabyte_restarts),
@@ -323,6 +324,24 @@ pub fn a_rehearsal(seed: u64) -> Vec<Figure> {
         "rehearsal of a dead node at 100,000 partitions: CPU, s",
         (model::cpu() - began).as_secs_f64(),
         10.0,
+    )]
+}
+
+/// Each of 10,000 partitions on 120 nodes has a replica to rebuild.
+fn a_lost_zone_is_rehearsed(seed: u64) -> Vec<Figure> {
+    let mut model = Shape { set_size: 40, fill: 0.47, ..Shape::ZONED }.found(seed);
+    model.edit_autopilot(|it| it.settings.modes.retain(|duty, _| duty == Duty::Heal.text()));
+    let (zone, began) = (Vec::from_iter((0..40).map(addr)), model::cpu());
+    let events =
+        [(Duration::ZERO, Event::Link(zone.clone(), Link::Down)), (HOUR, Event::Approve(zone))];
+    let events = events.map(|(at, event)| Scheduled { at, event, text: String::new() });
+    let mut engine = Engine::new(model.snapshot(), seed);
+    rehearse(&mut engine, &events);
+    assert!(engine.copies.len() >= 10_000);
+    vec![(
+        "rehearsal of a lost zone at 10,000 partitions: CPU, s",
+        (model::cpu() - began).as_secs_f64(),
+        15.0,
     )]
 }
 

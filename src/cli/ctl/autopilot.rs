@@ -74,7 +74,7 @@ pub enum Order {
     /// Confirm that unreachable nodes are lost, so that they are healed without waiting, however many have failed.
     #[command(after_help = example!("autopilot approve 10.0.1.1:17310"))]
     Approve {
-        /// Addresses of the nodes.
+        /// Addresses of the nodes, rack=[ZONE/]NAME or zone=NAME.
         #[arg(value_name = "HOST[:PORT]", required_unless_present_any = ["rack", "zone"])]
         nodes: Vec<String>,
         /// The unreachable nodes of this rack.

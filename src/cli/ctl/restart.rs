@@ -20,7 +20,7 @@ pub enum Command {
     /// not.
     #[command(after_help = example!("ok-to-stop 10.0.1.1:17310 --wait"))]
     OkToStop {
-        /// HOST:PORT of a node or master, or HOST for all of them on that machine.
+        /// HOST:PORT of a node or master, HOST for all of them on that machine, rack=[ZONE/]NAME or zone=NAME.
         #[arg(required_unless_present_any = ["rack", "zone"])]
         nodes: Vec<String>,
         /// All machines with a storage node in this rack.
@@ -38,7 +38,7 @@ pub enum Command {
     /// Move clients and raft leaders off a storage node before a restart. Exits 0 if it is safe to restart.
     #[command(after_help = example!("prepare-restart 10.0.1.1:17310"))]
     PrepareRestart {
-        /// HOST:PORT of a storage node, or HOST for all storage nodes on that machine.
+        /// HOST:PORT of a storage node, HOST for all storage nodes on that machine, rack=[ZONE/]NAME or zone=NAME.
         #[arg(value_name = "HOST[:PORT]")]
         node: String,
         /// Wait until it is safe to restart, and clients write elsewhere.

@@ -26,7 +26,7 @@ const NAMED_MAX: usize = 10;
 #[derive(Args)]
 #[command(group(ArgGroup::new("scope").args(["nodes", "rack", "zone", "all"]).required(true).multiple(true)))]
 pub struct Rolling {
-    /// HOST:PORT of a node or master, or HOST for all of them on that machine.
+    /// HOST:PORT of a node or master, HOST for all of them on that machine, rack=[ZONE/]NAME or zone=NAME.
     #[arg(conflicts_with_all = ["rack", "zone", "all"])]
     nodes: Vec<String>,
     /// All on the machines of this rack.

@@ -102,6 +102,7 @@ pub async fn offline(ctx: Ctx) -> Result<Reply, ApiError> {
     let p = ctx.form()?;
     let addr = p.optional("addr").ok_or_else(|| errors::PARAM_ERROR.more("addr is missing"))?;
     let (addr, is_plan) = (ctx.resolved(addr).await, p.bool_val_or("plan", false)?);
+    let has_plan = !p.bool_val_or("withoutPlan", false)?;
     let state = ctx.master.state();
     state
         .meta_node_by_addr(&addr)
@@ -109,7 +110,6 @@ pub async fn offline(ctx: Ctx) -> Result<Reply, ApiError> {
     if state.meta_partition_count_on(&addr) > 0 {
         crate::api::handlers::meta_replica::allowed(&ctx)?;
     }
-    let has_plan = !p.bool_val_or("withoutPlan", false)?;
     if is_plan {
         return Ok(Reply::ok(&run::preview_drain(&ctx.master, &addr, has_plan)?));
     }

@@ -41,7 +41,8 @@ pub use kept::{Kept, Lowered};
 pub use last_sizes::LastSizes;
 #[doc(hidden)]
 pub use outages::meets_fuse;
-pub(crate) use planner::repair_room;
+#[doc(hidden)]
+pub use planner::repair_room;
 pub use preview::{Preview, Snapshot, WhatIf};
 pub use status::{Cause, Obstacle, Progress, Proposal, Spread, Status};
 

@@ -46,8 +46,8 @@ pub(super) fn fill_limit(cluster: &Cluster<'_>, kind: PartitionKind, duty: Duty)
     }
 }
 
-/// The bytes that `heal` may still put on a node.
-pub(crate) fn repair_room(cluster: &Cluster<'_>, node: &Site<'_>) -> u64 {
+/// The bytes that `heal` and drains may still put on a node.
+pub fn repair_room(cluster: &Cluster<'_>, node: &Site<'_>) -> u64 {
     let (used, total) = node.usage();
     let (limit, reserve) = fill_limit(cluster, node.kind, Duty::Heal);
     let most = ((total as f64 * limit).round() as u64).min(total.saturating_sub(reserve));

@@ -102,6 +102,9 @@ impl Run {
         if Stream::new(self.options.seed, &["rest"]).chance(RESTS_PER_MILLE) {
             self.rest().await?;
         }
+        if !self.lost_nodes().is_empty() {
+            self.follow_advice(&env).await?;
+        }
         self.stores_are_equal().await?;
         self.register_again(&env).await?;
         if let Some(violation) = self.villain.found().or(self.history.found()) {
@@ -118,9 +121,6 @@ impl Run {
         acknowledged::check(&history, &present)?;
         reads::check(&history)?;
         self.judged = linear::check(&history)? as u64;
-        if !self.lost_nodes().is_empty() {
-            self.follow_advice(&env).await?;
-        }
         match self.cluster.fleet().breaches().first() {
             Some(breach) => Err(Verdict::from(Violation::new(
                 "T3",

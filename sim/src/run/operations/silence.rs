@@ -19,6 +19,8 @@ impl Desk {
         let (host, other) = (self.cluster.masters()[old], (old + 1) % self.options.masters);
         let (env, view) = (self.env.clone(), format!("/client/partitions?name={VOLUME}"));
         let before = self.ask(&view).await;
+        // A new leader begins with the view that it has fetched as a follower.
+        self.pass(REPORTED_WITHIN).await?;
         self.cluster.world().pause(host);
         self.pass(REPORTED_WITHIN).await?;
         // It may restart while reports still hang on it.

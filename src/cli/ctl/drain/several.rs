@@ -3,8 +3,10 @@
 use super::{is_open, Options, Source};
 use crate::cli::ctl::node::{find, for_each};
 use crate::cli::ctl::output::note;
+use crate::cli::ctl::request::to;
 use crate::cli::ctl::{Ctl, Outcome};
 use cfs_master::features::status::views::WorkState;
+use cfs_master::view::moves::PlannedMove;
 use std::process::ExitCode;
 
 /// All drains start before any is awaited, so that replicas do not move between these nodes.
@@ -22,6 +24,14 @@ pub async fn start(ctl: &Ctl, addrs: &[String], options: &Options) -> Outcome {
     });
     if nodes.is_empty() {
         return Err("none of these data nodes is being drained".into());
+    }
+    // A meta drain is refused if no replica has a target, and then none should start.
+    for it in nodes.iter().filter(|it| it.node.kind == "meta" && it.drain.is_none()) {
+        let request =
+            to("/metaNode/offline?plan=true&withoutPlan=true").with("addr", &it.node.addr);
+        ctl.read::<Vec<PlannedMove>>(request)
+            .await
+            .map_err(|why| format!("{}: {}", it.node.addr, why.text))?;
     }
     if nodes.iter().filter(|it| it.node.kind == "data").count() > 1 && !options.pause {
         note("Each node is previewed by itself: replicas shown going to another of these nodes go elsewhere.");

@@ -7,6 +7,7 @@ use crate::model::{
     DataNode, DataPartition, Ending, MetaNode, MetaPartition, Move, PartitionKind, PartitionStatus,
     PastMove, Phase, Volume,
 };
+use crate::plan::autopilot::repair_room;
 use crate::plan::broken::{fault_of, faults_on};
 use crate::plan::capability::{may_copy, MOVES};
 use crate::plan::cluster::Cluster;
@@ -368,6 +369,9 @@ fn about_node(cluster: &Cluster<'_>, node: &Site<'_>, held: usize) -> Answer {
         format!("it holds no replicas; to remove it: cfs-master ctl node drain {addr}"),
     );
     let mut because = any.on(cluster, node).objections();
+    if takes && liveness.is_active() && repair_room(cluster, node) == 0 {
+        because.push("it is too full to take replicas from healing and drains".into());
+    }
     because.extend(MOVES.require(cluster.reports, [addr]).err().map(|why| why.to_string()));
     because.extend(
         cluster.reports.slow().current().filter(|it| it.device.node == addr).map(slow_text),
@@ -484,6 +488,11 @@ mod tests {
             data_node(&world.view(), node)
         };
         assert_eq!(ask(&world).state, "accepts new partitions");
+        world.hear_data(&data_addr(1, 1), data_heartbeat(1000, 930, &[]));
+        assert_eq!(
+            ask(&world).because,
+            ["it is too full to take replicas from healing and drains"]
+        );
         world.hear_data(&data_addr(1, 1), data_heartbeat(1000, 995, &[]));
         let full = ask(&world);
         assert_eq!(full.state, "does not accept new partitions");

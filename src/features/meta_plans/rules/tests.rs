@@ -167,6 +167,7 @@ fn without_full_nodes_the_plan_is_empty() {
 #[test]
 fn a_plan_says_how_much_of_it_there_is_room_for() {
     let mut stage = one_full_node();
+    stage.used.extend([(1, 55), (2, 55), (4, 15)].map(|(n, gib)| (meta_addr(1, n), gib)));
     let draft = stage.empty(&meta_addr(1, 3));
     assert_eq!(draft.plan.msg, "require to migrate (3) mp, only create (1) plan");
     assert_eq!((draft.plan.plan.len(), draft.plan.total, draft.refused), (1, 1, None));
