@@ -248,6 +248,9 @@ pub fn admit(
     }
     loads.add(cluster.state, dp.vol_id, &to, (&first, &disk));
     drains.take((PartitionKind::Data, id));
+    if drains.disk((PartitionKind::Data, id)).is_some() {
+        selectors.count(PartitionKind::Data, &to);
+    }
     loads.budgets.iter_mut().for_each(|it| it.take(dp.vol_id, id));
     loads.incoming.iter_mut().for_each(|incoming| incoming.add(&to, None, size_of(cluster, id)));
     // The move keeps its share of the limits while it waits for them.
