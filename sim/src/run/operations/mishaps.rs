@@ -48,7 +48,7 @@ impl Desk {
             self.pass(REPORTED_WITHIN).await?;
             self.recommission(addr).await?;
         }
-        Ok(())
+        self.restore_placement().await
     }
 
     async fn fail_something(

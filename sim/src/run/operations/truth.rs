@@ -126,6 +126,11 @@ impl Desk {
         if !past.any(|it| it.duty == Some(Duty::Heal) && !it.attempts.is_empty()) {
             return Ok(());
         }
+        self.restore_placement().await
+    }
+
+    /// Moves the replicas that `heal` has put into another zone back, as `/health` advises.
+    pub(super) async fn restore_placement(&mut self) -> Judged {
         let is_back = |health: &Value| !problems(health).contains_key("VOLUME_ZONES");
         self.pass(CHECKED_WITHIN).await?;
         if !is_back(&self.ask(HEALTH).await["data"]) {

@@ -58,7 +58,6 @@ pub async fn waits_for_room(desk: &mut Desk) -> Judged {
 /// A plan that lacks a replica, as one does whose node has got it late, or that the Go master has made.
 pub async fn moves_what_its_plan_lacks(desk: &mut Desk) -> Judged {
     let addr = desk.any_host(Kind::Meta).addr;
-    desk.order("/cluster/freeze?enable=true").await?;
     desk.order(&format!("/metaNode/offline?addr={addr}")).await?;
     desk.order("/metaNode/stopBalanceTask").await?;
     let planned =
@@ -70,7 +69,6 @@ pub async fn moves_what_its_plan_lacks(desk: &mut Desk) -> Judged {
     desk.order("/metaNode/runBalanceTask").await?;
     is_removed(desk, &addr).await?;
     desk.expect(planned(desk) > before, "the plan has gained the late replicas")?;
-    desk.order("/cluster/freeze?enable=false").await?;
     desk.delete("late").await
 }
 
