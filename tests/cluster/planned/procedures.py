@@ -92,11 +92,13 @@ def replace_master(site: Site, _: Random) -> None:
         site.order("master", "add", number, master, "--wait")
 
 
-def upgrade(site: Site, _: Random) -> None:
+def upgrade(site: Site, _: Random, before_leader: Callable[[], None] = lambda: None) -> None:
     if not site.is_go:
         site.programs = replace(site.programs, master=Path(os.environ["CFS_MASTER"]))
     leader = site.masters.leader()
     for master in sorted(MASTERS, key=lambda it: it == leader):
+        if master == leader:
+            before_leader()
         site.restart([master])
         if site.is_go:
             time.sleep(NOTICED_S)
@@ -105,20 +107,22 @@ def upgrade(site: Site, _: Random) -> None:
 
 
 def upgrade_in_drains(site: Site, random: Random) -> None:
-    """The masters are upgraded while a meta node, a data node and a disk are being drained."""
+    """The old leader is upgraded while a meta node, a data node and a disk are being drained."""
 
     def are_moving() -> bool:
         return {it["Kind"] for it in site.masters.get("/moves")} == {"dp", "mp"}
 
+    def start_drains() -> None:
+        require(site.masters.leader() == old_leader, "an upgraded master leads already")
+        site.order("node", "drain", data)
+        site.order("disk", "drain", other, disk)
+        site.order("node", "drain", meta)
+        wait_for("moves of both kinds", are_moving, 300, 0.2)
+
+    old_leader = site.masters.leader()
     meta, (data, other) = random.choice(site.meta_nodes()), random.sample(site.ssd_nodes(), 2)
     disk = site.masters.get("/dataNode/get", addr=other)["AllDisks"][0]
-    drains = [("node", "drain", data), ("disk", "drain", other, disk), ("node", "drain", meta)]
-    for words in drains:
-        site.order(*words)
-    wait_for("moves of both kinds", are_moving, 300, 0.2)
-    upgrade(site, random)
-    is_active = {it["Node"] for it in site.masters.get("/status")["Work"]}
-    require(is_active >= {meta, data, other}, f"only {is_active} are drained after the upgrade")
+    upgrade(site, random, start_drains)
     wait_for("the drains", lambda: not site.masters.get("/status")["Work"], PROCEDURE_S, 5)
     left = {it["Addr"] for it in site.masters.get("/status/nodes")}
     require(not left & {meta, data}, "a drained node has stayed")

@@ -29,7 +29,7 @@ class Site(Cluster):
         for address in HDD_NODES + [LOCAL_NODE] * has_local_node:
             self.start(address)
         self.await_nodes()
-        # Meta nodes report the whole machine's memory, and a drain takes no fuller target.
+        # Meta nodes report the whole machine's memory, and older releases drain to no fuller node.
         self.masters.get("/admin/setConfig", metaNodeMemoryLowPer=0.7)
         common = {"owner": OWNER, "capacity": 100, "dpCount": PARTITIONS, "volStorageClass": 1}
         for name, shape in VOLUMES.items():
