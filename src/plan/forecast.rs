@@ -19,11 +19,15 @@ pub struct Forecast {
 }
 
 impl Forecast {
+    /// Seconds until the first move of these partitions. `None`: unknown, or none moves.
+    pub fn starts_in(&self, partitions: &[PartitionKey]) -> Option<u64> {
+        partitions.iter().filter_map(|key| Some(self.moves.get(key)?.start)).min()
+    }
+
     /// Seconds from the first move of these partitions to the end of the last. `None`: unknown, or none moves.
     pub fn takes(&self, partitions: &[PartitionKey]) -> Option<u64> {
-        let moves = partitions.iter().filter_map(|key| self.moves.get(key));
-        let end = moves.clone().map(|it| it.end).max()?;
-        Some(SECS_MIN.max(end - moves.map(|it| it.start).min()?))
+        let end = partitions.iter().filter_map(|key| Some(self.moves.get(key)?.end)).max()?;
+        Some(SECS_MIN.max(end - self.starts_in(partitions)?))
     }
 
     /// How many of these partitions each obstacle holds.

@@ -20,6 +20,9 @@ use crate::wire::reply::abridged;
 use cfs_master_base::quorum::Quorum;
 use std::collections::{BTreeMap, BTreeSet};
 
+/// A start within a few rounds of the autopilot needs no countdown.
+const SHORTLY_SECS: u64 = 10;
+
 /// Is the replica of this partition, on this node and disk, one of the lost?
 pub type IsLost<'a> = &'a dyn Fn(PartitionKey, &str, Option<&str>) -> bool;
 
@@ -249,7 +252,11 @@ impl Triage<'_> {
                     by_itself,
                 )
             }
-            _ => (format!("rebuilding starts shortly{takes}"), by_itself),
+            // Between two waves of moves, clients first have to learn of the new hosts.
+            _ => match cx.forecast.starts_in(&loss.partitions).filter(|it| *it > SHORTLY_SECS) {
+                Some(secs) => (format!("rebuilding starts in {}{takes}", age(secs)), by_itself),
+                None => (format!("rebuilding starts shortly{takes}"), by_itself),
+            },
         };
         let mut next = Vec::from_iter(Some(next).filter(|it| !it.is_empty()));
         next.extend(blocked.iter().map(|(why, number)| {
