@@ -19,7 +19,10 @@ async fn assert_rolled_back(it: &OnPartition) {
     let fleet = it.cluster.fleet();
     let state = led(&it.cluster).await.1;
     let dp = &state.data_partitions[&PartitionId(it.id)];
-    assert!(!state.moves.values().next().unwrap().attempts.is_empty(), "the attempt failed");
+    let mv = state.moves.values().next().unwrap();
+    let failed = mv.attempts.first().expect("the attempt failed");
+    let why = reply(&it.cluster, &it.env, &format!("/why?move={}&format=json", mv.number)).await;
+    assert!(why.to_string().contains(&format!("an attempt on {} failed", failed.to)), "{why}");
     for node in fleet.dump().iter().filter(|it| it.kind == Kind::Data && dp.has_host(&it.addr)) {
         let members = &node.parts[&it.id].peers;
         assert!(

@@ -35,6 +35,9 @@ fn line(it: &Event) -> String {
 }
 
 fn lines(all: Vec<Event>) -> String {
+    if all.len() == COUNT_MAX as usize {
+        note("these are the last 10,000 events; earlier ones may be found with --about");
+    }
     all.iter().map(line).reduce(|a, b| a + "\n" + &b).unwrap_or("No events.".into())
 }
 

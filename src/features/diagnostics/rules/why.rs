@@ -241,7 +241,7 @@ pub fn a_move(cluster: &Cluster<'_>, mv: &Move, waits: WaitsFor<'_>) -> Answer {
     Answer {
         about: format!("move {} of {} partition {}", mv.number, mv.kind.word(), mv.partition),
         state: format!("{} in this phase: {}", age(secs), of_move(mv, waits)),
-        because: vec![origin(mv)],
+        because: history(mv),
     }
 }
 
@@ -258,12 +258,16 @@ pub(crate) fn past_move(cluster: &Cluster<'_>, past: &PastMove) -> Answer {
     Answer {
         about: format!("move {} of {} partition {}", past.number, past.kind.word(), past.partition),
         state: format!("{ending} {} ago", age(secs.unsigned_abs())),
-        because: [origin(mv)].into_iter().chain(error).collect(),
+        because: history(mv).into_iter().chain(error).collect(),
     }
 }
 
-fn origin(mv: &Move) -> String {
-    format!("requested by {}: {}", mv.actor, mv.why)
+/// Who requested it, and the last failure of each target that it has tried.
+fn history(mv: &Move) -> Vec<String> {
+    let attempts = mv.attempts.iter().filter(|it| !it.to.is_empty());
+    let failures = BTreeMap::from_iter(attempts.map(|it| (&it.to, &it.error)));
+    let failures = failures.iter().map(|(to, error)| format!("an attempt on {to} failed: {error}"));
+    [format!("requested by {}: {}", mv.actor, mv.why)].into_iter().chain(failures).collect()
 }
 
 /// About a volume: how many of its partitions take writes, and whether it could get another one.
