@@ -502,6 +502,8 @@ fn a_rehearsal_repeats_exactly_from_its_copy_and_changes_nothing() {
         ("--from backup", 2, "a backup has no sizes"),
         ("--save backup", 2, "is not a saved copy"),
         ("--lose node=@1,@2", 1, "THE MASTERS HAVE NO QUORUM"),
+        // Only the resolver reads this name.
+        ("--lose node=0x7f.0.234.102", 1, "several nodes have failed together"),
         ("--lose zone=nowhere", 2, "the cluster has no zone nowhere"),
         ("--then 1h burn node=@102", 2, "expected lose WHAT"),
         ("--set node-copies=0", 2, "expected 1 to 64"),

@@ -8,7 +8,7 @@ use super::http::{call, Request};
 use super::masters::Masters;
 use super::signal::signal;
 use cfs_master::env::tokio::production;
-use rustix::fs::{fallocate, FallocateFlags};
+use rustix::fs::{fallocate, statvfs, FallocateFlags};
 use serde_json::Map;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -19,7 +19,7 @@ const OWN_MOUNTS: &str = "CFS_MASTER_TEST_OWN_MOUNTS";
 
 /// True where the calling test has a mount namespace of its own. Elsewhere it runs the test again in
 /// one.
-fn may_mount(test: &str) -> bool {
+pub fn may_mount(test: &str) -> bool {
     if std::env::var_os(OWN_MOUNTS).is_some() {
         return true;
     }
@@ -125,6 +125,7 @@ async fn a_leader_whose_disk_is_full_says_so_ends_and_is_followed_by_another() {
     }
     let mut lab = started(lab).await;
     let full = leader(&lab).await;
+    health_warns_of_little_room(&lab, full % 3 + 1).await;
     release_preallocated(&directory(&lab, full));
     // Down to the last block.
     for bytes in [1 << 20, 1 << 10, 1] {
@@ -157,6 +158,22 @@ async fn a_leader_whose_disk_is_full_says_so_ends_and_is_followed_by_another() {
     assert_eq!(ended.code(), Some(1), "{}", lab.printed(full));
     lab.running.remove(&full);
     done(&lab, "/cluster/freeze?enable=false").await;
+}
+
+async fn health_warns_of_little_room(lab: &Masters, i: usize) {
+    let shows = |is_low: bool| async move {
+        let health = get(&lab.addr(i), "/health?format=json").await.to_string();
+        let is_named = health.contains("MASTER_DISK_FULL") && health.contains(&lab.addr(i));
+        (is_named == is_low).then_some(())
+    };
+    let (within, other) = (Duration::from_secs(90), directory(lab, i).join("other files"));
+    assert!(shows(false).await.is_some());
+    let disk = statvfs(directory(lab, i)).unwrap();
+    let bytes = disk.f_bavail * disk.f_frsize - (16 << 20);
+    fallocate(std::fs::File::create(&other).unwrap(), FallocateFlags::empty(), 0, bytes).unwrap();
+    until(within, || format!("health names the disk of master {i}"), || shows(true)).await;
+    std::fs::remove_file(other).unwrap();
+    until(within, || "the warning ends".to_owned(), || shows(false)).await;
 }
 
 /// RocksDB reserves some 32 MiB behind the end of its logs. This leaves each file 256 KiB of it.

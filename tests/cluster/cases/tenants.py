@@ -35,3 +35,19 @@ def quota(run: Run, volume: Volume) -> None:
     say(ctl(cluster, "quota", "list", volume.name))
     ctl(cluster, "quota", "delete", volume.name, "/team")
     wait_for("a new file to be accepted", lambda: not is_refused(), 300, 5)
+    _a_new_directory_has_no_quota(run, volume)
+
+
+def _a_new_directory_has_no_quota(run: Run, volume: Volume) -> None:
+    cluster, name = run.cluster, "two\nlines"
+    directory = volume.workload.mount / name
+    directory.mkdir()
+    ctl(cluster, "quota", "create", volume.name, name, "--max-files", "10")
+    ctl(cluster, "quota", "apply", volume.name, name)
+    preview = ctl(cluster, "quota", "delete", volume.name, name, "--dry-run")
+    require(name not in preview and "lines" in preview, f"a name adds a line: {preview}")
+    directory.rmdir()
+    directory.mkdir()
+    code, output = cluster.ctl("quota", "apply", volume.name, name)
+    require(code != 0 and "has been removed" in output, f"apply exited with {code}: {output}")
+    ctl(cluster, "quota", "delete", volume.name, name)

@@ -3,7 +3,7 @@
 use cfs_master::model::{BalancePlan, PartitionKind};
 use cfs_sim::nodes::Kind;
 use cfs_sim::run::operations::desk::{read_only, Desk, CHECKED_WITHIN, REPORTED_WITHIN};
-use cfs_sim::run::operations::Judged;
+use cfs_sim::run::operations::{Judged, VOLUME};
 use serde_json::Value;
 
 fn drain_of(addr: &str) -> String {
@@ -27,6 +27,22 @@ async fn is_removed(desk: &mut Desk, addr: &str) -> Judged {
     desk.pass(CHECKED_WITHIN).await
 }
 
+async fn no_route_moves_a_replica(desk: &mut Desk) -> Judged {
+    let (id, hosts) = desk.holders(Kind::Meta, VOLUME).pop_first().unwrap();
+    let spare = desk.nodes(Kind::Meta).into_iter().find(|it| !hosts.contains(&it.addr)).unwrap();
+    for target in [
+        format!("/metaPartition/decommission?id={id}&addr={}", hosts[0]),
+        format!(
+            "/metaNode/migratePartition?id={id}&srcAddr={}&targetAddr={}",
+            hosts[0], spare.addr
+        ),
+    ] {
+        let reply = desk.ask(&target).await.to_string();
+        desk.expect(reply.contains("switch is disabled"), format!("{target} is refused: {reply}"))?;
+    }
+    Ok(())
+}
+
 /// It has started with room for its replicas, and a second volume is deleted while it waits.
 pub async fn waits_for_room(desk: &mut Desk) -> Judged {
     desk.create("doomed", &format!("dpCount=3&{}", desk.zones(false))).await?;
@@ -39,6 +55,7 @@ pub async fn waits_for_room(desk: &mut Desk) -> Judged {
     desk.pass(REPORTED_WITHIN).await?;
     desk.order(&format!("/metaNode/offline?addr={addr}")).await?;
     desk.order(&format!("{forbid}=true")).await?;
+    no_route_moves_a_replica(desk).await?;
     occupy_others(desk, &addr, 80);
     desk.pass(CHECKED_WITHIN).await?;
     desk.order(&format!("{forbid}=false")).await?;
