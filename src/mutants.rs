@@ -221,7 +221,7 @@ const AUTOPILOT: &[Mutant] = &[
     Mutant { name: "a decommission ignores racks", caught_by: "G12" },
     Mutant { name: "the autopilot ignores machines", caught_by: "G12" },
     Mutant { name: "a drain ignores zones", caught_by: "G12" },
-    Mutant { name: "a drain fills any node", caught_by: "P6" },
+    Mutant { name: "a drain fills any node", caught_by: "P6 or O1" },
     Mutant { name: "a drain has no budgets", caught_by: "P5" },
     Mutant { name: "every duty fills like a repair", caught_by: "P6" },
     Mutant { name: "balance has no daily budget", caught_by: "P7" },

@@ -18,8 +18,10 @@ pub(super) mod observe;
 #[cfg(madsim)]
 pub(super) mod planning;
 #[cfg(madsim)]
-pub(super) mod stopping;
+mod recent;
 #[cfg(madsim)]
+#[cfg(madsim)]
+pub(super) mod stopping;
 mod timely;
 #[cfg(madsim)]
 pub(super) mod variety;

@@ -2,6 +2,7 @@
 //! whether that gets closer to a goal.
 
 use super::changes::{look_at_changes, look_at_hosts};
+use super::recent::RecentChanges;
 use super::waiting;
 use crate::checks::bytes::Bytes;
 use crate::checks::convergence::{Convergence, Effort};
@@ -29,8 +30,6 @@ const FRESH_FOR: Duration = Duration::from_secs(14);
 const KNOWN_AFTER: Duration = Duration::from_secs(20);
 /// A leader takes a higher free space only 18 s after a lower one, with the next report.
 const RESERVED_FOR: Duration = Duration::from_secs(30);
-/// A decision is committed within this time, or within so many commits.
-const DECIDED_BEFORE: (Duration, u64) = (Duration::from_secs(5), 3);
 
 /// A ready leader.
 pub struct Leader<'a> {
@@ -53,8 +52,7 @@ pub struct Planning {
     view: View,
     /// Since when each node has been well and unchanged.
     well: BTreeMap<String, (Epoch, Duration)>,
-    /// When nodes or settings last changed, and the commits since.
-    reshaped: (Duration, u64),
+    recent: RecentChanges,
 }
 
 /// What the last leader went by.
@@ -136,13 +134,9 @@ impl Planning {
         }
         let judged = look_at_changes(last, state).and_then(|()| references::check(last, state));
         Exemption::Adoption.excuses(judged, is_incomplete(last))?;
-        self.reshaped = if is_reshaped(last, state) {
-            (now, 0)
-        } else {
-            (self.reshaped.0, self.reshaped.1 + 1)
-        };
-        let is_fresh = !self.commits_at_once
-            && (now < self.reshaped.0 + DECIDED_BEFORE.0 || self.reshaped.1 < DECIDED_BEFORE.1);
+        if !self.commits_at_once {
+            self.recent.committed(now, last, state);
+        }
         let mut balanced = self.view.balanced;
         let ground = &self.view.ground(state, fleet);
         for (_, intent) in new(&last.create_intents, &state.create_intents) {
@@ -150,14 +144,15 @@ impl Planning {
                 .volumes
                 .get(&intent.volume)
                 .map(|it| placement::hosts(ground, intent.kind, it, &intent.hosts));
-            Exemption::FreshChange.excuses(judged.unwrap_or(Ok(())), is_fresh)?;
+            Exemption::FreshChange
+                .excuses(judged.unwrap_or(Ok(())), self.recent.may_be_unknown())?;
         }
         for (_, old, mv) in changes(&last.moves, &state.moves) {
             let Some(mv) = mv else { continue };
             let old = old.filter(|it| it.number == mv.number).map(|it| &**it);
             autopilot::check(ground, last, mv, old.is_none())?;
             let judged = chosen(ground, last, old, mv, &mut balanced);
-            Exemption::FreshChange.excuses(judged, is_fresh)?;
+            Exemption::FreshChange.excuses(judged, self.recent.may_be_unknown_to(mv))?;
         }
         self.view.balanced = balanced;
         Ok(())
@@ -255,26 +250,6 @@ fn chosen(
         true => concurrency::check(ground.state, mv, |it| slots::is_idle(ground, it)),
         false => Ok(()),
     }
-}
-
-/// Something has changed that a choice depends on.
-fn is_reshaped(last: &State, state: &State) -> bool {
-    let piloted = |it: &State| {
-        it.autopilot
-            .as_ref()
-            .map(|it| (it.settings.clone(), Vec::from_iter(it.outages.keys().cloned())))
-    };
-    let mut volumes =
-        changes(&last.volumes, &state.volumes).filter_map(|(_, old, new)| old.zip(new));
-    last.settings != state.settings
-        || changes(&last.data_nodes, &state.data_nodes).next().is_some()
-        || changes(&last.meta_nodes, &state.meta_nodes).next().is_some()
-        || changes(&last.empty_nodes, &state.empty_nodes).next().is_some()
-        || changes(&last.zones, &state.zones).next().is_some()
-        || changes(&last.quiets, &state.quiets).next().is_some()
-        || volumes
-            .any(|(old, new)| (&old.zone_name, old.cross_zone) != (&new.zone_name, new.cross_zone))
-        || piloted(last) != piloted(state)
 }
 
 /// Adoption adds what it finds in any order, and ends delayed deletions as the operator decides.

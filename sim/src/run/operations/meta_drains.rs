@@ -47,9 +47,12 @@ impl Desk {
         near.retain(|it| it.zone == self.fleet().zone_of(&addr));
         let set =
             |addr: &str, on| format!("/admin/setNodeRdOnly?addr={addr}&nodeType=1&rdOnly={on}");
-        for node in &near {
+        for node in near.iter().filter(|it| it.addr != addr) {
             self.order(&set(&node.addr, true)).await?;
         }
+        // G12 excuses a choice just after a change of other nodes.
+        self.pass(REPORTED_WITHIN).await?;
+        self.order(&set(&addr, true)).await?;
         if self.ask(&format!("/metaNode/offline?addr={addr}")).await["code"] == 0 {
             self.pass(REPORTED_WITHIN).await?;
             let is_waiting =
