@@ -22,7 +22,7 @@ pub async fn measure_regularly(master: Arc<Master>) {
     }
 }
 
-fn measure(dir: &Path) -> Option<Disk> {
+pub fn measure(dir: &Path) -> Option<Disk> {
     let it = rustix::fs::statvfs(dir).ok()?;
     let bytes = |blocks: u64| blocks.saturating_mul(it.f_frsize);
     let path = dir.display().to_string();

@@ -259,13 +259,6 @@ impl Catalog {
             format!("master {} is down: a takeover needs every master's machine", it.addr)
         }));
         found.extend(self.check_group().err());
-        let recovering = self.data.values().filter(|it| it.is_recover).count()
-            + self.meta.values().filter(|it| it.is_recover).count();
-        if recovering > 0 {
-            found.push(format!(
-                "partitions that are being moved: {recovering}. Let these moves end"
-            ));
-        }
         found
     }
 }

@@ -1,6 +1,7 @@
 //! `cfs-master takeover` on the store of a stopped Go master. `ci/cluster switch` runs it beside real ones.
 
 use crate::ask::{done, get, joined, until, READY_WITHIN};
+use crate::disks::may_mount;
 use crate::masters::Masters;
 use cfs_master::env::rocks::StoppedStore;
 use cfs_master::env::View;
@@ -164,4 +165,38 @@ async fn an_emptied_master_starts_only_beside_a_running_group() {
         }
     }
     assert!(ended(&mut takeover(&lab, 2), 1).await.contains("has no store"));
+}
+
+#[tokio::test]
+#[ignore = "needs a mount namespace; ci/check runs it where it can"]
+async fn a_small_disk_is_refused_and_a_failed_import_is_removed() {
+    if !may_mount("takeover::a_small_disk_is_refused_and_a_failed_import_is_removed") {
+        return;
+    }
+    let mut lab = go_masters(229, 1);
+    let (new, before) = (path(&lab, 1, "store.cfs-master"), go_records(&lab, 1).unwrap());
+    fs::create_dir(&new).unwrap();
+    let mount = |options: &str| {
+        let mut mount = std::process::Command::new("mount");
+        assert!(mount
+            .args(["-t", "tmpfs", "-o", options, "tmpfs"])
+            .arg(&new)
+            .status()
+            .unwrap()
+            .success());
+    };
+    mount("size=64K");
+    let said = ended(&mut takeover(&lab, 1), 1).await;
+    assert!(said.contains("free space there") && said.contains("--force"), "{said}");
+    assert_eq!(fs::read_dir(&new).unwrap().count(), 0);
+
+    let said = ended(takeover(&lab, 1).arg("--force"), 1).await;
+    assert!(said.contains("No space left"), "{said}");
+    let names = Vec::from_iter(fs::read_dir(&new).unwrap().map(|it| it.unwrap().file_name()));
+    let is_record = |name: &str| name == "CURRENT" || name.ends_with(".log");
+    assert!(!names.iter().any(|it| is_record(&it.to_string_lossy())), "{names:?}");
+    assert_eq!(go_records(&lab, 1), Some(before));
+
+    mount("remount,size=200M");
+    take_over_all(&mut lab).await;
 }

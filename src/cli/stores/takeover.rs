@@ -10,12 +10,15 @@ mod directories;
 mod forward;
 mod held;
 mod offers;
+mod peers;
+mod room;
 mod site;
 
 pub use forward::Ready;
 
 use crate::cli::client::plain_address;
 use cfs_master::env::rocks::StoppedStore;
+use check::Overrides;
 use clap::Args;
 use site::Site;
 use std::path::{Path, PathBuf};
@@ -41,6 +44,12 @@ pub struct Takeover {
     /// Accept storage nodes older than v3.5.2. Their partitions cannot be healed or drained until they are upgraded.
     #[arg(long, conflicts_with = "back")]
     allow_old_nodes: bool,
+    /// Continue although a disk seems too small, a master is unreachable, or the store differs from what the Go leader serves.
+    #[arg(long, conflicts_with = "back")]
+    force: bool,
+    /// Where the waiting commands see each other; the same on all masters. The default is the port above both raft ports.
+    #[arg(long, value_name = "PORT", conflicts_with = "back", value_parser = clap::value_parser!(u16).range(1..))]
+    ready_port: Option<u16>,
     /// Give the cluster back to the Go masters, with all changes since the takeover.
     #[arg(long, conflicts_with = "check")]
     back: bool,
@@ -56,14 +65,15 @@ impl Takeover {
             .new_config
             .clone()
             .unwrap_or_else(|| self.config.with_extension("cfs-master.json"));
-        let site = Site::read(&self.config, new)?;
+        let site = Site::read(&self.config, new, self.ready_port)?;
+        let overrides = Overrides { old_nodes: self.allow_old_nodes, obstacles: self.force };
         if let Some(warning) = crate::cli::version::warning() {
             println!("warning: {warning}");
         }
         match (self.check, self.back) {
-            (true, _) => check::rehearse(&site, self.allow_old_nodes).await.map(|()| None),
+            (true, _) => check::rehearse(&site, overrides).await.map(|()| None),
             (_, true) => back::roll_back(&site, &self.without).await.map(|()| None),
-            _ => forward::take_over(site, self.allow_old_nodes).await.map(Some),
+            _ => forward::take_over(site, overrides).await.map(Some),
         }
     }
 }

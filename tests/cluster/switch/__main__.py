@@ -11,12 +11,14 @@ from ..verdict import say
 from ..volume import MIB, Layout, Volume
 from . import inspection, takeover
 
-# `stale` needs a cut raft log, and the others use up the wait for it.
+# `moving` and `stale` need a cut raft log, and the others use up the wait for it.
 STEPS = {
     "quiet": inspection.quiet,
     "trial": takeover.trial,
+    "unready": takeover.unready,
     "takeover": takeover.undisturbed,
     "killed": takeover.killed,
+    "moving": takeover.moving,
     "stale": inspection.stale,
     "serve": inspection.serve,
 }

@@ -8,19 +8,22 @@ import random
 import shutil
 import signal
 import socket
+import subprocess
 import threading
 import time
 import urllib.request
 from collections.abc import Iterator, Sequence
 
 from .. import api
+from ..move import MOVE_S_MAX, Move
 from ..processes import MASTERS, OWNER, Cluster, ip
-from ..verdict import comes_true, require, say, wait_for
+from ..verdict import Problems, comes_true, require, say, wait_for
 from ..volume import Volume
 from .program import Program
 
 TRIAL = "127.0.0.41:17010"
 BANNED = "banned"
+STOP = "stop them all"
 DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
@@ -56,13 +59,78 @@ def trial(volume: Volume) -> None:
         cluster.unmount(BANNED)
 
 
+def unready(volume: Volume) -> None:
+    """No command asks for the stop while a master is down, lacks room, or runs no command."""
+    cluster, (*others, last) = volume.cluster, MASTERS
+    cluster.kill(last)
+    for flags in (["--check"], []):
+        said = _takeover(cluster, others[0], *flags).ends(1)
+        require(ip(last) in said and "--force" in said, f"{last} is not named: {said}")
+    cluster.restore()
+    _has_the_records(cluster, last)
+    ours = [_takeover(cluster, master) for master in others]
+    small = cluster.directory(last) / "store.cfs-master"
+    small.mkdir(exist_ok=True)
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=200m", "tmpfs", small], check=True)
+    try:
+        (small / "other").write_bytes(bytes(190 << 20))
+        for flags in (["--check"], []):
+            require("free space" in _takeover(cluster, last, *flags).ends(1), "room is not named")
+        for it in ours:
+            it.expect(f"to be ready on {last}.")
+            require(STOP not in it.said(), f"it asks for the stop: {it.said()}")
+        (small / "other").unlink()
+        ours.append(_takeover(cluster, last))
+        for it in ours:
+            it.expect(STOP)
+        (small / "other").write_bytes(bytes(190 << 20))
+        ours[-1].ends(1)
+        wait_for("a withdrawal", lambda: "Keep" in ours[0].said().splitlines()[-1], 30)
+    finally:
+        for it in ours:
+            it.process.kill()
+            it.process.wait()
+        subprocess.run(["umount", small], check=True)
+
+
+def moving(volume: Volume) -> None:
+    """The Go masters stop while one copies a partition under overwrites. Its copy is stale."""
+    cluster, problems = volume.cluster, Problems()
+    wait_for("a cut raft log", lambda: all(map(volume.log_is_cut, volume.hosts())), 900, 2)
+    move = Move(volume)
+
+    def is_copying() -> bool:
+        return any(volume.bytes_on(it) for it in set(volume.hosts()) - set(move.old_hosts))
+
+    with volume.workload.running():
+        move.start()
+        wait_for("a move", lambda: volume.record()["IsRecover"], 120, 0.25)
+        ours = [_takeover(cluster, master) for master in MASTERS]
+        for it in ours:
+            it.expect(STOP)
+        wait_for("the copy", is_copying, 120, 0.1)
+        for master in MASTERS:
+            cluster.kill(master)
+        wait_for("a leader", cluster.masters.leader, 90)
+        wait_for("the inherited move", move.status, 30)
+        move.is_go = False
+        move.wait(2 * MOVE_S_MAX)
+    say(f"the inherited move: {move.result}")
+    move.judge(problems)
+    _stop(cluster, ours, signal.SIGTERM)
+    for it in [_takeover(cluster, master, "--back") for master in MASTERS]:
+        it.ends(0)
+    cluster.restore()
+    problems.conclude()
+
+
 def undisturbed(volume: Volume) -> None:
     cluster = volume.cluster
     say([_takeover(cluster, master, "--check").ends(0) for master in MASTERS][0])
     with _writing(volume):
         ours = [_takeover(cluster, master) for master in MASTERS]
         for it in ours:
-            it.expect("Waiting for the Go masters")
+            it.expect(STOP)
         for master in MASTERS:
             cluster.running.pop(master).terminate()
         refused_s = _longest_refusal(ours[0])

@@ -23,6 +23,7 @@ use cfs_master::wire::reply::printable;
 use cfs_master::{restore, start};
 use futures::future::join_all;
 use sha2::{Digest, Sha256};
+use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::sleep;
@@ -68,6 +69,7 @@ pub(super) async fn roll_back(site: &Site, lost: &[String]) -> Result<(), String
     let listener =
         env.network.listen(addr).await.map_err(|why| format!("cannot listen on {addr}: {why}"))?;
     tokio::spawn(offers::serve(listener, own.subscribe(), key));
+    warn_of_damage(&state);
     let agreed = agree(&env, site, &others, &own, key).await;
     sleep(LINGERS_FOR).await;
     match agreed? {
@@ -84,6 +86,17 @@ pub(super) async fn roll_back(site: &Site, lost: &[String]) -> Result<(), String
     }
     println!("{DONE}");
     Ok(())
+}
+
+/// The findings are not among the Go masters' records, so this is their last trace.
+fn warn_of_damage(state: &State) {
+    for (id, damage) in &state.damage {
+        let certain = damage.findings.iter().filter(|it| it.certain);
+        for node in BTreeSet::from_iter(certain.flat_map(|it| &it.nodes)) {
+            let node = printable(node);
+            println!("warning: the replica of data partition {id} on {node} is damaged, and Go masters do not hide it from clients: cfs-cli datapartition decommission {node} {id}");
+        }
+    }
 }
 
 fn others_without<'a>(site: &'a Site, lost: &[String]) -> Result<Vec<&'a String>, String> {
@@ -172,7 +185,7 @@ fn obstacle(site: &Site, state: &State) -> Option<String> {
         "the metadata may lack replicas since a restore: start the masters, and finish cfs-master ctl adopt"
     } else if state.moves.values().any(|it| it.phase != Phase::Waiting) {
         // Go masters would take an unfinished copy for a complete replica.
-        "replicas are being moved: start the masters, and wait until cfs-master ctl move list is empty"
+        "replicas are being moved: start the masters, run cfs-master ctl autopilot hold, and wait until cfs-master ctl move list is empty. A move that cannot end needs cfs-master ctl move cancel NUMBER --force"
     } else {
         return None;
     };

@@ -2,6 +2,7 @@
 
 use super::directories::{has_store, is_retired};
 use super::site::Site;
+use super::{peers, room};
 use crate::cli::preflight::{self, ROLLED_BACK, TAKING_OVER};
 use crate::cli::stores::import::examine;
 use crate::cli::stores::source::{full, state_of};
@@ -10,44 +11,54 @@ use cfs_master::env::tokio::production;
 use cfs_master::ids::Index;
 use cfs_master::inspect::{missing_upgrades, Catalog, Inventory, Source, RATE_DEFAULT};
 use cfs_master::internal::wire::reply::{abridged, printable};
+use cfs_master::nodes::go_master;
 use cfs_master::state::State;
 use std::collections::BTreeMap;
-use std::net::{Ipv4Addr, TcpListener, TcpStream, ToSocketAddrs};
+use std::net::{Ipv4Addr, TcpListener};
 use std::time::{Duration, Instant};
 
-const CONNECTS_WITHIN: Duration = Duration::from_secs(3);
+const RESPONDS_WITHIN: Duration = Duration::from_secs(3);
 const DIFFERENCES_SHOWN: usize = 10;
 /// The leader's lists of partitions are this old at most.
 const CACHED_FOR: Duration = Duration::from_secs(6);
 /// A running master changes its store while it is compared.
 const COMPARISONS_MAX: usize = 3;
 
+/// What the operator has accepted.
+#[derive(Clone, Copy)]
+pub(super) struct Overrides {
+    pub old_nodes: bool,
+    pub obstacles: bool,
+}
+
+impl Overrides {
+    pub fn refuse(self, obstacles: &[String]) -> Result<(), String> {
+        refuse_unless(self.obstacles, "--force", obstacles)
+    }
+}
+
+fn refuse_unless(is_passed: bool, flag: &str, reasons: &[String]) -> Result<(), String> {
+    if reasons.is_empty() {
+        return Ok(());
+    }
+    let reasons = printable(&reasons.join("; "));
+    if !is_passed {
+        return Err(format!("{reasons}. To take over anyway, pass {flag}"));
+    }
+    println!("warning: {reasons}");
+    Ok(())
+}
+
 /// `takeover --check`.
-pub(super) async fn rehearse(site: &Site, allows_old_nodes: bool) -> Result<(), String> {
+pub(super) async fn rehearse(site: &Site, overrides: Overrides) -> Result<(), String> {
     if is_retired(&site.go.store_dir)? {
         return Err("this Go master has been taken over already".into());
     }
     check_machine(site).await?;
-    let (mut source, mut left) = (go_leader(site), COMPARISONS_MAX);
-    let catalog = loop {
-        let catalog = Catalog::read(&mut source).await.map_err(unreadable_leader)?;
-        check_peers(site, &catalog)?;
-        let began = Instant::now();
-        let store = open_live(site)?;
-        check_records(site, &store)?;
-        println!("Reading the store took {:.1} s.", began.elapsed().as_secs_f64());
-        left -= 1;
-        let state = state_of(&store)?;
-        check_releases(&state, allows_old_nodes).await?;
-        match compare(&catalog, &Inventory::stored(&state)) {
-            Ok(()) => break catalog,
-            Err(why) if left == 0 => return Err(why),
-            Err(_) => tokio::time::sleep(CACHED_FOR).await,
-        }
-    };
-    let obstacles = [catalog.obstacles(), unreachable(site)].concat();
-    if !obstacles.is_empty() {
-        return Err(printable(&obstacles.join("; ")));
+    let catalog = Catalog::read(&mut go_leader(site)).await.map_err(unreadable_leader)?;
+    check_cluster(site, Some(&catalog), overrides).await?;
+    if !go_master::responds(&production(), site.go.own_addr(), RESPONDS_WITHIN).await {
+        return Err("this Go master is down, so its store cannot be compared: start it".into());
     }
     let [file, store, wal] =
         [&site.new_file, &site.new.store_dir, &site.new.wal_dir].map(|it| it.display());
@@ -55,20 +66,50 @@ pub(super) async fn rehearse(site: &Site, allows_old_nodes: bool) -> Result<(), 
     Ok(())
 }
 
-pub(super) fn unreadable_leader(why: String) -> String {
-    format!("cannot read the cluster from a Go leader: {why}")
+/// What `--check` and the takeover both require. `served` is from the Go leader, if there is one.
+pub(super) async fn check_cluster(
+    site: &Site,
+    served: Option<&Catalog>,
+    overrides: Overrides,
+) -> Result<(), String> {
+    served.map_or(Ok(()), |it| check_peers(site, it))?;
+    let (env, began) = (production(), Instant::now());
+    let store = open_live(site)?;
+    check_records(site, &store)?;
+    println!("Reading the store took {:.1} s.", began.elapsed().as_secs_f64());
+    let state = state_of(&store)?;
+    refuse_unless(overrides.old_nodes, "--allow-old-nodes", &missing_upgrades(&env, &state).await)?;
+    let mut obstacles = Vec::new();
+    if let Some(catalog) = served {
+        obstacles = peers::absent(&env, site, catalog).await;
+        // The store of a stopped master is outdated, and the new group does not start from it.
+        if go_master::responds(&env, site.go.own_addr(), RESPONDS_WITHIN).await {
+            obstacles.extend(compare_store(site, catalog, &state).await.err());
+        }
+        // They were stopped meanwhile, so only going on restores the service.
+        if !peers::are_quorum(site, &peers::go_masters(&env, site, RESPONDS_WITHIN).await) {
+            obstacles.clear();
+        }
+    }
+    obstacles.extend(room::check(site).err());
+    overrides.refuse(&obstacles)
 }
 
-pub(super) async fn check_releases(state: &State, allows_old_nodes: bool) -> Result<(), String> {
-    let missing = printable(&missing_upgrades(&production(), state).await.join("; "));
-    if missing.is_empty() {
-        return Ok(());
+async fn compare_store(site: &Site, served: &Catalog, stored: &State) -> Result<(), String> {
+    let mut outcome = compare(served, &Inventory::stored(stored));
+    for _ in 1..COMPARISONS_MAX {
+        if outcome.is_ok() {
+            break;
+        }
+        tokio::time::sleep(CACHED_FOR).await;
+        let served = Catalog::read(&mut go_leader(site)).await.map_err(unreadable_leader)?;
+        outcome = compare(&served, &Inventory::stored(&state_of(&open_live(site)?)?));
     }
-    if !allows_old_nodes {
-        return Err(format!("{missing}. To take over anyway, pass --allow-old-nodes"));
-    }
-    println!("warning: {missing}");
-    Ok(())
+    outcome
+}
+
+pub(super) fn unreadable_leader(why: String) -> String {
+    format!("cannot read the cluster from a Go leader: {why}")
 }
 
 pub(super) fn go_leader(site: &Site) -> Source {
@@ -76,7 +117,7 @@ pub(super) fn go_leader(site: &Site) -> Source {
 }
 
 /// A compaction may delete a file while the store is being opened.
-pub(super) fn open_live(site: &Site) -> Result<StoppedStore, String> {
+fn open_live(site: &Site) -> Result<StoppedStore, String> {
     let open = || StoppedStore::open_unlocked(&site.go.store_dir);
     open().or_else(|_| open()).map_err(|why| why.to_string())
 }
@@ -139,20 +180,6 @@ pub(super) fn check_peers(site: &Site, catalog: &Catalog) -> Result<(), String> 
             catalog.name()
         )),
     }
-}
-
-/// Both masters use `replicaPort`, so the Go masters show that it is open.
-pub(super) fn unreachable(site: &Site) -> Vec<String> {
-    let connect = |addr: &str| {
-        let first = addr.to_socket_addrs()?.next().ok_or(std::io::ErrorKind::NotFound)?;
-        TcpStream::connect_timeout(&first, CONNECTS_WITHIN)
-    };
-    let ports = site.others().map(|it| super::offers::at_port(it, site.go.replica_port));
-    ports
-        .filter_map(|it| {
-            connect(&it).err().map(|why| format!("cannot connect to the raft port {it}: {why}"))
-        })
-        .collect()
 }
 
 pub(super) fn compare(served: &Catalog, now: &Inventory) -> Result<(), String> {

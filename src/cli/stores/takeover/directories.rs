@@ -103,6 +103,11 @@ pub(super) fn set_store_aside(dir: &Path) -> Result<(), String> {
     move_into(&aside(dir), store_files(dir)?)
 }
 
+pub(super) fn store_bytes(dir: &Path) -> Result<u64, String> {
+    // A running master deletes files meanwhile.
+    Ok(store_files(dir)?.iter().filter_map(|it| it.metadata().ok()).map(|it| it.len()).sum())
+}
+
 pub(super) fn remove_store(dir: &Path) -> Result<(), String> {
     store_files(dir)?.iter().try_for_each(|it| remove(it))
 }

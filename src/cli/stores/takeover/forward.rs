@@ -2,22 +2,22 @@
 //! repeated, because the Go master may have run again.
 
 use super::check::{
-    check_machine, check_peers, check_records, check_releases, compare, go_leader, open_live,
-    unreachable, unreadable_leader,
+    check_cluster, check_machine, check_peers, check_records, compare, go_leader,
+    unreadable_leader, Overrides,
 };
 use super::directories::{self, has_store, is_retired};
+use super::peers::{self, are_quorum, go_masters};
 use super::site::Site;
-use super::{held, once_stopped, Awaited, GO_RESPONDS_WITHIN, POLL_INTERVAL};
+use super::{held, once_stopped, room, Awaited, GO_RESPONDS_WITHIN, POLL_INTERVAL};
 use crate::cli::preflight::{ROLLED_BACK, TAKING_OVER};
 use crate::cli::stores::import::imported;
-use crate::cli::stores::source::{full, state_of};
+use crate::cli::stores::source::full;
 use crate::cli::stores::target::fill;
 use cfs_master::config::Config;
 use cfs_master::env::rocks::StoppedStore;
 use cfs_master::env::tokio::production;
 use cfs_master::env::{Env, Listener};
 use cfs_master::inspect::{Catalog, Inventory, Source, RATE_DEFAULT};
-use cfs_master::internal::Quorum;
 use cfs_master::nodes::go_master::{self, Read};
 use futures::future::join_all;
 use std::path::Path;
@@ -39,15 +39,22 @@ pub struct Ready {
     pub config_text: String,
 }
 
-pub(super) async fn take_over(site: Site, allows_old_nodes: bool) -> Result<Ready, String> {
+pub(super) async fn take_over(site: Site, overrides: Overrides) -> Result<Ready, String> {
     let (mut env, (go, new)) = (production(), (&site.go.store_dir, &site.new.store_dir));
     let _lock = directories::lock(go)?;
     if !is_retired(go)? {
-        let mut served = prepare(&site, allows_old_nodes).await?;
+        let mut served = prepare(&site, overrides).await?;
+        let ready = match peers::listen(&env, &site).await {
+            Ok(listener) => Some(listener),
+            // Without a Go leader nobody waits for this machine's word.
+            Err(_) if served.is_none() => None,
+            Err(why) => overrides.refuse(&[why]).map(|()| None)?,
+        };
         let listener = tokio::select! {
             biased;
             bound = once_go_has_stopped(&env, &site) => bound?,
-            why = follow(&site, &mut served) => return Err(why),
+            why = follow(&site, &mut served, overrides) => return Err(why),
+            never = peers::announce(&site, ready) => match never {},
         };
         println!("Holding requests. After SIGTERM, a Go master needs 10 s or more to exit; SIGKILL is safe.");
         env = held::during(import(&site), env, listener).await.map_err(|why| format!("{why}. Correct this and repeat the command, or start this Go master and run takeover --back on the others"))?;
@@ -68,7 +75,7 @@ pub(super) async fn take_over(site: Site, allows_old_nodes: bool) -> Result<Read
 }
 
 /// Finds every fault that can be found while the Go master can just continue. Returns what its leader serves.
-async fn prepare(site: &Site, allows_old_nodes: bool) -> Result<Option<Catalog>, String> {
+async fn prepare(site: &Site, overrides: Overrides) -> Result<Option<Catalog>, String> {
     check_machine(site).await?;
     let mark = site.new.store_dir.join(ROLLED_BACK);
     if mark.exists() && !directories::has_run_since(&site.go, &mark) {
@@ -77,18 +84,8 @@ async fn prepare(site: &Site, allows_old_nodes: bool) -> Result<Option<Catalog>,
                 .into(),
         );
     }
-    let store = open_live(site)?;
-    check_records(site, &store)?;
-    check_releases(&state_of(&store)?, allows_old_nodes).await?;
     let served = read_go_leader(site).await?;
-    if let Some(catalog) = &served {
-        check_peers(site, catalog)?;
-        // A master may be down because its takeover is ahead of this one.
-        [catalog.obstacles(), unreachable(site)]
-            .concat()
-            .iter()
-            .for_each(|it| println!("warning: {it}"));
-    }
+    check_cluster(site, served.as_ref(), overrides).await?;
     // Otherwise masters that are started with the new configuration would found an empty cluster.
     mark_unfinished(&site.new.store_dir)?;
     site.write_config()?;
@@ -99,8 +96,7 @@ async fn prepare(site: &Site, allows_old_nodes: bool) -> Result<Option<Catalog>,
 async fn read_go_leader(site: &Site) -> Result<Option<Catalog>, String> {
     let mut attempts = 0;
     loop {
-        let running = go_masters(&production(), site, READ_INTERVAL).await;
-        if !Quorum::new(running.len(), site.go.peers.len()).holds() {
+        if !are_quorum(site, &go_masters(&production(), site, READ_INTERVAL).await) {
             return Ok(None);
         }
         attempts += 1;
@@ -120,18 +116,14 @@ async fn can_rejoin(env: &Env, site: &Site) -> bool {
     replies.iter().any(Result::is_ok) && go_masters(env, site, READ_INTERVAL).await.is_empty()
 }
 
-/// The peers at which a Go master responds.
-async fn go_masters<'a>(env: &Env, site: &'a Site, within: Duration) -> Vec<&'a str> {
-    let responds =
-        |it: &'a String| async move { go_master::responds(env, it, within).await.then_some(&**it) };
-    join_all(site.go.peers.values().map(responds)).await.into_iter().flatten().collect()
-}
-
-/// Keeps `served` up to date. Returns only if the Go masters' group changes.
-async fn follow(site: &Site, served: &mut Option<Catalog>) -> String {
+/// Keeps `served` up to date. Returns only if the Go masters' group changes, or a disk here fills up.
+async fn follow(site: &Site, served: &mut Option<Catalog>, overrides: Overrides) -> String {
     let mut source = go_leader(site);
     loop {
         sleep(READ_INTERVAL).await;
+        if let Some(why) = room::check(site).err().filter(|_| !overrides.obstacles) {
+            return why;
+        }
         if let Ok(catalog) = Catalog::read(&mut source).await {
             if let Err(why) = check_peers(site, served.insert(catalog)) {
                 return why;
@@ -147,13 +139,8 @@ async fn once_go_has_stopped(env: &Env, site: &Site) -> Result<Box<dyn Listener>
         (super::offers::own_socket(&site.new, site.new.listen)?, Awaited::default());
     loop {
         let running = go_masters(env, site, GO_RESPONDS_WITHIN).await;
-        if running.contains(&site.go.own_addr())
-            || Quorum::new(running.len(), site.go.peers.len()).holds()
-        {
-            awaited.say(format!(
-                "the Go masters to stop. Once every master says so, stop them all: {}",
-                running.join(", ")
-            ));
+        if running.contains(&site.go.own_addr()) || are_quorum(site, &running) {
+            awaited.say(what_is_awaited(env, site, &running).await);
             sleep(PROBE_INTERVAL).await;
             continue;
         }
@@ -166,6 +153,22 @@ async fn once_go_has_stopped(env: &Env, site: &Site) -> Result<Box<dyn Listener>
         }
         sleep(POLL_INTERVAL).await;
     }
+}
+
+/// Go masters that still serve must not be stopped before every machine can take over.
+async fn what_is_awaited(env: &Env, site: &Site, running: &[&str]) -> String {
+    let unready = match are_quorum(site, running) {
+        true => peers::unready(env, site).await,
+        false => Vec::new(),
+    };
+    if unready.is_empty() {
+        return format!("the Go masters to stop. Now stop them all: {}", running.join(", "));
+    }
+    format!(
+        "this command to be ready on {}. Keep the Go masters running. If it is waiting there too, open port {} between the masters",
+        unready.join(", "),
+        site.ready_port
+    )
 }
 
 async fn import(site: &Site) -> Result<(), String> {
@@ -182,8 +185,14 @@ async fn import(site: &Site) -> Result<(), String> {
     directories::remove(&new.join(ROLLED_BACK))?;
     directories::remove_store(new)?;
     // The group forms only when every Go master's address has been taken over, so none is left to look for.
-    fill(&site.new, &store, &full(go), applied, imported()).await?;
-    directories::retire(go)?;
+    let filled = fill(&site.new, &store, &full(go), applied, imported()).await;
+    if let Err(why) = filled.and_then(|()| directories::retire(go)) {
+        // On a full disk, the Go master needs that space to start again.
+        if !is_retired(go)? {
+            directories::remove_store(new)?;
+        }
+        return Err(why);
+    }
     println!("Retired {}: no Go master starts on it. Keep it for a rollback.", go.display());
     Ok(())
 }

@@ -71,17 +71,18 @@ pub(super) async fn serve(mut listener: Box<dyn Listener>, own: watch::Receiver<
 }
 
 pub(super) async fn offer_of(env: &Env, addr: &str, port: u16) -> Option<Offer> {
-    serde_json::from_slice(&call(env, (addr, port), Key::default(), OFFER_WITHIN).await.ok()?).ok()
+    serde_json::from_slice(&call(env, (addr, port), &Key::default(), OFFER_WITHIN).await.ok()?).ok()
 }
 
 pub(super) async fn records_of(env: &Env, addr: &str, port: u16, key: Key) -> io::Result<Vec<u8>> {
-    call(env, (addr, port), key, RECORDS_WITHIN).await
+    call(env, (addr, port), &key, RECORDS_WITHIN).await
 }
 
-async fn call(
+/// Sends `request` to this port of a master's host, and reads to the end.
+pub(super) async fn call(
     env: &Env,
     (addr, port): (&str, u16),
-    key: Key,
+    request: &[u8],
     within: Duration,
 ) -> io::Result<Vec<u8>> {
     let (by, host) = (
@@ -93,7 +94,7 @@ async fn call(
             env.network.resolve(host, by).await?.first().copied().ok_or(io::ErrorKind::NotFound)?;
         let (mut stream, mut response) =
             (env.network.connect((ip, port).into(), by).await?, Vec::new());
-        stream.write_all(&key).await?;
+        stream.write_all(request).await?;
         stream.flush().await?;
         stream.take(SNAPSHOT_BYTES_MAX as u64).read_to_end(&mut response).await?;
         Ok(response)

@@ -14,10 +14,15 @@ pub(super) struct Site {
     pub new: Config,
     pub new_file: PathBuf,
     pub new_text: String,
+    pub ready_port: u16,
 }
 
 impl Site {
-    pub fn read(go_file: &Path, new_file: PathBuf) -> Result<Self, String> {
+    pub fn read(
+        go_file: &Path,
+        new_file: PathBuf,
+        ready_port: Option<u16>,
+    ) -> Result<Self, String> {
         let text = read_text(go_file)?;
         let (go, _) =
             Config::parse(&go_file.display().to_string(), &text).map_err(|why| why.to_string())?;
@@ -31,7 +36,9 @@ impl Site {
         if [&new.store_dir, &new.wal_dir].map(real).iter().any(|it| old.contains(it)) {
             return Err(format!("{name} must have other directories than the Go master"));
         }
-        Ok(Self { go, new, new_file, new_text })
+        let ready_port =
+            ready_port.unwrap_or(go.heartbeat_port.max(go.replica_port).saturating_add(1));
+        Ok(Self { go, new, new_file, new_text, ready_port })
     }
 
     pub fn write_config(&self) -> Result<(), String> {
