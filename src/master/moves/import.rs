@@ -14,6 +14,9 @@ use crate::plan::moves::fields;
 use crate::state::{State, Txn};
 use crate::wire::peer::Peer;
 
+/// The step of v3.5.3 at which the new one of one or two replicas exists.
+const COPYING: u32 = 2;
+
 /// What becomes of a marked partition without a move.
 enum Adopted {
     /// The decommission goes on as this move.
@@ -128,7 +131,12 @@ fn adopt(state: &State, dp: &DataPartition, wall: i64, term: Term) -> Option<Ado
     // When v3.5.3 adds a replica by itself, it names a source, but nothing leaves that node.
     let adds = [DecommissionType::MANUAL_ADD_REPLICA, DecommissionType::AUTO_ADD_REPLICA]
         .contains(&dp.decommission_type);
-    if adds && !has_target {
+    // v3.5.3 also queues a partition whose named target is one of its hosts already. That replica is no copy.
+    let names_a_host = has_target
+        && dp.has_host(&dp.decommission_src_addr)
+        && dp.hosts.len() <= usize::from(dp.replica_num)
+        && dp.special_replica_decommission_step < COPYING;
+    if (adds && !has_target) || (!adds && names_a_host) {
         return Some(Adopted::Over);
     }
     let comes_first = dp.has_special_replica_num() && !dp.decommission_raft_force;
@@ -214,6 +222,20 @@ mod tests {
                 (task, phase, true),
                 "{replicas} {hosts:?}"
             );
+        }
+    }
+
+    #[test]
+    fn a_host_that_is_named_as_the_target_is_not_taken_for_a_copy() {
+        for (replicas, hosts) in [(2, &[1, 4][..]), (3, &[1, 2, 4])] {
+            for status in
+                [DecommissionStatus::MARKED, DecommissionStatus::PREPARE, DecommissionStatus::FAIL]
+            {
+                let (world, mut dp) = begun(replicas, hosts);
+                (dp.decommission_status, dp.decommission_need_rollback) = (status, true);
+                let adopted = adopt(&world.state, &dp, WALL, TERM);
+                assert!(matches!(adopted, Some(Adopted::Over)), "{hosts:?} {status:?}");
+            }
         }
     }
 

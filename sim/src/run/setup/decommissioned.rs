@@ -59,6 +59,12 @@ pub fn begin(
     if !done.is_empty() || stream.chance(500) {
         partition.decommission_dst_addr = to.addr.as_str().into();
     }
+    // The migration of a node names one target for all partitions, also for those that it hosts.
+    let other = partition.hosts.iter().find(|it| **it != from).cloned();
+    if let Some(host) = other.filter(|_| done.is_empty() && stream.chance(500)) {
+        partition.decommission_dst_addr = host.into();
+        partition.decommission_dst_addr_specify = true;
+    }
     for step in done {
         take(*step, partition, nodes, &from, &to);
     }
