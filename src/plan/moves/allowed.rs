@@ -245,8 +245,10 @@ pub fn healthy_replica_is_left(
         return Err(ApiError::internal(format!("partition {id} has only one host {addr}")));
     }
     let healthy = dp.hosts.iter().filter(|host| is_healthy(cluster, dp, host));
-    let members = healthy.clone().filter(|host| !is_outside_group(cluster, dp, host));
-    if healthy.eq([addr]) || members.eq([addr]) {
+    let is_member = |host: &&String| !is_outside_group(cluster, dp, host);
+    // Then this one alone has the latest overwrites, even if it is an unverified copy.
+    let is_last_member = dp.hosts.iter().filter(is_member).eq([addr]);
+    if healthy.clone().eq([addr]) || healthy.filter(is_member).eq([addr]) || is_last_member {
         return Err(ApiError::internal(format!("partition {id} only has one normal host, {addr}")));
     }
     Ok(())
@@ -438,6 +440,17 @@ mod tests {
         assert_eq!(may_lose(&world.view(), &dp, &data_addr(1, 3), false), Ok(()));
         let (world, dp) = told([&[1], &[1, 2, 3], &[1, 2, 3]]);
         assert!(healthy_replica_is_left(&world.view(), &dp, &data_addr(1, 1)).is_err());
+    }
+
+    #[test]
+    fn the_only_raft_member_stays_even_if_it_is_incomplete() {
+        let (mut world, dp) = told([&[1], &[1, 2, 3], &[1, 2, 3]]);
+        let (leader, mut report) = (data_addr(1, 1), data_report(&dp, true));
+        (report.partition_status, report.is_repairing) = (0, true);
+        report.local_peers = dp.peers.to_vec()[..1].to_vec().into();
+        world.hear_replicas(&leader, &[report]);
+        assert!(!is_healthy(&world.view(), &dp, &leader));
+        assert!(healthy_replica_is_left(&world.view(), &dp, &leader).is_err());
     }
 
     #[test]
