@@ -153,9 +153,6 @@ fn start_adding(
     to: &str,
 ) -> Result<(), ApiError> {
     let dp = txn.data_partition(id).ok_or(errors::DATA_PARTITION_NOT_EXISTS)?;
-    if dp.restore_replica == RestoreReplica::RUNNING {
-        return Err(busy());
-    }
     require_verification(it.cluster.state)?;
     allowed::may_gain(&it.cluster, &dp, to)?;
     let to = txn.data_node_by_addr(to).ok_or(errors::DATA_NODE_NOT_EXISTS)?.peer();
@@ -192,7 +189,7 @@ async fn repair_one(
                 Repair::Expel(_) => changes_members(state, id),
                 _ => is_moving(state, id),
             };
-            if is_busy || dp.restore_replica == RestoreReplica::RUNNING {
+            if is_busy {
                 return Err(busy());
             }
             let (moment, reports) = (master.moment_of(state), master.reports());

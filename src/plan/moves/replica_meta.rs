@@ -7,7 +7,7 @@ use super::allowed;
 use crate::cluster::Cluster;
 use crate::data_partition::leader;
 use crate::ids::PartitionId;
-use crate::model::{DataPartition, DecommissionStatus, PartitionKind, RestoreReplica};
+use crate::model::{DataPartition, DecommissionStatus, PartitionKind};
 use crate::reports::Reports;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -73,7 +73,6 @@ fn wanted(cluster: &Cluster<'_>, dp: &DataPartition) -> Option<(Repair, Duration
     // A failed request for a replica leaves `FORBIDDEN` behind, maybe with a member too many.
     let at_rest = [DecommissionStatus::INITIAL, DecommissionStatus::FAIL]
         .contains(&dp.decommission_status)
-        && dp.restore_replica != RestoreReplica::RUNNING
         && !state.moves.contains_key(&(PartitionKind::Data, id));
     if !at_rest
         || dp.is_discard
@@ -122,6 +121,7 @@ fn wanted(cluster: &Cluster<'_>, dp: &DataPartition) -> Option<(Repair, Duration
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::model::RestoreReplica;
     use crate::model::{Move, ReplicaDisk};
     use crate::wire::peer::Peer;
     use crate::wire::report::DataPartitionReport;
