@@ -5,12 +5,13 @@ use crate::go::List;
 use crate::ids::{NodeId, NodeSetId, PartitionId, VolumeId};
 use crate::limits::DATA_PARTITION_SIZE_DEFAULT;
 use crate::model::{
-    ClassQuota, ClusterValue, DataPartition, Freeze, MediaType, MetaPartition, NodeSet,
-    PartitionKey, PartitionKind, PartitionStatus, StorageClass, Volume, VolumeStatus, VolumeType,
-    Zone,
+    ClassQuota, ClusterValue, DataPartition, DecommissionStatus, Freeze, MediaType, MetaPartition,
+    NodeSet, PartitionKey, PartitionKind, PartitionStatus, RestoreReplica, StorageClass, Volume,
+    VolumeStatus, VolumeType, Zone,
 };
 use crate::nodes::go_master::Read;
 use crate::plan::volume::may_be_removed;
+use crate::state::State;
 use crate::view::masters::MasterView;
 use crate::wire::peer::Peer;
 use crate::wire::report::RaftStatus;
@@ -249,6 +250,20 @@ impl Catalog {
                     .into())
             }
         }
+    }
+
+    /// The data partitions whose copy only the Go leader's memory knows of, as after `/dataReplica/add`. Its successor
+    /// would take that copy for complete.
+    #[doc(hidden)]
+    pub fn unrecorded_copies(&self, stored: &State) -> Vec<PartitionId> {
+        let is_unrecorded = |id: &PartitionId| {
+            stored.data_partitions.get(id).is_some_and(|it| {
+                it.decommission_status == DecommissionStatus::INITIAL
+                    && it.restore_replica == RestoreReplica::FORBIDDEN
+            })
+        };
+        let recovering = self.data.values().filter(|it| it.is_recover).map(|it| it.partition_id);
+        recovering.filter(is_unrecorded).collect()
     }
 
     /// What an operator should settle before a takeover.

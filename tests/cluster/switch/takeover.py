@@ -113,6 +113,7 @@ def moving(volume: Volume) -> None:
             cluster.kill(master)
         wait_for("a leader", cluster.masters.leader, 90)
         wait_for("the inherited move", move.status, 30)
+        ours[0].expect("The takeover is complete")
         move.is_go = False
         move.wait(2 * MOVE_S_MAX)
     say(f"the inherited move: {move.result}")

@@ -96,16 +96,27 @@ pub(super) async fn check_cluster(
 }
 
 async fn compare_store(site: &Site, served: &Catalog, stored: &State) -> Result<(), String> {
-    let mut outcome = compare(served, &Inventory::stored(stored));
+    let mut outcome = is_stored(served, stored);
     for _ in 1..COMPARISONS_MAX {
         if outcome.is_ok() {
             break;
         }
         tokio::time::sleep(CACHED_FOR).await;
         let served = Catalog::read(&mut go_leader(site)).await.map_err(unreadable_leader)?;
-        outcome = compare(&served, &Inventory::stored(&state_of(&open_live(site)?)?));
+        outcome = is_stored(&served, &state_of(&open_live(site)?)?);
     }
     outcome
+}
+
+fn is_stored(served: &Catalog, stored: &State) -> Result<(), String> {
+    let added = Vec::from_iter(served.unrecorded_copies(stored).iter().map(ToString::to_string));
+    if !added.is_empty() {
+        return Err(format!(
+            "the Go leader has not stored that it adds a replica to these data partitions, so wait until it has finished: {}",
+            abridged(added, DIFFERENCES_SHOWN)
+        ));
+    }
+    compare(served, &Inventory::stored(stored))
 }
 
 pub(super) fn unreadable_leader(why: String) -> String {

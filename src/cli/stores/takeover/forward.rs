@@ -157,12 +157,13 @@ async fn once_go_has_stopped(env: &Env, site: &Site) -> Result<Box<dyn Listener>
 
 /// Go masters that still serve must not be stopped before every machine can take over.
 async fn what_is_awaited(env: &Env, site: &Site, running: &[&str]) -> String {
-    let unready = match are_quorum(site, running) {
-        true => peers::unready(env, site).await,
-        false => Vec::new(),
-    };
+    let unready = peers::unready(env, site).await;
     if unready.is_empty() {
         return format!("the Go masters to stop. Now stop them all: {}", running.join(", "));
+    }
+    if !are_quorum(site, running) {
+        // The others may also be slow, so this asks for nothing.
+        return "this Go master to stop, if the others have been taken over: too few of them respond".into();
     }
     format!(
         "this command to be ready on {}. Keep the Go masters running. If it is waiting there too, open port {} between the masters",

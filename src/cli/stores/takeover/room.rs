@@ -3,6 +3,7 @@
 use super::directories::{at, store_bytes};
 use super::site::Site;
 use crate::cli::free_space::measure;
+use crate::cli::preflight::TAKING_OVER;
 use cfs_master::view::units::size;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
@@ -15,7 +16,11 @@ const COPIES: u64 = 2;
 pub(super) fn check(site: &Site) -> Result<(), String> {
     let (store, wal) = (existing(&site.new.store_dir), existing(&site.new.wal_dir));
     let device = |dir: &Path| dir.metadata().map(|it| it.dev()).map_err(at(dir));
-    let records = COPIES * store_bytes(&site.go.store_dir)?;
+    let mut records = COPIES * store_bytes(&site.go.store_dir)?;
+    // An interrupted import is removed first.
+    if site.new.store_dir.join(TAKING_OVER).exists() {
+        records = records.saturating_sub(store_bytes(&site.new.store_dir)?);
+    }
     if device(store)? == device(wal)? {
         return has_free(store, records + 2 * RESERVED_BYTES);
     }
