@@ -100,6 +100,7 @@ impl Run<'_> {
         let (hosts, now, id) = (self.hosts(), self.desk.now(), self.id);
         self.known.extend(hosts.iter().map(|it| (it.clone(), now)));
         self.hit_target();
+        self.forget_replaced_losses();
         let Some(mv) = self.moving().filter(|it| it.phase != Phase::Waiting) else { return Ok(()) };
         let (desk, target) = (&mut *self.desk, &mv.to.addr);
         let is_known = self.known.get(target).is_some_and(|at| now < *at + VIEW_KEPT_FOR);
@@ -161,6 +162,12 @@ impl Run<'_> {
             let all = self.desk.state().data_partitions_on(addr);
             all.filter(|it| ids.contains(&it.partition_id.0)).map(move |it| (&**it, addr))
         })
+    }
+
+    /// A later move may give the node a new replica of that partition, on another disk.
+    fn forget_replaced_losses(&mut self) {
+        let named = Vec::from_iter(self.losses().map(|(dp, _)| dp.partition_id.0));
+        self.lost.iter_mut().for_each(|(_, ids)| ids.retain(|id| named.contains(id)));
     }
 
     fn has_losses(&self) -> bool {
