@@ -89,3 +89,16 @@ fn a_verification_that_reads_the_same_extents_again_and_again_times_out() {
         assert!(it.hosts().await.contains(&hosts[2]));
     });
 }
+
+#[test]
+fn a_stop_that_waits_for_a_damaged_replica_names_the_repair() {
+    on_partition(AGED, |it| async move {
+        let hosts = it.hosts().await;
+        it.cluster.fleet().damage(&hosts[0], it.id, 1_025, Damage::Rot(1));
+        scrub(&it, "&deep=true").await;
+        for (host, waits) in [(&hosts[0], false), (&hosts[1], true)] {
+            let view = it.ask(&format!("/okToStop?addr={host}")).await;
+            assert_eq!(view["Blocked"][0]["Damaged"] == true, waits, "{view}");
+        }
+    });
+}

@@ -9,7 +9,7 @@ use crate::features::diagnostics::rules::tolerance::Tolerance;
 use crate::ids::PartitionId;
 use crate::model::PartitionKind;
 use crate::plan::cluster::Cluster;
-use crate::plan::copies::unverified;
+use crate::plan::copies::{is_condemned, unverified};
 use crate::plan::liveness::Liveness;
 use crate::plan::margin::{Margin, Margins};
 use crate::plan::overdue::Overdue;
@@ -256,20 +256,25 @@ pub struct BlockedView {
     /// The node of a new replica that is a raft member, but no copy yet.
     #[serde(skip_serializing_if = "String::is_empty")]
     joining: String,
+    /// A replica on another node is condemned.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    damaged: bool,
 }
 
 impl BlockedView {
     pub fn of(cluster: &Cluster<'_>, blocked: Blocked) -> Self {
+        let key = (blocked.kind, blocked.id);
+        let hosts = cluster.state.data_partitions.get(&blocked.id).map(|it| it.hosts.iter());
+        let mut others = hosts.into_iter().flatten().filter(|it| !blocked.on.contains(it));
         Self {
+            damaged: others.any(|it| is_condemned(cluster.state, key, it)),
             kind: blocked.kind.text(),
             partition_id: blocked.id.0,
             vol_name: volume_name(cluster, blocked.volume).to_owned(),
             on: blocked.on,
             left: blocked.left,
             replicas: blocked.replicas,
-            joining: unverified(cluster.state, (blocked.kind, blocked.id))
-                .unwrap_or_default()
-                .to_owned(),
+            joining: unverified(cluster.state, key).unwrap_or_default().to_owned(),
         }
     }
 }
@@ -321,7 +326,8 @@ impl StopView {
             format!("no: {blocked} of {all} partitions would lose quorum\n")
         };
         for blocked in self.blocked.iter().take(NAMED_MAX) {
-            let BlockedView { kind, partition_id, vol_name, on, left, replicas, joining } = blocked;
+            let BlockedView { kind, partition_id, vol_name, on, left, replicas, joining, .. } =
+                blocked;
             let more = match joining.as_str() {
                 "" => String::new(),
                 addr => format!("; a move adds {addr} as a raft member, which raises the quorum"),
@@ -334,6 +340,13 @@ impl StopView {
         }
         if self.blocked.len() > NAMED_MAX {
             let _ = writeln!(text, "  and {} more", self.blocked.len() - NAMED_MAX);
+        }
+        let damaged = self.blocked.iter().filter(|it| it.damaged);
+        for volume in BTreeSet::from_iter(damaged.map(|it| &it.vol_name)).iter().take(NAMED_MAX) {
+            let _ = writeln!(
+                text,
+                "a damaged replica must be replaced first: cfs-master ctl scrub {volume} --repair"
+            );
         }
         if !self.unwritable.is_empty() {
             let names = abridged(&self.unwritable, NAMED_MAX);

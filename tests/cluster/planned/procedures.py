@@ -33,6 +33,7 @@ def restart(site: Site, _: Random) -> None:
     os.mkfifo(requests)
     threading.Thread(target=serve, daemon=True).start()
     command = ["sh", "-c", 'echo "$1" > "$0"', str(requests), "{addr}"]
+    site.order("autopilot", "set", "heal", "on")
     site.order("restart", "--all", "--machines", "--allow-stalls", "--yes", "--", *command)
 
 
