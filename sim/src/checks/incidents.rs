@@ -34,7 +34,7 @@ pub fn wrong(health: &Value, running: &[String]) -> Vec<String> {
 
 #[derive(Default)]
 pub struct Past {
-    /// Whether each node runs, and how often it has stopped.
+    /// Whether each node runs, and how often it has stopped or was frozen.
     stops: BTreeMap<String, (bool, usize)>,
     pub slowed: BTreeSet<String>,
 }

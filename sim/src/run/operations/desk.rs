@@ -152,7 +152,8 @@ impl Desk {
                 return Err(Violation::new("T3", format!("{}: {}", breach.node, breach.what)));
             }
             for (host, addr) in cluster.nodes() {
-                self.past.note(addr, cluster.world().is_up(*host));
+                let world = cluster.world();
+                self.past.note(addr, world.is_up(*host) && !world.is_paused(*host));
             }
             let all_run = cluster.nodes().iter().all(|(host, _)| cluster.world().is_up(*host));
             if let Some(writer) = &mut self.writer {
