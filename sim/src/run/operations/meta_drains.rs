@@ -47,6 +47,8 @@ impl Desk {
         near.retain(|it| it.zone == self.fleet().zone_of(&addr));
         let set =
             |addr: &str, on| format!("/admin/setNodeRdOnly?addr={addr}&nodeType=1&rdOnly={on}");
+        // Otherwise other volumes would get new meta partitions that lack this zone.
+        self.order("/cluster/freeze?enable=true").await?;
         for node in near.iter().filter(|it| it.addr != addr) {
             self.order(&set(&node.addr, true)).await?;
         }
@@ -71,6 +73,8 @@ impl Desk {
         for node in &near {
             self.order(&set(&node.addr, false)).await?;
         }
+        self.pass(REPORTED_WITHIN).await?;
+        self.order("/cluster/freeze?enable=false").await?;
         self.delete(OWN).await
     }
 
