@@ -46,8 +46,13 @@ def _a_new_directory_has_no_quota(run: Run, volume: Volume) -> None:
     ctl(cluster, "quota", "apply", volume.name, name)
     preview = ctl(cluster, "quota", "delete", volume.name, name, "--dry-run")
     require(name not in preview and "lines" in preview, f"a name adds a line: {preview}")
+    # Only a client that does not know of quotas removes such a directory.
+    volume.update(enableQuota=False)
+    cluster.unmount(volume.name)
+    cluster.mount(volume.name)
     directory.rmdir()
     directory.mkdir()
+    volume.update(enableQuota=True)
     code, output = cluster.ctl("quota", "apply", volume.name, name)
     require(code != 0 and "has been removed" in output, f"apply exited with {code}: {output}")
     ctl(cluster, "quota", "delete", volume.name, name)
