@@ -1,4 +1,4 @@
-//! The invariants, one file each, each with a case that must fail it (V1 and V2 are in `run`). They
+//! The invariants, one file each, each with a case that must fail it. They
 //! are pure functions of their arguments, except that they count their [`exemptions`].
 
 pub mod acknowledged;
@@ -69,7 +69,7 @@ use std::time::Duration;
 /// An invariant is broken.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
-    /// Its number in the list (docs/internals/simulation.md).
+    /// Its number in sim/INVARIANTS.md.
     pub invariant: &'static str,
     pub text: String,
     /// Something did not happen in time. Otherwise something happened that never may.
