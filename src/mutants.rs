@@ -12,7 +12,7 @@ pub struct Mutant {
     pub caught_by: &'static str,
 }
 
-/// All of them, by the direction of the simulated world that shows them (docs/internals/simulation.md).
+/// All of them, by the direction of the simulated world that shows them.
 pub const DIRECTIONS: [(&str, &[Mutant]); 12] = [
     ("core", CORE),
     ("moves", MOVES),

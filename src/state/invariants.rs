@@ -1,4 +1,4 @@
-//! Invariants G1 to G6 (docs/internals/simulation.md) as predicates, each with a failing case.
+//! Invariants G1 to G6 (sim/INVARIANTS.md) as predicates, each with a failing case.
 //!
 //! They read one state and nothing else. Where changes are seen, more is checked.
 
@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{invariant}: {what}")]
 pub struct Violation {
-    /// Its number in docs/internals/simulation.md.
+    /// Its number in sim/INVARIANTS.md.
     pub invariant: &'static str,
     /// Where and how.
     pub what: String,

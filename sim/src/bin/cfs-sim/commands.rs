@@ -39,7 +39,7 @@ ci/sim mutants [N [NAME]]  measure how soon each planted bug is found, within N 
 ci/sim autopilot N [NAME]  run the autopilot's benchmarks with N seeds; exit code 1 if a goal is missed
 ci/sim replay …            run any of these from an incremental build, which compiles faster but runs slower
 With RUST_LOG=cfs_master=info a replay shows the program's log lines too; SIM_TRACE=FILE writes every event to FILE.
-A seed is a number or any word, such as a commit hash. KIND is survivable (the default), storm, swarm, moves, raft, bytes or operations; in a sweep the last digit of a seed selects it.";
+A seed is a number or any word, such as a commit hash. KIND is survivable (the default), storm, swarm, moves, raft, bytes or operations; in a sweep the last digits of a seed select it.";
 
 #[derive(Parser)]
 #[command(args_conflicts_with_subcommands = true)]

@@ -179,7 +179,7 @@ fn enlarge(options: &mut Options) {
     options.faults.retain(|planned| !matches!(planned.fault, Fault::Chop { .. }));
 }
 
-/// Each direction of docs/internals/simulation.md, and whether it is open in this run.
+/// Each direction of the planted bugs, and whether it is open in this run.
 pub fn directions(options: &Options) -> [(&'static str, bool); 10] {
     let has = |names: &[&str]| options.faults.iter().any(|it| names.contains(&it.fault.class().1));
     [
