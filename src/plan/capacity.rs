@@ -1,6 +1,6 @@
 //! What a zone's nodes of one kind and medium have room for, and what they lack.
 
-use crate::autopilot::repair_room;
+use crate::autopilot::{repair_room, stranded};
 use crate::cluster::Cluster;
 use crate::eligibility::{Facts, Site};
 use crate::liveness::Liveness;
@@ -11,6 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The default of a volume.
 pub const REPLICAS: usize = 3;
+/// Bounds the replicas that the planner places for all verdicts, times the nodes of the cluster.
+const TRIALS_MAX: usize = 50_000;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -27,6 +29,8 @@ pub struct Verdict {
     pub largest: String,
     /// Its bytes beyond what `heal` may put on the other machines.
     pub lacks_bytes: u64,
+    /// Its replicas that `heal` finds no target for, although their bytes fit in sum.
+    pub stranded: usize,
     /// Another machine has room, beside those that a partition has replicas on.
     pub has_spare: bool,
 }
@@ -34,6 +38,10 @@ pub struct Verdict {
 impl Verdict {
     /// One for each zone, kind and medium that has a node. None while a new leader awaits reports.
     pub fn all(cluster: &Cluster<'_>) -> Vec<Self> {
+        Self::within(cluster, TRIALS_MAX)
+    }
+
+    fn within(cluster: &Cluster<'_>, trials: usize) -> Vec<Self> {
         let mut pools: BTreeMap<_, Vec<Site<'_>>> = BTreeMap::new();
         for site in cluster.nodes().filter_map(|(kind, addr, _)| Site::of(cluster, kind, addr)) {
             if site.liveness() == Liveness::Unknown {
@@ -41,7 +49,8 @@ impl Verdict {
             }
             pools.entry((site.zone, site.kind, site.media)).or_default().push(site);
         }
-        pools.values().map(|nodes| Self::of(cluster, nodes)).collect()
+        let limit = trials / cluster.nodes().count().max(1) / pools.len().max(1);
+        pools.values().map(|nodes| Self::of(cluster, nodes, limit)).collect()
     }
 
     /// Those that are full. It costs little while no node is.
@@ -52,10 +61,11 @@ impl Verdict {
         if !all.any(|it| is_full(cluster, &it)) {
             return Vec::new();
         }
-        Self::all(cluster).into_iter().filter(Self::is_full).collect()
+        Self::within(cluster, 0).into_iter().filter(Self::is_full).collect()
     }
 
-    fn of(cluster: &Cluster<'_>, nodes: &[Site<'_>]) -> Self {
+    /// The planner places at most `limit` replicas.
+    fn of(cluster: &Cluster<'_>, nodes: &[Site<'_>], limit: usize) -> Self {
         let Site { zone, kind, media, .. } = nodes[0];
         let up = Vec::from_iter(nodes.iter().filter(|it| it.liveness().is_active()));
         let mut by_machine: BTreeMap<&str, u64> = BTreeMap::new();
@@ -64,10 +74,13 @@ impl Verdict {
             *bytes = bytes.saturating_add(node.usage().0);
         }
         let (largest, bytes) = by_machine.into_iter().max_by_key(|it| it.1).unwrap_or_default();
-        let others = up.iter().filter(|it| machine(it.addr) != largest);
-        let targets = others.clone().filter(|it| it.takes_replicas(cluster));
-        let room = sum(targets.map(|it| repair_room(cluster, it)));
-        let machines = BTreeSet::from_iter(others.map(|it| machine(it.addr)));
+        let (lost, others): (Vec<&Site<'_>>, Vec<&Site<'_>>) =
+            up.iter().copied().partition(|it| machine(it.addr) == largest);
+        let targets = others.iter().filter(|it| it.takes_replicas(cluster));
+        let lacks_bytes = bytes.saturating_sub(sum(targets.map(|it| repair_room(cluster, it))));
+        let has_spare =
+            BTreeSet::from_iter(others.iter().map(|it| machine(it.addr))).len() >= REPLICAS;
+        let is_planned = limit > 0 && has_spare && lacks_bytes == 0;
         let demand = Demand {
             kind,
             replicas: REPLICAS,
@@ -84,9 +97,14 @@ impl Verdict {
             full: up.iter().filter(|it| is_full(cluster, it)).count(),
             can_create: choose(cluster, &mut Selectors::default(), &demand, &mut || 0).is_ok(),
             largest: largest.to_owned(),
-            lacks_bytes: bytes.saturating_sub(room),
-            has_spare: machines.len() >= REPLICAS,
+            lacks_bytes,
+            stranded: if is_planned { stranded(cluster, &lost, &others, limit) } else { 0 },
+            has_spare,
         }
+    }
+
+    pub fn can_heal(&self) -> bool {
+        self.has_spare && self.lacks_bytes == 0 && self.stranded == 0
     }
 
     /// Full nodes are the reason why no partition can be created.

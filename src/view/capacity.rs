@@ -16,7 +16,7 @@ pub struct RoomView {
     pub medium: String,
     /// A partition of three replicas fits into the zone.
     pub can_create: bool,
-    /// The zone's other machines have room for the bytes of its largest one.
+    /// The zone's other machines can take the replicas of its largest one.
     pub can_heal: bool,
     /// All that, and what to add.
     pub text: String,
@@ -31,7 +31,12 @@ impl RoomView {
         };
         let healing = match it.lacks_bytes {
             _ if it.up == 0 => "no node is up".to_owned(),
-            0 if it.has_spare => "the largest machine can be healed".to_owned(),
+            0 if it.can_heal() => "the largest machine can be healed".to_owned(),
+            0 if it.has_spare => format!(
+                "healing machine {} finds no target for {}: add a node",
+                it.largest,
+                count(it.stranded, "replica")
+            ),
             0 => "no spare machine to heal three replicas on: add one".to_owned(),
             bytes => format!("healing machine {} lacks {}: add nodes", it.largest, size(bytes)),
         };
@@ -40,7 +45,7 @@ impl RoomView {
             kind: it.kind.word().to_owned(),
             medium: medium(it).unwrap_or_default(),
             can_create: it.can_create,
-            can_heal: it.has_spare && it.lacks_bytes == 0,
+            can_heal: it.can_heal(),
             text: format!("{}, {}: {creation}; {healing}", place(it), it.kind.word()),
         }
     }

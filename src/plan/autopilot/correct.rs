@@ -217,7 +217,7 @@ impl Planner<'_> {
         }
     }
 
-    fn target(
+    pub(super) fn target(
         &self,
         duty: Duty,
         part: &Part<'_>,

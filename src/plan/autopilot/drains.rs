@@ -19,7 +19,7 @@ use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 /// A drain's moves pause between their own attempts, so no past move rules anything out.
-static NO_HISTORY: LazyLock<History> = LazyLock::new(History::default);
+pub(super) static NO_HISTORY: LazyLock<History> = LazyLock::new(History::default);
 
 /// Why a replica gets no target now.
 #[derive(Clone, Debug, PartialEq)]

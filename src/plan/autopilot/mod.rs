@@ -8,7 +8,7 @@
 //! * `backlog.rs`: the partitions that need a move. `history.rs`: what recent moves rule out.
 //! * `planner.rs`: budgets. `correct.rs` works off the backlog, `level.rs` evens out bytes, `leaders.rs` leaders.
 //! * `drains.rs`: the same targets and budgets for the replicas that drains move.
-//! * `status.rs`, `reasons.rs`, `preview.rs`: what operators are shown.
+//! * `status.rs`, `reasons.rs`, `preview.rs`, `what_if_lost.rs`: what operators are shown.
 //!
 //! Invariant: no move forces a raft group unless [`Kept::heals_pairs`], and no node is removed. A round examines a bounded number of
 //! partitions.
@@ -31,6 +31,7 @@ mod reasons;
 mod status;
 #[cfg(test)]
 mod tests;
+mod what_if_lost;
 
 pub use brakes::explain;
 #[doc(hidden)]
@@ -45,6 +46,7 @@ pub use outages::meets_fuse;
 pub use planner::repair_room;
 pub use preview::{Preview, Snapshot, WhatIf};
 pub use status::{Cause, Obstacle, Progress, Proposal, Spread, Status};
+pub(crate) use what_if_lost::stranded;
 
 use crate::cluster::Cluster;
 use crate::model::{Autopilot, Duty, DutyMode, PartitionKey};
