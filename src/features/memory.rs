@@ -63,6 +63,7 @@ pub struct Memory {
     pub zones_checked: Checked,
     pub(crate) tolerance: BTreeMap<VolumeId, Tolerance>,
     pub(crate) forecast: super::diagnostics::run::forecast::Cache,
+    pub(crate) drain_ends: super::status::run::drain_ends::Cache,
     /// Since when each thing needs care.
     pub onsets: Onsets,
     /// Nodes from which raft leaders were moved before a restart.

@@ -1,7 +1,7 @@
 //! Drains and moves that an operator interrupts, or that meet each other.
 
 use crate::support::led;
-use crate::support::partition::{on_partition, AGED};
+use crate::support::partition::{on_partition, on_single_master, AGED};
 use cfs_master::model::Phase;
 use cfs_master::wire::opcode::Opcode;
 use cfs_sim::nodes::{Kind, Mishap, Write};
@@ -99,4 +99,31 @@ fn status_counts_the_replica_that_a_cancelled_move_leaves_on_a_drained_node() {
         assert!(drain["State"] == "failed" && drain["Left"] == 1, "{status}");
         assert_eq!(drain["Note"], "1 replica left: repeat the drain");
     });
+}
+
+#[test]
+fn the_time_left_of_a_drain_agrees_with_its_end() {
+    for kind in [Kind::Data, Kind::Meta] {
+        on_single_master(AGED, move |it| async move {
+            let old = it.holders(kind).pop().unwrap();
+            it.ask(&match kind {
+                Kind::Data => format!("/dataNode/decommission?addr={old}"),
+                Kind::Meta => format!("/metaNode/offline?addr={old}"),
+            })
+            .await;
+            let mut stated = Vec::new();
+            loop {
+                let drain = it.ask("/status?format=json").await["Work"][0].take();
+                if drain["Left"].as_u64().unwrap_or_default() == 0 {
+                    break;
+                }
+                stated.push(drain["SecsLeft"].as_u64().unwrap_or_else(|| panic!("{drain}")));
+                it.pass(5).await;
+            }
+            assert!(!stated.is_empty());
+            for (secs, taken) in stated.iter().rev().zip((5..).step_by(5)) {
+                assert!(secs.abs_diff(taken) <= 30 + taken / 3, "{kind:?}: {stated:?}");
+            }
+        });
+    }
 }

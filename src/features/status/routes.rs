@@ -2,7 +2,7 @@
 
 pub(crate) mod console;
 
-use super::run::standing;
+use super::run::{drain_ends, standing};
 use super::views::{
     DiskRow, Event, NodeDetails, NodeRow, Order, Outlook, PartitionList, PartitionRow, Selection,
     Summary, Top, VolumeRow, Work, ZoneRow,
@@ -112,9 +112,15 @@ fn unknown_node(addr: &str) -> ApiError {
     ApiError::new(code::DATA_NODE_NOT_EXISTS, format!("no node has the address {}", quoted(addr)))
 }
 
-fn explain_stalls<'a>(ctx: &Ctx, all: impl Iterator<Item = &'a mut Work>) {
+/// Adds when each drain ends, or what holds it up.
+async fn predict(ctx: &Ctx, all: Vec<&mut Work>) {
+    if all.iter().all(|it| it.kind != "drain") {
+        return;
+    }
+    let ends = drain_ends::get(&ctx.master).await.unwrap_or_default();
     look(ctx, |cluster| {
-        all.for_each(|it| {
+        all.into_iter().for_each(|it| {
+            it.take_end(&ends, cluster.wall_secs);
             it.explain_stall(cluster, |mv| {
                 ctx.master.live().moves.waits_for(mv).map(|it| it.why.clone())
             })
@@ -133,7 +139,7 @@ async fn summary(ctx: Ctx) -> Result<Reply, ApiError> {
     let autopilot = ctx.master.live().features.autopilot.clone();
     let mut summary =
         look(&ctx, |it| Summary::of(it, name, masters, &found(&ctx), &autopilot.status()));
-    explain_stalls(&ctx, summary.work.iter_mut());
+    predict(&ctx, summary.work.iter_mut().collect()).await;
     Ok(Reply::ok(&Outlook::of(summary, &zone_rows(&ctx))))
 }
 
@@ -223,10 +229,8 @@ async fn node(ctx: Ctx) -> Result<Reply, ApiError> {
     let addr = ctx.addr(&ctx.form()?).await?;
     let details = look(&ctx, |it| NodeDetails::of(it, &addr, &flash_down(&ctx, it)));
     let mut details = details.ok_or_else(|| unknown_node(&addr))?;
-    explain_stalls(
-        &ctx,
-        details.disks.iter_mut().flat_map(|it| &mut it.drain).chain(&mut details.drain),
-    );
+    let drains = details.disks.iter_mut().flat_map(|it| &mut it.drain).chain(&mut details.drain);
+    predict(&ctx, drains.collect()).await;
     details.node.version = ctx.master.node_releases.of(&addr);
     Ok(Reply::ok(&details))
 }

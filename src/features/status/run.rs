@@ -1,5 +1,6 @@
 //! What masters collect, and exchange beside the raft log.
 
+pub(crate) mod drain_ends;
 mod history;
 pub mod journal;
 pub mod standing;

@@ -126,6 +126,11 @@ impl Engine {
         }
     }
 
+    /// How long the move had been in its phase at the beginning.
+    pub(super) fn head_start(&self, mv: &Move) -> Duration {
+        Duration::from_secs(self.began_wall_secs.saturating_sub(mv.since).max(0).unsigned_abs())
+    }
+
     fn decide<T>(&mut self, decision: impl FnOnce(&mut Decisions<'_>) -> T) -> T {
         decision(&mut Decisions { moment: &self.moment(), live: &mut self.live, term: self.term })
     }

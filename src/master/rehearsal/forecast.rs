@@ -7,7 +7,7 @@ use crate::plan::forecast::Forecast;
 use std::time::Duration;
 
 /// Several hours of healing without a pause.
-const STEPS_MAX: usize = 10_000;
+pub(super) const STEPS_MAX: usize = 10_000;
 /// Beyond the autopilot's wait, `heal` pauses for no longer than this.
 const PAUSE_MAX: Duration = Duration::from_secs(900);
 
@@ -59,7 +59,10 @@ fn has_ended(engine: &Engine) -> bool {
     // A drain may continue for days.
     let is_repairing = engine.state.moves.values().any(|it| it.duty == Some(Duty::Heal));
     let is_done = !has_work && !is_repairing && !engine.pilot.is_behind();
+    has_stalled(engine) || (is_done && engine.impact.short() == 0)
+}
+
+pub(super) fn has_stalled(engine: &Engine) -> bool {
     let wait = Duration::from_secs(record_of(&engine.state).settings.wait_secs);
-    let has_stalled = engine.jobs.is_empty() && engine.now > engine.active_at + wait + PAUSE_MAX;
-    has_stalled || (is_done && engine.impact.short() == 0)
+    engine.jobs.is_empty() && engine.now > engine.active_at + wait + PAUSE_MAX
 }

@@ -4,10 +4,12 @@
 //! * `world.rs`: nodes as sizes and leaders. `snapshot.rs`: the copy, and its file. `live.rs` takes it.
 //! * `engine.rs`: the master's side of a step, with `drains.rs`. `nodes.rs`: the nodes' side. `traffic.rs`: how long copies take.
 //! * `events.rs`: what can be made to happen. `impact.rs`: what clients lose.
-//! * `plan.rs`, `timeline.rs`, `forecast.rs`: the results.
+//! * `plan.rs`, `timeline.rs`, `forecast.rs`, `drain_ends.rs`: the results. `cache.rs` bounds the cost of the last two.
 //!
 //! Not modelled: client writes, new partitions, and requests that fail although their node is up.
 
+mod cache;
+mod drain_ends;
 mod drains;
 mod engine;
 mod events;
@@ -23,6 +25,8 @@ mod timeline;
 mod traffic;
 mod world;
 
+pub(crate) use cache::Cache;
+pub(crate) use drain_ends::{drain_ends, open_drains, DrainEnds, Drained};
 pub use engine::Engine;
 pub use events::Event;
 pub(crate) use forecast::forecast;

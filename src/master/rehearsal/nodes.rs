@@ -226,11 +226,8 @@ impl Engine {
                     false => 0,
                 };
                 self.verified = self.verified.saturating_add(size / 100 * percent);
-                (
-                    true,
-                    size / 100 * percent,
-                    now + proof_takes(mv.task, size) * u32::from(mv.phase != Phase::Leaving),
-                )
+                let wait = proof_takes(mv.task, size) * u32::from(mv.phase != Phase::Leaving);
+                (true, size / 100 * percent, now + wait.saturating_sub(self.head_start(mv)))
             }
             // A meta replica gets its snapshot while the master waits to verify it.
             (_, None) => {
@@ -240,7 +237,9 @@ impl Engine {
                 } else {
                     0
                 });
-                (false, size, now)
+                let is_data = mv.kind == PartitionKind::Data;
+                let done = is_data.then(|| self.world.copied.remove(&key.1)).flatten();
+                (false, size.saturating_sub(done.unwrap_or_default()), now)
             }
         };
         self.jobs.insert(key, Job { verifies, ends, bytes, left: bytes, until });

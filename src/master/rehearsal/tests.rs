@@ -4,7 +4,9 @@ use super::*;
 use crate::limits::GIB;
 use crate::model::{DataPartition, Duty, DutyMode, PartitionKey, PartitionKind, ReplicaDisk};
 use crate::plan::autopilot::Obstacle;
+use crate::plan::capacity::Verdict;
 use crate::plan::moves::drain::node::{self, NodeDecommission};
+use crate::plan::world::choices::for_all;
 use crate::plan::world::{self, data_addr};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -69,11 +71,42 @@ fn a_rehearsal_continues_a_drain_within_the_room_of_heal() {
         let (mut engine, addr) = (Engine::new(cluster(used_gib).0, 0), data_addr(1, 1));
         let request = NodeDecommission { addr: addr.clone(), ..NodeDecommission::default() };
         engine.commit(|it, txn| node::queue(txn, &request, it.cluster.wall_secs)).unwrap();
+        let ends = drain_ends(engine.snapshot(), &|| false);
+        assert_eq!(drain_ends(engine.snapshot(), &|| true), DrainEnds::new());
+        let mut emptied_at = None;
         while engine.now < Duration::from_secs(20_000) {
             engine.step(Duration::MAX);
+            if engine.state.data_partition_count_on(&addr) == 0 {
+                emptied_at.get_or_insert(engine.moment().wall_secs);
+            }
         }
         assert_eq!(engine.state.data_partition_count_on(&addr), left, "at {used_gib} GiB");
+        match (ends[&(addr, String::new())], emptied_at) {
+            (Some(end), Some(at)) => assert!((at..at + 120).contains(&end), "{end}, {at}"),
+            (end, at) => assert_eq!(end, at),
+        }
     }
+}
+
+/// Nodes that already have a partition's other replicas have room that does not help.
+#[test]
+fn the_room_verdict_agrees_with_a_rehearsal_of_the_loss() {
+    for_all(|choose| {
+        let ((mut snapshot, keys), lost) = (cluster(200), data_addr(1, 1));
+        let used = [900].into_iter().chain((0..4).map(|_| choose.one([200, 890])));
+        let used = Vec::from_iter(used);
+        for (n, used) in (1..).zip(&used) {
+            snapshot.world.nodes.get_mut(&data_addr(1, n)).unwrap().disks[0].used = used * GIB;
+        }
+        let engine = Engine::new(snapshot.clone(), 0);
+        let verdict = Verdict::all(&engine.moment().view(&engine.live.reports)).remove(0);
+        snapshot.world.nodes.get_mut(&lost).unwrap().link = Link::Down;
+        let stuck = forecast(snapshot, vec![lost], || false).obstacles(&keys);
+        if verdict.lacks_bytes == 0 {
+            assert_eq!(verdict.stranded, stuck.values().sum::<usize>(), "{used:?}");
+        }
+        assert!(stuck.is_empty() || !verdict.can_heal(), "{used:?}");
+    });
 }
 
 #[test]

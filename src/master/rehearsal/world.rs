@@ -1,7 +1,7 @@
 //! What the nodes of a rehearsal have.
 
 use crate::ids::PartitionId;
-use crate::model::{PartitionKey, PartitionKind, PartitionStatus};
+use crate::model::{PartitionKey, PartitionKind, PartitionStatus, Phase};
 use crate::plan::broken;
 use crate::plan::cluster::Cluster;
 use crate::plan::life::Life;
@@ -102,6 +102,9 @@ pub struct World {
     pub nodes: BTreeMap<String, Node>,
     pub data: BTreeMap<PartitionId, Partition>,
     pub meta: BTreeMap<PartitionId, Partition>,
+    /// The bytes that the data copies in flight at the beginning have already transferred.
+    #[serde(default)]
+    pub copied: BTreeMap<PartitionId, u64>,
 }
 
 impl World {
@@ -116,6 +119,13 @@ impl World {
         }
         for mp in cluster.state.meta_partitions.values() {
             it.add(cluster, &**mp, memory.of(cluster, mp), |_| None);
+        }
+        let moves = cluster.state.moves.values();
+        for mv in moves.filter(|it| (it.kind, it.phase) == (PartitionKind::Data, Phase::Repairing))
+        {
+            let reported = cluster.reports.data_partition(mv.partition);
+            let target = reported.and_then(|it| it.replica(&mv.to.addr));
+            it.copied.extend(target.map(|it| (mv.partition, it.contents.used)));
         }
         it
     }

@@ -2,6 +2,7 @@
 
 use super::drains;
 use crate::ids::PartitionId;
+use crate::master::rehearsal::DrainEnds;
 use crate::model::{Duty, DutyMode, Ending, Move, PartitionKind, PastMove, Phase, ScrubRun};
 use crate::plan::autopilot::{explain, record_of, Progress, Status};
 use crate::plan::cluster::Cluster;
@@ -10,6 +11,8 @@ use crate::view::moves::progress;
 use serde::{Deserialize, Serialize};
 
 const STALLED_SECS: i64 = 20;
+/// The time left of a drain that takes longer than its forecast, until the next one.
+const OVERDUE_SECS: i64 = 10;
 /// An empty partition takes about as long as copying so many bytes.
 const PARTITION_OVERHEAD_BYTES: f64 = (1u64 << 30) as f64;
 
@@ -109,6 +112,17 @@ impl Work {
             bytes_done: run.bytes_read,
             ..work.estimated(cluster.wall_secs.saturating_sub(run.started))
         }
+    }
+
+    /// Takes a drain's time left from the forecast. If that lacks it, the rate so far counts, once a replica has left.
+    pub(crate) fn take_end(&mut self, ends: &DrainEnds, wall_secs: i64) {
+        if self.kind != "drain" || !matches!(self.state, WorkState::Queued | WorkState::Running) {
+            return;
+        }
+        self.secs_left = match ends.get(&(self.node.clone(), self.disk.clone())) {
+            Some(end) => end.map(|at| (at - wall_secs).max(OVERDUE_SECS).unsigned_abs()),
+            None => self.secs_left.filter(|_| self.done > 0),
+        };
     }
 
     /// Says what holds up a drain whose moves have all been waiting for a while. Its end is unknown then.
