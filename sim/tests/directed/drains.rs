@@ -113,16 +113,19 @@ fn the_time_left_of_a_drain_agrees_with_its_end() {
             .await;
             let mut stated = Vec::new();
             loop {
-                let drain = it.ask("/status?format=json").await["Work"][0].take();
+                let drain = it.ask("/status?format=json").await["Work"][0].clone();
                 if drain["Left"].as_u64().unwrap_or_default() == 0 {
                     break;
                 }
-                stated.push(drain["SecsLeft"].as_u64().unwrap_or_else(|| panic!("{drain}")));
+                // A drain that says what holds it up states no time.
+                assert!(drain["SecsLeft"].is_u64() || drain["Note"] != "", "{drain}");
+                stated.push(drain["SecsLeft"].as_u64());
                 it.pass(5).await;
             }
-            assert!(!stated.is_empty());
+            assert!(stated[0].is_some(), "{kind:?}: {stated:?}");
             for (secs, taken) in stated.iter().rev().zip((5..).step_by(5)) {
-                assert!(secs.abs_diff(taken) <= 30 + taken / 3, "{kind:?}: {stated:?}");
+                let error = secs.map_or(0, |it| it.abs_diff(taken));
+                assert!(error <= 30 + taken / 3, "{kind:?}: {stated:?}");
             }
         });
     }

@@ -97,7 +97,7 @@ fn a_stop_that_waits_for_a_damaged_replica_names_the_repair() {
         it.cluster.fleet().damage(&hosts[0], it.id, 1_025, Damage::Rot(1));
         scrub(&it, "&deep=true").await;
         for (host, waits) in [(&hosts[0], false), (&hosts[1], true)] {
-            let view = it.ask(&format!("/okToStop?addr={host}")).await;
+            let view = it.ask(&format!("/okToStop?addr={host}&format=json")).await;
             assert_eq!(view["Blocked"][0]["Damaged"] == true, waits, "{view}");
         }
     });

@@ -74,6 +74,7 @@ impl Engine {
             ..BadDiskStat::default()
         };
         let it = self.live.reports.data_node_mut(addr);
+        it.start_time = node.started;
         (it.heard_at, it.total, it.used, it.partitions) = common;
         (it.available, it.partition_count) =
             (total.saturating_sub(it.used), node.replicas.len() as u32);

@@ -91,6 +91,7 @@ fn a_rehearsal_continues_a_drain_within_the_room_of_heal() {
 /// Nodes that already have a partition's other replicas have room that does not help.
 #[test]
 fn the_room_verdict_agrees_with_a_rehearsal_of_the_loss() {
+    let stranded = std::cell::Cell::new(0);
     for_all(|choose| {
         let ((mut snapshot, keys), lost) = (cluster(200), data_addr(1, 1));
         let used = [900].into_iter().chain((0..4).map(|_| choose.one([200, 890])));
@@ -106,7 +107,9 @@ fn the_room_verdict_agrees_with_a_rehearsal_of_the_loss() {
             assert_eq!(verdict.stranded, stuck.values().sum::<usize>(), "{used:?}");
         }
         assert!(stuck.is_empty() || !verdict.can_heal(), "{used:?}");
+        stranded.set(stranded.get() + verdict.stranded);
     });
+    assert!(stranded.get() > 0);
 }
 
 #[test]

@@ -62,6 +62,9 @@ pub struct Node {
     pub failing: Vec<u64>,
     #[serde(default)]
     pub release: Release,
+    /// When a data node's process started. The proof of a copy in flight holds only for that process.
+    #[serde(default)]
+    pub started: i64,
 }
 
 impl Node {
@@ -235,6 +238,7 @@ fn reported(cluster: &Cluster<'_>, kind: PartitionKind, addr: &str) -> Node {
         return Node { disks: vec![Disk::new("", report.total, report.used)], ..node };
     }
     let report = cluster.data_node(addr);
+    node.started = report.start_time;
     node.disks.extend(report.disk_stats.iter().map(|it| Disk {
         status: PartitionStatus(it.status as i8),
         ..Disk::new(&it.disk_path, it.total, it.used)
