@@ -362,7 +362,7 @@ impl fmt::Display for Reason {
             SlowFlush { to } => write!(f, "the copy is correct; {to} gets {} s to write it to disk, because the old disk has no room for a backup", ON_SLOW_DISK_AFTER.as_secs()),
             AppendsPaused => write!(f, "it takes no appends for about two minutes after a move, until all clients know its hosts"),
             Backoff { secs } => write!(f, "waiting {} after the previous move", age(*secs)),
-            NodeMayReturn { secs } => write!(f, "the autopilot rebuilds its replicas unless it is back within {}", age(*secs)),
+            NodeMayReturn { secs } => write!(f, "the autopilot declares it lost unless it is back within {}, and then rebuilds the replicas that it can", age(*secs)),
             LatePacket => write!(f, "a packet from an earlier request may still be in flight"),
             LateCopy => write!(f, "the last copy request may still be running"),
 

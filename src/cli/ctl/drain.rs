@@ -31,7 +31,7 @@ pub struct Options {
     /// Wait until the drain has ended, and show progress. Exits 1 if it fails. Ctrl-C only stops the wait.
     #[arg(long)]
     wait: bool,
-    /// Move only this many replicas. A node that is left empty is still removed.
+    /// Move only this many replicas. `node drain` still removes a node that is left empty.
     #[arg(long, value_parser = clap::value_parser!(i32).range(1..))]
     count: Option<i32>,
     /// Compare every byte of each new data replica.
