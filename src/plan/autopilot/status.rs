@@ -85,7 +85,7 @@ impl Obstacle {
         match self {
             Self::NoQuorum => "no raft quorum or leader; start the nodes, or run: cfs-master ctl recover ADDR",
             Self::NoHealthyCopy => "no healthy replica to copy from, or the faulty one may have the only correct version, by a scrub's finding, a restart of the others, or a last size that is larger or unknown; start its node, or choose one, remove the others and add new ones",
-            Self::NoTarget => "no spare node with room; add nodes or free space",
+            Self::NoTarget => "no eligible node is left, or none has room; add nodes or free space",
             Self::CommonCause => "many running nodes have lost replicas; check their disks, or replace the replicas: cfs-master ctl autopilot run heal",
             Self::Forbidden => "a host needs an upgrade (NODE_VERSION in health), or moves of meta partitions are disabled; to enable those: cfs-master ctl settings set ForbidMpDecommission false",
             Self::SingleReplica => "a single replica moves only on request, because that blocks writes",

@@ -218,6 +218,13 @@ impl Triage<'_> {
                     ),
                 )
             }
+            Some(Reason::NodeHeld { node, brake }) if (1..all).contains(&loss.moving) => {
+                let text = format!(
+                    "some replicas are being rebuilt, but not those of {node}, because {}",
+                    explain(brake)
+                );
+                (text, remedy.by_hand.clone())
+            }
             _ if loss.moving > 0 => {
                 let text = format!(
                     "rebuilding is in progress: {} with {} left{takes}",

@@ -38,22 +38,18 @@ impl Triage<'_> {
 
     fn outage(&mut self, nodes: &BTreeSet<&str>, secs: Option<u64>, all_down: &BTreeSet<&str>) {
         let (cx, record) = (self.cx, record_of(self.cx.cluster.state));
-        let first = nodes
-            .iter()
-            .find(|it| record.outages.contains_key(**it))
-            .or(nodes.first())
-            .copied()
-            .unwrap_or_default();
-        let (loss, reason) = (
-            Loss::of(&cx, nodes, true, &|_, _, _| true),
-            cx.autopilot.reason_of_outage(&record, first),
-        );
-        let reason = match reason {
-            Reason::NodeMayReturn { .. } if meets_fuse(&cx.cluster, &record, first) => {
-                Reason::NodeHeld { node: first.into(), brake: Brake::Fuse }
+        let holders = nodes.iter().copied().filter(|it| record.outages.contains_key(*it));
+        let first = holders.clone().next().or(nodes.first().copied()).unwrap_or_default();
+        let loss = Loss::of(&cx, nodes, true, &|_, _, _| true);
+        let reason_of = |addr: &str| match cx.autopilot.reason_of_outage(&record, addr) {
+            Reason::NodeMayReturn { .. } if meets_fuse(&cx.cluster, &record, addr) => {
+                Reason::NodeHeld { node: addr.into(), brake: Brake::Fuse }
             }
             reason => reason,
         };
+        // A brake can hold some of the nodes only, for example the meta nodes.
+        let held = holders.map(reason_of).find(|it| matches!(it, Reason::NodeHeld { .. }));
+        let reason = held.unwrap_or_else(|| reason_of(first));
         let by_hand = match reason {
             Reason::NodeHeld { .. } => (
                 "check power and network, and start what is down. Only if it is permanently lost:",

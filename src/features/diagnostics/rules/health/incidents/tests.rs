@@ -2,7 +2,8 @@ use super::super::{mutes, symptoms, Known, Masters, Muted};
 use super::*;
 use crate::ids::NodeId;
 use crate::model::{
-    Damage, DataNode, DataPartition, Finding, MetaNode, PartitionKind, ReplicaDisk, Silence,
+    Autopilot, Brake, Damage, DataNode, DataPartition, Duty, DutyMode, Finding, MetaNode, Outage,
+    PartitionKind, ReplicaDisk, Silence,
 };
 use crate::plan::autopilot::Obstacle;
 use crate::plan::data_partition::check_volume;
@@ -75,6 +76,24 @@ fn a_dead_node_explains_its_partitions_and_a_second_one_changes_the_remedy() {
     let [new, old] = &incidents(&mut world).try_into().unwrap();
     assert!(new.cause.contains("10.1.1.2") && old.effect.contains("no quorum"), "{new:?}");
     assert_eq!(new.command, "cfs-master ctl recover 10.1.1.2:17310 10.1.1.3:17310");
+}
+
+#[test]
+fn a_brake_on_any_node_of_an_incident_needs_an_approval() {
+    for held in [3, 4] {
+        let (mut world, dp) = world();
+        pass_without(&mut world, &dp, &[3, 4]);
+        let mut record = Autopilot::default();
+        record.settings.set_mode(&[Duty::Heal], DutyMode::On);
+        for n in [3, 4] {
+            let brake = (n == held).then_some(Brake::Fuse);
+            let outage = Outage { brake, is_lost: brake.is_none(), ..Outage::default() };
+            record.outages.insert(data_addr(1, n), outage);
+        }
+        world.put(record);
+        let [it] = &incidents(&mut world).try_into().unwrap();
+        assert!(it.command.starts_with("cfs-master ctl autopilot approve"), "{it:?}");
+    }
 }
 
 #[test]
