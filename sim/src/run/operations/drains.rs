@@ -55,9 +55,14 @@ impl Desk {
         self.order(&format!("/dataPartition/create?name={VOLUME}&count=2&force=true")).await?;
         self.is_removed_once_empty(addr).await?;
         for (_, past) in self.state().past_moves.range(first..) {
-            // An attempt without a target has waited for room. An overwrite can spoil a copy that was not primed.
+            // An attempt without a target has waited for room.
+            // A node may truncate its log before a copy without priming ends, and overwrites then spoil that copy.
             let is_unprimed = past.last.steps.iter().any(|it| it.step.contains("without priming"));
+            let is_spoiled = is_unprimed
+                && past.last.failures == 1
+                && past.last.error.contains(" differs from ");
             let is_smooth = past.last.attempts.iter().all(|it| it.to.is_empty() && has_waited)
+                || is_spoiled
                 || self.fails_over
                 || (is_unprimed && has_waited);
             let is_proven = !is_full || past.last.transfer.evidence == Some(Evidence::Bytes);
