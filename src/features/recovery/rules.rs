@@ -2,12 +2,11 @@
 
 use crate::ids::{PartitionId, VolumeId};
 use crate::model::{DataPartition, Move, PartitionKey, PartitionKind, PastMove, Phase};
-use crate::plan::broken::is_broken;
 use crate::plan::cluster::Cluster;
 use crate::plan::copies::unverified;
 use crate::plan::life::Life;
 use crate::plan::margin::quorum;
-use crate::plan::moves::allowed::{is_healthy, lacks_replica};
+use crate::plan::moves::allowed::{lacks_replica, stalls_pair};
 use crate::plan::moves::attempts::Paused;
 use crate::plan::partition::{is_lost, is_reported, life, Partition};
 use crate::plan::volume::may_be_removed;
@@ -101,18 +100,6 @@ fn look<P: Partition>(
     let left = stay.iter().filter(lives).map(|host| (*host).clone()).collect();
     let broken = Broken { of, volume, lost: lost.into_iter().cloned().collect(), left };
     (!broken.lost.is_empty()).then(|| (broken, quorum(partition, stay.len()).holds()))
-}
-
-/// The node has stopped this one of two data replicas because its disk is broken. No move can replace it.
-/// Most of its files may be readable, so it counts as lost only beside a healthy replica.
-fn stalls_pair(cluster: &Cluster<'_>, (kind, id): PartitionKey, host: &str) -> bool {
-    let dp = cluster.state.data_partitions.get(&id).filter(|_| kind == PartitionKind::Data);
-    dp.is_some_and(|dp| {
-        dp.hosts.len() == 2
-            && dp.hosts.iter().any(|other| is_healthy(cluster, dp, other))
-            && is_broken(cluster, dp, host)
-            && life(cluster, &**dp, host) == Life::Dead
-    })
 }
 
 /// A host that may still have the last replica of a data partition: it is unreachable, but was not named as lost.

@@ -1,6 +1,7 @@
 //! Whether a data partition may lose or gain a replica.
 
 use super::BACK_WITHIN;
+use crate::broken::is_broken;
 use crate::capability::may_copy;
 use crate::cluster::Cluster;
 use crate::copies::is_complete;
@@ -8,7 +9,9 @@ use crate::data_partition::{leader, life, live_hosts};
 use crate::eligibility::{Chooser, NewReplica, Site, LEFTOVER, MEDIUM, RELEASE};
 use crate::life::Life;
 use crate::liveness::Liveness;
-use crate::model::{DataPartition, InternedList, Move, PartitionKind, PartitionStatus};
+use crate::model::{
+    DataPartition, InternedList, Move, PartitionKey, PartitionKind, PartitionStatus,
+};
 use crate::mutants::mutant;
 pub use crate::partition::has_unheard_hosts;
 use crate::partition::{count_hosts, counts_since, members, spread, Partition};
@@ -33,6 +36,19 @@ pub fn is_healthy(cluster: &Cluster<'_>, dp: &DataPartition, addr: &str) -> bool
         reported.is_some_and(|r| r.status != PartitionStatus::UNAVAILABLE && r.is_repaired());
     good && life(cluster, dp, addr) == Life::Live
         && cluster.reports.data_liveness(addr, cluster.now) == Liveness::Active
+}
+
+/// The node has stopped this one of two data replicas because its disk is broken. No move can replace it.
+/// Most of its files may be readable, so it counts as lost only beside a healthy replica.
+#[doc(hidden)]
+pub fn stalls_pair(cluster: &Cluster<'_>, (kind, id): PartitionKey, host: &str) -> bool {
+    let dp = cluster.state.data_partitions.get(&id).filter(|_| kind == PartitionKind::Data);
+    dp.is_some_and(|dp| {
+        dp.hosts.len() == 2
+            && dp.hosts.iter().any(|other| is_healthy(cluster, dp, other))
+            && is_broken(cluster, dp, host)
+            && life(cluster, &**dp, host) == Life::Dead
+    })
 }
 
 /// The node has been down for so short a time that it may only be restarting.

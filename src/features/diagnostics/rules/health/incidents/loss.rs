@@ -9,9 +9,12 @@ use crate::mutants::mutant;
 use crate::plan::autopilot::{explain, record_of, Obstacle};
 use crate::plan::capability::MOVES;
 use crate::plan::cluster::Cluster;
+use crate::plan::copies::unverified;
+use crate::plan::liveness::Liveness;
+use crate::plan::moves::allowed::stalls_pair;
 use crate::plan::moves::origin::Origin;
 use crate::plan::moves::precedence::is_stalled;
-use crate::plan::partition::{Partition, Trouble};
+use crate::plan::partition::{is_lost, Partition, Trouble};
 use crate::plan::waits::Reason;
 use crate::plan::writes::{Budgets, Outlook};
 use crate::view::incident::Incident;
@@ -36,6 +39,8 @@ pub struct Loss {
     pub without_quorum: usize,
     /// Those of them that `recover` can continue on a surviving replica.
     pub recoverable: usize,
+    /// The hosts of those that `recover` accepts as lost. They can belong to several incidents.
+    gone: BTreeSet<String>,
     /// Working partitions that cannot be rebuilt until nodes are upgraded.
     too_old: usize,
     moving: usize,
@@ -70,7 +75,10 @@ impl Loss {
             if !Quorum::new(voting, hosts).holds()
                 || checked.is_some_and(|it| it.trouble == Trouble::NoMajority)
             {
-                loss.recoverable += usize::from(kind == PartitionKind::Data && hosts > lost);
+                if kind == PartitionKind::Data && hosts > lost {
+                    loss.recoverable += 1;
+                    loss.gone.extend(gone_hosts(cluster, id).cloned());
+                }
                 return loss.without_quorum += 1;
             }
             *loss.working.entry(left).or_default() += 1;
@@ -188,6 +196,16 @@ pub struct Remedy<'a> {
     pub by_hand: (&'a str, String),
 }
 
+/// The hosts of a data partition that are down, or run without their replica.
+fn gone_hosts<'a>(cluster: &'a Cluster<'_>, id: PartitionId) -> impl Iterator<Item = &'a String> {
+    let (key, dp) = ((PartitionKind::Data, id), &cluster.state.data_partitions[&id]);
+    dp.hosts.iter().filter(move |host| match cluster.reports.data_liveness(host, cluster.now) {
+        Liveness::Active if unverified(cluster.state, key) == Some(host) => false,
+        Liveness::Active => is_lost(cluster, &**dp, host) || stalls_pair(cluster, key, host),
+        liveness => liveness == Liveness::Inactive,
+    })
+}
+
 impl Triage<'_> {
     /// An incident without its cause.
     pub(super) fn tell(&self, loss: &Loss, nodes: &BTreeSet<&str>, remedy: Remedy<'_>) -> Incident {
@@ -277,11 +295,12 @@ impl Triage<'_> {
         }
         if loss.without_quorum > 0 {
             next.push("Partitions without a quorum wait for their replicas".into());
-            action = if loss.recoverable > 0 {
+            action = if !loss.gone.is_empty() {
+                let gone = loss.gone.iter().map(String::as_str).collect();
                 next.extend(
                     is_held.then(|| format!("To rebuild the others: {}", remedy.by_hand.1)),
                 );
-                ("bring the replicas back now, which loses nothing. Only if they are permanently lost, preview a recovery:", with_nodes(&cx.cluster, &["recover"], nodes))
+                ("bring the replicas back now, which loses nothing. Only if they are permanently lost, preview a recovery:", with_nodes(&cx.cluster, &["recover"], &gone))
             } else if is_held {
                 ("bring the replicas back now: no command can recover those without a quorum. If that takes long, rebuild the others:", remedy.by_hand.1)
             } else {
