@@ -30,7 +30,6 @@ impl RoomView {
             _ => format!("no volume of three replicas fits: {}", remedy(it)),
         };
         let healing = match it.lacks_bytes {
-            _ if it.up == 0 => "no node is up".to_owned(),
             0 if it.can_heal() => "the largest machine can be healed".to_owned(),
             0 if it.has_spare => format!(
                 "healing machine {} finds no target for {}: add a node",
@@ -40,13 +39,17 @@ impl RoomView {
             0 => "no spare machine to heal three replicas on: add one".to_owned(),
             bytes => format!("healing machine {} lacks {}: add nodes", it.largest, size(bytes)),
         };
+        let answer = match it.up {
+            0 => "no node is up".to_owned(),
+            _ => format!("{creation}; {healing}"),
+        };
         Self {
             zone: it.zone.clone(),
             kind: it.kind.word().to_owned(),
             medium: medium(it).unwrap_or_default(),
             can_create: it.can_create,
             can_heal: it.can_heal(),
-            text: format!("{}, {}: {creation}; {healing}", place(it), it.kind.word()),
+            text: format!("{}, {}: {answer}", place(it), it.kind.word()),
         }
     }
 }
