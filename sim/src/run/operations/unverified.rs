@@ -6,6 +6,9 @@ use super::Judged;
 use cfs_master::ids::PartitionId;
 use serde_json::Value;
 
+/// The leader rebuilds a changed view within this time.
+const VIEW_AGE_SECS: i64 = 6;
+
 impl Desk {
     pub(super) async fn clients_see_whole_replicas(&mut self, volume: &str, id: u64) -> Judged {
         let view = self.ask(&format!("/client/partitions?name={volume}")).await;
@@ -15,8 +18,14 @@ impl Desk {
         let lacking =
             hosts.flatten().filter_map(Value::as_str).find(|host| self.lacks_data(host, id));
         // The old replica misses appends once it has left, and views are some seconds old.
-        let is_host = |host: &&str| self.state().data_partitions[&PartitionId(id)].has_host(host);
-        let lacking = lacking.filter(is_host);
+        // If its node is added again at once, the churn checks that it serves no stale bytes.
+        let (state, wall) = (self.state(), self.env.wall().secs());
+        let has_just_left = |host: &str| {
+            let mut past = state.past_moves.values().filter(|it| wall - it.ended <= VIEW_AGE_SECS);
+            past.any(|it| it.partition.0 == id && it.last.from == host)
+        };
+        let dp = &state.data_partitions[&PartitionId(id)];
+        let lacking = lacking.filter(|host| dp.has_host(host) && !has_just_left(host));
         self.expect(
             lacking.is_none(),
             format!("no client is sent to {lacking:?} for partition {id}"),
