@@ -5,12 +5,16 @@ use crate::master::Master;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+/// The rehearsal of a larger cluster would be truncated, so it is not started.
+const PARTITIONS_MAX: usize = 50_000;
+
 pub(crate) type Cache = rehearsal::Cache<BTreeSet<Drained>, DrainEnds>;
 
-/// `None`: no drain runs, or the forecast is not ready.
+/// `None`: no drain runs, the cluster is large, or the forecast is not ready.
 pub(crate) async fn get(master: &Arc<Master>) -> Option<Arc<DrainEnds>> {
-    let open = open_drains(&master.state());
-    if open.is_empty() {
+    let state = master.state();
+    let open = open_drains(&state);
+    if open.is_empty() || state.data_partitions.len() > PARTITIONS_MAX {
         master.live().features.drain_ends.clear();
         return None;
     }
