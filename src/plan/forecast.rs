@@ -1,5 +1,5 @@
 //! What `heal` will do about the replicas that are lost now: how long it takes, and what it cannot rebuild.
-//! The rehearsal engine computes it.
+//! Also when drains end. The rehearsal engine computes both.
 
 use crate::autopilot::Obstacle;
 use crate::model::PartitionKey;
@@ -8,6 +8,12 @@ use std::ops::Range;
 
 /// In a rehearsal reports arrive at once. Real moves wait for them, however small the replicas are.
 const SECS_MIN: u64 = 60;
+
+/// A node's address, and the path of a disk unless the whole node is drained.
+pub type Drained = (String, String);
+
+/// The Unix time at which each drain succeeds. `None`: it needs an operator. A truncated forecast omits drains.
+pub type DrainEnds = BTreeMap<Drained, Option<i64>>;
 
 #[derive(Debug, Default)]
 #[non_exhaustive]

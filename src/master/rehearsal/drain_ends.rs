@@ -3,16 +3,11 @@
 use super::forecast::{has_stalled, STEPS_MAX};
 use super::{Engine, Snapshot};
 use crate::model::DecommissionStatus as Status;
+use crate::plan::forecast::{DrainEnds, Drained};
 use crate::plan::moves::drain::meta;
 use crate::state::State;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
-
-/// A node's address, and the path of a disk unless the whole node is drained.
-pub(crate) type Drained = (String, String);
-
-/// The Unix time at which each drain succeeds. `None`: it needs an operator. A truncated forecast omits drains.
-pub(crate) type DrainEnds = BTreeMap<Drained, Option<i64>>;
 
 /// Those that are running or queued.
 pub(crate) fn open_drains(state: &State) -> BTreeSet<Drained> {

@@ -26,7 +26,7 @@ mod traffic;
 mod world;
 
 pub(crate) use cache::Cache;
-pub(crate) use drain_ends::{drain_ends, open_drains, DrainEnds, Drained};
+pub(crate) use drain_ends::{drain_ends, open_drains};
 pub use engine::Engine;
 pub use events::Event;
 pub(crate) use forecast::forecast;

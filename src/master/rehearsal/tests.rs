@@ -72,7 +72,7 @@ fn a_rehearsal_continues_a_drain_within_the_room_of_heal() {
         let request = NodeDecommission { addr: addr.clone(), ..NodeDecommission::default() };
         engine.commit(|it, txn| node::queue(txn, &request, it.cluster.wall_secs)).unwrap();
         let ends = drain_ends(engine.snapshot(), &|| false);
-        assert_eq!(drain_ends(engine.snapshot(), &|| true), DrainEnds::new());
+        assert_eq!(drain_ends(engine.snapshot(), &|| true), BTreeMap::new());
         let mut emptied_at = None;
         while engine.now < Duration::from_secs(20_000) {
             engine.step(Duration::MAX);

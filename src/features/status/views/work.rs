@@ -2,10 +2,10 @@
 
 use super::drains;
 use crate::ids::PartitionId;
-use crate::master::rehearsal::DrainEnds;
 use crate::model::{Duty, DutyMode, Ending, Move, PartitionKind, PastMove, Phase, ScrubRun};
 use crate::plan::autopilot::{explain, record_of, Progress, Status};
 use crate::plan::cluster::Cluster;
+use crate::plan::forecast::DrainEnds;
 use crate::plan::reports::sum;
 use crate::view::moves::progress;
 use serde::{Deserialize, Serialize};
