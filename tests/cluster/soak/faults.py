@@ -16,7 +16,7 @@ from ..verdict import say
 from .journal import TRANSIENT, count, fail, spawn, until
 from .lab import WITH_PAIRS, Lab
 from .nodes import DISK_GIB, Node
-from .power import Synced
+from .power import Synced, are_witnesses
 from .watch import Watch
 
 Dice = random.Random
@@ -279,6 +279,7 @@ class Faults:
             and node.replicas(partition)
             and len(hosts) == 3
             and set(hosts) - steady == {node.addr}
+            and are_witnesses(set(hosts) & steady, partition)
         }
 
     def _used_disk(self, node: Node, dice: Dice) -> Path | None:

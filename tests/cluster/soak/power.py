@@ -1,13 +1,37 @@
 """A power loss of a data node: it keeps its applied index, but not its last overwrites."""
 
 import contextlib
+import json
+from collections.abc import Iterable
 from pathlib import Path
 
 from ..disks import extent_sizes
-from ..packets import TINY_EXTENTS
+from ..packets import OK, TINY_EXTENTS, Op, Request, exchange
+from ..verdict import Unavailable
 
 # Each extent has a page of block CRCs in this file, at its number.
 CRC_FILE, CRC_PAGE = "EXTENT_CRC", 4096
+# A host that got an extent this much later than another one may have copied it from there.
+REPAIRED_AFTER_S = 30
+
+
+def are_witnesses(hosts: Iterable[str], partition: int) -> bool:
+    """Whether the times of their extents rule out that one has repaired itself from the other.
+
+    A node lists the time of an extent's last append. After a restart it lists that of the last
+    overwrite, which looks like such a repair.
+    """
+    times: dict[int, list[int]] = {}
+    for host in hosts:
+        try:
+            reply = exchange(host, Request(Op.GET_ALL_WATERMARKS, partition), 5)[0]
+        except Unavailable:
+            return False
+        if reply.code != OK:
+            return False
+        for extent in json.loads(reply.body) or []:
+            times.setdefault(extent["fileId"], []).append(extent["modTime"])
+    return all(max(it) - min(it) <= REPAIRED_AFTER_S for it in times.values())
 
 
 class Synced:
