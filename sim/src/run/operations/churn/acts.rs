@@ -99,13 +99,15 @@ impl Run<'_> {
         self.broken.take_if(|it| !fleet.serves(it, id)).iter().for_each(|it| fleet.truth(it));
         let Some(mv) = self.moving() else { return };
         let target = &mv.to.addr;
+        // The I/O errors would replace the node's report of its lost disk.
+        let may_break = self.broken.is_none() && self.lost.iter().all(|it| it.0 != *target);
         match (self.armed, mv.phase) {
             (Some(Act::PowerLoss), Phase::Repairing) if fleet.bytes_on_disk(target, id) > 0 => {
                 self.desk.stop(target);
                 fleet.lose_unsynced(target, id);
                 self.desk.start(target);
             }
-            (Some(Act::IoErrors), Phase::Priming | Phase::Repairing) if self.broken.is_none() => {
+            (Some(Act::IoErrors), Phase::Priming | Phase::Repairing) if may_break => {
                 fleet.fail_io(target, id);
                 let errors = json!([{"DiskPath": self.disk(target), "TotalPartitionCnt": 100, "DiskErrPartitionList": [id]}]);
                 let node = [("BadDiskStats".to_owned(), errors)];
