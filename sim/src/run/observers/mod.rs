@@ -20,8 +20,8 @@ pub(super) mod planning;
 #[cfg(madsim)]
 mod recent;
 #[cfg(madsim)]
-#[cfg(madsim)]
 pub(super) mod stopping;
+#[cfg(madsim)]
 mod timely;
 #[cfg(madsim)]
 pub(super) mod variety;
