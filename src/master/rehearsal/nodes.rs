@@ -233,14 +233,12 @@ impl Engine {
             // A meta replica gets its snapshot while the master waits to verify it.
             (_, None) => {
                 self.copies.push(key);
-                self.copied = self.copied.saturating_add(if mv.kind == PartitionKind::Data {
-                    size
-                } else {
-                    0
-                });
-                let is_data = mv.kind == PartitionKind::Data;
-                let done = is_data.then(|| self.world.copied.remove(&key.1)).flatten();
-                (false, size.saturating_sub(done.unwrap_or_default()), now)
+                let mut done = 0;
+                if mv.kind == PartitionKind::Data {
+                    self.copied = self.copied.saturating_add(size);
+                    done = self.world.copied.remove(&key.1).unwrap_or_default();
+                }
+                (false, size.saturating_sub(done), now)
             }
         };
         self.jobs.insert(key, Job { verifies, ends, bytes, left: bytes, until });
