@@ -71,6 +71,14 @@ impl Dev {
         ran
     }
 
+    fn await_output(&self, line: &str, text: &str) {
+        let has_appeared = (0..120).any(|attempt| {
+            std::thread::sleep(std::time::Duration::from_secs(attempt.min(1)));
+            self.run(line).out.contains(text)
+        });
+        assert!(has_appeared, "{line} never printed {text}");
+    }
+
     fn json(&self, line: &str) -> Value {
         serde_json::from_str(&self.ok(&format!("{line} --json")).out).expect(line)
     }
@@ -323,7 +331,8 @@ fn a_rack_is_named_in_the_same_way_in_every_command() {
     }
     dev.ok("ok-to-stop rack=default/r1");
     assert_eq!(dev.run("ok-to-stop zone=default").code, 1);
-    assert!(dev.ok("events --about 'node-started rack=r1'").out.contains(&host));
+    // The leader collects events in rounds.
+    dev.await_output("events --about 'node-started rack=r1'", &host);
     for line in [
         "node drain rack=r2",
         "node drain rack=",
@@ -340,11 +349,7 @@ fn a_rack_is_named_in_the_same_way_in_every_command() {
     assert_eq!(dev.json("status")["Work"], json!([]));
 
     writeln!(dev.process.stdin.as_ref().unwrap(), "add").unwrap();
-    let has_joined = (0..120).any(|_| {
-        std::thread::sleep(std::time::Duration::from_secs(1));
-        dev.run("why node @105").out.contains("accepts new partitions")
-    });
-    assert!(has_joined);
+    dev.await_output("why node @105", "accepts new partitions");
     dev.ok(&format!("node set-rack default {meta}"));
     dev.ok(&format!(
         "node set-rack r1 {}",
